@@ -66,9 +66,11 @@ VERSION := $(RELEASE)$(if $(RELEASE_COMMIT),$(shell n=$$(git rev-list --count $(
     [ "$$n" = 0 ] && [ ! -e .git/shallow ] || echo "-$$n-g$$(git rev-parse --short HEAD)"))
 BUILD_TAG := $(if $(filter $(RELEASE),$(VERSION)),v$(RELEASE))
 
+# The files below directory $(1), at any depth, that match the pattern $(2).
+files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_below,$(d:/.=),$(2)))
 # The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
 module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
-    $(wildcard $(1)/*.$(2) $(1)/*/*.$(2)))
+    $(call files_below,$(1),*.$(2)))
 module_src = $(filter-out admin/main.c mesos/local/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
@@ -108,7 +110,7 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@protoc-c -I. --c_out=$(GEN) $<
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
-$(GEN)/ui/index.html: $(wildcard admin/ui/* admin/ui/*/*)
+$(GEN)/ui/index.html: $(call files_below,admin/ui,*)
 	@$(PYTHON) admin/ui/bundle.py $(@D)
 $(GEN)/assets.c: $(GEN)/ui/index.html admin/http/assets.py
 	@$(PYTHON) admin/http/assets.py $(GEN)/ui > $@

@@ -43,6 +43,13 @@ def complain(path, n, text):
     print(f"{path}:{n}: {text}", file=sys.stderr)
 
 
+def layer_of(sub, order):
+    """A directory that is not listed belongs to the nearest listed directory above it."""
+    while sub not in order and "/" in sub:
+        sub = os.path.dirname(sub)
+    return sub
+
+
 def check_subfolder(path, n, name):
     """A file in a subfolder may include headers of its own subfolder and of those below it."""
     module, _, sub = os.path.dirname(path).partition("/")
@@ -50,6 +57,7 @@ def check_subfolder(path, n, name):
     target, _, target_sub = os.path.dirname(name).partition("/")
     if not order or not sub or target != module or name in SHARED_HEADERS:
         return
+    sub, target_sub = layer_of(sub, order), layer_of(target_sub, order)
     if sub not in order:
         complain(path, n, f"{module}/{sub} is not in the order of subfolders")
     elif target_sub not in order[:order.index(sub) + 1]:
@@ -57,7 +65,7 @@ def check_subfolder(path, n, name):
 
 
 for module, rule in MODULES.items():
-    paths = glob.glob(f"{module}/*.[ch]") + glob.glob(f"{module}/*/*.[ch]")
+    paths = glob.glob(f"{module}/**/*.[ch]", recursive=True)
     for path in sorted(paths):
         pure = rule.get("pure") or os.path.dirname(path) in PURE_FOLDERS
         for n, line in enumerate(open(path, encoding="utf-8"), 1):

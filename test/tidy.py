@@ -24,7 +24,7 @@ PHRASES = [(re.compile(pattern, re.I), better) for pattern, better in [
 PROSE = (".c", ".h", ".py", ".md", ".def", "Makefile")
 
 bad = []
-HEADERS = sorted(p for m in MODULES for p in glob.glob(f"{m}/*.h") + glob.glob(f"{m}/*/*.h"))
+HEADERS = sorted(p for m in MODULES for p in glob.glob(f"{m}/**/*.h", recursive=True))
 for h in HEADERS:
     p = subprocess.run(["cc", *FLAGS, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-x", "c", "-include", h, "/dev/null"],
                        capture_output=True, text=True)
