@@ -71,7 +71,7 @@ files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call file
 # The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
 module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
     $(call files_below,$(1),*.$(2)))
-module_src = $(filter-out admin/main.c mesos/local/main.c admin/client/main.c,$(call module_files,$(1),c))
+module_src = $(filter-out admin/server/main.c mesos/local/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
@@ -112,8 +112,8 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)
 	@$(PYTHON) admin/ui/bundle.py $(@D)
-$(GEN)/assets.c: $(GEN)/ui/index.html admin/http/assets.py
-	@$(PYTHON) admin/http/assets.py $(GEN)/ui > $@
+$(GEN)/assets.c: $(GEN)/ui/index.html admin/api/http/assets.py
+	@$(PYTHON) admin/api/http/assets.py $(GEN)/ui > $@
 
 $(GEN)/build_info.h: FORCE
 	@mkdir -p $(@D)
@@ -150,7 +150,7 @@ $(call lib,core): $(OBJ)/test/lib/work.o
 endif
 
 # ---- programs ----
-$(B)/aurora-scheduler: $(OBJ)/admin/main.o $(LIBS_admin)
+$(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
@@ -278,21 +278,21 @@ deps-bench: ## install missing Debian packages (benchmarks)
 DESTDIR ?=
 PREFIX ?= /usr/local
 install: all ## install programs, service, settings, man pages, completion and examples below $(DESTDIR)$(PREFIX)
-	@$(PYTHON) packaging/man.py $(B) $(B)/man $(word 2,$(BUILD_INFO))
+	@$(PYTHON) admin/packaging/man.py $(B) $(B)/man $(word 2,$(BUILD_INFO))
 	install -Dm755 $(B)/aurora-scheduler $(DESTDIR)$(PREFIX)/sbin/aurora-scheduler
 	ln -sf aurora-scheduler $(DESTDIR)$(PREFIX)/sbin/recovery-tool
 	install -Dm755 $(B)/mesos-local $(DESTDIR)$(PREFIX)/bin/mesos-local
 	install -Dm755 $(B)/aurora $(DESTDIR)$(PREFIX)/bin/aurora
 	ln -sf aurora $(DESTDIR)$(PREFIX)/bin/aurora_admin
-	install -Dm644 packaging/completion.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora
+	install -Dm644 admin/packaging/completion.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora
 	ln -sf aurora $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora_admin
-	install -Dm755 packaging/start $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start
-	install -Dm644 packaging/aurora-scheduler.service $(DESTDIR)/lib/systemd/system/aurora-scheduler.service
+	install -Dm755 admin/packaging/start $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start
+	install -Dm644 admin/packaging/aurora-scheduler.service $(DESTDIR)/lib/systemd/system/aurora-scheduler.service
 	sed -i 's|/usr/local|$(PREFIX)|' $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start $(DESTDIR)/lib/systemd/system/aurora-scheduler.service
-	install -Dm644 packaging/aurora-scheduler.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/aurora-scheduler.conf
-	install -Dm644 packaging/aurora-scheduler.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/aurora-scheduler.conf
+	install -Dm644 admin/packaging/aurora-scheduler.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/aurora-scheduler.conf
+	install -Dm644 admin/packaging/aurora-scheduler.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/aurora-scheduler.conf
 	[ -e $(DESTDIR)/etc/default/aurora-scheduler ] || \
-	    install -Dm644 packaging/aurora-scheduler.default $(DESTDIR)/etc/default/aurora-scheduler
+	    install -Dm644 admin/packaging/aurora-scheduler.default $(DESTDIR)/etc/default/aurora-scheduler
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man8 $(B)/man/aurora-scheduler.8 $(B)/man/recovery-tool.8
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man1 $(addprefix $(B)/man/,aurora.1 aurora_admin.1 mesos-local.1)
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler README.md CHANGELOG.md CONTRIBUTING.md
@@ -301,16 +301,16 @@ install: all ## install programs, service, settings, man pages, completion and e
 	ln -sfn ../examples $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/docs/examples
 dist: all ## build/aurora-scheduler.zip: the program with its libraries, laid out as Aurora's distribution
 	@mkdir -p $(B)/dist
-	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--strip-debug,--disable-new-dtags,-rpath,'$$ORIGIN/../lib' $(OBJ)/admin/main.o $(LIBS_admin) \
+	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--strip-debug,--disable-new-dtags,-rpath,'$$ORIGIN/../lib' $(OBJ)/admin/server/main.o $(LIBS_admin) \
 	    $(LDLIBS) -o $(B)/dist/aurora-scheduler
-	@$(PYTHON) packaging/dist.py $(B)/dist/aurora-scheduler $(B)/aurora-scheduler.zip
+	@$(PYTHON) admin/packaging/dist.py $(B)/dist/aurora-scheduler $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
 deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb
 	+@$(SUBMAKE) all
 	@rm -rf $(DEB) $(B)/aurora-scheduler*.deb && mkdir -p $(DEB)
 	@$(MAKE) -s --no-print-directory install DESTDIR=$(DEB)/tree PREFIX=/usr
-	@cp -r packaging/debian $(DEB)/debian
+	@cp -r admin/packaging/debian $(DEB)/debian
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(subst -,+,$(VERSION))' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog

@@ -24,7 +24,8 @@ SUBFOLDERS = {
     "core": ["base", "thrift", "store", "sched", "placement", "quota", "jobs", "sla", "cron", "update",
              "maintenance"],
     "log": ["paxos", "disk", "entry"],
-    "admin": ["client", "config", "process", "auth", "rpc", "events", "agents", "cluster", "backup", "tools", "http"],
+    "admin": ["client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
+              "server/cluster", "server/backup", "tools", "api/http", "server"],
 }
 # Headers of a module's own folder that its subfolders may include.
 SHARED_HEADERS = {"log/log.h"}

@@ -1,5 +1,5 @@
 /* `log initialize` and `log import`: the commands that create a log. Neither changes a log that has been used. */
-#include "admin/backup/backup_file.h"
+#include "admin/server/backup/backup_file.h"
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"

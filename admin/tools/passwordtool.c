@@ -1,6 +1,6 @@
 #include "admin/tools/passwordtool.h"
 
-#include "admin/auth/matcher.h"
+#include "admin/api/auth/matcher.h"
 
 #include <termios.h>
 #include <unistd.h>

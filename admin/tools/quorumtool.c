@@ -1,6 +1,6 @@
 #include "admin/tools/quorumtool.h"
 
-#include "admin/config/settings.h"
+#include "admin/server/config/settings.h"
 #include "core/base/err.h"
 #include "log/paxos/quorum_change.h"
 #include "log/disk/storage.h"

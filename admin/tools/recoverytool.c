@@ -1,6 +1,6 @@
 #include "admin/tools/recoverytool.h"
 
-#include "admin/config/flags.h"
+#include "admin/server/config/flags.h"
 #include "admin/tools/logtool.h"
 
 #include <string.h>

@@ -46,7 +46,7 @@ def read_flags():
     """(group, name, default, whether it is required, choices, effect, help) of each flag"""
     group = ""
     for m in re.finditer(rf'^GROUP\({STRING}\)|^(FLAG|CHOICE)\((\w+), \w+, (?:NULL|{STRING}), (?:(\w+)|{STRING}), (\w+), {STRING}\)$',
-                         source("admin/config/flags.def"), re.M):
+                         source("admin/server/config/flags.def"), re.M):
         if m[1]:
             group = m[1]
         else:
@@ -64,7 +64,7 @@ def flags():
         else:
             about = cell(about) + ("; one of " + ", ".join(map(code, choices.split("|"))) if choices else "")
             rows.setdefault(group, []).append([code(f"-{name}"), default, about])
-    text = NOTE.format("admin/config/flags.def") + FLAGS
+    text = NOTE.format("admin/server/config/flags.def") + FLAGS
     for group, lines in rows.items():
         text += f"## {group}\n\n" + table(["flag", "default", "meaning"], lines)
     return text + NO_EFFECT + table(["flag", "why"], no_effect) + REFUSED + table(["flag", "default", "why"], refused)
@@ -99,8 +99,8 @@ def named(pattern, labels):
 
 
 def statistics():
-    text = NOTE.format("admin/process/metrics.def") + STATISTICS
-    for section in re.split(r"^/\* ---- ", source("admin/process/metrics.def"), flags=re.M)[1:]:
+    text = NOTE.format("admin/server/process/metrics.def") + STATISTICS
+    for section in re.split(r"^/\* ---- ", source("admin/server/process/metrics.def"), flags=re.M)[1:]:
         families = {}
         for kind, unit, pattern, name, labels, about in re.findall(rf"^METRIC\((\w+), (\w+), {STRING}, {STRING}, {STRING}, {STRING}\)$", section, re.M):
             shown = "" if kind == "HISTOGRAM" else code(named(pattern, labels.split(",") if labels else []))
@@ -141,10 +141,10 @@ SERVICES = [("ReadOnlyScheduler", "Methods that only read", "They need no permis
 
 
 def pages():
-    text = source("admin/http/endpoints.c")
+    text = source("admin/api/http/endpoints.c")
     allowed = dict(re.findall(rf"^#define (GET|POST|ANY) {STRING}$", text, re.M))
-    types = dict(re.findall(rf"#define (TYPE_\w+) {STRING}", source("net/http.h") + source("admin/rpc/exchange.h") + source("admin/rpc/rpc.h") +
-                            source("admin/http/endpoints.h") + source("admin/process/metrics.h")))
+    types = dict(re.findall(rf"#define (TYPE_\w+) {STRING}", source("net/http.h") + source("admin/api/rpc/exchange.h") + source("admin/api/rpc/rpc.h") +
+                            source("admin/api/http/endpoints.h") + source("admin/server/process/metrics.h")))
     rows = []
     body = text[text.index("endpoint_routes[] = {"):text.index("endpoint_n_routes")]
     for path, literal, macro, content, traits, about in re.findall(
@@ -168,7 +168,7 @@ def methods(service):
 
 
 def endpoints():
-    text = NOTE.format("admin/http/endpoints.c and core/thrift/idl/api.thrift") + ENDPOINTS + pages() + METHODS
+    text = NOTE.format("admin/api/http/endpoints.c and core/thrift/idl/api.thrift") + ENDPOINTS + pages() + METHODS
     for service, title, permission in SERVICES:
         text += f"### {title}\n\n{permission}\n\n" + table(["method", "arguments", "meaning"], methods(service))
     return text

@@ -11,7 +11,7 @@
  *   bytes                 what all its TCP connections have sent so far
  *
  * It ends with its standard input. LIBPROCESS_SSL_ENABLED and the other variables of docs/security.md turn TLS on. */
-#include "admin/cluster/peers.h"
+#include "admin/server/cluster/peers.h"
 #include "core/base/buf.h"
 #include "core/base/err.h"
 #include "log/paxos/coordinator.h"

@@ -3,8 +3,8 @@
  * of the loop as one read of a socket brings. An operation ends when the last update is acknowledged to Mesos.
  *
  * Usage: bench_status DELAY. Prints one JSON object. */
-#include "admin/pipeline.h"
-#include "admin/statuses.h"
+#include "admin/server/pipeline.h"
+#include "admin/server/statuses.h"
 #include "core/base/buf.h"
 #include "core/store/store.h"
 #include "test/bench/lib/direct.h"

@@ -12,7 +12,7 @@ import unittest
 from cluster import Cluster
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
-SCRIPT = f"{ROOT}/packaging/completion.bash"
+SCRIPT = f"{ROOT}/admin/packaging/completion.bash"
 ANSWER_S = 30
 TAB, ALL, SHOW, CLEAR = "\t", "\x1b*", "\x07", "\x15"  # ALL puts all candidates into the line
 # SHOW prints the line. Ctrl-G does nothing else in bash.
@@ -106,7 +106,7 @@ class CompletionTest(unittest.TestCase):
         found |= {f"aurora_admin {command}" for command in self.offered("aurora_admin ")}
         pages = f"{self.home}/pages"
         os.mkdir(pages)
-        subprocess.run(["/usr/bin/python3", f"{ROOT}/packaging/man.py", os.environ["BUILD"], pages, "2026-01-01"], check=True)
+        subprocess.run(["/usr/bin/python3", f"{ROOT}/admin/packaging/man.py", os.environ["BUILD"], pages, "2026-01-01"], check=True)
         text = (read(f"{pages}/aurora.1") + read(f"{pages}/aurora_admin.1")).replace("\\", "")
         self.assertEqual(found, set(re.findall(r"^\.SS (aurora [a-z]+ [a-z-]+|aurora_admin \w+)", text, re.M)))
         recorded = read(f"{ROOT}/test/data/client/01-help.jsonl") + read(f"{ROOT}/test/data/client/20-admin-help.jsonl")

@@ -47,7 +47,7 @@ class MetricsTest(unittest.TestCase):
         wait_until(lambda: 'aurora_start_median_seconds{tasks="cluster"' in self.metrics(), 30, what="SLA statistics")
         text = self.metrics()
         self.assertEqual(promtool("check", "metrics", text=text.encode()), (0, ""))
-        self.assertEqual(re.findall("# unlisted: .*", text), [], "statistics without a row in admin/process/metrics.def")
+        self.assertEqual(re.findall("# unlisted: .*", text), [], "statistics without a row in admin/server/process/metrics.def")
         self.assertIn("aurora_task_start_duration_seconds_count 2\n", text)
         self.assertIn('aurora_rpc_duration_seconds_count{method="createJob"} 1\n', text)
         self.assertRegex(text, r'aurora_log_commit_duration_seconds_bucket\{le="\+Inf"\} [1-9]')

@@ -1,5 +1,5 @@
 /* What agents and the Mesos master answer: no bytes do harm, and what we pass on is JSON. */
-#include "admin/agents/sandbox.h"
+#include "admin/api/agents/sandbox.h"
 
 #include <assert.h>
 #include <cjson/cJSON.h>

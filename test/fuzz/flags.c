@@ -1,5 +1,5 @@
 /* The flag parser on arbitrary arguments: one per line of the input. */
-#include "admin/config/flags.h"
+#include "admin/server/config/flags.h"
 
 #include "core/base/err.h"
 

@@ -5,7 +5,7 @@
  * -i makes an empty log vote at once. Without `write` it follows until it is killed and prints `learned N` for what it
  * has learned up to; with it, it becomes the coordinator, writes N entries of so many bytes one after the other, prints
  * the figures and ends. */
-#include "admin/cluster/peers.h"
+#include "admin/server/cluster/peers.h"
 #include "core/base/err.h"
 #include "zk/session.h"
 

@@ -1,6 +1,6 @@
 #include "test/sim/lib/process.h"
 
-#include "admin/pipeline.h"
+#include "admin/server/pipeline.h"
 #include "core/base/buf.h"
 #include "core/methods.h"
 #include "core/store/store.h"
@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #define EPOCH_MS INT64_C(1600000000000)
-/* admin/app.c */
+/* admin/server/app.c */
 #define REGISTER_RETRY_MS 1000
 #define WATCH_MAX_US 6000000
 /* Small, so that entries get framed. */

@@ -1,6 +1,6 @@
 /* A scheduler cluster in one process: hosts on which scheduler processes live and die, with everything around them.
  * A process runs the real core, pipeline, stream, replay and election on a node of the simulated log cluster. Short
- * versions of admin/app.c, admin/cluster/standby.c and mesos/driver.c connect them. */
+ * versions of admin/server/app.c, admin/server/cluster/standby.c and mesos/driver.c connect them. */
 #ifndef AURORA_SIM_PROCESS_H
 #define AURORA_SIM_PROCESS_H
 

@@ -1,7 +1,7 @@
 /* What a shiro.ini says, and passwords. The expected results are those of Apache Shiro 1.4.0, except where a comment
  * says otherwise. */
-#include "admin/auth/accounts.h"
-#include "admin/auth/permission.h"
+#include "admin/api/auth/accounts.h"
+#include "admin/api/auth/permission.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 
@@ -247,5 +247,5 @@ int main(void)
         cmocka_unit_test(test_matchers),    cmocka_unit_test(test_bad_passwords), cmocka_unit_test(test_long_password),
         cmocka_unit_test(test_hash),
     };
-    return cmocka_run_group_tests_name("admin/auth: accounts", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("admin/api/auth: accounts", tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* The files of the web interface over HTTP: compressed or not, cached, and under a strict policy. The table is what
- * admin/http/assets.py writes for two small files. */
-#include "admin/http/assets.h"
+ * admin/api/http/assets.py writes for two small files. */
+#include "admin/api/http/assets.h"
 
 #include "net/http_client.h"
 

@@ -1,7 +1,7 @@
 /* The lines about changes: their text, their file, and the address behind proxies. */
-#include "admin/auth/audit.h"
+#include "admin/api/auth/audit.h"
 
-#include "admin/auth/proxies.h"
+#include "admin/api/auth/proxies.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -205,5 +205,5 @@ int main(void)
         cmocka_unit_test(the_client_behind_proxies),
         cmocka_unit_test(what_is_no_network),
     };
-    return cmocka_run_group_tests_name("admin/auth: audit", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("admin/api/auth: audit", tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 /* Backup files: they are complete or missing, named by local time, and the oldest are removed. */
-#include "admin/backup/backups.h"
+#include "admin/server/backup/backups.h"
 
-#include "admin/backup/backup_file.h"
+#include "admin/server/backup/backup_file.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 

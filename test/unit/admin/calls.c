@@ -1,7 +1,7 @@
 /* RPC calls over real connections: in which order they run, what runs beside a large one, who may not write. */
-#include "admin/rpc/calls.h"
+#include "admin/api/rpc/calls.h"
 
-#include "admin/rpc/exchange.h"
+#include "admin/api/rpc/exchange.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "test/lib/peer.h"

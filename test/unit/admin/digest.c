@@ -1,5 +1,5 @@
 /* What is remembered for the overview: which events count, how they are grouped, and for how long. */
-#include "admin/events/digest.h"
+#include "admin/api/events/digest.h"
 
 #include "core/base/limits.h"
 

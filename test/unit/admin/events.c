@@ -1,5 +1,5 @@
 /* Events: what operations become, when they can be seen, under which ids, and for how long. */
-#include "admin/events/filter.h"
+#include "admin/api/events/filter.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

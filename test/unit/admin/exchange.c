@@ -1,5 +1,5 @@
 /* Compression of answers. */
-#include "admin/rpc/exchange.h"
+#include "admin/api/rpc/exchange.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The command line in both grammars of Aurora, and the error messages. */
-#include "admin/config/flags.h"
+#include "admin/server/config/flags.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"

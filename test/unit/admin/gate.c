@@ -1,7 +1,7 @@
 /* Who has sent a request, and who may do what, over real connections. */
-#include "admin/http/gate.h"
+#include "admin/api/http/gate.h"
 
-#include "admin/rpc/exchange.h"
+#include "admin/api/rpc/exchange.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -393,5 +393,5 @@ int main(void)
         GATE_TEST(test_too_many_wait), GATE_TEST(test_reload),    GATE_TEST(test_reload_during_a_login),
         GATE_TEST(test_every_method),  GATE_TEST(test_job_roles), GATE_TEST(test_flags),
     };
-    return cmocka_run_group_tests_name("admin/http: gate", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("admin/api/http: gate", tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* The format of log lines, and readers that stall. */
-#include "admin/process/logsink.h"
+#include "admin/server/process/logsink.h"
 
 #include "core/base/buf.h"
 #include "core/base/limits.h"

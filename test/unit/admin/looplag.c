@@ -1,5 +1,5 @@
 /* The lag of a loop that is busy, and of one that only waits. */
-#include "admin/process/looplag.h"
+#include "admin/server/process/looplag.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

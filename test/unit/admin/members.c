@@ -1,5 +1,5 @@
 /* The list of the log group's members. */
-#include "admin/cluster/members.h"
+#include "admin/server/cluster/members.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The kernel's figures of the process's memory, and when the heap is trimmed. */
-#include "admin/process/memory.h"
+#include "admin/server/process/memory.h"
 #include "core/base/buf.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* The statistics as Prometheus reads them. test/e2e/test_metrics.py checks the format with promtool. */
-#include "admin/process/metrics.h"
+#include "admin/server/process/metrics.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

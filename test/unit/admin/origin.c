@@ -1,5 +1,5 @@
 /* Which requests a browser may have sent for a page of another origin. */
-#include "admin/rpc/origin.h"
+#include "admin/api/rpc/origin.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

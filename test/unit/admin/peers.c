@@ -1,7 +1,7 @@
 /* Whole logs of three and five members on one loop, each with its own libprocess port on loopback, disk and stream. */
-#include "admin/cluster/peers.h"
+#include "admin/server/cluster/peers.h"
 
-#include "admin/cluster/messenger.h"
+#include "admin/server/cluster/messenger.h"
 #include "core/base/err.h"
 #include "core/base/rng.h"
 #include "core/store/store.h"

@@ -1,7 +1,7 @@
 /* Effects leave in order and never before what they depend on is durable. */
-#include "admin/pipeline.h"
+#include "admin/server/pipeline.h"
 
-#include "admin/rpc/rpc.h"
+#include "admin/api/rpc/rpc.h"
 #include "core/base/limits.h"
 #include "log/stream.h"
 

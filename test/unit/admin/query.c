@@ -1,5 +1,5 @@
 /* Query strings as arguments of calls. */
-#include "admin/rpc/query.h"
+#include "admin/api/rpc/query.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"

@@ -1,5 +1,5 @@
 /* The paths that only the leader serves. */
-#include "admin/http/redirect.h"
+#include "admin/api/http/redirect.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

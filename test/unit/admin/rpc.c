@@ -1,6 +1,6 @@
 /* The encodings of the RPC, and the answers to malformed requests. */
-#include "admin/http/endpoints.h"
-#include "admin/rpc/rpc.h"
+#include "admin/api/http/endpoints.h"
+#include "admin/api/rpc/rpc.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"

@@ -1,7 +1,7 @@
 /* Damaged arguments of calls that kill tasks or delete records must not select more than was meant: the whole table of
  * encodings, kinds of damage and methods. Where Thrift's own rules make a damaged set an absent one, Aurora's clients
  * rely on them, and the table says so. */
-#include "admin/rpc/rpc.h"
+#include "admin/api/rpc/rpc.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Files of tasks: the list of agents, their answers, and readers that wait, leave or are too many. The master and the
  * agent are one HTTP server. */
-#include "admin/agents/sandbox.h"
+#include "admin/api/agents/sandbox.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"

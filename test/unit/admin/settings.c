@@ -1,5 +1,5 @@
 /* Settings from flags and from the files that they name, and the error messages. */
-#include "admin/config/settings.h"
+#include "admin/server/config/settings.h"
 
 #include "core/base/err.h"
 #include "core/cron/zone.h"

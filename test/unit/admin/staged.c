@@ -1,8 +1,8 @@
 /* The methods on a loaded backup. */
-#include "admin/backup/staged.h"
+#include "admin/server/backup/staged.h"
 
-#include "admin/backup/backup_file.h"
-#include "admin/rpc/rpc.h"
+#include "admin/server/backup/backup_file.h"
+#include "admin/api/rpc/rpc.h"
 #include "core/base/err.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* Collecting the status updates for one step. */
-#include "admin/statuses.h"
+#include "admin/server/statuses.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Clients that follow the events: very many of them, slow ones, and ones that have missed something. */
-#include "admin/events/streams.h"
+#include "admin/api/events/streams.h"
 
 #include "core/base/limits.h"
 #include "test/lib/peer.h"

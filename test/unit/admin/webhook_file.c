@@ -1,5 +1,5 @@
 /* The file of -webhook_config. What is done with it: test/e2e/test_webhook.py. */
-#include "admin/config/webhook_file.h"
+#include "admin/server/config/webhook_file.h"
 
 #include "core/base/err.h"
 #include "core/store/store.h"

@@ -1,0 +1,206 @@
+#include "admin/api/agents/agents.h"
+
+#include "core/base/err.h"
+#include "core/base/limits.h"
+#include "core/base/logline.h"
+#include "net/http_client.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct agents {
+    uv_loop_t *loop;
+    struct http_client *client;
+    struct tls *tls;
+    char *ip; /* of the master; NULL: there is none */
+    uint16_t port;
+    struct agent_list *list; /* NULL: none yet */
+    uint64_t read_ms;        /* when it was asked for, on the loop's clock; 0: never */
+    struct agents_waiter *waiters;
+
+    /* The question under way. */
+    bool busy;
+    uint64_t asked_ms;
+    struct http_call call;
+    uv_work_t work;
+    struct buf answer;
+    struct agent_list *next;
+    int err;
+    bool closing, in_pool, client_closed;
+    void (*close_cb)(void *arg);
+    void *close_arg;
+};
+
+/* ---------------- the master ---------------- */
+
+void agents_set_master(struct agents *a, const char *pid)
+{
+    const char *at = pid ? strchr(pid, '@') : NULL, *from = at ? at + 1 : pid;
+    const char *colon = pid ? strrchr(from, ':') : NULL;
+    free(a->ip);
+    a->ip = colon ? xstrndup(from, (size_t)(colon - from)) : NULL;
+    a->port = colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
+}
+
+static void finish(struct agents *a, int err)
+{
+    struct agents_waiter *w = a->waiters;
+    a->busy = false;
+    a->waiters = NULL;
+    if (err) logline(LOG_WARN, "agents-unknown", "error=%s", err_str(err));
+    while (w) {
+        struct agents_waiter *next = w->next;
+        w->then(w->arg);
+        w = next;
+    }
+}
+
+static void read_in_pool(uv_work_t *w)
+{
+    struct agents *a = w->data;
+    a->err = agent_list_read((struct str){ (const char *)a->answer.data, (uint32_t)a->answer.len }, a->next);
+}
+
+static void free_if_over(struct agents *a)
+{
+    if (!a->client_closed || a->in_pool) return;
+    void (*cb)(void *arg) = a->close_cb;
+    void *arg = a->close_arg;
+    agents_return(a->list);
+    agents_return(a->next);
+    buf_release(&a->answer);
+    free(a->ip);
+    free(a);
+    cb(arg);
+}
+
+static void after_reading(uv_work_t *w, int status)
+{
+    struct agents *a = w->data;
+    (void)status;
+    a->in_pool = false;
+    if (a->closing) {
+        free_if_over(a);
+        return;
+    }
+    buf_release(&a->answer);
+    agents_return(a->err ? a->next : a->list);
+    if (!a->err) a->list = a->next;
+    if (!a->err) a->read_ms = a->asked_ms;
+    a->next = NULL;
+    finish(a, a->err);
+}
+
+static void on_answer(struct http_call *c, int err)
+{
+    struct agents *a = c->data;
+    if (a->closing) return;
+    if (!err && c->status != 200) err = ERR_REFUSED;
+    if (err) {
+        buf_release(&a->answer);
+        finish(a, err);
+        return;
+    }
+    a->work.data = a;
+    a->in_pool = true;
+    a->next = xcalloc(1, sizeof(*a->next));
+    a->next->refs = 1;
+    int rv = uv_queue_work(a->loop, &a->work, read_in_pool, after_reading);
+    assert(rv == 0);
+}
+
+static void ask(struct agents *a)
+{
+    a->call = (struct http_call){ .data = a,
+                                  .cb = on_answer,
+                                  .ip = a->ip,
+                                  .port = a->port,
+                                  .tls = a->tls,
+                                  .method = "GET",
+                                  .target = "/master/slaves",
+                                  .take_body = &a->answer,
+                                  .max_body_bytes = LIMIT_AGENT_LIST_BYTES };
+    a->busy = true;
+    a->asked_ms = uv_now(a->loop);
+    int err = a->ip ? http_client_call(a->client, &a->call) : ERR_NOT_FOUND;
+    if (err) finish(a, err);
+}
+
+/* ---------------- for others ---------------- */
+
+struct tls *agents_tls(const struct agents *a)
+{
+    return a->tls;
+}
+
+uint64_t agents_age_ms(const struct agents *a)
+{
+    return a->read_ms ? uv_now(a->loop) - a->read_ms : UINT64_MAX;
+}
+
+void agents_want(struct agents *a, uint64_t max_age_ms, struct agents_waiter *w)
+{
+    if (a->closing || agents_age_ms(a) <= max_age_ms) {
+        w->then(w->arg);
+        return;
+    }
+    w->next = a->waiters;
+    a->waiters = w;
+    if (!a->busy) ask(a);
+}
+
+static int compare_id(const void *id, const void *agent)
+{
+    return str_cmp(*(const struct str *)id, ((const struct agent *)agent)->id);
+}
+
+const struct agent *agents_find(const struct agents *a, struct str id)
+{
+    return a->closing ? NULL : agent_list_find(a->list, id);
+}
+
+const struct agent *agent_list_find(const struct agent_list *l, struct str id)
+{
+    return l && l->n ? bsearch(&id, l->v, l->n, sizeof(*l->v), compare_id) : NULL;
+}
+
+struct agent_list *agents_hold(struct agents *a)
+{
+    if (a->list) a->list->refs++;
+    return a->list;
+}
+
+void agents_return(struct agent_list *l)
+{
+    if (!l || --l->refs) return;
+    agent_list_release(l);
+    free(l);
+}
+
+/* ---------------- life ---------------- */
+
+struct agents *agents_new(uv_loop_t *loop, struct tls *tls)
+{
+    struct agents *a = xcalloc(1, sizeof(*a));
+    a->loop = loop;
+    a->tls = tls;
+    int err = http_client_new(loop, &a->client);
+    assert(err == 0);
+    return a;
+}
+
+static void on_client_closed(void *arg)
+{
+    struct agents *a = arg;
+    a->client_closed = true;
+    free_if_over(a);
+}
+
+void agents_close(struct agents *a, void (*cb)(void *arg), void *arg)
+{
+    a->closing = true;
+    a->close_cb = cb;
+    a->close_arg = arg;
+    finish(a, 0);
+    http_client_close(a->client, on_client_closed, a);
+}

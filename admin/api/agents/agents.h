@@ -1,0 +1,67 @@
+/* The agents of the Mesos cluster, as its master lists them: their addresses, sizes and attributes. The master is asked
+ * only when somebody wants to know. A large cluster's list has tens of megabytes, so it is read in libuv's pool. */
+#ifndef AURORA_ADMIN_API_AGENTS_AGENTS_H
+#define AURORA_ADMIN_API_AGENTS_AGENTS_H
+
+#include "core/base/arena.h"
+#include "core/base/str.h"
+
+#include <uv.h>
+
+struct agents;
+struct tls;
+
+struct agent_attribute {
+    struct str name, value;
+    struct agent_attribute *next;
+};
+
+struct agent {
+    struct str id, host;
+    struct str ip; /* with a NUL at the end; unset: not known */
+    uint16_t port;
+    bool active; /* it answers the master */
+    double cpus, ram_mb, disk_mb;
+    struct agent_attribute *attributes; /* by name */
+};
+
+/* A list, sorted by id. It never changes, so other threads may read it while a reference is held. */
+struct agent_list {
+    unsigned refs;
+    struct agent *v;
+    uint32_t n, cap;
+    struct arena arena;
+};
+
+/* Reads the master's answer. ERR_MALFORMED, ERR_TRUNCATED, ... Release in either case. */
+int agent_list_read(struct str json, struct agent_list *ret);
+void agent_list_release(struct agent_list *l);
+const struct agent *agent_list_find(const struct agent_list *l, struct str id); /* l may be NULL */
+
+/* tls: as Mesos uses it, see libprocess_tls(). NULL: it does not. */
+struct agents *agents_new(uv_loop_t *loop, struct tls *tls);
+/* Before it returns, all waiters are called, and find nothing. */
+void agents_close(struct agents *a, void (*cb)(void *arg), void *arg);
+
+/* The process id of the leading master, "master@ip:port"; NULL: there is none. */
+void agents_set_master(struct agents *a, const char *pid);
+
+/* Calls then() once the list is no older than max_age_ms, or cannot be read; maybe before this function returns. */
+struct agents_waiter {
+    void (*then)(void *arg);
+    void *arg;
+    struct agents_waiter *next;
+};
+void agents_want(struct agents *a, uint64_t max_age_ms, struct agents_waiter *w);
+
+/* Valid until the loop's next pass. NULL: there is no such agent. */
+const struct agent *agents_find(const struct agents *a, struct str id);
+/* The list with one more reference, which only the loop may take and return; NULL: there is none. */
+struct agent_list *agents_hold(struct agents *a);
+void agents_return(struct agent_list *l);
+/* For connections to agents. */
+struct tls *agents_tls(const struct agents *a);
+/* How old the list is, on the loop's clock; UINT64_MAX: there is none. */
+uint64_t agents_age_ms(const struct agents *a);
+
+#endif

@@ -1,0 +1,157 @@
+/* The answers of agents about files, and ours. */
+#include "admin/api/agents/sandbox.h"
+#include "core/base/text.h"
+
+#include <cjson/cJSON.h>
+
+/* ---------------- a piece of a file ---------------- */
+
+struct scan {
+    const char *p, *end;
+};
+
+static void skip_blanks(struct scan *s)
+{
+    while (s->p < s->end && *s->p && strchr(" \t\r\n", *s->p)) s->p++;
+}
+
+static bool take(struct scan *s, char c)
+{
+    skip_blanks(s);
+    if (s->p == s->end || *s->p != c) return false;
+    s->p++;
+    return true;
+}
+
+static int hex_digit(char c)
+{
+    static const char digits[] = "0123456789abcdef";
+    const char *at = c ? strchr(digits, c >= 'A' && c <= 'F' ? c + 32 : c) : NULL;
+    return at ? (int)(at - digits) : -1;
+}
+
+/* Mesos writes bytes either as they are or as \u00XX, which then stands for one byte. */
+static bool add_escaped(struct scan *s, struct buf *out)
+{
+    static const char from[] = "\"\\/bfnrt", to[] = "\"\\/\b\f\n\r\t";
+    if (s->p == s->end) return false;
+    char c = *s->p++;
+    const char *at = c ? strchr(from, c) : NULL;
+    if (at) {
+        buf_addc(out, to[at - from]);
+        return true;
+    }
+    uint32_t code = 0;
+    if (c != 'u' || s->end - s->p < 4) return false;
+    for (int i = 0; i < 4; i++) {
+        int digit = hex_digit(*s->p++);
+        if (digit < 0) return false;
+        code = code << 4 | (uint32_t)digit;
+    }
+    if (code < 256)
+        buf_addc(out, (char)code);
+    else
+        utf8_add(out, code);
+    return true;
+}
+
+static bool read_string(struct scan *s, struct buf *out)
+{
+    if (!take(s, '"')) return false;
+    while (s->p < s->end) {
+        const char *run = s->p;
+        while (s->p < s->end && *s->p != '"' && *s->p != '\\') s->p++;
+        buf_add(out, run, (size_t)(s->p - run));
+        if (s->p == s->end) return false;
+        if (*s->p++ == '"') return true;
+        if (!add_escaped(s, out)) return false;
+    }
+    return false;
+}
+
+static bool read_number(struct scan *s, int64_t *ret)
+{
+    skip_blanks(s);
+    const char *from = s->p;
+    while (s->p < s->end && ((*s->p >= '0' && *s->p <= '9') || *s->p == '-')) s->p++;
+    return text_parse_i64((struct str){ from, (uint32_t)(s->p - from) }, ret);
+}
+
+bool sandbox_read_piece(struct str json, struct buf *data, int64_t *ret_offset)
+{
+    struct scan s = { json.p, json.p + json.n };
+    bool has_data = false, has_offset = false, ok = take(&s, '{');
+    while (ok) {
+        struct buf name = { 0 };
+        ok = read_string(&s, &name) && take(&s, ':');
+        if (ok && strcmp(buf_cstr(&name), "data") == 0)
+            has_data = ok = read_string(&s, data);
+        else if (ok)
+            has_offset = ok = read_number(&s, ret_offset);
+        buf_release(&name);
+        if (ok && take(&s, '}')) return has_data && has_offset;
+        ok = ok && take(&s, ',');
+    }
+    return false;
+}
+
+/* The length without a character at the end of which only the beginning is there. */
+static uint32_t whole_characters(struct str data)
+{
+    for (uint32_t back = 1; back <= 3 && back < data.n; back++) {
+        uint8_t c = (uint8_t)data.p[data.n - back];
+        if (c < 0x80 || c > 0xf4) break; /* never a first byte */
+        if (c < 0xc0) continue;          /* not the first byte */
+        uint32_t length = c >= 0xf0 ? 4 : c >= 0xe0 ? 3 : 2;
+        return length > back ? data.n - back : data.n;
+    }
+    return data.n;
+}
+
+void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out)
+{
+    const char *line = tail && offset > 0 && data.n ? memchr(data.p, '\n', data.n) : NULL;
+    uint32_t skip = line ? (uint32_t)(line + 1 - data.p) : 0;
+    data = (struct str){ data.p + skip, data.n - skip };
+    data.n = whole_characters(data);
+    offset += skip;
+    int64_t next = offset + data.n;
+    buf_addf(out, "{\"offset\":%lld,\"next\":%lld,\"size\":%lld,\"data\":", (long long)offset, (long long)next,
+             (long long)(size > next ? size : next));
+    text_json_string(out, data.p ? data : STR(""), false);
+    buf_addc(out, '}');
+}
+
+/* ---------------- a folder ---------------- */
+
+/* Sizes and times; whatever else an agent writes has no place in JSON. */
+static double member_number(const cJSON *e, const char *name)
+{
+    const cJSON *v = cJSON_GetObjectItemCaseSensitive(e, name);
+    return cJSON_IsNumber(v) && v->valuedouble >= 0 && v->valuedouble < 1e15 ? v->valuedouble : 0;
+}
+
+static bool write_entry(const cJSON *e, struct buf *out)
+{
+    const char *path = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "path"));
+    const char *mode = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "mode"));
+    const char *slash = path ? strrchr(path, '/') : NULL;
+    if (!slash || !mode) return false;
+    buf_adds(out, out->len > 1 ? ",{\"name\":" : "{\"name\":");
+    text_json_string(out, str_c(slash + 1), false);
+    buf_addf(out, ",\"folder\":%s,\"size\":%.0f,\"at\":%.0f}", *mode == 'd' ? "true" : "false",
+             member_number(e, "size"), member_number(e, "mtime") * 1000);
+    return true;
+}
+
+bool sandbox_write_list(struct str json, struct buf *out)
+{
+    cJSON *list = cJSON_ParseWithLength(json.p, json.n);
+    bool ok = cJSON_IsArray(list);
+    const cJSON *e;
+    buf_addc(out, '[');
+    cJSON_ArrayForEach(e, list) ok = ok && write_entry(e, out);
+    buf_addc(out, ']');
+    cJSON_Delete(list);
+    return ok;
+}

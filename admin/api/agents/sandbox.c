@@ -1,0 +1,354 @@
+#include "admin/api/agents/sandbox.h"
+
+#include "core/base/err.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "net/http_client.h"
+#include "net/url.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+/* An agent's address is looked up again if it does not answer and the list is older than this. */
+#define FRESH_MS 2000
+
+struct sandbox {
+    uv_loop_t *loop;
+    struct agents *agents;
+    struct http_client *client;
+    struct reader *readers;
+    unsigned n_readers;
+    bool closing, client_closed;
+    void (*close_cb)(void *arg);
+    void *close_arg;
+};
+
+/* A request of a client. */
+struct reader {
+    struct exchange x; /* first */
+    struct sandbox *s;
+    struct sandbox_query q;
+    struct arena arena;    /* of the query */
+    int64_t at, size;      /* the next byte; of the file, -1: not known */
+    bool asked_size, tail; /* the question under way is about the size; the piece begins with a line */
+    bool looked_twice;     /* for the agent */
+    bool streaming, paused;
+    struct agents_waiter waiter;
+    struct http_call call;
+    struct buf target, ip;
+    struct reader *prev, *next;
+};
+
+/* ---------------- ending ---------------- */
+
+static void free_if_over(struct sandbox *s)
+{
+    if (!s->client_closed || s->readers) return;
+    void (*cb)(void *arg) = s->close_cb;
+    void *arg = s->close_arg;
+    free(s);
+    cb(arg);
+}
+
+static void free_reader(struct exchange *x)
+{
+    struct reader *r = (struct reader *)x;
+    struct sandbox *s = r->s;
+    DL_DELETE(s->readers, r);
+    s->n_readers--;
+    buf_release(&r->target);
+    buf_release(&r->ip);
+    arena_release(&r->arena);
+    free(r);
+    free_if_over(s);
+}
+
+static void write_error(const char *why, struct buf *out)
+{
+    buf_adds(out, "{\"error\":");
+    text_json_string(out, str_c(why), false);
+    buf_addc(out, '}');
+}
+
+void sandbox_refuse(struct http_request *r, int status, const char *why)
+{
+    struct buf body = { 0 };
+    write_error(why, &body);
+    http_respond_buf(r, status, TYPE_JSON, NULL, 0, &body);
+}
+
+static void end_stream(struct reader *r)
+{
+    if (r->x.request) {
+        r->x.request->user = NULL;
+        http_stream_end(r->x.request);
+    }
+    buf_release(&r->x.answer.body);
+    free_reader(&r->x);
+}
+
+static void fail(struct reader *r, int status, const char *why)
+{
+    if (r->streaming) {
+        end_stream(r);
+        return;
+    }
+    r->x.answer.status = status;
+    buf_reset(&r->x.answer.body);
+    write_error(why, &r->x.answer.body);
+    exchange_send(&r->x);
+}
+
+/* ---------------- asking the agent ---------------- */
+
+static void ask(struct reader *r);
+static void on_answer(struct http_call *c, int err);
+static void look_for_agent(struct reader *r, uint64_t max_age_ms);
+
+/* The list may be out of date. */
+static bool look_again(struct reader *r)
+{
+    if (r->looked_twice || agents_age_ms(r->s->agents) <= FRESH_MS) return false;
+    r->looked_twice = true;
+    look_for_agent(r, FRESH_MS);
+    return true;
+}
+
+static void find_agent(void *reader)
+{
+    struct reader *r = reader;
+    const struct agent *a = agents_find(r->s->agents, r->q.agent_id);
+    if (!a && look_again(r)) return;
+    if (!a || !a->ip.p) {
+        fail(r, 502, "The Mesos master does not know the task's agent, or cannot be asked");
+        return;
+    }
+    buf_reset(&r->ip);
+    buf_add_str(&r->ip, a->ip);
+    r->call.port = a->port;
+    ask(r);
+}
+
+static void look_for_agent(struct reader *r, uint64_t max_age_ms)
+{
+    r->waiter = (struct agents_waiter){ find_agent, r, NULL };
+    agents_want(r->s->agents, max_age_ms, &r->waiter);
+}
+
+static uint32_t piece_bytes(const struct reader *r)
+{
+    return r->q.want == SANDBOX_DOWNLOAD ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
+}
+
+static void write_target(struct reader *r)
+{
+    struct buf *t = &r->target;
+    buf_reset(t);
+    if (r->q.want == SANDBOX_USAGE) {
+        buf_adds(t, "/monitor/statistics");
+        return;
+    }
+    buf_adds(t, r->q.want == SANDBOX_LIST ? "/files/browse?path=" : "/files/read?path=");
+    url_encode(r->q.path, t);
+    if (r->q.want == SANDBOX_LIST) return;
+    if (r->asked_size)
+        buf_adds(t, "&offset=-1");
+    else
+        buf_addf(t, "&offset=%lld&length=%u", (long long)r->at, piece_bytes(r));
+}
+
+static void ask(struct reader *r)
+{
+    write_target(r);
+    r->call = (struct http_call){ .data = r,
+                                  .cb = on_answer,
+                                  .ip = buf_cstr(&r->ip),
+                                  .port = r->call.port,
+                                  .tls = agents_tls(r->s->agents),
+                                  .method = "GET",
+                                  .target = buf_cstr(&r->target),
+                                  .timeout_ms = LIMIT_SANDBOX_MS,
+                                  .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
+    int err = r->s->closing ? ERR_CLOSED : http_client_call(r->s->client, &r->call);
+    if (err) fail(r, 502, "The agent cannot be asked");
+}
+
+/* ---------------- its answers ---------------- */
+
+static void reply(struct reader *r)
+{
+    r->x.answer.status = 200;
+    exchange_send(&r->x);
+}
+
+static void begin_download(struct reader *r)
+{
+    static const struct http_header headers[] = { { STR("Content-Disposition"), STR("attachment") },
+                                                  { STR("X-Content-Type-Options"), STR("nosniff") } };
+    r->at = r->size > LIMIT_SANDBOX_DOWNLOAD_BYTES ? r->size - LIMIT_SANDBOX_DOWNLOAD_BYTES : 0;
+    r->streaming = true;
+    http_stream_begin(r->x.request, 200, "application/octet-stream", headers, 2);
+    ask(r);
+}
+
+static void on_size(struct reader *r, int64_t size)
+{
+    r->asked_size = false;
+    r->size = size;
+    if (r->q.want == SANDBOX_DOWNLOAD) {
+        begin_download(r);
+    } else if (r->tail) {
+        r->at = size > r->q.length ? size - r->q.length : 0;
+        ask(r);
+    } else { /* nothing new; or the file was emptied, and begins anew */
+        sandbox_write_piece(STR(""), size < r->at ? 0 : r->at, size, false, &r->x.answer.body);
+        reply(r);
+    }
+}
+
+static void on_download(struct reader *r, struct buf *data)
+{
+    r->at += (int64_t)data->len;
+    bool over = !data->len || r->at >= r->size;
+    r->paused = !http_stream_write(r->x.request, data);
+    if (over)
+        end_stream(r);
+    else if (!r->paused)
+        ask(r);
+}
+
+static void on_piece(struct reader *r, struct buf *data)
+{
+    if (r->q.want == SANDBOX_DOWNLOAD) {
+        on_download(r, data);
+    } else if (!data->len && !r->tail) {
+        r->asked_size = true;
+        ask(r);
+    } else {
+        /* A full piece is hardly ever the last one. */
+        int64_t size = r->size >= 0 ? r->size : r->at + (int64_t)data->len + (data->len >= r->q.length);
+        sandbox_write_piece((struct str){ (const char *)data->data, (uint32_t)data->len }, r->at, size, r->tail,
+                            &r->x.answer.body);
+        reply(r);
+    }
+}
+
+static void on_usage(struct reader *r, struct str body)
+{
+    int err = sandbox_write_usage(body, r->q.path, &r->x.answer.body);
+    if (!err)
+        reply(r);
+    else
+        fail(r, err == ERR_NOT_FOUND ? 404 : 502,
+             err == ERR_NOT_FOUND ? "The task does not run" : "The agent's answer cannot be read");
+}
+
+static void on_success(struct reader *r, struct str body)
+{
+    struct buf data = { 0 };
+    int64_t offset;
+    if (r->q.want == SANDBOX_USAGE)
+        on_usage(r, body);
+    else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
+        reply(r);
+    else if (r->q.want == SANDBOX_LIST || !sandbox_read_piece(body, &data, &offset))
+        fail(r, 502, "The agent's answer cannot be read");
+    else if (r->asked_size)
+        on_size(r, offset);
+    else
+        on_piece(r, &data);
+    buf_release(&data);
+}
+
+static void on_answer(struct http_call *c, int err)
+{
+    struct reader *r = c->data;
+    if (!r->x.request || r->s->closing) {
+        fail(r, 503, "The scheduler is ending");
+    } else if (err && look_again(r)) {
+        /* it may have another address now */
+    } else if (err) {
+        fail(r, 502, err == ERR_TIMEOUT ? "The agent does not answer in time" : "The agent does not answer");
+    } else if (c->status == 200) {
+        on_success(r, c->ret_body);
+    } else if (c->status == 404) {
+        fail(r, 404, "There is no such file. Agents remove the files of tasks some time after they have ended");
+    } else {
+        fail(r, c->status == 400 ? 400 : 502, c->status == 400 ? "This is a folder" : "The agent refuses to show it");
+    }
+}
+
+/* ---------------- for others ---------------- */
+
+void sandbox_serve(struct sandbox *s, struct http_request *request, const struct sandbox_query *q)
+{
+    if (s->n_readers == LIMIT_SANDBOX_READERS) {
+        sandbox_refuse(request, 503, "Too many files are being read. Try again");
+        return;
+    }
+    struct reader *r = xcalloc(1, sizeof(*r));
+    r->s = s;
+    r->q = *q;
+    r->q.agent_id = arena_str(&r->arena, q->agent_id);
+    r->q.path = arena_str(&r->arena, q->path);
+    r->at = q->offset;
+    r->size = -1;
+    r->tail = q->want == SANDBOX_PIECE && q->offset < 0;
+    r->asked_size = r->tail || q->want == SANDBOX_DOWNLOAD;
+    r->x.free = free_reader;
+    r->x.answer.content_type = TYPE_JSON;
+    DL_APPEND(s->readers, r);
+    s->n_readers++;
+    exchange_begin(&r->x, request, s->loop);
+    look_for_agent(r, UINT64_MAX - 1);
+}
+
+static struct reader *find(const struct sandbox *s, const struct http_request *request)
+{
+    struct reader *r = s->readers;
+    while (r && r->x.request != request) r = r->next;
+    return r;
+}
+
+bool sandbox_abandoned(struct sandbox *s, struct http_request *request)
+{
+    struct reader *r = find(s, request);
+    if (!r) return false;
+    r->x.request = NULL;
+    if (r->paused) end_stream(r); /* others learn it from the answer that they wait for */
+    return true;
+}
+
+void sandbox_drained(struct sandbox *s, struct http_request *request)
+{
+    struct reader *r = find(s, request);
+    if (!r || !r->paused) return;
+    r->paused = false;
+    ask(r);
+}
+
+struct sandbox *sandbox_new(uv_loop_t *loop, struct agents *agents)
+{
+    struct sandbox *s = xcalloc(1, sizeof(*s));
+    s->loop = loop;
+    s->agents = agents;
+    int err = http_client_new(loop, &s->client);
+    assert(err == 0);
+    return s;
+}
+
+static void on_client_closed(void *sandbox)
+{
+    struct sandbox *s = sandbox;
+    s->client_closed = true;
+    free_if_over(s);
+}
+
+void sandbox_close(struct sandbox *s, void (*cb)(void *arg), void *arg)
+{
+    s->closing = true;
+    s->close_cb = cb;
+    s->close_arg = arg;
+    http_client_close(s->client, on_client_closed, s);
+}

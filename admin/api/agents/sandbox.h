@@ -1,0 +1,50 @@
+/* Files of tasks, and what tasks use, for clients that cannot reach the agents, such as the pages of the web interface.
+ * Each request to us becomes requests to the agent: /files/read for pieces of 64 KiB, /files/browse for folders,
+ * /monitor/statistics. */
+#ifndef AURORA_ADMIN_API_AGENTS_SANDBOX_H
+#define AURORA_ADMIN_API_AGENTS_SANDBOX_H
+
+#include "admin/api/agents/agents.h"
+#include "admin/api/rpc/exchange.h"
+
+struct sandbox;
+
+enum sandbox_want {
+    SANDBOX_PIECE,    /* {"offset": 0, "next": 5, "size": 5, "data": "text\n"} */
+    SANDBOX_LIST,     /* [{"name": "stdout", "folder": false, "size": 5, "at": 1766167200000}] */
+    SANDBOX_USAGE,    /* {"at": 1766167200000, "cpuSecs": 93.4, "cpuLimit": 4, "ramMb": 2910, ...} */
+    SANDBOX_DOWNLOAD, /* the file, or the last LIMIT_SANDBOX_DOWNLOAD_BYTES of it */
+};
+
+struct sandbox_query {
+    enum sandbox_want want;
+    struct str agent_id;
+    struct str path; /* on the agent; for SANDBOX_USAGE, the id of the executor */
+    int64_t offset;  /* of the piece; -1: the last one, from the start of a line */
+    uint32_t length; /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
+};
+
+struct sandbox *sandbox_new(uv_loop_t *loop, struct agents *agents);
+/* After the agents and the HTTP servers. */
+void sandbox_close(struct sandbox *s, void (*cb)(void *arg), void *arg);
+
+/* Answers the request later. The query is copied. */
+void sandbox_serve(struct sandbox *s, struct http_request *r, const struct sandbox_query *q);
+/* Answers with {"error": why}. */
+void sandbox_refuse(struct http_request *r, int status, const char *why);
+/* For http_server_config. False: the request is none of ours. */
+bool sandbox_abandoned(struct sandbox *s, struct http_request *r);
+void sandbox_drained(struct sandbox *s, struct http_request *r);
+
+/* ---- answer.c: what agents say ---- */
+/* Reads {"data": .., "offset": ..}. The data are bytes, whatever they mean. False: it is something else. */
+bool sandbox_read_piece(struct str json, struct buf *data, int64_t *ret_offset);
+/* Writes a piece as an answer to our client. Leaves out a character that is not complete. tail: leaves out the
+ * beginning up to the first line that is complete. size: of the file; -1: not known. */
+void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out);
+/* Writes what an executor uses, as far as the agent measures it. ERR_NOT_FOUND, ERR_MALFORMED, ... */
+int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
+/* Turns the list of a folder into ours. */
+bool sandbox_write_list(struct str json, struct buf *out);
+
+#endif

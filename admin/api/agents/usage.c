@@ -1,0 +1,85 @@
+/* What a task uses now, from an agent's /monitor/statistics. */
+#include "admin/api/agents/json.h"
+#include "admin/api/agents/sandbox.h"
+
+#include <math.h>
+
+/* The members that we know, and how they are shown: the sum of those with the same name, times a factor. */
+static const struct measure {
+    const char *member, *name;
+    double factor;
+} measures[] = {
+    { "timestamp", "at", 1000 },
+    { "cpus_user_time_secs", "cpuSecs", 1 },
+    { "cpus_system_time_secs", "cpuSecs", 1 },
+    { "cpus_limit", "cpuLimit", 1 },
+    { "mem_rss_bytes", "ramMb", 1.0 / (1 << 20) },
+    { "mem_limit_bytes", "ramLimitMb", 1.0 / (1 << 20) },
+    { "disk_used_bytes", "diskMb", 1.0 / (1 << 20) },
+    { "disk_limit_bytes", "diskLimitMb", 1.0 / (1 << 20) },
+};
+enum { TIME, MEASURES = sizeof(measures) / sizeof(measures[0]) };
+
+struct usage_search {
+    struct str executor; /* the one that is wanted */
+    struct str found;    /* of the present element */
+    double v[MEASURES];
+    bool has[MEASURES];
+};
+
+static int on_measure(struct jsonin *in, struct str name, void *search)
+{
+    struct usage_search *s = search;
+    for (int i = 0; i < MEASURES; i++) {
+        if (!str_eq(name, str_c(measures[i].member))) continue;
+        s->has[i] = true;
+        return json_number(in, &s->v[i]);
+    }
+    return jsonin_skip(in);
+}
+
+static int on_member(struct jsonin *in, struct str name, void *search)
+{
+    struct usage_search *s = search;
+    if (str_eq(name, STR("executor_id"))) return jsonin_string(in, &s->found);
+    if (str_eq(name, STR("statistics"))) return json_each_member(in, on_measure, s);
+    return jsonin_skip(in);
+}
+
+#define FOUND 1
+
+static int on_executor(struct jsonin *in, void *search)
+{
+    struct usage_search *s = search;
+    *s = (struct usage_search){ .executor = s->executor };
+    int err = json_each_member(in, on_member, s);
+    return !err && str_eq(s->found, s->executor) ? FOUND : err;
+}
+
+static void write_usage(const struct usage_search *s, struct buf *out)
+{
+    const char *last = "";
+    double sum = 0;
+    buf_addc(out, '{');
+    for (int i = 0; i < MEASURES; i++) {
+        if (!s->has[i]) continue;
+        sum = strcmp(last, measures[i].name) == 0 ? sum : 0;
+        last = measures[i].name;
+        sum += s->v[i] * measures[i].factor;
+        if (i + 1 < MEASURES && s->has[i + 1] && strcmp(last, measures[i + 1].name) == 0) continue;
+        if (i == TIME) sum = round(sum); /* agents measure more exactly, but times are whole milliseconds here */
+        buf_addf(out, "%s\"%s\":%.15g", out->data[out->len - 1] == '{' ? "" : ",", last, sum);
+    }
+    buf_addc(out, '}');
+}
+
+int sandbox_write_usage(struct str json, struct str executor, struct buf *out)
+{
+    struct arena a = { 0 };
+    struct jsonin in = { .p = (const uint8_t *)json.p, .end = (const uint8_t *)json.p + json.n, .a = &a };
+    struct usage_search s = { .executor = executor };
+    int err = json_each_element(&in, on_executor, &s);
+    if (err == FOUND) write_usage(&s, out);
+    arena_release(&a);
+    return err == FOUND ? 0 : err ? err : ERR_NOT_FOUND;
+}

@@ -1,0 +1,251 @@
+#include "admin/api/auth/auth_impl.h"
+
+#include "admin/server/config/settings.h"
+#include "core/base/err.h"
+#include "core/base/logline.h"
+#include "core/thrift/job_key.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define JAVA_PACKAGE "org.apache.aurora.scheduler.http.api.security."
+
+/* ---------------- flags ---------------- */
+
+static int refuse(enum flag_id id, const char *why, struct buf *err_text)
+{
+    buf_addf(err_text, "flag -%s: %s", flag_name(id), why);
+    return ERR_INVALID;
+}
+
+static bool is_known_realm(const struct auth *a, struct str module)
+{
+    if (str_eq(module, STR("INI_AUTHNZ")) || str_eq(module, STR(JAVA_PACKAGE "IniShiroRealmModule"))) return true;
+    bool is_kerberos =
+        str_eq(module, STR("KERBEROS5_AUTHN")) || str_eq(module, STR(JAVA_PACKAGE "Kerberos5ShiroRealmModule"));
+    return a->kerberos && is_kerberos;
+}
+
+static int open_kerberos(struct auth *a, const struct flags *f, struct buf *err_text)
+{
+    const char *keytab = flag_text(f, FLAG_kerberos_server_keytab);
+    const char *principal = flag_text(f, FLAG_kerberos_server_principal);
+    struct buf why = { 0 };
+    if (!keytab) return refuse(FLAG_kerberos_server_keytab, "is needed with NEGOTIATE", err_text);
+    if (!principal) return refuse(FLAG_kerberos_server_principal, "is needed with NEGOTIATE", err_text);
+    int err = kerberos_new(keytab, principal, flag_bool(f, FLAG_kerberos_debug), &a->kerberos, &why);
+    if (err) (void)refuse(FLAG_kerberos_server_keytab, buf_cstr(&why), err_text);
+    buf_release(&why);
+    return err;
+}
+
+/* Ignoring one of these flags would give access to somebody whom the operator wants to keep out. */
+static int read_flags(struct auth *a, const struct flags *f, struct buf *err_text)
+{
+    uint32_t n;
+    const struct str *realms = flag_list(f, FLAG_shiro_realm_modules, &n);
+    bool negotiates = str_eq(flag_str(f, FLAG_http_authentication_mechanism), STR("NEGOTIATE"));
+    if (negotiates && open_kerberos(a, f, err_text) != 0) return ERR_INVALID;
+    for (uint32_t i = 0; i < n; i++)
+        if (!is_known_realm(a, realms[i]))
+            return refuse(FLAG_shiro_realm_modules, "can be INI_AUTHNZ and, with NEGOTIATE, KERBEROS5_AUTHN", err_text);
+    if (flag_text(f, FLAG_shiro_after_auth_filter))
+        return refuse(FLAG_shiro_after_auth_filter, "a Java class can't run here", err_text);
+    a->path = flag_text(f, FLAG_shiro_ini_path);
+    if (!a->path) return refuse(FLAG_shiro_ini_path, "is needed with -http_authentication_mechanism", err_text);
+    if (strncmp(a->path, "file:", 5) == 0) a->path += 5;
+    if (matcher_find(flag_str(f, FLAG_shiro_credentials_matcher), &a->matcher) != 0)
+        return refuse(FLAG_shiro_credentials_matcher, "there is no such matcher here", err_text);
+    return 0;
+}
+
+/* ---------------- the file ---------------- */
+
+struct reload {
+    uv_work_t req;
+    struct auth *auth;
+    struct accounts *accounts;
+    struct buf err_text;
+};
+
+/* Runs at the start, and later in the pool. */
+static int read_accounts(const struct auth *a, struct accounts **ret, struct buf *err_text)
+{
+    struct buf text = { 0 };
+    int err = settings_read_file(a->path, &text, NULL);
+    if (err) {
+        buf_addf(err_text, "can't read %s: %s", a->path, err_str(err));
+    } else {
+        struct buf why = { 0 };
+        const struct matcher *passwords = a->kerberos ? NULL : &a->matcher;
+        err = accounts_read((struct str){ buf_cstr(&text), (uint32_t)text.len }, passwords, ret, &why);
+        if (err) buf_addf(err_text, "%s: %s", a->path, buf_cstr(&why));
+        buf_release(&why);
+    }
+    buf_release(&text);
+    return err;
+}
+
+static void use(struct auth *a, struct accounts *accounts)
+{
+    accounts_free(a->accounts);
+    a->accounts = accounts;
+    logins_forget(a);
+    logline(LOG_INFO, "users-read", "file=%s users=%u", log_value(str_c(a->path)).text, accounts_count(accounts));
+}
+
+static void reload_in_pool(uv_work_t *req)
+{
+    struct reload *r = req->data;
+    (void)read_accounts(r->auth, &r->accounts, &r->err_text);
+}
+
+static void on_reloaded(uv_work_t *req, int status)
+{
+    (void)status;
+    struct reload *r = req->data;
+    struct auth *a = r->auth;
+    if (r->accounts)
+        use(a, r->accounts);
+    else
+        logline(LOG_ERROR, "users-kept", "reason=%s", log_value(str_c(buf_cstr(&r->err_text))).text);
+    buf_release(&r->err_text);
+    free(r);
+    a->reloading = false;
+    if (a->reload_again) auth_reload(a);
+}
+
+void auth_reload(struct auth *a)
+{
+    audit_reopen(a->audit);
+    a->reload_again = a->reloading;
+    if (!a->on || a->reloading) return;
+    a->reloading = true;
+    struct reload *r = xcalloc(1, sizeof(*r));
+    r->auth = a;
+    r->req.data = r;
+    int rv = uv_queue_work(a->loop, &r->req, reload_in_pool, on_reloaded);
+    assert(rv == 0);
+}
+
+static int open_audit(struct auth *a, const struct flags *f, struct stats *stats, struct buf *err_text)
+{
+    uint32_t n;
+    struct str bad;
+    const struct str *networks = flag_list(f, FLAG_trusted_proxies, &n);
+    if (proxies_init(&a->proxies, networks, n, &bad) != 0) {
+        buf_addf(err_text, "flag -trusted_proxies: '%.*s' is not an address or a network", STR_ARG(bad));
+        return ERR_INVALID;
+    }
+    return audit_new(a->loop, flag_text(f, FLAG_audit_log), stats, &a->audit, err_text);
+}
+
+int auth_new(uv_loop_t *loop, const struct flags *flags, struct stats *stats, struct auth **ret, struct buf *err_text)
+{
+    struct auth *a = xcalloc(1, sizeof(*a));
+    *ret = a;
+    a->loop = loop;
+    a->on = !str_eq(flag_str(flags, FLAG_http_authentication_mechanism), STR("NONE"));
+    a->failures = stats_int(stats, "shiro_authorization_failures");
+    a->bad_requests = stats_int(stats, "shiro_bad_requests");
+    int err = open_audit(a, flags, stats, err_text);
+    if (err || !a->on) return err;
+    int rv = uv_random(NULL, NULL, a->secret, sizeof(a->secret), 0, NULL);
+    assert(rv == 0);
+    struct accounts *accounts;
+    if (read_flags(a, flags, err_text) != 0) return ERR_INVALID;
+    if (read_accounts(a, &accounts, err_text) != 0) return ERR_INVALID;
+    use(a, accounts);
+    return 0;
+}
+
+void auth_free(struct auth *a)
+{
+    if (!a) return;
+    logins_forget(a);
+    accounts_free(a->accounts);
+    kerberos_free(a->kerberos);
+    proxies_release(&a->proxies);
+    audit_free(a->audit);
+    free(a);
+}
+
+struct ip auth_client(const struct auth *a, const struct http_request *r)
+{
+    return a ? proxies_client(&a->proxies, r) : addr_ip(&r->peer);
+}
+
+bool auth_is_proxy(struct ip ip, void *auth)
+{
+    return proxies_trust(&((const struct auth *)auth)->proxies, ip);
+}
+
+struct audit *auth_audit(const struct auth *a)
+{
+    return a ? a->audit : NULL;
+}
+
+bool auth_is_on(const struct auth *a)
+{
+    return a && a->on;
+}
+
+/* ---------------- decisions ---------------- */
+
+static enum auth_verdict need_login(const struct auth *a, struct buf *why)
+{
+    buf_addf(why, "Log in first: this needs a %s.", a->kerberos ? "Kerberos ticket" : "user and a password");
+    return AUTH_LOGIN;
+}
+
+static enum auth_verdict deny(struct auth *a)
+{
+    stat_add(a->failures, 1);
+    return AUTH_DENIED;
+}
+
+static enum auth_verdict check_job(struct auth *a, struct str user, const struct method *m, const void *args,
+                                   struct buf *why)
+{
+    const struct api_job_key *job = method_job(m, args);
+    if (!job_key_valid(job)) {
+        stat_add(a->bad_requests, 1);
+        buf_adds(why, "Missing or invalid job key from request.");
+        return AUTH_NO_JOB;
+    }
+    struct str wanted[] = { STR("thrift.AuroraSchedulerManager"), str_c(m->idl->name), job->role, job->environment,
+                            job->name };
+    if (accounts_allow(a->accounts, user, wanted, 5)) return AUTH_ALLOWED;
+    struct arena arena = { 0 };
+    buf_addf(why, "Subject %.*s is not permitted to JobScopedRpcPermission{rpc=%s, permittedJob=%s}.", STR_ARG(user),
+             m->idl->name, job_key_java(job, &arena).p);
+    arena_release(&arena);
+    return deny(a);
+}
+
+static enum auth_verdict check_admin(struct auth *a, struct str user, const struct method *m, struct buf *why)
+{
+    struct str wanted[] = { STR("thrift.AuroraAdmin"), str_c(m->idl->name) };
+    if (accounts_allow(a->accounts, user, wanted, 2)) return AUTH_ALLOWED;
+    buf_addf(why, "Subject %.*s lacks permission UnscopedRpcPermission{domain=thrift.AuroraAdmin, rpc=%s}",
+             STR_ARG(user), m->idl->name);
+    return deny(a);
+}
+
+enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args, struct buf *why)
+{
+    if (!auth_is_on(a) || strcmp(m->idl->service, "ReadOnlyScheduler") == 0) return AUTH_ALLOWED;
+    if (!user.p) return need_login(a, why);
+    bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0;
+    return by_job ? check_job(a, user, m, args, why) : check_admin(a, user, m, why);
+}
+
+enum auth_verdict auth_page(struct auth *a, struct str user, const char *name, struct buf *why)
+{
+    struct str wanted[] = { STR("http"), str_c(name) };
+    if (!auth_is_on(a)) return AUTH_ALLOWED;
+    if (!user.p) return need_login(a, why);
+    if (accounts_allow(a->accounts, user, wanted, 2)) return AUTH_ALLOWED;
+    buf_addf(why, "Subject %.*s lacks permission http:%s", STR_ARG(user), name);
+    return deny(a);
+}

@@ -1,0 +1,47 @@
+#include "admin/api/http/elsewhere.h"
+
+#include "admin/server/cluster/schedulers.h"
+#include "core/base/buf.h"
+
+static void add_origins(const struct zk_endpoint *e, struct buf *out)
+{
+    buf_addf(out, " http://%s:%u", e->host, e->port);
+    if (e->https_port) buf_addf(out, " https://%s:%u", e->host, e->https_port);
+}
+
+void elsewhere_write(const struct lead *lead, struct buf *out)
+{
+    const struct schedulers_list *l = lead ? lead_others(lead) : NULL;
+    for (uint32_t i = 0; l && i < l->n_present; i++) add_origins(&l->v[i], out);
+}
+
+static const char *next_word(struct buf *words, char **rest)
+{
+    if (!*rest) buf_cstr(words);
+    return strtok_r(*rest ? NULL : (char *)words->data, " ", rest);
+}
+
+/* The addresses have no characters that JSON escapes (see zk_service_read). */
+void elsewhere_write_json(const struct lead *lead, struct buf *out)
+{
+    struct buf origins = { 0 };
+    elsewhere_write(lead, &origins);
+    char *rest = NULL;
+    const char *comma = "";
+    buf_addc(out, '[');
+    for (const char *w; (w = next_word(&origins, &rest)); comma = ",") buf_addf(out, "%s\"%s\"", comma, w);
+    buf_addc(out, ']');
+    buf_release(&origins);
+}
+
+bool elsewhere_is(const struct lead *lead, struct str origin)
+{
+    const struct schedulers_list *l = lead && origin.n ? lead_others(lead) : NULL;
+    struct buf origins = { 0 };
+    for (uint32_t i = 0; l && i < l->n; i++) add_origins(&l->v[i], &origins);
+    char *rest = NULL;
+    const char *w;
+    while ((w = next_word(&origins, &rest)) && !str_eq(str_c(w), origin)) continue;
+    buf_release(&origins);
+    return w != NULL;
+}

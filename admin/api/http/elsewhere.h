@@ -1,0 +1,17 @@
+/* A web page whose scheduler is gone asks the others who leads, and goes on there. Browsers allow that only if both
+ * sides name each other: the page's Content-Security-Policy the schedulers, and their answers the page's origin. */
+#ifndef AURORA_ADMIN_API_HTTP_ELSEWHERE_H
+#define AURORA_ADMIN_API_HTTP_ELSEWHERE_H
+
+#include "admin/server/cluster/lead.h"
+
+/* lead may be NULL: there are no others. */
+
+/* Appends " http://host:port" for each of the other schedulers, and " https://host:port" if it has -https_port. */
+void elsewhere_write(const struct lead *lead, struct buf *out);
+/* The same as a JSON array. */
+void elsewhere_write_json(const struct lead *lead, struct buf *out);
+/* Whether the origin is that of another scheduler, which may be gone. */
+bool elsewhere_is(const struct lead *lead, struct str origin);
+
+#endif

@@ -1,0 +1,367 @@
+#include "admin/api/http/endpoints.h"
+
+#include "admin/server/cluster/lead.h"
+#include "admin/server/cluster/peers.h"
+#include "admin/server/config/settings.h"
+#include "admin/api/http/assets.h"
+#include "admin/api/http/elsewhere.h"
+#include "admin/server/process/metrics.h"
+#include "core/base/err.h"
+#include "core/base/logline.h"
+#include "log/stream.h"
+#include "mesos/driver.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define GET "HEAD, GET, OPTIONS"
+#define POST "POST, OPTIONS"
+#define ANY "HEAD, DELETE, POST, GET, OPTIONS, PUT"
+
+const struct route endpoint_routes[] = {
+    { "/", GET, page_index, "text/html", 0, "this list of pages", NULL },
+    { "/index.html", GET, page_index, "text/html", 0, NULL, NULL },
+    { "/scheduler", GET, page_ui, TYPE_HTML, LINK, "the web interface", NULL },
+    { "/scheduler/", GET, page_ui, NULL, 0, NULL, NULL },
+    { "/updates", GET, page_ui, TYPE_HTML, LINK, "job updates, in the web interface", NULL },
+    { "/updates/", GET, page_ui, NULL, 0, NULL, NULL },
+    { "/graphview", GET, page_ui, TYPE_HTML, LINK, "statistics as curves", NULL },
+    { "/graphview/", GET, page_ui, NULL, 0, NULL, NULL },
+    { "/assets/", GET, page_asset, NULL, 0, "the files of the web interface", NULL },
+    { "/agents", GET, page_agents, TYPE_HTML, STORAGE | LINK, "agents, their attributes and maintenance mode", NULL },
+    { "/slaves", GET, page_agents, TYPE_HTML, STORAGE, NULL, NULL },
+    { "/offers", GET, page_offers, TYPE_JSON, STORAGE | LINK, "offers from Mesos that are held", "[]" },
+    { "/pendingtasks", GET, page_pendingtasks, TYPE_JSON, STORAGE | LINK, "pending tasks, and why they wait", "[]" },
+    { "/state", GET, page_state, TYPE_JSON, STORAGE | LINK, "active tasks by agent",
+      "{\"taskConfigs\":{},\"agents\":{}}" },
+    { "/cron", GET, page_cron, TYPE_JSON, STORAGE | LINK, "the schedules of cron jobs", "{\"scheduled\":{}}" },
+    { "/tiers", GET, page_tiers, TYPE_JSON, LINK, "the tiers", NULL },
+    { "/maintenance", GET, page_maintenance, TYPE_JSON, STORAGE | LINK,
+      "hosts in maintenance, and tasks that they still have", NULL },
+    { "/massfailure", "HEAD, POST, GET, OPTIONS", page_massfailure, TYPE_JSON, STORAGE | LINK,
+      "tasks that wait because of a mass failure; POST confirms it", NULL },
+    { "/quotas", GET, page_quotas, TYPE_JSON, STORAGE | LINK, "quotas (?role=)", NULL },
+    { "/utilization", GET, page_utilization, TYPE_HTML, STORAGE | LINK,
+      "resources that tasks use, by kind, role and job", NULL },
+    { "/utilization/", GET, page_utilization, TYPE_HTML, STORAGE, NULL, NULL },
+    { "/mname", ANY, page_mname, TYPE_BYTES, STORAGE, "how to use /mname/", NULL },
+    { "/mname/", ANY, page_mname, TYPE_BYTES, STORAGE,
+      "leads to the HTTP port of a task: /mname/ROLE/ENVIRONMENT/JOB/INSTANCE/PATH", NULL },
+    { "/structdump", GET, page_dump_usage, TYPE_HTML, 0, "how to use the next two", NULL },
+    { "/structdump/task/", GET, page_dump_task, TYPE_HTML, STORAGE, "a task as it is stored: /structdump/task/ID",
+      NULL },
+    { "/structdump/cron/", GET, page_dump_cron, TYPE_HTML, STORAGE,
+      "a cron job as it is stored: /structdump/cron/ROLE/ENVIRONMENT/JOB", NULL },
+    { "/api/v1", GET, page_methods, TYPE_JSON, LINK, "methods of the RPC", NULL },
+    { "/api/v1/openapi.json", GET, page_openapi, TYPE_JSON, LINK, "the same for code generators (OpenAPI 3)", NULL },
+    { "/api/v1/events", "GET, OPTIONS", page_events, "text/event-stream", LINK,
+      "changes as they happen (docs/events.md)", NULL },
+    { "/api/v1/cluster", GET, page_cluster, TYPE_JSON, STORAGE | LINK, "the cluster at a glance", NULL },
+    { "/api/v1/history", GET, page_history, TYPE_JSON, LINK, "tasks in the last 24 hours (?since=MS&points=N)", NULL },
+    { "/api/v1/targets", GET, page_targets, TYPE_JSON, STORAGE | LINK, "ports of running tasks, for Prometheus", NULL },
+    { "/api/v1/output", "GET, OPTIONS", page_output, TYPE_JSON, STORAGE, "what a task prints (?task=ID&file=stdout)",
+      NULL },
+    { "/api/v1/files", "GET, OPTIONS", page_files, TYPE_JSON, STORAGE, "the files of a task (?task=ID&path=FOLDER)",
+      NULL },
+    { "/api/v1/usage", "GET, OPTIONS", page_usage, TYPE_JSON, STORAGE, "what a task uses (?task=ID)", NULL },
+    { "/api/v1/download", "GET, OPTIONS", page_download, TYPE_JSON, STORAGE, "a file of a task (?task=ID&file=NAME)",
+      NULL },
+    { "/apibeta", GET, page_apibeta, NULL, 0, "leads to /apihelp/index.html", NULL },
+    { "/apihelp/index.html", GET, page_apihelp, TYPE_HTML, LINK, "methods of the RPC, for people", NULL },
+    { "/health", GET, page_health, TYPE_TEXT, LINK, "OK if the process answers", NULL },
+    { "/healthz", GET, page_health, TYPE_TEXT, 0, NULL, NULL },
+    { "/leaderhealth", GET, page_leaderhealth, TYPE_TEXT, LINK, "whether this scheduler leads", NULL },
+    { "/replica", GET, page_replica, TYPE_JSON, LINK, "this scheduler's replica of the log", NULL },
+    { "/services", GET, page_services, TYPE_JSON, LINK, "state of the scheduler's services", NULL },
+    { "/vars", GET, page_vars, TYPE_TEXT, LINK, "statistics", NULL },
+    { "/vars.json", GET, page_vars_json, TYPE_JSON, LINK, "statistics as JSON", NULL },
+    { "/metrics", GET, page_metrics, TYPE_METRICS, LINK, "statistics for Prometheus (docs/monitoring.md)", NULL },
+    { "/graphdata/", GET, page_graphdata, TYPE_JSON, LINK, "time series (?metrics=a,b&since=MS)", NULL },
+    { "/graphdata", GET, page_graphdata, TYPE_JSON, 0, NULL, NULL },
+    { "/threads", GET, page_threads, TYPE_TEXT, LINK, "threads of the process", NULL },
+    { "/contention", GET, page_contention, TYPE_TEXT, LINK, "threads that wait for a disk", NULL },
+    { "/logconfig", "HEAD, POST, GET, OPTIONS", page_logconfig, TYPE_HTML, LINK, "level of the log", NULL },
+    { "/quitquitquit", POST, page_quit, TYPE_TEXT, 0, "ends the scheduler in order; another one takes over", NULL },
+    { "/abortabortabort", POST, page_abort, TYPE_TEXT, 0, "ends the scheduler at once", NULL },
+    { "/login", GET, page_login, TYPE_TEXT, 0, "asks a browser for a password, and leads to the web interface", NULL },
+};
+const size_t endpoint_n_routes = sizeof(endpoint_routes) / sizeof(endpoint_routes[0]);
+
+const struct route *endpoint_find(struct str path, struct str *rest)
+{
+    for (size_t i = 0; i < endpoint_n_routes; i++) {
+        const struct route *r = &endpoint_routes[i];
+        uint32_t n = (uint32_t)strlen(r->path);
+        bool is_folder = n > 1 && r->path[n - 1] == '/';
+        if (is_folder ? path.n < n : path.n != n) continue;
+        if (memcmp(path.p, r->path, n) != 0) continue;
+        *rest = (struct str){ path.p + n, path.n - n };
+        return r;
+    }
+    return NULL;
+}
+
+struct str next_part(struct str *path)
+{
+    const char *slash = path->n ? memchr(path->p, '/', path->n) : NULL;
+    struct str part = { path->p, slash ? (uint32_t)(slash - path->p) : path->n };
+    uint32_t used = part.n + (slash ? 1 : 0);
+    *path = (struct str){ path->p + used, path->n - used };
+    return part;
+}
+
+/* ---------------- the web interface ---------------- */
+
+static void serve_asset(struct page *p, struct str name, const char *others)
+{
+    p->taken = assets_respond(p->request, name, others);
+    if (p->taken) return;
+    p->status = 404;
+    p->content_type = TYPE_TEXT;
+    buf_adds(p->out, "Not Found\n");
+}
+
+void page_ui(struct page *p)
+{
+    struct buf others = { 0 };
+    elsewhere_write(p->view->lead, &others);
+    serve_asset(p, STR("index.html"), buf_cstr(&others));
+    buf_release(&others);
+}
+
+void page_asset(struct page *p)
+{
+    serve_asset(p, p->rest, "");
+}
+
+/* A page that a browser can open to be asked for a password. */
+void page_login(struct page *p)
+{
+    struct site *s = p->site;
+    if (auth_is_on(s->c.auth) && !p->user.p) {
+        p->taken = true;
+        gate_ask_login(s->gate, p->request, "Log in, please.\n");
+        return;
+    }
+    p->status = 303;
+    buf_adds(&p->location, "/scheduler");
+}
+
+/* ---------------- HTML ---------------- */
+
+void html_escape(struct str s, struct buf *out)
+{
+    for (uint32_t i = 0; i < s.n; i++) {
+        switch (s.p[i]) {
+        case '<':
+            buf_adds(out, "&lt;");
+            break;
+        case '>':
+            buf_adds(out, "&gt;");
+            break;
+        case '&':
+            buf_adds(out, "&amp;");
+            break;
+        case '"':
+            buf_adds(out, "&quot;");
+            break;
+        case '\'':
+            buf_adds(out, "&#39;");
+            break;
+        default:
+            buf_addc(out, s.p[i]);
+        }
+    }
+}
+
+void html_begin(struct buf *out, const char *title, const char *heading)
+{
+    buf_adds(out, "<!DOCTYPE html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><title>");
+    html_escape(str_c(title), out);
+    buf_adds(out, "</title>\n<style>body{font:14px sans-serif;margin:2em}table{border-collapse:collapse}"
+                  "td,th{border:1px solid #ccc;padding:.3em .6em;text-align:left}</style></head><body>\n<h1>");
+    html_escape(str_c(heading), out);
+    buf_adds(out, "</h1>\n");
+}
+
+void html_page(struct page *p, const char *title, const char *heading)
+{
+    struct buf text = { 0 };
+    buf_addf(&text, "Aurora %.*s %s", STR_ARG(p->view->settings->sched.cluster_name), title);
+    html_begin(p->out, buf_cstr(&text), heading);
+    buf_release(&text);
+}
+
+void html_end(struct buf *out)
+{
+    buf_adds(out, "</body></html>\n");
+}
+
+void page_index(struct page *p)
+{
+    struct buf title = { 0 };
+    buf_addf(&title, "Aurora scheduler %.*s", STR_ARG(p->view->settings->sched.cluster_name));
+    html_begin(p->out, buf_cstr(&title), buf_cstr(&title));
+    buf_release(&title);
+    buf_addf(p->out, "<p>%s</p>\n<table>\n", p->view->state);
+    for (size_t i = 0; i < endpoint_n_routes; i++) {
+        const struct route *r = &endpoint_routes[i];
+        if (!(r->traits & LINK)) continue;
+        buf_addf(p->out, "<tr><td><a href=\"%s\">%s</a></td><td>", r->path, r->path);
+        html_escape(str_c(r->about), p->out);
+        buf_adds(p->out, "</td></tr>\n");
+    }
+    buf_adds(p->out, "</table>\n");
+    html_end(p->out);
+}
+
+/* ---------------- health ---------------- */
+
+void page_health(struct page *p)
+{
+    buf_adds(p->out, "OK\n");
+}
+
+static enum lead_who who_leads(const struct view *v)
+{
+    if (v->lead) return lead_who(v->lead, NULL);
+    return v->is_active ? LEAD_US : LEAD_NOBODY;
+}
+
+void page_leaderhealth(struct page *p)
+{
+    static const struct {
+        int status;
+        const char *text;
+    } answers[] = { [LEAD_US] = { 200, "This is the leading scheduler." },
+                    [LEAD_NOBODY] = { 502, "There is no leading scheduler or the leader is unknown." },
+                    [LEAD_OTHER] = { 503, "Another instance is the leading scheduler." } };
+    enum lead_who who = who_leads(p->view);
+    p->status = answers[who].status;
+    buf_addf(p->out, "Current status: %s\n\n", answers[who].text);
+    buf_adds(p->out, "This endpoint can indicate to a load balancer which among a group of schedulers is leading.\n\n"
+                     "The response codes are:\n");
+    buf_addf(p->out, "200: %s\n503: %s\n502: %s", answers[LEAD_US].text, answers[LEAD_OTHER].text,
+             answers[LEAD_NOBODY].text);
+}
+
+/* How far this replica is; `lag` counts positions that are not applied yet. */
+void page_replica(struct page *p)
+{
+    const struct view *v = p->view;
+    struct zk_endpoint leader;
+    uint64_t begin = log_begin(v->log);
+    buf_addf(p->out, "{\"state\":\"%s\",\"leader\":", v->state);
+    if (v->lead && lead_who(v->lead, &leader) != LEAD_NOBODY) {
+        buf_adds(p->out, "{\"host\":");
+        json_write_string(p->out, str_c(leader.host), JSON_GSON);
+        buf_addf(p->out, ",\"port\":%u}", leader.port);
+    } else {
+        buf_adds(p->out, "null");
+    }
+    buf_addf(p->out, ",\"quorum\":%lld,\"members\":%u,\"votes\":%s", (long long)v->quorum,
+             v->peers ? peers_members(v->peers) : 1, log_votes(v->log) ? "true" : "false");
+    buf_addf(p->out, ",\"begin\":%llu,\"known\":%llu,\"heard\":%llu,\"lag\":%llu}", (unsigned long long)begin,
+             (unsigned long long)log_known(v->log, begin), (unsigned long long)log_heard(v->log),
+             (unsigned long long)stream_lag(v->stream));
+}
+
+static void write_service(struct buf *out, const char *name, bool runs)
+{
+    buf_addf(out, "{\"name\":\"%s\",\"state\":\"%s\"}", name, runs ? "RUNNING" : "NEW");
+}
+
+void page_services(struct page *p)
+{
+    const struct view *v = p->view;
+    buf_addc(p->out, '[');
+    write_service(p->out, "HttpServer", true);
+    buf_addc(p->out, ',');
+    write_service(p->out, "LogStorage", v->has_storage);
+    buf_addc(p->out, ',');
+    write_service(p->out, "SchedulerDriver", v->driver && driver_connected(v->driver));
+    buf_addc(p->out, ']');
+}
+
+/* ---------------- statistics ---------------- */
+
+void page_vars(struct page *p)
+{
+    struct site *s = p->site;
+    /* The body is about as long as the last one. Growing it bit by bit would copy it many times. */
+    buf_reserve(p->out, s->vars_bytes + s->vars_bytes / 8);
+    stats_write_vars(s->c.stats, p->out);
+    s->vars_bytes = p->out->len;
+}
+
+void page_vars_json(struct page *p)
+{
+    struct buf value = { 0 };
+    bool pretty = query_param(p->request->query, "pretty", &value) == 0 &&
+                  (value.len == 0 || strcmp(buf_cstr(&value), "true") == 0);
+    buf_release(&value);
+    stats_write_json(p->site->c.stats, p->out, pretty);
+}
+
+static void bad_graph(struct page *p, const char *what, struct str which)
+{
+    struct buf text = { 0 };
+    buf_addf(&text, "%s %.*s", what, STR_ARG(which));
+    p->status = 500; /* as in Aurora */
+    buf_adds(p->out, "{\"error\":");
+    json_write_string(p->out, (struct str){ buf_cstr(&text), (uint32_t)text.len }, JSON_GSON);
+    buf_addc(p->out, '}');
+    buf_release(&text);
+}
+
+static bool read_since(struct page *p, int64_t *ret)
+{
+    struct buf text = { 0 };
+    *ret = 0;
+    bool ok = true;
+    if (query_param(p->request->query, "since", &text) == 0) {
+        char *end;
+        const char *z = buf_cstr(&text);
+        errno = 0;
+        *ret = strtoll(z, &end, 10);
+        ok = !errno && end != z && !*end;
+        if (!ok) bad_graph(p, "Not a time in milliseconds:", (struct str){ z, (uint32_t)text.len });
+    }
+    buf_release(&text);
+    return ok;
+}
+
+void page_graphdata(struct page *p)
+{
+    struct buf metrics = { 0 };
+    int64_t since;
+    if (query_param(p->request->query, "metrics", &metrics) != 0) {
+        stats_write_series_names(p->site->c.stats, p->out);
+    } else if (read_since(p, &since)) {
+        struct str unknown = { 0 };
+        struct str names = { buf_cstr(&metrics), (uint32_t)metrics.len };
+        int err = stats_write_graph(p->site->c.stats, names, since, p->out, &unknown);
+        if (err == ERR_NOT_FOUND)
+            bad_graph(p, "Unknown metric", unknown);
+        else if (err)
+            bad_graph(p, "Too many metrics:", names);
+    }
+    buf_release(&metrics);
+}
+
+/* ---------------- shutting down ---------------- */
+
+void page_quit(struct page *p)
+{
+    buf_adds(p->out, "Notifying quit listener.");
+    p->site->c.quit(p->site->c.arg);
+}
+
+void page_abort(struct page *p)
+{
+    page_record(p->site, p->request, p->user, "/abortabortabort", p->status);
+    audit_flush(auth_audit(p->site->c.auth));
+    logline(LOG_ERROR, "aborting", "reason=/abortabortabort");
+    _exit(0);
+}

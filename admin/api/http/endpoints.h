@@ -1,0 +1,125 @@
+/* The pages: everything that is served over HTTP except the RPC. One table says path, methods and handler; routing,
+ * 405, OPTIONS and the index page follow from it. A POST to /name needs the permission http:name. Only for
+ * admin/api/http. */
+#ifndef AURORA_ADMIN_API_HTTP_ENDPOINTS_H
+#define AURORA_ADMIN_API_HTTP_ENDPOINTS_H
+
+#include "admin/api/http/gate.h"
+#include "admin/api/http/site.h"
+#include "admin/api/rpc/exchange.h"
+
+struct site {
+    struct site_config c;
+    struct gate *gate;
+    size_t vars_bytes; /* length of the last /vars */
+};
+
+/* What a handler gets. It appends the body and may change status (200) and type. */
+struct page {
+    struct site *site;
+    const struct view *view;
+    struct http_request *request;
+    struct str user; /* unset: nobody has logged in */
+    struct str rest; /* of the path, after that of a route which ends in /; decoded */
+    int status;
+    const char *content_type;
+    struct buf *out;
+    struct buf location; /* of a redirect */
+    bool taken;          /* the handler will answer by itself */
+};
+
+enum route_trait {
+    STORAGE = 1, /* only for a scheduler that leads; the page waits until what it shows is durable */
+    LINK = 2,    /* the index page links to it */
+};
+
+struct route {
+    const char *path;    /* one that ends in / also serves everything below it */
+    const char *methods; /* as in the header Allow */
+    void (*handler)(struct page *p);
+    const char *content_type;
+    unsigned traits;   /* enum route_trait */
+    const char *about; /* what it answers; NULL: the same as the route before it, or an old name of it */
+    const char *idle;  /* of STORAGE, the answer of a scheduler that does not lead; NULL: status 500, as in Aurora */
+};
+
+extern const struct route endpoint_routes[];
+extern const size_t endpoint_n_routes;
+
+/* The route of a decoded path, or NULL. *rest is what follows its own path. */
+const struct route *endpoint_find(struct str path, struct str *rest);
+
+/* Writes the audit line of a POST to the path, before the answer. */
+void page_record(struct site *s, const struct http_request *r, struct str user, const char *path, int status);
+
+/* Sends the page once everything that it may show is durable. */
+void page_send_durable(struct site *s, struct exchange *x);
+
+/* Cuts off and returns the part of a path up to the next slash. */
+struct str next_part(struct str *path);
+
+/* ---- handlers: endpoints.c ---- */
+void page_login(struct page *p);
+void page_ui(struct page *p);
+void page_asset(struct page *p);
+void page_index(struct page *p);
+void page_health(struct page *p);
+void page_leaderhealth(struct page *p);
+void page_replica(struct page *p);
+void page_vars(struct page *p);
+void page_vars_json(struct page *p);
+void page_graphdata(struct page *p);
+void page_quit(struct page *p);
+void page_abort(struct page *p);
+void page_services(struct page *p);
+/* ---- endpoints_cluster.c ---- */
+void page_quotas(struct page *p);
+void page_utilization(struct page *p);
+void page_maintenance(struct page *p);
+void page_massfailure(struct page *p);
+/* ---- endpoints_mname.c ---- */
+void page_mname(struct page *p);
+/* ---- endpoints_state.c ---- */
+void page_agents(struct page *p);
+void page_offers(struct page *p);
+void page_pendingtasks(struct page *p);
+void page_state(struct page *p);
+void page_tiers(struct page *p);
+void page_cron(struct page *p);
+/* ---- endpoints_structdump.c ---- */
+void page_dump_usage(struct page *p);
+void page_dump_task(struct page *p);
+void page_dump_cron(struct page *p);
+/* ---- endpoints_process.c ---- */
+void page_threads(struct page *p);
+void page_contention(struct page *p);
+void page_logconfig(struct page *p);
+/* ---- endpoints_api.c ---- */
+void page_methods(struct page *p);
+void page_openapi(struct page *p);
+void page_apihelp(struct page *p);
+void page_apibeta(struct page *p);
+void page_events(struct page *p);
+/* ---- endpoints_overview.c ---- */
+void page_cluster(struct page *p);
+void page_history(struct page *p);
+/* ---- endpoints_metrics.c ---- */
+void page_metrics(struct page *p);
+void page_targets(struct page *p);
+/* ---- endpoints_sandbox.c ---- */
+void page_output(struct page *p);
+void page_files(struct page *p);
+void page_download(struct page *p);
+void page_usage(struct page *p);
+
+/* The methods of the RPC as a JSON array: name, service, doc, writes, permission, arguments. */
+void write_methods(struct buf *out);
+
+/* Appends text, escaped for HTML. */
+void html_escape(struct str s, struct buf *out);
+void html_begin(struct buf *out, const char *title, const char *heading);
+/* Begins a page "Aurora <cluster> <title>". */
+void html_page(struct page *p, const char *title, const char *heading);
+void html_end(struct buf *out);
+
+#endif

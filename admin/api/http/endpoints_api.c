@@ -1,0 +1,77 @@
+/* What the RPC offers, for programs (/api/v1) and for people (/apihelp). */
+#include "admin/api/http/elsewhere.h"
+#include "admin/api/http/endpoints.h"
+#include "admin/api/rpc/openapi.h"
+
+static void write_method(const struct method *m, struct buf *out)
+{
+    const struct tdesc *args = m->idl->args;
+    struct buf permission = { 0 };
+    method_permission(m, &permission);
+    buf_addf(out, "{\"name\":\"%s\",\"service\":\"%s\",\"writes\":%s,\"permission\":\"%s\",\"doc\":", m->idl->name,
+             m->idl->service, m->writes ? "true" : "false", buf_cstr(&permission));
+    json_write_string(out, str_c(m->idl->doc), JSON_PLAIN);
+    buf_adds(out, ",\"arguments\":[");
+    for (uint16_t i = 0; i < args->n_fields; i++) buf_addf(out, "%s\"%s\"", i ? "," : "", args->fields[i].name);
+    buf_adds(out, "]}");
+    buf_release(&permission);
+}
+
+void write_methods(struct buf *out)
+{
+    buf_addc(out, '[');
+    for (int i = 0; i < API_METHODS; i++) {
+        if (i) buf_addc(out, ',');
+        write_method(&method_table[i], out);
+    }
+    buf_addc(out, ']');
+}
+
+void page_methods(struct page *p)
+{
+    write_methods(p->out);
+}
+
+void page_openapi(struct page *p)
+{
+    openapi_write(p->out);
+}
+
+static void write_help(const struct method *m, struct buf *out)
+{
+    const struct tdesc *args = m->idl->args;
+    buf_addf(out, "<tr><td>%s</td><td>", m->idl->name);
+    for (uint16_t i = 0; i < args->n_fields; i++) buf_addf(out, "%s%s", i ? ", " : "", args->fields[i].name);
+    buf_adds(out, "</td><td>");
+    html_escape(str_c(m->idl->doc), out);
+    buf_adds(out, "</td></tr>\n");
+}
+
+void page_apihelp(struct page *p)
+{
+    html_page(p, "API", "Methods of the API");
+    buf_adds(p->out, "<p>POST /api/v1/&lt;method&gt; with a JSON object of arguments</p>\n"
+                     "<table>\n<tr><th>Method</th><th>Arguments</th><th></th></tr>\n");
+    for (int i = 0; i < API_METHODS; i++) write_help(&method_table[i], p->out);
+    buf_adds(p->out, "</table>\n");
+    html_end(p->out);
+}
+
+void page_apibeta(struct page *p)
+{
+    struct str host = http_request_header(p->request, "Host");
+    if (host.n) buf_addf(&p->location, "http://%.*s", STR_ARG(host));
+    buf_adds(&p->location, "/apihelp/index.html");
+    p->status = 303;
+}
+
+void page_events(struct page *p)
+{
+    struct http_header headers[CORS_HEADERS];
+    struct str origin = http_request_header(p->request, "Origin");
+    uint32_t n = calls_cors_headers(p->site->c.calls, headers);
+    if (!n && elsewhere_is(p->view->lead, origin))
+        headers[n++] = (struct http_header){ STR("Access-Control-Allow-Origin"), origin };
+    streams_serve(p->site->c.streams, p->request, headers, n);
+    p->taken = true;
+}

@@ -1,0 +1,458 @@
+/* /api/v1/cluster and /api/v1/history: a cluster at a glance. What needs the scheduler's state is written on the loop
+ * and has limits; the agents are written in the pool. */
+#include "admin/api/http/endpoints.h"
+
+#include "admin/server/cluster/peers.h"
+#include "admin/server/config/settings.h"
+#include "admin/api/events/digest.h"
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/placement/placement.h"
+#include "core/quota/quota.h"
+#include "core/store/image.h"
+#include "core/store/task.h"
+
+#include <stdlib.h>
+
+/* How old the list of agents may be. */
+#define AGENTS_MS 10000
+#define DAY_MS (INT64_C(24) * 3600 * 1000)
+#define POINTS 360
+
+static void add_string(struct buf *out, const char *name, struct str s)
+{
+    buf_adds(out, name);
+    text_json_string(out, s.p ? s : STR(""), false);
+}
+
+static void add_usage(struct buf *out, const char *name, struct usage u)
+{
+    buf_addf(out, "%s{\"cpus\":%.10g,\"ramMb\":%lld,\"diskMb\":%lld}", name, (double)u.cpus / 1000, (long long)u.ram_mb,
+             (long long)u.disk_mb);
+}
+
+/* ---------------- tasks ---------------- */
+
+static void write_tasks(const struct store *store, struct buf *out)
+{
+    bool any = false;
+    buf_adds(out, ",\"tasks\":{");
+    for (uint32_t i = 0; i < api_schedule_status_enum.n; i++) {
+        int32_t status = api_schedule_status_enum.values[i];
+        uint32_t n = store_status_count(store, (enum api_schedule_status)status);
+        if (n) buf_addf(out, "%s\"%s\":%u", any ? "," : "", api_schedule_status_enum.names[i], n);
+        any |= n > 0;
+    }
+    buf_addc(out, '}');
+}
+
+static struct api_job_key key_of(struct str job)
+{
+    struct api_job_key key = { .role = next_part(&job) };
+    key.environment = next_part(&job);
+    key.name = job;
+    return key;
+}
+
+/* A failing instance whose job was killed needs no attention. */
+static bool has_instance(struct str job, int32_t instance, void *store)
+{
+    struct api_job_key key = key_of(job);
+    const struct job *j = store_job(store, &key);
+    return j && store_job_instance(j, instance);
+}
+
+/* ---------------- offers and those who wait for them ---------------- */
+
+/* The most that an offer has of each resource, and which host offers it. Hosts that are drained do not count. */
+struct most {
+    const struct store *store;
+    struct usage free;
+    struct str cpus_host, ram_host, disk_host;
+    uint32_t n_offers;
+};
+
+static void take_most(int64_t amount, int64_t *most, struct str host, struct str *ret_host)
+{
+    if (amount <= *most) return;
+    *most = amount;
+    *ret_host = host;
+}
+
+/* Whether tasks may be placed there. */
+static bool is_open(const struct store *store, struct str host)
+{
+    const struct api_host_attributes *h = store_host(store, host);
+    return !h || !h->has_mode || (h->mode != API_MAINTENANCE_MODE_DRAINING && h->mode != API_MAINTENANCE_MODE_DRAINED);
+}
+
+static void look_at_offer(const struct offer *o, void *arg)
+{
+    struct most *m = arg;
+    milli sums[RES_KINDS] = { 0 };
+    m->n_offers++;
+    if (!is_open(m->store, o->hostname)) return;
+    for (uint32_t i = 0; i < o->n_resources; i++) sums[o->resources[i].kind] += o->resources[i].amount;
+    take_most(sums[RES_CPUS], &m->free.cpus, o->hostname, &m->cpus_host);
+    take_most(sums[RES_RAM_MB] / 1000, &m->free.ram_mb, o->hostname, &m->ram_host);
+    take_most(sums[RES_DISK_MB] / 1000, &m->free.disk_mb, o->hostname, &m->disk_host);
+}
+
+/* The largest groups of pending tasks so far. */
+struct waiting {
+    const struct store *store;
+    const struct most *most;
+    struct group {
+        uint32_t n_tasks;
+        struct buf json;
+    } groups[LIMIT_DIGEST_JOBS];
+    uint32_t n;
+};
+
+static void write_most(const struct most *m, struct str reason, struct buf *out)
+{
+    struct str host = m->cpus_host;
+    if (memmem(reason.p, reason.n, "RAM", 3)) host = m->ram_host;
+    if (memmem(reason.p, reason.n, "disk", 4)) host = m->disk_host;
+    if (!host.n) return;
+    add_usage(out, ",\"most\":", m->free);
+    out->len--; /* continue the object */
+    add_string(out, ",\"host\":", host);
+    buf_addc(out, '}');
+}
+
+static void write_group(const struct waiting *w, const struct pending_group *g, struct buf *out)
+{
+    const struct task *t = g->n_task_ids ? store_task(w->store, g->task_ids[0]) : NULL;
+    struct str reason = g->reason; /* "[a, b]" */
+    if (reason.n >= 2) reason = (struct str){ reason.p + 1, reason.n - 2 };
+    if (!t) return;
+    const struct api_job_key *job = task_job(t);
+    add_string(out, "{\"role\":", job->role);
+    add_string(out, ",\"environment\":", job->environment);
+    add_string(out, ",\"name\":", job->name);
+    buf_addf(out, ",\"tasks\":%u,\"since\":%lld,\"penaltyMs\":%lld", g->n_task_ids, (long long)task_last_event_ms(t),
+             (long long)g->penalty_ms);
+    add_string(out, ",\"reason\":", reason);
+    add_usage(out, ",\"needs\":", t->config->usage);
+    write_most(w->most, reason, out);
+    buf_addc(out, '}');
+}
+
+static void look_at_group(const struct pending_group *g, void *arg)
+{
+    struct waiting *w = arg;
+    struct group *least = &w->groups[w->n];
+    if (w->n == LIMIT_DIGEST_JOBS) {
+        least = w->groups;
+        for (uint32_t i = 1; i < w->n; i++)
+            if (w->groups[i].n_tasks < least->n_tasks) least = &w->groups[i];
+        if (least->n_tasks >= g->n_task_ids) return;
+    } else {
+        w->n++;
+    }
+    least->n_tasks = g->n_task_ids;
+    buf_reset(&least->json);
+    write_group(w, g, &least->json);
+}
+
+static int by_tasks(const void *a, const void *b)
+{
+    uint32_t x = ((const struct group *)a)->n_tasks, y = ((const struct group *)b)->n_tasks;
+    return (x < y) - (x > y);
+}
+
+static void write_waiting(const struct sched *sched, struct buf *out)
+{
+    struct most most = { .store = sched_store(sched) };
+    placement_each_offer(sched, look_at_offer, &most);
+    struct waiting *w = xcalloc(1, sizeof(*w));
+    w->store = sched_store(sched);
+    w->most = &most;
+    placement_each_group(sched, look_at_group, w);
+    qsort(w->groups, w->n, sizeof(*w->groups), by_tasks);
+    buf_addf(out, ",\"offers\":%u,\"waiting\":[", most.n_offers);
+    bool any = false;
+    for (uint32_t i = 0; i < w->n; i++) {
+        if (any && w->groups[i].json.len) buf_addc(out, ',');
+        any |= w->groups[i].json.len > 0;
+        buf_add(out, w->groups[i].json.data, w->groups[i].json.len);
+        buf_release(&w->groups[i].json);
+    }
+    buf_addc(out, ']');
+    free(w);
+}
+
+/* ---------------- roles ---------------- */
+
+struct roles {
+    const struct role **v;
+    uint32_t n, cap;
+};
+
+static bool add_role(const struct role *r, void *arg)
+{
+    struct roles *roles = arg;
+    ARRAY_GROW(roles->v, roles->n + 1, roles->cap);
+    roles->v[roles->n++] = r;
+    return true;
+}
+
+/* Those that use most of their quota first. */
+static int by_cpus(const void *a, const void *b)
+{
+    const struct role *x = *(const struct role *const *)a, *y = *(const struct role *const *)b;
+    int64_t mine = x->used[QUOTA_PROD_SHARED].cpus, other = y->used[QUOTA_PROD_SHARED].cpus;
+    return mine == other ? str_cmp(x->name, y->name) : mine < other ? 1 : -1;
+}
+
+static void write_roles(const struct store *store, struct buf *out)
+{
+    struct roles roles = { 0 };
+    store_each_role(store, add_role, &roles);
+    if (roles.n) qsort(roles.v, roles.n, sizeof(const struct role *), by_cpus);
+    buf_adds(out, ",\"roles\":[");
+    for (uint32_t i = 0; i < roles.n && i < LIMIT_DIGEST_JOBS; i++) {
+        const struct role *r = roles.v[i];
+        add_string(out, i ? ",{\"role\":" : "{\"role\":", r->name);
+        buf_addf(out, ",\"jobs\":%u,\"tasks\":%u", r->n_jobs, r->n_tasks);
+        add_usage(out, ",\"quota\":", quota_amount(store_quota(store, r->name)));
+        add_usage(out, ",\"used\":", r->used[QUOTA_PROD_SHARED]);
+        buf_addc(out, '}');
+    }
+    buf_addc(out, ']');
+    free(roles.v);
+}
+
+/* ---------------- the replicated log ---------------- */
+
+/* What the other replicas have acknowledged. One that misses earlier positions fetches them by itself. */
+static void write_replicas(const struct view *v, struct buf *out)
+{
+    uint64_t last = log_heard(v->log), position;
+    const char *pid;
+    last -= last > 0;
+    add_string(out, ",\"replicas\":[{\"address\":", v->settings->hostname);
+    buf_addf(out, ",\"self\":true,\"position\":%llu,\"behind\":0}", (unsigned long long)last);
+    for (unsigned i = 0; log_peer(v->log, i, &pid, &position); i++) {
+        const char *at = strchr(pid, '@');
+        add_string(out, ",{\"address\":", str_c(at ? at + 1 : pid));
+        buf_adds(out, ",\"self\":false,\"position\":");
+        if (position)
+            buf_addf(out, "%llu,\"behind\":%llu}", (unsigned long long)position,
+                     (unsigned long long)(last > position ? last - position : 0));
+        else
+            buf_adds(out, "null,\"behind\":null}");
+    }
+    buf_addc(out, ']');
+}
+
+/* ---------------- agents, in the pool ---------------- */
+
+struct overview {
+    struct exchange x; /* first */
+    struct site *site;
+    struct agents_waiter waiter;
+    struct image *image;
+    struct agent_list *agents; /* NULL: the master could not be asked */
+};
+
+/* The tasks that an agent has. */
+struct load {
+    struct str id, host;
+    const struct agent *agent; /* NULL: the master does not know it any more */
+    struct usage used;
+    uint32_t tasks;
+};
+
+struct loads {
+    struct load *v;
+    uint32_t n, cap;
+};
+
+static int by_agent(const void *a, const void *b)
+{
+    return str_cmp(((const struct load *)a)->id, ((const struct load *)b)->id);
+}
+
+static void add_load(struct loads *l, struct load load)
+{
+    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    l->v[l->n++] = load;
+}
+
+/* One for each agent and one for each task, which are then summed up. */
+static void sum_up(const struct overview *o, struct loads *l)
+{
+    for (uint32_t i = 0; o->agents && i < o->agents->n; i++) {
+        const struct agent *a = &o->agents->v[i];
+        add_load(l, (struct load){ .id = a->id, .host = a->host, .agent = a });
+    }
+    for (uint32_t i = 0; i < o->image->n; i++) {
+        const struct task *t = o->image->tasks[i];
+        if (t->slave_id.n && status_in(t->status, TASKS_SLAVE_ASSIGNED))
+            add_load(l,
+                     (struct load){ .id = t->slave_id, .host = t->slave_host, .used = t->config->usage, .tasks = 1 });
+    }
+    if (l->n) qsort(l->v, l->n, sizeof(*l->v), by_agent);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < l->n; i++) {
+        struct load *to = n ? &l->v[n - 1] : NULL, from = l->v[i];
+        if (!to || !str_eq(to->id, from.id)) {
+            l->v[n++] = from;
+            continue;
+        }
+        if (from.agent) to->agent = from.agent;
+        usage_add(&to->used, from.used, 1);
+        to->tasks += from.tasks;
+    }
+    l->n = n;
+}
+
+static int by_host(const void *a, const void *b)
+{
+    return str_cmp(((const struct api_host_attributes *)a)->host, ((const struct api_host_attributes *)b)->host);
+}
+
+/* Hosts in maintenance, by name. */
+static struct api_host_attributes *find_maintenance(const struct api_snapshot *s, uint32_t *ret_n)
+{
+    struct api_host_attributes *v = xcalloc(s->n_host_attributes + 1, sizeof(*v));
+    *ret_n = 0;
+    for (uint32_t i = 0; i < s->n_host_attributes; i++)
+        if (s->host_attributes[i].has_mode && s->host_attributes[i].mode != API_MAINTENANCE_MODE_NONE)
+            v[(*ret_n)++] = s->host_attributes[i];
+    if (*ret_n) qsort(v, *ret_n, sizeof(*v), by_host);
+    return v;
+}
+
+static void write_known_agent(const struct agent *a, struct buf *out)
+{
+    buf_addf(out, ",\"active\":%s,\"total\":{\"cpus\":%.10g,\"ramMb\":%.0f,\"diskMb\":%.0f},\"attributes\":{",
+             a->active ? "true" : "false", a->cpus, a->ram_mb, a->disk_mb);
+    for (const struct agent_attribute *t = a->attributes; t; t = t->next) {
+        if (t != a->attributes) buf_addc(out, ',');
+        text_json_string(out, t->name, false);
+        add_string(out, ":", t->value);
+    }
+    buf_addc(out, '}');
+}
+
+static void write_agent(const struct load *l, const char *mode, bool has_list, struct buf *out)
+{
+    add_string(out, "{\"id\":", l->id);
+    add_string(out, ",\"host\":", l->host);
+    buf_addf(out, ",\"mode\":\"%s\",\"tasks\":%u", mode, l->tasks);
+    add_usage(out, ",\"used\":", l->used);
+    if (l->agent)
+        write_known_agent(l->agent, out);
+    else
+        buf_addf(out, ",\"active\":%s,\"total\":null,\"attributes\":{}", has_list ? "false" : "true");
+    buf_addc(out, '}');
+}
+
+static void write_agents(struct exchange *x)
+{
+    struct overview *o = (struct overview *)x;
+    struct buf *out = &x->answer.body;
+    struct loads l = { 0 };
+    uint32_t n;
+    struct api_host_attributes *hosts = find_maintenance(&o->image->rest, &n);
+    sum_up(o, &l);
+    buf_adds(out, ",\"agents\":[");
+    for (uint32_t i = 0; i < l.n; i++) {
+        struct api_host_attributes key = { .host = l.v[i].host };
+        const struct api_host_attributes *h = n ? bsearch(&key, hosts, n, sizeof(*hosts), by_host) : NULL;
+        if (i) buf_addc(out, ',');
+        write_agent(&l.v[i], tenum_name(&api_maintenance_mode_enum, h ? (int32_t)h->mode : API_MAINTENANCE_MODE_NONE),
+                    o->agents, out);
+    }
+    buf_adds(out, "]}");
+    free(hosts);
+    free(l.v);
+    exchange_compress(x);
+}
+
+/* ---------------- the whole ---------------- */
+
+static void free_overview(struct exchange *x)
+{
+    struct overview *o = (struct overview *)x;
+    image_unref(o->image);
+    agents_return(o->agents);
+    free(o);
+}
+
+static void on_written(struct exchange *x)
+{
+    page_send_durable(((struct overview *)x)->site, x);
+}
+
+static void write_state(struct overview *o, const struct view *v, struct buf *out)
+{
+    const struct store *store = sched_store(v->sched);
+    const struct digest *digest = events_digest(o->site->c.events);
+    int64_t now = o->site->c.now_ms(o->site->c.arg);
+    uint64_t age = agents_age_ms(o->site->c.agents);
+    add_string(out, "{\"cluster\":", v->settings->sched.cluster_name);
+    buf_addf(out, ",\"now\":%lld,\"agentsAt\":", (long long)now);
+    if (age == UINT64_MAX)
+        buf_adds(out, "null");
+    else
+        buf_addf(out, "%lld", (long long)(now - (int64_t)age));
+    write_tasks(store, out);
+    write_waiting(v->sched, out);
+    write_roles(store, out);
+    write_replicas(v, out);
+    buf_adds(out, ",\"failing\":");
+    digest_write_failing(digest, now, has_instance, (void *)(uintptr_t)store, out);
+    buf_adds(out, ",\"changes\":");
+    digest_write_changes(digest, out);
+}
+
+/* The agents are known, or will not be. */
+static void on_agents(void *overview)
+{
+    struct overview *o = overview;
+    struct view view;
+    o->site->c.look(&view, o->site->c.arg);
+    if (!o->site->c.leads(o->site->c.arg)) {
+        o->x.answer.status = 503;
+        exchange_send(&o->x);
+        return;
+    }
+    o->x.answer.status = 200;
+    write_state(o, &view, &o->x.answer.body);
+    o->image = image_take(sched_store(view.sched), 0);
+    o->agents = agents_hold(o->site->c.agents);
+    exchange_offload(&o->x, write_agents, on_written);
+}
+
+void page_cluster(struct page *p)
+{
+    struct overview *o = xcalloc(1, sizeof(*o));
+    o->site = p->site;
+    o->x.free = free_overview;
+    o->x.answer.content_type = p->content_type;
+    o->waiter = (struct agents_waiter){ on_agents, o, NULL };
+    exchange_begin(&o->x, p->request, p->site->c.loop);
+    p->taken = true;
+    agents_want(p->site->c.agents, AGENTS_MS, &o->waiter);
+}
+
+static int64_t number(const struct page *p, const char *name, int64_t otherwise)
+{
+    struct buf text = { 0 };
+    int64_t v = otherwise;
+    if (query_param(p->request->query, name, &text) == 0)
+        (void)text_parse_i64((struct str){ buf_cstr(&text), (uint32_t)text.len }, &v);
+    buf_release(&text);
+    return v;
+}
+
+void page_history(struct page *p)
+{
+    int64_t now = p->site->c.now_ms(p->site->c.arg);
+    digest_write_history(events_digest(p->site->c.events), now, number(p, "since", now - DAY_MS),
+                         number(p, "points", POINTS), p->out);
+}

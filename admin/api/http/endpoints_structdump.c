@@ -1,0 +1,94 @@
+/* /structdump: a task or a cron job as it is stored. */
+#include "admin/api/http/endpoints.h"
+
+#include "core/sched/sched.h"
+#include "core/store/store.h"
+#include "core/thrift/job_key.h"
+
+static const char usage[] = "<html>Print the internal thrift structure of task or cronjob. <p>Usage: "
+                            "/structdump/task/{task_id} or /structdump/cron/{role}/{env}/{job}</p></html>";
+
+static void new_line(struct buf *out, int depth)
+{
+    buf_addf(out, "\n%*s", 2 * depth, "");
+}
+
+/* Compact JSON, laid out over lines and made safe for HTML. */
+static void write_pretty(struct str json, struct buf *out)
+{
+    int depth = 0;
+    bool quoted = false;
+    for (uint32_t i = 0; i < json.n; i++) {
+        struct str c = { json.p + i, 1 };
+        char ch = *c.p;
+        if (quoted && ch == '\\') {
+            c.n = 2;
+            i++;
+        } else if (ch == '"') {
+            quoted = !quoted;
+        }
+        bool empty = i + 1 < json.n && (json.p[i + 1] == '}' || json.p[i + 1] == ']');
+        if (!quoted && (ch == '}' || ch == ']')) {
+            depth--;
+            if (json.p[i - 1] != '{' && json.p[i - 1] != '[') new_line(out, depth);
+        }
+        html_escape(c, out);
+        if (quoted) continue;
+        if (ch == '{' || ch == '[') {
+            depth++;
+            if (!empty) new_line(out, depth);
+        } else if (ch == ',') {
+            new_line(out, depth);
+        } else if (ch == ':') {
+            buf_addc(out, ' ');
+        }
+    }
+}
+
+/* obj: NULL if there is no such thing. */
+static void write_page(struct page *p, const char *kind, struct str id, const struct tdesc *d, const void *obj)
+{
+    struct buf heading = { 0 }, json = { 0 };
+    buf_addf(&heading, "%s %.*s", kind, STR_ARG(id));
+    html_begin(p->out, "Aurora Struct Dump", buf_cstr(&heading));
+    if (!obj) buf_adds(p->out, "<p>Exception: Entity not found</p>\n");
+    if (obj && json_write(&json, d, obj, JSON_GSON | JSON_UNION_KEY) == 0) {
+        buf_adds(p->out, "<pre>");
+        write_pretty((struct str){ buf_cstr(&json), (uint32_t)json.len }, p->out);
+        buf_adds(p->out, "</pre>\n");
+    }
+    html_end(p->out);
+    buf_release(&heading);
+    buf_release(&json);
+}
+
+void page_dump_task(struct page *p)
+{
+    const struct task *t = store_task(sched_store(p->view->sched), p->rest);
+    struct arena arena = { 0 };
+    struct api_scheduled_task api = { 0 };
+    if (t) task_to_api(t, &api, &arena);
+    write_page(p, "Task", p->rest, &api_scheduled_task_desc, t ? &api : NULL);
+    arena_release(&arena);
+}
+
+void page_dump_cron(struct page *p)
+{
+    struct str path = p->rest;
+    struct api_job_key key = { 0 };
+    key.role = next_part(&path);
+    key.environment = next_part(&path);
+    key.name = path;
+    if (!job_key_valid(&key)) {
+        p->status = 500; /* as in Aurora */
+        buf_adds(p->out, "Invalid job key\n");
+        return;
+    }
+    write_page(p, "Cron job", p->rest, &api_job_configuration_desc, store_cron_job(sched_store(p->view->sched), &key));
+}
+
+void page_dump_usage(struct page *p)
+{
+    p->status = 400;
+    html_escape(str_c(usage), p->out);
+}

@@ -1,0 +1,60 @@
+#include "admin/api/http/redirect.h"
+
+#include "admin/api/http/endpoints.h"
+#include "admin/api/rpc/exchange.h"
+
+/* Beginnings of paths, not folders: "/api" includes /apibeta and /api/v1. The last row are pages of the UI. */
+static const char *const prefixes[] = { "/agents", "/api",    "/cron",         "/maintenance",      "/massfailure",
+                                        "/mname",  "/offers", "/pendingtasks", "/quotas",           "/slaves",
+                                        "/state",  "/tiers",  "/utilization",  "/assets/scheduler", "/scheduler",
+                                        "/updates" };
+
+bool redirect_applies(struct str path)
+{
+    if (str_eq(path, STR("/api/v1/events"))) return false; /* all schedulers have the same */
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        size_t n = strlen(prefixes[i]);
+        if (path.n >= n && memcmp(path.p, prefixes[i], n) == 0) return true;
+    }
+    return false;
+}
+
+static void answer_no_leader(uv_loop_t *loop, struct http_request *r)
+{
+    struct buf page = { 0 };
+    html_begin(&page, "No Leader Found", "No Leader Found");
+    buf_adds(&page,
+             "<p>There is no leading scheduler at the moment, or more than one is announced. The answer will change "
+             "once one has been elected and Mesos has registered it.</p>\n");
+    html_end(&page);
+    exchange_reply(r, 503, TYPE_HTML, &page, loop);
+}
+
+/* The path is passed on as it came, with its escapes. Who came with encryption keeps it, if the leader has it, too. */
+static void answer_redirect(struct http_request *r, const struct zk_endpoint *leader)
+{
+    struct buf location = { 0 };
+    bool https = r->is_encrypted && leader->https_port;
+    buf_addf(&location, "http%s://%s:%u%.*s", https ? "s" : "", leader->host, https ? leader->https_port : leader->port,
+             STR_ARG(r->path));
+    if (r->query.p) buf_addf(&location, "?%.*s", STR_ARG(r->query));
+    struct http_header header = { STR("Location"), str_c(buf_cstr(&location)) };
+    http_respond(r, 307, NULL, &header, 1, "", 0);
+    buf_release(&location);
+}
+
+bool redirect_request(const struct lead *lead, uv_loop_t *loop, struct http_request *r, struct str path)
+{
+    if (!redirect_applies(path) || http_request_header(r, "Bypass-Leader-Redirect").p) return false;
+    struct zk_endpoint leader;
+    switch (lead_who(lead, &leader)) {
+    case LEAD_US:
+        return false;
+    case LEAD_OTHER:
+        answer_redirect(r, &leader);
+        return true;
+    default:
+        answer_no_leader(loop, r);
+        return true;
+    }
+}

@@ -1,0 +1,13 @@
+/* What a scheduler that does not lead answers to requests for the leader. */
+#ifndef AURORA_ADMIN_API_HTTP_REDIRECT_H
+#define AURORA_ADMIN_API_HTTP_REDIRECT_H
+
+#include "admin/server/cluster/lead.h"
+#include "net/http.h"
+
+/* Whether only the leader serves this path, which is decoded. */
+bool redirect_applies(struct str path);
+/* True: the request is answered, by sending the client to the leader (307) or with a page that there is none (503). */
+bool redirect_request(const struct lead *lead, uv_loop_t *loop, struct http_request *r, struct str path);
+
+#endif

@@ -1,0 +1,303 @@
+#include "admin/api/http/endpoints.h"
+#include "admin/api/http/redirect.h"
+#include "core/base/logline.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NOT_READY "Storage is not READY\n"
+
+static void on_let_in(struct http_request *r, struct str user, void *site);
+
+struct site *site_new(const struct site_config *c)
+{
+    struct site *s = xcalloc(1, sizeof(*s));
+    s->c = *c;
+    s->gate = gate_new(c->loop, c->auth, on_let_in, s);
+    return s;
+}
+
+void site_free(struct site *s)
+{
+    if (!s) return;
+    gate_free(s->gate);
+    free(s);
+}
+
+static bool is(struct str s, const char *word)
+{
+    return str_eq(s, str_c(word));
+}
+
+static bool cut_prefix(struct str *s, const char *prefix)
+{
+    uint32_t n = (uint32_t)strlen(prefix);
+    if (s->n < n || memcmp(s->p, prefix, n) != 0) return false;
+    *s = (struct str){ s->p + n, s->n - n };
+    return true;
+}
+
+/* Answers OPTIONS (200) or a method that is not allowed (405). */
+static void answer_methods(struct site *s, struct http_request *r, const char *allow)
+{
+    struct http_header headers[CORS_HEADERS + 1];
+    uint32_t n = calls_cors_headers(s->c.calls, headers);
+    headers[n++] = (struct http_header){ STR("Allow"), str_c(allow) };
+    bool asked = is(r->method, "OPTIONS");
+    const char *text = asked ? allow : "Method Not Allowed\n";
+    http_respond(r, asked ? 200 : 405, TYPE_TEXT, headers, n, text, strlen(text));
+}
+
+/* Whether a GET may call the method. One that does not exist is answered as such. */
+static bool only_reads(struct str method)
+{
+    const struct method *m = method_find(method);
+    return !m || !m->writes;
+}
+
+/* False: the path is not one of the RPC. */
+static bool serve_rpc(struct site *s, struct http_request *r, struct str path, struct str user)
+{
+    bool thrift = is(path, "/api");
+    enum rpc_form form = thrift ? RPC_TJSON : RPC_V1;
+    if (!thrift && !cut_prefix(&path, "/api/v1/")) {
+        if (!cut_prefix(&path, "/apibeta/")) return false;
+        form = RPC_BETA;
+    }
+    if (path.n == 0) return false;
+    /* Aurora also runs a GET of /api as a call. Without a body the answer is an error. */
+    bool may_get = thrift || (form == RPC_V1 && only_reads(path));
+    if (is(r->method, "POST") || (may_get && (is(r->method, "GET") || is(r->method, "HEAD"))))
+        calls_serve(s->c.calls, r, form, path, user);
+    else
+        answer_methods(s, r, may_get ? "GET, HEAD, POST, OPTIONS" : "POST, OPTIONS");
+    return true;
+}
+
+static void send_page(void *exchange)
+{
+    exchange_send(exchange);
+}
+
+void page_send_durable(struct site *s, struct exchange *x)
+{
+    if (s->c.when_durable(send_page, x, s->c.arg)) return;
+    buf_release(&x->answer.body);
+    x->answer = (struct rpc_answer){ .status = 503, .content_type = TYPE_TEXT };
+    buf_adds(&x->answer.body, NOT_READY);
+    exchange_send(x);
+}
+
+/* An answer with a Location, which must live until it is sent. */
+struct redirection {
+    struct exchange x; /* first */
+    struct http_header header;
+    struct buf location;
+};
+
+static void free_redirection(struct exchange *x)
+{
+    struct redirection *r = (struct redirection *)x;
+    buf_release(&r->location);
+    free(r);
+}
+
+static struct exchange *new_redirection(struct page *p)
+{
+    struct redirection *r = xcalloc(1, sizeof(*r));
+    r->location = p->location;
+    r->header = (struct http_header){ STR("Location"), { buf_cstr(&r->location), (uint32_t)r->location.len } };
+    r->x = (struct exchange){ .free = free_redirection, .headers = &r->header, .n_headers = 1 };
+    r->x.answer.status = p->status;
+    exchange_begin(&r->x, p->request, p->site->c.loop);
+    return &r->x;
+}
+
+/* Whether the method is in the list, which is that of an Allow header. */
+static bool allows(const struct route *route, struct str method)
+{
+    for (const char *at = route->methods; *at; at += strspn(at, ", ")) {
+        size_t n = strcspn(at, ", ");
+        if (n == method.n && memcmp(at, method.p, n) == 0) return !is(method, "OPTIONS");
+        at += n;
+    }
+    return false;
+}
+
+/* What is served, and to whom. */
+struct visit {
+    struct http_request *request;
+    const struct route *route;
+    struct str rest; /* of the path */
+    struct str user;
+};
+
+/* /mname only redirects. */
+static bool is_change(const struct http_request *r, const struct route *route)
+{
+    return is(r->method, "POST") && route->handler != page_mname;
+}
+
+void page_record(struct site *s, const struct http_request *r, struct str user, const char *path, int status)
+{
+    char outcome[12];
+    (void)snprintf(outcome, sizeof(outcome), "%d", status);
+    struct audit_entry e = { .user = user,
+                             .client = auth_client(s->c.auth, r),
+                             .method = str_c(path),
+                             .outcome = str_c(outcome),
+                             .detail = r->body.n ? r->body : (struct str){ 0 } };
+    audit_write(auth_audit(s->c.auth), &e);
+}
+
+static void record(struct site *s, const struct visit *v, int status)
+{
+    if (is_change(v->request, v->route)) page_record(s, v->request, v->user, v->route->path, status);
+}
+
+static void make_page(struct site *s, const struct visit *v, const struct view *view)
+{
+    const struct route *route = v->route;
+    struct buf body = { 0 };
+    struct page page = { .site = s,
+                         .view = view,
+                         .request = v->request,
+                         .user = v->user,
+                         .rest = v->rest,
+                         .status = 200,
+                         .content_type = route->content_type,
+                         .out = &body };
+    route->handler(&page);
+    record(s, v, page.status);
+    if (page.taken) return;
+    struct exchange *x = page.location.len ? new_redirection(&page)
+                                           : exchange_new(v->request, page.status, page.content_type, &body, s->c.loop);
+    if (route->traits & STORAGE)
+        page_send_durable(s, x);
+    else
+        exchange_send(x);
+}
+
+static void answer_idle(struct site *s, const struct visit *v)
+{
+    struct http_request *r = v->request;
+    const struct route *route = v->route;
+    struct buf body = { 0 };
+    record(s, v, route->idle ? 200 : 500);
+    buf_adds(&body, route->idle ? route->idle : NOT_READY);
+    exchange_reply(r, route->idle ? 200 : 500, route->idle ? route->content_type : TYPE_TEXT, &body, s->c.loop);
+}
+
+/* True: the page of another origin has sent the request, and may not. */
+static bool refuse_origin(struct site *s, const struct visit *v)
+{
+    if (!is_change(v->request, v->route) || calls_may_write(s->c.calls, v->request)) return false;
+    record(s, v, 403);
+    exchange_reply_text(v->request, 403, ORIGIN_REFUSED "\n");
+    return true;
+}
+
+/* True: the user may not have the page, and knows it. */
+static bool refuse_user(struct site *s, const struct visit *v)
+{
+    struct http_request *r = v->request;
+    struct buf why = { 0 };
+    if (!is_change(r, v->route)) return false;
+    enum auth_verdict verdict = auth_page(s->c.auth, v->user, v->route->path + 1, &why);
+    buf_addc(&why, '\n');
+    if (verdict != AUTH_ALLOWED) record(s, v, verdict == AUTH_LOGIN ? 401 : 403);
+    if (verdict == AUTH_LOGIN)
+        gate_ask_login(s->gate, r, buf_cstr(&why));
+    else if (verdict != AUTH_ALLOWED)
+        exchange_reply_text(r, 403, buf_cstr(&why));
+    buf_release(&why);
+    return verdict != AUTH_ALLOWED;
+}
+
+/* True: the client has yet to read so much that it gets no more. */
+static bool refuse_greedy(const struct visit *v)
+{
+    struct http_request *r = v->request;
+    if (is_change(r, v->route) || v->route->handler == page_health || http_answers_waiting(r) != 429) return false;
+    exchange_reply_text(r, 429, "Too many answers wait to be read.\n");
+    return true;
+}
+
+static void serve_page(struct site *s, const struct visit *v, const struct view *view)
+{
+    struct http_request *r = v->request;
+    const struct route *route = v->route;
+    if (!allows(route, r->method))
+        answer_methods(s, r, route->methods);
+    else if (refuse_origin(s, v) || refuse_user(s, v) || refuse_greedy(v))
+        return;
+    else if ((route->traits & STORAGE) && !s->c.leads(s->c.arg))
+        answer_idle(s, v);
+    else
+        make_page(s, v, view);
+}
+
+static void serve(struct site *s, struct http_request *r, struct str path, struct str user)
+{
+    struct view view;
+    struct visit v = { .request = r, .user = user };
+    s->c.look(&view, s->c.arg);
+    if (view.lead && !calls_accept_stale(r, path) && redirect_request(view.lead, s->c.loop, r, path)) return;
+    v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
+    if (v.route)
+        serve_page(s, &v, &view);
+    else if (!serve_rpc(s, r, path, user))
+        exchange_reply_text(r, 404, "Not Found\n");
+}
+
+/* Whether it matters who has sent the request. Pages that everybody may read are not held up by passwords. */
+static bool is_guarded(const struct site *s, const struct http_request *r, struct str path)
+{
+    struct str rest;
+    const struct route *route = endpoint_find(path, &rest);
+    return auth_is_on(s->c.auth) && (!route || is_change(r, route) || route->handler == page_login);
+}
+
+/* Of the request's path. False: it has been refused. */
+static bool decode_path(struct http_request *r, struct buf *out)
+{
+    bool ok = url_decode(r->path, out, false) == 0;
+    if (!ok) exchange_reply_text(r, 400, "The path has a bad escape.\n");
+    return ok;
+}
+
+static void on_let_in(struct http_request *r, struct str user, void *site)
+{
+    struct buf path = { 0 };
+    if (decode_path(r, &path)) serve(site, r, (struct str){ buf_cstr(&path), (uint32_t)path.len }, user);
+    buf_release(&path);
+}
+
+void site_on_abandoned(struct http_request *r, void *site)
+{
+    struct site *s = site;
+    if (!streams_abandoned(s->c.streams, r) && !sandbox_abandoned(s->c.sandbox, r)) exchange_abandoned(r, NULL);
+}
+
+void site_on_drain(struct http_request *r, void *site)
+{
+    struct site *s = site;
+    streams_drained(s->c.streams, r);
+    sandbox_drained(s->c.sandbox, r);
+}
+
+void site_on_request(struct http_request *r, void *site)
+{
+    struct site *s = site;
+    struct buf decoded = { 0 };
+    logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(r->target).text,
+            r->body.n);
+    if (decode_path(r, &decoded)) {
+        struct str path = { buf_cstr(&decoded), (uint32_t)decoded.len };
+        if (is_guarded(s, r, path))
+            gate_enter(s->gate, r);
+        else
+            serve(s, r, path, (struct str){ 0 });
+    }
+    buf_release(&decoded);
+}

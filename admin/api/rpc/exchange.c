@@ -1,0 +1,168 @@
+#include "admin/api/rpc/exchange.h"
+
+#include "core/base/limits.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <zlib.h>
+
+#define MAX_HEADERS 8
+/* Aurora's limit. Below it gzip's own framing is longer than the body. */
+#define GZIP_MIN_BYTES 16
+#define SMALL_BODY_BYTES 4096
+
+bool accepts_gzip(struct str accept_encoding)
+{
+    for (const char *p = accept_encoding.p, *end = p ? p + accept_encoding.n : p; p < end;) {
+        const char *comma = memchr(p, ',', (size_t)(end - p));
+        if (!comma) comma = end;
+        while (p < comma && *p == ' ') p++;
+        if (comma - p >= 4 && strncasecmp(p, "gzip", 4) == 0) {
+            const char *rest = p + 4;
+            while (rest < comma && *rest == ' ') rest++;
+            if (rest == comma) return true;
+            if (*rest == ';')
+                return !memmem(rest, (size_t)(comma - rest), "q=0", 3) ||
+                       memmem(rest, (size_t)(comma - rest), "q=0.", 4);
+        }
+        p = comma + 1;
+    }
+    return false;
+}
+
+void gzip_buf(struct buf *b)
+{
+    /* Level 1: the loop's time is dearer than the network's. 16 more window bits ask for gzip's framing. A small body
+     * gets a small window, since clearing the memory of a large one would take longer than the compression. */
+    bool small = b->len <= SMALL_BODY_BYTES;
+    z_stream z = { 0 };
+    int rv = deflateInit2(&z, 1, Z_DEFLATED, (small ? 12 : 15) + 16, small ? 5 : 8, Z_DEFAULT_STRATEGY);
+    assert(rv == Z_OK);
+    struct buf out = { 0 };
+    uLong most = deflateBound(&z, b->len);
+    z.next_in = b->data;
+    z.avail_in = (uInt)b->len;
+    z.next_out = buf_reserve(&out, most);
+    z.avail_out = (uInt)most;
+    rv = deflate(&z, Z_FINISH);
+    assert(rv == Z_STREAM_END);
+    buf_commit(&out, z.total_out);
+    deflateEnd(&z);
+    buf_release(b);
+    *b = out;
+}
+
+/* Answers to GET and POST depend on Accept-Encoding, whether or not they are compressed. */
+static bool varies(const struct http_request *r, int status)
+{
+    return status == 200 && (str_eq(r->method, STR("GET")) || str_eq(r->method, STR("POST")));
+}
+
+static void respond(struct http_request *r, int status, const char *type, const struct http_header *headers,
+                    uint32_t n_headers, struct buf *body, bool compressed)
+{
+    struct http_header all[MAX_HEADERS];
+    assert(n_headers + 2 <= MAX_HEADERS);
+    if (n_headers) memcpy(all, headers, n_headers * sizeof(*headers));
+    if (varies(r, status)) all[n_headers++] = (struct http_header){ STR("Vary"), STR("Accept-Encoding") };
+    if (compressed) all[n_headers++] = (struct http_header){ STR("Content-Encoding"), STR("gzip") };
+    http_respond_buf(r, status, type, all, n_headers, body);
+}
+
+void exchange_begin(struct exchange *x, struct http_request *r, uv_loop_t *loop)
+{
+    assert(x->free);
+    x->loop = loop;
+    x->request = r;
+    x->accepts_gzip = varies(r, 200) && accepts_gzip(http_request_header(r, "Accept-Encoding"));
+    r->user = x;
+}
+
+void exchange_abandoned(struct http_request *r, void *arg)
+{
+    (void)arg;
+    struct exchange *x = r->user;
+    if (x) x->request = NULL;
+}
+
+static void finish(struct exchange *x)
+{
+    struct http_request *r = x->request;
+    if (r) {
+        r->user = NULL;
+        respond(r, x->answer.status, x->answer.content_type, x->headers, x->n_headers, &x->answer.body, x->compressed);
+    }
+    buf_release(&x->answer.body);
+    x->free(x);
+}
+
+static bool should_compress(const struct exchange *x)
+{
+    size_t n = x->answer.body.len;
+    return x->accepts_gzip && !x->compressed && x->answer.status == 200 && n >= GZIP_MIN_BYTES && n <= UINT32_MAX;
+}
+
+void exchange_compress(struct exchange *x)
+{
+    if (!should_compress(x)) return;
+    gzip_buf(&x->answer.body);
+    x->compressed = true;
+}
+
+void exchange_send(struct exchange *x)
+{
+    if (x->request && should_compress(x) && x->answer.body.len > LIMIT_INLINE_GZIP_BYTES) {
+        exchange_offload(x, exchange_compress, finish);
+        return;
+    }
+    if (x->request) exchange_compress(x);
+    finish(x);
+}
+
+static void on_work(uv_work_t *req)
+{
+    struct exchange *x = req->data;
+    x->work(x);
+}
+
+static void on_done(uv_work_t *req, int status)
+{
+    (void)status;
+    struct exchange *x = req->data;
+    x->done(x);
+}
+
+void exchange_offload(struct exchange *x, void (*work)(struct exchange *x), void (*done)(struct exchange *x))
+{
+    x->work = work;
+    x->done = done;
+    x->req.data = x;
+    int rv = uv_queue_work(x->loop, &x->req, on_work, on_done);
+    assert(rv == 0);
+}
+
+static void free_exchange(struct exchange *x)
+{
+    free(x);
+}
+
+struct exchange *exchange_new(struct http_request *r, int status, const char *content_type, struct buf *body,
+                              uv_loop_t *loop)
+{
+    struct exchange *x = xcalloc(1, sizeof(*x));
+    x->free = free_exchange;
+    x->answer = (struct rpc_answer){ status, content_type, *body };
+    *body = (struct buf){ 0 };
+    exchange_begin(x, r, loop);
+    return x;
+}
+
+void exchange_reply(struct http_request *r, int status, const char *content_type, struct buf *body, uv_loop_t *loop)
+{
+    exchange_send(exchange_new(r, status, content_type, body, loop));
+}
+
+void exchange_reply_text(struct http_request *r, int status, const char *text)
+{
+    http_respond(r, status, TYPE_TEXT, NULL, 0, text, strlen(text));
+}

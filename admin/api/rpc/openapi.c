@@ -1,0 +1,240 @@
+#include "admin/api/rpc/openapi.h"
+
+#include "admin/api/rpc/query.h"
+#include "core/base/text.h"
+#include "core/methods.h"
+#include "build_info.h"
+
+#include <assert.h>
+
+/* The structs that are referred to and must be described. */
+struct refs {
+    const struct tdesc *v[256];
+    uint32_t n;
+};
+
+static void refer(const struct tdesc *d, struct refs *refs)
+{
+    for (uint32_t i = 0; i < refs->n; i++)
+        if (refs->v[i] == d) return;
+    assert(refs->n < sizeof(refs->v) / sizeof(refs->v[0]));
+    refs->v[refs->n++] = d;
+}
+
+static void write_text(const char *name, const char *text, struct buf *out)
+{
+    buf_addf(out, "\"%s\":", name);
+    text_json_string(out, str_c(text), false);
+}
+
+/* ---------------- types ---------------- */
+
+static void write_enum(const struct tenum *e, struct buf *out)
+{
+    buf_adds(out, "\"type\":\"string\",\"enum\":");
+    for (uint32_t i = 0; i < e->n; i++) buf_addf(out, "%c\"%s\"", i ? ',' : '[', e->names[i]);
+    buf_addc(out, ']');
+}
+
+/* Types that are neither structs nor containers. */
+static void write_plain_type(const struct ttypedesc *t, struct buf *out)
+{
+    static const char *const types[] = {
+        [TT_BOOL] = "\"type\":\"boolean\"",
+        [TT_I8] = "\"type\":\"integer\",\"format\":\"int32\"",
+        [TT_I16] = "\"type\":\"integer\",\"format\":\"int32\"",
+        [TT_I32] = "\"type\":\"integer\",\"format\":\"int32\"",
+        [TT_I64] = "\"type\":\"integer\",\"format\":\"int64\"",
+        [TT_DOUBLE] = "\"type\":\"number\",\"format\":\"double\"",
+        [TT_STRING] = "\"type\":\"string\"",
+    };
+    if (t->en)
+        write_enum(t->en, out);
+    else
+        buf_adds(out, types[t->type]);
+    if (t->is_binary) buf_adds(out, ",\"format\":\"byte\"");
+}
+
+/* The members of a schema object, without its braces. */
+static void write_type(const struct ttypedesc *t, struct refs *refs, struct buf *out)
+{
+    switch (t->type) {
+    case TT_STRUCT:
+        refer(t->st, refs);
+        buf_addf(out, "\"$ref\":\"#/components/schemas/%s\"", t->st->name);
+        break;
+    case TT_LIST:
+    case TT_SET:
+        buf_addf(out, "\"type\":\"array\",%s\"items\":{", t->type == TT_SET ? "\"uniqueItems\":true," : "");
+        write_type(t->elem, refs, out);
+        buf_addc(out, '}');
+        break;
+    case TT_MAP:
+        buf_adds(out, "\"type\":\"object\",\"additionalProperties\":{");
+        write_type(t->elem, refs, out);
+        buf_addc(out, '}');
+        break;
+    default:
+        write_plain_type(t, out);
+    }
+}
+
+static void write_struct(const struct tdesc *d, struct refs *refs, struct buf *out)
+{
+    buf_adds(out, "{\"type\":\"object\",");
+    if (d->is_union) buf_adds(out, "\"minProperties\":1,\"maxProperties\":1,");
+    if (*d->doc) {
+        write_text("description", d->doc, out);
+        buf_addc(out, ',');
+    }
+    buf_adds(out, "\"properties\":{");
+    for (uint16_t i = 0; i < d->n_fields; i++) {
+        const struct tfield *f = &d->fields[i];
+        buf_addf(out, "%s\"%s\":{", i ? "," : "", f->name);
+        if (*f->doc && f->type.type != TT_STRUCT) { /* beside a reference nothing else counts */
+            write_text("description", f->doc, out);
+            buf_addc(out, ',');
+        }
+        write_type(&f->type, refs, out);
+        buf_addc(out, '}');
+    }
+    buf_adds(out, "}}");
+}
+
+/* ---------------- methods ---------------- */
+
+/* Whether a query parameter can say it in a simple way. */
+static bool is_simple(const struct ttypedesc *t)
+{
+    if (t->type == TT_LIST || t->type == TT_SET) return t->elem->type != TT_LIST && is_simple(t->elem);
+    return t->type == TT_STRUCT ? t->st == &api_job_key_desc : t->type != TT_MAP;
+}
+
+static void write_parameter_type(const struct ttypedesc *t, struct buf *out)
+{
+    bool is_list = t->type == TT_LIST || t->type == TT_SET;
+    const struct ttypedesc *one = is_list ? t->elem : t;
+    if (is_list) buf_adds(out, "\"type\":\"array\",\"items\":{");
+    if (one->type == TT_STRUCT)
+        buf_adds(out, "\"type\":\"string\",\"pattern\":\"^[^/]+/[^/]+/[^/]+$\"");
+    else
+        write_plain_type(one, out);
+    if (is_list) buf_addc(out, '}');
+}
+
+#define STALE                                                                                                          \
+    "{\"name\":\"stale\",\"in\":\"query\",\"description\":\"Accept the answer of a scheduler that does not lead\","    \
+    "\"schema\":{\"type\":\"boolean\"}}"
+
+static void write_parameters(const struct method *m, struct buf *out)
+{
+    const struct tdesc *d = query_subject(m->idl->args);
+    char separator = '[';
+    if (method_may_be_stale(m)) {
+        buf_adds(out, "[" STALE);
+        separator = ',';
+    }
+    for (uint16_t i = 0; i < d->n_fields; i++) {
+        const struct tfield *f = &d->fields[i];
+        if (!is_simple(&f->type)) continue;
+        buf_addf(out, "%c{\"name\":\"%s\",\"in\":\"query\",", separator, f->name);
+        write_text("description", f->doc, out);
+        buf_adds(out, ",\"schema\":{");
+        write_parameter_type(&f->type, out);
+        buf_adds(out, "}}");
+        separator = ',';
+    }
+    buf_adds(out, separator == '[' ? "[]" : "]");
+}
+
+static void write_responses(const struct method *m, struct buf *out)
+{
+    static const char *const all[] = { "200", "400", "500", "503" }, *const writing[] = { "403", "409" };
+    char separator = '{';
+    buf_adds(out, "\"responses\":");
+    for (size_t i = 0; i < 4; i++, separator = ',')
+        buf_addf(out, "%c\"%s\":{\"$ref\":\"#/components/responses/%s\"}", separator, all[i], all[i]);
+    for (size_t i = 0; i < 2 && m->writes; i++)
+        buf_addf(out, ",\"%s\":{\"$ref\":\"#/components/responses/%s\"}", writing[i], writing[i]);
+    buf_addc(out, '}');
+}
+
+static void begin_operation(const struct method *m, const char *verb, const char *suffix, struct buf *out)
+{
+    buf_addf(out, "\"%s\":{\"operationId\":\"%s%s\",\"tags\":[\"%s\"],", verb, m->idl->name, suffix, m->idl->service);
+    write_text("description", m->idl->doc, out);
+    buf_addc(out, ',');
+}
+
+/* What every call that changes something may have. */
+static const char options[] =
+    "\"parameters\":[{\"name\":\"dryRun\",\"in\":\"query\",\"description\":\"Check everything, change nothing\","
+    "\"schema\":{\"type\":\"boolean\"}},{\"name\":\"revision\",\"in\":\"query\",\"description\":\"The revision that "
+    "the job must still "
+    "have\",\"schema\":{\"type\":\"string\"}},{\"name\":\"Idempotency-Key\",\"in\":\"header\",\"description\":"
+    "\"A repetition with the same key gets the first answer\",\"schema\":{\"type\":\"string\",\"maxLength\":255}}],";
+
+static void write_method(const struct method *m, struct refs *refs, struct buf *out)
+{
+    buf_addf(out, "\"/api/v1/%s\":{", m->idl->name);
+    begin_operation(m, "post", "", out);
+    if (m->writes) buf_adds(out, options);
+    if (method_may_be_stale(m)) buf_adds(out, "\"parameters\":[" STALE "],");
+    buf_adds(out, "\"requestBody\":{\"content\":{\"application/json\":{\"schema\":");
+    write_struct(m->idl->args, refs, out);
+    buf_adds(out, "}}},");
+    write_responses(m, out);
+    buf_addc(out, '}');
+    if (!m->writes) {
+        buf_addc(out, ',');
+        begin_operation(m, "get", "WithQuery", out);
+        buf_adds(out, "\"parameters\":");
+        write_parameters(m, out);
+        buf_addc(out, ',');
+        write_responses(m, out);
+        buf_addc(out, '}');
+    }
+    buf_addc(out, '}');
+}
+
+/* ---------------- the document ---------------- */
+
+static void write_response_list(struct refs *refs, struct buf *out)
+{
+    static const struct {
+        const char *status, *text, *more;
+    } answers[] = {
+        { "200", "OK or WARNING", "" },
+        { "400", "INVALID_REQUEST: the arguments cannot be read, or the scheduler refuses them", "" },
+        { "403", "AUTH_FAILED", "" },
+        { "409", "JOB_UPDATING_ERROR: the job is being updated", "" },
+        { "500", "ERROR", "" },
+        { "503", "ERROR_TRANSIENT: try again later",
+          ",\"headers\":{\"Retry-After\":{\"description\":\"Seconds\",\"schema\":{\"type\":\"integer\"}}}" },
+    };
+    refer(&api_response_desc, refs);
+    for (size_t i = 0; i < sizeof(answers) / sizeof(answers[0]); i++)
+        buf_addf(out,
+                 "%s\"%s\":{\"description\":\"%s\"%s,\"content\":{\"application/json\":{\"schema\":{\"$ref\":"
+                 "\"#/components/schemas/Response\"}}}}",
+                 i ? "," : "", answers[i].status, answers[i].text, answers[i].more);
+}
+
+void openapi_write(struct buf *out)
+{
+    struct refs refs = { 0 };
+    buf_addf(out, "{\"openapi\":\"3.0.3\",\"info\":{\"title\":\"Aurora scheduler\",\"version\":\"%s\"},\"paths\":{",
+             BUILD_VERSION);
+    for (int i = 0; i < API_METHODS; i++) {
+        if (i) buf_addc(out, ',');
+        write_method(&method_table[i], &refs, out);
+    }
+    buf_adds(out, "},\"components\":{\"responses\":{");
+    write_response_list(&refs, out);
+    buf_adds(out, "},\"schemas\":{");
+    for (uint32_t i = 0; i < refs.n; i++) { /* describing one may add others */
+        buf_addf(out, "%s\"%s\":", i ? "," : "", refs.v[i]->name);
+        write_struct(refs.v[i], &refs, out);
+    }
+    buf_adds(out, "}}}");
+}

@@ -1,0 +1,57 @@
+"""Packs aurora-scheduler.zip, laid out as Aurora's distribution: dist.py PROGRAM ZIP.
+
+PROGRAM finds its libraries in ../lib. All but those of the C library are packed, so that it starts on any Linux of its architecture
+with a C library that is not older.
+"""
+import glob
+import os
+import re
+import subprocess
+import sys
+import time
+import zipfile
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+HOME = "aurora-scheduler"
+C_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|pthread|dl|rt|resolv|util|nss_.*))\.so")
+RECOVERY_TOOL = '#!/bin/sh\nexec "$(dirname "$0")/aurora-scheduler" recovery-tool "$@"\n'
+
+
+def libraries(program):
+    out = subprocess.run(["ldd", program], check=True, capture_output=True, text=True).stdout
+    return [path for name, path in re.findall(r"^\s*(\S+) => (/\S+)", out, re.M) if not C_LIBRARY.match(name)]
+
+
+def licence(library):
+    """The package that the library comes from, and the path of its licence."""
+    real = os.path.realpath(library)
+    for path in (real, re.sub("^/usr", "", real)):  # packages name their files with or without /usr
+        p = subprocess.run(["dpkg-query", "-S", path], capture_output=True, text=True, check=False)
+        if p.returncode == 0:
+            package = p.stdout.split(":")[0]
+            return package, f"/usr/share/doc/{package}/copyright"
+    raise SystemExit(f"dist: no package has {library}")
+
+
+def main(program, out):
+    files = {"bin/aurora-scheduler": program}
+    for library in libraries(program):
+        package, text = licence(library)
+        files[f"lib/{os.path.basename(library)}"] = os.path.realpath(library)
+        files[f"lib/licences/{package}"] = text
+    for path in ("LICENSE", "CHANGELOG.md"):
+        files[path] = os.path.join(ROOT, path)
+    for path in glob.glob(os.path.join(ROOT, "docs", "examples", "*")):
+        if not path.endswith(".py"):
+            files[f"examples/scheduler/{os.path.basename(path)}"] = path
+    with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z:
+        for name, path in sorted(files.items()):
+            z.write(path, f"{HOME}/{name}")
+        tool = zipfile.ZipInfo(f"{HOME}/bin/recovery-tool", time.localtime()[:6])
+        tool.external_attr = 0o100755 << 16
+        z.writestr(tool, RECOVERY_TOOL)
+    os.replace(out + ".new", out)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,39 @@
+/* The backups of the running scheduler (-backup_dir, -backup_interval, -max_saved_backups). They are written one at
+ * a time in libuv's pool, and the oldest ones are removed. A failure is logged and counted, and has no other
+ * consequence.
+ *
+ * Stats: scheduler_backup_success, scheduler_backup_failed. */
+#ifndef AURORA_ADMIN_SERVER_BACKUP_BACKUPS_H
+#define AURORA_ADMIN_SERVER_BACKUP_BACKUPS_H
+
+#include "core/store/image.h"
+#include "core/base/stats.h"
+
+#include <uv.h>
+
+struct backups;
+
+struct backups_config {
+    uv_loop_t *loop;
+    const char *dir; /* created if it is missing */
+    int64_t interval_ms;
+    uint32_t max_saved;
+    int64_t (*now_ms)(void *arg);
+    void *arg;
+    struct stats *stats;
+};
+
+/* Copies dir. ERR_IO with a line in err_text. Blocks on the folder (start-up only). */
+int backups_new(const struct backups_config *c, struct backups **ret, struct buf *err_text);
+
+/* Whether the interval has passed since the last backup was begun, even if that failed, or since the start. */
+bool backups_due(const struct backups *b);
+/* Writes the image after those that wait already, and takes a reference to it. ERR_FULL if LIMIT_BACKUP_QUEUE are
+ * waiting. Otherwise cb, which may be NULL, runs later, once; err is the result of backup_write(), or ERR_CLOSED. */
+int backups_save(struct backups *b, struct image *image, void (*cb)(int err, void *arg), void *arg);
+
+/* Drops the backups that wait (ERR_CLOSED) and stops the one that is being written. Then no image is held any more, and
+ * cb runs, perhaps before this returns. */
+void backups_close(struct backups *b, void (*cb)(void *arg), void *arg);
+
+#endif

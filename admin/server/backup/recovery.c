@@ -1,0 +1,262 @@
+#include "admin/server/backup/recovery.h"
+
+#include "admin/server/backup/staged.h"
+#include "core/base/err.h"
+#include "core/base/limits.h"
+#include "core/base/logline.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum kind { KIND_STAGED, KIND_SNAPSHOT, KIND_BACKUP, KIND_COMMIT };
+
+struct turn {
+    struct turn *next;
+    enum kind kind;
+    struct rpc_call *call;
+    struct api_response *response; /* in arena */
+    struct arena arena;
+};
+
+/* The first turn of the queue is in progress, the others wait. */
+struct recovery {
+    struct recovery_config c;
+    struct staged staged; /* used by the pool while the first turn is of KIND_STAGED, by the loop otherwise */
+    struct turn *head, *tail;
+    uint32_t n;
+    struct image *image; /* of the staged store, to be restored */
+    enum { RECOVERY_SERVING, RECOVERY_RESTORING, RECOVERY_STOPPED } state;
+    uv_timer_t retry;
+    uv_work_t work;
+};
+
+static enum kind kind_of(const struct method *m)
+{
+    switch (method_id(m)) {
+    case API_METHOD_SNAPSHOT:
+        return KIND_SNAPSHOT;
+    case API_METHOD_PERFORM_BACKUP:
+        return KIND_BACKUP;
+    case API_METHOD_COMMIT_RECOVERY:
+        return KIND_COMMIT;
+    default:
+        return KIND_STAGED;
+    }
+}
+
+bool recovery_serves(const struct method *m)
+{
+    return kind_of(m) != KIND_STAGED || staged_serves(m);
+}
+
+struct recovery *recovery_new(const struct recovery_config *c)
+{
+    struct recovery *r = xcalloc(1, sizeof(*r));
+    r->c = *c;
+    r->work.data = r;
+    uv_timer_init(c->loop, &r->retry);
+    r->retry.data = r;
+    return r;
+}
+
+bool recovery_is_restoring(const struct recovery *r)
+{
+    return r->state == RECOVERY_RESTORING;
+}
+
+void recovery_stop(struct recovery *r)
+{
+    r->state = RECOVERY_STOPPED;
+    uv_close((uv_handle_t *)&r->retry, NULL);
+}
+
+/* ---------------- answers ---------------- */
+
+static void begin(struct recovery *r);
+
+static void turn_free(struct turn *t)
+{
+    arena_release(&t->arena);
+    free(t);
+}
+
+/* Sends the answer to the first turn, which is encoded, and begins the next. */
+static void done(struct recovery *r)
+{
+    struct turn *t = r->head;
+    r->head = t->next;
+    if (!r->head) r->tail = NULL;
+    r->n--;
+    image_unref(r->image);
+    r->image = NULL;
+    rpc_call_send(t->call, t->response);
+    turn_free(t);
+    begin(r);
+}
+
+static void answer(struct recovery *r)
+{
+    rpc_call_encode(r->head->call, r->head->response);
+    done(r);
+}
+
+static void answer_failure(struct recovery *r, enum api_response_code code, const char *why)
+{
+    response_fail(r->head->response, &r->head->arena, code, why);
+    answer(r);
+}
+
+/* ---------------- snapshots and backups of the present state ---------------- */
+
+/* Aurora answers OK to performBackup even if it fails, which shows in the statistics and the log. */
+static void on_backup(int err, void *arg)
+{
+    if (err != ERR_CLOSED) answer(arg);
+}
+
+static void on_snapshot(int err, void *arg)
+{
+    if (err == ERR_CLOSED) return; /* the process ends */
+    if (err)
+        answer_failure(arg, API_RESPONSE_CODE_ERROR, err_str(err));
+    else
+        answer(arg);
+}
+
+/* ---------------- commitRecovery ---------------- */
+
+static void on_restored(int err, void *arg)
+{
+    struct recovery *r = arg;
+    if (err) return; /* the process ends, and nobody knows whether the backup is in the log */
+    answer(r);
+    r->c.on_restored(r->c.arg);
+}
+
+static int commit(struct recovery *r)
+{
+    if (!r->image) r->image = image_take(r->staged.store, r->staged.timestamp_ms);
+    int err = stream_snapshot_image(r->c.stream, r->image, on_restored, r);
+    if (err) return err;
+    r->state = RECOVERY_RESTORING;
+    snapshots_stop(r->c.snapshots);
+    logline(LOG_WARN, "restoring", "tasks=%u timestamp_ms=%lld framework_id=%.*s", r->image->n,
+            (long long)r->staged.timestamp_ms, STR_ARG(store_framework_id(r->staged.store)));
+    return 0;
+}
+
+/* ---------------- the queue ---------------- */
+
+static void in_pool(uv_work_t *w)
+{
+    struct recovery *r = w->data;
+    struct turn *t = r->head;
+    const struct rpc_request *q = rpc_call_request(t->call);
+    staged_run(&r->staged, r->c.dir, q->method, q->args, t->response, &t->arena);
+    rpc_call_encode(t->call, t->response);
+}
+
+static void after_pool(uv_work_t *w, int status)
+{
+    assert(status == 0);
+    done(w->data);
+}
+
+static void run_staged(struct recovery *r)
+{
+    int rv = uv_queue_work(r->c.loop, &r->work, in_pool, after_pool);
+    assert(rv == 0);
+}
+
+/* Why the first turn cannot be done now, or NULL. */
+static const char *obstacle(const struct recovery *r, enum api_response_code *ret_code)
+{
+    const char *why = NULL;
+    *ret_code = API_RESPONSE_CODE_ERROR;
+    if (r->head->kind == KIND_COMMIT && !r->staged.store) return "No backup loaded.";
+    if (r->head->kind == KIND_BACKUP && !snapshots_has_backups(r->c.snapshots)) return "Flag -backup_dir is not set.";
+    *ret_code = API_RESPONSE_CODE_ERROR_TRANSIENT;
+    return r->c.accepts(&why, r->c.arg) ? NULL : why;
+}
+
+static int run_now(struct recovery *r)
+{
+    if (r->head->kind == KIND_SNAPSHOT) return snapshot_now(r->c.snapshots, on_snapshot, r);
+    if (r->head->kind == KIND_BACKUP) return backup_now(r->c.snapshots, on_backup, r);
+    return commit(r);
+}
+
+static void on_retry(uv_timer_t *t)
+{
+    begin(t->data);
+}
+
+#define DRY "Dry run: nothing has been done."
+
+static bool is_dry(const struct turn *t)
+{
+    return rpc_call_request(t->call)->method->writes && rpc_call_options(t->call)->dry_run;
+}
+
+static void run_with_storage(struct recovery *r)
+{
+    enum api_response_code code;
+    const char *why = obstacle(r, &code);
+    if (why) {
+        answer_failure(r, code, why);
+        return;
+    }
+    if (is_dry(r->head)) {
+        answer_failure(r, API_RESPONSE_CODE_OK, DRY);
+        return;
+    }
+    int err = run_now(r);
+    if (err == ERR_BUSY)
+        uv_timer_start(&r->retry, on_retry, SNAPSHOT_RETRY_MS, 0);
+    else if (err)
+        answer_failure(r, API_RESPONSE_CODE_ERROR, err_str(err));
+}
+
+static void begin(struct recovery *r)
+{
+    if (!r->head || r->state == RECOVERY_STOPPED) return;
+    if (is_dry(r->head) && r->head->kind == KIND_STAGED)
+        answer_failure(r, API_RESPONSE_CODE_OK, DRY);
+    else if (r->head->kind == KIND_STAGED)
+        run_staged(r);
+    else
+        run_with_storage(r);
+}
+
+void recovery_call(struct recovery *r, struct rpc_call *call)
+{
+    struct turn *t = xcalloc(1, sizeof(*t));
+    t->kind = kind_of(rpc_call_request(call)->method);
+    t->call = call;
+    t->response = rpc_call_response(call, &t->arena);
+    if (r->n == LIMIT_RECOVERY_CALLS) {
+        response_fail(t->response, &t->arena, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many calls wait for a backup");
+        rpc_call_encode(call, t->response);
+        rpc_call_send(call, t->response);
+        turn_free(t);
+        return;
+    }
+    if (r->tail)
+        r->tail->next = t;
+    else
+        r->head = t;
+    r->tail = t;
+    if (r->n++ == 0) begin(r);
+}
+
+void recovery_free(struct recovery *r)
+{
+    if (!r) return;
+    for (struct turn *t = r->head, *next; t; t = next) {
+        next = t->next;
+        turn_free(t);
+    }
+    image_unref(r->image);
+    staged_release(&r->staged);
+    free(r);
+}

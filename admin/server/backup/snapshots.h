@@ -1,0 +1,35 @@
+/* Writes the scheduler's whole state: into the log every -dlog_snapshot_interval, into a backup along with that when
+ * one is due, and both by RPC. A backup shows the state at which its snapshot was begun. The snapshot itself shows a
+ * later one, since others write while it is encoded. */
+#ifndef AURORA_ADMIN_SERVER_BACKUP_SNAPSHOTS_H
+#define AURORA_ADMIN_SERVER_BACKUP_SNAPSHOTS_H
+
+#include "admin/server/backup/backups.h"
+#include "core/sched/sched.h"
+#include "log/stream.h"
+
+struct snapshots;
+
+struct snapshots_config {
+    uv_loop_t *loop;
+    int64_t interval_ms;
+    struct backups_config backups; /* without a dir there are no backups */
+};
+
+/* Opens the folder of backups, which blocks (start-up only). ERR_IO with a line in err_text. */
+int snapshots_new(const struct snapshots_config *c, struct snapshots **ret, struct buf *err_text);
+/* Begins to count the interval: this process leads, and writes to the stream. */
+void snapshots_start(struct snapshots *s, struct sched *sched, struct stream *stream);
+/* Writes no more by itself. */
+void snapshots_stop(struct snapshots *s);
+/* Drops backups that wait to be written; then cb, after which s is freed. */
+void snapshots_close(struct snapshots *s, void (*cb)(void *arg), void *arg);
+
+/* Both after snapshots_start() only. cb runs later, once, with 0 or an error. ERR_BUSY: a command is half done, or a
+ * snapshot is being written; try again in SNAPSHOT_RETRY_MS. Other errors are final. */
+#define SNAPSHOT_RETRY_MS 100
+int snapshot_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
+int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
+bool snapshots_has_backups(const struct snapshots *s);
+
+#endif

@@ -1,0 +1,43 @@
+/* Carries the replicated log's messages between replicas, over libprocess.
+ *
+ * "log-replica(1)" receives requests and answers them; "log-network(1)" sends what was learned. Each request to a peer
+ * comes from a process of its own, "__req_res__(N)". It ends with the answer, after MESSENGER_TIMEOUT_MS, or when
+ * MESSENGER_REQUESTS_MAX younger requests are waiting: by then nobody needs the answer. */
+#ifndef AURORA_ADMIN_SERVER_CLUSTER_MESSENGER_H
+#define AURORA_ADMIN_SERVER_CLUSTER_MESSENGER_H
+
+#include "log/log.h"
+#include "net/libprocess.h"
+
+#define MESSENGER_TIMEOUT_MS 10000
+#define MESSENGER_REQUESTS_MAX 256
+
+struct messenger;
+
+struct messenger_config {
+    uv_loop_t *loop;
+    struct libprocess *lp; /* outlives it */
+    struct log *log;       /* outlives it; sends through it from now on */
+    struct stats *stats;   /* may be NULL */
+    /* A peer, listed or not, has announced its quorum record. */
+    void (*on_announced)(const struct upid *from, const struct quorum_record *r, void *arg);
+    void *arg;
+};
+
+/* ERR_EXISTS: lp has these processes already. */
+int messenger_new(const struct messenger_config *c, struct messenger **ret);
+/* The log sends nothing from now on, and no callback but cb runs after the call. */
+void messenger_close(struct messenger *m, void (*cb)(void *arg), void *arg);
+
+/* The process id under which peers reach this replica. */
+const struct upid *messenger_self(const struct messenger *m);
+/* Passes peers' requests to the log. They are dropped before this call. */
+void messenger_accept_requests(struct messenger *m);
+/* Opens a connection to a peer, or a new one in place of an old one that may be dead. */
+void messenger_connect(struct messenger *m, const struct upid *peer, bool anew);
+/* Sends this replica's quorum record. */
+void messenger_announce(struct messenger *m, const struct upid *to);
+/* The same, and asks for the record of the receiver. Questions of others are answered at once. */
+void messenger_ask(struct messenger *m, const struct upid *to);
+
+#endif

@@ -1,0 +1,58 @@
+/* The scheduler's life until it leads: it follows the log, becomes a candidate, is elected and takes the log over.
+ *
+ *   FOLLOWING ──────────► CANDIDATE ─────► ELECTED ──────────► TAKING_OVER ──────► LEADING
+ *     the quorum size is    elected in       the size is safe    the log is replayed
+ *     known to be safe      ZooKeeper        (mostly at once)    and names us as leader
+ *
+ * An unsafe quorum size ends the process, or makes it wait for members that have not answered. Once it leads, a
+ * contradiction is the fault of whoever brings it, and only keeps that one out (log/paxos/quorum.h).
+ *
+ * Without -zk_endpoints there is a single scheduler, which is elected at once. */
+#ifndef AURORA_ADMIN_SERVER_CLUSTER_STANDBY_H
+#define AURORA_ADMIN_SERVER_CLUSTER_STANDBY_H
+
+#include "admin/server/cluster/lead.h"
+#include "admin/server/cluster/peers.h"
+#include "admin/server/config/flags.h"
+#include "log/stream.h"
+
+struct standby;
+
+struct standby_config {
+    uv_loop_t *loop;
+    const struct flags *flags;      /* borrowed, like all pointers here */
+    const char *hostname;           /* advertised, with the port */
+    uint16_t http_port, https_port; /* https_port 0: none */
+    struct libprocess *lp;
+    struct log *log;
+    struct stream *stream;
+    struct stats *stats;
+    /* Nobody else leads. The log is not ours yet. */
+    void (*on_elected)(void *arg);
+    /* The log is replayed and ours: changes may be acknowledged. */
+    void (*on_leading)(void *arg);
+    /* The process must end. Last callback. */
+    void (*on_over)(int exit_status, const char *why, void *arg);
+    void *arg;
+};
+
+/* Connects to ZooKeeper and the log's other replicas, if flags name them. After a failure, which err_text explains, the
+ * standby must be closed all the same. */
+int standby_new(const struct standby_config *c, struct standby **ret, struct buf *err_text);
+/* Begins to follow the log and to seek leadership. A single scheduler calls on_elected() before it returns. */
+void standby_start(struct standby *s);
+/* The stream has replayed the log and this process is its writer (stream_config.on_ready). */
+void standby_replayed(struct standby *s);
+/* No callback runs after this call. */
+void standby_stop(struct standby *s);
+/* Leaves the group of the log's replicas. After cb, log and libprocess are not used any more. */
+void standby_leave(struct standby *s, void (*cb)(void *arg), void *arg);
+/* After standby_leave(): gives up leadership and the ZooKeeper session, so that another scheduler can lead. */
+void standby_close(struct standby *s, void (*cb)(void *arg), void *arg);
+
+/* NULL: a single scheduler. */
+struct lead *standby_lead(const struct standby *s);
+/* NULL: the only replica of the log. */
+struct peers *standby_peers(const struct standby *s);
+
+#endif

@@ -1,0 +1,44 @@
+/* What is printed about flags: -help, and warnings about flags without effect. */
+#include "admin/server/config/flag_table.h"
+
+const char *flag_warning(const struct flags *f, enum flag_id id, struct buf *out)
+{
+    const struct flag *fl = &flag_table[id];
+    if (!f->v[id].given || fl->effect == EFFECT_OF_ACTS || fl->effect == EFFECT_OF_REFUSED) return NULL;
+    buf_reset(out);
+    buf_addf(out, "flag -%s has no effect: %s", fl->name, fl->help);
+    return buf_cstr(out);
+}
+
+static void help_flag(const struct flag *fl, struct buf *out)
+{
+    static const char *const notes[] = {
+        [EFFECT_OF_NEVER] = "; no effect", [EFFECT_OF_REFUSED] = "; only the default is supported"
+    };
+    buf_addf(out, "  -%s=%s", fl->name, fl->def ? fl->def : "");
+    if (fl->rule == RULE_REQUIRED) buf_adds(out, "  (required)");
+    buf_addf(out, "\n      %s", fl->help);
+    if (fl->kind != KIND_TEXT && fl->kind != KIND_SECRET) buf_addf(out, " [%s]", flag_expects(fl));
+    if (notes[fl->effect]) buf_adds(out, notes[fl->effect]);
+    buf_addc(out, '\n');
+}
+
+void flags_help(struct buf *out)
+{
+    buf_adds(
+        out,
+        "usage: aurora-scheduler -flag=value ...\n"
+        "\n"
+        "  -h, -help  prints this. Booleans also read -flag and -no_flag; @file stands for the lines of a file.\n"
+        "  Times are like 30secs (ns us ms secs mins hrs days), amounts like 512KB.\n"
+        "  LIBPROCESS_IP, LIBPROCESS_PORT, LIBPROCESS_ADVERTISE_IP, LIBPROCESS_ADVERTISE_PORT in the environment say\n"
+        "  where Mesos reaches the scheduler, LIBPROCESS_SSL_* whether over TLS; GLOG_v=1 logs more. SSL_CERT_FILE\n"
+        "  names the authorities that are trusted for https:// URLs of SLA coordinators and the webhook.\n");
+#define GROUP(title) buf_adds(out, "\n" title "\n");
+#define FLAG(name, kind, def, rule, effect, help) help_flag(&flag_table[FLAG_##name], out);
+#define CHOICE(name, kind, def, choices, effect, help) help_flag(&flag_table[FLAG_##name], out);
+#include "admin/server/config/flags.def"
+#undef GROUP
+#undef FLAG
+#undef CHOICE
+}

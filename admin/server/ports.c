@@ -1,0 +1,397 @@
+/* The ports: HTTP and HTTPS with the RPC and the pages; -thrift_port, which also accepts Thrift without HTTP;
+ * libprocess. */
+#include "admin/server/app.h"
+
+#include "admin/api/http/elsewhere.h"
+#include "admin/api/rpc/exchange.h"
+#include "core/base/err.h"
+#include "core/base/limits.h"
+#include "core/base/logline.h"
+#include "core/base/text.h"
+#include "net/tls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/sysinfo.h>
+#include <unistd.h>
+
+/* monit's documented probe waits two seconds for its answer. */
+#define BARE_REQUEST_MS 300
+
+/* ---------------- calls ---------------- */
+
+/* How far this process is behind the leader. False: it leads, or does not follow the log yet. */
+static bool read_lag(const struct app *a, struct api_lag *ret)
+{
+    *ret = (struct api_lag){ .has_positions = true, .has_changed_ms = true, .changed_ms = a->changed_ms };
+    if (a->phase != PHASE_STANDBY && a->phase != PHASE_ELECTED) return false;
+    ret->positions = (int64_t)stream_lag(a->stream);
+    return log_votes(a->log);
+}
+
+/* Refuses a method that a flag turns off, as old releases of Aurora do. */
+static bool refuse_disabled(const struct app *a, struct rpc_call *call)
+{
+    static const struct {
+        const char *method;
+        enum flag_id flag;
+    } switches[] = { { "createJob", FLAG_enable_job_creation }, { "startJobUpdate", FLAG_enable_job_updates } };
+    const char *method = rpc_call_request(call)->method->idl->name;
+    char why[80];
+    for (size_t i = 0; i < sizeof(switches) / sizeof(*switches); i++) {
+        if (strcmp(method, switches[i].method) != 0 || flag_bool(a->flags, switches[i].flag)) continue;
+        (void)snprintf(why, sizeof(why), "The %s feature is currently disabled on this scheduler.", method);
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR, why);
+        return true;
+    }
+    return false;
+}
+
+/* See calls_config.run. */
+static void run_call(struct rpc_call *call, void *app)
+{
+    struct app *a = app;
+    const struct rpc_request *q = rpc_call_request(call);
+    const char *why;
+    if (refuse_disabled(a, call)) return;
+    if (a->recovery && recovery_serves(q->method)) {
+        recovery_call(a->recovery, call);
+        return;
+    }
+    /* A scheduler that does not lead answers what needs no storage. The commands refuse the rest. */
+    if (a->phase >= PHASE_LEADING && !steps_accept(a, q->method->urgent, &why)) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, why);
+        return;
+    }
+    struct api_lag lag;
+    struct sched_event ev = { .type = EV_COMMAND };
+    ev.command.cookie = (uint64_t)(uintptr_t)call;
+    ev.command.method = q->method;
+    ev.command.args = q->args;
+    ev.command.user = rpc_call_user(call);
+    ev.command.lenient_isset = q->form == RPC_BETA;
+    ev.command.options = *rpc_call_options(call);
+    struct api_job_key space;
+    ev.command.options.job = method_subject(q->method, q->args, &space);
+    if (rpc_call_accepts_stale(call) && read_lag(a, &lag)) ev.command.options.lag = &lag;
+    pipeline_step(a->pipeline, &ev);
+}
+
+static void complete(void *held)
+{
+    held_complete(held);
+}
+
+static void unpin(void *held)
+{
+    held_unpin(held);
+}
+
+void ports_on_reply(uint64_t cookie, const struct api_response *response, struct held *h, void *app)
+{
+    (void)app;
+    struct rpc_call *call = (struct rpc_call *)(uintptr_t)cookie;
+    if (held_is_large(h)) {
+        held_pin(h);
+        rpc_call_answer_large(call, response, held_is_long(h), complete, unpin, h);
+    } else {
+        held_complete(h);
+        rpc_call_answer(call, response);
+    }
+}
+
+/* ---------------- pages ---------------- */
+
+static void look(struct view *v, void *app)
+{
+    const struct app *a = app;
+    *v = (struct view){ .settings = a->settings,
+                        .state = app_state_name(a),
+                        .has_storage = a->phase == PHASE_LEADING || a->phase == PHASE_ACTIVE,
+                        .is_active = a->phase == PHASE_ACTIVE,
+                        .sched = a->sched,
+                        .log = a->log,
+                        .stream = a->stream,
+                        .driver = a->driver,
+                        .lead = a->lead,
+                        .peers = a->peers,
+                        .quorum = flag_int(a->flags, FLAG_native_log_quorum_size) };
+}
+
+static bool leads(void *app)
+{
+    return steps_lead(app);
+}
+
+static bool when_durable(void (*then)(void *x), void *x, void *app)
+{
+    struct app *a = app;
+    if (a->phase == PHASE_STOPPING) return false;
+    pipeline_after(a->pipeline, then, x);
+    return true;
+}
+
+static void quit(void *app)
+{
+    app_stop(app, 0, "/quitquitquit");
+}
+
+static void confirm_failure(void *app)
+{
+    struct app *a = app;
+    struct sched_event ev = { .type = EV_CONFIRM_FAILURE };
+    if (steps_run(a)) pipeline_step(a->pipeline, &ev);
+}
+
+static void add_url(struct buf *out, const char *member, const char *scheme, const char *host, uint16_t port)
+{
+    struct buf url = { 0 };
+    buf_addf(&url, "%s://%s:%u", scheme, host, port);
+    buf_addf(out, ",\"%s\":", member);
+    json_write_string(out, str_c(buf_cstr(&url)), JSON_PLAIN);
+    buf_release(&url);
+}
+
+/* See streams_config.describe. */
+static bool describe_leader(struct buf *out, void *app)
+{
+    const struct app *a = app;
+    struct zk_endpoint leader = { .port = a->http_port, .https_port = a->https_port };
+    enum lead_who who = a->lead ? lead_who(a->lead, &leader) : steps_run(a) ? LEAD_US : LEAD_NOBODY;
+    buf_adds(out, "\"cluster\":");
+    json_write_string(out, a->settings->sched.cluster_name, JSON_PLAIN);
+    buf_addf(out, ",\"leads\":%s", who == LEAD_US ? "true" : "false");
+    const char *host = a->lead ? leader.host : a->settings->hostname.p;
+    if (who == LEAD_NOBODY)
+        buf_adds(out, ",\"leader\":null");
+    else
+        add_url(out, "leader", "http", host, leader.port);
+    if (who != LEAD_NOBODY && leader.https_port) add_url(out, "leaderHttps", "https", host, leader.https_port);
+    buf_adds(out, ",\"others\":");
+    elsewhere_write_json(a->lead, out);
+    return who == LEAD_US;
+}
+
+static void open_streams(struct app *a)
+{
+    struct streams_config c = { .loop = a->loop,
+                                .events = a->events,
+                                .stats = a->stats,
+                                .describe = describe_leader,
+                                .now_ms = app_now_ms,
+                                .arg = a };
+    a->streams = streams_new(&c);
+}
+
+void ports_close_site(struct app *a, void (*cb)(void *app))
+{
+    streams_close(a->streams, cb, a);
+    agents_close(a->agents, cb, a);
+    sandbox_close(a->sandbox, cb, a);
+}
+
+static void open_site(struct app *a)
+{
+    open_streams(a);
+    a->agents = agents_new(a->loop, a->mesos_tls);
+    a->sandbox = sandbox_new(a->loop, a->agents);
+    struct str origin = flag_str(a->flags, FLAG_enable_cors_for);
+    if (!origin.p && flag_bool(a->flags, FLAG_enable_cors_support)) origin = STR("*");
+    struct calls_config cc = { .loop = a->loop,
+                               .stats = a->stats,
+                               .auth = a->auth,
+                               .server = { .cluster_name = a->settings->sched.cluster_name,
+                                           .stats_url_prefix = a->settings->sched.stats_url_prefix },
+                               .cors_origin = origin,
+                               .run = run_call,
+                               .arg = a };
+    a->calls = calls_new(&cc);
+    struct site_config sc = { .loop = a->loop,
+                              .events = a->events,
+                              .streams = a->streams,
+                              .agents = a->agents,
+                              .now_ms = app_now_ms,
+                              .sandbox = a->sandbox,
+                              .max_job_series = flag_int(a->flags, FLAG_metrics_max_job_series),
+                              .stats = a->stats,
+                              .calls = a->calls,
+                              .auth = a->auth,
+                              .look = look,
+                              .leads = leads,
+                              .when_durable = when_durable,
+                              .quit = quit,
+                              .confirm_failure = confirm_failure,
+                              .arg = a };
+    a->site = site_new(&sc);
+}
+
+/* ---------------- sockets ---------------- */
+
+/* How calls without HTTP are handled. Their clients can't follow a redirect: if this process does not lead, they get
+ * ERROR_TRANSIENT. */
+static struct http_header thrift_headers[] = { { STR("Content-Type"), STR(TYPE_TBINARY) },
+                                               { STR("Accept"), STR(TYPE_TBINARY) },
+                                               { STR("Bypass-Leader-Redirect"), STR("true") } };
+static const struct http_request thrift_call = {
+    .method = STR("POST"), .path = STR("/api"), .headers = thrift_headers, .n_headers = 3
+};
+
+static int new_server(struct app *a, enum flag_id flag, struct tls *tls, struct http_server **ret)
+{
+    struct http_server_config c = {
+        .tls = tls,
+        .hosts = &a->hosts,
+        .stats = a->stats,
+        .bare_request_ms = BARE_REQUEST_MS,
+        .thrift_as = flag == FLAG_thrift_port ? &thrift_call : NULL,
+        .on_request = site_on_request,
+        .on_abandoned = site_on_abandoned,
+        .on_drain = site_on_drain,
+        .arg = a->site,
+    };
+    return http_server_new(a->loop, &c, ret);
+}
+
+/* Listens on -ip, or on all addresses. The IPv6 address takes IPv4 connections, too, but a machine may not have it. */
+static int bind_server(struct app *a, struct http_server *s, uint16_t port)
+{
+    const char *ip = flag_text(a->flags, FLAG_ip);
+    if (ip) return http_server_listen(s, ip, port);
+    int err = http_server_listen(s, "::", port);
+    return err == 0 || err == ERR_BUSY ? err : http_server_listen(s, "0.0.0.0", port);
+}
+
+static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct http_server **ret, struct buf *err_text)
+{
+    uint16_t port = (uint16_t)flag_int(a->flags, flag);
+    int err = new_server(a, flag, tls, ret);
+    if (!err) err = bind_server(a, *ret, port);
+    if (err) {
+        const char *ip = flag_text(a->flags, FLAG_ip);
+        buf_addf(err_text, "can't listen on %s:%u (flags -ip, -%s): %s", ip ? ip : "all addresses", port,
+                 flag_name(flag), err_str(err));
+    }
+    return err;
+}
+
+static int open_https(struct app *a, struct buf *err_text)
+{
+    struct tls_config c = { .cert_file = flag_text(a->flags, FLAG_tls_cert),
+                            .key_file = flag_text(a->flags, FLAG_tls_key) };
+    if (!flag_text(a->flags, FLAG_https_port)) return 0;
+    int err = tls_new(&c, &a->tls, err_text);
+    if (!err) err = listen_one(a, FLAG_https_port, a->tls, &a->https, err_text);
+    if (!err) a->https_port = http_server_port(a->https);
+    return err;
+}
+
+static bool is_loopback(const char *ip)
+{
+    return ip && (strncmp(ip, "127.", 4) == 0 || strcmp(ip, "::1") == 0);
+}
+
+int ports_open_http(struct app *a, struct buf *err_text)
+{
+    int err = auth_new(a->loop, a->flags, a->stats, &a->auth, err_text);
+    if (!err) err = libprocess_tls(&a->mesos_tls, err_text);
+    if (err) return err;
+    a->hosts = (struct http_hosts){
+        .limit = { LIMIT_HTTP_CONNECTIONS, LIMIT_HTTP_REQUEST_BYTES, LIMIT_HTTP_ANSWER_BYTES },
+        .share = { LIMIT_HOST_CONNECTIONS, LIMIT_HOST_REQUEST_BYTES, LIMIT_HOST_ANSWER_BYTES },
+        .is_common = auth_is_proxy,
+        .arg = a->auth,
+    };
+    open_site(a);
+    err = listen_one(a, FLAG_http_port, NULL, &a->http, err_text);
+    if (!err && flag_text(a->flags, FLAG_thrift_port))
+        err = listen_one(a, FLAG_thrift_port, NULL, &a->thrift, err_text);
+    if (!err) err = open_https(a, err_text);
+    if (err) return err;
+    const char *ip = flag_text(a->flags, FLAG_ip);
+    a->http_port = http_server_port(a->http);
+    (void)snprintf(a->http_address, sizeof(a->http_address), "%s:%u", ip ? ip : "0.0.0.0", a->http_port);
+    if (!auth_is_on(a->auth) && !is_loopback(ip))
+        logline(
+            LOG_WARN, "unprotected",
+            "address=%s flag=http_authentication_mechanism reason=\"whoever reaches this address can run commands on "
+            "the agents, kill jobs and stop the scheduler\"",
+            a->http_address);
+    return 0;
+}
+
+/* Reads a port from the environment; 0 if it is unset. */
+static int env_port(const char *name, uint16_t *ret, struct buf *err_text)
+{
+    const char *text = getenv(name);
+    *ret = 0;
+    if (!text || !*text) return 0;
+    char *end;
+    unsigned long v = strtoul(text, &end, 10);
+    if (*end || *text < '0' || *text > '9' || v > 65535) {
+        buf_addf(err_text, "%s: '%s' is not a port", name, text);
+        return ERR_INVALID;
+    }
+    *ret = (uint16_t)v;
+    return 0;
+}
+
+/* ---------------- statistics for operators of libmesos ---------------- */
+
+static void add_number(struct buf *out, const char *name, double value)
+{
+    buf_addf(out, "%c\"%s\":", out->len ? ',' : '{', name);
+    java_double(out, value);
+}
+
+static void add_machine(struct buf *out)
+{
+    struct sysinfo m;
+    double load = 1 << SI_LOAD_SHIFT;
+    if (sysinfo(&m) != 0) return;
+    add_number(out, "system/cpus_total", (double)sysconf(_SC_NPROCESSORS_ONLN));
+    add_number(out, "system/load_15min", (double)m.loads[2] / load);
+    add_number(out, "system/load_1min", (double)m.loads[0] / load);
+    add_number(out, "system/load_5min", (double)m.loads[1] / load);
+    add_number(out, "system/mem_free_bytes", (double)m.freeram * m.mem_unit);
+    add_number(out, "system/mem_total_bytes", (double)m.totalram * m.mem_unit);
+}
+
+/* The port of libprocess also answers what libmesos has there. Aurora's guide for upgrades waits for log/recovered. */
+static void on_libprocess_request(struct http_request *r, void *app)
+{
+    const struct app *a = app;
+    struct buf out = { 0 };
+    if (!str_eq(r->path, STR("/metrics/snapshot"))) {
+        exchange_reply_text(r, 404, "404 Not Found.");
+        return;
+    }
+    add_number(&out, "log/ensemble_size", a->peers ? peers_members(a->peers) : 1);
+    add_number(&out, "log/recovered", a->log && log_votes(a->log));
+    add_machine(&out);
+    buf_addc(&out, '}');
+    exchange_reply(r, 200, TYPE_JSON, &out, a->loop);
+}
+
+int ports_open_libprocess(struct app *a, struct buf *err_text)
+{
+    const char *ip = getenv("LIBPROCESS_IP");
+    const char *advertise = getenv("LIBPROCESS_ADVERTISE_IP");
+    struct libprocess_config c = { .loop = a->loop,
+                                   .ip = ip && *ip ? ip : "0.0.0.0",
+                                   .advertise_ip = advertise && *advertise ? advertise : NULL,
+                                   .stats = a->stats,
+                                   .tls = a->mesos_tls };
+    int err = env_port("LIBPROCESS_PORT", &c.port, err_text);
+    if (!err) err = env_port("LIBPROCESS_ADVERTISE_PORT", &c.advertise_port, err_text);
+    if (err) return err;
+    err = libprocess_new(&c, &a->lp);
+    if (err) {
+        buf_addf(err_text, "can't listen for Mesos on %s:%u (LIBPROCESS_IP, LIBPROCESS_PORT): %s", c.ip, c.port,
+                 err_str(err));
+        return err;
+    }
+    libprocess_on_http(a->lp, on_libprocess_request, a);
+    libprocess_on_http_abandoned(a->lp, exchange_abandoned);
+    (void)snprintf(a->libprocess_address, sizeof(a->libprocess_address), "%s:%u", c.ip, libprocess_port(a->lp));
+    return 0;
+}
