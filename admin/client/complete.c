@@ -1,6 +1,6 @@
 #include "admin/client/complete.h"
 
-#include "admin/client/clusters.h"
+#include "admin/client/lib/clusters.h"
 
 #include <stdio.h>
 #include <stdlib.h>

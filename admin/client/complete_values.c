@@ -1,7 +1,7 @@
 /* The values that completion offers: names of clusters, and what their schedulers know. */
 #include "admin/client/complete.h"
-#include "admin/client/http.h"
-#include "admin/client/rpc.h"
+#include "admin/client/lib/http.h"
+#include "admin/client/lib/rpc.h"
 
 #include <cjson/cJSON.h>
 #include <ctype.h>

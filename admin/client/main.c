@@ -1,7 +1,7 @@
 /* aurora and aurora_admin, the command line of the scheduler. They are one program under two names. */
-#include "admin/client/clusters.h"
+#include "admin/client/lib/clusters.h"
 #include "admin/client/complete.h"
-#include "admin/client/output.h"
+#include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 
 #include "build_info.h"

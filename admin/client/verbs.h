@@ -3,7 +3,7 @@
 #ifndef AURORA_ADMIN_CLIENT_VERBS_H
 #define AURORA_ADMIN_CLIENT_VERBS_H
 
-#include "admin/client/options.h"
+#include "admin/client/lib/options.h"
 
 struct noun {
     const char *name;

@@ -1,6 +1,6 @@
 /* What people give to aurora_admin: lists of hosts, durations, percentages, sizes, instances. */
-#include "admin/client/admin.h"
-#include "admin/client/keys.h"
+#include "admin/client/operator/admin.h"
+#include "admin/client/lib/keys.h"
 #include "admin/client/verbs.h"
 
 #include <setjmp.h>

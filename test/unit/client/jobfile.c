@@ -1,6 +1,6 @@
 /* Job files: what they mean, and where errors are. */
-#include "admin/client/jobfile.h"
-#include "admin/client/jsontree.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/jsontree.h"
 #include "core/base/err.h"
 #include "core/thrift/thrift.h"
 

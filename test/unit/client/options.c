@@ -1,6 +1,6 @@
 /* Options and job keys as people type them. */
-#include "admin/client/clusters.h"
-#include "admin/client/keys.h"
+#include "admin/client/lib/clusters.h"
+#include "admin/client/lib/keys.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* The progress of updates, and uptimes. */
-#include "admin/client/updates.h"
-#include "admin/client/uptimes.h"
+#include "admin/client/update/updates.h"
+#include "admin/client/lib/uptimes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

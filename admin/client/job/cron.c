@@ -1,0 +1,177 @@
+/* aurora cron schedule, deschedule, start and show */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/rpc.h"
+#include "admin/client/verbs.h"
+#include "core/thrift/job_key.h"
+
+#include <stdio.h>
+
+static struct {
+    struct job_key key;
+    const char *file;
+    bool open_browser, dry_run;
+} o;
+
+static const struct option job_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    OPTIONS_END,
+};
+
+static void print_done(const char *text)
+{
+    if (client.json)
+        printf("{\"job\":\"%s\"}\n", o.key.text);
+    else
+        printf("%s\n", text);
+}
+
+static const char *page_of_job(struct cluster *c)
+{
+    const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
+    return page ? page : "";
+}
+
+/* ---- schedule ---- */
+
+static const struct option schedule_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    FLAG("dry-run", 0, &o.dry_run, "only check the job"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+static enum status schedule(void)
+{
+    struct job job;
+    struct cluster *c;
+    struct api_response *r;
+    enum status st = jobfile_find(o.file, &o.key, &job);
+    if (!st) st = cluster_find(o.key.cluster, &c);
+    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
+    if (st) return st;
+    if (!job.description->cron_schedule.p)
+        return fail(STATUS_FAILED, "This job has no cron schedule: use 'aurora job create'.");
+    struct api_schedule_cron_job_args args = { job.description };
+    if (o.dry_run) {
+        st = rpc_try(c, API_METHOD_SCHEDULE_CRON_JOB, &args);
+        if (!st) print_done(arena_strf(&client.arena, "Would schedule %s.", o.key.text).p);
+        return st;
+    }
+    st = rpc_ask(c, API_METHOD_SCHEDULE_CRON_JOB, &args, RPC_REPEAT, &client.arena, &r);
+    if (!st) print_done(arena_strf(&client.arena, "Cron job scheduled, status can be viewed at %s", page_of_job(c)).p);
+    return st;
+}
+
+const struct verb cron_schedule = {
+    .name = "schedule",
+    .summary = "Create a cron job, or replace its configuration",
+    .description = "A run that is in progress goes on as it is.",
+    .options = schedule_options,
+    .run = schedule,
+};
+
+/* ---- deschedule ---- */
+
+static enum status deschedule(void)
+{
+    struct cluster *c;
+    struct api_response *r;
+    struct api_deschedule_cron_job_args args = { &o.key.job };
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_DESCHEDULE_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+    struct str text = rpc_messages(r, &client.arena);
+    if (text.n) fail(STATUS_OK, "%s", text.p);
+    print_done("Cron descheduling succeeded.");
+    return STATUS_OK;
+}
+
+const struct verb cron_deschedule = {
+    .name = "deschedule",
+    .summary = "Remove a cron job",
+    .description = "A run that is in progress goes on. 'aurora job killall' ends it.",
+    .options = job_options,
+    .run = deschedule,
+};
+
+/* ---- start ---- */
+
+static const struct option start_options[] = {
+    GROUP(job_options),
+    FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
+    VALUE("config", 0, "FILE", parse_text, &o.file, NULL), /* is only checked */
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+static enum status start(void)
+{
+    struct job job;
+    struct cluster *c;
+    struct api_response *r;
+    struct api_start_cron_job_args args = { &o.key.job };
+    enum status st = o.file ? jobfile_find(o.file, &o.key, &job) : STATUS_OK;
+    if (!st) st = cluster_find(o.key.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_START_CRON_JOB, &args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+    print_done(arena_strf(&client.arena, "The cron job has been started: %s", page_of_job(c)).p);
+    if (o.open_browser) open_browser(page_of_job(c));
+    return STATUS_OK;
+}
+
+const struct verb cron_start = {
+    .name = "start",
+    .summary = "Run a cron job now",
+    .options = start_options,
+    .run = start,
+};
+
+/* ---- show ---- */
+
+static const struct api_job_summary *find(const struct api_job_summary_result *all)
+{
+    for (uint32_t i = 0; all && i < all->n_summaries; i++) {
+        const struct api_job_configuration *j = all->summaries[i].job;
+        if (j && j->cron_schedule.p && j->key && job_key_eq(j->key, &o.key.job)) return &all->summaries[i];
+    }
+    return NULL;
+}
+
+static void print_job(const struct api_job_summary *s)
+{
+    struct buf out = { 0 };
+    if (client.json) {
+        buf_addf(&out, "{\"job\":\"%s\",\"schedule\":", o.key.text);
+        json_write_string(&out, s->job->cron_schedule, JSON_PLAIN);
+        if (s->has_next_cron_run_ms) buf_addf(&out, ",\"next\":%lld", (long long)s->next_cron_run_ms);
+        buf_addc(&out, '}');
+    } else {
+        buf_addf(&out, "%s\t %s", o.key.text, s->job->cron_schedule.p);
+        if (s->has_next_cron_run_ms) buf_addf(&out, "\tnext run %s", time_text(s->next_cron_run_ms));
+    }
+    print_buf(&out);
+}
+
+static enum status show(void)
+{
+    struct cluster *c;
+    struct api_response *r;
+    struct api_get_job_summary_args args = { o.key.job.role };
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    const struct api_job_summary *s = find(r->result->job_summary_result);
+    if (!s) return fail(STATUS_PARAMETER, "No cron entry found for job %s", o.key.text);
+    print_job(s);
+    return STATUS_OK;
+}
+
+const struct verb cron_show = {
+    .name = "show",
+    .summary = "Show when a cron job runs",
+    .options = job_options,
+    .run = show,
+};

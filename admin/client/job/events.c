@@ -1,0 +1,196 @@
+/* aurora events */
+#include "admin/client/lib/jsontree.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+#include "net/url.h"
+
+#include <stdio.h>
+
+#define AGAIN_MS 1000
+#define PATIENCE_MS (10 * 60 * 1000)
+
+static struct {
+    struct job_pattern pattern;
+    const char *kinds;
+    int recent;
+} o;
+
+static bool parse_kinds(const char *text, void *to, struct buf *why)
+{
+    for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
+        struct str s = { p, (uint32_t)strcspn(p, ",") };
+        if (str_eq(s, STR("task")) || str_eq(s, STR("update")) || str_eq(s, STR("host"))) continue;
+        buf_addf(why, "there is no kind '%.*s': choose from task,update,host", STR_ARG(s));
+        return false;
+    }
+    return parse_text(text, to, why);
+}
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &o.pattern,
+                      "the jobs; '*' stands for any text"),
+    VALUE("kind", 'k', "task,update,host", parse_kinds, &o.kinds, "only events of these kinds"),
+    VALUE("recent", 'n', "N", parse_int, &o.recent, "begin with the newest N events, at most 1000"),
+    OPTIONS_END,
+};
+
+/* ---- one event ---- */
+
+static struct str text_of(const struct node *e, const char *name)
+{
+    const struct node *n = node_member(e, name);
+    return !n ? (struct str){ 0 } : n->kind == NODE_STRING ? n->string : n->source;
+}
+
+/* The scheduler filters by role, and by job if there is only one. */
+static bool is_wanted(const struct node *e)
+{
+    struct api_job_key job = { text_of(e, "role"), text_of(e, "environment"), text_of(e, "name") };
+    return !job.role.p || !job.environment.p || !job.name.p || job_pattern_fits(&o.pattern, &job);
+}
+
+static void print_event(struct str kind, const struct node *e)
+{
+    struct str role = text_of(e, "role"), host = text_of(e, "host"), instance = text_of(e, "instance"),
+               status = text_of(e, "status"), message = text_of(e, "message"), update = text_of(e, "updateId");
+    int32_t state = -1;
+    struct buf out = { 0 }, subject = { 0 };
+    if (!status.p) status = text_of(e, "action");
+    if (!status.p) status = text_of(e, "trust");
+    if (!status.p) status = text_of(e, "mode");
+    if (role.p)
+        buf_addf(&subject, "%.*s/%.*s/%.*s", STR_ARG(role), STR_ARG(text_of(e, "environment")),
+                 STR_ARG(text_of(e, "name")));
+    else
+        buf_add_str(&subject, host);
+    if (instance.p) buf_addf(&subject, "/%.*s", STR_ARG(instance));
+    add_time(&out, node_member(e, "at") ? (int64_t)node_member(e, "at")->number : 0);
+    buf_addf(&out, "  %-6.*s  %-36s  ", STR_ARG(kind), buf_cstr(&subject));
+    tenum_value(&api_schedule_status_enum, status, &state);
+    add_coloured(&out, str_eq(kind, STR("task")) ? status_colour(state) : PLAIN, status.p ? status.p : "-");
+    if (role.p && host.n) buf_addf(&out, " on %.*s", STR_ARG(host));
+    if (update.n) buf_addf(&out, " in update %.*s", STR_ARG(update));
+    if (message.n) buf_addf(&out, ": %.*s", STR_ARG(message));
+    print_buf(&out);
+    buf_release(&subject);
+}
+
+/* A line with a JSON object, which also tells the kind. */
+static void print_json_event(struct str kind, struct str data)
+{
+    printf("{\"kind\":\"%.*s\",%.*s\n", STR_ARG(kind), (int)data.n - 1, data.p + 1);
+}
+
+static void on_event(struct str kind, struct str data)
+{
+    struct arena a = { 0 };
+    const char *at, *why;
+    const struct node *e = node_parse(data, &a, &at, &why);
+    if (str_eq(kind, STR("reset")))
+        warn("some events were missed");
+    else if (!str_eq(kind, STR("task")) && !str_eq(kind, STR("update")) && !str_eq(kind, STR("host")))
+        e = NULL; /* hello, leader, ping */
+    else if (e && is_wanted(e) && client.json)
+        print_json_event(kind, data);
+    else if (e && is_wanted(e) && !node_member(e, "removed")) /* that an old task is forgotten interests nobody */
+        print_event(kind, e);
+    arena_release(&a);
+}
+
+/* ---- the stream of server-sent events ---- */
+
+struct stream {
+    struct buf text; /* what has not been used yet */
+    char last_id[64];
+    int64_t heard_at;
+    bool said_lost;
+};
+
+/* The value if the line is this field. */
+static bool field(struct str line, const char *name, struct str *ret)
+{
+    uint32_t n = (uint32_t)strlen(name);
+    if (line.n < n + 1 || memcmp(line.p, name, n) != 0 || line.p[n] != ':') return false;
+    *ret = str_trim((struct str){ line.p + n + 1, line.n - n - 1 });
+    return true;
+}
+
+static void on_block(struct stream *s, struct str block)
+{
+    struct str kind = STR(""), data = STR(""), id = STR("");
+    for (uint32_t at = 0; at < block.n;) {
+        const char *end = memchr(block.p + at, '\n', block.n - at);
+        struct str line = { block.p + at, end ? (uint32_t)(end - block.p) - at : block.n - at };
+        (void)(field(line, "event", &kind) || field(line, "data", &data) || field(line, "id", &id));
+        at += line.n + 1;
+    }
+    if (id.n && id.n < sizeof(s->last_id)) snprintf(s->last_id, sizeof(s->last_id), "%.*s", STR_ARG(id));
+    if (kind.n) on_event(kind, data);
+}
+
+static bool on_piece(struct str piece, void *arg)
+{
+    struct stream *s = arg;
+    s->heard_at = client_now_ms();
+    s->said_lost = false;
+    buf_add_str(&s->text, piece);
+    size_t used = 0;
+    for (const char *p = buf_cstr(&s->text), *end; (end = strstr(p + used, "\n\n")); used = (size_t)(end - p) + 2)
+        on_block(s, (struct str){ p + used, (uint32_t)((size_t)(end - p) - used) });
+    buf_consume(&s->text, used);
+    return fflush(stdout) == 0;
+}
+
+static void add_param(struct buf *out, const char *name, const char *value)
+{
+    buf_addf(out, "%c%s=", strchr(buf_cstr(out), '?') ? '&' : '?', name);
+    url_encode(str_c(value), out);
+}
+
+/* After a break the stream continues where it was. */
+static const char *path_for(const struct stream *s)
+{
+    struct buf out = { 0 };
+    const struct job_pattern *p = &o.pattern;
+    buf_adds(&out, "/api/v1/events");
+    if (o.kinds) add_param(&out, "kind", o.kinds);
+    if (p->single)
+        add_param(&out, "job", arena_strf(&client.arena, "%s/%s/%s", p->role, p->environment, p->name).p);
+    else if (!strpbrk(p->role, "*?["))
+        add_param(&out, "role", p->role);
+    if (*s->last_id)
+        add_param(&out, "lastEventId", s->last_id);
+    else if (o.recent > 0)
+        add_param(&out, "recent", arena_strf(&client.arena, "%d", o.recent).p);
+    const char *path = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
+    buf_release(&out);
+    return path;
+}
+
+static enum status run(void)
+{
+    struct cluster *c;
+    struct stream s = { .heard_at = client_now_ms() };
+    enum status st = pattern_complete(&events, &o.pattern);
+    if (!st) st = cluster_find(o.pattern.cluster, &c);
+    while (!st && client_now_ms() - s.heard_at < PATIENCE_MS) {
+        st = rpc_stream(c, path_for(&s), on_piece, &s);
+        if (st && st != STATUS_NETWORK) break;
+        if (!s.said_lost) warn("There is no connection to the scheduler of %s. Trying again for 10 minutes.", c->name);
+        s.said_lost = true;
+        st = STATUS_OK;
+        buf_reset(&s.text);
+        client_sleep_ms(AGAIN_MS);
+    }
+    buf_release(&s.text);
+    return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+}
+
+const struct verb events = {
+    .name = "events",
+    .summary = "Follow what happens to tasks, updates and hosts",
+    .description = "Prints events until it is interrupted. With --json, each line is an object.",
+    .options = options,
+    .run = run,
+};

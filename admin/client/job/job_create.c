@@ -1,0 +1,85 @@
+/* aurora job create */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/changes.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+static struct {
+    struct job_key key;
+    const char *file, *wait_until;
+    bool open_browser, dry_run;
+} o = { .wait_until = "PENDING" };
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    CHOICE("wait-until", 0, WAIT_UNTIL, &o.wait_until, "wait until all tasks are in this state"),
+    FLAG("dry-run", 0, &o.dry_run, "only check the job, and print what would be created"),
+    FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+/* STATUS_FAILED is what Aurora's client returns for all that the scheduler refuses here. */
+static enum status create(struct cluster *c, const struct job *job)
+{
+    struct api_create_job_args args = { job->description };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_CREATE_JOB, &args, RPC_ONCE, &client.arena, &r);
+    return st == STATUS_REFUSED ? STATUS_FAILED : st;
+}
+
+static enum status print_plan(struct cluster *c, const struct job *job)
+{
+    struct api_create_job_args args = { job->description };
+    enum status st = rpc_try(c, API_METHOD_CREATE_JOB, &args);
+    if (!st) st = job_populate(c, job->description);
+    if (st) return st == STATUS_REFUSED ? STATUS_FAILED : st;
+    if (client.json)
+        print_json(&api_job_configuration_desc, job->description);
+    else
+        printf("Would create %s with %s.\n", o.key.text,
+               plural((uint64_t)job->description->instance_count, "instance"));
+    return STATUS_OK;
+}
+
+static void print_result(const char *page)
+{
+    struct buf out = { 0 };
+    if (client.json)
+        buf_addf(&out, "{\"job\":\"%s\",\"url\":\"%s\"}", o.key.text, page ? page : "");
+    else
+        buf_addf(&out, "Job create succeeded: job url=%s", page ? page : "");
+    print_buf(&out);
+}
+
+static enum status run(void)
+{
+    struct job job;
+    struct cluster *c;
+    enum status st = jobfile_find(o.file, &o.key, &job);
+    if (!st) st = cluster_find(o.key.cluster, &c);
+    /* Aurora's client asks the scheduler while it reads the file. */
+    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
+    if (st) return st;
+    if (job.description->cron_schedule.p) return fail(STATUS_FAILED, "This is a cron job: use 'aurora cron schedule'.");
+    if (o.dry_run) return print_plan(c, &job);
+    st = create(c, &job);
+    if (!st) st = tasks_wait_until(c, &o.key, o.wait_until);
+    if (st) return st;
+    const char *page = cluster_page(c, o.key.job.role.p, o.key.job.environment.p, o.key.job.name.p);
+    print_result(page);
+    if (o.open_browser && page) open_browser(page);
+    return STATUS_OK;
+}
+
+const struct verb job_create = {
+    .name = "create",
+    .summary = "Create a job",
+    .options = options,
+    .run = run,
+};

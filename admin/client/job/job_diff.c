@@ -1,0 +1,58 @@
+/* aurora job diff */
+#include "admin/client/jobfile/changes.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+static struct {
+    struct job_key key, from;
+    const char *file;
+} o;
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key,
+                      "the job, or some of its instances"),
+    ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    VALUE("from", 0, "CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.from, "compare with this job instead"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+static enum status compare_with(struct cluster *c, const struct job_key *key, const struct job *job)
+{
+    struct api_job_configuration *now;
+    enum status st = job_description(c, key, &now);
+    return st ? st : print_diff(now, job->description);
+}
+
+/* There may be no such cron job yet. */
+static enum status compare_cron(struct cluster *c, const struct job *job)
+{
+    struct api_job_configuration none = { .task_config = ARENA_NEW(&client.arena, struct api_task_config) }, *now;
+    enum status st = job_description(c, &o.key, &now);
+    if (st && st != STATUS_PARAMETER) return st;
+    return print_diff(st ? &none : now, job->description);
+}
+
+static enum status run(void)
+{
+    struct cluster *c, *from;
+    struct job job;
+    enum status st = jobfile_find(o.file, &o.key, &job);
+    if (!st) st = cluster_find(o.key.cluster, &c);
+    if (!st && job_populate(c, job.description)) st = STATUS_CONFIG;
+    if (st) return st;
+    if (o.from.cluster) {
+        st = cluster_find(o.from.cluster, &from);
+        return st ? st : compare_with(from, &o.from, &job);
+    }
+    return job.description->cron_schedule.n ? compare_cron(c, &job) : print_changes(c, &job, &o.key);
+}
+
+const struct verb job_diff = {
+    .name = "diff",
+    .summary = "Show what an update with a job file would change",
+    .description = "Differences are shown by the program in $DIFF_VIEWER, or by diff.",
+    .options = options,
+    .run = run,
+};

@@ -1,0 +1,182 @@
+/* aurora job kill, aurora job killall */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+/* As long as Aurora's client waits for killed tasks. */
+#define PATIENCE_MS 254000
+
+static struct {
+    struct job_key key;
+    int batch_size, max_total_failures;
+    bool no_batching, strict, open_browser, dry_run;
+    const char *message, *config;
+} o = { .batch_size = 1 };
+
+static const struct option shared[] = {
+    VALUE("batch-size", 0, "N", parse_count, &o.batch_size, "kill N instances at a time (default: 1)"),
+    VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
+          "go on if up to N batches do not end in time (default: 0)"),
+    FLAG("no-batching", 0, &o.no_batching, "kill all instances at once"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, for the events of the tasks"),
+    FLAG("dry-run", 0, &o.dry_run, "only print what would be killed"),
+    FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
+    VALUE("config", 0, "FILE", parse_text, &o.config, NULL), /* had hooks */
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+static const struct option kill_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCES", parse_instances_key, &o.key, "the instances, such as .../0-3,7"),
+    FLAG("strict", 0, &o.strict, "kill nothing if one of the instances is not active"),
+    GROUP(shared),
+    OPTIONS_END,
+};
+
+static const struct option killall_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    GROUP(shared),
+    OPTIONS_END,
+};
+
+static const char *list_of(const struct job_key *batch)
+{
+    struct buf text = { 0 };
+    instances_text(&text, batch->instances, batch->n_instances);
+    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&text))).p;
+    buf_release(&text);
+    return copy;
+}
+
+/* Without instances: the whole job. */
+static struct api_kill_tasks_args request(struct job_key *batch)
+{
+    return (struct api_kill_tasks_args){ .job = &batch->job,
+                                         .has_instances = batch->has_instances,
+                                         .n_instances = batch->n_instances,
+                                         .instances = batch->instances,
+                                         .message = str_c(o.message) };
+}
+
+static enum status kill_tasks(struct cluster *c, struct job_key *batch)
+{
+    struct api_kill_tasks_args args = request(batch);
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_KILL_TASKS, &args, RPC_ONCE, &client.arena, &r);
+    if (!st && r->n_details) warn("%s", rpc_messages(r, &client.arena).p);
+    return st ? st : tasks_wait(c, batch, true, PATIENCE_MS);
+}
+
+static enum status kill_at_once(struct cluster *c)
+{
+    enum status st = kill_tasks(c, &o.key);
+    return st == STATUS_TIMEOUT ? fail(st, "The tasks of %s were not killed in time.", o.key.text) : st;
+}
+
+static enum status kill_in_batches(struct cluster *c, const struct job_key *all)
+{
+    int failures = 0;
+    for (uint32_t i = 0; i < all->n_instances; i += (uint32_t)o.batch_size) {
+        struct job_key batch = *all;
+        uint32_t left = all->n_instances - i;
+        batch.instances = all->instances + i;
+        batch.n_instances = left < (uint32_t)o.batch_size ? left : (uint32_t)o.batch_size;
+        enum status st = kill_tasks(c, &batch);
+        if (st && st != STATUS_TIMEOUT) return st;
+        if (!st && !client.json) printf("Successfully killed instances [%s]\n", list_of(&batch));
+        if (st) fail(st, "Instances [%s] were not killed in time", list_of(&batch));
+        if (st && ++failures > o.max_total_failures)
+            return fail(STATUS_FAILED, "Too many instances did not end. Giving up.");
+        fflush(stdout);
+    }
+    return failures ? fail(STATUS_FAILED, "Some instances did not end.") : STATUS_OK;
+}
+
+/* The instances that are active, among those that were named. */
+static struct job_key active_instances(const struct tasks *active)
+{
+    struct job_key k = o.key;
+    k.has_instances = true;
+    k.n_instances = 0;
+    k.instances = ARENA_ARRAY(&client.arena, int32_t, active->n);
+    for (uint32_t i = 0; i < active->n; i++) {
+        int32_t id = active->v[i].assigned_task->instance_id;
+        if (!k.n_instances || k.instances[k.n_instances - 1] != id) k.instances[k.n_instances++] = id;
+    }
+    return k;
+}
+
+static void warn_of_sla(const struct tasks *active)
+{
+    const struct api_sla_policy *p = active->n ? active->v[0].assigned_task->task->sla_policy : NULL;
+    if (p && !p->coordinator_sla_policy)
+        warn("The job has an SLA policy, which may need a change for fewer instances.");
+}
+
+static enum status kill_selected(struct cluster *c)
+{
+    struct tasks active;
+    enum status st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
+    if (!st && o.strict) st = check_instances(&o.key, &active);
+    if (st) return st;
+    if (o.key.has_instances) warn_of_sla(&active);
+    struct job_key k = active_instances(&active);
+    if (!k.n_instances) {
+        fail(STATUS_OK, "No tasks to kill found for job %s", o.key.text);
+        return STATUS_OK;
+    }
+    if (o.dry_run) {
+        struct api_kill_tasks_args args = request(&k);
+        st = rpc_try(c, API_METHOD_KILL_TASKS, &args);
+        if (!st) print_instances_plan("kill", &k);
+        return st;
+    }
+    return o.no_batching ? kill_at_once(c) : kill_in_batches(c, &k);
+}
+
+static enum status run(const char *verb)
+{
+    struct cluster *c;
+    struct job job;
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
+    if (!st) st = o.no_batching && !o.key.has_instances && !o.dry_run ? kill_at_once(c) : kill_selected(c);
+    if (st || o.dry_run) return st;
+    if (client.json)
+        printf("{\"job\":\"%s\"}\n", o.key.text);
+    else
+        printf("Job %s succeeded\n", verb);
+    if (o.open_browser) open_job_page(c, &o.key.job);
+    return STATUS_OK;
+}
+
+static enum status run_kill(void)
+{
+    if (o.key.has_instances) return run("kill");
+    return fail(STATUS_PARAMETER, "Which instances? Add them to the job, as in %s/0-3. 'aurora job killall' kills all.",
+                o.key.text);
+}
+
+static enum status run_killall(void)
+{
+    return run("killall");
+}
+
+const struct verb job_kill = {
+    .name = "kill",
+    .summary = "Kill instances of a job",
+    .description = "Kills one instance after the other, or batches of them, and waits until their tasks have ended.",
+    .options = kill_options,
+    .run = run_kill,
+};
+
+const struct verb job_killall = {
+    .name = "killall",
+    .summary = "Kill all instances of a job",
+    .options = killall_options,
+    .run = run_killall,
+};

@@ -1,0 +1,218 @@
+/* aurora job restart */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+/* An instance that does not run by then has failed. */
+#define PATIENCE_MS (10 * 60 * 1000)
+
+static struct {
+    struct job_key key;
+    int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
+    const char *config;
+    bool strict, force, open_browser, dry_run;
+} o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
+
+static const struct option options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
+    VALUE("batch-size", 0, "N", parse_count, &o.batch_size, "restart N instances at a time (default: 1)"),
+    VALUE("watch-secs", 0, "SECONDS", parse_int, &o.watch_secs,
+          "an instance must run this long before the next ones are restarted (default: 30)"),
+    VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
+          "stop after more than N failures (default: 0)"),
+    VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
+          "try an instance that fails N times again (default: 0)"),
+    VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_count, &o.interval_secs,
+          "look at the instances this often (default: 3)"),
+    FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
+    FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
+    FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
+    FLAG("force", 0, &o.force, NULL),                        /* there are no health checks by the client */
+    VALUE("config", 0, "FILE", parse_text, &o.config, NULL), /* had hooks */
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+/* An instance that is being restarted. */
+struct watched {
+    int32_t id;
+    int failures;
+    enum { WAITING, RUNNING, HEALTHY, FAILED } state;
+    int64_t running_since;
+    struct str old_task, task; /* before the restart; the one that runs since */
+};
+
+/* The instances of this round. Those that fail are tried again in the next one. */
+struct queue {
+    struct watched *v;
+    uint32_t n;
+    int failures;
+    bool gave_up;
+};
+
+static struct str task_of(const struct tasks *active, int32_t id, bool *ret_running)
+{
+    for (uint32_t i = 0; i < active->n; i++) {
+        if (active->v[i].assigned_task->instance_id != id) continue;
+        *ret_running = active->v[i].status == API_SCHEDULE_STATUS_RUNNING;
+        return active->v[i].assigned_task->task_id;
+    }
+    *ret_running = false;
+    return (struct str){ 0 };
+}
+
+static void look(struct watched *w, const struct tasks *active, int64_t now, int64_t start)
+{
+    bool running;
+    struct str task = task_of(active, w->id, &running);
+    if (w->state == WAITING && running && !str_eq(task, w->old_task)) {
+        w->state = RUNNING;
+        w->running_since = now;
+        w->task = arena_str(&client.arena, task);
+        note("Instance %d runs", w->id);
+    } else if (w->state == WAITING && now - start > PATIENCE_MS) {
+        w->state = FAILED;
+    } else if (w->state == RUNNING && (!running || !str_eq(task, w->task))) {
+        w->state = FAILED;
+    }
+    if (w->state == RUNNING && now - w->running_since >= o.watch_secs * 1000) w->state = HEALTHY;
+    if (w->state == FAILED) warn("Instance %d did not stay up", w->id);
+}
+
+/* Waits until each instance of the batch has run for long enough, or has failed. */
+static enum status watch(struct cluster *c, struct watched *batch, uint32_t n)
+{
+    int64_t start = client_now_ms();
+    for (uint32_t done = 0; done < n;) {
+        struct arena a = { 0 };
+        struct tasks active;
+        enum status st = tasks_of_job(c, &o.key, true, false, &a, &active);
+        done = 0;
+        for (uint32_t i = 0; i < n && !st; i++) {
+            if (batch[i].state < HEALTHY) look(&batch[i], &active, client_now_ms(), start);
+            done += batch[i].state >= HEALTHY;
+        }
+        arena_release(&a);
+        if (st) return st;
+        if (done < n) client_sleep_ms(o.interval_secs * 1000);
+    }
+    return STATUS_OK;
+}
+
+static enum status restart(struct cluster *c, struct watched *batch, uint32_t n)
+{
+    struct tasks active;
+    enum status st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
+    struct api_restart_shards_args args = { .job = &o.key.job, .has_shard_ids = true, .n_shard_ids = n };
+    args.shard_ids = ARENA_ARRAY(&client.arena, int32_t, n);
+    for (uint32_t i = 0; i < n && !st; i++) {
+        bool running;
+        batch[i].state = WAITING;
+        batch[i].old_task = task_of(&active, batch[i].id, &running);
+        args.shard_ids[i] = batch[i].id;
+    }
+    struct api_response *r;
+    if (!st) st = rpc_ask(c, API_METHOD_RESTART_SHARDS, &args, RPC_REPEAT, &client.arena, &r);
+    return st ? st : watch(c, batch, n);
+}
+
+static void count_failures(struct queue *q, struct watched *batch, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        if (batch[i].state != FAILED) continue;
+        q->failures++;
+        batch[i].failures++;
+        if (q->failures > o.max_total_failures || batch[i].failures > o.max_per_instance_failures) q->gave_up = true;
+    }
+}
+
+/* Restarts each instance once. */
+static enum status restart_round(struct cluster *c, struct queue *q)
+{
+    for (uint32_t at = 0; at < q->n && !q->gave_up; at += (uint32_t)o.batch_size) {
+        uint32_t left = q->n - at, n = left < (uint32_t)o.batch_size ? left : (uint32_t)o.batch_size;
+        if (!client.json) printf("Restarting %s, %u to go\n", plural(n, "instance"), left - n);
+        fflush(stdout);
+        enum status st = restart(c, q->v + at, n);
+        if (st) return st;
+        count_failures(q, q->v + at, n);
+    }
+    return STATUS_OK;
+}
+
+static enum status restart_all(struct cluster *c, struct queue *q)
+{
+    while (q->n && !q->gave_up) {
+        enum status st = restart_round(c, q);
+        if (st) return st;
+        uint32_t failed = 0;
+        for (uint32_t i = 0; i < q->n; i++)
+            if (q->v[i].state == FAILED) q->v[failed++] = q->v[i];
+        q->n = failed;
+    }
+    return STATUS_OK;
+}
+
+/* Those that were named, also if they do not exist: the scheduler refuses them. */
+static struct queue instances_to_restart(const struct tasks *active)
+{
+    struct queue q = { 0 };
+    uint32_t n = o.key.has_instances ? o.key.n_instances : active->n;
+    q.v = ARENA_ARRAY(&client.arena, struct watched, n);
+    for (uint32_t i = 0; i < n; i++) {
+        int32_t id = o.key.has_instances ? o.key.instances[i] : active->v[i].assigned_task->instance_id;
+        if (!q.n || q.v[q.n - 1].id != id) q.v[q.n++].id = id;
+    }
+    return q;
+}
+
+static enum status print_plan(struct cluster *c, const struct queue *q)
+{
+    struct job_key k = o.key;
+    k.n_instances = q->n;
+    k.instances = ARENA_ARRAY(&client.arena, int32_t, q->n);
+    for (uint32_t i = 0; i < q->n; i++) k.instances[i] = q->v[i].id;
+    struct api_restart_shards_args args = {
+        .job = &k.job, .has_shard_ids = true, .n_shard_ids = k.n_instances, .shard_ids = k.instances
+    };
+    enum status st = rpc_try(c, API_METHOD_RESTART_SHARDS, &args);
+    if (!st) print_instances_plan("restart", &k);
+    return st;
+}
+
+static enum status run(void)
+{
+    struct cluster *c;
+    struct job job;
+    struct tasks active = { 0 };
+    if (o.max_total_failures < 0) return fail(STATUS_PARAMETER, "--max-total-failures must not be negative");
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
+    if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
+    if (!st && o.strict) st = check_instances(&o.key, &active);
+    if (st) return st;
+    struct queue q = instances_to_restart(&active);
+    if (!q.n) warn("%s has no active instances.", o.key.text);
+    if (o.dry_run && q.n) return print_plan(c, &q);
+    st = restart_all(c, &q);
+    if (st) return st;
+    if (client.json)
+        printf("{\"job\":\"%s\",\"failures\":%d}\n", o.key.text, q.failures);
+    else if (!q.gave_up)
+        printf("Job %s restarted successfully\n", o.key.text);
+    else /* status 0, as with Aurora's client */
+        warn("Restart failures threshold reached. The remaining instances were not restarted.");
+    if (o.open_browser) open_job_page(c, &o.key.job);
+    return STATUS_OK;
+}
+
+const struct verb job_restart = {
+    .name = "restart",
+    .summary = "Restart the instances of a job, one batch after the other",
+    .options = options,
+    .run = run,
+};

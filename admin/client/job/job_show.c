@@ -1,0 +1,108 @@
+/* aurora job inspect, export and open */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/changes.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+/* ---- inspect ---- */
+
+static struct {
+    struct job_key key;
+    const char *file;
+    bool raw;
+} o;
+
+static const struct option inspect_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    FLAG("raw", 0, &o.raw, "print all that the scheduler gets"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+static enum status run_inspect(void)
+{
+    struct job job;
+    struct cluster *c;
+    struct buf out = { 0 };
+    enum status st = jobfile_find(o.file, &o.key, &job);
+    if (!st) st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
+    if (st) return st;
+    jobfile_write(&out, job.description, !o.raw && !client.json);
+    print_buf(&out);
+    return STATUS_OK;
+}
+
+const struct verb job_inspect = {
+    .name = "inspect",
+    .summary = "Check a job file, and print what it means",
+    .description = "Does not ask the scheduler. 'aurora job create --dry-run' does.",
+    .options = inspect_options,
+    .run = run_inspect,
+};
+
+/* ---- export ---- */
+
+static const struct option export_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key, "the job; of an instance, its config"),
+    OPTIONS_END,
+};
+
+static enum status run_export(void)
+{
+    struct cluster *c;
+    struct api_job_configuration *job;
+    struct buf out = { 0 };
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = job_description(c, &o.key, &job);
+    if (st) return st;
+    jobfile_write(&out, job, !client.json);
+    print_buf(&out);
+    return STATUS_OK;
+}
+
+const struct verb job_export = {
+    .name = "export",
+    .summary = "Write an existing job as a job file",
+    .description =
+        "The file can be changed and given to 'aurora update start' or 'aurora job create'. It has the data of "
+        "Thermos, too, so that jobs that were written in Python can be changed without Python.",
+    .options = export_options,
+    .run = run_export,
+};
+
+/* ---- open ---- */
+
+static struct job_pattern pattern;
+
+static const struct option open_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the page to open"),
+    OPTIONS_END,
+};
+
+static const char *part(const char *text)
+{
+    return strcmp(text, "*") == 0 ? NULL : text;
+}
+
+static enum status run_open(void)
+{
+    struct cluster *c;
+    enum status st = pattern_complete(&job_open, &pattern);
+    if (!st) st = cluster_find(pattern.cluster, &c);
+    if (st) return st;
+    const char *page = cluster_page(c, part(pattern.role), part(pattern.environment), part(pattern.name));
+    if (!page) return STATUS_CRASH;
+    open_browser(page);
+    return STATUS_OK;
+}
+
+const struct verb job_open = {
+    .name = "open",
+    .summary = "Open the page of a job, a role or a cluster in a browser",
+    .options = open_options,
+    .run = run_open,
+};

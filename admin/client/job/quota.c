@@ -1,0 +1,59 @@
+/* aurora quota get */
+#include "admin/client/lib/keys.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/rpc.h"
+#include "admin/client/verbs.h"
+
+static struct role_key role;
+
+static const struct option options[] = {
+    ARGUMENT("CLUSTER/ROLE", parse_role_key, &role, "the role"),
+    OPTIONS_END,
+};
+
+static void add_row(struct table_out *t, const char *what, const struct api_resource_aggregate *a)
+{
+    double cpus = 0, gpus = 0;
+    int64_t ram = 0, disk = 0;
+    for (uint32_t i = 0; a && i < a->n_resources; i++) {
+        cpus += a->resources[i].num_cpus;
+        ram += a->resources[i].ram_mb;
+        disk += a->resources[i].disk_mb;
+        gpus += (double)a->resources[i].num_gpus;
+    }
+    table_row(t, what, arena_strf(&client.arena, "%.10g", cpus).p, size_text(ram), size_text(disk),
+              arena_strf(&client.arena, "%.10g", gpus).p, NULL);
+}
+
+static enum status run(void)
+{
+    struct cluster *c;
+    struct api_response *r;
+    struct api_get_quota_args args = { str_c(role.role) };
+    enum status st = cluster_find(role.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    static const struct api_get_quota_result none;
+    const struct api_get_quota_result *q = r->result->get_quota_result ? r->result->get_quota_result : &none;
+    if (client.json) {
+        print_json(&api_get_quota_result_desc, q);
+        return STATUS_OK;
+    }
+    struct table_out t = { 0 };
+    table_row(&t, "", "CPU", "RAM", "DISK", "GPU", NULL);
+    add_row(&t, "quota", q->quota);
+    add_row(&t, "production, shared agents", q->prod_shared_consumption);
+    add_row(&t, "production, dedicated agents", q->prod_dedicated_consumption);
+    add_row(&t, "other, shared agents", q->non_prod_shared_consumption);
+    add_row(&t, "other, dedicated agents", q->non_prod_dedicated_consumption);
+    table_print(&t);
+    return STATUS_OK;
+}
+
+const struct verb quota_get = {
+    .name = "get",
+    .summary = "Show the quota of a role, and what its tasks use",
+    .description = "Only production tasks on shared agents count against the quota.",
+    .options = options,
+    .run = run,
+};

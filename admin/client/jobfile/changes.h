@@ -1,0 +1,21 @@
+/* What a new description would change about a job. */
+#ifndef AURORA_ADMIN_CLIENT_JOBFILE_CHANGES_H
+#define AURORA_ADMIN_CLIENT_JOBFILE_CHANGES_H
+
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/rpc.h"
+
+/* The job as it is: the template of a cron job, or the config that most active instances have (or the instance that the
+ * key names, if it names one). STATUS_PARAMETER if there is no such job. */
+enum status job_description(struct cluster *c, const struct job_key *key, struct api_job_configuration **ret);
+
+/* Fills in the defaults of the scheduler. Refuses what it would refuse, with STATUS_REFUSED. */
+enum status job_populate(struct cluster *c, struct api_job_configuration *job);
+
+/* Prints which instances an update with this job would add, remove and change, and the differences between the configs.
+ * Only for the instances in the key, if it has some. */
+enum status print_changes(struct cluster *c, const struct job *job, const struct job_key *key);
+/* Prints the differences of two jobs, by $DIFF_VIEWER or diff. */
+enum status print_diff(const struct api_job_configuration *old, const struct api_job_configuration *new);
+
+#endif

@@ -1,0 +1,396 @@
+/* Jobs as Aurora's client writes them in JSON: a MesosJob with a Thermos task (apache/aurora
+ * src/main/python/apache/aurora/config). The executor gets the job nearly as it is; this file derives what the
+ * scheduler needs. */
+#include "admin/client/jobfile/jobfile_impl.h"
+#include "core/base/alloc.h"
+#include "core/base/text.h"
+
+#include <stdlib.h>
+
+#define THERMOS "AuroraExecutor"
+#define MB (1024 * 1024)
+
+static const char *const members[] = { "name",
+                                       "role",
+                                       "contact",
+                                       "cluster",
+                                       "environment",
+                                       "instances",
+                                       "task",
+                                       "announce",
+                                       "tier",
+                                       "cron_schedule",
+                                       "cron_collision_policy",
+                                       "update_config",
+                                       "constraints",
+                                       "metadata",
+                                       "service",
+                                       "max_task_failures",
+                                       "production",
+                                       "priority",
+                                       "health_check_config",
+                                       "lifecycle",
+                                       "task_links",
+                                       "executor_config",
+                                       "enable_hooks",
+                                       "partition_policy",
+                                       "sla_policy",
+                                       "container",
+                                       NULL };
+
+bool is_aurora_job(const struct node *n)
+{
+    return node_member(n, "task") || (node_member(n, "role") && node_member(n, "name"));
+}
+
+/* ---- ports: those that processes name as {{thermos.ports[x]}}, and those that are announced ---- */
+
+struct ports {
+    struct str *v;
+    uint32_t n, cap;
+};
+
+static void add_port(struct ports *p, struct str name)
+{
+    for (uint32_t i = 0; i < p->n; i++)
+        if (str_eq(p->v[i], name)) return;
+    ARRAY_GROW(p->v, p->n + 1, p->cap);
+    p->v[p->n++] = name;
+}
+
+/* What the announcer calls the port, followed to the end: "aurora" -> "http" -> "80". */
+static struct str resolve(const struct node *map, struct str port)
+{
+    for (uint32_t steps = node_count(map); steps; steps--) {
+        const struct node *next = node_member(map, arena_str(&client.arena, port).p);
+        if (!next) break;
+        port = node_text(next);
+    }
+    return port;
+}
+
+static bool is_static(struct str port)
+{
+    int64_t v;
+    return text_parse_i64(port, &v);
+}
+
+static void add_ports_of_command(struct ports *p, const struct node *map, struct str command)
+{
+    static const char start[] = "{{thermos.ports[";
+    for (const char *at = command.p; at && (at = strstr(at, start));) {
+        at += sizeof(start) - 1;
+        struct str name = resolve(map, arena_str(&client.arena, (struct str){ at, (uint32_t)strcspn(at, "]") }));
+        if (!is_static(name)) add_port(p, name);
+    }
+}
+
+static void find_ports(struct source *s, const struct node *n, struct ports *p)
+{
+    const struct node *announce = node_member(n, "announce"), *map = node_member(announce, "portmap");
+    const struct node *processes = node_member(node_member(n, "task"), "processes");
+    const struct node *primary = node_member(announce, "primary_port");
+    for (const struct node *m = processes ? processes->first : NULL; m; m = m->next)
+        add_ports_of_command(p, map, read_string(s, node_member(m, "cmdline")));
+    if (announce && !map) add_port(p, primary ? read_string(s, primary) : STR("http"));
+    for (const struct node *m = map ? map->first : NULL; m; m = m->next) {
+        struct str port = resolve(map, m->name);
+        if (!is_static(port))
+            add_port(p, port);
+        else if (!node_member(node_member(n, "constraints"), "dedicated"))
+            source_error(s, m->source.p, "only a dedicated job may have static ports");
+    }
+}
+
+/* ---- the task ---- */
+
+static void set_resources(struct source *s, const struct node *n, struct api_task_config *c)
+{
+    const struct node *r = node_member(node_member(n, "task"), "resources"), *gpu = node_member(r, "gpu");
+    struct ports ports = { 0 };
+    if (!r) source_error(s, n->source.p, "the task has no resources");
+    find_ports(s, n, &ports);
+    struct api_resource *to = c->resources = ARENA_ARRAY(&client.arena, struct api_resource, 4 + ports.n);
+    *to++ = (struct api_resource){ .has_num_cpus = true, .num_cpus = read_number(s, node_member(r, "cpu"), 0) };
+    *to++ =
+        (struct api_resource){ .has_ram_mb = true, .ram_mb = (int64_t)read_number(s, node_member(r, "ram"), 0) / MB };
+    *to++ = (struct api_resource){ .has_disk_mb = true,
+                                   .disk_mb = (int64_t)read_number(s, node_member(r, "disk"), 0) / MB };
+    if (r && (c->resources[0].num_cpus <= 0 || c->resources[1].ram_mb <= 0 || c->resources[2].disk_mb <= 0))
+        source_error(s, r->source.p, "cpu, ram and disk must be positive; ram and disk are bytes, at least %d", MB);
+    if (gpu && gpu->number > 0)
+        *to++ = (struct api_resource){ .has_num_gpus = true, .num_gpus = read_integer(s, gpu, 0) };
+    for (uint32_t i = 0; i < ports.n; i++) *to++ = (struct api_resource){ .named_port = ports.v[i] };
+    free(ports.v);
+    c->has_resources = true;
+    c->n_resources = (uint32_t)(to - c->resources);
+}
+
+/* "limit:2", "a,b", "!a" */
+static void set_constraint(struct source *s, const struct node *n, struct api_constraint *c)
+{
+    struct str text = read_string(s, n);
+    struct api_task_constraint *t = c->constraint = ARENA_NEW(&client.arena, struct api_task_constraint);
+    c->name = n->name;
+    if (text.n > 6 && memcmp(text.p, "limit:", 6) == 0) {
+        int64_t limit = 0;
+        if (!text_parse_i64((struct str){ text.p + 6, text.n - 6 }, &limit) || limit > INT32_MAX)
+            source_error(s, n->source.p, "the limit is not a number");
+        t->limit = ARENA_NEW(&client.arena, struct api_limit_constraint);
+        *t->limit = (struct api_limit_constraint){ true, (int32_t)limit };
+        return;
+    }
+    struct api_value_constraint *v = t->value = ARENA_NEW(&client.arena, struct api_value_constraint);
+    v->has_negated = v->has_values = true;
+    v->negated = text.n && text.p[0] == '!';
+    if (v->negated) text.p++, text.n--;
+    v->values = ARENA_ARRAY(&client.arena, struct str, text.n + 1);
+    for (const char *p = text.p; p; p = *p ? p + 1 : NULL) {
+        uint32_t length = (uint32_t)strcspn(p, ",");
+        v->values[v->n_values++] = arena_str(&client.arena, (struct str){ p, length });
+        p += length;
+    }
+}
+
+static void set_lists(struct source *s, const struct node *n, struct api_task_config *c)
+{
+    const struct node *constraints = read_object(s, node_member(n, "constraints"), "{\"host\": \"limit:1\"}");
+    const struct node *metadata = node_member(n, "metadata");
+    c->has_constraints = c->has_metadata = c->has_task_links = true;
+    c->constraints = ARENA_ARRAY(&client.arena, struct api_constraint, node_count(constraints));
+    for (const struct node *m = constraints ? constraints->first : NULL; m; m = m->next)
+        set_constraint(s, m, &c->constraints[c->n_constraints++]);
+    c->metadata = ARENA_ARRAY(&client.arena, struct api_metadata, node_count(metadata));
+    for (const struct node *m = metadata ? metadata->first : NULL; m; m = m->next)
+        c->metadata[c->n_metadata++] =
+            (struct api_metadata){ read_string(s, node_member(m, "key")), read_string(s, node_member(m, "value")) };
+}
+
+static void set_policies(struct source *s, const struct node *n, struct api_task_config *c)
+{
+    const struct node *partition = node_member(n, "partition_policy"), *sla = node_member(n, "sla_policy");
+    if (partition) {
+        c->partition_policy = ARENA_NEW(&client.arena, struct api_partition_policy);
+        *c->partition_policy =
+            (struct api_partition_policy){ .has_reschedule = true,
+                                           .reschedule = read_truth(s, node_member(partition, "reschedule"), true),
+                                           .has_delay_secs = true,
+                                           .delay_secs = read_integer(s, node_member(partition, "delay_secs"), 0) };
+    }
+    if (!sla) return;
+    const struct node *count = node_member(sla, "count"), *percentage = node_member(sla, "percentage"),
+                      *url = node_member(sla, "coordinator_url"), *key = node_member(sla, "status_key");
+    int32_t seconds = read_integer(s, node_member(sla, "duration_secs"), 0);
+    struct api_sla_policy *p = c->sla_policy = ARENA_NEW(&client.arena, struct api_sla_policy);
+    if (count) {
+        p->count_sla_policy = ARENA_NEW(&client.arena, struct api_count_sla_policy);
+        *p->count_sla_policy = (struct api_count_sla_policy){ true, read_integer(s, count, 0), true, seconds };
+    } else if (percentage) {
+        p->percentage_sla_policy = ARENA_NEW(&client.arena, struct api_percentage_sla_policy);
+        *p->percentage_sla_policy =
+            (struct api_percentage_sla_policy){ true, read_number(s, percentage, 0), true, seconds };
+    } else {
+        p->coordinator_sla_policy = ARENA_NEW(&client.arena, struct api_coordinator_sla_policy);
+        *p->coordinator_sla_policy =
+            (struct api_coordinator_sla_policy){ read_string(s, url), key ? read_string(s, key) : STR("drain") };
+    }
+}
+
+/* ---- containers ---- */
+
+static struct api_docker_container *docker(struct source *s, const struct node *n)
+{
+    struct api_docker_container *d = ARENA_NEW(&client.arena, struct api_docker_container);
+    const struct node *parameters = node_member(n, "parameters");
+    d->image = read_string(s, node_member(n, "image"));
+    d->has_parameters = true;
+    d->parameters = ARENA_ARRAY(&client.arena, struct api_docker_parameter, node_count(parameters));
+    for (const struct node *m = parameters ? parameters->first : NULL; m; m = m->next)
+        d->parameters[d->n_parameters++] = (struct api_docker_parameter){ read_string(s, node_member(m, "name")),
+                                                                          read_string(s, node_member(m, "value")) };
+    return d;
+}
+
+static struct api_mesos_container *mesos(struct source *s, const struct node *n)
+{
+    struct api_mesos_container *c = ARENA_NEW(&client.arena, struct api_mesos_container);
+    const struct node *image = node_member(n, "image"), *volumes = node_member(n, "volumes");
+    struct str name = read_string(s, node_member(image, "name"));
+    if (image) c->image = ARENA_NEW(&client.arena, struct api_image);
+    if (image && node_member(image, "tag")) {
+        c->image->docker = ARENA_NEW(&client.arena, struct api_docker_image);
+        *c->image->docker = (struct api_docker_image){ name, read_string(s, node_member(image, "tag")) };
+    } else if (image) {
+        c->image->appc = ARENA_NEW(&client.arena, struct api_appc_image);
+        *c->image->appc = (struct api_appc_image){ name, read_string(s, node_member(image, "image_id")) };
+    }
+    c->has_volumes = volumes != NULL;
+    c->volumes = ARENA_ARRAY(&client.arena, struct api_volume, node_count(volumes));
+    for (const struct node *m = volumes ? volumes->first : NULL; m; m = m->next)
+        c->volumes[c->n_volumes++] = (struct api_volume){
+            read_string(s, node_member(m, "container_path")), read_string(s, node_member(m, "host_path")), true,
+            str_eq(read_string(s, node_member(m, "mode")), STR("RW")) ? API_MODE_RW : API_MODE_RO
+        };
+    return c;
+}
+
+/* Aurora's client tells the kinds apart by their members, too. */
+static struct api_container *container(struct source *s, const struct node *n)
+{
+    struct api_container *c = ARENA_NEW(&client.arena, struct api_container);
+    const struct node *inner = node_member(n, "docker"), *image = node_member(n, "image");
+    if (inner || (image && image->kind == NODE_STRING))
+        c->docker = docker(s, inner ? inner : n);
+    else
+        c->mesos = mesos(s, n);
+    return c;
+}
+
+/* ---- the executor ---- */
+
+static bool is_for_executor(struct str name)
+{
+    return !str_eq(name, STR("update_config")) && !str_eq(name, STR("instances"));
+}
+
+/* The job without what would make each update change all tasks. */
+static struct str thermos_data(const struct node *n)
+{
+    struct buf out = { 0 };
+    buf_addc(&out, '{');
+    for (const struct node *m = n->first; m; m = m->next) {
+        if (!is_for_executor(m->name)) continue;
+        if (out.len > 1) buf_adds(&out, ", ");
+        text_json_string(&out, m->name, false);
+        buf_adds(&out, ": ");
+        json_layout(&out, m->source, LAYOUT_PYTHON, 0);
+    }
+    buf_addc(&out, '}');
+    struct str data = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
+    buf_release(&out);
+    return data;
+}
+
+/* Only the executor knows these variables. Others need --bind. */
+static void check_variables(struct source *s, const struct node *n)
+{
+    for (const struct node *m = n->first; m; m = m->next) check_variables(s, m);
+    for (const char *p = n->kind == NODE_STRING ? n->source.p : NULL; p && p + 2 < n->source.p + n->source.n; p++) {
+        if (p[0] != '{' || p[1] != '{' || p[2] == '{') continue;
+        int length = (int)strcspn(p + 2, "}\"");
+        if (strncmp(p + 2, "thermos.", 8) != 0 && strncmp(p + 2, "mesos.", 6) != 0)
+            source_error(s, p, "{{%.*s}} has no value; give it one with --bind %.*s=..", length, p + 2, length, p + 2);
+    }
+}
+
+static struct api_executor_config *executor(struct source *s, const struct node *n)
+{
+    struct api_executor_config *e = ARENA_NEW(&client.arena, struct api_executor_config);
+    const struct node *given = node_member(n, "executor_config");
+    e->name = given ? read_string(s, node_member(given, "name")) : STR(THERMOS);
+    e->data = str_eq(e->name, STR(THERMOS)) ? thermos_data(n) : read_string(s, node_member(given, "data"));
+    return e;
+}
+
+/* ---- the job ---- */
+
+static struct api_task_config *task(struct source *s, const struct node *n)
+{
+    struct api_task_config *c = ARENA_NEW(&client.arena, struct api_task_config);
+    c->has_is_service = c->has_max_task_failures = c->has_priority = c->has_production = true;
+    c->is_service = read_truth(s, node_member(n, "service"), false);
+    c->max_task_failures = read_integer(s, node_member(n, "max_task_failures"), 1);
+    c->priority = read_integer(s, node_member(n, "priority"), 0);
+    c->production = read_truth(s, node_member(n, "production"), false);
+    c->tier = read_string(s, node_member(n, "tier"));
+    /* The scheduler derives `production` from the tier. */
+    if (c->production && !c->tier.p) c->tier = STR("preferred");
+    c->contact_email = read_string(s, node_member(n, "contact"));
+    if (node_member(n, "container")) c->container = container(s, node_member(n, "container"));
+    set_resources(s, n, c);
+    set_lists(s, n, c);
+    set_policies(s, n, c);
+    c->executor_config = executor(s, n);
+    return c;
+}
+
+static void set_strategy(struct source *s, const struct node *n, struct api_job_update_settings *to)
+{
+    const struct node *sizes = node_member(n, "batch_sizes"), *pause = node_member(n, "autopause_after_batch");
+    struct api_job_update_strategy *u = to->update_strategy = ARENA_NEW(&client.arena, struct api_job_update_strategy);
+    int32_t size = read_integer(s, node_member(n, "batch_size"), 1);
+    if (sizes) {
+        struct api_variable_batch_job_update_strategy *v = u->var_batch_strategy =
+            ARENA_NEW(&client.arena, struct api_variable_batch_job_update_strategy);
+        v->has_group_sizes = v->has_autopause_after_batch = true;
+        v->autopause_after_batch = read_truth(s, pause, false);
+        v->group_sizes = ARENA_ARRAY(&client.arena, int32_t, node_count(sizes));
+        for (const struct node *m = sizes->first; m; m = m->next)
+            v->group_sizes[v->n_group_sizes++] = read_integer(s, m, 0);
+    } else if (pause) {
+        u->batch_strategy = ARENA_NEW(&client.arena, struct api_batch_job_update_strategy);
+        *u->batch_strategy = (struct api_batch_job_update_strategy){ true, size, true, read_truth(s, pause, false) };
+    } else {
+        u->queue_strategy = ARENA_NEW(&client.arena, struct api_queue_job_update_strategy);
+        *u->queue_strategy = (struct api_queue_job_update_strategy){ true, size };
+    }
+}
+
+static void set_update(struct source *s, const struct node *u, int32_t instances, struct api_job_update_settings *to)
+{
+    const struct node *pulse = node_member(u, "pulse_interval_secs"), *strategy = node_member(u, "update_strategy");
+    int32_t watch = read_integer(s, node_member(u, "watch_secs"), 45);
+    to->update_group_size = read_integer(s, node_member(u, "batch_size"), 1);
+    to->max_per_instance_failures = read_integer(s, node_member(u, "max_per_shard_failures"), 0);
+    to->max_failed_instances = read_integer(s, node_member(u, "max_total_failures"), 0);
+    to->min_wait_in_instance_running_ms = watch * 1000;
+    to->rollback_on_failure = read_truth(s, node_member(u, "rollback_on_failure"), true);
+    to->wait_for_batch_completion = read_truth(s, node_member(u, "wait_for_batch_completion"), false);
+    to->has_sla_aware = true;
+    to->sla_aware = read_truth(s, node_member(u, "sla_aware"), false);
+    to->has_block_if_no_pulses_after_ms = pulse != NULL;
+    to->block_if_no_pulses_after_ms = read_integer(s, pulse, 0) * 1000;
+    if (strategy) set_strategy(s, strategy, to);
+    if (s->status) return;
+    if (watch < 0)
+        s->status = fail(STATUS_CRASH, "%s: watch_secs must not be negative", s->path);
+    else if (to->max_failed_instances >= instances)
+        s->status = fail(STATUS_CRASH, "%s: max_total_failures must be less than the number of instances, %d", s->path,
+                         instances);
+}
+
+static void set_cron(struct source *s, const struct node *n, struct api_job_configuration *j)
+{
+    const struct node *policy = node_member(n, "cron_collision_policy");
+    int32_t v = API_CRON_COLLISION_POLICY_KILL_EXISTING;
+    j->cron_schedule = read_string(s, node_member(n, "cron_schedule"));
+    if (policy && tenum_value(&api_cron_collision_policy_enum, read_string(s, policy), &v) < 0)
+        source_error(s, policy->source.p, "there is no such cron_collision_policy");
+    j->has_cron_collision_policy = true;
+    j->cron_collision_policy = (enum api_cron_collision_policy)v;
+}
+
+static void set_key(struct source *s, const struct node *n, struct job *ret)
+{
+    const struct node *name = node_member(n, "name");
+    struct api_job_key key = { read_string(s, node_member(n, "role")), read_string(s, node_member(n, "environment")),
+                               read_string(s, name ? name : node_member(node_member(n, "task"), "name")) };
+    if (!key.role.p || !key.environment.p || !key.name.p)
+        source_error(s, n->source.p, "the job needs \"role\", \"environment\" and \"name\"");
+    ret->cluster = read_string(s, node_member(n, "cluster")).p;
+    if (!s->status) set_job_key(ret->description, &key);
+}
+
+void aurora_job_read(struct source *s, const struct node *n, struct job *ret)
+{
+    check_members(s, n, members);
+    if (!node_member(n, "task")) source_error(s, n->source.p, "\"task\" is missing");
+    check_variables(s, n);
+    struct api_job_configuration *j = ret->description = ARENA_NEW(&client.arena, struct api_job_configuration);
+    j->has_instance_count = true;
+    j->instance_count = read_integer(s, node_member(n, "instances"), 1);
+    j->task_config = task(s, n);
+    set_cron(s, n, j);
+    set_key(s, n, ret);
+    set_update(s, node_member(n, "update_config"), j->instance_count, ret->settings);
+}

@@ -1,0 +1,46 @@
+/* The parts of the reader of job files. */
+#ifndef AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_IMPL_H
+#define AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_IMPL_H
+
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/jsontree.h"
+
+/* A file that is being read. After the first error nothing else is reported. */
+struct source {
+    const char *path;
+    struct str text;
+    enum status status;
+    bool is_quiet; /* prints no errors */
+};
+
+/* "hello.json:3:12: message" */
+void source_error(struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Reads JSON with the codec of the RPC. `n` is where it stands in the file. */
+void source_read_struct(struct source *s, const struct node *n, struct str json, const struct tdesc *d, void *obj);
+
+/* Read a member, or return the default if there is none (n is NULL). They complain about other types. */
+double read_number(struct source *s, const struct node *n, double otherwise);
+int32_t read_integer(struct source *s, const struct node *n, int32_t otherwise);
+bool read_truth(struct source *s, const struct node *n, bool otherwise);
+struct str read_string(struct source *s, const struct node *n);
+/* A list of texts, or a single one. Returns their number. */
+uint32_t read_texts(struct source *s, const struct node *n, struct str **ret);
+/* Returns n. The example is for the complaint if it is no object. */
+const struct node *read_object(struct source *s, const struct node *n, const char *example);
+/* Complains about members that are not in the list, which ends with NULL. */
+void check_members(struct source *s, const struct node *n, const char *const *known);
+/* Of anything that a person may write for a text: "true", true, 12. */
+struct str node_text(const struct node *n);
+uint32_t node_count(const struct node *n);
+
+/* The short form. ret is zeroed. */
+void short_job_read(struct source *s, const struct node *n, struct job *ret);
+/* The form of Aurora's client: what `aurora job inspect --write-json` prints, and --read-json reads. */
+bool is_aurora_job(const struct node *n);
+void aurora_job_read(struct source *s, const struct node *n, struct job *ret);
+/* The settings of an update if the file says nothing: one instance after the other, and back if one fails. */
+struct api_job_update_settings *default_settings(void);
+/* Sets the key in all places that have it. */
+void set_job_key(struct api_job_configuration *job, const struct api_job_key *key);
+
+#endif

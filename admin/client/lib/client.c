@@ -1,0 +1,74 @@
+#include "admin/client/lib/client.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+struct client client;
+
+static void print(const char *prefix, const char *fmt, va_list ap)
+{
+    struct buf text = { 0 };
+    buf_adds(&text, prefix);
+    buf_vaddf(&text, fmt, ap);
+    buf_addc(&text, '\n');
+    fflush(stdout);
+    fwrite(text.data, 1, text.len, stderr);
+    buf_release(&text);
+}
+
+enum status fail(enum status status, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    print("", fmt, ap);
+    va_end(ap);
+    return status;
+}
+
+void say(const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    print("", fmt, ap);
+    va_end(ap);
+}
+
+void warn(const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    print("warning: ", fmt, ap);
+    va_end(ap);
+}
+
+void note(const char *fmt, ...)
+{
+    if (!client.verbose) return;
+    va_list ap;
+    va_start(ap, fmt);
+    print("", fmt, ap);
+    va_end(ap);
+}
+
+static int64_t speed(void)
+{
+    const char *text = getenv("AURORA_CLIENT_SPEED");
+    int64_t v = text ? atoll(text) : 1;
+    return v > 0 ? v : 1;
+}
+
+int64_t client_now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return ((int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000) * speed() / 1000;
+}
+
+void client_sleep_ms(int64_t ms)
+{
+    int64_t us = ms * 1000 / speed();
+    struct timespec t = { us / 1000000, us % 1000000 * 1000 };
+    nanosleep(&t, NULL);
+}

@@ -1,0 +1,26 @@
+/* HTTP for the client, by libcurl: it brings passwords from ~/.netrc, Kerberos, TLS, proxies, and redirects to the
+ * leader. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_HTTP_H
+#define AURORA_ADMIN_CLIENT_LIB_HTTP_H
+
+#include "admin/client/lib/clusters.h"
+
+struct http_exchange {
+    struct cluster *cluster;
+    const char *path; /* "/api", appended to the scheduler's URL */
+    struct str body;  /* unset: GET, otherwise POST */
+    const char *content_type;
+    /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
+    bool (*on_piece)(struct str piece, void *arg);
+    void *arg;
+
+    /* results */
+    long status;       /* 0: there was no answer, and `error` says why */
+    struct buf answer; /* the caller releases it */
+    struct buf error;
+};
+
+void http_run(struct http_exchange *x);
+void http_release(struct http_exchange *x);
+
+#endif

@@ -1,0 +1,56 @@
+/* Job keys, instances and patterns as people type them.
+ *
+ *     devcluster/www-data/prod/hello        a job: cluster, role, environment, name
+ *     devcluster/www-data/prod/hello/0-3,7  some of its instances
+ *     devcluster/www-data/prod/web*          all jobs that fit
+ *
+ * The cluster may be left out where there is a default cluster (admin/client/lib/clusters.h), and may be the URL of a
+ * scheduler. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_KEYS_H
+#define AURORA_ADMIN_CLIENT_LIB_KEYS_H
+
+#include "admin/client/lib/options.h"
+
+#include "api.gen.h"
+
+struct job_key {
+    const char *cluster;
+    struct api_job_key job;
+    const char *text; /* with the cluster: "devcluster/www-data/prod/hello" */
+    /* Ascending and without duplicates. Unset if no instances were named. */
+    bool has_instances;
+    uint32_t n_instances;
+    int32_t *instances;
+};
+
+/* "*" where nothing was given. single: the pattern names one job. */
+struct job_pattern {
+    const char *cluster;
+    const char *role, *environment, *name;
+    bool single;
+};
+
+/* A role of a cluster: "devcluster/www-data". */
+struct role_key {
+    const char *cluster;
+    const char *role;
+};
+
+/* Parsers for the tables of options. */
+bool parse_job_key(const char *text, void *to, struct buf *why);       /* struct job_key, without instances */
+bool parse_instances_key(const char *text, void *to, struct buf *why); /* struct job_key; instances may follow */
+bool parse_job_pattern(const char *text, void *to, struct buf *why);   /* struct job_pattern */
+bool parse_role_key(const char *text, void *to, struct buf *why);      /* struct role_key */
+
+/* Reads the key in a job file: "role/environment/name", or with a cluster before it. Without one, cluster is NULL. */
+bool job_name_read(struct str text, struct job_key *ret, struct buf *why);
+/* Reads "0-3,7". */
+bool parse_instance_list(const char *text, struct job_key *to, struct buf *why);
+/* Whether the pattern selects the job. `*` stands for any text, `?` for a character. */
+bool job_pattern_fits(const struct job_pattern *p, const struct api_job_key *job);
+/* "cluster/role/environment/name" of a job in this cluster, in client.arena. */
+const char *job_text(const char *cluster, const struct api_job_key *job);
+/* Appends "0-3, 7". */
+void instances_text(struct buf *out, const int32_t *instances, uint32_t n);
+
+#endif

@@ -1,0 +1,11 @@
+/* Finds the leading scheduler in ZooKeeper. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_LEADER_H
+#define AURORA_ADMIN_CLIENT_LIB_LEADER_H
+
+#include "core/base/buf.h"
+
+/* Appends the URL of the scheduler that is advertised below `path`, such as "http://host:8081". Waits 10 seconds at
+ * most. False: there is none, or no ZooKeeper; the reason is in why. */
+bool leader_find(const char *endpoints, const char *path, struct buf *ret_url, struct buf *why);
+
+#endif

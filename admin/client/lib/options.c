@@ -1,0 +1,329 @@
+#include "admin/client/lib/options.h"
+
+#include "admin/client/lib/output.h"
+#include "core/base/alloc.h"
+#include "core/base/text.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+static const char *ignored;
+
+const struct option common_options[] = {
+    FLAG("json", 0, &client.json, "print the result as JSON"),
+    FLAG("write-json", 0, &client.json, NULL),
+    FLAG("verbose", 'v', &client.verbose, "say what is going on"),
+    VALUE("skip-hooks", 0, "HOOK,..", parse_text, &ignored, NULL),
+    OPTIONS_END,
+};
+
+/* ---- parsers ---- */
+
+bool parse_text(const char *text, void *to, struct buf *why)
+{
+    (void)why;
+    *(const char **)to = text;
+    return true;
+}
+
+bool parse_texts(const char *text, void *to, struct buf *why)
+{
+    (void)why;
+    struct texts *t = to;
+    ARRAY_GROW(t->v, t->n + 1, t->cap);
+    t->v[t->n++] = text;
+    return true;
+}
+
+bool parse_int(const char *text, void *to, struct buf *why)
+{
+    int64_t v;
+    if (!text_parse_i64(str_trim(str_c(text)), &v) || v < INT32_MIN || v > INT32_MAX) {
+        buf_addf(why, "'%s' is not a whole number", text);
+        return false;
+    }
+    *(int *)to = (int)v;
+    return true;
+}
+
+bool parse_count(const char *text, void *to, struct buf *why)
+{
+    int v;
+    if (!parse_int(text, &v, why)) return false;
+    if (v < 1) {
+        buf_addf(why, "must be at least 1");
+        return false;
+    }
+    *(int *)to = v;
+    return true;
+}
+
+bool parse_number(const char *text, void *to, struct buf *why)
+{
+    if (text_parse_double(str_trim(str_c(text)), to)) return true;
+    buf_addf(why, "'%s' is not a number", text);
+    return false;
+}
+
+/* ---- the tables ---- */
+
+void options_each(const struct option *o, void (*fn)(const struct option *o, void *arg), void *arg)
+{
+    for (; o && o->kind != OPTION_END; o++) {
+        if (o->kind == OPTION_GROUP)
+            options_each(o->group, fn, arg);
+        else
+            fn(o, arg);
+    }
+}
+
+static bool is_argument(const struct option *o)
+{
+    return o->kind == OPTION_ARGUMENT || o->kind == OPTION_OPTIONAL || o->kind == OPTION_SEVERAL;
+}
+
+struct option_list {
+    const struct option **v;
+    uint32_t n, cap;
+};
+
+static void collect_argument(const struct option *o, void *arg)
+{
+    struct option_list *l = arg;
+    if (!is_argument(o)) return;
+    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    l->v[l->n++] = o;
+}
+
+/* Options by name. A beginning of a name suffices if only one option has it. */
+struct search {
+    struct str name;
+    char letter;
+    const struct option *exact, *similar;
+    struct buf candidates;
+    unsigned n_similar;
+};
+
+static void match(const struct option *o, void *arg)
+{
+    struct search *s = arg;
+    if (is_argument(o)) return;
+    if (s->letter) {
+        if (o->letter == s->letter) s->exact = o;
+        return;
+    }
+    if (strncmp(o->name, s->name.p, s->name.n) != 0) return;
+    if (strlen(o->name) == s->name.n) s->exact = o;
+    if (s->similar && s->similar->to == o->to) return;
+    s->similar = o;
+    s->n_similar++;
+    buf_addf(&s->candidates, "%s--%s", s->n_similar > 1 ? ", " : "", o->name);
+}
+
+/* "--name=value" or "--name" */
+static void search(struct search *s, const struct verb *v, const char *text)
+{
+    s->name = (struct str){ text + 2, (uint32_t)strcspn(text + 2, "=") };
+    options_each(v->options, match, s);
+    options_each(common_options, match, s);
+    if (!s->exact && s->n_similar == 1) s->exact = s->similar;
+}
+
+static const struct option *find_letter(const struct verb *v, char letter)
+{
+    struct search s = { .letter = letter };
+    options_each(v->options, match, &s);
+    options_each(common_options, match, &s);
+    return s.exact;
+}
+
+const struct option *options_find(const struct verb *v, const char *word)
+{
+    struct search s = { 0 };
+    if (word[1] != '-') return find_letter(v, word[1]);
+    search(&s, v, word);
+    buf_release(&s.candidates);
+    return s.exact;
+}
+
+const struct option *options_argument(const struct option *options, unsigned n)
+{
+    struct option_list l = { 0 };
+    options_each(options, collect_argument, &l);
+    bool is_last = l.n && n >= l.n && l.v[l.n - 1]->kind == OPTION_SEVERAL;
+    const struct option *o = n < l.n ? l.v[n] : is_last ? l.v[l.n - 1] : NULL;
+    free(l.v);
+    return o;
+}
+
+/* ---- reading the command line ---- */
+
+struct reading {
+    const struct verb *verb;
+    int argc, at;
+    char **argv;
+    struct texts arguments;
+    bool wants_help;
+};
+
+/* aurora_admin has STATUS_USAGE only for unknown options and choices. */
+static enum status argument_status(void)
+{
+    return client.is_admin ? STATUS_CRASH : STATUS_USAGE;
+}
+
+static enum status option_error(const struct option *o, const char *text, struct buf *why)
+{
+    const char *dashes = is_argument(o) ? "" : "--";
+    if (!why->len) buf_addf(why, "invalid value: '%s'", text);
+    enum status st =
+        fail(o->choices ? STATUS_USAGE : argument_status(), "%s: error: argument %s%s: %s\nTry '%s --help'.",
+             client.command, dashes, o->name, buf_cstr(why), client.command);
+    buf_release(why);
+    return st;
+}
+
+static bool is_choice(const char *choices, const char *text)
+{
+    size_t n = strlen(text);
+    for (const char *p = choices; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL)
+        if (n && strncmp(p, text, n) == 0 && (p[n] == ',' || !p[n])) return true;
+    return false;
+}
+
+static enum status set_value(const struct option *o, const char *text)
+{
+    struct buf why = { 0 };
+    if (o->choices && !is_choice(o->choices, text)) {
+        buf_addf(&why, "invalid choice: '%s' (choose from %s)", text, o->choices);
+        return option_error(o, text, &why);
+    }
+    if (!o->parse(text, o->to, &why)) return option_error(o, text, &why);
+    buf_release(&why);
+    return STATUS_OK;
+}
+
+/* Whether it does not look like an option: "x", "-", "-1". */
+static bool is_value(const char *text)
+{
+    return text && (text[0] != '-' || !text[1] || isdigit((unsigned char)text[1]) || text[1] == '.');
+}
+
+/* The value stands after '=', or is the next argument. */
+static enum status use_option(struct reading *r, const struct option *o, const char *value)
+{
+    if (o->kind == OPTION_FLAG) {
+        if (value) return usage_error(r->verb, "argument --%s: takes no value", o->name);
+        *(bool *)o->to = true;
+        return STATUS_OK;
+    }
+    if (!value) {
+        if (r->at + 1 >= r->argc || !is_value(r->argv[r->at + 1]))
+            return usage_error(r->verb, "argument --%s: expected one argument", o->name);
+        value = r->argv[++r->at];
+    }
+    return set_value(o, value);
+}
+
+static enum status long_option(struct reading *r, const char *text)
+{
+    const char *value = strchr(text, '=');
+    struct search s = { 0 };
+    if (strcmp(text, "--help") == 0) {
+        r->wants_help = true;
+        return STATUS_OK;
+    }
+    search(&s, r->verb, text);
+    enum status st = STATUS_OK;
+    if (s.exact)
+        st = use_option(r, s.exact, value ? value + 1 : NULL);
+    else if (s.n_similar)
+        st = usage_error(r->verb, "ambiguous option: %s could match %s", text, buf_cstr(&s.candidates));
+    else
+        st = usage_error(r->verb, "unrecognized arguments: %s", text);
+    buf_release(&s.candidates);
+    return st;
+}
+
+/* -v, -l user, -luser, -vl user */
+static enum status short_options(struct reading *r, const char *text)
+{
+    for (const char *p = text + 1; *p; p++) {
+        if (*p == 'h') {
+            r->wants_help = true;
+            continue;
+        }
+        const struct option *o = find_letter(r->verb, *p);
+        if (!o) return usage_error(r->verb, "unrecognized arguments: %s", text);
+        bool is_last = o->kind != OPTION_FLAG;
+        enum status st = use_option(r, o, is_last && p[1] ? p + 1 + (p[1] == '=') : NULL);
+        if (st || is_last) return st;
+    }
+    return STATUS_OK;
+}
+
+static enum status set_arguments(struct reading *r)
+{
+    struct option_list l = { 0 };
+    options_each(r->verb->options, collect_argument, &l);
+    uint32_t needed = 0, at = 0;
+    for (uint32_t i = 0; i < l.n; i++) needed += l.v[i]->kind != OPTION_OPTIONAL;
+    enum status st = STATUS_OK;
+    if (r->arguments.n < needed) {
+        usage_error(r->verb, "too few arguments");
+        st = argument_status();
+    }
+    uint32_t more = r->arguments.n - needed;
+    for (uint32_t i = 0; i < l.n && !st; i++) {
+        uint32_t take = l.v[i]->kind == OPTION_ARGUMENT ? 1 : l.v[i]->kind == OPTION_OPTIONAL ? more > 0 : 1 + more;
+        if (l.v[i]->kind == OPTION_OPTIONAL) more -= take;
+        if (l.v[i]->kind == OPTION_SEVERAL) more = 0;
+        while (take-- && !st) st = set_value(l.v[i], r->arguments.v[at++]);
+    }
+    if (!st && more) {
+        usage_error(r->verb, "unrecognized arguments: %s", r->arguments.v[at]);
+        st = argument_status();
+    }
+    free(l.v);
+    return st;
+}
+
+enum status options_parse(const struct verb *v, int argc, char **argv, bool *ret_done)
+{
+    struct reading r = { .verb = v, .argc = argc, .argv = argv };
+    enum status st = STATUS_OK;
+    bool only_arguments = false;
+    for (; r.at < argc && !st && !r.wants_help; r.at++) {
+        const char *text = argv[r.at];
+        if (only_arguments || is_value(text))
+            parse_texts(text, &r.arguments, NULL);
+        else if (strcmp(text, "--") == 0)
+            only_arguments = true;
+        else
+            st = text[1] == '-' ? long_option(&r, text) : short_options(&r, text);
+    }
+    *ret_done = r.wants_help;
+    if (!st && r.wants_help) {
+        struct buf out = { 0 };
+        options_help(&out, client.command, v, output_width());
+        print_buf(&out);
+    } else if (!st) {
+        st = set_arguments(&r);
+    }
+    free(r.arguments.v);
+    return st;
+}
+
+enum status usage_error(const struct verb *v, const char *fmt, ...)
+{
+    struct buf out = { 0 };
+    options_usage(&out, client.command, v->options, 0);
+    buf_addf(&out, "%s: error: ", client.command);
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(&out, fmt, ap);
+    va_end(ap);
+    fail(STATUS_USAGE, "%s\nTry '%s --help'.", buf_cstr(&out), client.command);
+    buf_release(&out);
+    return STATUS_USAGE;
+}

@@ -1,0 +1,207 @@
+#include "admin/client/lib/output.h"
+
+#include "core/base/alloc.h"
+#include "core/base/text.h"
+
+#include "api.gen.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <time.h>
+#include <unistd.h>
+
+bool output_is_terminal(void)
+{
+    const char *term = getenv("TERM");
+    return isatty(STDOUT_FILENO) && !client.json && term && strcmp(term, "dumb") != 0;
+}
+
+bool output_has_colours(void)
+{
+    static int known = -1;
+    if (known < 0) known = output_is_terminal() && !getenv("NO_COLOR");
+    return known;
+}
+
+unsigned output_width(void)
+{
+    struct winsize w;
+    const char *columns = getenv("COLUMNS");
+    if (columns && atoi(columns) > 0) return (unsigned)atoi(columns);
+    if (!isatty(STDOUT_FILENO)) return 0;
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &w) == 0 && w.ws_col ? w.ws_col : 80;
+}
+
+void add_coloured(struct buf *out, enum colour c, const char *text)
+{
+    static const char *const codes[] = {
+        [BOLD] = "1", [DIM] = "2", [RED] = "31", [GREEN] = "32", [YELLOW] = "33", [BLUE] = "34",
+    };
+    if (c == PLAIN || !output_has_colours())
+        buf_adds(out, text);
+    else
+        buf_addf(out, "\033[%sm%s\033[0m", codes[c], text);
+}
+
+enum colour status_colour(int status)
+{
+    switch (status) {
+    case API_SCHEDULE_STATUS_RUNNING:
+        return GREEN;
+    case API_SCHEDULE_STATUS_FAILED:
+    case API_SCHEDULE_STATUS_LOST:
+        return RED;
+    case API_SCHEDULE_STATUS_FINISHED:
+    case API_SCHEDULE_STATUS_KILLED:
+        return DIM;
+    default:
+        return YELLOW;
+    }
+}
+
+/* ---- tables ---- */
+
+#define MIN_COLUMN 8 /* the least that is worth showing */
+
+void table_row(struct table_out *t, const char *first, ...)
+{
+    va_list ap;
+    va_start(ap, first);
+    uint32_t n = 0;
+    for (const char *cell = first; cell; cell = va_arg(ap, const char *)) {
+        ARRAY_GROW(t->cells, t->n_cells + 1, t->cap);
+        t->cells[t->n_cells++] = arena_str(&client.arena, str_c(cell)).p;
+        n++;
+    }
+    va_end(ap);
+    if (!t->n_columns) t->n_columns = n;
+}
+
+static unsigned columns_of(const char *text)
+{
+    unsigned n = 0;
+    for (; *text; text++) n += ((unsigned char)*text & 0xc0) != 0x80;
+    return n;
+}
+
+/* room: for the last column that is shown; 0: any. */
+static void add_cell(struct buf *out, const struct table_out *t, uint32_t i, unsigned width, bool is_last,
+                     unsigned room)
+{
+    uint32_t column = i % t->n_columns;
+    const char *text = t->cells[i];
+    int32_t status;
+    enum colour c = i < t->n_columns ? BOLD : PLAIN;
+    if (i >= t->n_columns && t->colour_column && column == (uint32_t)t->colour_column &&
+        tenum_value(&api_schedule_status_enum, str_c(text), &status) == 0)
+        c = status_colour(status);
+    if (is_last) {
+        struct str s = str_c(text);
+        add_coloured(out, c, room && s.n > room ? arena_str(&client.arena, utf8_cut(s, room)).p : text);
+        return;
+    }
+    add_coloured(out, c, text);
+    buf_addf(out, "%*s", (int)(width - columns_of(text) + 2), "");
+}
+
+/* How many columns fit, and how much room the last of them has. */
+static uint32_t fit(const unsigned *widths, uint32_t n, unsigned width, unsigned *ret_room)
+{
+    unsigned before_last = 0;
+    for (uint32_t i = 0; i + 1 < n; i++) before_last += widths[i] + 2;
+    while (width && n > 2 && before_last + MIN_COLUMN > width) before_last -= widths[--n - 1] + 2;
+    *ret_room = width > before_last + MIN_COLUMN ? width - before_last : 0;
+    return n;
+}
+
+void table_print(struct table_out *t)
+{
+    if (!t->n_columns) return;
+    unsigned *widths = xcalloc(t->n_columns, sizeof(*widths)), room;
+    for (uint32_t i = 0; i < t->n_cells; i++) {
+        unsigned n = columns_of(t->cells[i]);
+        if (widths[i % t->n_columns] < n) widths[i % t->n_columns] = n;
+    }
+    uint32_t shown = fit(widths, t->n_columns, output_width(), &room);
+    struct buf out = { 0 };
+    for (uint32_t i = 0; i < t->n_cells; i++) {
+        uint32_t column = i % t->n_columns;
+        if (column < shown) add_cell(&out, t, i, widths[column], column + 1 == shown, room);
+        if (column + 1 == t->n_columns) buf_addc(&out, '\n');
+    }
+    fwrite(out.data, 1, out.len, stdout);
+    buf_release(&out);
+    free(widths);
+    table_out_release(t);
+}
+
+void table_out_release(struct table_out *t)
+{
+    free(t->cells);
+    *t = (struct table_out){ 0 };
+}
+
+/* ---- JSON and texts ---- */
+
+void print_json(const struct tdesc *d, const void *obj)
+{
+    struct buf out = { 0 };
+    json_write(&out, d, obj, JSON_PLAIN);
+    buf_addc(&out, '\n');
+    print_buf(&out);
+}
+
+void print_buf(struct buf *b)
+{
+    if (b->len && b->data[b->len - 1] != '\n') buf_addc(b, '\n');
+    fwrite(b->data, 1, b->len, stdout);
+    buf_release(b);
+}
+
+const char *plural(uint64_t n, const char *noun)
+{
+    return arena_strf(&client.arena, "%llu %s%s", (unsigned long long)n, noun, n == 1 ? "" : "s").p;
+}
+
+void add_time(struct buf *out, int64_t ms)
+{
+    time_t t = (time_t)(ms / 1000);
+    struct tm tm;
+    char text[32];
+    localtime_r(&t, &tm);
+    strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &tm);
+    buf_adds(out, text);
+}
+
+const char *time_text(int64_t ms)
+{
+    struct buf out = { 0 };
+    add_time(&out, ms);
+    const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
+    buf_release(&out);
+    return text;
+}
+
+const char *duration_text(int64_t seconds)
+{
+    long long s = seconds < 0 ? 0 : seconds;
+    if (s < 120) return arena_strf(&client.arena, "%llds", s).p;
+    if (s < 2 * 3600) return arena_strf(&client.arena, "%lldm", s / 60).p;
+    if (s < 48 * 3600) return arena_strf(&client.arena, "%lldh", s / 3600).p;
+    return arena_strf(&client.arena, "%lldd", s / 86400).p;
+}
+
+const char *age_text(int64_t ms)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return duration_text((int64_t)now.tv_sec - ms / 1000);
+}
+
+const char *size_text(int64_t mb)
+{
+    if (mb && mb % 1024 == 0) return arena_strf(&client.arena, "%lld GB", (long long)(mb / 1024)).p;
+    return arena_strf(&client.arena, "%lld MB", (long long)mb).p;
+}

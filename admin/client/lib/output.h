@@ -1,0 +1,56 @@
+/* What the client prints: tables and colours for people, JSON for programs. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_OUTPUT_H
+#define AURORA_ADMIN_CLIENT_LIB_OUTPUT_H
+
+#include "admin/client/lib/client.h"
+#include "core/thrift/thrift.h"
+
+enum colour { PLAIN, BOLD, DIM, RED, GREEN, YELLOW, BLUE };
+
+/* Whether a line on standard output can be written anew. */
+bool output_is_terminal(void);
+/* Whether standard output is a terminal that shows colours. $NO_COLOR turns them off. */
+bool output_has_colours(void);
+/* The columns of the terminal: $COLUMNS, or what it says itself, or 80. Of a pipe: $COLUMNS or 0 for no limit. */
+unsigned output_width(void);
+/* Appends the text in this colour, if there are colours. */
+void add_coloured(struct buf *out, enum colour c, const char *text);
+/* The colour of a task's state. */
+enum colour status_colour(int schedule_status);
+
+/* A table. Columns are as wide as their cells. On a terminal that is too narrow, the last columns are left out, and the
+ * last one that is shown is cut.
+ *
+ *     struct table_out t = { 0 };
+ *     table_row(&t, "JOB", "RUNNING", NULL);          the first row is the heading
+ *     table_row(&t, key, "12", NULL);
+ *     table_print(&t);
+ */
+struct table_out {
+    const char **cells; /* in client.arena */
+    uint32_t n_cells, cap;
+    uint32_t n_columns;
+    int colour_column; /* cells of this column are names of task states, and coloured as such; 0: none */
+};
+void table_row(struct table_out *t, const char *first, ...) __attribute__((sentinel));
+void table_print(struct table_out *t);
+/* Forgets the rows. */
+void table_out_release(struct table_out *t);
+
+/* Prints a value as Aurora's client does with --write-json: enums by name, booleans as true and false. */
+void print_json(const struct tdesc *d, const void *obj);
+/* Prints the text and a line end. */
+void print_buf(struct buf *b);
+
+/* "3 instances", "1 instance". */
+const char *plural(uint64_t n, const char *noun);
+/* "2026-12-19 21:30:05", local time. */
+const char *time_text(int64_t ms);
+void add_time(struct buf *out, int64_t ms);
+/* "45s", "12m", "3h", "5d": a duration; the time since then. */
+const char *duration_text(int64_t seconds);
+const char *age_text(int64_t ms);
+/* "512 MB", "3 GB". */
+const char *size_text(int64_t mb);
+
+#endif

@@ -1,0 +1,121 @@
+#include "admin/client/lib/outputs.h"
+
+#include "admin/client/lib/jsontree.h"
+#include "net/url.h"
+
+#include <stdlib.h>
+
+/* "/api/v1/page?task=..&param=value" */
+static const char *path_of(const char *page, struct str task_id, const char *param, const char *value)
+{
+    struct buf out = { 0 };
+    buf_addf(&out, "/api/v1/%s?task=", page);
+    url_encode(task_id, &out);
+    buf_addf(&out, "&%s=", param);
+    url_encode(str_c(value), &out);
+    const char *path = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
+    buf_release(&out);
+    return path;
+}
+
+/* The answer as JSON, in the arena. NULL: *ret_why says why there is none. */
+static enum status ask(struct cluster *c, const char *path, struct arena *a, const struct node **ret,
+                       const char **ret_why)
+{
+    struct buf answer = { 0 };
+    const char *at, *why;
+    long http;
+    enum status st = rpc_get(c, path, &answer, &http);
+    struct str text = arena_str(a, (struct str){ buf_cstr(&answer), (uint32_t)answer.len });
+    *ret = st ? NULL : node_parse(text, a, &at, &why);
+    *ret_why = NULL;
+    if (!st && (http != 200 || !*ret)) {
+        const struct node *error = node_member(*ret, "error");
+        bool is_ours = error && error->kind == NODE_STRING;
+        *ret_why = is_ours ? error->string.p : "This scheduler does not show what tasks write.";
+        *ret = NULL;
+    }
+    buf_release(&answer);
+    return st;
+}
+
+/* ---- which files there are ---- */
+
+static bool is_folder(const struct node *n)
+{
+    const struct node *folder = node_member(n, "folder"), *name = node_member(n, "name");
+    return folder && folder->number != 0 && name && name->kind == NODE_STRING;
+}
+
+/* The newest run of a process: its folders are numbers. */
+static int newest_run(const struct node *list)
+{
+    int newest = 0;
+    for (const struct node *n = list ? list->first : NULL; n; n = n->next)
+        if (is_folder(n) && atoi(node_member(n, "name")->string.p) > newest)
+            newest = atoi(node_member(n, "name")->string.p);
+    return newest;
+}
+
+enum status outputs_find(struct cluster *c, struct str task_id,
+                         void (*fn)(const char *process, const char *file, void *arg), void *arg)
+{
+    struct arena *a = &client.arena;
+    const struct node *processes, *runs;
+    const char *why;
+    bool any = false;
+    enum status st = ask(c, path_of("files", task_id, "path", ".logs"), a, &processes, &why);
+    for (const struct node *n = processes ? processes->first : NULL; n && !st; n = n->next) {
+        if (!is_folder(n)) continue;
+        const char *name = node_member(n, "name")->string.p;
+        st = ask(c, path_of("files", task_id, "path", arena_strf(a, ".logs/%s", name).p), a, &runs, &why);
+        fn(name, arena_strf(a, ".logs/%s/%d/stdout", name, newest_run(runs)).p, arg);
+        fn(name, arena_strf(a, ".logs/%s/%d/stderr", name, newest_run(runs)).p, arg);
+        any = true;
+    }
+    if (!st && !any) fn("", "stdout", arg);
+    if (!st && !any) fn("", "stderr", arg);
+    return st;
+}
+
+/* ---- reading ---- */
+
+static void pass_lines(struct output *o, struct str data, output_line_cb fn, void *arg)
+{
+    for (uint32_t at = 0; at < data.n;) {
+        const char *end = memchr(data.p + at, '\n', data.n - at);
+        uint32_t n = end ? (uint32_t)(end - data.p) - at : data.n - at;
+        buf_add(&o->line, data.p + at, n);
+        at += n + 1;
+        if (!end) return;
+        fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
+        buf_reset(&o->line);
+    }
+}
+
+enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more)
+{
+    struct arena a = { 0 };
+    const struct node *piece;
+    const char *path, *why;
+    if (!o->path) o->path = path_of("output", o->task_id, "file", o->file);
+    path = o->next < 0 ? o->path : arena_strf(&a, "%s&offset=%lld", o->path, (long long)o->next).p;
+    enum status st = ask(o->cluster, path, &a, &piece, &why);
+    const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next"),
+                      *size = node_member(piece, "size");
+    *ret_more = false;
+    if (!why || !o->error || strcmp(why, o->error) != 0) o->error = why ? arena_str(&client.arena, str_c(why)).p : NULL;
+    if (!st && data && data->kind == NODE_STRING && next) {
+        pass_lines(o, data->string, fn, arg);
+        o->next = (int64_t)next->number;
+        *ret_more = size && next->number < size->number && data->string.n;
+    }
+    arena_release(&a);
+    return st;
+}
+
+void output_end(struct output *o, output_line_cb fn, void *arg)
+{
+    if (o->line.len) fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
+    buf_release(&o->line);
+}

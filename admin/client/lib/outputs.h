@@ -1,0 +1,33 @@
+/* What tasks write, as the scheduler passes it on (/api/v1/output, docs/rpc.md). */
+#ifndef AURORA_ADMIN_CLIENT_LIB_OUTPUTS_H
+#define AURORA_ADMIN_CLIENT_LIB_OUTPUTS_H
+
+#include "admin/client/lib/rpc.h"
+
+/* A file in the sandbox of a task, read line by line. */
+struct output {
+    struct cluster *cluster;
+    struct str task_id;
+    int32_t instance;
+    const char *file;  /* "stdout", ".logs/hello/0/stderr" */
+    const char *name;  /* of its Thermos process, or "" */
+    int64_t next;      /* the next byte; -1: nothing was read, begin with the last lines */
+    struct buf line;   /* the beginning of one */
+    const char *error; /* why it cannot be read at the moment, or NULL */
+    const char *path;  /* of the request; output_read() sets it */
+    bool ending;       /* another task has taken the place of this one */
+};
+
+/* Gets a line without its end. */
+typedef void (*output_line_cb)(const struct output *o, struct str line, void *arg);
+
+/* The names of the files with the output of a task: "stdout" and "stderr", or those of each Thermos process. Calls fn
+ * for each. */
+enum status outputs_find(struct cluster *c, struct str task_id,
+                         void (*fn)(const char *process, const char *file, void *arg), void *arg);
+/* Reads what the file has now. *ret_more: there may be more already. */
+enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more);
+/* Passes on a last line without an end, and frees what the output holds. */
+void output_end(struct output *o, output_line_cb fn, void *arg);
+
+#endif

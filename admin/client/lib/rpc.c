@@ -1,0 +1,224 @@
+#include "admin/client/lib/rpc.h"
+
+#include "admin/client/lib/http.h"
+#include "core/base/err.h"
+
+#include <stddef.h>
+
+#define AGAIN_MS 5000
+#define PATIENCE_MS (10 * 60 * 1000)
+
+/* The result of any method: field 0 is the Response. */
+struct call_result {
+    struct api_response *success;
+};
+static const struct tfield call_result_fields[] = {
+    { .name = "success",
+      .doc = "",
+      .name_len = 7,
+      .id = 0,
+      .type = { .type = TT_STRUCT, .st = &api_response_desc },
+      .off = offsetof(struct call_result, success) },
+};
+static const struct tdesc call_result_desc = {
+    .name = "Result",
+    .doc = "",
+    .size = sizeof(struct call_result),
+    .n_fields = 1,
+    .fields = call_result_fields,
+};
+
+/* What one attempt has led to. */
+enum outcome { ANSWERED, NOT_READY, AWAY, FORBIDDEN, NONSENSE };
+
+static int read_answer(struct str body, struct arena *a, struct api_response **ret)
+{
+    struct tmessage m;
+    struct call_result result = { 0 };
+    size_t used;
+    int err = tjson_message_read(body.p, body.n, &m, a);
+    if (!err && m.type != TMSG_REPLY) err = ERR_UNSUPPORTED;
+    if (!err) err = tjson_read(body.p + m.body, body.n - m.body, &call_result_desc, &result, a, &used);
+    if (!err && !result.success) err = ERR_MALFORMED;
+    if (!err) *ret = result.success;
+    return err;
+}
+
+static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api_response **ret)
+{
+    http_run(x);
+    if (!x->cluster->url) return NOT_READY; /* nothing was sent */
+    if (!x->status) return AWAY;
+    if (x->status == 401 || x->status == 403) {
+        buf_addf(&x->error, "%s refuses you: HTTP status %ld. Is there a password for it in ~/.netrc?", x->cluster->url,
+                 x->status);
+        return FORBIDDEN;
+    }
+    if (x->status != 200) {
+        buf_addf(&x->error, "%s answers with HTTP status %ld", x->cluster->url, x->status);
+        return AWAY;
+    }
+    struct str body = { buf_cstr(&x->answer), (uint32_t)x->answer.len };
+    int err = read_answer(body, a, ret);
+    if (err) {
+        buf_addf(&x->error, "%s does not answer like a scheduler: %s", x->cluster->url, err_str(err));
+        return NONSENSE;
+    }
+    if ((*ret)->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
+    buf_add_str(&x->error, rpc_messages(*ret, a));
+    return NOT_READY;
+}
+
+/* STATUS_OK: try again. */
+static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char *why, bool is_first)
+{
+    if (o == FORBIDDEN) return fail(STATUS_AUTH, "%s", why);
+    if (o == NONSENSE) return fail(STATUS_UNKNOWN, "%s", why);
+    if (o == AWAY && repeat == RPC_ONCE)
+        return fail(STATUS_NETWORK, "%s\nThis command is not repeated, as it may have been carried out.", why);
+    if (is_first)
+        warn("%s. Trying again for 10 minutes.", why);
+    else
+        note("%s", why);
+    return STATUS_OK;
+}
+
+enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                     struct arena *a, struct api_response **ret)
+{
+    const struct tmethod *m = &api_methods[method];
+    struct buf body = { 0 };
+    if (!cluster_has_address(c))
+        return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
+                    c->name);
+    buf_addf(&body, "[1,\"%s\",%d,0,", m->name, TMSG_CALL);
+    if (tjson_write(&body, m->args, args) < 0) return fail(STATUS_PARAMETER, "%s: the request is too large", m->name);
+    buf_addc(&body, ']');
+    int64_t start = client_now_ms();
+    enum status st = STATUS_OK;
+    enum outcome o = AWAY;
+    for (bool first = true; !st && o != ANSWERED && client_now_ms() - start < PATIENCE_MS; first = false) {
+        struct http_exchange x = { .cluster = c,
+                                   .path = "/api",
+                                   .body = { buf_cstr(&body), (uint32_t)body.len },
+                                   .content_type = "application/vnd.apache.thrift.json" };
+        if (!first) client_sleep_ms(AGAIN_MS);
+        note("%s: %s", c->name, m->name);
+        o = attempt(&x, a, ret);
+        if (o != ANSWERED) st = status_of(o, repeat, buf_cstr(&x.error), first);
+        if (o != ANSWERED) cluster_forget_url(c);
+        http_release(&x);
+    }
+    buf_release(&body);
+    if (!st && o != ANSWERED)
+        st = fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+    return st;
+}
+
+struct str rpc_messages(const struct api_response *r, struct arena *a)
+{
+    struct buf text = { 0 };
+    for (uint32_t i = 0; i < r->n_details; i++)
+        buf_addf(&text, "%s%.*s", i ? "\n" : "", STR_ARG(r->details[i].message));
+    struct str s = arena_str(a, str_c(buf_cstr(&text)));
+    buf_release(&text);
+    return s;
+}
+
+enum status rpc_check(const struct api_response *r)
+{
+    if (r->response_code == API_RESPONSE_CODE_OK || r->response_code == API_RESPONSE_CODE_WARNING) return STATUS_OK;
+    struct str text = rpc_messages(r, &client.arena);
+    const char *code = tenum_name(&api_response_code_enum, r->response_code);
+    return fail(STATUS_REFUSED, "%s", text.n ? text.p : code ? code : "The scheduler refuses.");
+}
+
+enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                    struct arena *a, struct api_response **ret)
+{
+    static struct api_result nothing;
+    enum status st = rpc_call(c, method, args, repeat, a, ret);
+    if (!st) st = rpc_check(*ret);
+    if (!st && !(*ret)->result) (*ret)->result = &nothing;
+    return st;
+}
+
+enum status rpc_wait_ready(struct cluster *c)
+{
+    struct api_get_tier_configs_args args = { 0 };
+    struct api_response *r;
+    return rpc_ask(c, API_METHOD_GET_TIER_CONFIGS, &args, RPC_REPEAT, &client.arena, &r);
+}
+
+static bool is_forbidden(const struct http_exchange *x)
+{
+    return x->status == 401 || x->status == 403;
+}
+
+static enum status forbidden(const struct http_exchange *x)
+{
+    return fail(STATUS_AUTH, "%s refuses you: HTTP status %ld", x->cluster->url, x->status);
+}
+
+enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http)
+{
+    int64_t start = client_now_ms();
+    for (bool first = true; client_now_ms() - start < PATIENCE_MS; first = false) {
+        struct http_exchange x = { .cluster = c, .path = path };
+        if (!first) client_sleep_ms(AGAIN_MS);
+        http_run(&x);
+        *ret_http = x.status;
+        bool answered = x.status && x.status != 503;
+        if (answered) buf_add(out, x.answer.data, x.answer.len);
+        if (!answered && first)
+            warn("%s. Trying again for 10 minutes.", x.status ? "No scheduler leads" : buf_cstr(&x.error));
+        if (!answered) cluster_forget_url(c);
+        enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
+        http_release(&x);
+        if (answered) return st;
+    }
+    return fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+}
+
+static enum status read_verdict(struct http_exchange *x)
+{
+    struct api_response r = { 0 };
+    if (is_forbidden(x)) return forbidden(x);
+    int err = json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, &r, &client.arena, 0, NULL);
+    if (!x->status || err) return fail(STATUS_NETWORK, "The scheduler cannot try the command at the moment.");
+    return rpc_check(&r);
+}
+
+/* Not on /api, where a Java scheduler would ignore ?dryRun and carry the call out. */
+enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
+{
+    const struct tmethod *m = &api_methods[method];
+    struct buf methods = { 0 }, body = { 0 };
+    long http = 0;
+    enum status st = rpc_get(c, "/api/v1", &methods, &http);
+    buf_release(&methods);
+    if (st || http != 200) return st;
+    json_write(&body, m->args, args, JSON_PLAIN);
+    struct http_exchange x = { .cluster = c,
+                               .path = arena_strf(&client.arena, "/api/v1/%s?dryRun", m->name).p,
+                               .body = { buf_cstr(&body), (uint32_t)body.len },
+                               .content_type = "application/json" };
+    http_run(&x);
+    st = read_verdict(&x);
+    http_release(&x);
+    buf_release(&body);
+    return st;
+}
+
+enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg)
+{
+    struct http_exchange x = { .cluster = c, .path = path, .on_piece = fn, .arg = arg };
+    http_run(&x);
+    enum status st = x.status == 200 ? STATUS_OK : x.status / 100 == 4 ? STATUS_FAILED : STATUS_NETWORK;
+    if (is_forbidden(&x)) st = forbidden(&x);
+    if (x.error.len) note("%s", buf_cstr(&x.error));
+    if (st == STATUS_FAILED) fail(st, "%s%s: HTTP status %ld", c->url, path, x.status);
+    if (st == STATUS_NETWORK) cluster_forget_url(c);
+    http_release(&x);
+    return st;
+}

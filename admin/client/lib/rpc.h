@@ -1,0 +1,47 @@
+/* Calls to the scheduler of a cluster. They block, and repeat what may be repeated: a call that changes nothing, and
+ * one that did not reach a scheduler, every 5 seconds for 10 minutes.
+ *
+ *     struct api_task_query q = { .role = STR("www") };
+ *     struct api_get_tasks_status_args args = { &q };
+ *     struct api_response *r;
+ *     enum status st = rpc_ask(cluster, API_METHOD_GET_TASKS_STATUS, &args, RPC_REPEAT, &arena, &r);
+ *     if (st) return st;
+ *     ... r->result->schedule_status_result->tasks ...
+ *
+ * They use Thrift's JSON encoding on /api, which Java schedulers understand as well. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_RPC_H
+#define AURORA_ADMIN_CLIENT_LIB_RPC_H
+
+#include "admin/client/lib/clusters.h"
+#include "core/thrift/thrift.h"
+
+#include "api.gen.h"
+
+/* RPC_ONCE: for a call that must not happen twice. If its fate is unknown, the result is STATUS_NETWORK. */
+enum rpc_repeat { RPC_ONCE, RPC_REPEAT };
+
+/* args is the struct of the method's arguments. Returns STATUS_OK if there is an answer, also
+ * one that refuses. The answer lives in the arena. */
+enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                     struct arena *a, struct api_response **ret);
+/* STATUS_OK if the answer is OK or a WARNING. Otherwise prints its messages and returns STATUS_REFUSED. */
+enum status rpc_check(const struct api_response *r);
+/* Both. The answer then has a result if the method has one. */
+enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
+                    struct arena *a, struct api_response **ret);
+/* Asks whether the scheduler would accept this call, for --dry-run. Nothing changes. If it would not, prints the reason
+ * and returns STATUS_REFUSED. A Java scheduler cannot say, which counts as a yes. */
+enum status rpc_try(struct cluster *c, enum api_method method, const void *args);
+/* Waits until the scheduler answers, for 10 minutes at most. For verbs whose first call must not be repeated. */
+enum status rpc_wait_ready(struct cluster *c);
+/* All messages of an answer, separated by "\n". */
+struct str rpc_messages(const struct api_response *r, struct arena *a);
+
+/* GET of another address of the scheduler, such as "/api/v1/output?task=..". Repeated like other calls. The HTTP status
+ * is in *ret_http; 404 and the like are not errors here. Appends the body to out. */
+enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http);
+/* The same for an endless answer: fn gets each piece, and ends the transfer by returning false. STATUS_NETWORK, without
+ * a message, if there is no connection or it breaks; STATUS_FAILED if the scheduler has no such page. */
+enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg);
+
+#endif

@@ -1,0 +1,179 @@
+#include "admin/client/lib/tasks.h"
+
+#include "admin/client/lib/output.h"
+#include "core/base/alloc.h"
+
+#include <stdlib.h>
+
+#define FIRST_LOOK_MS 250
+#define LOOK_MS 2000
+
+bool status_is_active(enum api_schedule_status s)
+{
+    return s != API_SCHEDULE_STATUS_FAILED && s != API_SCHEDULE_STATUS_FINISHED && s != API_SCHEDULE_STATUS_KILLED &&
+           s != API_SCHEDULE_STATUS_LOST;
+}
+
+static int64_t last_event(const struct api_scheduled_task *t)
+{
+    return t->n_task_events ? t->task_events[t->n_task_events - 1].timestamp : 0;
+}
+
+static int by_instance(const void *a, const void *b)
+{
+    const struct api_scheduled_task *x = a, *y = b;
+    int32_t i = x->assigned_task->instance_id, k = y->assigned_task->instance_id;
+    if (i != k) return (i > k) - (i < k);
+    bool active = status_is_active(x->status), other = status_is_active(y->status);
+    if (active != other) return active ? -1 : 1;
+    int64_t s = last_event(x), t = last_event(y);
+    return (s < t) - (s > t);
+}
+
+/* Keeps the tasks that are whole and wanted. */
+static void select_tasks(struct tasks *l, bool only_active)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < l->n; i++)
+        if (l->v[i].assigned_task && l->v[i].assigned_task->task && (!only_active || status_is_active(l->v[i].status)))
+            l->v[n++] = l->v[i];
+    l->n = n;
+}
+
+enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only_active, bool with_data,
+                         struct arena *a, struct tasks *ret)
+{
+    struct api_job_key job = key->job;
+    struct api_task_query q = { .has_job_keys = true,
+                                .n_job_keys = 1,
+                                .job_keys = &job,
+                                .has_instance_ids = key->has_instances,
+                                .n_instance_ids = key->n_instances,
+                                .instance_ids = key->instances };
+    struct api_get_tasks_status_args args = { &q };
+    struct api_response *r;
+    enum api_method method = with_data ? API_METHOD_GET_TASKS_STATUS : API_METHOD_GET_TASKS_WITHOUT_CONFIGS;
+    enum status st = rpc_ask(c, method, &args, RPC_REPEAT, a, &r);
+    if (st) return st;
+    *ret = (struct tasks){ 0 };
+    if (r->result->schedule_status_result) {
+        ret->v = r->result->schedule_status_result->tasks;
+        ret->n = r->result->schedule_status_result->n_tasks;
+    }
+    select_tasks(ret, only_active);
+    if (ret->n) qsort(ret->v, ret->n, sizeof(*ret->v), by_instance);
+    return STATUS_OK;
+}
+
+/* ---- waiting ---- */
+
+static bool has_reached(const struct tasks *l, bool until_ended)
+{
+    for (uint32_t i = 0; i < l->n; i++)
+        if (status_is_active(l->v[i].status) && (until_ended || l->v[i].status != API_SCHEDULE_STATUS_RUNNING))
+            return false;
+    return true;
+}
+
+enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_ended, int64_t patience_ms)
+{
+    int64_t start = client_now_ms(), pause = FIRST_LOOK_MS;
+    for (;;) {
+        struct arena a = { 0 };
+        struct tasks tasks;
+        enum status st = tasks_of_job(c, key, true, false, &a, &tasks);
+        bool done = !st && has_reached(&tasks, until_ended);
+        arena_release(&a);
+        if (st || done) return st;
+        if (patience_ms && client_now_ms() - start > patience_ms) return STATUS_TIMEOUT;
+        client_sleep_ms(pause);
+        pause = pause * 2 < LOOK_MS ? pause * 2 : LOOK_MS;
+    }
+}
+
+enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const char *state)
+{
+    return strcmp(state, "PENDING") == 0 ? STATUS_OK : tasks_wait(c, key, strcmp(state, "FINISHED") == 0, 0);
+}
+
+enum status check_instances(const struct job_key *key, const struct tasks *active)
+{
+    struct buf missing = { 0 };
+    for (uint32_t i = 0, k = 0; i < key->n_instances; i++) {
+        while (k < active->n && active->v[k].assigned_task->instance_id < key->instances[i]) k++;
+        if (k == active->n || active->v[k].assigned_task->instance_id != key->instances[i])
+            buf_addf(&missing, "%s%d", missing.len ? ", " : "", key->instances[i]);
+    }
+    enum status st = STATUS_OK;
+    if (missing.len) st = fail(STATUS_PARAMETER, "Invalid instance parameter: [%s]", buf_cstr(&missing));
+    buf_release(&missing);
+    return st;
+}
+
+void print_instances_plan(const char *verb, const struct job_key *k)
+{
+    struct buf out = { 0 };
+    if (client.json) {
+        buf_addf(&out, "{\"job\":\"%s\",\"instances\":[", k->text);
+        for (uint32_t i = 0; i < k->n_instances; i++) buf_addf(&out, "%s%d", i ? "," : "", k->instances[i]);
+        buf_adds(&out, "]}");
+    } else {
+        buf_addf(&out, "Would %s instance%s ", verb, k->n_instances == 1 ? "" : "s");
+        instances_text(&out, k->instances, k->n_instances);
+        buf_addf(&out, " of %s.", k->text);
+    }
+    print_buf(&out);
+}
+
+/* ---- patterns ---- */
+
+enum status pattern_complete(const struct verb *v, struct job_pattern *p)
+{
+    if (p->cluster) return STATUS_OK;
+    if (!cluster_has_default()) return usage_error(v, "too few arguments");
+    *p = (struct job_pattern){ DEFAULT_CLUSTER, "*", "*", "*", false };
+    return STATUS_OK;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct found_job *x = a, *y = b;
+    return thrift_compare(&api_job_key_desc, &x->key, &y->key);
+}
+
+static void add_job(struct job_list *l, struct cluster *c, const struct api_job_key *key)
+{
+    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    l->v[l->n++] = (struct found_job){ c, *key, job_text(c->name, key) };
+}
+
+static enum status add_jobs(struct job_list *l, struct cluster *c, const struct job_pattern *p)
+{
+    struct api_get_jobs_args args = { strpbrk(p->role, "*?[") ? (struct str){ 0 } : str_c(p->role) };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    const struct api_get_jobs_result *all = r->result->get_jobs_result;
+    uint32_t before = l->n;
+    for (uint32_t i = 0; all && i < all->n_configs; i++) {
+        const struct api_job_key *key = all->configs[i].key;
+        if (key && key->role.p && key->environment.p && key->name.p && job_pattern_fits(p, key)) add_job(l, c, key);
+    }
+    if (l->n > before) qsort(l->v + before, l->n - before, sizeof(*l->v), by_key);
+    return STATUS_OK;
+}
+
+enum status jobs_that_fit(const struct job_pattern *p, struct job_list *ret)
+{
+    struct clusters clusters;
+    struct api_job_key single = { str_c(p->role), str_c(p->environment), str_c(p->name) };
+    enum status st = clusters_find(p->cluster, &clusters);
+    *ret = (struct job_list){ 0 };
+    for (uint32_t i = 0; i < clusters.n && !st; i++) {
+        if (p->single)
+            add_job(ret, clusters.v[i], &single);
+        else
+            st = add_jobs(ret, clusters.v[i], p);
+    }
+    return st;
+}

@@ -1,0 +1,43 @@
+/* Questions about the tasks of a job that several verbs ask. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_TASKS_H
+#define AURORA_ADMIN_CLIENT_LIB_TASKS_H
+
+#include "admin/client/lib/keys.h"
+#include "admin/client/lib/rpc.h"
+
+struct tasks {
+    struct api_scheduled_task *v; /* by instance; of one instance, the newest first */
+    uint32_t n;
+};
+
+/* Whether the state is one of a task that has not ended. */
+bool status_is_active(enum api_schedule_status s);
+/* The tasks of a job; of the instances in the key, if it has some. Without their configs' executor data, unless
+ * with_data. */
+enum status tasks_of_job(struct cluster *c, const struct job_key *key, bool only_active, bool with_data,
+                         struct arena *a, struct tasks *ret);
+/* Waits until the tasks of the job, or of the instances in the key, run (or have ended already), or until all have
+ * ended. STATUS_TIMEOUT, without a message, after patience_ms; 0: waits for ever. */
+enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_ended, int64_t patience_ms);
+/* The values of --wait-until. */
+#define WAIT_UNTIL "PENDING,RUNNING,FINISHED"
+enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const char *state);
+/* Prints "Invalid instance parameter" and returns STATUS_PARAMETER if an instance of the key is not active. */
+enum status check_instances(const struct job_key *key, const struct tasks *active);
+/* What --dry-run says: "Would kill instances 0-2 of devcluster/www/prod/hello." */
+void print_instances_plan(const char *verb, const struct job_key *instances);
+/* Fills in a pattern that was not given: all jobs of the default cluster. STATUS_USAGE if there is none. */
+enum status pattern_complete(const struct verb *v, struct job_pattern *p);
+/* All jobs that fit the pattern, cluster by cluster, sorted. Asks nothing if the pattern names a single job. */
+struct found_job {
+    struct cluster *cluster;
+    struct api_job_key key;
+    const char *text; /* "cluster/role/environment/name" */
+};
+struct job_list {
+    struct found_job *v;
+    uint32_t n, cap;
+};
+enum status jobs_that_fit(const struct job_pattern *p, struct job_list *ret);
+
+#endif

@@ -1,0 +1,58 @@
+#include "admin/client/lib/uptimes.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <time.h>
+
+static int by_length(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+struct uptimes uptimes_of(const struct api_scheduled_task *v, uint32_t n)
+{
+    struct uptimes u = { ARENA_ARRAY(&client.arena, int64_t, n), 0 };
+    int64_t now = time(NULL);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct api_task_event *e = v[i].task_events, *end = e + v[i].n_task_events;
+        while (e < end && e->status != API_SCHEDULE_STATUS_RUNNING) e++;
+        if (e < end) u.seconds[u.n++] = now - e->timestamp / 1000;
+    }
+    if (u.n) qsort(u.seconds, u.n, sizeof(*u.seconds), by_length);
+    return u;
+}
+
+double uptimes_percent(const struct uptimes *u, int64_t seconds, uint32_t total)
+{
+    uint32_t shorter = 0;
+    while (shorter < u->n && u->seconds[shorter] < seconds) shorter++;
+    return total ? 100.0 * (u->n - shorter) / total : 0;
+}
+
+int64_t uptimes_at(const struct uptimes *u, double percentile)
+{
+    uint32_t at_least = (uint32_t)floor(percentile / 100 * u->n);
+    return at_least < u->n ? u->seconds[u->n - at_least - 1] : 0;
+}
+
+bool duration_read(struct str text, int64_t *ret)
+{
+    static const struct {
+        char name;
+        int64_t seconds;
+    } units[] = { { 'd', 86400 }, { 'h', 3600 }, { 'm', 60 }, { 's', 1 } };
+    int64_t total = 0;
+    const char *p = text.p, *end = text.p + text.n;
+    for (unsigned i = 0; i < 4 && p < end; i++) {
+        int64_t v = 0;
+        const char *q = p;
+        for (; q < end && *q >= '0' && *q <= '9' && v < INT32_MAX; q++) v = v * 10 + (*q - '0');
+        if (q == p || q == end || *q != units[i].name) continue;
+        total += v * units[i].seconds;
+        p = q + 1;
+    }
+    if (!text.n || p < end) return false;
+    *ret = total;
+    return true;
+}

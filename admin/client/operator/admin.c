@@ -1,0 +1,103 @@
+#include "admin/client/operator/admin.h"
+
+#include "admin/client/lib/output.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+struct admin_options admin;
+struct host_options host_options;
+
+static bool ignored;
+
+const struct option admin_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &admin.cluster, "the cluster, as clusters.json names it"),
+    FLAG("bypass-leader-redirect", 0, &client.bypass_redirect, "ask this scheduler, even if another one leads"),
+    FLAG("quiet", 'q', &ignored, NULL),
+    OPTIONS_END,
+};
+
+const struct option host_option_table[] = {
+    VALUE("hosts", 0, "HOST,..", parse_text, &host_options.list, "the hosts"),
+    VALUE("filename", 0, "FILE", parse_text, &host_options.file, "a file with one host in each line"),
+    OPTIONS_END,
+};
+
+enum status admin_cluster(struct cluster **ret)
+{
+    if (!admin.cluster && !cluster_has_default())
+        return fail(STATUS_CRASH,
+                    "An argument is missing. The first one is the cluster; clusters.json has %s.\nTry '%s --help'.",
+                    cluster_names(), client.command);
+    return cluster_find(admin.cluster ? admin.cluster : DEFAULT_CLUSTER, ret);
+}
+
+enum status admin_ask(enum api_method method, const void *args, enum rpc_repeat repeat, struct api_response **ret)
+{
+    struct cluster *c;
+    enum status st = admin_cluster(&c);
+    return st ? st : rpc_ask(c, method, args, repeat, &client.arena, ret);
+}
+
+/* ---- hosts ---- */
+
+static int by_name(const void *a, const void *b)
+{
+    return str_cmp(*(const struct str *)a, *(const struct str *)b);
+}
+
+/* Sorts them, and removes duplicates. */
+static void tidy(struct hosts *h)
+{
+    uint32_t n = 0;
+    if (h->n) qsort(h->v, h->n, sizeof(*h->v), by_name);
+    for (uint32_t i = 0; i < h->n; i++)
+        if (!i || !str_eq(h->v[i], h->v[i - 1])) h->v[n++] = h->v[i];
+    h->n = n;
+}
+
+static enum status read_file(const char *path, struct buf *out)
+{
+    FILE *f = fopen(path, "r");
+    if (!f) return fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
+    char data[4096];
+    for (size_t n; (n = fread(data, 1, sizeof(data), f));) buf_add(out, data, n);
+    bool failed = ferror(f);
+    fclose(f);
+    return failed ? fail(STATUS_CRASH, "%s cannot be read.", path) : STATUS_OK;
+}
+
+enum status hosts_read(const char *list, const char *file, struct hosts *ret)
+{
+    struct buf text = { 0 };
+    const char *separator = file ? "\n" : ",";
+    if (list && file) return fail(STATUS_CRASH, "Give either a list of hosts or a file, not both.");
+    enum status st = file ? read_file(file, &text) : STATUS_OK;
+    if (st) return st;
+    if (list) buf_adds(&text, list);
+    const char *p = buf_cstr(&text);
+    uint32_t n = 1;
+    for (const char *q = p; *q; q++) n += *q == *separator;
+    *ret = (struct hosts){ ARENA_ARRAY(&client.arena, struct str, n), 0 };
+    for (; *p; p += strspn(p, separator)) {
+        uint32_t length = (uint32_t)strcspn(p, separator);
+        struct str host = str_trim((struct str){ p, length });
+        if (host.n) ret->v[ret->n++] = arena_str(&client.arena, host);
+        p += length;
+    }
+    buf_release(&text);
+    tidy(ret);
+    return (list || file) && !ret->n ? fail(STATUS_CRASH, "No hosts in %s.", file ? file : "this list") : STATUS_OK;
+}
+
+bool hosts_have(const struct hosts *h, struct str host)
+{
+    return h->n && bsearch(&host, h->v, h->n, sizeof(*h->v), by_name);
+}
+
+enum status hosts_given(struct hosts *ret)
+{
+    if (!host_options.list == !host_options.file) return fail(STATUS_CRASH, "Which hosts? Give --hosts or --filename.");
+    return hosts_read(host_options.list, host_options.file, ret);
+}

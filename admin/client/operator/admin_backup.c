@@ -1,0 +1,304 @@
+/* aurora_admin scheduler_*: backups, recovery and snapshots */
+#include "admin/client/operator/admin.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char *backup, *task_ids;
+static bool dry_run;
+
+static const struct option options[] = {
+    GROUP(admin_options),
+    OPTIONS_END,
+};
+
+static enum status simple(enum api_method method, const void *args, const char *done)
+{
+    struct api_response *r;
+    enum status st = admin_ask(method, args, RPC_ONCE, &r);
+    if (!st) printf("%s\n", client.json ? "{}" : done);
+    return st;
+}
+
+/* ---- backups ---- */
+
+static enum status ask_backups(struct api_list_backups_result *ret)
+{
+    struct api_list_backups_args args = { 0 };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_LIST_BACKUPS, &args, RPC_REPEAT, &r);
+    *ret = (struct api_list_backups_result){ 0 };
+    if (!st && r->result->list_backups_result) *ret = *r->result->list_backups_result;
+    return st;
+}
+
+/* The answer is OK even if there is no new backup, so this shows which is the newest. */
+static enum status backup_now(void)
+{
+    struct api_perform_backup_args args = { 0 };
+    struct api_list_backups_result all;
+    struct api_response *r;
+    struct str newest = { 0 };
+    enum status st = admin_ask(API_METHOD_PERFORM_BACKUP, &args, RPC_ONCE, &r);
+    if (!st) st = ask_backups(&all);
+    if (st) return st;
+    for (uint32_t i = 0; i < all.n_backups; i++)
+        if (str_cmp(all.backups[i], newest) > 0) newest = all.backups[i];
+    if (!newest.n) return fail(STATUS_FAILED, "No backup was written. The log of the scheduler says why.");
+    printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", newest.p);
+    return STATUS_OK;
+}
+
+const struct verb admin_backup_now = {
+    .name = "scheduler_backup_now",
+    .summary = "Write a backup of the scheduler's state",
+    .options = options,
+    .run = backup_now,
+};
+
+static enum status list_backups(void)
+{
+    struct api_list_backups_result all;
+    enum status st = ask_backups(&all);
+    if (st) return st;
+    if (client.json) {
+        print_json(&api_list_backups_result_desc, &all);
+        return st;
+    }
+    printf("%u available backups:\n", all.n_backups);
+    for (uint32_t i = 0; i < all.n_backups; i++) printf("%s\n", all.backups[i].p);
+    return STATUS_OK;
+}
+
+const struct verb admin_list_backups = {
+    .name = "scheduler_list_backups",
+    .summary = "List the backups on the scheduler's disk",
+    .options = options,
+    .run = list_backups,
+};
+
+static enum status snapshot(void)
+{
+    struct api_snapshot_args args = { 0 };
+    return simple(API_METHOD_SNAPSHOT, &args, "The snapshot has been written.");
+}
+
+const struct verb admin_snapshot = {
+    .name = "scheduler_snapshot",
+    .summary = "Write a snapshot of the state into the log",
+    .options = options,
+    .run = snapshot,
+};
+
+/* ---- recovery ---- */
+
+static const struct option stage_options[] = {
+    GROUP(admin_options),
+    ARGUMENT("BACKUP", parse_text, &backup, "its name, as scheduler_list_backups shows it"),
+    OPTIONS_END,
+};
+
+static enum status stage(void)
+{
+    struct api_stage_recovery_args args = { str_c(backup) };
+    enum status st = simple(API_METHOD_STAGE_RECOVERY, &args,
+                            "The backup is loaded. scheduler_print_recovery_tasks shows its tasks, "
+                            "scheduler_commit_recovery replaces the scheduler's state by it.");
+    if (st == STATUS_REFUSED)
+        say("scheduler_list_backups shows all backups, and scheduler_unload_recovery forgets one that is loaded.");
+    return st;
+}
+
+const struct verb admin_stage_recovery = {
+    .name = "scheduler_stage_recovery",
+    .summary = "Load a backup, without using it yet",
+    .options = stage_options,
+    .run = stage,
+};
+
+static void print_task(struct table_out *t, const struct api_scheduled_task *task)
+{
+    const struct api_assigned_task *a = task->assigned_task;
+    if (!a || !a->task || !a->task->job) return;
+    const char *status = tenum_name(&api_schedule_status_enum, task->status);
+    table_row(t, a->task->job->role.p, a->task->job->environment.p, a->task->job->name.p,
+              arena_strf(&client.arena, "%d", a->instance_id).p, status ? status : "?", a->task_id.p, NULL);
+}
+
+static void print_table(const struct api_query_recovery_result *tasks)
+{
+    struct table_out t = { .colour_column = 4 };
+    table_row(&t, "ROLE", "ENV", "JOB", "INSTANCE", "STATUS", "TASK ID", NULL);
+    for (uint32_t i = 0; i < tasks->n_tasks; i++) print_task(&t, &tasks->tasks[i]);
+    table_print(&t);
+}
+
+static struct api_task_query active_tasks(void)
+{
+    static enum api_schedule_status statuses[32];
+    struct api_task_query q = { .has_statuses = true, .statuses = statuses };
+    for (uint32_t i = 0; i < api_schedule_status_enum.n; i++) {
+        enum api_schedule_status s = (enum api_schedule_status)api_schedule_status_enum.values[i];
+        if (status_is_active(s)) statuses[q.n_statuses++] = s;
+    }
+    return q;
+}
+
+/* The active tasks of the loaded backup. */
+static enum status ask_loaded(struct api_query_recovery_result *ret)
+{
+    struct api_task_query q = active_tasks();
+    struct api_query_recovery_args args = { &q };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_QUERY_RECOVERY, &args, RPC_REPEAT, &r);
+    *ret = (struct api_query_recovery_result){ 0 };
+    if (!st && r->result->query_recovery_result) *ret = *r->result->query_recovery_result;
+    return st;
+}
+
+static enum status print_tasks(void)
+{
+    struct api_query_recovery_result all;
+    enum status st = ask_loaded(&all);
+    if (st) return st;
+    if (client.json)
+        print_json(&api_query_recovery_result_desc, &all);
+    else if (all.n_tasks)
+        print_table(&all);
+    else
+        say("The loaded backup has no active tasks.");
+    return STATUS_OK;
+}
+
+const struct verb admin_print_recovery_tasks = {
+    .name = "scheduler_print_recovery_tasks",
+    .summary = "List the active tasks of the loaded backup",
+    .options = options,
+    .run = print_tasks,
+};
+
+static const struct option delete_options[] = {
+    GROUP(admin_options),
+    ARGUMENT("TASK,..", parse_text, &task_ids, "the ids of the tasks"),
+    OPTIONS_END,
+};
+
+static enum status delete_tasks(void)
+{
+    struct hosts ids; /* a list in the same form */
+    enum status st = hosts_read(task_ids, NULL, &ids);
+    struct api_task_query q = { .has_task_ids = true, .n_task_ids = ids.n, .task_ids = ids.v };
+    struct api_delete_recovery_tasks_args args = { &q };
+    return st ? st : simple(API_METHOD_DELETE_RECOVERY_TASKS, &args, "The loaded backup no longer has these tasks.");
+}
+
+const struct verb admin_delete_recovery_tasks = {
+    .name = "scheduler_delete_recovery_tasks",
+    .summary = "Remove tasks from the loaded backup",
+    .options = delete_options,
+    .run = delete_tasks,
+};
+
+/* ---- what a recovery would do, by comparing the loaded backup with the present state ---- */
+
+static const struct option commit_options[] = {
+    GROUP(admin_options),
+    FLAG("dry-run", 0, &dry_run, "only list the tasks that would be killed or started"),
+    OPTIONS_END,
+};
+
+static int by_id(const void *a, const void *b)
+{
+    const struct api_scheduled_task *x = a, *y = b;
+    return str_cmp(x->assigned_task->task_id, y->assigned_task->task_id);
+}
+
+/* The tasks of a that b does not have. Sorts b. */
+static struct api_query_recovery_result missing(const struct api_query_recovery_result *a,
+                                                struct api_query_recovery_result *b)
+{
+    struct api_query_recovery_result only = { .has_tasks = true };
+    only.tasks = ARENA_ARRAY(&client.arena, struct api_scheduled_task, a->n_tasks);
+    if (b->n_tasks) qsort(b->tasks, b->n_tasks, sizeof(*b->tasks), by_id);
+    for (uint32_t i = 0; i < a->n_tasks; i++)
+        if (!b->n_tasks || !bsearch(&a->tasks[i], b->tasks, b->n_tasks, sizeof(*b->tasks), by_id))
+            only.tasks[only.n_tasks++] = a->tasks[i];
+    return only;
+}
+
+static enum status ask_present(struct api_query_recovery_result *ret)
+{
+    struct api_task_query q = active_tasks();
+    struct api_get_tasks_without_configs_args args = { &q };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, &r);
+    *ret = (struct api_query_recovery_result){ 0 };
+    if (!st && r->result->schedule_status_result) {
+        ret->n_tasks = r->result->schedule_status_result->n_tasks;
+        ret->tasks = r->result->schedule_status_result->tasks;
+    }
+    return st;
+}
+
+static void print_part(const char *what, const struct api_query_recovery_result *tasks)
+{
+    printf("%s would be %s%s\n", plural(tasks->n_tasks, "task"), what, tasks->n_tasks ? ":" : ".");
+    if (tasks->n_tasks) print_table(tasks);
+}
+
+static enum status preview(void)
+{
+    struct api_query_recovery_result loaded, present;
+    enum status st = ask_loaded(&loaded);
+    if (!st) st = ask_present(&present);
+    if (st) return st;
+    struct api_query_recovery_result killed = missing(&present, &loaded), started = missing(&loaded, &present);
+    if (client.json) {
+        struct buf out = { 0 };
+        buf_adds(&out, "{\"killed\":");
+        json_write(&out, &api_query_recovery_result_desc, &killed, JSON_PLAIN);
+        buf_adds(&out, ",\"started\":");
+        json_write(&out, &api_query_recovery_result_desc, &started, JSON_PLAIN);
+        buf_addc(&out, '}');
+        print_buf(&out);
+        return STATUS_OK;
+    }
+    print_part("killed, as the backup does not have them", &killed);
+    print_part("started again, as they have ended since the backup", &started);
+    return STATUS_OK;
+}
+
+static enum status commit(void)
+{
+    if (dry_run) return preview();
+    struct api_commit_recovery_args args = { 0 };
+    return simple(
+        API_METHOD_COMMIT_RECOVERY, &args,
+        "The state is now that of the backup. This scheduler ends, and the next leader continues from there.");
+}
+
+const struct verb admin_commit_recovery = {
+    .name = "scheduler_commit_recovery",
+    .summary = "Replace the scheduler's state by the loaded backup",
+    .description =
+        "Jobs and tasks that were created after the backup become unknown, and their tasks are killed later. "
+        "The scheduler that leads ends; another one, or the same after its restart, continues.",
+    .options = commit_options,
+    .run = commit,
+};
+
+static enum status unload(void)
+{
+    struct api_unload_recovery_args args = { 0 };
+    return simple(API_METHOD_UNLOAD_RECOVERY, &args, "No backup is loaded.");
+}
+
+const struct verb admin_unload_recovery = {
+    .name = "scheduler_unload_recovery",
+    .summary = "Forget the loaded backup",
+    .options = options,
+    .run = unload,
+};

@@ -1,0 +1,172 @@
+/* aurora_admin host_drain */
+#include "admin/client/lib/browser.h"
+#include "admin/client/operator/maintenance.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/verbs.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define LOOK_MS 5000
+#define PATIENCE_MS (5 * 60 * 1000)
+/* Smaller jobs do not count in the check of SLAs. */
+#define MIN_INSTANCES 20
+
+static struct {
+    const char *script, *reason, *unsafe_file;
+    struct sla sla;
+    bool one_group;
+} o = { .sla = { 95, 30 * 60 } };
+static double percentage;
+static int64_t seconds = -1;
+
+static const struct option options[] = {
+    GROUP(admin_options),
+    GROUP(host_option_table),
+    VALUE("post_drain_script", 0, "PROGRAM", parse_text, &o.script, "run this for each host that is drained"),
+    VALUE("grouping", 0, "by_host,none", parse_grouping, &o.one_group,
+          "by_host: one host after the other (default); none: all at once"),
+    VALUE("override_percentage", 0, "N", parse_percentage, &percentage,
+          "so many percent of each job's instances must be up without the host (default: 95)"),
+    VALUE("override_duration", 0, "TIME", parse_duration, &seconds, "for so long (default: 30m)"),
+    VALUE("override_reason", 0, "TEXT", parse_text, &o.reason, "why these limits are others than usual"),
+    VALUE("unsafe_hosts_file", 0, "FILE", parse_text, &o.unsafe_file, "write the hosts that were not drained there"),
+    OPTIONS_END,
+};
+
+/* Hosts that were not drained. */
+static struct hosts left;
+static uint32_t n_drained;
+
+static struct sla sla_of(const char *job)
+{
+    (void)job;
+    return o.sla;
+}
+
+static enum status check_options(void)
+{
+    int given = (percentage > 0) + (seconds >= 0) + (o.reason != NULL);
+    if (given && given < 3) return fail(STATUS_CRASH, "The three options --override_* belong together.");
+    if (given) o.sla = (struct sla){ percentage, seconds };
+    if (!o.script) return STATUS_OK;
+    char *path = realpath(o.script, NULL);
+    if (!path) return fail(STATUS_CRASH, "%s: %s", o.script, strerror(errno));
+    o.script = arena_str(&client.arena, str_c(path)).p;
+    free(path);
+    return STATUS_OK;
+}
+
+/* Whether production jobs keep their SLAs without these hosts. */
+static enum status check_sla(struct cluster *c, const struct hosts *group, bool *ret_safe)
+{
+    struct sla_effects effects;
+    enum status st = sla_probe(c, group, MIN_INSTANCES, true, sla_of, &effects);
+    *ret_safe = true;
+    for (uint32_t i = 0; !st && i < effects.n; i++) *ret_safe = *ret_safe && effects.v[i].safe;
+    if (!st && !*ret_safe && !client.json) sla_print(&effects, true);
+    return st;
+}
+
+static bool is_drained(const struct host_statuses *l, struct str host)
+{
+    const struct api_host_status *s = maintenance_of(l, host);
+    return s && s->mode == API_MAINTENANCE_MODE_DRAINED;
+}
+
+/* Drains the hosts, and waits until their tasks have gone, but not for ever. */
+static enum status drain(struct cluster *c, struct hosts *group, struct host_statuses *ret)
+{
+    int64_t start = client_now_ms();
+    for (uint32_t i = 0; i < group->n; i++) say("Moving tasks away from %.*s", STR_ARG(group->v[i]));
+    enum status st = maintenance_change(c, API_METHOD_DRAIN_HOSTS, group, ret);
+    for (bool done = false; !st && !done && client_now_ms() - start < PATIENCE_MS;) {
+        client_sleep_ms(LOOK_MS);
+        st = maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, group, ret);
+        done = true;
+        for (uint32_t i = 0; i < group->n; i++) done = done && is_drained(ret, group->v[i]);
+    }
+    return st;
+}
+
+static enum status drain_group(struct cluster *c, struct hosts *group)
+{
+    bool safe;
+    struct host_statuses statuses = { 0 };
+    enum status st = check_sla(c, group, &safe);
+    if (!st && safe) st = drain(c, group, &statuses);
+    for (uint32_t i = 0; !st && i < group->n; i++) {
+        struct str host = group->v[i];
+        if (is_drained(&statuses, host)) {
+            const char *const argv[] = { o.script, host.p, NULL };
+            say("%.*s is drained.", STR_ARG(host));
+            n_drained++;
+            if (o.script) run_program(argv);
+        } else {
+            warn("%.*s was not drained: %s.", STR_ARG(host),
+                 safe ? "it still has tasks after 5 minutes" : "jobs would not keep their SLAs");
+            left.v[left.n++] = host;
+        }
+    }
+    return st;
+}
+
+static void print_left(void)
+{
+    struct buf out = { 0 };
+    for (uint32_t i = 0; i < left.n; i++) buf_addf(&out, "%.*s\n", STR_ARG(left.v[i]));
+    FILE *f = left.n && o.unsafe_file ? fopen(o.unsafe_file, "w") : NULL;
+    if (left.n && o.unsafe_file && (!f || fputs(buf_cstr(&out), f) < 0)) warn("%s: %s", o.unsafe_file, strerror(errno));
+    if (f) fclose(f);
+    if (!client.json) fputs(buf_cstr(&out), stdout);
+    if (client.json) printf("{\"notDrained\":[");
+    for (uint32_t i = 0; client.json && i < left.n; i++) printf("%s\"%.*s\"", i ? "," : "", STR_ARG(left.v[i]));
+    if (client.json) printf("]}\n");
+    buf_release(&out);
+}
+
+static void say_what_next(void)
+{
+    if (n_drained) say("After the maintenance, 'aurora_admin host_activate' brings the hosts back.");
+    if (left.n)
+        say("Hosts that were not drained stay in maintenance. 'aurora_admin sla_host_drain' drains them as soon as "
+            "SLAs "
+            "allow it, 'aurora_admin host_activate' ends their maintenance.");
+}
+
+static enum status run(void)
+{
+    struct hosts hosts;
+    struct cluster *c;
+    struct host_statuses known;
+    enum status st = hosts_given(&hosts);
+    if (!st) st = check_options();
+    if (!st) st = admin_cluster(&c);
+    if (!st) st = maintenance_change(c, API_METHOD_START_MAINTENANCE, &hosts, &known);
+    if (st) return st;
+    maintenance_warn_unknown(&hosts, &known);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < hosts.n; i++)
+        if (maintenance_of(&known, hosts.v[i])) hosts.v[n++] = hosts.v[i];
+    hosts.n = n;
+    left.v = ARENA_ARRAY(&client.arena, struct str, hosts.n);
+    for (uint32_t i = 0, size = o.one_group ? hosts.n : 1; i < hosts.n && !st; i += size) {
+        struct hosts group = { hosts.v + i, size };
+        st = drain_group(c, &group);
+    }
+    print_left();
+    say_what_next();
+    return st;
+}
+
+const struct verb admin_host_drain = {
+    .name = "host_drain",
+    .summary = "Move tasks away from hosts before their maintenance",
+    .description =
+        "Hosts whose jobs would not keep their SLAs are left out. Prints the hosts that were not drained; the "
+        "exit status is 0 nevertheless. Afterwards, host_activate brings hosts back.",
+    .options = options,
+    .run = run,
+};

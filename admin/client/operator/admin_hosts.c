@@ -1,0 +1,217 @@
+/* aurora_admin host_activate, host_deactivate, host_status and sla_host_drain */
+#include "admin/client/operator/admin.h"
+#include "admin/client/lib/jsontree.h"
+#include "admin/client/operator/maintenance.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+static const struct option options[] = {
+    GROUP(admin_options),
+    GROUP(host_option_table),
+    OPTIONS_END,
+};
+
+static const char *mode_text(enum api_maintenance_mode m)
+{
+    const char *name = tenum_name(&api_maintenance_mode_enum, (int32_t)m);
+    return name ? name : "?";
+}
+
+/* The results of the four methods are the same: a set of HostStatus. */
+static const struct api_maintenance_status_result *result_of(const struct api_result *r)
+{
+    static const struct api_maintenance_status_result none;
+    const void *all[] = { r->start_maintenance_result, r->drain_hosts_result, r->maintenance_status_result,
+                          r->end_maintenance_result };
+    for (unsigned i = 0; i < 4; i++)
+        if (all[i]) return all[i];
+    return &none;
+}
+
+enum status maintenance_change(struct cluster *c, enum api_method method, struct hosts *hosts,
+                               struct host_statuses *ret)
+{
+    struct api_hosts h = { .has_host_names = true, .n_host_names = hosts->n, .host_names = hosts->v };
+    struct api_maintenance_status_args args = { &h };
+    struct api_response *r;
+    enum rpc_repeat repeat = method == API_METHOD_MAINTENANCE_STATUS ? RPC_REPEAT : RPC_ONCE;
+    enum status st = rpc_ask(c, method, &args, repeat, &client.arena, &r);
+    if (!st) *ret = (struct host_statuses){ result_of(r->result)->statuses, result_of(r->result)->n_statuses };
+    return st;
+}
+
+const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)
+{
+    for (uint32_t i = 0; i < l->n; i++)
+        if (str_eq(l->v[i].host, host)) return &l->v[i];
+    return NULL;
+}
+
+void maintenance_warn_unknown(const struct hosts *hosts, const struct host_statuses *l)
+{
+    for (uint32_t i = 0; i < hosts->n && hosts->n != l->n; i++)
+        if (!maintenance_of(l, hosts->v[i])) warn("There is no host %.*s.", STR_ARG(hosts->v[i]));
+}
+
+static void print_statuses(const struct host_statuses *l)
+{
+    struct buf out = { 0 };
+    if (client.json) buf_addc(&out, '{');
+    for (uint32_t i = 0; i < l->n; i++)
+        buf_addf(&out, client.json ? "%s\"%.*s\":\"%s\"" : "%s%.*s is in state: %s\n", client.json && i ? "," : "",
+                 STR_ARG(l->v[i].host), mode_text(l->v[i].mode));
+    if (client.json) buf_addc(&out, '}');
+    if (out.len) print_buf(&out);
+}
+
+static enum status change(enum api_method method)
+{
+    struct hosts hosts;
+    struct cluster *c;
+    struct host_statuses statuses;
+    enum status st = hosts_given(&hosts);
+    if (!st) st = admin_cluster(&c);
+    if (!st) st = maintenance_change(c, method, &hosts, &statuses);
+    if (st) return st;
+    maintenance_warn_unknown(&hosts, &statuses);
+    print_statuses(&statuses);
+    return STATUS_OK;
+}
+
+static enum status activate(void)
+{
+    return change(API_METHOD_END_MAINTENANCE);
+}
+
+static enum status deactivate(void)
+{
+    return change(API_METHOD_START_MAINTENANCE);
+}
+
+/* ---- host_status ---- */
+
+/* The hosts in one mode: a list, or an object that also has their tasks. */
+static void add_mode(struct table_out *t, struct buf *json, const struct node *mode)
+{
+    for (const struct node *h = mode->first; h; h = h->next) {
+        struct str host = mode->kind == NODE_OBJECT ? h->name : h->string;
+        unsigned n = 0;
+        for (const struct node *task = h->first; task; task = task->next) n++;
+        const char *tasks = mode->kind == NODE_OBJECT ? arena_strf(&client.arena, "%u", n).p : "";
+        buf_addf(json, "%s\"%.*s\":\"%.*s\"", json->len > 1 ? "," : "", STR_ARG(host), STR_ARG(mode->name));
+        table_row(t, arena_str(&client.arena, host).p, arena_str(&client.arena, mode->name).p, tasks, NULL);
+    }
+}
+
+static enum status print_maintenance(const struct node *modes)
+{
+    struct table_out t = { 0 };
+    struct buf json = { 0 };
+    buf_addc(&json, '{');
+    table_row(&t, "HOST", "STATE", "TASKS LEFT", NULL);
+    for (const struct node *m = modes->first; m; m = m->next) add_mode(&t, &json, m);
+    bool none = json.len == 1;
+    buf_addc(&json, '}');
+    if (client.json)
+        print_buf(&json);
+    else if (none)
+        say("No host is in maintenance.");
+    else
+        table_print(&t);
+    buf_release(&json);
+    table_out_release(&t);
+    return STATUS_OK;
+}
+
+/* All hosts in maintenance. */
+static enum status show_all(void)
+{
+    struct cluster *c;
+    struct buf page = { 0 };
+    long http = 0;
+    const char *at, *why;
+    enum status st = admin_cluster(&c);
+    if (!st) st = rpc_get(c, "/maintenance", &page, &http);
+    if (st) return st;
+    struct str text = arena_str(&client.arena, (struct str){ buf_cstr(&page), (uint32_t)page.len });
+    buf_release(&page);
+    const struct node *modes = http == 200 ? node_parse(text, &client.arena, &at, &why) : NULL;
+    return modes ? print_maintenance(modes) : fail(STATUS_CRASH, "%s has no page /maintenance.", c->url);
+}
+
+static enum status show(void)
+{
+    bool all = !host_options.list && !host_options.file;
+    return all ? show_all() : change(API_METHOD_MAINTENANCE_STATUS);
+}
+
+const struct verb admin_host_activate = {
+    .name = "host_activate",
+    .summary = "End the maintenance of hosts",
+    .options = options,
+    .run = activate,
+};
+
+const struct verb admin_host_deactivate = {
+    .name = "host_deactivate",
+    .summary = "Announce the maintenance of hosts",
+    .description = "New tasks go to other hosts if they can. To move the tasks that run there, use host_drain. First "
+                   "announce all hosts that will be drained, so that tasks do not move from one to the next.",
+    .options = options,
+    .run = deactivate,
+};
+
+const struct verb admin_host_status = {
+    .name = "host_status",
+    .summary = "Show whether hosts are in maintenance",
+    .description = "Without hosts, shows all that are in maintenance, and how many tasks must still leave them.",
+    .options = options,
+    .run = show,
+};
+
+/* ---- sla_host_drain ---- */
+
+static struct {
+    double percentage;
+    int64_t seconds, timeout_secs;
+} s = { 95, 30 * 60, 7 * 86400 };
+
+static const struct option sla_options[] = {
+    GROUP(options),
+    VALUE("default_percentage", 0, "N", parse_percentage, &s.percentage,
+          "for tasks without an SLA policy: so many percent of the job's instances must be up (default: 95)"),
+    VALUE("default_duration", 0, "TIME", parse_duration, &s.seconds, "for so long (default: 30m)"),
+    VALUE("force_drain_timeout", 0, "TIME", parse_duration, &s.timeout_secs,
+          "then move the tasks even if that violates their SLAs (default: 7d)"),
+    OPTIONS_END,
+};
+
+static enum status sla_drain(void)
+{
+    struct hosts hosts;
+    struct api_response *r;
+    enum status st = hosts_given(&hosts);
+    if (st) return st;
+    struct api_hosts h = { .has_host_names = true, .n_host_names = hosts.n, .host_names = hosts.v };
+    struct api_percentage_sla_policy percentage = { true, s.percentage, true, s.seconds };
+    struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
+    struct api_sla_drain_hosts_args args = { &h, &policy, true, s.timeout_secs };
+    st = admin_ask(API_METHOD_SLA_DRAIN_HOSTS, &args, RPC_ONCE, &r);
+    if (st) return st;
+    struct host_statuses statuses = { result_of(r->result)->statuses, result_of(r->result)->n_statuses };
+    maintenance_warn_unknown(&hosts, &statuses);
+    print_statuses(&statuses);
+    return STATUS_OK;
+}
+
+const struct verb admin_sla_host_drain = {
+    .name = "sla_host_drain",
+    .summary = "Move tasks away from hosts as their SLAs allow it",
+    .description =
+        "Returns at once. The scheduler moves the tasks as soon as that does not violate the SLA policies of "
+        "their jobs; host_status shows when a host is DRAINED.",
+    .options = sla_options,
+    .run = sla_drain,
+};

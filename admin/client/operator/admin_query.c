@@ -1,0 +1,229 @@
+/* aurora_admin query and prune_tasks */
+#include "admin/client/operator/admin.h"
+#include "admin/client/lib/jsontree.h"
+#include "admin/client/lib/keys.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct statuses {
+    bool any;
+    enum api_schedule_status v[32];
+    uint32_t n;
+};
+
+static bool parse_statuses(const char *text, void *to, struct buf *why)
+{
+    struct statuses *s = to;
+    *s = (struct statuses){ .any = true };
+    for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
+        struct str name = { p, (uint32_t)strcspn(p, ",") };
+        int32_t value;
+        if (tenum_value(&api_schedule_status_enum, name, &value) < 0) {
+            buf_addf(why, "there is no state '%.*s'. The states are:", STR_ARG(name));
+            for (uint32_t i = 0; i < api_schedule_status_enum.n; i++)
+                buf_addf(why, " %s", api_schedule_status_enum.names[i]);
+            return false;
+        }
+        if (s->n < 32) s->v[s->n++] = (enum api_schedule_status)value;
+    }
+    return true;
+}
+
+static bool parse_instances(const char *text, void *to, struct buf *why)
+{
+    return parse_instance_list(text, to, why);
+}
+
+/* ---- query ---- */
+
+static struct {
+    const char *role, *job, *format;
+    struct statuses statuses;
+    struct job_key shards;
+    bool force;
+} q = { .format = "%role%/%name%/%instanceId% %status%", .statuses = { .v = { API_SCHEDULE_STATUS_RUNNING }, .n = 1 } };
+
+static const struct option query_options[] = {
+    GROUP(admin_options),
+    OPTIONAL_ARGUMENT("ROLE", parse_text, &q.role, "only tasks of this role; needed without --force"),
+    OPTIONAL_ARGUMENT("JOB", parse_text, &q.job, "only tasks of jobs with this name; needed without --force"),
+    VALUE("states", 0, "STATE,..", parse_statuses, &q.statuses, "only tasks in these states (default: RUNNING)"),
+    VALUE("shards", 0, "0-3,7", parse_instances, &q.shards, "only these instances"),
+    VALUE("listformat", 'l', "FORMAT", parse_text, &q.format,
+          "what to print for each task, with names of members between percent signs (default: "
+          "%role%/%name%/%instanceId% %status%)"),
+    FLAG("force", 0, &q.force, "allow queries that may have many results"),
+    OPTIONS_END,
+};
+
+/* Without a cluster, the first argument is the role. */
+static void shift_arguments(void)
+{
+    if (!admin.cluster || cluster_exists(admin.cluster) || !cluster_has_default() || q.job) return;
+    q.job = q.role;
+    q.role = admin.cluster;
+    admin.cluster = NULL;
+}
+
+static enum status check_cost(void)
+{
+    const char *why = !q.role ? "there is no role" : !q.job ? "there is no job" : NULL;
+    for (uint32_t i = 0; i < q.statuses.n; i++)
+        if (!status_is_active(q.statuses.v[i])) why = "it includes tasks that have ended";
+    return !why || q.force ? STATUS_OK : fail(STATUS_CRASH, "This query needs --force, as %s.", why);
+}
+
+/* The member with this name at any depth. */
+static const struct node *find(const struct node *n, struct str name)
+{
+    const struct node *found = NULL;
+    for (const struct node *m = n && n->kind == NODE_OBJECT ? n->first : NULL; m && !found; m = m->next)
+        found = str_eq(m->name, name) ? m : find(m, name);
+    return found;
+}
+
+/* Whether a task can have such a member. */
+static bool is_member(const struct tdesc *d, struct str name)
+{
+    for (uint32_t i = 0; i < d->n_fields; i++) {
+        const struct tfield *f = &d->fields[i];
+        if (str_eq(name, str_c(f->name)) || (f->type.type == TT_STRUCT && is_member(f->type.st, name))) return true;
+    }
+    return false;
+}
+
+/* Several members are called "name" or "role"; those of the job are meant. */
+static bool add_value(struct buf *out, const struct node *task, struct str name)
+{
+    const struct node *job = find(task, STR("job")), *n = find(job, name);
+    if (!n) n = find(task, name);
+    if (n) buf_add_str(out, n->kind == NODE_STRING ? n->string : n->source);
+    return n || is_member(&api_scheduled_task_desc, name);
+}
+
+static enum status print_task(const struct api_scheduled_task *t)
+{
+    struct arena a = { 0 };
+    struct buf json = { 0 }, out = { 0 };
+    const char *at, *why;
+    enum status st = STATUS_OK;
+    json_write(&json, &api_scheduled_task_desc, t, JSON_PLAIN);
+    const struct node *task = node_parse((struct str){ buf_cstr(&json), (uint32_t)json.len }, &a, &at, &why);
+    for (const char *p = q.format; *p && !st; p++) {
+        const char *end = *p == '%' ? strchr(p + 1, '%') : NULL;
+        struct str name = { p + 1, end ? (uint32_t)(end - p) - 1 : 0 };
+        if (!name.n || memchr(name.p, ' ', name.n)) {
+            buf_addc(&out, *p);
+            continue;
+        }
+        if (!add_value(&out, task, name)) st = fail(STATUS_CRASH, "Tasks have no member '%.*s'.", STR_ARG(name));
+        p = end;
+    }
+    if (!st) print_buf(&out);
+    buf_release(&out);
+    buf_release(&json);
+    arena_release(&a);
+    return st;
+}
+
+static const struct api_job_key *job_of(const struct api_scheduled_task *t)
+{
+    static const struct api_job_key none;
+    const struct api_assigned_task *a = t->assigned_task;
+    return a && a->task && a->task->job ? a->task->job : &none;
+}
+
+static int by_job_and_instance(const void *a, const void *b)
+{
+    const struct api_scheduled_task *x = a, *y = b;
+    int d = thrift_compare(&api_job_key_desc, job_of(x), job_of(y));
+    if (d || !x->assigned_task || !y->assigned_task) return d;
+    int32_t i = x->assigned_task->instance_id, k = y->assigned_task->instance_id;
+    return (i > k) - (i < k);
+}
+
+static enum status print_tasks(const struct api_schedule_status_result *all)
+{
+    if (client.json) {
+        print_json(&api_schedule_status_result_desc, all ? all : &(struct api_schedule_status_result){ 0 });
+        return STATUS_OK;
+    }
+    if (!all || !all->n_tasks) say("There are no such tasks.");
+    enum status st = STATUS_OK;
+    for (uint32_t i = 0; all && i < all->n_tasks && !st; i++) st = print_task(&all->tasks[i]);
+    return st;
+}
+
+static enum status query(void)
+{
+    struct cluster *c;
+    shift_arguments();
+    struct api_task_query t = { .role = str_c(q.role),
+                                .job_name = str_c(q.job),
+                                .has_instance_ids = q.shards.has_instances,
+                                .n_instance_ids = q.shards.n_instances,
+                                .instance_ids = q.shards.instances,
+                                .has_statuses = true,
+                                .n_statuses = q.statuses.n,
+                                .statuses = q.statuses.v };
+    struct api_get_tasks_status_args args = { &t };
+    struct api_response *r;
+    enum status st = admin_cluster(&c);
+    if (!st) st = check_cost();
+    if (!st) st = rpc_ask(c, API_METHOD_GET_TASKS_STATUS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    struct api_schedule_status_result *all = r->result->schedule_status_result;
+    if (all && all->n_tasks) qsort(all->tasks, all->n_tasks, sizeof(*all->tasks), by_job_and_instance);
+    return print_tasks(all);
+}
+
+const struct verb admin_query = {
+    .name = "query",
+    .summary = "List tasks",
+    .options = query_options,
+    .run = query,
+};
+
+/* ---- prune_tasks ---- */
+
+static struct {
+    const char *role, *environment;
+    struct statuses statuses;
+    int limit;
+} p;
+
+static const struct option prune_options[] = {
+    GROUP(admin_options),
+    VALUE("role", 0, "ROLE", parse_text, &p.role, "only tasks of this role"),
+    VALUE("env", 0, "ENV", parse_text, &p.environment, "only tasks of this environment"),
+    VALUE("states", 0, "STATE,..", parse_statuses, &p.statuses, "only tasks in these states"),
+    VALUE("limit", 0, "N", parse_count, &p.limit, "at most so many"),
+    OPTIONS_END,
+};
+
+static enum status prune(void)
+{
+    struct api_task_query t = { .role = str_c(p.role),
+                                .environment = str_c(p.environment),
+                                .has_statuses = p.statuses.any,
+                                .n_statuses = p.statuses.n,
+                                .statuses = p.statuses.v,
+                                .has_limit = p.limit > 0,
+                                .limit = p.limit };
+    struct api_prune_tasks_args args = { &t };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_PRUNE_TASKS, &args, RPC_ONCE, &r);
+    if (!st) printf("%s\n", client.json ? "{}" : "Tasks pruned.");
+    return st;
+}
+
+const struct verb admin_prune_tasks = {
+    .name = "prune_tasks",
+    .summary = "Forget tasks that have ended",
+    .options = prune_options,
+    .run = prune,
+};

@@ -1,0 +1,92 @@
+/* aurora_admin set_quota and increase_quota */
+#include "admin/client/operator/admin.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/verbs.h"
+#include "core/base/text.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <strings.h>
+
+static struct {
+    const char *role;
+    double cpus;
+    int64_t ram_mb, disk_mb;
+} o;
+
+/* "512MB", "1.5g". Without a unit, Aurora's client takes bytes, and so sets a quota of 0. */
+static bool parse_size(const char *text, void *to, struct buf *why)
+{
+    static const struct {
+        const char *name;
+        double mb;
+    } units[] = { { "kb", 1.0 / 1024 }, { "k", 1.0 / 1024 }, { "mb", 1 },           { "m", 1 },
+                  { "gb", 1024 },       { "g", 1024 },       { "tb", 1024 * 1024 }, { "t", 1024 * 1024 } };
+    size_t n = strspn(text, "0123456789.");
+    double v;
+    bool ok = text_parse_double((struct str){ text, (uint32_t)n }, &v);
+    for (unsigned i = 0; ok && i < sizeof(units) / sizeof(units[0]); i++) {
+        if (strcasecmp(text + n, units[i].name) != 0 || v * units[i].mb > 1e15) continue;
+        *(int64_t *)to = (int64_t)(v * units[i].mb);
+        return true;
+    }
+    buf_addf(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
+    return false;
+}
+
+static const struct option options[] = {
+    GROUP(admin_options),
+    ARGUMENT("ROLE", parse_text, &o.role, "the role"),
+    ARGUMENT("CPU", parse_number, &o.cpus, "processors"),
+    ARGUMENT("RAM", parse_size, &o.ram_mb, "memory, such as 4GB"),
+    ARGUMENT("DISK", parse_size, &o.disk_mb, "disk, such as 100GB"),
+    OPTIONS_END,
+};
+
+static enum status store(void)
+{
+    struct api_resource resources[] = { { .has_num_cpus = true, .num_cpus = o.cpus },
+                                        { .has_ram_mb = true, .ram_mb = o.ram_mb },
+                                        { .has_disk_mb = true, .disk_mb = o.disk_mb } };
+    struct api_resource_aggregate quota = { .has_resources = true, .n_resources = 3, .resources = resources };
+    struct api_set_quota_args args = { str_c(o.role), &quota };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_SET_QUOTA, &args, RPC_ONCE, &r);
+    if (st) return st;
+    if (client.json)
+        print_json(&api_resource_aggregate_desc, &quota);
+    else
+        printf("The quota of %s is now %.10g CPU, %s RAM and %s disk.\n", o.role, o.cpus, size_text(o.ram_mb),
+               size_text(o.disk_mb));
+    return STATUS_OK;
+}
+
+const struct verb admin_set_quota = {
+    .name = "set_quota",
+    .summary = "Set the quota of a role",
+    .description = "The quota is what the production tasks of the role may use on shared agents.",
+    .options = options,
+    .run = store,
+};
+
+static enum status increase(void)
+{
+    struct api_get_quota_args args = { str_c(o.role) };
+    struct api_response *r;
+    enum status st = admin_ask(API_METHOD_GET_QUOTA, &args, RPC_REPEAT, &r);
+    if (st) return st;
+    const struct api_resource_aggregate *old = r->result->get_quota_result ? r->result->get_quota_result->quota : NULL;
+    for (uint32_t i = 0; old && i < old->n_resources; i++) {
+        o.cpus += old->resources[i].num_cpus;
+        o.ram_mb += old->resources[i].ram_mb;
+        o.disk_mb += old->resources[i].disk_mb;
+    }
+    return store();
+}
+
+const struct verb admin_increase_quota = {
+    .name = "increase_quota",
+    .summary = "Add to the quota of a role",
+    .options = options,
+    .run = increase,
+};

@@ -1,0 +1,20 @@
+/* Changes of the maintenance of hosts. */
+#ifndef AURORA_ADMIN_CLIENT_OPERATOR_MAINTENANCE_H
+#define AURORA_ADMIN_CLIENT_OPERATOR_MAINTENANCE_H
+
+#include "admin/client/operator/admin.h"
+
+struct host_statuses {
+    struct api_host_status *v; /* in client.arena */
+    uint32_t n;
+};
+
+/* Calls startMaintenance, drainHosts, maintenanceStatus or endMaintenance. The result has no unknown hosts. */
+enum status maintenance_change(struct cluster *c, enum api_method method, struct hosts *hosts,
+                               struct host_statuses *ret);
+/* NULL if the host is unknown. */
+const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);
+/* Warns of each host that is unknown. */
+void maintenance_warn_unknown(const struct hosts *hosts, const struct host_statuses *l);
+
+#endif

@@ -1,0 +1,111 @@
+#include "admin/client/task/remote.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define THERMOS "AuroraExecutor"
+/* The usual folder of agents, for a cluster that clusters.json does not describe. */
+#define DEFAULT_ROOT "/var/lib/mesos"
+#define DEFAULT_RUN "latest"
+
+struct remote_options remote_options;
+
+const struct option remote_option_table[] = {
+    VALUE("ssh-user", 'l', "USER", parse_text, &remote_options.user, "log in as this user (default: the role)"),
+    VALUE("ssh-options", 0, "OPTIONS", parse_words, &remote_options.ssh, "more options for ssh, separated by blanks"),
+    FLAG("executor-sandbox", 0, &remote_options.executor_sandbox, "use the folder of the executor"),
+    OPTIONS_END,
+};
+
+bool parse_words(const char *text, void *to, struct buf *why)
+{
+    for (const char *p = text + strspn(text, " "); *p; p += strspn(p, " ")) {
+        uint32_t n = (uint32_t)strcspn(p, " ");
+        parse_texts(arena_str(&client.arena, (struct str){ p, n }).p, to, why);
+        p += n;
+    }
+    return true;
+}
+
+enum status remote_tasks(struct cluster *c, const struct job_key *key, struct tasks *ret)
+{
+    enum status st = tasks_of_job(c, key, true, true, &client.arena, ret);
+    uint32_t n = 0;
+    for (uint32_t i = 0; !st && i < ret->n; i++)
+        if (ret->v[i].assigned_task->slave_host.n) ret->v[n++] = ret->v[i];
+    if (!st) ret->n = n;
+    return st;
+}
+
+/* Thermos puts the files of its processes into a folder of their own. The names of the folders of other executors may
+ * have any prefix. */
+const char *remote_sandbox(const struct cluster *c, const struct api_scheduled_task *t, bool executor_sandbox)
+{
+    const struct api_executor_config *e = t->assigned_task->task->executor_config;
+    bool thermos = !e || str_eq(e->name, STR(THERMOS));
+    return arena_strf(&client.arena, "%s/slaves/*/frameworks/*/executors/%s%.*s/runs/%s%s",
+                      c->slave_root ? c->slave_root : DEFAULT_ROOT, thermos ? "thermos-" : "*",
+                      STR_ARG(t->assigned_task->task_id), c->slave_run_directory ? c->slave_run_directory : DEFAULT_RUN,
+                      thermos && !executor_sandbox ? "/sandbox" : "")
+        .p;
+}
+
+int32_t remote_port(const struct api_scheduled_task *t, struct str name)
+{
+    const struct api_assigned_task *a = t->assigned_task;
+    for (uint32_t i = 0; i < a->n_assigned_ports; i++)
+        if (str_eq(a->assigned_ports_keys[i], name)) return a->assigned_ports[i];
+    return 0;
+}
+
+/* The value of a variable; false if it has none, and stays as it is. */
+static bool add_variable(struct buf *out, const struct api_scheduled_task *t, struct str name)
+{
+    static const char ports[] = "thermos.ports[";
+    uint32_t n = sizeof(ports) - 1;
+    if (str_eq(name, STR("thermos.task_id"))) {
+        buf_add_str(out, t->assigned_task->task_id);
+    } else if (str_eq(name, STR("mesos.instance"))) {
+        buf_addf(out, "%d", t->assigned_task->instance_id);
+    } else {
+        bool is_port = name.n > n && memcmp(name.p, ports, n) == 0 && name.p[name.n - 1] == ']';
+        int32_t port = is_port ? remote_port(t, (struct str){ name.p + n, name.n - n - 1 }) : 0;
+        if (port) buf_addf(out, "%d", port);
+        return port != 0;
+    }
+    return true;
+}
+
+const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command)
+{
+    struct buf out = { 0 };
+    buf_addf(&out, "cd %s;", remote_sandbox(c, t, remote_options.executor_sandbox));
+    for (const char *p = command; *p; p++) {
+        const char *end = p[0] == '{' && p[1] == '{' ? strstr(p, "}}") : NULL;
+        if (end && add_variable(&out, t, (struct str){ p + 2, (uint32_t)(end - p) - 2 }))
+            p = end + 1;
+        else
+            buf_addc(&out, *p);
+    }
+    const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
+    buf_release(&out);
+    return text;
+}
+
+const char *remote_address(const struct api_scheduled_task *t)
+{
+    const struct api_assigned_task *a = t->assigned_task;
+    const char *role = a->task->job ? a->task->job->role.p : "";
+    return arena_strf(&client.arena, "%s@%.*s", remote_options.user ? remote_options.user : role,
+                      STR_ARG(a->slave_host))
+        .p;
+}
+
+enum status remote_exec(const struct texts *args)
+{
+    fflush(stdout);
+    execvp(args->v[0], (char *const *)(uintptr_t)args->v);
+    return fail(STATUS_CRASH, "%s: %s", args->v[0], strerror(errno));
+}

@@ -1,0 +1,133 @@
+/* aurora task run */
+#include "admin/client/lib/output.h"
+#include "admin/client/task/remote.h"
+#include "admin/client/verbs.h"
+#include "core/base/alloc.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+static struct {
+    struct job_key key;
+    const char *command;
+    int threads;
+} o = { .threads = 1 };
+
+static const struct option options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
+    ARGUMENT("COMMAND", parse_text, &o.command, "a command line for the shell"),
+    VALUE("threads", 't', "N", parse_count, &o.threads, "run it on so many instances at once (default: 1)"),
+    GROUP(remote_option_table),
+    OPTIONS_END,
+};
+
+/* An ssh that runs. */
+struct run {
+    pid_t pid;
+    int output;
+    const char *host;
+    struct buf line; /* the beginning of one */
+};
+
+static void start(struct run *r, const struct cluster *c, const struct api_scheduled_task *t)
+{
+    int ends[2];
+    struct texts args = { 0 };
+    static const char *const first[] = { "ssh", "-n", "-q" };
+    for (unsigned i = 0; i < 3; i++) parse_texts(first[i], &args, NULL);
+    for (uint32_t i = 0; i < remote_options.ssh.n; i++) parse_texts(remote_options.ssh.v[i], &args, NULL);
+    parse_texts(remote_address(t), &args, NULL);
+    parse_texts(remote_command(c, t, o.command), &args, NULL);
+    parse_texts(NULL, &args, NULL);
+    fflush(stdout);
+    if (pipe(ends) < 0) abort();
+    *r = (struct run){ .pid = fork(), .output = ends[0], .host = t->assigned_task->slave_host.p };
+    if (r->pid == 0) {
+        dup2(ends[1], STDOUT_FILENO);
+        dup2(ends[1], STDERR_FILENO);
+        close(ends[0]);
+        close(ends[1]);
+        _exit((int)remote_exec(&args));
+    }
+    close(ends[1]);
+    free(args.v);
+}
+
+static void print_line(struct run *r)
+{
+    printf("%s:  %s\n", r->host, buf_cstr(&r->line));
+    buf_reset(&r->line);
+}
+
+/* Prints what has come. Returns false at the end. */
+static bool read_output(struct run *r)
+{
+    char data[4096];
+    ssize_t n = read(r->output, data, sizeof(data));
+    for (ssize_t i = 0; i < n; i++) {
+        if (data[i] == '\n')
+            print_line(r);
+        else
+            buf_addc(&r->line, data[i]);
+    }
+    fflush(stdout);
+    return n > 0 || (n < 0 && errno == EINTR);
+}
+
+static void end(struct run *r)
+{
+    int status = 0;
+    if (r->line.len) print_line(r);
+    buf_release(&r->line);
+    close(r->output);
+    if (r->pid < 0 || waitpid(r->pid, &status, 0) < 0) status = -1;
+    if (status) warn("%s: ssh has failed with status %d", r->host, WIFEXITED(status) ? WEXITSTATUS(status) : status);
+}
+
+/* A pass: waits for output, reads it, and removes those that have ended. */
+static uint32_t serve(struct run *v, uint32_t n)
+{
+    struct pollfd *fds = xcalloc(n, sizeof(*fds));
+    uint32_t left = 0;
+    for (uint32_t i = 0; i < n; i++) fds[i] = (struct pollfd){ v[i].output, POLLIN, 0 };
+    poll(fds, n, -1);
+    for (uint32_t i = 0; i < n; i++) {
+        if (!fds[i].revents || read_output(&v[i]))
+            v[left++] = v[i];
+        else
+            end(&v[i]);
+    }
+    free(fds);
+    return left;
+}
+
+static enum status run(void)
+{
+    struct cluster *c;
+    struct tasks tasks;
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = remote_tasks(c, &o.key, &tasks);
+    if (st) return st;
+    if (!tasks.n) warn("No instance runs.");
+    uint32_t n = 0, max = (uint32_t)o.threads < tasks.n ? (uint32_t)o.threads : tasks.n;
+    struct run *runs = xcalloc(max + 1, sizeof(*runs));
+    for (uint32_t next = 0; n || next < tasks.n; n = serve(runs, n))
+        while (n < max && next < tasks.n) start(&runs[n++], c, &tasks.v[next++]);
+    free(runs);
+    return STATUS_OK;
+}
+
+const struct verb task_run = {
+    .name = "run",
+    .summary = "Run a command where instances run",
+    .description =
+        "Prints what the command writes, with the host in front of each line. The command begins in the sandbox "
+        "of the instance. In it, {{mesos.instance}}, {{thermos.task_id}} and {{thermos.ports[NAME]}} are "
+        "replaced. The exit status is 0 even if the command fails.",
+    .options = options,
+    .run = run,
+};

@@ -1,0 +1,163 @@
+/* aurora task ssh and scp */
+#include "admin/client/lib/output.h"
+#include "admin/client/task/remote.h"
+#include "admin/client/verbs.h"
+#include "core/base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <unistd.h>
+
+static void add(struct texts *args, const char *text)
+{
+    parse_texts(text, args, NULL);
+}
+
+static void add_all(struct texts *args, const struct texts *more)
+{
+    for (uint32_t i = 0; i < more->n; i++) add(args, more->v[i]);
+}
+
+/* ---- ssh ---- */
+
+static struct {
+    struct job_key key;
+    struct texts tunnels;
+    const char *command, *pid_file;
+} o;
+
+static const struct option ssh_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
+             "the instance; without one, the first that runs"),
+    GROUP(remote_option_table),
+    VALUE("command", 'c', "COMMAND", parse_text, &o.command, "run this instead of a shell"),
+    VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
+          "connect a local port with the task's port of this name; may be repeated"),
+    VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file"),
+    OPTIONS_END,
+};
+
+static enum status add_tunnel(struct texts *args, const struct api_scheduled_task *t, const char *tunnel)
+{
+    const char *colon = strchr(tunnel, ':');
+    int64_t local;
+    if (!colon || !text_parse_i64((struct str){ tunnel, (uint32_t)(colon - tunnel) }, &local))
+        return fail(STATUS_PARAMETER, "'%s' does not look like PORT:NAME, such as 8080:http", tunnel);
+    int32_t port = remote_port(t, str_c(colon + 1));
+    if (!port)
+        return fail(STATUS_PARAMETER, "Task %.*s has no port named %s", STR_ARG(t->assigned_task->task_id), colon + 1);
+    add(args, "-L");
+    add(args,
+        arena_strf(&client.arena, "%lld:%.*s:%d", (long long)local, STR_ARG(t->assigned_task->slave_host), port).p);
+    return STATUS_OK;
+}
+
+static enum status write_pid(const char *path)
+{
+    FILE *f = fopen(path, "w");
+    bool ok = f && fprintf(f, "%d", (int)getpid()) > 0;
+    if (f && fclose(f) != 0) ok = false;
+    return ok ? STATUS_OK : fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
+}
+
+static enum status ssh(void)
+{
+    struct cluster *c;
+    struct tasks tasks;
+    struct texts args = { 0 };
+    if (o.command && !o.key.has_instances) return fail(STATUS_PARAMETER, "--command needs to know the INSTANCE.");
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = remote_tasks(c, &o.key, &tasks);
+    if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance does not run.", o.key.text);
+    if (st) return st;
+    add(&args, "ssh");
+    add(&args, "-t");
+    add_all(&args, &remote_options.ssh);
+    for (uint32_t i = 0; i < o.tunnels.n && !st; i++) st = add_tunnel(&args, tasks.v, o.tunnels.v[i]);
+    add(&args, remote_address(tasks.v));
+    add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
+    add(&args, NULL);
+    if (!st && o.pid_file) st = write_pid(o.pid_file);
+    return st ? st : remote_exec(&args);
+}
+
+const struct verb task_ssh = {
+    .name = "ssh",
+    .summary = "Open a shell where an instance runs",
+    .description = "The exit status is that of ssh.",
+    .options = ssh_options,
+    .run = ssh,
+};
+
+/* ---- scp ---- */
+
+static struct {
+    struct texts sources, scp;
+    const char *to;
+    bool executor_sandbox;
+} s;
+
+static const struct option scp_options[] = {
+    SEVERAL_ARGUMENTS("SOURCE", parse_texts, &s.sources,
+                      "files; those of a task as CLUSTER/ROLE/ENV/NAME/INSTANCE:PATH"),
+    ARGUMENT("DEST", parse_text, &s.to, "where to, in the same form"),
+    VALUE("scp-options", 0, "OPTIONS", parse_words, &s.scp, "more options for scp, separated by blanks"),
+    FLAG("executor-sandbox", 0, &s.executor_sandbox, "use the folder of the executor"),
+    OPTIONS_END,
+};
+
+/* Without the slashes at its end. */
+static struct str plain_path(const char *path)
+{
+    struct str p = str_c(*path ? path : ".");
+    while (p.n > 1 && p.p[p.n - 1] == '/') p.n--;
+    return p;
+}
+
+/* Adds a place for scp. Paths of a task begin in its sandbox. */
+static enum status add_place(struct texts *args, const char *place)
+{
+    const char *colon = strchr(place, ':');
+    if (!colon) {
+        add(args, place);
+        return STATUS_OK;
+    }
+    struct job_key key = { 0 };
+    struct buf why = { 0 };
+    struct cluster *c;
+    struct tasks tasks;
+    const char *name = arena_str(&client.arena, (struct str){ place, (uint32_t)(colon - place) }).p;
+    bool ok = parse_instances_key(name, &key, &why) && key.n_instances == 1;
+    buf_release(&why);
+    if (!ok) return fail(STATUS_PARAMETER, "'%s' does not look like CLUSTER/ROLE/ENV/NAME/INSTANCE", name);
+    if (colon[1] == '~') return fail(STATUS_PARAMETER, "'%s': a path of a task cannot begin with '~'.", colon + 1);
+    enum status st = cluster_find(key.cluster, &c);
+    if (!st) st = remote_tasks(c, &key, &tasks);
+    if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job or instance %s not found", name);
+    if (st) return st;
+    struct str path = plain_path(colon + 1);
+    const char *folder = *path.p == '/' ? "" : remote_sandbox(c, tasks.v, s.executor_sandbox);
+    add(args,
+        arena_strf(&client.arena, "%s:%s%s%.*s", remote_address(tasks.v), folder, *folder ? "/" : "", STR_ARG(path)).p);
+    return STATUS_OK;
+}
+
+static enum status scp(void)
+{
+    struct texts args = { 0 };
+    enum status st = STATUS_OK;
+    add(&args, "scp");
+    add_all(&args, &s.scp);
+    for (uint32_t i = 0; i < s.sources.n && !st; i++) st = add_place(&args, s.sources.v[i]);
+    if (!st) st = add_place(&args, s.to);
+    add(&args, NULL);
+    return st ? st : remote_exec(&args);
+}
+
+const struct verb task_scp = {
+    .name = "scp",
+    .summary = "Copy files from and to instances",
+    .description = "Paths of an instance begin in its sandbox. The exit status is that of scp.",
+    .options = scp_options,
+    .run = scp,
+};

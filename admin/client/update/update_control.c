@@ -1,0 +1,105 @@
+/* aurora update pause, resume, abort and rollback */
+#include "admin/client/lib/output.h"
+#include "admin/client/update/updates.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+static struct {
+    struct job_key key;
+    const char *message;
+    bool wait;
+} o;
+
+static const struct option options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; the history of the update shows it"),
+    OPTIONS_END,
+};
+
+static const struct option rollback_options[] = {
+    GROUP(options),
+    FLAG("wait", 0, &o.wait, "show the progress, and wait until the update has ended"),
+    OPTIONS_END,
+};
+
+static void print_done(const struct cluster *c, const struct api_job_update_key *key, const char *text)
+{
+    struct buf out = { 0 };
+    if (client.json) {
+        buf_addc(&out, '{');
+        update_add_key(&out, c->name, key);
+        buf_addc(&out, '}');
+    } else {
+        buf_adds(&out, text);
+    }
+    print_buf(&out);
+}
+
+/* The arguments of the four methods are the same. */
+static enum status change(enum api_method method, const char *text)
+{
+    struct cluster *c;
+    struct api_job_update_key *key;
+    struct api_response *r;
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = update_find_active(c, &o.key.job, &key);
+    if (st) return st;
+    if (!key) return fail(STATUS_PARAMETER, "No active update found for this job.");
+    struct api_pause_job_update_args args = { key, str_c(o.message) };
+    st = rpc_ask(c, method, &args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+    if (!client.json || !o.wait) print_done(c, key, text);
+    fflush(stdout);
+    return o.wait ? update_wait_for(c, key, API_JOB_UPDATE_STATUS_ROLLED_BACK) : STATUS_OK;
+}
+
+static enum status pause_update(void)
+{
+    return change(API_METHOD_PAUSE_JOB_UPDATE, "Update has been paused.");
+}
+
+static enum status resume(void)
+{
+    return change(API_METHOD_RESUME_JOB_UPDATE, "Update has been resumed.");
+}
+
+static enum status abort_update(void)
+{
+    return change(API_METHOD_ABORT_JOB_UPDATE, "Update has been aborted.");
+}
+
+static enum status rollback(void)
+{
+    return change(API_METHOD_ROLLBACK_JOB_UPDATE, "Update rollback has started.");
+}
+
+const struct verb update_pause = {
+    .name = "pause",
+    .summary = "Pause an update",
+    .description = "Instances that are being replaced are still finished.",
+    .options = options,
+    .run = pause_update,
+};
+
+const struct verb update_resume = {
+    .name = "resume",
+    .summary = "Continue a paused update",
+    .options = options,
+    .run = resume,
+};
+
+const struct verb update_abort = {
+    .name = "abort",
+    .summary = "End an update where it is",
+    .description = "Instances that were replaced stay as they are. To get the old ones back, use rollback.",
+    .options = options,
+    .run = abort_update,
+};
+
+const struct verb update_rollback = {
+    .name = "rollback",
+    .summary = "Undo an update that is in progress",
+    .options = rollback_options,
+    .run = rollback,
+};

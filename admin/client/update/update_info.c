@@ -1,0 +1,250 @@
+/* aurora update list and info */
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/update/updates.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+/* ---- --status ---- */
+
+#define ALL 0x7ffu
+#define PAUSED (BIT(ROLL_FORWARD_PAUSED) | BIT(ROLL_BACK_PAUSED))
+#define BLOCKED (BIT(ROLL_FORWARD_AWAITING_PULSE) | BIT(ROLL_BACK_AWAITING_PULSE))
+#define ACTIVE (BIT(ROLLING_FORWARD) | BIT(ROLLING_BACK) | PAUSED | BLOCKED)
+#define BIT(name) (1u << API_JOB_UPDATE_STATUS_##name)
+
+static const struct status_group {
+    const char *name;
+    unsigned statuses;
+} groups[] = {
+    { "active", ACTIVE },
+    { "paused", PAUSED },
+    { "blocked", BLOCKED },
+    { "inactive", ALL & ~ACTIVE },
+    { "succeeded", BIT(ROLLED_FORWARD) },
+    { "failed", BIT(ERROR) | BIT(FAILED) | BIT(ROLLED_BACK) },
+    { "all", ALL },
+    { NULL, 0 },
+};
+#define CHOICES                                                                                                        \
+    "active,paused,blocked,inactive,succeeded,failed,all,ROLLING_FORWARD,ROLLING_BACK,ROLL_FORWARD_PAUSED,"            \
+    "ROLL_BACK_PAUSED,ROLLED_FORWARD,ROLLED_BACK,ABORTED,ERROR,FAILED,ROLL_FORWARD_AWAITING_PULSE,"                    \
+    "ROLL_BACK_AWAITING_PULSE"
+
+/* Adds to a set of bits. */
+static bool parse_status(const char *text, void *to, struct buf *why)
+{
+    (void)why;
+    int32_t value;
+    const struct status_group *g = groups;
+    while (g->name && strcmp(g->name, text) != 0) g++;
+    if (!g->name && tenum_value(&api_job_update_status_enum, str_c(text), &value) < 0) return false;
+    *(unsigned *)to |= g->name ? g->statuses : 1u << value;
+    return true;
+}
+
+/* ---- list ---- */
+
+static struct {
+    struct job_pattern pattern;
+    unsigned statuses;
+    const char *user;
+} l;
+
+static const struct option list_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &l.pattern,
+                      "the jobs; '*' stands for any text"),
+    { OPTION_VALUE, "status", 0, NULL, CHOICES, parse_status, &l.statuses,
+      "only updates in this state, or in one of this group; may be repeated", NULL },
+    VALUE("user", 0, "NAME", parse_text, &l.user, "only updates that this user has started"),
+    OPTIONS_END,
+};
+
+static enum status query_summaries(struct cluster *c, const struct api_get_job_update_summaries_result **ret)
+{
+    enum api_job_update_status statuses[32];
+    struct api_job_key job = { str_c(l.pattern.role), str_c(l.pattern.environment), str_c(l.pattern.name) };
+    struct api_job_update_query q = { .user = str_c(l.user), .has_update_statuses = l.statuses != 0 };
+    q.update_statuses = statuses;
+    for (unsigned i = 0; i < 32; i++)
+        if (l.statuses & 1u << i) statuses[q.n_update_statuses++] = (enum api_job_update_status)i;
+    if (l.pattern.single)
+        q.job_key = &job;
+    else if (!strpbrk(l.pattern.role, "*?["))
+        q.role = job.role;
+    struct api_get_job_update_summaries_args args = { &q };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args, RPC_REPEAT, &client.arena, &r);
+    static const struct api_get_job_update_summaries_result none;
+    if (!st) *ret = r->result->get_job_update_summaries_result ? r->result->get_job_update_summaries_result : &none;
+    return st;
+}
+
+static void add_json(struct buf *out, const struct api_job_update_summary *s)
+{
+    buf_adds(out, out->len > 1 ? ",{" : "{");
+    update_add_key(out, l.pattern.cluster, s->key);
+    buf_adds(out, ",\"user\":");
+    json_write_string(out, s->user, JSON_PLAIN);
+    buf_addf(out, ",\"started\":\"%s\",\"last_modified\":\"%s\",\"status\":\"%s\"}",
+             utc_text(s->state->created_timestamp_ms), utc_text(s->state->last_modified_timestamp_ms),
+             update_status_text(s->state->status));
+}
+
+static const char *ago(int64_t ms)
+{
+    return arena_strf(&client.arena, "%s ago", age_text(ms)).p;
+}
+
+static enum status list(void)
+{
+    struct cluster *c;
+    const struct api_get_job_update_summaries_result *all;
+    enum status st = pattern_complete(&update_list, &l.pattern);
+    if (!st) st = cluster_find(l.pattern.cluster, &c);
+    if (!st) st = query_summaries(c, &all);
+    if (st) return st;
+    struct buf json = { 0 };
+    struct table_out t = { 0 };
+    buf_addc(&json, '[');
+    table_row(&t, "JOB", "UPDATE ID", "STATUS", "STARTED", "CHANGED", "BY", NULL);
+    for (uint32_t i = 0; i < all->n_update_summaries; i++) {
+        const struct api_job_update_summary *s = &all->update_summaries[i];
+        if (!s->key || !s->key->job || !s->state || !job_pattern_fits(&l.pattern, s->key->job)) continue;
+        add_json(&json, s);
+        table_row(&t, job_text(c->name, s->key->job), s->key->id.p, update_status_text(s->state->status),
+                  ago(s->state->created_timestamp_ms), ago(s->state->last_modified_timestamp_ms),
+                  s->user.p ? s->user.p : "-", NULL);
+    }
+    bool any = json.len > 1;
+    buf_addc(&json, ']');
+    if (client.json)
+        print_buf(&json);
+    else if (any)
+        table_print(&t);
+    buf_release(&json);
+    return STATUS_OK;
+}
+
+const struct verb update_list = {
+    .name = "list",
+    .summary = "List updates, those in progress and old ones",
+    .options = list_options,
+    .run = list,
+};
+
+/* ---- info ---- */
+
+static struct {
+    struct job_key key;
+    const char *id;
+} o;
+
+static const struct option info_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    OPTIONAL_ARGUMENT("ID", parse_text, &o.id, "the update; without it, the one in progress"),
+    OPTIONS_END,
+};
+
+static const char *action_text(enum api_job_update_action a)
+{
+    const char *name = tenum_name(&api_job_update_action_enum, (int32_t)a);
+    return name ? name : "?";
+}
+
+static void add_update_events(struct buf *out, const struct api_job_update_details *d)
+{
+    buf_adds(out, ",\"update_events\":[");
+    for (uint32_t i = 0; i < d->n_update_events; i++) {
+        const struct api_job_update_event *e = &d->update_events[i];
+        buf_addf(out, "%s{\"status\":\"%s\",\"timestampMs\":%lld", i ? "," : "", update_status_text(e->status),
+                 (long long)e->timestamp_ms);
+        if (e->message.n) buf_adds(out, ",\"message\":");
+        if (e->message.n) json_write_string(out, e->message, JSON_PLAIN);
+        buf_addc(out, '}');
+    }
+    buf_addc(out, ']');
+}
+
+static void add_instance_events(struct buf *out, const struct api_job_update_details *d)
+{
+    buf_adds(out, ",\"instance_update_events\":[");
+    for (uint32_t i = 0; i < d->n_instance_events; i++) {
+        const struct api_job_instance_update_event *e = &d->instance_events[i];
+        buf_addf(out, "%s{\"instance\":%d,\"timestamp\":%lld,\"action\":\"%s\"}", i ? "," : "", e->instance_id,
+                 (long long)e->timestamp_ms, action_text(e->action));
+    }
+    buf_addc(out, ']');
+}
+
+/* With the same names and forms of times as Aurora's client. */
+static void print_info_json(const struct api_job_update_details *d)
+{
+    const struct api_job_update_summary *s = d->update->summary;
+    struct buf out = { 0 };
+    buf_addf(&out, "{\"updateId\":\"%.*s\",\"job\":\"%s\",\"started\":%lld,\"last_modified\":\"%s\",\"status\":\"%s\"",
+             STR_ARG(s->key->id), o.key.text, (long long)s->state->created_timestamp_ms,
+             utc_text(s->state->last_modified_timestamp_ms), update_status_text(s->state->status));
+    add_update_events(&out, d);
+    add_instance_events(&out, d);
+    if (s->has_metadata) buf_adds(&out, ",\"metadata\":[");
+    for (uint32_t i = 0; i < s->n_metadata; i++) {
+        buf_adds(&out, i ? ",{" : "{");
+        json_write_string(&out, s->metadata[i].key, JSON_PLAIN);
+        buf_addc(&out, ':');
+        json_write_string(&out, s->metadata[i].value, JSON_PLAIN);
+        buf_addc(&out, '}');
+    }
+    buf_adds(&out, s->has_metadata ? "]}" : "}");
+    print_buf(&out);
+}
+
+static void print_info(const struct api_job_update_details *d)
+{
+    const struct api_job_update_summary *s = d->update->summary;
+    struct update_progress p = update_progress_of(d);
+    printf("%s, update %s\n%s, started %s%s%s, last change %s\n%u of %s %s, %u failed\n", o.key.text, s->key->id.p,
+           update_status_text(s->state->status), time_text(s->state->created_timestamp_ms), s->user.p ? " by " : "",
+           s->user.p ? s->user.p : "", time_text(s->state->last_modified_timestamp_ms), p.done,
+           plural(p.total, "instance"), p.backwards ? "rolled back" : "done", p.failed);
+    struct table_out t = { 0 };
+    table_row(&t, "TIME", "INSTANCE", "EVENT", "MESSAGE", NULL);
+    for (uint32_t i = 0, k = 0; i < d->n_update_events || k < d->n_instance_events;) {
+        const struct api_job_update_event *u = i < d->n_update_events ? &d->update_events[i] : NULL;
+        const struct api_job_instance_update_event *e = k < d->n_instance_events ? &d->instance_events[k] : NULL;
+        bool take = u && (!e || u->timestamp_ms <= e->timestamp_ms);
+        struct str message = take ? u->message : e->message;
+        table_row(&t, time_text(take ? u->timestamp_ms : e->timestamp_ms),
+                  take ? "" : arena_strf(&client.arena, "%d", e->instance_id).p,
+                  take ? update_status_text(u->status) : action_text(e->action), message.p ? message.p : "", NULL);
+        i += take;
+        k += !take;
+    }
+    table_print(&t);
+}
+
+static enum status info(void)
+{
+    struct cluster *c;
+    struct api_job_update_key *key = &(struct api_job_update_key){ &o.key.job, str_c(o.id) };
+    const struct api_job_update_details *d = NULL;
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st && !o.id) st = update_find_active(c, &o.key.job, &key);
+    if (!st && !key) st = fail(STATUS_PARAMETER, "There is no active update for this job.");
+    if (!st) st = update_details(c, key, &client.arena, &d);
+    if (st) return st;
+    if (!d) return fail(STATUS_PARAMETER, "%s has no update %s.", o.key.text, o.id);
+    if (client.json)
+        print_info_json(d);
+    else
+        print_info(d);
+    return STATUS_OK;
+}
+
+const struct verb update_info = {
+    .name = "info",
+    .summary = "Show what an update has done",
+    .options = info_options,
+    .run = info,
+};

@@ -1,0 +1,190 @@
+/* aurora update start */
+#include "admin/client/lib/browser.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/update/updates.h"
+#include "admin/client/verbs.h"
+#include "core/base/uuid.h"
+
+#include <stdio.h>
+#include <sys/random.h>
+
+#define MIN_PULSE_MS 60000
+/* Marks the update as ours, so that the call can be repeated without harm. */
+#define CLIENT_UPDATE_ID "org.apache.aurora.client.update_id"
+
+static struct {
+    struct job_key key;
+    const char *file, *message;
+    bool wait, open_browser, dry_run, ignored;
+    int ignored_secs;
+} o;
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key,
+                      "the job, or some of its instances; needed if the file has several jobs"),
+    ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; the history of the update shows it"),
+    FLAG("wait", 0, &o.wait, "show the progress, and wait until the update has ended"),
+    FLAG("dry-run", 0, &o.dry_run, "only print what the update would do"),
+    FLAG("open-browser", 0, &o.open_browser, "open the page of the update"),
+    GROUP(jobfile_options),
+    FLAG("strict", 0, &o.ignored, NULL), /* the scheduler always checks the instances */
+    VALUE("healthcheck-interval-seconds", 0, "N", parse_int, &o.ignored_secs, NULL),
+    OPTIONS_END,
+};
+
+/* ---- the request ---- */
+
+static enum status check_settings(const struct api_job_update_settings *u)
+{
+    if (u->has_update_group_size && u->update_group_size <= 0)
+        return fail(STATUS_UNKNOWN, "The batch size of the update must be at least 1.");
+    if (u->has_block_if_no_pulses_after_ms && u->block_if_no_pulses_after_ms < MIN_PULSE_MS)
+        return fail(STATUS_UNKNOWN, "The pulse interval of the update must be at least 60 seconds.");
+    return STATUS_OK;
+}
+
+static struct api_metadata *client_update_id(void)
+{
+    uint64_t random[2];
+    char id[UUID_SIZE];
+    if (getrandom(random, sizeof(random), 0) != sizeof(random)) return NULL;
+    uuid_format(id, random[0], random[1]);
+    struct api_metadata *m = ARENA_NEW(&client.arena, struct api_metadata);
+    *m = (struct api_metadata){ STR(CLIENT_UPDATE_ID), arena_str(&client.arena, str_c(id)) };
+    return m;
+}
+
+static void select_instances(struct api_job_update_settings *u)
+{
+    u->has_update_only_these_instances = true;
+    u->n_update_only_these_instances = o.key.n_instances;
+    u->update_only_these_instances = ARENA_ARRAY(&client.arena, struct api_range, o.key.n_instances);
+    for (uint32_t i = 0; i < o.key.n_instances; i++)
+        u->update_only_these_instances[i] = (struct api_range){ true, o.key.instances[i], true, o.key.instances[i] };
+}
+
+static struct api_job_update_request request_for(const struct job *job)
+{
+    if (o.key.has_instances) select_instances(job->settings);
+    struct api_metadata *id = client_update_id();
+    return (struct api_job_update_request){ .task_config = job->description->task_config,
+                                            .has_instance_count = true,
+                                            .instance_count = job->description->instance_count,
+                                            .settings = job->settings,
+                                            .has_metadata = id != NULL,
+                                            .n_metadata = id != NULL,
+                                            .metadata = id };
+}
+
+/* ---- what it will do ---- */
+
+static void print_groups(const char *what, const struct api_config_group *v, uint32_t n)
+{
+    struct buf ranges = { 0 }, out = { 0 };
+    for (uint32_t i = 0; i < n; i++) add_ranges(&ranges, v[i].instances, v[i].n_instances);
+    struct job_key all = ranges_read(&ranges);
+    if (!all.n_instances) return;
+    buf_addf(&out, "  %-10s ", what);
+    instances_text(&out, all.instances, all.n_instances);
+    print_buf(&out);
+}
+
+/* Refused here means STATUS_FAILED, as with Aurora's client. */
+static enum status print_plan(struct cluster *c, struct api_job_update_request *request)
+{
+    struct api_get_job_update_diff_args args = { request };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_DIFF, &args, RPC_REPEAT, &client.arena, &r);
+    const struct api_get_job_update_diff_result *d = st ? NULL : r->result->get_job_update_diff_result;
+    if (!d) return st == STATUS_REFUSED ? STATUS_FAILED : st;
+    if (client.json) {
+        if (o.dry_run) print_json(&api_get_job_update_diff_result_desc, d);
+        return STATUS_OK;
+    }
+    printf("This update %s these instances of %s:\n", o.dry_run ? "would change" : "will change", o.key.text);
+    print_groups("add", d->add, d->n_add);
+    print_groups("remove", d->remove, d->n_remove);
+    print_groups("replace", d->update, d->n_update);
+    print_groups("leave", d->unchanged, d->n_unchanged);
+    return STATUS_OK;
+}
+
+static enum status try(struct cluster *c, struct api_job_update_request *request)
+{
+    struct api_start_job_update_args args = { request, str_c(o.message) };
+    return rpc_try(c, API_METHOD_START_JOB_UPDATE, &args);
+}
+
+/* ---- starting ---- */
+
+/* Whether the update that stands in the way is the one that we asked for: the first answer was lost. */
+static bool is_ours(const struct api_response *r, const struct api_job_update_request *request)
+{
+    const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
+    const struct api_job_update_summary *s = started ? started->update_summary : NULL;
+    for (uint32_t i = 0; s && i < s->n_metadata; i++)
+        if (request->n_metadata && str_eq(s->metadata[i].value, request->metadata->value)) return true;
+    return false;
+}
+
+static void print_started(const struct cluster *c, const struct api_job_update_key *key, const char *page)
+{
+    struct buf out = { 0 };
+    if (client.json) {
+        buf_addc(&out, '{');
+        update_add_key(&out, c->name, key);
+        buf_addf(&out, ",\"url\":\"%s\"}", page);
+    } else {
+        buf_addf(&out, "Job update has started. View your update progress at %s", page);
+    }
+    print_buf(&out);
+}
+
+static enum status start(struct cluster *c, struct api_job_update_request *request)
+{
+    struct api_start_job_update_args args = { request, str_c(o.message) };
+    struct api_response *r;
+    enum status st = rpc_call(c, API_METHOD_START_JOB_UPDATE, &args, RPC_REPEAT, &client.arena, &r);
+    if (!st && !is_ours(r, request)) st = rpc_check(r);
+    if (st) return st;
+    const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
+    if (!started || !started->key) {
+        struct str text = rpc_messages(r, &client.arena);
+        if (!client.json) printf("%s\n", text.p);
+        if (client.json) printf("{\"job\":\"%s\",\"id\":null}\n", o.key.text);
+        return STATUS_OK;
+    }
+    struct api_job_key *job = &o.key.job;
+    const char *page = cluster_page(c, job->role.p, job->environment.p, job->name.p);
+    page = arena_strf(&client.arena, "%s/update/%.*s", page ? page : "", STR_ARG(started->key->id)).p;
+    if (!client.json || !o.wait) print_started(c, started->key, page);
+    if (o.open_browser) open_browser(page);
+    return o.wait ? update_wait_for(c, started->key, API_JOB_UPDATE_STATUS_ROLLED_FORWARD) : STATUS_OK;
+}
+
+static enum status run(void)
+{
+    struct job job;
+    struct cluster *c;
+    enum status st = jobfile_find(o.file, &o.key, &job);
+    if (!st) st = cluster_find(o.key.cluster, &c);
+    if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
+    if (st) return st;
+    if (job.description->cron_schedule.p) return fail(STATUS_FAILED, "This is a cron job: use 'aurora cron schedule'.");
+    st = check_settings(job.settings);
+    struct api_job_update_request request = request_for(&job);
+    if (!st) st = print_plan(c, &request);
+    return st ? st : o.dry_run ? try(c, &request) : start(c, &request);
+}
+
+const struct verb update_start = {
+    .name = "start",
+    .summary = "Change a running job, a few instances at a time",
+    .description = "Creates the job if there is none. Instances that already are as the job file says stay as they "
+                   "are. The job file also says how many instances are replaced at a time, how long each is watched, "
+                   "and how many may fail before the update is rolled back.",
+    .options = options,
+    .run = run,
+};
