@@ -1,7 +1,7 @@
-/* explain: which task or config it is about. core/placement/explain.h does the rest. */
+/* explain: which task or config it is about. core/placement/explain/explain.h does the rest. */
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
-#include "core/placement/explain.h"
+#include "core/placement/explain/explain.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
 

@@ -8,7 +8,7 @@
 #include "core/placement/placement.h"
 #include "core/placement/policy.h"
 #include "core/placement/resources.h"
-#include "core/placement/victim_index.h"
+#include "core/placement/preemption/victim_index.h"
 #include "core/sched/sched_impl.h"
 
 /* ---------------- offers ---------------- */
@@ -129,7 +129,7 @@ struct group_search {
     struct group **list; /* of those that search, or wait for the next search; NULL: neither */
     struct group *prev, *next;
     uint32_t wanted, turn;     /* agents to be found: in all, and before it is the next group's turn */
-    uint64_t seen, era;        /* core/placement/victim_index.h */
+    uint64_t seen, era;        /* core/placement/preemption/victim_index.h */
     uint64_t failed;           /* agents without enough victims */
     struct found_agent *found; /* the oldest first */
 };

@@ -1,4 +1,4 @@
-#include "core/placement/victim_index.h"
+#include "core/placement/preemption/victim_index.h"
 
 #include "core/base/limits.h"
 #include "core/placement/placement_impl.h"

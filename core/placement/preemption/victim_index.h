@@ -6,8 +6,8 @@
  * a task that comes or goes, an offer, an attribute, the end of a reservation.
  *
  * The sums only exclude agents; victims.c decides about the others. */
-#ifndef AURORA_CORE_PLACEMENT_VICTIM_INDEX_H
-#define AURORA_CORE_PLACEMENT_VICTIM_INDEX_H
+#ifndef AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
+#define AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
 
 #include "core/base/hash.h"
 #include "core/placement/resources.h"

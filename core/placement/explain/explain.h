@@ -1,8 +1,8 @@
 /* Why a task does not start: compares one config with all agents, some per step, and puts into words what it finds.
  *
  * Only agents with free resources or with tasks count. Others may be gone, or belong to another framework. */
-#ifndef AURORA_CORE_PLACEMENT_EXPLAIN_H
-#define AURORA_CORE_PLACEMENT_EXPLAIN_H
+#ifndef AURORA_CORE_PLACEMENT_EXPLAIN_EXPLAIN_H
+#define AURORA_CORE_PLACEMENT_EXPLAIN_EXPLAIN_H
 
 #include "core/placement/filter.h"
 #include "core/sched/command.h"

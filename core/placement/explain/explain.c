@@ -1,4 +1,4 @@
-#include "core/placement/explain.h"
+#include "core/placement/explain/explain.h"
 
 #include "core/base/limits.h"
 #include "core/placement/black_holes.h"

@@ -1,5 +1,5 @@
 /* What users read about a task that does not start. */
-#include "core/placement/explain.h"
+#include "core/placement/explain/explain.h"
 
 #include "core/placement/placement_impl.h"
 
