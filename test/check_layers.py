@@ -24,11 +24,12 @@ SUBFOLDERS = {
     "core": ["base", "thrift", "store", "sched", "placement", "quota", "jobs", "sla", "cron", "update",
              "maintenance"],
     "log": ["paxos", "disk", "entry"],
-    "admin": ["client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
+    "admin": ["client/lib", "client/jobfile", "client/update", "client/job", "client/task", "client/operator", "client",
+              "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
               "server/cluster", "server/backup", "tools", "api/http", "server"],
 }
 # Headers of a module's own folder that its subfolders may include.
-SHARED_HEADERS = {"log/log.h"}
+SHARED_HEADERS = {"log/log.h", "admin/client/verbs.h"}
 LIB_OF = [(r"uv\.h|uv/", "uv"), (r"llhttp\.h", "llhttp"), (r"lmdb\.h", "lmdb"), (r"protobuf-c/", "protobuf-c"),
           (r"zookeeper/", "zookeeper"), (r"cjson/", "cjson"), (r"openssl/", "openssl"), (r"zlib\.h", "zlib"),
           (r"systemd/", "systemd"), (r"curl/", "curl"), (r"uthash\.h|utlist\.h|utarray\.h", "uthash")]
@@ -56,6 +57,8 @@ def check_subfolder(path, n, name):
     module, _, sub = os.path.dirname(path).partition("/")
     order = SUBFOLDERS.get(module)
     target, _, target_sub = os.path.dirname(name).partition("/")
+    if name.startswith("admin/client/") and not path.startswith("admin/client/"):
+        complain(path, n, f"the server may not include {name}")
     if not order or not sub or target != module or name in SHARED_HEADERS:
         return
     sub, target_sub = layer_of(sub, order), layer_of(target_sub, order)
