@@ -6,7 +6,7 @@
  *
  *   STARTING     IDLE
  *   OPENING      PREPARING_STORAGE              ports are open; the log's folder is being opened
- *   STANDBY      STORAGE_PREPARED               follows the log and waits to be elected (admin/server/cluster/standby.h)
+ *   STANDBY      STORAGE_PREPARED               follows the log and waits to be elected (cluster/standby.h)
  *   ELECTED      LEADER_AWAITING_REGISTRATION   becomes the log's writer and replays the rest of it
  *   LEADING      LEADER_AWAITING_REGISTRATION   events are stepped; Mesos has not registered the framework
  *   ACTIVE       ACTIVE

@@ -6,8 +6,9 @@
  * - Growing (q' > q): fewer than q of the at most 2q-1 old replicas lack an entry, so any q' replicas include one that
  *   has it. A replica that joins empty fetches the log from q' others. Each old replica just takes the new size.
  * - Shrinking: only a replica that has everything may take the new size. All others start empty or as its copies. The
- *   group's record names that replica: a leader enters itself when it has everything (admin/server/cluster/peers.h), and
- *   acknowledges only what it has itself. Its disk is known to be complete only if the leader closed the log in order.
+ *   group's record names that replica: a leader enters itself when it has everything (admin/server/cluster/peers.h),
+ *   and acknowledges only what it has itself. Its disk is known to be complete only if the leader closed the log in
+ * order.
  *
  * With the new size, q' replicas must have the log before an empty one can fetch it. Until somebody leads, the record
  * names no leader, and a replica that has everything may be copied until there are enough. Each copy gets an id of its

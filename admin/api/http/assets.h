@@ -1,5 +1,5 @@
-/* The files of the web interface (admin/ui). They are compiled into the program: admin/api/http/assets.py turns the bundle
- * into the table below. */
+/* The files of the web interface (admin/ui). They are compiled into the program: admin/api/http/assets.py turns the
+ * bundle into the table below. */
 #ifndef AURORA_ADMIN_API_HTTP_ASSETS_H
 #define AURORA_ADMIN_API_HTTP_ASSETS_H
 

@@ -1,5 +1,5 @@
-/* The statistics in the text format of Prometheus: the body of /metrics. admin/server/process/metrics.def says how each one is
- * named there. Its rates are left out, since Prometheus computes them. */
+/* The statistics in the text format of Prometheus: the body of /metrics. admin/server/process/metrics.def says how each
+ * one is named there. Its rates are left out, since Prometheus computes them. */
 #ifndef AURORA_ADMIN_SERVER_PROCESS_METRICS_H
 #define AURORA_ADMIN_SERVER_PROCESS_METRICS_H
 
