@@ -21,7 +21,7 @@ MODULES = {
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
 SUBFOLDERS = {
-    "core": ["base", "thrift", "store", "sched", "placement", "quota", "jobs", "sla", "cron", "update",
+    "core": ["base", "json", "thrift", "jobspec", "store", "sched", "placement", "quota", "jobs", "sla", "cron", "update",
              "maintenance"],
     "log": ["paxos", "disk", "entry"],
     "admin": ["client/lib", "client/jobfile", "client/update", "client/job", "client/task", "client/operator", "client",

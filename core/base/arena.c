@@ -1,6 +1,7 @@
 #include "core/base/arena.h"
 
 #include "core/base/buf.h"
+#include "core/base/limits.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -100,4 +101,12 @@ void arena_release(struct arena *a)
         free(c);
     }
     *a = (struct arena){ .max_bytes = a->max_bytes };
+}
+
+void *decode_alloc(struct arena *a, uint64_t n, size_t size)
+{
+    assert(n <= LIMIT_CODEC_STRING_BYTES + 1);
+    size_t bytes = n * size;
+    if (!a->max_bytes && (a->used > LIMIT_CODEC_ARENA_BYTES || bytes > LIMIT_CODEC_ARENA_BYTES - a->used)) return NULL;
+    return arena_alloc(a, bytes);
 }

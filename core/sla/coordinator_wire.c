@@ -7,7 +7,7 @@
  *     {"drain": true} */
 #include "core/sla/sla_impl.h"
 
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 #include "core/thrift/command_task.h"
 
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 
 /* A shell command can begin with a brace as well: `{ a; b; }`. */
 static bool is_object_with_command(struct str data)

@@ -81,14 +81,6 @@ size_t ttype_size(const struct ttypedesc *t)
     abort(); /* unreachable: the generator refuses containers of containers */
 }
 
-void *decode_alloc(struct arena *a, uint64_t n, size_t size)
-{
-    assert(n <= LIMIT_CODEC_STRING_BYTES + 1);
-    size_t bytes = n * size;
-    if (!a->max_bytes && (a->used > LIMIT_CODEC_ARENA_BYTES || bytes > LIMIT_CODEC_ARENA_BYTES - a->used)) return NULL;
-    return arena_alloc(a, bytes);
-}
-
 int decode_finish(const struct tdesc *d, void *obj, struct arena *a)
 {
     if (d->is_union) return tdesc_count_set(d, obj) > 1 ? ERR_MALFORMED : 0;

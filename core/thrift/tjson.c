@@ -2,7 +2,7 @@
 #include "core/thrift/value.h"
 
 #include "core/base/err.h"
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
 

@@ -69,9 +69,6 @@ const struct tfield *tdesc_field_by_name(const struct tdesc *d, struct str name,
 /* The number of fields that are set. */
 unsigned tdesc_count_set(const struct tdesc *d, const void *obj);
 
-/* n zeroed elements of `size` bytes, not NULL for n = 0. Returns NULL if that exceeds the arena's limit, which is
- * LIMIT_CODEC_ARENA_BYTES if the arena has none. */
-void *decode_alloc(struct arena *a, uint64_t n, size_t size);
 /* Every reader calls this at the end of a struct. It fills in the defaults of the IDL, and refuses a union with several
  * members. A union without a member is accepted, since a newer version may have added the one that was sent. */
 int decode_finish(const struct tdesc *d, void *obj, struct arena *a);

@@ -3,7 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 #include "net/url.h"
 
 #include "api.gen.h"

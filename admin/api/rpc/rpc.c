@@ -4,7 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/store/store.h"
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 
 #include <assert.h>
 

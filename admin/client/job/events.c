@@ -1,5 +1,5 @@
 /* aurora events */
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"

@@ -3,7 +3,8 @@
 #define AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_IMPL_H
 
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
+#include "core/json/write.h"
 
 /* A file that is being read. After the first error nothing else is reported. */
 struct source {
@@ -31,7 +32,6 @@ const struct node *read_object(struct source *s, const struct node *n, const cha
 void check_members(struct source *s, const struct node *n, const char *const *known);
 /* Of anything that a person may write for a text: "true", true, 12. */
 struct str node_text(const struct node *n);
-uint32_t node_count(const struct node *n);
 
 /* The short form. ret is zeroed. */
 void short_job_read(struct source *s, const struct node *n, struct job *ret);

@@ -44,13 +44,6 @@ struct str node_text(const struct node *n)
     return n->kind == NODE_STRING ? n->string : arena_str(&client.arena, n->source);
 }
 
-uint32_t node_count(const struct node *n)
-{
-    uint32_t k = 0;
-    for (const struct node *m = n ? n->first : NULL; m; m = m->next) k++;
-    return k;
-}
-
 const struct node *read_object(struct source *s, const struct node *n, const char *example)
 {
     if (n && n->kind != NODE_OBJECT)

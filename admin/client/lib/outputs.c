@@ -1,6 +1,6 @@
 #include "admin/client/lib/outputs.h"
 
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
 #include "net/url.h"
 
 #include <stdlib.h>

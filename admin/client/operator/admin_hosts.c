@@ -1,6 +1,6 @@
 /* aurora_admin host_activate, host_deactivate, host_status and sla_host_drain */
 #include "admin/client/operator/admin.h"
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"

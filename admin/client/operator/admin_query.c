@@ -1,6 +1,6 @@
 /* aurora_admin query and prune_tasks */
 #include "admin/client/operator/admin.h"
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"

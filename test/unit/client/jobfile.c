@@ -1,6 +1,7 @@
 /* Job files: what they mean, and where errors are. */
 #include "admin/client/jobfile/jobfile.h"
-#include "admin/client/lib/jsontree.h"
+#include "core/json/tree.h"
+#include "core/json/write.h"
 #include "core/base/err.h"
 #include "core/thrift/thrift.h"
 

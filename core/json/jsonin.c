@@ -1,9 +1,8 @@
-#include "core/thrift/jsonin.h"
+#include "core/json/jsonin.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/thrift/value.h"
 
 #include <assert.h>
 

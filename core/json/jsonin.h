@@ -1,8 +1,8 @@
 /* A scanner for JSON text, as strict as RFC 8259. It accepts valid UTF-8 only; unpaired surrogates in escapes become
  * U+FFFD. All functions skip white space first. They return 0, ERR_MALFORMED, ERR_TRUNCATED, ERR_TOO_BIG or
  * ERR_TOO_DEEP. */
-#ifndef AURORA_CORE_THRIFT_JSONIN_H
-#define AURORA_CORE_THRIFT_JSONIN_H
+#ifndef AURORA_CORE_JSON_JSONIN_H
+#define AURORA_CORE_JSON_JSONIN_H
 
 #include "core/base/arena.h"
 #include "core/base/err.h"

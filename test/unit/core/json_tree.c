@@ -1,0 +1,83 @@
+/* The JSON reader for files: comments, trailing commas, repeated keys, and the places of errors. */
+#include "core/json/tree.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <cmocka.h>
+
+static struct arena arena;
+
+static void test_comments_and_trailing_commas_become_spaces(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        { "[1,]", "[1 ]" },
+        { "{\"a\":[1, // x\n],}", "{\"a\":[1      \n] }" },
+        { "# \"\n/* ü\n*/1", "   \n    \n  1" },
+        { "[\"http://a/*#\\\",]\"]", "[\"http://a/*#\\\",]\"]" },
+        { "[,]", "[,]" },
+        { "[1,,]", "[1,,]" },
+        { "\"\\", "\"\\" },
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++)
+        assert_string_equal(json_strip_comments(str_c(cases[i][0]), &arena).p, cases[i][1]);
+}
+
+static void test_errors_name_place_and_cause(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        { " ", "1:2: the file is empty" },
+        { "{\"a\": 1", "1:8: the file ends too early" },
+        { "/*ü*/{'a': 1}", "1:7: strings must be in double quotes" },
+        { "{“a”: 1}", "1:2: strings must be in straight double quotes, not typographic ones" },
+        { "[1]\n/* a", "2:1: this comment is not closed" },
+        { "[\"a\n b\"]", "1:4: a string cannot contain a line break or a control character; use \\n or \\t" },
+        { "[\"a\\d\"]", "1:6: invalid escape in a string; write a backslash as \\\\" },
+        { "[\"a\xfc\"]", "1:4: this is not valid UTF-8" },
+        { "{} {}", "1:4: unexpected text after the end of the value" },
+        { "[1 2]", "1:4: this is not JSON; is a comma or a quote missing?" },
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct str text = json_strip_comments(str_c(cases[i][0]), &arena);
+        const char *at, *why;
+        assert_null(node_parse(text, &arena, &at, &why));
+        struct text_location where = text_locate(text, at);
+        assert_string_equal(arena_strf(&arena, "%u:%u: %s", where.line, where.column, why).p, cases[i][1]);
+    }
+}
+
+static void test_repeated_keys_are_found_at_any_depth(void **state)
+{
+    (void)state;
+    const char *at, *why;
+    const struct node *root = node_parse(STR("{\"a\":1,\"b\":[{\"a\":2,\"\\u0061\":3}],\"a\":4}"), &arena, &at, &why);
+    int seen = 0;
+    for (const struct node *n = NULL; (n = node_next_repeated(root, n));) seen = seen * 10 + (int)n->number;
+    assert_int_equal(seen, 34);
+}
+
+static void test_a_full_arena_is_an_error(void **state)
+{
+    (void)state;
+    for (size_t limit = 1; limit < 4 * sizeof(struct node); limit++) {
+        struct arena small = { .max_bytes = limit };
+        const char *at, *why;
+        assert_null(node_parse(STR("{\"a\":[\"b\",1]}"), &small, &at, &why));
+        assert_string_equal(why, "the file has too many values");
+        arena_release(&small);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_comments_and_trailing_commas_become_spaces),
+        cmocka_unit_test(test_errors_name_place_and_cause),
+        cmocka_unit_test(test_repeated_keys_are_found_at_any_depth),
+        cmocka_unit_test(test_a_full_arena_is_an_error),
+    };
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_release(&arena);
+    return failed;
+}
