@@ -103,6 +103,9 @@ void cmd_start_cron_job(struct command *c)
     struct cron_job *j = cron_job_find(c->s, job_key_text(key, c->a));
     if (!j)
         no_cron_job(c, key, "Failed to start cron job - ");
+    else if (!cron_keys_agree(j))
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                     "taskConfig.job of the stored template must equal its key %s. Schedule the job again.", j->text);
     else if (!command_is_dry(c, "start the cron job."))
         cron_trigger(c->s, j);
 }

@@ -46,6 +46,9 @@ struct cron_job *cron_job_find(const struct sched *s, struct str job);
 void cron_count(struct sched *s, enum cron_counter c);
 
 /* run.c */
+/* False if the template's tasks belong to another job. Aurora and earlier releases stored such templates. They do not
+ * run, because their author's permission for that job was never checked. */
+bool cron_keys_agree(const struct cron_job *j);
 /* Starts a run, unless the collision policy forbids it or an earlier run is still being started. */
 void cron_trigger(struct sched *s, struct cron_job *j);
 /* For a new leader: goes on with a run for which an earlier leader has killed the old tasks. */

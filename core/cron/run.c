@@ -29,15 +29,20 @@ static void log_failure(struct sched *s, const struct cron_job *j, const char *r
     logline(LOG_WARN, "cron-run-failed", "job=%s reason=%s", j->text, reason);
 }
 
-/* The tasks belong to the job in their config. Aurora does not compare it with the key of the template. */
+bool cron_keys_agree(const struct cron_job *j)
+{
+    const struct api_job_key *of_tasks = j->job->cron->task_config->job;
+    return of_tasks && job_key_eq(&j->job->key, of_tasks);
+}
+
 static void begin_run(struct sched *s, struct cron_job *j)
 {
     const struct api_job_configuration *cron = j->job->cron;
     struct config *config = store_intern_config(s->store, cron->task_config);
     if (!config)
         log_failure(s, j, "invalid-config");
-    else if (active_tasks(store_job(s->store, config->api->job)))
-        log_failure(s, j, "instance-id-collision");
+    else if (!cron_keys_agree(j))
+        log_failure(s, j, "job-keys-differ");
     else if (!creation_queue(s, config, 0, (uint32_t)cron->instance_count))
         log_failure(s, j, "no-room");
     config_unref(config);

@@ -54,12 +54,24 @@ static void explain_description(struct command *c, const struct api_job_configur
     if (config) explain_start(c, config, (struct str){ 0 });
 }
 
+static bool keys_agree(const struct api_explain_args *args, const struct task *t)
+{
+    const struct api_job_key *keys[] = { args->description ? args->description->key : NULL, args->job,
+                                         t ? t->config->api->job : NULL };
+    for (int i = 0; i < 3; i++)
+        for (int k = 0; k < i; k++)
+            if (keys[i] && keys[k] && !job_key_eq(keys[i], keys[k])) return false;
+    return true;
+}
+
 void cmd_explain(struct command *c)
 {
     const struct api_explain_args *args = c->args;
     const struct task *t = args->task_id.p ? store_task(c->s->store, args->task_id) : NULL;
     if (!command_ready(c) || !long_command_room(c)) return;
-    if (args->description)
+    if (!keys_agree(args, t))
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "description, job and taskId must name the same job.");
+    else if (args->description)
         explain_description(c, args->description);
     else if (args->job)
         explain_job(c, args->job);

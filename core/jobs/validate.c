@@ -278,6 +278,10 @@ bool validate_job(struct validation *v, struct api_job_configuration *job)
     if (job->owner && !identifier_valid(job->owner->user))
         return FAIL(v, "Job user contains illegal characters: %s", job->owner->user.p ? job->owner->user.p : "null");
     if (!validate_task(v, job->task_config, job->instance_count)) return false;
+    /* Permissions are checked for the first key, and tasks run under the second. */
+    if (!job_key_eq(job->key, job->task_config->job))
+        return FAIL(v, "taskConfig.job must equal the job's key %s (got %s).", job_key_text(job->key, v->arena).p,
+                    job_key_text(job->task_config->job, v->arena).p);
     if (job->cron_schedule.n && job->task_config->is_service) {
         struct str text = thrift_describe(&api_job_configuration_desc, job, v->arena);
         return FAIL(v, "A service task may not be run on a cron schedule: %.*s", STR_ARG(text));
