@@ -2,6 +2,7 @@
 
 #include "mesos/proto.h"
 
+#include "core/base/logline.h"
 #include "core/base/text.h"
 #include "core/thrift/command_task.h"
 
@@ -50,6 +51,60 @@ Mesos__Environment *command_environment(const struct task *t, const struct api_c
     add_ports(m, t, a);
     for (uint32_t i = 0; i < n; i++) add_variable(m, c->environment_keys[i], c->environment[i], a);
     return m;
+}
+
+/* ---------------- executors that run as root ---------------- */
+
+static void add_shell_word(struct buf *out, struct str word)
+{
+    buf_adds(out, " '");
+    for (uint32_t i = 0; i < word.n; i++) {
+        if (word.p[i] == '\'') buf_adds(out, "'\\'");
+        buf_addc(out, word.p[i]);
+    }
+    buf_addc(out, '\'');
+}
+
+static bool is_shell_name(struct str name)
+{
+    for (uint32_t i = 0; i < name.n; i++)
+        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_') return false;
+    return name.n && !isdigit((unsigned char)name.p[0]);
+}
+
+/* An image need not have env(1), so it is used only for names that a shell cannot export. `command` keeps a read-only
+ * variable, such as bash's UID, from ending the shell. */
+static struct str command_with_variables(const struct api_command_task *c, struct arena *a)
+{
+    bool needs_env = false;
+    for (uint32_t i = 0; i < c->n_environment; i++) needs_env |= !is_shell_name(c->environment_keys[i]);
+
+    struct buf script = { 0 };
+    buf_adds(&script, needs_env ? "exec env --" : "command export");
+    for (uint32_t i = 0; i < c->n_environment; i++)
+        add_shell_word(&script,
+                       arena_strf(a, "%.*s=%.*s", STR_ARG(c->environment_keys[i]), STR_ARG(c->environment[i])));
+    if (needs_env) {
+        buf_adds(&script, " /bin/sh -c");
+        add_shell_word(&script, c->command);
+    } else {
+        buf_addf(&script, "; %.*s", STR_ARG(c->command));
+    }
+
+    struct str command = arena_str(a, str_c(buf_cstr(&script)));
+    buf_release(&script);
+    return command;
+}
+
+void command_keep_from_root(const struct task *t, struct api_command_task *c, struct arena *a)
+{
+    if (c->n_environment) c->command = command_with_variables(c, a);
+    c->n_environment = 0;
+
+    if (!c->health_check || !c->health_check->command.p) return;
+    /* Without any check, the scheduler would wait forever for the task to become healthy. */
+    c->health_check->command = STR("exit 0");
+    logline(LOG_WARN, "health-check-disabled", "task=%s reason=command-check-with-image", log_value(t->id).text);
 }
 
 /* ---------------- kill policy and health check ---------------- */

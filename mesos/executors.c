@@ -310,7 +310,9 @@ static int add_custom(struct executors *e, struct str text, struct buf *err_text
 int executors_new(const struct executors_config *c, struct executors **ret, struct buf *err_text)
 {
     struct executors *e = xcalloc(1, sizeof(*e));
-    struct executor command = { .name = STR(EXECUTOR_COMMAND), .task_prefix = STR("") };
+    struct executor command = { .name = STR(EXECUTOR_COMMAND),
+                                .task_prefix = STR(""),
+                                .allow_root = c->allow_root_jobs };
     int err = add(e, &command, err_text);
     assert(!err);
     err = add_thermos(e, c, err_text);

@@ -66,6 +66,10 @@ static bool check_command(struct validation *v, const struct api_task_config *t)
     if (command_task_read(data, v->arena, &task, &why) == 0 && task.health_check &&
         command_task_port(task.health_check, &port) && !port_ok(t, port))
         buf_addf(&why, "healthCheck: the task has no port '%.*s'", STR_ARG(port));
+    if (!why.len && task.health_check && task.health_check->command.p && command_task_has_root_executor(t) &&
+        !v->config->allow_root_jobs)
+        buf_adds(&why, "healthCheck.command is not allowed with an image, because Mesos would run it as root; use an "
+                       "HTTP or TCP check (healthCheck.http, healthCheck.tcp)");
     bool ok = !why.len || FAIL(v, "Invalid data for executor 'CommandExecutor': %s", buf_cstr(&why));
     buf_release(&why);
     return ok;
@@ -79,7 +83,7 @@ static bool check_executor(struct validation *v, const struct api_task_config *t
     if (!name.p) return FAIL(v, "Executor name may not be left unset.");
     const struct executor_setting *x = executor_named(v->config, name);
     if (!x) return FAIL(v, "Configuration for executor '%.*s' doesn't exist.", STR_ARG(name));
-    if (x->runs_as_role && str_eq(t->job->role, STR("root")) && !v->config->allow_root_jobs)
+    if (str_eq(t->job->role, STR("root")) && !v->config->allow_root_jobs)
         return FAIL(v, "Executor '%.*s' is disabled for role root in this cluster.", STR_ARG(name));
     return !x->runs_as_role || check_command(v, t);
 }

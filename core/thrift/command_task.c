@@ -107,3 +107,9 @@ int command_task_read(struct str data, struct arena *a, struct api_command_task 
     buf_release(&text);
     return wrong ? ERR_INVALID : 0;
 }
+
+bool command_task_has_root_executor(const struct api_task_config *t)
+{
+    const struct api_container *c = t->container;
+    return c && (c->docker || (c->mesos && c->mesos->image));
+}

@@ -174,9 +174,10 @@ static void root_needs_leave_to_run_commands(void **state)
     expect_task(RUN("root", "CommandExecutor"),
                 "Executor 'CommandExecutor' is disabled for role root in this cluster.");
     expect_task(RUN("rooty", "CommandExecutor"), "");
-    expect_task(RUN("root", "AuroraExecutor"), ""); /* as with Aurora */
+    expect_task(RUN("root", "AuroraExecutor"), "Executor 'AuroraExecutor' is disabled for role root in this cluster.");
     sc.allow_root_jobs = true;
     expect_task(RUN("root", "CommandExecutor"), "");
+    expect_task(RUN("root", "AuroraExecutor"), "");
 #undef RUN
 }
 

@@ -378,6 +378,33 @@ static void test_mesos_image_with_a_command(void **state)
     assert_string_equal(c->mesos->image->appc->id, "sha512-1");
 }
 
+static void test_a_root_executor_gets_nothing_from_the_job(void **state)
+{
+    struct fixture *f = *state;
+    struct api_image image = { .appc = &(struct api_appc_image){ STR("nginx"), STR("sha512-1") } };
+    struct api_container containers[] = { { .mesos = &(struct api_mesos_container){ .image = &image } },
+                                          { .docker = &(struct api_docker_container){ .image = STR("nginx") } } };
+    f->executor.name = STR("CommandExecutor");
+    for (int i = 0; i < 4; i++) {
+        f->config.container = &containers[i % 2];
+        f->executor.data = arena_strf(&f->a,
+                                      "{\"command\":\"printenv 'A'\",\"healthCheck\":{\"command\":\"id\"},"
+                                      "\"environment\":{\"A\":\"it's $(id) `id` \\\\ \\n;\",\"%s\":\"x\"}}",
+                                      i < 2 ? "LD_LIBRARY_PATH" : "-a'.b");
+        build(f);
+        const Mesos__CommandInfo *command = f->info->command;
+        for (size_t k = 0; k < command->environment->n_variables; k++)
+            assert_int_equal(strncmp(command->environment->variables[k]->name, "PORT", 4), 0);
+        assert_string_equal(f->info->health_check->command->value, "exit 0");
+
+        char output[100] = "";
+        FILE *shell = popen(command->value, "r");
+        assert_true(fread(output, 1, sizeof(output) - 1, shell) > 0);
+        assert_int_equal(pclose(shell), 0);
+        assert_string_equal(output, "it's $(id) `id` \\ \n;\n");
+    }
+}
+
 static void test_a_command_has_its_volumes_without_an_image(void **state)
 {
     struct fixture *f = *state;
@@ -453,6 +480,7 @@ int main(void)
         T(test_docker_without_executor),
         T(test_mesos_image_with_executor),
         T(test_mesos_image_with_a_command),
+        T(test_a_root_executor_gets_nothing_from_the_job),
         T(test_a_command_has_its_volumes_without_an_image),
         T(test_an_executor_ignores_volumes_without_an_image),
         T(test_impossible_launches),
