@@ -14,14 +14,35 @@ static void assert_json(struct buf *b)
     buf_release(b);
 }
 
+/* The scheduler frees the master's response and keeps the list, so no string may point into the response. */
+static void use_list_after_response(struct str text)
+{
+    struct agent_list l = { 0 };
+    struct buf response = { 0 }, out = { 0 };
+    buf_add_str(&response, text);
+    int err = agent_list_read((struct str){ buf_cstr(&response), text.n }, &l);
+    buf_release(&response);
+
+    for (uint32_t i = 0; !err && i < l.n; i++) {
+        const struct agent *a = &l.v[i];
+        assert(agent_list_find(&l, a->id));
+        buf_add_str(&out, a->host);
+        buf_add_str(&out, a->ip);
+        for (const struct agent_attribute *t = a->attributes; t; t = t->next) {
+            buf_add_str(&out, t->name);
+            buf_add_str(&out, t->value);
+        }
+    }
+    buf_release(&out);
+    agent_list_release(&l);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct str text = { (const char *)data, (uint32_t)n };
-    struct agent_list l = { 0 };
     struct buf piece = { 0 }, out = { 0 };
     int64_t offset;
-    (void)agent_list_read(text, &l);
-    agent_list_release(&l);
+    use_list_after_response(text);
     if (sandbox_read_piece(text, &piece, &offset) && offset >= 0 && offset < INT64_MAX / 2) {
         sandbox_write_piece((struct str){ buf_cstr(&piece), (uint32_t)piece.len }, offset, -1, offset % 2, &out);
         assert_json(&out);

@@ -2,6 +2,8 @@
 
 #include "core/base/text.h"
 
+#include <math.h>
+
 int json_each_member(struct jsonin *in, int (*on)(struct jsonin *in, struct str name, void *arg), void *arg)
 {
     struct str name;
@@ -19,11 +21,12 @@ int json_each_member(struct jsonin *in, int (*on)(struct jsonin *in, struct str 
     return 0;
 }
 
+/* The bound keeps sums and products finite: JSON has no infinity. */
 int json_number(struct jsonin *in, double *ret)
 {
     struct str digits;
     int err = jsonin_number(in, &digits);
-    return err || text_parse_double(digits, ret) ? err : ERR_MALFORMED;
+    return err || (text_parse_double(digits, ret) && fabs(*ret) < 1e100) ? err : ERR_MALFORMED;
 }
 
 int json_each_element(struct jsonin *in, int (*on)(struct jsonin *in, void *arg), void *arg)

@@ -20,7 +20,9 @@ static int on_attribute(struct jsonin *in, struct str name, void *agent)
 {
     struct agent *a = agent;
     struct agent_attribute *t = ARENA_NEW(in->a, struct agent_attribute), **at = &a->attributes;
-    int err = jsonin_is_string(in) ? jsonin_string(in, &t->value) : jsonin_number(in, &t->value);
+    bool is_string = jsonin_is_string(in);
+    int err = is_string ? jsonin_string(in, &t->value) : jsonin_number(in, &t->value);
+    if (!err && !is_string) t->value = arena_str(in->a, t->value); /* the list outlives the response */
     t->name = name;
     while (*at && str_cmp((*at)->name, name) < 0) at = &(*at)->next;
     t->next = *at;
