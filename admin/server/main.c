@@ -11,6 +11,7 @@
 #include "admin/tools/recoverytool.h"
 #include "build_info.h"
 #include "core/base/logline.h"
+#include "core/base/mask.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -45,6 +46,7 @@ static void log_start(const struct flags *f)
 
 static void complain(struct buf *err_text)
 {
+    mask_url_credentials(err_text);
     (void)fprintf(stderr, "aurora-scheduler: %s\n", buf_cstr(err_text));
 }
 

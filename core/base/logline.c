@@ -1,6 +1,7 @@
 #include "core/base/logline.h"
 
 #include "core/base/buf.h"
+#include "core/base/mask.h"
 #include "core/base/text.h"
 
 #include <stdio.h>
@@ -38,6 +39,7 @@ void logline(enum log_level level, const char *event, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vaddf(&b, fmt, ap);
     va_end(ap);
+    mask_url_credentials(&b);
     for (size_t i = 0; i < b.len; i++)
         if (b.data[i] < 0x20 || b.data[i] == 0x7f) b.data[i] = '?';
     the_sink(level, buf_cstr(&b), the_arg);
@@ -67,7 +69,7 @@ static size_t escape(const uint8_t *p, size_t n, char out[5])
     return control ? 1 : len;
 }
 
-struct log_value log_value(struct str s)
+static struct log_value quote(struct str s)
 {
     struct log_value v;
     if (is_plain(s)) {
@@ -84,5 +86,18 @@ struct log_value log_value(struct str s)
         at += used;
     }
     strcpy(out, at < s.n ? "\"..." : "\"");
+    return v;
+}
+
+struct log_value log_value(struct str s)
+{
+    if (!s.n || !memchr(s.p, '@', s.n)) return quote(s);
+
+    /* Mask first: truncation could remove the '@' by which credentials are recognized. */
+    struct buf masked = { 0 };
+    buf_add_str(&masked, s);
+    mask_url_credentials(&masked);
+    struct log_value v = quote((struct str){ buf_cstr(&masked), (uint32_t)masked.len });
+    buf_release(&masked);
     return v;
 }

@@ -4,6 +4,7 @@
 #include "core/base/histogram.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/base/mask.h"
 #include "core/base/percentiles.h"
 #include "core/base/text.h"
 
@@ -195,8 +196,12 @@ struct stat *stats_double_untracked(struct stats *s, const char *name)
 void stats_string(struct stats *s, const char *name, struct str value)
 {
     struct stat *st = find_or_add(s, xstrdup(name), KIND_STRING, false);
+    struct buf text = { 0 };
+    buf_add_str(&text, value);
+    mask_url_credentials(&text);
     free(st->string);
-    st->string = xstrndup(value.p ? value.p : "", value.n);
+    st->string = xstrdup(buf_cstr(&text));
+    buf_release(&text);
 }
 
 void stats_gauge(struct stats *s, const char *name, int64_t (*get)(void *arg), void *arg)

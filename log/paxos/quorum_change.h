@@ -8,7 +8,7 @@
  * - Shrinking: only a replica that has everything may take the new size. All others start empty or as its copies. The
  *   group's record names that replica: a leader enters itself when it has everything (admin/server/cluster/peers.h),
  *   and acknowledges only what it has itself. Its disk is known to be complete only if the leader closed the log in
- * order.
+ *   order.
  *
  * With the new size, q' replicas must have the log before an empty one can fetch it. Until somebody leads, the record
  * names no leader, and a replica that has everything may be copied until there are enough. Each copy gets an id of its

@@ -1,5 +1,7 @@
 #include "admin/client/lib/client.h"
 
+#include "core/base/mask.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +14,7 @@ static void print(const char *prefix, const char *fmt, va_list ap)
     struct buf text = { 0 };
     buf_adds(&text, prefix);
     buf_vaddf(&text, fmt, ap);
+    mask_url_credentials(&text);
     buf_addc(&text, '\n');
     fflush(stdout);
     fwrite(text.data, 1, text.len, stderr);

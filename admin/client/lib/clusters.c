@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/leader.h"
 #include "core/base/alloc.h"
+#include "core/base/mask.h"
 #include "core/base/str.h"
 
 #include <cjson/cJSON.h>
@@ -201,6 +202,18 @@ void cluster_forget_url(struct cluster *c)
     c->url = NULL;
 }
 
+/* Links are printed and passed to a browser, so they omit the credentials and stay valid. */
+static const char *without_credentials(const char *url)
+{
+    struct buf b = { 0 };
+    buf_adds(&b, url);
+    mask_url_credentials(&b);
+    const char *masked = buf_cstr(&b), *at = strstr(masked, MASKED "@");
+    if (at) url = arena_strf(&client.arena, "%.*s%s", (int)(at - masked), masked, at + strlen(MASKED "@")).p;
+    buf_release(&b);
+    return url;
+}
+
 const char *cluster_page(struct cluster *c, const char *role, const char *environment, const char *name)
 {
     struct buf why = { 0 };
@@ -210,7 +223,7 @@ const char *cluster_page(struct cluster *c, const char *role, const char *enviro
     buf_release(&why);
     if (!url) return NULL;
     const char *const parts[] = { role, environment, name };
-    const char *page = arena_strf(&client.arena, "%s/scheduler", url).p;
+    const char *page = arena_strf(&client.arena, "%s/scheduler", without_credentials(url)).p;
     for (unsigned i = 0; i < 3 && parts[i]; i++) page = arena_strf(&client.arena, "%s/%s", page, parts[i]).p;
     return page;
 }

@@ -17,8 +17,6 @@ struct flag {
 
 extern const struct flag flag_table[FLAG_COUNT];
 
-#define FLAG_MASKED "<masked>"
-
 static inline bool flag_is_list(const struct flag *fl)
 {
     return fl->kind >= KIND_ENUMS;

@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/mask.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -28,7 +29,7 @@ static struct str unquote(struct str s)
 
 static struct str shown(const struct flag *fl, struct str text)
 {
-    return fl->kind == KIND_SECRET ? STR(FLAG_MASKED) : text;
+    return fl->kind == KIND_SECRET ? STR(MASKED) : text;
 }
 
 static int set_value(struct flags *f, enum flag_id id, struct str raw, struct buf *err_text)
@@ -229,9 +230,9 @@ static struct str join_args(struct flags *f, const struct args *args)
         bool secret = o.id >= 0 && flag_table[o.id].kind == KIND_SECRET;
         if (i) buf_addc(&b, ' ');
         if (secret && o.value.p)
-            buf_addf(&b, "-%s=" FLAG_MASKED, flag_table[o.id].name);
+            buf_addf(&b, "-%s=" MASKED, flag_table[o.id].name);
         else
-            buf_add_str(&b, secret_next ? STR(FLAG_MASKED) : arg);
+            buf_add_str(&b, secret_next ? STR(MASKED) : arg);
         secret_next = secret && !o.value.p;
     }
     struct str joined = arena_str(&f->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });

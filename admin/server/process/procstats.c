@@ -1,6 +1,7 @@
 #include "admin/server/process/procstats.h"
 
 #include "admin/server/process/memory.h"
+#include "core/base/mask.h"
 #include "build_info.h"
 
 #include <dirent.h>
@@ -10,8 +11,6 @@
 #include <sys/sysinfo.h>
 #include <time.h>
 #include <unistd.h>
-
-#define MASKED "<masked>"
 
 extern char **environ;
 
@@ -38,7 +37,9 @@ static void set_environment(struct stats *s)
         size_t n = (size_t)(eq - *e);
         buf_reset(&name);
         buf_addf(&name, "system_env_%.*s", (int)n, *e);
-        stats_string(s, buf_cstr(&name), is_secret(*e, n) ? STR(MASKED) : str_c(eq + 1));
+        /* Start scripts pass flags in variables. */
+        bool hidden = is_secret(*e, n) || strstr(eq, flag_name(FLAG_zk_digest_credentials));
+        stats_string(s, buf_cstr(&name), hidden ? STR(MASKED) : str_c(eq + 1));
     }
     buf_release(&name);
 }

@@ -1,0 +1,40 @@
+"""The password of a URL appears on no page, in no log and in no error message."""
+import subprocess
+import unittest
+
+from cluster import Cluster, free_port
+
+PASSWORD = "not-for-all"
+
+
+class UrlCredentialsTest(unittest.TestCase):
+    def assert_masked(self, text):
+        self.assertIn("://<masked>@", text)
+        self.assertNotIn(PASSWORD, text)
+
+    def test_flags_and_environment(self):
+        host = f"me:{PASSWORD}@127.0.0.1:{free_port()}"
+        flags = [f"-mesos_master_address=zk://{host}/mesos", f"-thermos_executor_path=http://{host}/thermos"]
+        env = {"MESOS_MASTER": f"zk://{host}/mesos", "EXTRA_ARGS": f"-zk_digest_credentials=me:{PASSWORD}"}
+        with Cluster(flags=flags, env=env, start=False) as c:
+            c.scheduler.start(active=False)
+            self.assert_masked(c.scheduler.get("/vars").decode())
+            for path in ("/", "/vars.json", "/metrics", "/replica", "/api/v1/cluster"):
+                self.assertNotIn(PASSWORD.encode(), c.scheduler.request("GET", path)[2], path)
+            c.scheduler.stop()
+            self.assert_masked(c.scheduler.log)
+
+    def test_rejected_flag(self):
+        with Cluster(flags=[f"-http_port=zk://me:{PASSWORD}@127.0.0.1/"], start=False) as c:
+            self.assert_masked(subprocess.run(c.scheduler.argv, capture_output=True, text=True, timeout=60).stderr)
+
+    def test_client(self):
+        with Cluster(simulate=True) as c:
+            host = f"127.0.0.1:{c.scheduler.http_port}"
+            env = {"AURORA_URL": f"http://me:{PASSWORD}@{host}", "BROWSER": "/bin/echo", "HOME": c.dir}
+            output = subprocess.check_output([f"{c.build}/aurora", "job", "open", "www/prod/a"], env=env, text=True)
+            self.assertEqual(output, f"http://{host}/scheduler/www/prod/a\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
