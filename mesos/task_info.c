@@ -194,7 +194,7 @@ static void set_shell_command(struct builder *b, const struct executor *x)
     if (!x->allow_root && command_task_has_root_executor(b->config)) command_keep_from_root(b->task, &t, b->a);
     m->value = proto_str(t.command, b->a);
     m->has_shell = m->shell = true;
-    m->user = proto_str(b->config->job->role, b->a);
+    if (!x->as_executor_user) m->user = proto_str(b->config->job->role, b->a);
     m->environment = command_environment(b->task, &t, b->a);
     b->info->command = m;
     b->info->container = container_for_command(b->config->container, b->a);

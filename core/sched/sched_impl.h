@@ -91,7 +91,7 @@ struct sched_counters {
     struct stat *accept_races; /* launches on an offer that Mesos had taken back */
     struct stat_histogram *start_time;
     struct {
-        struct stat_timer *time;
+        struct stat_timer *time, *alias; /* the alias has no "_requests" in its names */
         struct stat_percentiles *percentiles;
     } delivery[STATUS_SOURCES]; /* of status updates; NULL: none so far */
 };

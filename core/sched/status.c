@@ -113,9 +113,11 @@ static void count_delivery(struct sched *s, int source, int64_t micros)
         const char *name = arena_strf(&s->step.scratch, "task_delivery_delay_%s", source_name(source)).p;
         const char *requests = arena_strf(&s->step.scratch, "%s_requests", name).p;
         s->count.delivery[source].time = stats_timer(s->stats, requests, "micros");
+        s->count.delivery[source].alias = stats_timer(s->stats, name, "micros");
         s->count.delivery[source].percentiles = stats_percentiles(s->stats, name);
     }
     stat_timer_add(s->count.delivery[source].time, micros);
+    stat_timer_add(s->count.delivery[source].alias, micros);
     stat_percentiles_add(s->count.delivery[source].percentiles, micros);
 }
 

@@ -8,8 +8,9 @@ static void write_method(const struct method *m, struct buf *out)
     const struct tdesc *args = m->idl->args;
     struct buf permission = { 0 };
     method_permission(m, &permission);
-    buf_addf(out, "{\"name\":\"%s\",\"service\":\"%s\",\"writes\":%s,\"permission\":\"%s\",\"doc\":", m->idl->name,
-             m->idl->service, m->writes ? "true" : "false", buf_cstr(&permission));
+    buf_addf(out,
+             "{\"name\":\"%s\",\"service\":\"%s\",\"writes\":%s,\"implemented\":true,\"permission\":\"%s\",\"doc\":",
+             m->idl->name, m->idl->service, m->writes ? "true" : "false", buf_cstr(&permission));
     json_write_string(out, str_c(m->idl->doc), JSON_PLAIN);
     buf_adds(out, ",\"arguments\":[");
     for (uint16_t i = 0; i < args->n_fields; i++) buf_addf(out, "%s\"%s\"", i ? "," : "", args->fields[i].name);

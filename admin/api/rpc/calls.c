@@ -181,9 +181,15 @@ static void note_answer(const struct rpc_call *call, const struct api_response *
     if (m->writes) record(call, str_c(code), detail);
 }
 
-void rpc_call_encode(struct rpc_call *call, const struct api_response *response)
+static void write_response(struct rpc_call *call, const struct api_response *response)
 {
     rpc_write(&call->request, response, &call->x.answer);
+    if (call->calls->c.errors_as_200 && response->response_code != API_RESPONSE_CODE_OK) call->x.answer.status = 200;
+}
+
+void rpc_call_encode(struct rpc_call *call, const struct api_response *response)
+{
+    write_response(call, response);
     exchange_compress(&call->x);
 }
 
@@ -197,7 +203,7 @@ void rpc_call_send(struct rpc_call *call, const struct api_response *response)
 
 void rpc_call_answer(struct rpc_call *call, const struct api_response *response)
 {
-    if (call->x.request) rpc_write(&call->request, response, &call->x.answer);
+    if (call->x.request) write_response(call, response);
     rpc_call_send(call, response);
 }
 
@@ -272,7 +278,7 @@ static void refuse(struct rpc_call *call, int http_status, enum api_response_cod
     r->n_details = 1;
     r->details = ARENA_NEW(&arena, struct api_response_detail);
     r->details->message = str_c(why);
-    rpc_write(&call->request, r, &call->x.answer);
+    write_response(call, r);
     if (http_status) call->x.answer.status = http_status;
     rpc_call_send(call, r);
     arena_release(&arena);

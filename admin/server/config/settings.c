@@ -338,10 +338,16 @@ static int set_executors(struct settings *s, const struct flags *f, struct buf *
         .thermos_executor_resources = flag_str(f, FLAG_thermos_executor_resources),
         .thermos_home_in_sandbox = flag_bool(f, FLAG_thermos_home_in_sandbox),
         .allow_root_jobs = flag_bool(f, FLAG_allow_root_jobs),
+        .commands_as_executor_user = str_eq(flag_str(f, FLAG_command_user), STR("EXECUTOR_USER")),
         .thermos_cpus = (milli)(flag_double(f, FLAG_thermos_executor_cpu) * 1000 + 0.5),
         .thermos_ram_mb = flag_bytes(f, FLAG_thermos_executor_ram) / (1 << 20) * 1000,
         .global_container_mounts = flag_str(f, FLAG_global_container_mounts),
     };
+    if (c.commands_as_executor_user && !c.allow_root_jobs && str_eq(flag_str(f, FLAG_executor_user), STR("root"))) {
+        buf_adds(err_text, "flag -command_user: EXECUTOR_USER would run every command as root; set -allow_root_jobs "
+                           "or another -executor_user");
+        return ERR_INVALID;
+    }
     if (read_flag_file(s, f, FLAG_custom_executor_config, &c.custom_executor_config, err_text) != 0) return ERR_INVALID;
     if (executors_new(&c, &s->executors, err_text) != 0) return ERR_INVALID;
     s->sched.executors = executors_settings(s->executors, &s->sched.n_executors);
