@@ -84,7 +84,7 @@ struct log_reader {
     struct stat *skipped;
 };
 
-/* [i] is member i for as long as it is listed, since answers are counted by member. Member 0 is this replica. */
+/* [i] is member i for as long as it is listed (log/paxos/tally.h). Member 0 is this replica. */
 struct log_peers {
     char *pids[COORDINATOR_MEMBERS_MAX];
     uint64_t acknowledged[COORDINATOR_MEMBERS_MAX]; /* the latest position; see log_peer() */

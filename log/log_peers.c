@@ -121,8 +121,10 @@ void log_peers_send(struct log *l, enum log_role role, const struct coordinator_
     }
     if (out->has_request) {
         uint64_t request = (uint64_t)role << ROLE_SHIFT | out->request;
-        send_to_own(l, request, &out->message);
-        send_to_peers(l, UINT64_MAX, request, &out->message);
+        struct message m = out->message;
+        m.wants_replica = true;
+        send_to_own(l, request, &m);
+        send_to_peers(l, UINT64_MAX, request, &m);
     }
 }
 
@@ -145,12 +147,14 @@ void log_peers_own_answer(const struct local_origin *o, const struct message *an
 {
     struct log *l = log;
     struct buf body = { 0 };
+    struct message response = *answer;
+    if (response.wants_replica) response.replica = (uint32_t)l->record.replica;
     if (!o->peer) {
-        take_answer(l, o->request, 0, answer);
+        take_answer(l, o->request, 0, &response);
         return;
     }
     if (!l->c.send) return;
-    message_encode(answer, &body);
+    message_encode(&response, &body);
     l->c.send(0, o->peer, message_name(answer->kind), body.data, body.len, l->c.arg);
     buf_release(&body);
 }

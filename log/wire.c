@@ -13,6 +13,7 @@ typedef Mesos__Internal__Log__WriteRequest pb_write_request;
 typedef Mesos__Internal__Log__WriteResponse pb_write_response;
 typedef Mesos__Internal__Log__LearnedMessage pb_learned;
 typedef Mesos__Internal__Log__ChosenMessage pb_chosen;
+typedef Mesos__Internal__Log__RecoverRequest pb_recover_request;
 typedef Mesos__Internal__Log__RecoverResponse pb_recover_response;
 
 #define DESC(x) (&mesos__internal__log__##x##__descriptor)
@@ -100,6 +101,8 @@ static void encode_promise_response(const struct message *m, struct buf *out)
     p.position = m->position;
     p.has_type = 1;
     p.type = (Mesos__Internal__Log__PromiseResponse__Type)m->answer;
+    p.has_replica = m->replica != 0;
+    p.replica = m->replica;
     if (m->has_action) {
         action_encode(&m->action, &action, &v);
         p.action = &action;
@@ -120,6 +123,7 @@ static void encode_write_request(const struct message *m, struct buf *out)
     p.learned = m->action.learned;
     p.type = (Mesos__Internal__Log__Action__Type)m->action.type;
     p.has_binding = p.binding = m->binding;
+    p.has_wants_replica = p.wants_replica = m->wants_replica;
     if (m->action.type == ACTION_NOP) p.nop = &v.nop;
     if (m->action.type == ACTION_APPEND) p.append = &v.append;
     if (m->action.type == ACTION_TRUNCATE) p.truncate = &v.truncate;
@@ -135,6 +139,8 @@ static void encode_write_response(const struct message *m, struct buf *out)
     p.has_type = 1;
     p.type = (Mesos__Internal__Log__WriteResponse__Type)m->answer;
     p.has_knows_chosen = p.knows_chosen = m->knows_chosen;
+    p.has_replica = m->replica != 0;
+    p.replica = m->replica;
     pack(&p, out);
 }
 
@@ -159,6 +165,8 @@ static void encode_recover_response(const struct message *m, struct buf *out)
     p.has_begin = p.has_end = m->has_range;
     p.begin = m->begin;
     p.end = m->end;
+    p.has_replica = m->replica != 0;
+    p.replica = m->replica;
     pack(&p, out);
 }
 
@@ -173,11 +181,13 @@ static void encode_chosen(const struct message *m, struct buf *out)
 void message_encode(const struct message *m, struct buf *out)
 {
     pb_promise_request promise = MESOS__INTERNAL__LOG__PROMISE_REQUEST__INIT;
+    pb_recover_request recover = MESOS__INTERNAL__LOG__RECOVER_REQUEST__INIT;
     switch (m->kind) {
     case MESSAGE_PROMISE_REQUEST:
         promise.proposal = m->proposal;
         promise.has_position = m->has_position;
         promise.position = m->position;
+        promise.has_wants_replica = promise.wants_replica = m->wants_replica;
         pack(&promise, out);
         return;
     case MESSAGE_PROMISE_RESPONSE:
@@ -198,7 +208,10 @@ void message_encode(const struct message *m, struct buf *out)
     case MESSAGE_CHOSEN:
         encode_chosen(m, out);
         return;
-    case MESSAGE_RECOVER_REQUEST: /* has no fields */
+    case MESSAGE_RECOVER_REQUEST:
+        recover.has_wants_replica = recover.wants_replica = m->wants_replica;
+        pack(&recover, out);
+        return;
     case MESSAGE_KINDS:
         return;
     }
@@ -257,6 +270,7 @@ static int decode_answer(bool okay, bool has_type, int type, struct message *ret
 
 static int decode_promise_request(const pb_promise_request *p, struct message *ret)
 {
+    ret->wants_replica = p->wants_replica;
     ret->proposal = p->proposal;
     ret->has_position = p->has_position;
     ret->position = p->has_position ? p->position : 0;
@@ -269,6 +283,7 @@ static int decode_promise_response(const pb_promise_response *p, struct arena *a
     ret->has_position = p->has_position;
     ret->position = p->has_position ? p->position : 0;
     ret->has_action = p->action != NULL;
+    ret->replica = p->replica;
     int err = decode_answer(p->okay, p->has_type, (int)p->type, ret);
     if (err || !p->action) return err;
     return action_decode(p->action, a, &ret->action);
@@ -279,6 +294,7 @@ static int decode_write_request(const pb_write_request *p, struct arena *a, stru
     ret->proposal = p->proposal;
     ret->has_position = ret->has_action = true;
     ret->binding = p->has_binding && p->binding;
+    ret->wants_replica = p->wants_replica;
     ret->position = ret->action.position = p->position;
     ret->action.has_learned = p->has_learned;
     ret->action.learned = p->has_learned && p->learned;
@@ -291,6 +307,7 @@ static int decode_write_response(const pb_write_response *p, struct message *ret
     ret->has_position = true;
     ret->position = p->position;
     ret->knows_chosen = p->has_knows_chosen && p->knows_chosen;
+    ret->replica = p->replica;
     return decode_answer(p->okay, p->has_type, (int)p->type, ret);
 }
 
@@ -314,6 +331,7 @@ static int decode_recover_response(const pb_recover_response *p, struct message 
     int status = (int)p->status;
     if (status < REPLICA_VOTING || status > REPLICA_EMPTY) return ERR_MALFORMED;
     ret->status = (enum replica_status)status;
+    ret->replica = p->replica;
     ret->has_range = ret->status == REPLICA_VOTING;
     if (!ret->has_range) return 0;
     if (!p->has_begin || !p->has_end || p->begin > p->end || p->end > LOG_NUMBER_MAX) return ERR_MALFORMED;
@@ -340,6 +358,8 @@ static int decode_parsed(enum message_kind k, const void *p, struct arena *a, st
     case MESSAGE_CHOSEN:
         return decode_chosen(p, ret);
     case MESSAGE_RECOVER_REQUEST:
+        ret->wants_replica = ((const pb_recover_request *)p)->wants_replica;
+        break;
     case MESSAGE_KINDS:
         break;
     }

@@ -20,7 +20,7 @@ void catchup_release(struct catchup *c)
 
 void catchup_members(struct catchup *c, unsigned n)
 {
-    c->survey.members = n;
+    survey_members(&c->survey, n);
     filler_members(&c->filler, n);
 }
 

@@ -32,6 +32,7 @@ void coordinator_members(struct coordinator *c, unsigned n)
     assert(n <= COORDINATOR_MEMBERS_MAX);
     c->members = n;
     c->brief = 0; /* a number may belong to another member now */
+    if (!c->round.unsent) tally_members_changed(&c->round.tally);
     /* A member that disappeared and came back has lost the request, or its answer was dropped. Writes can be repeated;
      * a repeated promise request would be rejected. */
     if (c->state == COORDINATOR_WRITE || c->state == COORDINATOR_FILL_WRITE) c->round.unsent = true;
@@ -350,8 +351,7 @@ void coordinator_answer(struct coordinator *c, uint64_t request, unsigned member
     if (!waits_for_answers(c)) return;
     /* The answer may be old, because this process was stopped before it could read it. */
     if (now_ms >= c->deadline_ms) return;
-    if (c->round.answered & (uint64_t)1 << member) return;
-    c->round.answered |= (uint64_t)1 << member;
+    if (!tally_add(&c->round.tally, member, m->replica)) return;
     if (c->state == COORDINATOR_FILL_PROMISE && m->answer == ANSWER_ACCEPT && m->has_action && m->action.learned) {
         fill_learned(c, &m->action, out);
         return;
@@ -387,9 +387,15 @@ static void resume(struct coordinator *c, uint64_t now_ms, struct coordinator_ou
         fill_next(c, now_ms, out);
 }
 
-/* The attempt was cut short, so it does not count. */
-static void promise_again(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
+/* Starts the round again with an empty tally. A write keeps its proposal and its deadline. A promise needs a higher
+ * proposal, and the attempt that was cut short does not count. */
+static void restart_round(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
+    if (c->round.message.kind == MESSAGE_WRITE_REQUEST) {
+        struct message write = c->round.message;
+        start_round(c, c->state, &write, out);
+        return;
+    }
     if (c->state == COORDINATOR_PROMISE) {
         c->attempts++;
         attempt(c, now_ms, out);
@@ -417,8 +423,9 @@ void coordinator_advance(struct coordinator *c, uint64_t now_ms, struct coordina
         timed_out(c, now_ms, out);
     else if (delayed(c) && now_ms >= c->resume_ms)
         resume(c, now_ms, out);
-    else if (c->round.lost && waits_for_answers(c) && c->members >= c->config.quorum)
-        promise_again(c, now_ms, out);
+    else if ((c->round.lost || tally_is_void(&c->round.tally)) && waits_for_answers(c) &&
+             c->members >= c->config.quorum)
+        restart_round(c, now_ms, out);
     else if (c->round.unsent && waits_for_answers(c) && c->members >= c->config.quorum)
         send_round(c, out);
 }

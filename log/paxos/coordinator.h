@@ -12,9 +12,10 @@
 
 #include "core/base/rng.h"
 #include "log/paxos/replica.h"
+#include "log/paxos/tally.h"
 
 /* The caller numbers the members; 0 is the own replica. */
-#define COORDINATOR_MEMBERS_MAX 64
+#define COORDINATOR_MEMBERS_MAX TALLY_MEMBERS_MAX
 #define COORDINATOR_DELAY_MS 100 /* after a rejection: between one and two times this */
 
 struct coordinator_config {
@@ -73,7 +74,7 @@ struct coordinator {
         bool unsent;     /* sent once the members are a quorum */
         bool lost;       /* the members have changed: promises are asked for again, with a higher number */
         bool rejected;
-        uint64_t answered; /* a bit per member */
+        struct tally tally;
         unsigned decided, ignored;
         uint64_t end;         /* implicit promise: the highest that was reported */
         struct message *best; /* explicit promise: the action with the highest proposal */
@@ -85,6 +86,7 @@ struct coordinator {
 /* local must outlive it. */
 void coordinator_init(struct coordinator *c, const struct coordinator_config *config, const struct replica *local);
 void coordinator_release(struct coordinator *c);
+/* A peer may have joined, left or restarted. n includes the own replica. */
 void coordinator_members(struct coordinator *c, unsigned n);
 
 /* Only when idle. Ends with the last position, or with the last attempt's ERR_TIMEOUT or ERR_REJECTED. */

@@ -51,6 +51,8 @@ struct message {
     bool has_range;
     bool binding;               /* write request: accepting it promises to accept no lower proposal */
     bool knows_chosen;          /* write response: the replica understands MESSAGE_CHOSEN */
+    bool wants_replica;         /* request, and the replica's reply to it: the sender asks for `replica` */
+    uint32_t replica;           /* response: the durable id of the responding replica; 0: not given */
     enum answer answer;         /* promise and write responses */
     struct action action;       /* of a write request, only the value and the learned mark */
     enum replica_status status; /* recover response, with begin and end if has_range */

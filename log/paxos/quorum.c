@@ -203,10 +203,24 @@ bool quorum_see(struct quorum_record *r, const uint64_t *replicas, unsigned n)
     return true;
 }
 
+/* Whether member i has announced that it holds the log, and is the first to do so for its replica. A replica that has
+ * restarted on another port is listed twice until its old session expires. */
+static bool is_distinct_holder(const struct quorum_view *v, unsigned i)
+{
+    const struct quorum_member *m = &v->members[i];
+    if (!m->heard || !m->record.n_seen || m->record.replica == v->own.replica) return false;
+
+    for (unsigned k = 0; k < i; k++) {
+        const struct quorum_member *earlier = &v->members[k];
+        if (earlier->heard && earlier->record.n_seen && earlier->record.replica == m->record.replica) return false;
+    }
+    return true;
+}
+
 bool quorum_may_claim(const struct quorum_view *v, struct buf *why)
 {
     unsigned holders = v->own.n_seen > 0;
-    for (unsigned i = 0; i < v->n; i++) holders += !v->members[i].heard || v->members[i].record.n_seen > 0;
+    for (unsigned i = 0; i < v->n; i++) holders += !v->members[i].heard || is_distinct_holder(v, i);
     if (holders >= v->flag) return true;
     buf_addf(
         why,
@@ -242,7 +256,7 @@ void quorum_remember(const struct quorum_view *v, struct quorum_record *z)
     for (unsigned i = 0; i < v->n; i++) {
         const struct quorum_member *m = &v->members[i];
         if (!m->heard || !m->record.n_seen || m->record.changes != v->own.changes) continue;
-        present++;
+        present += is_distinct_holder(v, i);
         n = join_seen(all, n, max, &m->record);
     }
     if (present < v->own.size || n > max) return;

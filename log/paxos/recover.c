@@ -19,7 +19,7 @@ void recover_release(struct recover *r)
 
 void recover_members(struct recover *r, unsigned n)
 {
-    r->survey.members = n;
+    survey_members(&r->survey, n);
     filler_members(&r->filler, n);
 }
 

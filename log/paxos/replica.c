@@ -261,7 +261,7 @@ void replica_step(struct replica *r, const struct message *request, const struct
     uint64_t position;
     assert(!replica_reads(r, request, &position) || record);
     assert(!record || record->position == request->position);
-    *out = (struct replica_output){ 0 };
+    *out = (struct replica_output){ .reply.wants_replica = request->wants_replica };
     switch (request->kind) {
     case MESSAGE_PROMISE_REQUEST:
         on_promise(r, request, record, out);

@@ -8,6 +8,12 @@ void survey_init(struct survey *s, unsigned quorum, uint64_t first)
     *s = (struct survey){ .quorum = quorum, .members = 1, .number = first };
 }
 
+void survey_members(struct survey *s, unsigned n)
+{
+    s->members = n;
+    if (s->asked) tally_members_changed(&s->tally);
+}
+
 static void send_question(struct survey *s, struct coordinator_output *out)
 {
     s->unsent = s->members < s->quorum;
@@ -29,7 +35,10 @@ void survey_ask(struct survey *s, enum message_kind kind, struct coordinator_out
 
 void survey_advance(struct survey *s, struct coordinator_output *out)
 {
-    if (s->unsent) send_question(s, out);
+    if (tally_is_void(&s->tally))
+        survey_ask(s, s->message.kind, out);
+    else if (s->unsent)
+        send_question(s, out);
 }
 
 static bool sound(const struct survey *s, const struct message *m)
@@ -51,10 +60,8 @@ static void count_replica(struct survey *s, const struct message *m)
 
 bool survey_answer(struct survey *s, uint64_t request, unsigned member, const struct message *m)
 {
-    assert(member < COORDINATOR_MEMBERS_MAX);
-    uint64_t bit = (uint64_t)1 << member;
-    if (request != s->number || s->asked == 0 || s->answered & bit || !sound(s, m)) return false;
-    s->answered |= bit;
+    if (request != s->number || s->asked == 0 || !sound(s, m)) return false;
+    if (!tally_add(&s->tally, member, m->replica)) return false;
     if (m->kind == MESSAGE_RECOVER_RESPONSE) {
         count_replica(s, m);
     } else if (m->answer == ANSWER_REJECT) {
@@ -66,5 +73,5 @@ bool survey_answer(struct survey *s, uint64_t request, unsigned member, const st
 
 bool survey_is_over(const struct survey *s)
 {
-    return s->asked > 0 && (unsigned)__builtin_popcountll(s->answered) >= s->asked;
+    return s->asked > 0 && s->tally.n >= s->asked;
 }

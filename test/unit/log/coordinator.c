@@ -376,7 +376,7 @@ static void unsound_answers_count_for_nothing(void **state)
     answer(s, 1, m);
     answer(s, 1, wrote(s, ANSWER_ACCEPT, 1));
     coordinator_answer(&s->c, s->c.round.number + 1, 1, &m, 10, &s->out);
-    assert_int_equal(s->c.round.answered, 0);
+    assert_int_equal(s->c.round.tally.n, 0);
 }
 
 /* ---- clusters ---- */

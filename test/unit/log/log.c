@@ -530,6 +530,7 @@ struct member {
 struct network {
     struct member v[MEMBERS];
     uint64_t write_timeout_ms; /* 0: long enough for a slow disk */
+    unsigned quorum;           /* 0: two */
 };
 
 /* What libprocess would carry, on its way through one loop iteration. */
@@ -594,7 +595,7 @@ static void start_member(struct network *net, int i)
     for (int k = 0; k < MEMBERS; k++)
         if (k != i) peers[n++] = net->v[k].pid;
     struct log_config c = config(m->path);
-    c.quorum = 2;
+    c.quorum = net->quorum ? net->quorum : 2;
     c.seed = (uint64_t)i + 1;
     c.write_timeout_ms = net->write_timeout_ms ? net->write_timeout_ms : 20000;
     c.map_bytes = m->map_bytes;
@@ -686,6 +687,35 @@ static void a_write_survives_a_change_of_members(void **state)
     stop_network(&net);
 }
 
+/* Quorum 3, and only the writer and one peer are up. The peer accepts the write, moves to another port, and accepts it
+ * again. */
+static void a_peer_on_a_new_port_does_not_vote_twice(void **state)
+{
+    (void)state;
+    struct network net = { .quorum = 3, .write_timeout_ms = 1000 };
+    struct member *writer = &net.v[0], *peer = &net.v[1], *moved = &net.v[2];
+    struct log_req r;
+    const char *pid;
+    uint64_t acknowledged = 0;
+    int result = 1;
+    start_network(&net);
+    assert_int_equal(elect(writer->log, &r), 0);
+
+    moved->cut = true;
+    r = (struct log_req){ .data = &result, .cb = on_done };
+    log_append(writer->log, &r, "one", 3);
+    while (result == 1 && log_peer(writer->log, 0, &pid, &acknowledged) && !acknowledged) uv_run(&loop, UV_RUN_ONCE);
+
+    close_log(moved->log);
+    moved->log = peer->log;
+    moved->cut = false;
+    peer->log = NULL;
+    log_set_sender(moved->log, send_parcel, moved);
+    assert_int_equal(log_set_peers(writer->log, (const char *const[]){ peer->pid, moved->pid }, 2), 0);
+    assert_int_equal(wait_for(&result), ERR_TIMEOUT);
+    stop_network(&net);
+}
+
 static void on_follower(void *arg)
 {
     struct member *m = arg;
@@ -734,6 +764,7 @@ int main(void)
         WITH_LOOP(three_members_agree),
         WITH_LOOP(without_a_quorum_a_write_times_out),
         WITH_LOOP(a_write_survives_a_change_of_members),
+        WITH_LOOP(a_peer_on_a_new_port_does_not_vote_twice),
         WITH_LOOP(a_full_log_is_told_to_the_follower),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
