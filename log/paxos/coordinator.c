@@ -256,12 +256,12 @@ static void count(struct coordinator *c, const struct message *m)
         c->round.ignored++;
         return;
     }
-    c->round.decided++;
     if (m->answer == ANSWER_REJECT) {
-        c->round.rejected = true;
+        c->round.rejected++;
         if (m->proposal > c->highest) c->highest = m->proposal;
         return;
     }
+    c->round.accepted++;
     if (m->has_position && m->position > c->round.end) c->round.end = m->position;
     if (!m->has_action || !m->action.has_performed) return;
     if (c->round.best && c->round.best->action.performed >= m->action.performed) return;
@@ -291,9 +291,21 @@ static void write_decided(struct coordinator *c, bool ok, struct coordinator_out
     c->state = COORDINATOR_WRITE_LEARN;
 }
 
+/* Elections and fills can retry with a higher proposal, so the first quorum of responses decides them. A failed write
+ * ends the leadership, and one rejection may only mean that a replica made a promise to a candidate that then lost. A
+ * write therefore fails only when no quorum can accept it any more; after a successor has won, a whole quorum
+ * rejects it. */
+static bool round_is_decided(const struct coordinator *c)
+{
+    unsigned quorum = c->config.quorum;
+    if (c->state == COORDINATOR_WRITE)
+        return c->round.accepted >= quorum || c->round.rejected + c->round.ignored >= quorum;
+    return c->round.accepted + c->round.rejected >= quorum || c->round.ignored >= quorum;
+}
+
 static void decide(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
-    bool ok = !c->round.rejected && c->round.decided >= c->config.quorum;
+    bool ok = c->round.accepted >= c->config.quorum;
     switch (c->state) {
     case COORDINATOR_PROMISE:
         promise_decided(c, ok, now_ms, out);
@@ -357,7 +369,7 @@ void coordinator_answer(struct coordinator *c, uint64_t request, unsigned member
         return;
     }
     count(c, m);
-    if (c->round.decided >= c->config.quorum || c->round.ignored >= c->config.quorum) decide(c, now_ms, out);
+    if (round_is_decided(c)) decide(c, now_ms, out);
 }
 
 /* ---- time and the own replica ---- */
@@ -365,7 +377,7 @@ void coordinator_answer(struct coordinator *c, uint64_t request, unsigned member
 static void timed_out(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
     if (c->state == COORDINATOR_WRITE || c->state == COORDINATOR_WRITE_LEARN)
-        finish(c, ERR_TIMEOUT, out);
+        finish(c, c->round.rejected ? ERR_REJECTED : ERR_TIMEOUT, out);
     else if (c->elected)
         attempt_failed(c, ERR_TIMEOUT, now_ms, out);
     else

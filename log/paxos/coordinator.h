@@ -73,9 +73,8 @@ struct coordinator {
         uint64_t number; /* of the request; numbers never repeat */
         bool unsent;     /* sent once the members are a quorum */
         bool lost;       /* the members have changed: promises are asked for again, with a higher number */
-        bool rejected;
         struct tally tally;
-        unsigned decided, ignored;
+        unsigned accepted, rejected, ignored;
         uint64_t end;         /* implicit promise: the highest that was reported */
         struct message *best; /* explicit promise: the action with the highest proposal */
         struct message message;

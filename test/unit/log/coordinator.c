@@ -233,11 +233,43 @@ static void a_rejected_write_demotes(void **state)
     coordinator_write(&s->c, &hello, 0, &s->out);
     answer(s, 1, wrote(s, ANSWER_ACCEPT, 1));
     answer(s, 2, wrote(s, ANSWER_REJECT, 5));
+    answer(s, 0, wrote(s, ANSWER_REJECT, 5));
     assert_true(s->out.done);
     assert_int_equal(s->out.err, ERR_REJECTED);
     assert_int_equal(s->c.state, COORDINATOR_IDLE);
     coordinator_elect(&s->c, 0, &s->out);
     assert_int_equal(s->out.message.proposal, 6);
+}
+
+/* The rejection comes first, from a peer or from the own replica. */
+static void a_write_that_a_quorum_accepts_survives_a_rejection(void **state)
+{
+    struct script *s = *state;
+    become_elected(s);
+    for (unsigned rejecting = 0; rejecting < 3; rejecting++) {
+        coordinator_write(&s->c, &hello, 0, &s->out);
+        answer(s, rejecting, wrote(s, ANSWER_REJECT, 5));
+        answer(s, (rejecting + 1) % 3, wrote(s, ANSWER_ACCEPT, 1));
+        assert_false(s->out.done || s->out.has_learned);
+
+        answer(s, (rejecting + 2) % 3, wrote(s, ANSWER_ACCEPT, 1));
+        learn(s);
+        coordinator_advance(&s->c, 20, &s->out);
+        assert_true(s->out.done);
+        assert_int_equal(s->out.err, 0);
+    }
+}
+
+static void a_split_vote_is_rejected_at_the_deadline(void **state)
+{
+    struct script *s = *state;
+    become_elected(s);
+    coordinator_write(&s->c, &hello, 0, &s->out);
+    answer(s, 0, wrote(s, ANSWER_ACCEPT, 1));
+    answer(s, 1, wrote(s, ANSWER_REJECT, 5));
+    coordinator_advance(&s->c, config.write_timeout_ms, &s->out);
+    assert_true(s->out.done);
+    assert_int_equal(s->out.err, ERR_REJECTED);
 }
 
 static void wrote_and_knows(struct script *s, unsigned member)
@@ -637,6 +669,8 @@ int main(void)
         SCRIPT_TEST(a_rejected_fill_tries_a_higher_number),
         SCRIPT_TEST(a_rejected_election_learns_the_number),
         SCRIPT_TEST(a_rejected_write_demotes),
+        SCRIPT_TEST(a_write_that_a_quorum_accepts_survives_a_rejection),
+        SCRIPT_TEST(a_split_vote_is_rejected_at_the_deadline),
         SCRIPT_TEST(the_value_is_sent_once),
         SCRIPT_TEST(an_unanswered_write_times_out),
         SCRIPT_TEST(a_fill_that_takes_too_long_is_begun_anew),
