@@ -1,5 +1,6 @@
 /* Every message of the validation, in its order, and the defaults. */
 #include "core/jobs/validate.h"
+#include "core/thrift/job_key.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -52,9 +53,11 @@ static const char *verdict(struct api_job_configuration *j)
 
 static struct api_job_configuration *job(const char *task)
 {
-    return parse(
+    struct api_job_configuration *j = parse(
         arena_strf(&arena, "{\"key\":" KEY ",\"owner\":{\"user\":\"u\"},\"instanceCount\":30,\"taskConfig\":%s}", task)
             .p);
+    if (job_key_valid(j->task_config->job)) *j->key = *j->task_config->job;
+    return j;
 }
 
 static void expect_task(const char *task, const char *message)
