@@ -189,7 +189,7 @@ check: ## run only the unit tests, under sanitizers (quick)
 	@$(PYTHON) test/run.py --build build/asan --only unit
 asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 	+@$(SUBMAKE) MODE=asan unit
-test: deps-test ## run all tests on the release and the sanitizer build; ends with "N passed, M failed"
+test: deps-test ## run all tests on the release and the sanitizer build; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan
@@ -240,6 +240,15 @@ reference: ## write docs/reference/ from the tables in the sources
 tidy: compile_commands.json ## check format, headers, language, and run clang-tidy
 	@clang-format --dry-run --Werror $(FORMATTED)
 	@$(PYTHON) test/tidy.py
+LINT_TOOLS := build/lint/tools
+.PHONY: lint
+lint: $(GEN_H) $(LINT_TOOLS)/installed ## lint and type-check new files, or some: make lint FILES="a.c b.py"
+	@$(PYTHON) test/lint/lint.py --cflags="$(CPPFLAGS) -std=gnu11" $(FILES)
+$(LINT_TOOLS)/installed: test/lint/requirements.txt test/lint/package.json
+	@$(call install_missing,clang-tidy shellcheck python3-venv $(if $(shell command -v npm),,npm))
+	@$(PYTHON) -m venv $(@D) && $(@D)/bin/pip install --quiet -r test/lint/requirements.txt
+	@cp test/lint/package.json $(@D) && cd $(@D) && npm install --loglevel=error --ignore-scripts --no-audit --no-fund
+	@touch $@
 compile_commands.json: $(GEN_H) Makefile $(LINTED)
 	@$(PYTHON) test/compile_commands.py "$(CC) $(CPPFLAGS) $(CFLAGS) $(WARN)" $(LINTED) > $@
 

@@ -1,4 +1,4 @@
-"""Runs the tests and ends with one line: N passed, M failed.
+"""Runs the tests and ends with one line: N passed, M failed, K skipped.
 
     test/run.py --build build --build build/asan           what `make test` runs
     test/run.py --build build/asan --only unit --match log  the unit tests whose names contain "log"
@@ -182,7 +182,7 @@ def main():
         if r.failed:
             print(f"FAIL {r.name}")
             show_end(r, LAST_LINES)
-    print(f"{passed} passed, {failed} failed")
+    print(f"{passed} passed, {failed} failed, {sum(r.skipped for r in results)} skipped")
     sys.exit(1 if failed or not passed else 0)
 
 

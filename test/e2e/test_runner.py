@@ -41,7 +41,7 @@ class RunnerTest(unittest.TestCase):
 
     def test_the_last_line_has_the_sum(self):
         p = subprocess.run([sys.executable, PATH, "--build", "build", "--match", "no such test"], capture_output=True, text=True)
-        self.assertEqual((p.returncode, p.stdout.splitlines()[-1]), (1, "0 passed, 0 failed"))
+        self.assertEqual((p.returncode, p.stdout.splitlines()[-1]), (1, "0 passed, 0 failed, 0 skipped"))
 
 
 if __name__ == "__main__":
