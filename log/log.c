@@ -178,7 +178,7 @@ static int check_quorum(const struct log_config *c, const struct storage_metadat
     return ERR_INVALID;
 }
 
-/* These say that the log is open, so no longer complete. */
+/* A new replica's id is durable before any peer learns it. */
 static int store_first_metadata(struct log *l, struct buf *err_text)
 {
     struct storage_metadata m = { .status = l->replica.status,
@@ -220,8 +220,7 @@ static int restore(struct log *l, struct buf *err_text)
     bool initialize = l->c.initialize && m.status == REPLICA_EMPTY && l->replica.end == 0;
     if (initialize) l->replica.status = REPLICA_VOTING;
     restore_record(l, &m);
-    bool differs = !stored || !m.id || m.complete || m.quorum != l->c.quorum;
-    return initialize || differs ? store_first_metadata(l, err_text) : 0;
+    return initialize || !stored || !m.id ? store_first_metadata(l, err_text) : 0;
 }
 
 static void start_parts(struct log *l)

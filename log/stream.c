@@ -97,10 +97,11 @@ struct stream {
     struct large *large;       /* NULL if none is being prepared */
 
     bool following, elected;
-    uint64_t next;     /* the first position that has not been read */
-    uint64_t applied;  /* all positions before this one have been applied */
-    uint64_t applying; /* the first position after the batch that is being applied */
-    uint64_t last;     /* the last position to replay; set by the election */
+    bool elect_after_replay; /* see stream_start() */
+    uint64_t next;           /* the first position that has not been read */
+    uint64_t applied;        /* all positions before this one have been applied */
+    uint64_t applying;       /* the first position after the batch that is being applied */
+    uint64_t last;           /* the last position to replay; set by the election */
     uv_timer_t follow;
     struct replay *replay;
     struct buf why; /* why replay failed */
@@ -697,6 +698,7 @@ static void replayed(struct stream *s)
 }
 
 static void read_on(struct stream *s);
+static void elect(struct stream *s);
 
 static bool batch_full(const struct stream *s)
 {
@@ -768,6 +770,8 @@ static void read_on(struct stream *s)
         read_up_to(s, end - 1);
     else if (s->next >= end && s->elected && !replay_busy(s->replay))
         replayed(s);
+    else if (s->next >= end && s->elect_after_replay && !replay_busy(s->replay))
+        elect(s);
 }
 
 /* ---- following ---- */
@@ -824,9 +828,21 @@ static void on_elected(struct log_req *r, int err)
     read_on(s);
 }
 
+static void elect(struct stream *s)
+{
+    s->elect_after_replay = false;
+    log_elect(s->c.log, &call_new(s, on_elected)->req);
+}
+
+/* An election stores a promise. A process that has not followed the log replays it first, so that a log that cannot be
+ * replayed is rejected unchanged. */
 void stream_start(struct stream *s)
 {
-    log_elect(s->c.log, &call_new(s, on_elected)->req);
+    s->elect_after_replay = !s->following;
+    if (s->following)
+        elect(s);
+    else
+        read_on(s);
 }
 
 /* ---- closing ---- */

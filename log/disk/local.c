@@ -64,6 +64,7 @@ struct local {
         uint64_t next;
     } range;
     bool failed, closing, complete;
+    bool has_written; /* a commit has been started */
     void (*close_cb)(void *arg);
     void *close_arg;
     struct stat_timer *commit_time;
@@ -341,6 +342,8 @@ static void start(struct local *l, enum job job)
 static void start_commit(struct local *l)
 {
     assert(!l->running.items && !dirty(&l->running));
+    if (!l->has_written) add_metadata(l); /* the stored ones may say that the log is complete */
+    l->has_written = true;
     l->running = l->batch;
     l->batch = (struct batch){ 0 };
     l->urgent = false;
@@ -509,5 +512,5 @@ void local_close(struct local *l, bool complete, void (*cb)(void *arg), void *ar
     l->complete = complete;
     l->close_cb = cb;
     l->close_arg = arg;
-    if (!l->failed) add_metadata(l);
+    if (!l->failed && l->has_written) add_metadata(l);
 }

@@ -24,8 +24,8 @@
 /* The folder contains LOCK (ours, locked while open), data.mdb and lock.mdb (LMDB's), and the journal. Files are
  * created in new/ and moved when they are complete.
  *
- * Opened read-only, nothing is written: LMDB takes no lock of its own, and batches that only the journal has stay in
- * memory. */
+ * Until the first storage_write(), nothing is written: LMDB takes no lock of its own, and batches that only the journal
+ * has stay in memory. */
 static const char FORMAT[] = "aurora-scheduler log 1";
 enum { MOVE_BYTES = 1 << 20 }; /* of one commit */
 enum { PATH_BYTES = 4096, MODE_DIR = 0750, MODE_FILE = 0640, FREE_ENOUGH = 1 << 20 };
@@ -40,6 +40,7 @@ struct storage {
     uint64_t done;      /* the journal's last generation that LMDB has; later ones are in memory, too */
     struct buf encoded; /* the current batch */
     bool read_only;
+    bool writing;        /* begin_writing() has succeeded */
     struct recent young; /* the journal's current generation */
     bool has_young;
     struct recent old; /* the one before, which the mover only reads */
@@ -461,7 +462,7 @@ static int load_done(struct storage *s, MDB_txn *txn)
 }
 
 /* MDB_NOTFOUND: it is not our file. */
-static int open_tables(struct storage *s)
+static int open_tables(struct storage *s, bool load)
 {
     MDB_txn *txn;
     MDB_val k = val("format", 6), v;
@@ -471,8 +472,8 @@ static int open_tables(struct storage *s)
     if (!rc) rc = mdb_dbi_open(txn, "records", MDB_INTEGERKEY, &s->records);
     if (!rc) rc = mdb_get(txn, s->meta, &k, &v);
     if (!rc && (v.mv_size != sizeof(FORMAT) || memcmp(v.mv_data, FORMAT, sizeof(FORMAT)) != 0)) rc = MDB_NOTFOUND;
-    if (!rc) rc = load_done(s, txn);
-    if (!rc) rc = load_metadata(s, txn);
+    if (!rc && load) rc = load_done(s, txn);
+    if (!rc && load) rc = load_metadata(s, txn);
     if (!rc) return mdb_txn_commit(txn); /* makes the handles permanent */
     mdb_txn_abort(txn);
     return rc;
@@ -496,10 +497,10 @@ static int open_existing(struct storage *s, struct buf *err_text)
     int err = lmdb_check(in(s, "data.mdb", name), &why);
     if (err == ERR_CORRUPT) return damaged(err_text, s->path, why);
     if (err) return os_error(err_text, s->path, "cannot read data.mdb");
-    int rc = open_env(s->path, s->map_bytes, s->read_only ? MDB_RDONLY | MDB_NOLOCK : 0, &s->env);
+    int rc = open_env(s->path, s->map_bytes, MDB_RDONLY | MDB_NOLOCK, &s->env);
     if (rc == MDB_VERSION_MISMATCH)
         return text(err_text, ERR_FOREIGN, s->path, "its LMDB format is of another version");
-    if (!rc) rc = open_tables(s);
+    if (!rc) rc = open_tables(s, true);
     if (rc == MDB_NOTFOUND || rc == MDB_INCOMPATIBLE)
         return text(err_text, ERR_FOREIGN, s->path,
                     "it contains an LMDB file of another program or version; use an empty or a new folder");
@@ -531,28 +532,33 @@ static int read_journal(struct storage *s, struct buf *err_text)
 }
 
 /* Replaces the journal of an earlier version, which LMDB has completely. */
-static int renew_journal(struct storage *s, struct buf *err_text)
+static int renew_journal(struct storage *s)
 {
     char name[PATH_BYTES + 32];
-    journal_close(s->journal);
-    s->journal = NULL;
     remove_new(s);
     if (mkdir(in(s, "new", name), MODE_DIR) < 0 || journal_create(in(s, "new/journal", name)) < 0 ||
         move(s, "new/journal", "journal") < 0)
-        return os_error(err_text, s->path, "cannot create the journal");
+        return failed(s, "cannot create the journal", errno);
     remove_new(s);
-    return read_journal(s, err_text);
+    journal_close(s->journal);
+    s->journal = NULL;
+    return read_journal(s, NULL) ? failed(s, "cannot read the journal", EIO) : 0;
 }
 
-/* Opens the journal and moves its batches into LMDB, unless read-only. */
-static int open_journal(struct storage *s, struct buf *err_text)
+/* Reopens LMDB for writing and moves the journal's batches into it. This waits for the first write, so that a start
+ * that is rejected, here or by any check above this module, leaves the files as they were. */
+static int begin_writing(struct storage *s)
 {
-    int err = read_journal(s, err_text);
-    if (err || s->read_only) return err;
-    err = checkpoint(s, NULL);
-    if (err == ERR_CORRUPT) return damaged(err_text, s->path, s->error);
-    if (err) return text(err_text, err, s->path, s->error);
-    return journal_is_old(s->journal) ? renew_journal(s, err_text) : 0;
+    mdb_env_close(s->env);
+    s->env = NULL;
+    int rc = open_env(s->path, s->map_bytes, 0, &s->env);
+    if (!rc) rc = open_tables(s, false);
+    if (rc) return failed(s, "cannot open for writing", rc);
+
+    int err = checkpoint(s, NULL);
+    if (!err && journal_is_old(s->journal)) err = renew_journal(s);
+    s->writing = !err;
+    return err;
 }
 
 static int open_folder_to_read(struct storage *s, struct buf *err_text)
@@ -563,7 +569,7 @@ static int open_folder_to_read(struct storage *s, struct buf *err_text)
     if (!err && look(s->path) == FOLDER_EMPTY) err = text(err_text, ERR_NOT_FOUND, s->path, "it holds no log");
     if (!err) err = take_lock(s, err_text);
     if (!err) err = open_existing(s, err_text);
-    return err ? err : open_journal(s, err_text);
+    return err ? err : read_journal(s, err_text);
 }
 
 static int open_folder(struct storage *s, struct buf *err_text)
@@ -573,7 +579,7 @@ static int open_folder(struct storage *s, struct buf *err_text)
     if (!err) err = take_lock(s, err_text);
     if (!err && look(s->path) == FOLDER_EMPTY) err = create(s, err_text);
     if (!err) err = open_existing(s, err_text);
-    return err ? err : open_journal(s, err_text);
+    return err ? err : read_journal(s, err_text);
 }
 
 static int open_as(const char *path, uint64_t map_bytes, bool read_only, struct storage **ret, struct buf *err_text)
@@ -605,7 +611,7 @@ int storage_open_read_only(const char *path, struct storage **ret, struct buf *e
 void storage_close(struct storage *s)
 {
     if (!s) return;
-    if (s->journal && !s->read_only) (void)checkpoint(s, NULL); /* the next start is faster */
+    if (s->writing) (void)checkpoint(s, NULL); /* the next start is faster */
     journal_close(s->journal);
     if (s->env) mdb_env_close(s->env);
     recent_release(&s->young);
@@ -825,7 +831,7 @@ static int append(struct storage *s, const struct storage_batch *b)
 int storage_write(struct storage *s, const struct storage_batch *b)
 {
     assert(!s->read_only);
-    int err = end_move(s, false);
+    int err = s->writing ? end_move(s, false) : begin_writing(s);
     if (err) return err;
     if (batch_size(b) > JOURNAL_RECORD_MAX) return checkpoint(s, b);
     err = append(s, b);

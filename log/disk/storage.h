@@ -37,7 +37,8 @@ struct storage_metadata {
 };
 
 /* Opens the folder, and creates it, but not its parents, if it is missing. map_bytes 0: the default. ERR_BUSY: another
- * process has it open. ERR_FOREIGN, ERR_CORRUPT, ERR_NOSPACE, ERR_IO. err_text gets a sentence on what to do. */
+ * process has it open. ERR_FOREIGN, ERR_CORRUPT, ERR_NOSPACE, ERR_IO. err_text gets a sentence on what to do.
+ * An existing log stays unchanged until the first storage_write(), even if it is closed. */
 int storage_open(const char *path, uint64_t map_bytes, struct storage **ret, struct buf *err_text);
 /* Opens a folder that no scheduler has open, without changing anything in it; it may be on a read-only file system. Do
  * not call storage_write(). ERR_NOT_FOUND: there is no log; otherwise as above. */

@@ -267,7 +267,10 @@ static void the_writer_leaves_a_complete_log(void **state)
     assert_int_equal(append(l, "one", NULL), 0);
     close_log(l);
     assert_true(is_complete());
+    close_log(open_alone()); /* writes nothing */
+    assert_true(is_complete());
     l = open_alone();
+    log_see_replicas(l, &(uint64_t){ 2 }, 1);
     close_log(l);
     assert_false(is_complete());
 }

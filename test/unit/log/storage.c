@@ -406,7 +406,9 @@ static void a_full_map_says_so_and_loses_nothing(void **state)
     assert_non_null(strstr(storage_error(s), "1048576 bytes"));
     assert_in_range(p, 18, 42); /* what fits half of the journal was still taken */
     storage_close(s);
-    assert_int_equal(storage_open(folder, 1 << 20, &s, NULL), ERR_NOSPACE);
+    assert_int_equal(storage_open(folder, 1 << 20, &s, NULL), 0);
+    assert_int_equal(storage_write(s, &(struct storage_batch){ 0 }), ERR_NOSPACE);
+    storage_close(s);
     assert_reopens_as(folder, &m);
 }
 
