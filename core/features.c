@@ -4,6 +4,7 @@
 #include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
+#include "core/sched/kills.h"
 #include "core/sched/sched_impl.h"
 #include "core/sla/sla.h"
 #include "core/update/update.h"
@@ -14,6 +15,7 @@ const struct sched_feature *const sched_features[] = {
     &preemption_feature,
     &black_holes_feature,
     &task_timers_feature,
+    &kills_feature,
     &brake_feature,
     &history_feature,
     &reconcile_feature,

@@ -173,7 +173,10 @@
 /* Tasks that a step asks about, or stops, to drain hosts; and hosts that one slice of a maintenance command changes. */
 #define LIMIT_STEP_DRAINS 100
 #define LIMIT_STEP_HOSTS 50
-/* A step that drains hosts ends once the SLA checks have looked at this many tasks. */
+/* Terminal or unknown tasks whose kills are retried, and the retries of each. Reconciliation finds the rest. */
+#define LIMIT_STRAYS 100000
+#define LIMIT_STRAY_RETRIES 20
+/* A step that drains hosts or updates jobs ends once the SLA checks have looked at this many tasks. */
 #define LIMIT_STEP_SLA_LOOKS 5000
 /* The URL and the status key of the coordinator that slaDrainHosts names, since they are stored for each host. */
 #define LIMIT_COORDINATOR_BYTES 4096u

@@ -113,7 +113,7 @@ static bool collect_tasks(struct sched *s, struct kill *k)
     drop_tasks(k);
     k->tasks = xmalloc(l.n * sizeof(struct task *));
     for (uint32_t i = 0; i < l.n; i++)
-        if (l.v[i]->status != API_SCHEDULE_STATUS_KILLING) k->tasks[k->n++] = task_ref(l.v[i]);
+        if (!task_is_leaving(l.v[i])) k->tasks[k->n++] = task_ref(l.v[i]);
     k->killed_before = k->killed;
     return k->n;
 }
@@ -182,7 +182,7 @@ static bool is_dry_kill(struct command *c, const struct api_kill_tasks_args *arg
     if (!c->ev->command.options.dry_run) return false;
     struct task_list l = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
     uint32_t n = 0;
-    for (uint32_t i = 0; i < l.n; i++) n += l.v[i]->status != API_SCHEDULE_STATUS_KILLING;
+    for (uint32_t i = 0; i < l.n; i++) n += !task_is_leaving(l.v[i]);
     return command_is_dry(c, "kill %s.", command_count(c, n, "task"));
 }
 
@@ -219,11 +219,12 @@ static enum slice restart_slice(struct sched *s, struct long_command *l)
         const struct task *t = store_task(s->store, r->ids[r->at]);
         if (!t) continue; /* it has been deleted meanwhile */
         if (long_command_slice_full(s, task_bytes(t))) return SLICE_MORE;
-        task_change(s, t->id,
-                    &(struct task_order){ .to = API_SCHEDULE_STATUS_RESTARTING,
-                                          .only_from = -1,
-                                          .message = r->message,
-                                          .cause = "restart-shards" });
+        /* A throttled task has no process to stop: the restart ends its penalty. */
+        bool throttled = t->status == API_SCHEDULE_STATUS_THROTTLED;
+        enum api_schedule_status to = throttled ? API_SCHEDULE_STATUS_PENDING : API_SCHEDULE_STATUS_RESTARTING;
+        task_change(
+            s, t->id,
+            &(struct task_order){ .to = to, .only_from = -1, .message = r->message, .cause = "restart-shards" });
     }
     return SLICE_LAST;
 }

@@ -5,7 +5,7 @@
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
-#include "core/sched/tasks.h"
+#include "core/sched/stop_cause.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -245,7 +245,8 @@ static bool has_failed_at_once(const struct sched *s, const struct task_changed 
 {
     static const uint32_t active = ST(ASSIGNED) | ST(STARTING) | ST(RUNNING), bad = ST(FAILED) | ST(LOST);
     if (c->deleted || c->from < 0 || !status_in((enum api_schedule_status)c->from, active)) return false;
-    if (!status_in(c->task->status, bad) || !c->task->slave_id.p || task_never_arrived(c->task)) return false;
+    if (!status_in(c->task->status, bad) || !c->task->slave_id.p || task_stop_cause(c->task) != STOP_OWN_FAILURE)
+        return false;
     return task_last_event_ms(c->task) - assigned_ms(c->task) <= s->config.black_hole_task_age;
 }
 

@@ -1,6 +1,7 @@
 /* A task that dies soon after it was started is "flapping": its successors have to wait, each one longer than the last.
  */
 #include "core/sched/sched_impl.h"
+#include "core/sched/stop_cause.h"
 
 #include <math.h>
 
@@ -11,22 +12,21 @@ int64_t truncated_backoff(struct sched *s, int64_t last, int64_t initial, int64_
     return next < max ? next : max;
 }
 
-/* Whether t ended soon after its latest event in an active state. A task that was interrupted from outside has not
- * flapped. */
+/* Whether t failed by itself soon after it got as far as it did. A partition, the return from one and a change of
+ * health do not make a task young again. */
 static bool flapped(const struct sched *s, const struct task *t)
 {
-    const struct task_event *last = task_last_event(t);
-    if (!last || !status_in(last->status, TASKS_TERMINAL)) return false;
-    int64_t active_ms = 0;
-    bool was_active = false;
+    if (task_stop_cause(t) != STOP_OWN_FAILURE) return false;
+
+    uint32_t seen = 0;
+    int64_t active_ms = INT64_MIN;
     for (uint32_t i = 0; i < t->n_events; i++) {
         const struct task_event *e = &t->events[i];
-        if (status_in(e->status, TASKS_INTERRUPTED)) return false;
-        if (!status_in(e->status, TASKS_ACTIVE)) continue;
-        if (!was_active || e->timestamp_ms > active_ms) active_ms = e->timestamp_ms;
-        was_active = true;
+        if (!status_in(e->status, TASKS_ACTIVE & ~ST(PARTITIONED) & ~seen)) continue;
+        seen |= STATUS_BIT(e->status);
+        if (e->timestamp_ms > active_ms) active_ms = e->timestamp_ms;
     }
-    return was_active && last->timestamp_ms - active_ms < s->config.flapping_task_threshold;
+    return seen && task_last_event_ms(t) - active_ms < s->config.flapping_task_threshold;
 }
 
 /* Walks through the ancestors of t, without t itself, back to the first one that lived long enough. */

@@ -21,6 +21,8 @@ struct reconcile {
     struct store_walk walk; /* of the explicit run */
     uint32_t states;        /* that it asks about */
     uint32_t batch_size;
+    int64_t began_ms; /* of the explicit run, on the monotonic clock */
+    bool is_current;
 };
 
 enum { MINUTE_MS = 60000, SECOND_MS = 1000 };
@@ -61,7 +63,10 @@ static void send_batch(struct sched *s, struct sched_timer *t)
         e->reconcile.tasks = batch;
         e->reconcile.n = l.n;
     }
-    if (store_walk_is_over(&r->walk)) return;
+    if (store_walk_is_over(&r->walk)) {
+        r->is_current |= r->states == TASKS_SLAVE_ASSIGNED && r->began_ms >= s->connected_ms;
+        return;
+    }
     /* After a stretch without such tasks the next step goes on: a timer of 0 ms would run again in this one. */
     int64_t pause = l.n ? batch_pause(s) : 1;
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, pause, send_batch);
@@ -71,6 +76,7 @@ static void begin_explicit(struct sched *s, struct sched_timer *t)
 {
     stat_add(s->count.explicit_runs, 1);
     s->reconcile->states = TASKS_SLAVE_ASSIGNED;
+    s->reconcile->began_ms = s->mono_ms;
     store_walk_begin(s->store, &s->reconcile->walk);
     logline(LOG_INFO, "reconcile", "kind=explicit tasks=%llu", (unsigned long long)store_task_count(s->store));
     send_batch(s, t);
@@ -103,6 +109,11 @@ void reconcile_implicit(struct sched *s)
     sched_timer_set(s, &s->reconcile->implicit_now, TIMER_NEEDS_FRAMEWORK, 0, begin_implicit);
 }
 
+bool reconcile_is_current(const struct sched *s)
+{
+    return s->reconcile->is_current;
+}
+
 static void on_explicit(struct sched *s, struct sched_timer *t)
 {
     if (sched_timer_is_set(&s->reconcile->explicit_batch)) { /* the last run is still in progress */
@@ -132,6 +143,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 {
     const struct sched_config *c = &s->config;
     if (ev->type != EV_REGISTERED) return;
+    s->reconcile->is_current = !store_busy_agents(s->store);
     int64_t first = whole(c->reconciliation_initial_delay, MINUTE_MS);
     int64_t spread = whole(c->reconciliation_schedule_spread, MINUTE_MS);
     /* Each later registration starts the delay again: a new master may not know our tasks, and does not say so. Before

@@ -213,11 +213,13 @@ static void on_registered(struct sched *s, const struct sched_event *ev)
         stat_add(s->count.reregisters, 1);
     stat_set(s->count.registered, 1);
     logline(LOG_INFO, "registered", "framework=%.*s first=%s", STR_ARG(id), ev->registered.first ? "true" : "false");
-    s->registered = true;
+    s->registered = s->connected = true;
+    s->connected_ms = s->mono_ms;
 }
 
 static void on_disconnected(struct sched *s)
 {
+    s->connected = false;
     stat_add(s->count.disconnects, 1);
     stat_set(s->count.registered, 0);
     struct str id = store_framework_id(s->store);

@@ -117,6 +117,8 @@ struct sched {
     bool leading;             /* EV_LEADING has come */
     int64_t leading_ms;       /* when, on the monotonic clock */
     bool registered;          /* EV_REGISTERED has come at least once since */
+    bool connected;           /* no EV_DISCONNECTED has come after the latest EV_REGISTERED */
+    int64_t connected_ms;     /* of the latest EV_REGISTERED, on the monotonic clock */
     int64_t mono_ms, wall_ms; /* of the step in progress */
     struct step step;
     struct long_command *long_commands; /* those in progress: core/sched/long_command.h */
@@ -131,6 +133,7 @@ struct sched {
 
     /* The state of each feature; only the feature knows what is inside. */
     struct task_timer *task_timers; /* those that are set */
+    struct stray *strays;
     struct placement *placement;
     struct reconcile *reconcile;
     struct history *history;
@@ -152,6 +155,12 @@ int64_t truncated_backoff(struct sched *s, int64_t last, int64_t initial, int64_
  * at least as long as this process leads. */
 int64_t task_age_ms(const struct sched *s, const struct task *t);
 
+/* Since when status updates have been arriving without interruption, on the monotonic clock; now, if they are not. */
+static inline int64_t sched_connected_since(const struct sched *s)
+{
+    return s->connected ? s->connected_ms : s->mono_ms;
+}
+
 /* sched_changes.c */
 void task_changed(struct sched *s, const struct task *t, int from, bool deleted);
 /* Stores a host's attributes and mode, unless they are stored like that already. */
@@ -170,6 +179,8 @@ uint32_t status_updates(struct sched *s, const struct status_update *v, uint32_t
 /* Both begin as soon as the framework has registered. An explicit run takes the place of one that is in progress. */
 void reconcile_explicit(struct sched *s, uint32_t batch_size);
 void reconcile_implicit(struct sched *s);
+/* Whether Mesos has been asked about every task that was on an agent at the latest registration. */
+bool reconcile_is_current(const struct sched *s);
 
 /* task_stats.c */
 void sched_counters_init(struct sched *s);

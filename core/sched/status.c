@@ -5,8 +5,11 @@
 #include "core/base/stats.h"
 #include "core/base/text.h"
 #include "core/sched/brake.h"
+#include "core/sched/kills.h"
+#include "core/sched/stop_cause.h"
 #include "core/sched/tasks.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/task_messages.h"
 
 /* mesos.TaskState */
 enum {
@@ -86,6 +89,19 @@ static bool has_run(const struct task *t)
     return false;
 }
 
+/* The reason of a status update is not stored, so task_stop_cause() must find it in the state and the message. */
+static void record_stop_cause(struct sched *s, const struct status_update *u, struct task_order *o)
+{
+    enum stop_cause cause = status_stop_cause(u);
+    if (cause == STOP_NONE && u->state == MESOS_ERROR) cause = STOP_OWN_FAILURE;
+
+    if (o->to == API_SCHEDULE_STATUS_FAILED && cause == STOP_PLATFORM) o->to = API_SCHEDULE_STATUS_LOST;
+    if (o->to == API_SCHEDULE_STATUS_LOST && cause == STOP_OWN_FAILURE) {
+        struct str detail = o->message.n ? o->message : u->reason_name.n ? u->reason_name : STR("TASK_ERROR");
+        o->message = arena_strf(&s->step.scratch, MESSAGE_OWN_FAILURE "%.*s", STR_ARG(detail));
+    }
+}
+
 /* Mesos reports a command as running before its first health check, and one that it killed for failed checks as killed,
  * as if somebody had asked for that. */
 static struct task_order order_of(struct sched *s, const struct status_update *u)
@@ -99,11 +115,13 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     if (!t) return o;
     if (u->state == MESOS_RUNNING && u->health != HEALTH_GOOD && !has_run(t) && has_health_check(s, t))
         o.to = API_SCHEDULE_STATUS_STARTING;
-    if (u->state == MESOS_KILLED && u->health == HEALTH_BAD &&
+    if (u->state == MESOS_KILLED && u->health == HEALTH_BAD && status_stop_cause(u) != STOP_PLATFORM &&
         status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))) {
         o.to = API_SCHEDULE_STATUS_FAILED;
         o.message = STR("Killed because its health checks failed.");
     }
+    if (status_in(o.to, ST(FAILED) | ST(LOST))) record_stop_cause(s, u, &o);
+    if (is_health_event(o.to, o.message)) o.message = (struct str){ 0 }; /* reserved for task_set_health() */
     return o;
 }
 
@@ -146,6 +164,18 @@ static void apply_update(struct sched *s, const struct status_update *u)
     enum task_result r = task_change(s, u->task_id, &order);
     if (u->reason_name.p)
         stat_add(stats_intf(s->stats, "status_update_%.*s_%s", STR_ARG(u->reason_name), task_result_name(r)), 1);
+    if (u->state == MESOS_RUNNING && u->health != HEALTH_UNKNOWN)
+        task_set_health(s, u->task_id, u->health == HEALTH_GOOD);
+
+    const struct task *t = store_task(s->store, u->task_id);
+    bool is_over = !t || status_in(t->status, TASKS_TERMINAL);
+    if (is_over && status_in(order.to, ST(STARTING) | ST(RUNNING)))
+        kill_pursue_stray(s, u->task_id, u->agent_id);
+    else if (is_over)
+        kill_forget_stray(s, u->task_id);
+
+    /* The update inserts the replacement when it hears of this, which must count towards the size of the step. */
+    if (t && is_over && task_killing_update(t).p) changes_announce(s);
 }
 
 /* Whether the update takes a task away that runs, on the word of the master alone, or kills one that we do not know.

@@ -41,9 +41,9 @@ static const uint16_t table[TASK_STATES][TASK_STATES] = {
                        TO(KILLED) = SR, TO(LOST) = SR, TO(PARTITIONED) = S_, MAY_BE_ENDED(SK) },
     TO(RUNNING)    = { TO(FINISHED) = SR_SERV, TO(FAILED) = FSR_LIM,
                        TO(KILLED) = SR, TO(LOST) = SR, TO(PARTITIONED) = S_, MAY_BE_ENDED(SK) },
-    /* Aurora does not replace a service that has FINISHED meanwhile. */
+    /* Aurora does not replace a service that has FINISHED meanwhile, and ignores that a task was KILLED. */
     TO(PARTITIONED) = { TO(ASSIGNED) = S_, TO(STARTING) = S_, TO(RUNNING) = S_, TO(FINISHED) = SR_SERV,
-                       TO(FAILED) = FSR_LIM, TO(LOST) = SR_NK_K, MAY_BE_ENDED(SL) },
+                       TO(FAILED) = FSR_LIM, TO(KILLED) = SR, TO(LOST) = SR_NK_K, MAY_BE_ENDED(SL) },
     TO(RESTARTING) = { ON_ITS_WAY_OUT },
     TO(DRAINING)   = { ON_ITS_WAY_OUT },
     TO(PREEMPTING) = { ON_ITS_WAY_OUT },

@@ -127,10 +127,12 @@ static void remove_job_stats(struct sched *s, const struct task *t)
     stats_remove(s->stats, end_stat_name(s, t, API_SCHEDULE_STATUS_FAILED));
 }
 
-/* Measures the time since the task was PENDING. One that was only out of reach is not new. */
+/* Measures the time since the task was PENDING. One that was only out of reach or unhealthy is not new. */
 static void time_start(struct sched *s, const struct task *t, int from)
 {
-    if (t->status != API_SCHEDULE_STATUS_RUNNING || from == API_SCHEDULE_STATUS_PARTITIONED) return;
+    if (t->status != API_SCHEDULE_STATUS_RUNNING ||
+        status_in((enum api_schedule_status)from, ST(PARTITIONED) | ST(RUNNING)))
+        return;
     for (uint32_t i = t->n_events; i > 0; i--) {
         if (t->events[i - 1].status != API_SCHEDULE_STATUS_PENDING) continue;
         stat_histogram_add(s->count.start_time, (task_last_event_ms(t) - t->events[i - 1].timestamp_ms) * 1000000);

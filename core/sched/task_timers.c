@@ -2,9 +2,9 @@
  * policy, and throttled tasks become pending. Each change to such a state starts a timer, which does nothing if the
  * task has changed again by the time it fires. */
 #include "core/base/limits.h"
-#include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/sched/brake.h"
+#include "core/sched/kills.h"
 #include "core/sched/tasks.h"
 
 #include <assert.h>
@@ -19,7 +19,8 @@ struct task_timer {
     struct sched_timer timer;
     enum api_schedule_status status; /* of the task when the timer was set */
     int64_t event_ms;   /* timestamp of the event that set it; tells it from an older one of the same status */
-    int64_t backoff_ms; /* kill retries */
+    int64_t backoff_ms; /* kill retries; 0 during the shutdown delay */
+    int64_t began_ms;   /* timeouts: when the state began or the first kill was due, on the monotonic clock */
     struct task_timer *prev, *next;
     struct str id;
     char bytes[];
@@ -77,16 +78,31 @@ static enum task_result move_on(struct sched *s, const struct task_timer *tt, en
 
 /* ---------------- what each timer does ---------------- */
 
+/* A task that is given up is replaced, so one that may still be shutting down must not be: it gets its grace period on
+ * top of the timeout, and both count only while kills can reach Mesos. */
+static int64_t stop_time_left_ms(struct sched *s, const struct task_timer *tt, const struct task *task)
+{
+    int64_t connected_ms = sched_connected_since(s), from = connected_ms > tt->began_ms ? connected_ms : tt->began_ms;
+    return from + kill_grace_ms(s, task) + s->config.transient_task_state_timeout - s->mono_ms;
+}
+
 static void on_timeout(struct sched *s, struct sched_timer *t)
 {
     struct task_timer *tt = timer_of(t);
-    if (unchanged(s, tt) &&
-        move_on(s, tt, API_SCHEDULE_STATUS_LOST, STR("Task timed out"), "timeout") == TASK_RESULT_SUCCESS)
+    const struct task *task = unchanged(s, tt);
+    int64_t left_ms = task && status_in(task->status, TASKS_STOPPING) ? stop_time_left_ms(s, tt, task) : 0;
+    if (left_ms > 0) {
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, left_ms, on_timeout);
+        return;
+    }
+
+    if (task) kill_pursue_stray(s, task->id, task->slave_id);
+    if (task && move_on(s, tt, API_SCHEDULE_STATUS_LOST, STR("Task timed out"), "timeout") == TASK_RESULT_SUCCESS)
         stat_add(s->count.timed_out_tasks, 1);
     timer_free(s, tt);
 }
 
-static void on_kill_retry(struct sched *s, struct sched_timer *t)
+static void on_kill_due(struct sched *s, struct sched_timer *t)
 {
     struct task_timer *tt = timer_of(t);
     const struct task *task = unchanged(s, tt);
@@ -94,15 +110,14 @@ static void on_kill_retry(struct sched *s, struct sched_timer *t)
         timer_free(s, tt);
         return;
     }
-    struct arena *a = &s->step.update->arena;
-    struct effect *e = step_effect(&s->step, EFFECT_KILL);
-    e->kill.task_id = arena_str(a, task->id);
-    e->kill.agent_id = arena_str(a, task->slave_id);
-    stat_add(s->count.kill_retries, 1);
-    logline(LOG_INFO, "kill-retry", "task=%.*s", STR_ARG(task->id));
-    tt->backoff_ms = truncated_backoff(s, tt->backoff_ms, s->config.initial_task_kill_retry_interval,
-                                       s->config.transient_task_state_timeout);
-    sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, tt->backoff_ms, on_kill_retry);
+
+    /* The shutdown delay runs on the wall clock, which may lag behind the timer. */
+    int64_t next_ms = kill_delay_left_ms(s, task);
+    if (!next_ms) {
+        (tt->backoff_ms ? kill_retry : kill_send)(s, task->id, task->slave_id);
+        next_ms = tt->backoff_ms = kill_backoff(s, tt->backoff_ms);
+    }
+    sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, next_ms, on_kill_due);
 }
 
 static void on_partition_end(struct sched *s, struct sched_timer *t)
@@ -126,11 +141,17 @@ static void on_throttle_end(struct sched *s, struct sched_timer *t)
 
 /* ---------------- when they start ---------------- */
 
-static void start_kill_retry(struct sched *s, const struct task *t)
+/* Without a shutdown delay the first kill has left with the change of state. */
+static void start_transient(struct sched *s, const struct task *t)
 {
-    int64_t delay =
-        truncated_backoff(s, 0, s->config.initial_task_kill_retry_interval, s->config.transient_task_state_timeout);
-    timer_start(s, t, TIMER_NEEDS_FRAMEWORK, delay, on_kill_retry)->backoff_ms = delay;
+    bool stopping = status_in(t->status, TASKS_STOPPING);
+    int64_t delay_ms = stopping ? kill_delay_left_ms(s, t) : 0;
+    int64_t timeout_ms = delay_ms + s->config.transient_task_state_timeout;
+    timer_start(s, t, TIMER_NEEDS_FRAMEWORK, timeout_ms, on_timeout)->began_ms = s->mono_ms + delay_ms;
+    if (!stopping) return;
+
+    int64_t backoff_ms = delay_ms ? 0 : kill_backoff(s, 0);
+    timer_start(s, t, TIMER_NEEDS_FRAMEWORK, delay_ms + backoff_ms, on_kill_due)->backoff_ms = backoff_ms;
 }
 
 /* For how long a replayed task has been in its state, by the clock of the leader that wrote the event. That clock may
@@ -166,9 +187,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     const struct task *t = c->task;
     /* The same event may have changed the task again. */
     if (c->deleted || !status_in(t->status, TASKS_TIMED) || store_task(s->store, t->id) != t) return;
-    if (status_in(t->status, TASKS_TRANSIENT))
-        timer_start(s, t, TIMER_NEEDS_FRAMEWORK, s->config.transient_task_state_timeout, on_timeout);
-    if (t->status == API_SCHEDULE_STATUS_KILLING) start_kill_retry(s, t);
+    if (status_in(t->status, TASKS_TRANSIENT)) start_transient(s, t);
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) start_partition(s, c);
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) start_throttle(s, c);
 }

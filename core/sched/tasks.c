@@ -5,6 +5,9 @@
 #include "core/base/stats.h"
 #include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/sched/kills.h"
+#include "core/sched/stop_cause.h"
+#include "core/thrift/task_messages.h"
 
 #include <assert.h>
 
@@ -169,7 +172,7 @@ void task_prepare(struct sched *s, const struct config *config, int32_t instance
 /* Creates the successor of t. It has to wait if its ancestors died too quickly. */
 static void reschedule(struct sched *s, const struct task *t)
 {
-    int64_t penalty = flapping_penalty(s, t);
+    int64_t penalty = task_stop_cause(t) == STOP_OWN_FAILURE ? flapping_penalty(s, t) : 0;
     struct api_scheduled_task *d = draft_new(s, t->config, t->instance_id);
     d->ancestor_id = t->id;
     d->failure_count = t->failure_count;
@@ -179,14 +182,6 @@ static void reschedule(struct sched *s, const struct task *t)
               "reschedule");
     else
         enter(s, d, API_SCHEDULE_STATUS_PENDING, STR("Rescheduled"), "reschedule");
-}
-
-static void kill_effect(struct sched *s, struct str task_id, struct str agent_id)
-{
-    struct arena *a = &s->step.update->arena;
-    struct effect *e = step_effect(&s->step, EFFECT_KILL);
-    e->kill.task_id = arena_str(a, task_id);
-    e->kill.agent_id = arena_str(a, agent_id);
 }
 
 static void delete_row(struct sched *s, const struct task *t)
@@ -220,7 +215,7 @@ static void carry_out(struct sched *s, const struct task *t, struct str id, cons
                                           .only_from = -1,
                                           .message = STR("Action performed on partitioned task, marking as LOST."),
                                           .cause = "partitioned" });
-    if (actions & TASK_KILL) kill_effect(s, id, t && t->slave_id.p ? t->slave_id : o->agent_id);
+    if (actions & TASK_KILL) kill_send(s, id, t && t->slave_id.p ? t->slave_id : o->agent_id);
     if (actions & TASK_DELETE) delete_row(s, t);
 }
 
@@ -243,6 +238,11 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
     struct task_facts facts = facts_of(t);
     unsigned actions;
     enum task_change change = task_fsm(from, o->to, &facts, &actions);
+    /* An update replaces the task that it kills, even after an abort. A later kill by a user must prevent that. */
+    if (t && change == TASK_NOOP && from == API_SCHEDULE_STATUS_KILLING && !task_is_leaving(t)) {
+        change = TASK_CHANGED;
+        actions = TASK_SAVE;
+    }
     if (change == TASK_NOOP) return TASK_RESULT_NOOP;
 
     if (t) step_pin(&s->step, t); /* the store replaces it by the new version */
@@ -251,6 +251,33 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
     if (change != TASK_CHANGED) return refused(s, task_id, from_name, o, change);
     log_transition(t->id, from_name, o->to, o->cause, o->message);
     return TASK_RESULT_SUCCESS;
+}
+
+/* Health may change without end, so only the latest failure and the recovery from it are kept. Partitions that become
+ * neighbours are compacted as usual. */
+static void drop_health_events(struct api_scheduled_task *d)
+{
+    uint32_t n = d->n_task_events;
+    d->n_task_events = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct api_task_event e = d->task_events[i];
+        if (is_health_event(e.status, e.message)) continue;
+        if (e.status == API_SCHEDULE_STATUS_PARTITIONED) compact_partitions(d);
+        d->task_events[d->n_task_events++] = e;
+    }
+}
+
+void task_set_health(struct sched *s, struct str task_id, bool healthy)
+{
+    const struct task *t = store_task(s->store, task_id);
+    if (!t || t->status != API_SCHEDULE_STATUS_RUNNING || t->unhealthy != healthy) return;
+
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    if (!healthy) drop_health_events(d);
+    draft_move(s, d, t->status, healthy ? STR(MESSAGE_HEALTHY) : STR(MESSAGE_UNHEALTHY));
+    task_changed(s, save(s, d), (int)t->status, false);
+    logline(LOG_INFO, "task-health", "task=%.*s healthy=%s", STR_ARG(t->id), healthy ? "true" : "false");
 }
 
 const struct task *task_assign(struct sched *s, const struct task *t, struct str agent_id, struct str host,
@@ -313,18 +340,4 @@ const char *task_result_name(enum task_result r)
     }
     assert(!"no such result");
     return "";
-}
-
-/* The text that Mesos's master gives. */
-static const struct str unknown_task = STR("Reconciliation: Task is unknown");
-
-bool task_never_arrived(const struct task *t)
-{
-    static const struct str end = STR(OFFER_GONE);
-    const struct task_event *last = task_last_event(t);
-    if (!last || last->status != API_SCHEDULE_STATUS_LOST) return false;
-    struct str m = last->message;
-    if (m.n >= end.n && str_eq((struct str){ m.p + m.n - end.n, end.n }, end)) return true;
-    bool was_assigned = t->n_events > 1 && last[-1].status == API_SCHEDULE_STATUS_ASSIGNED;
-    return was_assigned && m.n >= unknown_task.n && memcmp(m.p, unknown_task.p, unknown_task.n) == 0;
 }

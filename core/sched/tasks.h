@@ -34,9 +34,8 @@ void task_prepare(struct sched *s, const struct config *config, int32_t instance
 /* Moves a task from PENDING to ASSIGNED. Returns the new version, which the update keeps. */
 const struct task *task_assign(struct sched *s, const struct task *t, struct str agent_id, struct str host,
                                const struct assigned_port *ports, uint32_t n_ports);
-/* Whether the task was lost before its agent had it: Mesos took the offer back, or a scheduler or a master died at that
- * moment. Neither the task nor its agent has failed. */
-bool task_never_arrived(const struct task *t);
+/* Stores the result of a health check, if the task is RUNNING and the result is new. */
+void task_set_health(struct sched *s, struct str task_id, bool healthy);
 /* Deletes tasks whatever their state. Ignores unknown ids. Returns the number of tasks deleted. */
 uint32_t tasks_delete(struct sched *s, const struct str *ids, uint32_t n, const char *cause);
 

@@ -70,11 +70,20 @@ static int64_t wait_until(const struct task *t, enum api_schedule_status status,
     int64_t pending_ms = -1;
     for (uint32_t i = 0; i < t->n_events; i++) {
         int64_t ms = t->events[i].timestamp_ms;
+        if (is_health_event(t->events[i].status, t->events[i].message)) continue;
         if (t->events[i].status == API_SCHEDULE_STATUS_PENDING) pending_ms = ms;
         if (t->events[i].status == status && ms >= w->from_ms && ms < w->to_ms && pending_ms >= 0)
             return ms > pending_ms ? ms - pending_ms : 0;
     }
     return -1;
+}
+
+/* As in Aurora, uptime does not depend on health checks. */
+static int64_t running_since_ms(const struct task *t)
+{
+    uint32_t n = t->n_events;
+    while (n && is_health_event(t->events[n - 1].status, t->events[n - 1].message)) n--;
+    return n ? t->events[n - 1].timestamp_ms : 0;
 }
 
 /* Upper limits of small, medium, large and xlarge, in thousandths of cpus and in MB. */
@@ -111,7 +120,7 @@ static void add_task(struct measure *m, const struct task *t)
         m->job->sizes[r] |= (uint8_t)(1u << size);
         add_waits(&m->totals->sizes[r][size], assigned, starting, running);
     }
-    if (t->status == API_SCHEDULE_STATUS_RUNNING) add_sample(&m->since, -task_last_event_ms(t));
+    if (t->status == API_SCHEDULE_STATUS_RUNNING) add_sample(&m->since, -running_since_ms(t));
 }
 
 /* ---------------- instances ---------------- */

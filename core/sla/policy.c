@@ -2,6 +2,7 @@
 #include "core/sla/sla_impl.h"
 
 #include "core/base/limits.h"
+#include "core/sched/availability.h"
 
 #include <assert.h>
 
@@ -38,17 +39,6 @@ static int64_t least_percentage(const struct api_percentage_sla_policy *p, int64
     return least;
 }
 
-/* How many tasks of the job have been RUNNING for longer than this. */
-static uint32_t count_running(struct sched *s, const struct job *j, int64_t duration_ms, uint32_t least)
-{
-    bool future_counts = s->mono_ms - s->leading_ms > duration_ms; /* as in task_age_ms() */
-    uint32_t active = j->n_tasks - j->n_terminal;
-    uint32_t n = store_job_running_since(j, s->wall_ms - duration_ms, future_counts ? s->wall_ms : INT64_MAX, least);
-    bool has_future = task_last_event_ms(store_job_latest_task(j)) > s->wall_ms;
-    s->step.sla_looks += has_future ? active : active - n; /* at most */
-    return n;
-}
-
 /* Users may say anything. A negative duration counts every task that runs. */
 static int64_t duration_ms_of(const struct api_sla_policy *p)
 {
@@ -70,8 +60,6 @@ bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_s
     int64_t least = percentage ? least_percentage(percentage, active) : least_count(p->count_sla_policy, active);
     if (least <= 0) return true;
     int64_t duration_ms = duration_ms_of(p);
-    bool counts = t->status == API_SCHEDULE_STATUS_RUNNING && task_age_ms(s, t) > duration_ms;
-    int64_t needed = least + counts; /* with the task itself */
-    return needed <= j->n_in[API_SCHEDULE_STATUS_RUNNING] &&
-           count_running(s, j, duration_ms, (uint32_t)needed) >= needed;
+    bool counts = task_is_available(s, t) && task_age_ms(s, t) > duration_ms;
+    return job_has_available(s, j, least + counts, duration_ms);
 }

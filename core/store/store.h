@@ -71,6 +71,7 @@ struct task {
     struct str slave_host;           /* interned, like slave_id */
     const struct task_event *events; /* oldest first */
     uint32_t n_events;
+    bool unhealthy; /* the latest health event says so: core/thrift/task_messages.h */
     const struct assigned_port *ports;
     uint32_t n_ports;
     struct slot *slot; /* for the store only: its place, as long as this is the present version */
@@ -175,6 +176,8 @@ struct job {
     struct str text;                                    /* role/environment/name */
     uint32_t n_tasks, n_terminal;                       /* all tasks; those that have ended */
     uint32_t n_in[TASK_STATES];                         /* tasks by status */
+    uint32_t n_unhealthy;                               /* RUNNING tasks that fail their health check */
+    uint32_t n_leaving;                                 /* tasks for which task_is_leaving() holds */
     struct usage used[QUOTA_CLASSES];                   /* by tasks that have not ended */
     const struct api_job_configuration *cron;           /* the template; NULL: not a cron job */
     const struct api_job_update_details *active_update; /* NULL: none */
@@ -191,10 +194,8 @@ const struct task *store_job_latest_task(const struct job *j);
 int64_t store_job_created_ms(const struct job *j, int64_t max_ms);
 /* The task of an instance that has not ended. */
 const struct task *store_job_instance(const struct job *j, int32_t instance_id);
-/* How many tasks of the job are RUNNING and have been since before time_ms, or since a time after future_ms, which is
- * that of a wrong clock. Looks at the tasks that changed later than time_ms, but stops counting once there are fewer
- * than `least`. */
-uint32_t store_job_running_since(const struct job *j, int64_t time_ms, int64_t future_ms, uint32_t least);
+/* Walks through the job's active tasks, the most recently changed first. t is NULL, or the previous result. */
+const struct task *store_job_previous(const struct job *j, const struct task *t);
 /* Changes with what users have asked for: the instances with their configurations, the cron template, and the active
  * update; not when a task fails, moves or is replaced. Every scheduler computes the same one. 0: there is nothing. */
 uint64_t store_job_revision(const struct store *s, const struct api_job_key *key);

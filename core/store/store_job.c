@@ -6,13 +6,20 @@
 
 /* ---------------- sums ---------------- */
 
+static void count_status(struct job *j, const struct task *t, int sign)
+{
+    j->n_in[t->status] += (uint32_t)sign;
+    if (t->unhealthy && t->status == API_SCHEDULE_STATUS_RUNNING) j->n_unhealthy += (uint32_t)sign;
+    if (task_is_leaving(t)) j->n_leaving += (uint32_t)sign;
+}
+
 static void count_task(struct job_entry *j, const struct task *t, int sign)
 {
     struct role *r = &j->role->pub;
     r->n_jobs -= j->pub.n_tasks > 0;
     r->n_tasks += (uint32_t)sign;
     j->pub.n_tasks += (uint32_t)sign;
-    j->pub.n_in[t->status] += (uint32_t)sign;
+    count_status(&j->pub, t, sign);
     r->n_jobs += j->pub.n_tasks > 0;
     if (status_in(t->status, TASKS_TERMINAL)) {
         j->pub.n_terminal += (uint32_t)sign;
@@ -42,8 +49,8 @@ void job_move_task(struct slot *slot, const struct task *old)
     struct job_entry *j = slot->job;
     index_list_remove(&j->current, BY_JOB, slot);
     add_last(j, slot);
-    j->pub.n_in[old->status]--;
-    j->pub.n_in[slot->task->status]++;
+    count_status(&j->pub, old, -1);
+    count_status(&j->pub, slot->task, 1);
 }
 
 void job_add_task(struct job_entry *j, struct slot *slot)
@@ -210,13 +217,10 @@ const struct task *store_job_instance(const struct job *j, int32_t id)
     return slot ? slot->task : NULL;
 }
 
-uint32_t store_job_running_since(const struct job *j, int64_t time_ms, int64_t future_ms, uint32_t least)
+const struct task *store_job_previous(const struct job *j, const struct task *t)
 {
-    uint32_t n = j->n_in[API_SCHEDULE_STATUS_RUNNING];
-    const struct slot *slot = ((const struct job_entry *)j)->current.tail;
-    for (; slot && n >= least && task_last_event_ms(slot->task) >= time_ms; slot = slot->link[BY_JOB].prev)
-        n -= slot->task->status == API_SCHEDULE_STATUS_RUNNING && task_last_event_ms(slot->task) <= future_ms;
-    return n;
+    const struct slot *slot = t ? t->slot->link[BY_JOB].prev : ((const struct job_entry *)j)->current.tail;
+    return slot ? slot->task : NULL;
 }
 
 void store_each_job(const struct store *s, struct str role, bool (*fn)(const struct job *j, void *arg), void *arg)

@@ -1,6 +1,7 @@
 #include "core/store/task.h"
 
 #include "core/store/task_status.h"
+#include "core/thrift/task_messages.h"
 
 #include <assert.h>
 
@@ -22,6 +23,24 @@ const char *status_name(enum api_schedule_status s)
 {
     const char *name = tenum_name(&api_schedule_status_enum, (int32_t)s);
     return name ? name : "UNKNOWN";
+}
+
+bool is_health_event(enum api_schedule_status status, struct str message)
+{
+    return status == API_SCHEDULE_STATUS_RUNNING &&
+           (str_eq(message, STR(MESSAGE_UNHEALTHY)) || str_eq(message, STR(MESSAGE_HEALTHY)));
+}
+
+struct str task_killing_update(const struct task *t)
+{
+    struct str prefix = STR(MESSAGE_UPDATE_KILL);
+    for (uint32_t i = t->n_events; i > 0; i--) {
+        const struct task_event *e = &t->events[i - 1];
+        if (e->status != API_SCHEDULE_STATUS_KILLING) continue;
+        if (!task_event_begins(e, prefix)) break;
+        return (struct str){ e->message.p + prefix.n, e->message.n - prefix.n };
+    }
+    return (struct str){ 0 };
 }
 
 static size_t own_size(struct str s)
@@ -79,6 +98,8 @@ struct task *task_version_new(struct intern_pool *strings, struct config *config
         const struct api_task_event *e = &api->task_events[i];
         struct str scheduler = strings->last_scheduler = intern_again(strings, e->scheduler, strings->last_scheduler);
         events[i] = (struct task_event){ e->timestamp, e->status, put(&at, e->message), scheduler };
+        if (e->message.p && is_health_event(e->status, e->message))
+            t->unhealthy = str_eq(e->message, STR(MESSAGE_UNHEALTHY));
     }
     for (uint32_t i = 0; i < t->n_ports; i++)
         ports[i] = (struct assigned_port){ put(&at, a->assigned_ports_keys[i]), a->assigned_ports[i] };

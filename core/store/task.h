@@ -30,6 +30,19 @@ static inline const struct api_job_key *task_job(const struct task *t)
 {
     return t->config->api->job;
 }
+static inline bool task_event_begins(const struct task_event *e, struct str prefix)
+{
+    return e->message.n >= prefix.n && memcmp(e->message.p, prefix.p, prefix.n) == 0;
+}
+/* Whether an event reports the result of a health check, and not a new state. */
+bool is_health_event(enum api_schedule_status status, struct str message);
+/* The id of the job update that killed the task; unset if none did, or if a user has killed the task since. */
+struct str task_killing_update(const struct task *t);
+/* The task is being killed, and not by a job update: its instance no longer belongs to the job. */
+static inline bool task_is_leaving(const struct task *t)
+{
+    return t->status == API_SCHEDULE_STATUS_KILLING && !task_killing_update(t).p;
+}
 /* "PENDING"; never NULL. */
 const char *status_name(enum api_schedule_status s);
 

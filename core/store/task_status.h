@@ -20,8 +20,8 @@
 #define TASKS_STARTING ST(ASSIGNED)
 /* A task that stays in one of these states becomes LOST after a time-out. */
 #define TASKS_TRANSIENT (ST(ASSIGNED) | ST(PREEMPTING) | ST(RESTARTING) | ST(KILLING) | ST(DRAINING))
-/* A task that ended after one of these states was stopped on purpose: it does not count as flapping. */
-#define TASKS_INTERRUPTED (ST(RESTARTING) | ST(KILLING) | ST(DRAINING))
+/* The scheduler is killing the task. */
+#define TASKS_STOPPING (ST(RESTARTING) | ST(KILLING) | ST(DRAINING) | ST(PREEMPTING))
 
 static inline bool status_in(enum api_schedule_status s, uint32_t set)
 {

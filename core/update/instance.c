@@ -1,6 +1,6 @@
 #include "core/update/instance.h"
 
-#include "core/sched/tasks.h"
+#include "core/sched/stop_cause.h"
 #include "core/store/task.h"
 #include "core/thrift/thrift.h"
 
@@ -14,14 +14,6 @@ enum instance_verdict instance_judge(const struct instance_facts *f)
     return f->stable ? INSTANCE_DONE : INSTANCE_WATCH;
 }
 
-/* The scheduler has stopped the task: this says nothing about the task's configuration. */
-static bool was_stopped(const struct task *t)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (status_in(t->events[i].status, TASKS_INTERRUPTED | ST(PREEMPTING))) return true;
-    return false;
-}
-
 int64_t instance_failures(const struct store *s, const struct task *t, int64_t since_ms, int64_t most)
 {
     int64_t n = 0;
@@ -31,7 +23,7 @@ int64_t instance_failures(const struct store *s, const struct task *t, int64_t s
         /* Old tasks may have been pruned. Each task knows how often those before it have FAILED. */
         if (!ancestor) return n + t->failure_count;
         if (ancestor->config != config) break;
-        n += !was_stopped(ancestor) && !task_never_arrived(ancestor);
+        n += task_stop_cause(ancestor) == STOP_OWN_FAILURE;
         t = ancestor;
     }
     return n;

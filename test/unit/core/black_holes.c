@@ -265,7 +265,7 @@ static void expect(const struct cluster *c, const char *text)
 }
 
 /* One task of each job fails on a0; with a NULL message it has failed, else Mesos has lost it. */
-static void end_some(struct cluster *c, int from, int n, const char *message)
+static void end_some(struct cluster *c, int from, int n, const char *reason)
 {
     for (int i = from; i < from + n; i++) {
         char name[16], task[16];
@@ -276,8 +276,8 @@ static void end_some(struct cluster *c, int from, int n, const char *message)
         rig_run(&c->r, SECOND);
         if (rig_task(&c->r, task)->status != API_SCHEDULE_STATUS_ASSIGNED) return;
         rig_status_of(&c->r, &(struct status_update){ .task_id = rig_id(&c->r, task),
-                                                      .state = message ? RIG_LOST : RIG_FAILED,
-                                                      .message = str_c(message),
+                                                      .state = reason ? RIG_LOST : RIG_FAILED,
+                                                      .reason_name = str_c(reason),
                                                       .source = 1,
                                                       .reason = -1,
                                                       .timestamp_ms = -1 });
@@ -313,15 +313,19 @@ static void rests_become_longer(void **state)
     cluster_free(c);
 }
 
-static void a_lost_offer_is_no_failure(void **state)
+static void a_lost_offer_or_agent_is_no_failure(void **state)
 {
     (void)state;
     struct cluster *c = with_offers(20);
-    end_some(c, 0, 4, "Offer o " OFFER_GONE);
+    end_some(c, 0, 4, "REASON_INVALID_OFFERS");
     expect(c, "");
     cluster_free(c);
     c = with_offers(20);
-    end_some(c, 0, 3, "Failed to launch the container");
+    end_some(c, 0, 4, "REASON_SLAVE_REMOVED");
+    expect(c, "");
+    cluster_free(c);
+    c = with_offers(20);
+    end_some(c, 0, 3, "REASON_CONTAINER_LAUNCH_FAILED");
     expect(c, "a0 doubted, 3 jobs, 30 s; ");
     cluster_free(c);
 }
@@ -354,7 +358,7 @@ int main(void)
         cmocka_unit_test(in_a_small_cluster_none_rests),
         cmocka_unit_test(jobs_that_fail_everywhere_harm_no_agent),
         cmocka_unit_test(rests_become_longer),
-        cmocka_unit_test(a_lost_offer_is_no_failure),
+        cmocka_unit_test(a_lost_offer_or_agent_is_no_failure),
         cmocka_unit_test(a_doubted_agent_is_used_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

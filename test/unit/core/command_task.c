@@ -144,7 +144,8 @@ static void a_task_runs_once_it_is_healthy(void **state)
     /* A failure that is tolerated, and an answer to reconciliation that knows nothing of health. */
     report(r, RIG_RUNNING, HEALTH_BAD);
     report(r, RIG_RUNNING, HEALTH_UNKNOWN);
-    assert_string_equal(rig_events(r, "t0"), "PENDING ASSIGNED STARTING RUNNING");
+    assert_string_equal(rig_events(r, "t0"), "PENDING ASSIGNED STARTING RUNNING RUNNING");
+    assert_true(rig_task(r, "t0")->unhealthy);
 }
 
 static void a_task_killed_for_its_health_has_failed(void **state)

@@ -25,7 +25,10 @@ static void give_quota(struct rig *r)
 
 static int set_up(void **state)
 {
-    rig_set_up(state);
+    struct sched_config c;
+    rig_defaults(&c);
+    c.initial_task_kill_retry_interval = c.transient_task_state_timeout; /* each kill in the trace is a preemption */
+    rig_init(*state = xcalloc(1, sizeof(struct rig)), &c);
     give_quota(*state);
     return 0;
 }
@@ -164,6 +167,7 @@ static void an_agent_suits_again_after_its_maintenance(void **state)
     rig_defaults(&c);
     c.sla_aware_kill_non_prod = true;
     c.min_required_instances_for_sla_check = 1;
+    c.initial_task_kill_retry_interval = c.transient_task_state_timeout;
     struct rig r;
     rig_init(&r, &c);
     give_quota(&r);

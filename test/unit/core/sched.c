@@ -350,7 +350,7 @@ static void starting_may_take_for_ever(void **state)
     expect_tasks(r, "t0 STARTING");
 }
 
-static void kills_are_repeated_until_they_time_out(void **state)
+static void kills_are_retried_until_the_task_is_gone(void **state)
 {
     struct rig *r = *state;
     placed(r, 1, SERVICE);
@@ -366,6 +366,9 @@ static void kills_are_repeated_until_they_time_out(void **state)
     rig_run(r, 30 * SECOND);
     expect_tasks(r, "t0 LOST");
     rig_clear(r);
+    rig_run(r, 30 * SECOND);
+    rig_expect(r, "kill t0\n"); /* it may still be running */
+    rig_status(r, "t0", RIG_KILLED);
     rig_run(r, HOUR / 4);
     assert_null(strstr(buf_cstr(&r->trace), "kill"));
 }
@@ -640,6 +643,8 @@ static void timers_start_over_with_a_new_leader(void **state)
     rig_run(r, SECOND);
     expect_tasks(r, "t0 LOST; t1 RUNNING; t2 PENDING");
     rig_expect(r, "kill t0\n");
+    rig_status(r, "t0", RIG_LOST);
+    rig_clear(r);
     rig_run(r, MINUTE);
     rig_expect(r, "reconcile t1\n");
 }
@@ -863,7 +868,7 @@ int main(void)
         RIG_TEST(partition_while_killing_is_the_end),
         RIG_TEST(launch_without_answer_times_out),
         RIG_TEST(starting_may_take_for_ever),
-        RIG_TEST(kills_are_repeated_until_they_time_out),
+        RIG_TEST(kills_are_retried_until_the_task_is_gone),
         RIG_TEST(quick_deaths_are_penalized_from_the_second_on),
         RIG_TEST(slow_or_wanted_deaths_are_not_flapping),
         RIG_TEST(throttled_tasks_can_be_killed),

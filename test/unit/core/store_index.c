@@ -333,14 +333,11 @@ static void check(struct store *s)
         assert_memory_equal(j->n_in, all[i].job.n_in, sizeof(j->n_in));
         assert_memory_equal(j->used, all[i].job.used, sizeof(j->used));
         assert_ptr_equal(store_job_latest_task(j), all[i].latest);
-        assert_int_equal(store_job_running_since(j, present_ms - 300, INT64_MAX, 0), all[i].long_running);
-        assert_true(store_job_running_since(j, present_ms - 300, INT64_MAX, all[i].long_running) ==
-                    all[i].long_running);
-        assert_true(store_job_running_since(j, present_ms - 300, INT64_MAX, all[i].long_running + 1) <=
-                    all[i].long_running);
-        /* All tasks that changed later are taken as old. */
-        assert_int_equal(store_job_running_since(j, present_ms - 300, present_ms - 301, 0),
-                         j->n_in[API_SCHEDULE_STATUS_RUNNING]);
+        uint32_t long_running = j->n_in[API_SCHEDULE_STATUS_RUNNING];
+        const struct task *t = NULL;
+        while ((t = store_job_previous(j, t)) && task_last_event_ms(t) >= present_ms - 300)
+            long_running -= t->status == API_SCHEDULE_STATUS_RUNNING;
+        assert_int_equal(long_running, all[i].long_running);
         check_instances(j, all[i].has_instance);
         add_job_to_role(s, &roles[i % ROLES], j);
     }

@@ -1,5 +1,5 @@
 /* The transition table against the sheet's, which is written down here a second time in the sheet's own letters. One
- * difference is intended: PARTITIONED to FINISHED. */
+ * difference is intended: PARTITIONED to FINISHED or KILLED. */
 #include "core/sched/task_fsm.h"
 
 #include <setjmp.h>
@@ -28,7 +28,7 @@ static const struct {
     { "ASSIGNED", ".    -    S    S    SRs  FSRf SR     SRK  .    SK      SK    SK    SK      .     ." },
     { "STARTING", ".    .    -    S    SRs  FSRf SR     SR   S    SK      SK    SK    SK      .     ." },
     { "RUNNING", ".    .    .    -    SRs  FSRf SR     SR   S    SK      SK    SK    SK      .     ." },
-    { "PARTITIONED", ".    S    S    S    SRs  FSRf .      SRuK -    SL      SL    SL    SL      .     ." },
+    { "PARTITIONED", ".    S    S    S    SRs  FSRf SR     SRuK -    SL      SL    SL    SL      .     ." },
     { "RESTARTING", ".    (K)  (K)  (K)  SR   SR   SR     SRK  SL   S       -     .     .       .     ." },
     { "DRAINING", ".    (K)  (K)  (K)  SR   SR   SR     SRK  SL   S       .     -     .       .     ." },
     { "PREEMPTING", ".    (K)  (K)  (K)  SR   SR   SR     SRK  SL   S       .     .     -       .     ." },
@@ -161,7 +161,7 @@ static void sets_are_the_sheets(void **unused)
     assert_int_equal(TASKS_ACTIVE | TASKS_TERMINAL | ST(INIT), (1u << 19) - 1 - (1u << 8) - (1u << 10) - (3u << 14));
     assert_int_equal(TASKS_ACTIVE & ~TASKS_SLAVE_ASSIGNED, ST(PENDING) | ST(THROTTLED));
     assert_false(status_in(API_SCHEDULE_STATUS_STARTING, TASKS_TRANSIENT));
-    assert_false(status_in(API_SCHEDULE_STATUS_PREEMPTING, TASKS_INTERRUPTED));
+    assert_true(status_in(API_SCHEDULE_STATUS_PREEMPTING, TASKS_STOPPING));
 }
 
 int main(void)

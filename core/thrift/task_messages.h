@@ -1,0 +1,14 @@
+/* Messages of task events that carry state. Aurora's data model has no fields for these facts; as messages they survive
+ * a failover to any release, and to Java Aurora. They are stored, so they must never change. */
+#ifndef AURORA_CORE_THRIFT_TASK_MESSAGES_H
+#define AURORA_CORE_THRIFT_TASK_MESSAGES_H
+
+/* Additional RUNNING events. The latest one tells whether the task is healthy. */
+#define MESSAGE_UNHEALTHY "Health check failed."
+#define MESSAGE_HEALTHY "Health check passed."
+/* Prefix of a KILLING event; the id of the update follows. */
+#define MESSAGE_UPDATE_KILL "Killed for job update "
+/* Prefix of a LOST event that the task caused, not the platform. */
+#define MESSAGE_OWN_FAILURE "Task failure: "
+
+#endif
