@@ -157,6 +157,14 @@ class CommandTest(unittest.TestCase):
             self.assertEqual(self.create(c, "root", "id -un")["responseCode"], "OK")
             self.assertEqual(self.ended(c)[1](), pwd.getpwuid(os.geteuid()).pw_name + "\n")
 
+    def test_commands_can_run_as_the_executor_user(self):
+        flag = "-command_user=EXECUTOR_USER"
+        with Cluster(flags=[flag], start=False) as c:
+            self.assertRaisesRegex(RuntimeError, "set -allow_root_jobs", c.start)
+        with Cluster(master_flags=["--switch-user"], flags=[flag, "-allow_root_jobs"]) as c:
+            self.create(c, "no-such-user", "id -un")
+            self.assertEqual(self.ended(c)[1](), pwd.getpwuid(os.geteuid()).pw_name + "\n")
+
     def test_a_role_without_a_user(self):
         with Cluster(master_flags=["--switch-user"]) as c:
             self.create(c, "no-such-user", "id -un")

@@ -1,41 +1,21 @@
-"""A group is upgraded from the last release to this build and back, one scheduler at a time, under load.
-
-A release is the commit that changes the file VERSION. The test finds it in the history, so it needs no tags, which a clone may lack.
-At the release's own commit, it takes the one before.
-"""
+"""What a release offered still works, what it stored still opens, and a group can be upgraded and rolled back under load."""
+import glob
 import os
 import random
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
 
 from checker import SEED, World, check, start_load
 from cluster import Cluster, wait_until
+from interface import job, key, observe
+from releases import RELEASES, build_release
 from test_ha import FLAGS
 from tree import ROOT, make
 
 OTHERS = {"role": "ops", "environment": "prod"}  # jobs of which the clients know nothing
-
-
-def git(*words):
-    return subprocess.run(["git", *words], cwd=ROOT, check=True, capture_output=True).stdout
-
-
-def last_release():
-    """The commit and the version."""
-    commits = git("log", "--format=%H", "--", "VERSION").decode().split()
-    earlier = [c for c in commits if c != git("rev-parse", "HEAD").decode().strip()]
-    commit = (earlier or commits)[0]
-    return commit, git("show", f"{commit}:VERSION").decode().strip()
-
-
-def build(commit, folder):
-    """Builds the scheduler of a commit, without optimisation: that is four times as quick."""
-    subprocess.run(["tar", "-x", "-C", folder], input=git("archive", commit), check=True)
-    cached = subprocess.run(["which", "ccache"], capture_output=True, check=False).returncode == 0
-    make(f"-j{os.cpu_count()}", f"CC={'ccache ' if cached else ''}cc", "build/aurora-scheduler", cwd=folder, CFLAGS="-O0")
-    return f"{folder}/build/aurora-scheduler"
 
 
 def config(name, command):
@@ -47,11 +27,7 @@ def config(name, command):
 class ReleasesTest(unittest.TestCase):
     def setUp(self):
         print(f"SEED={SEED} BUILD=$BUILD python3 {__file__}", flush=True)
-        folder = tempfile.TemporaryDirectory(prefix="aurora-release-")
-        self.addCleanup(folder.cleanup)
-        commit, version = last_release()
-        self.old, self.new = build(commit, folder.name), os.path.join(os.environ["BUILD"], "aurora-scheduler")
-        print(f"the last release is {version}, commit {commit[:10]}", flush=True)
+        self.old, self.new = (f"{build}/aurora-scheduler" for build in (build_release(RELEASES[-1]), os.environ["BUILD"]))
         self.rng, self.world, self.led = random.Random(SEED), World(), []
         self.c = Cluster(agents=20, simulate=True, schedulers=3, flags=FLAGS, start=False)
         self.addCleanup(self.c.close)
@@ -124,6 +100,71 @@ class ReleasesTest(unittest.TestCase):
         check(self, self.c, self.world)
         self.assertGreater(sum(j.created == "told" for _, j in self.world.jobs.values()), len(self.led))
         print(f"{len(self.led)} leaders: " + " ".join("new" if p == self.new else "old" for p in self.led), flush=True)
+
+
+class InterfaceTest(unittest.TestCase):
+    # Where releases contradict each other: the flags that docs/upgrading.md names.
+    FLAGS = {"e575142": ["-api_v1_errors_as_200"]}
+    # Wrong results that a later release corrected: /state has Aurora's form of resources since d9c16ad.
+    CORRECTED = {"e575142": ("field /state .taskConfigs.*.resources[].",)}
+
+    def test_the_interface_only_grows(self):
+        for commit in RELEASES:
+            with self.subTest(commit), open(f"{ROOT}/test/data/releases/{commit}.txt", encoding="utf-8") as f:
+                recorded = {x for x in f.read().splitlines() if not x.startswith(self.CORRECTED.get(commit, ()))}
+                self.assertLessEqual({"flag", "route", "field", "metric", "subcommand", "exit"}, {x.split()[0] for x in recorded})
+                gone = recorded - observe(os.environ["BUILD"], self.FLAGS.get(commit, []))
+                self.assertFalse(gone, "\n" + "\n".join(sorted(gone)))
+
+
+class StoredDataTest(unittest.TestCase):
+    def ok(self, c, method, **args):
+        self.assertEqual(c.rpc(method, **args)["responseCode"], "OK")
+
+    def tasks(self, c):
+        return sorted(c.tasks(), key=lambda t: t["assignedTask"]["taskId"])
+
+    def store(self, c, prefix):
+        """Small and large jobs, and one that has been killed. Returns all tasks."""
+        for size in (1, 100, 40000):
+            description = job(f"{prefix}{size}")
+            description["taskConfig"]["executorConfig"]["data"] = "echo é " + random.Random(size).randbytes(size).hex()
+            self.ok(c, "createJob", description=description)
+        wait_until(lambda: {t["status"] for t in c.tasks()} <= {"RUNNING", "KILLED"}, 60, what="the tasks run")
+        self.ok(c, "killTasks", job=key(f"{prefix}1"))
+        c.wait_statuses(["KILLED"] * 2, jobName=f"{prefix}1")
+        return self.tasks(c)
+
+    def check_upgrade(self, commit, end):
+        with Cluster(agents=3, simulate=True, start=False) as c:
+            s, log = c.scheduler, f"{c.dir}/log"
+            new, s.argv[0] = s.argv[0], f"{build_release(commit)}/aurora-scheduler"
+            c.start()
+            in_backup = self.store(c, "early")
+            self.ok(c, "snapshot")
+            self.ok(c, "performBackup")
+            backup = max(wait_until(lambda: glob.glob(f"{c.dir}/backups/scheduler-backup-*"), 60, what="the backup"))
+            backup = shutil.copy(backup, c.dir)
+            in_log = self.store(c, "late")
+            getattr(s, end)()
+
+            subprocess.run([new, "log", "verify", f"--path={log}"], check=True, stdout=subprocess.DEVNULL)
+            s.argv[0] = new
+            for _ in range(2):  # the second start reads what the first one has migrated
+                s.start()
+                self.assertEqual(self.tasks(c), in_log)
+                s.kill9()
+
+            shutil.rmtree(log)
+            subprocess.run([new, "log", "import", f"--path={log}", "--quorum=1", f"--backup={backup}"], check=True, stdout=subprocess.DEVNULL)
+            s.start()
+            self.assertEqual(self.tasks(c), in_backup)
+
+    def test_logs_and_backups_of_every_release_open_whole(self):
+        for commit in RELEASES:
+            for end in ("stop", "kill9"):
+                with self.subTest(commit=commit, end=end):
+                    self.check_upgrade(commit, end)
 
 
 class VersionTest(unittest.TestCase):
