@@ -162,6 +162,7 @@ static void restore_action(const struct action *a, void *arg)
 {
     struct log *l = arg;
     replica_restore_action(&l->replica, a);
+    log_integrity_record(a, l);
 }
 
 static int check_quorum(const struct log_config *c, const struct storage_metadata *m, struct buf *err_text)
@@ -220,7 +221,22 @@ static int restore(struct log *l, struct buf *err_text)
     bool initialize = l->c.initialize && m.status == REPLICA_EMPTY && l->replica.end == 0;
     if (initialize) l->replica.status = REPLICA_VOTING;
     restore_record(l, &m);
+    if (l->integrity.corrupt) return 0; /* the files stay until a quorum responds */
     return initialize || !stored || !m.id ? store_first_metadata(l, err_text) : 0;
+}
+
+static int open_replica(struct log *l, struct buf *err_text)
+{
+    struct buf why = { 0 };
+    int err = storage_open(l->c.path, l->c.map_bytes, &l->storage, &why);
+    if (!err) err = restore(l, &why);
+    if (err == ERR_CORRUPT && l->c.quorum > 1) {
+        err = log_integrity_replace(l, &why);
+        if (!err) err = restore(l, &why);
+    }
+    if (err && err_text) buf_adds(err_text, buf_cstr(&why));
+    buf_release(&why);
+    return err;
 }
 
 static void start_parts(struct log *l)
@@ -233,6 +249,8 @@ static void start_parts(struct log *l)
                                   .on_answer = log_peers_own_answer,
                                   .on_changed = on_changed,
                                   .on_stored = on_stored,
+                                  .on_record = log_integrity_record,
+                                  .on_committed = log_integrity_committed,
                                   .on_failed = on_failed,
                                   .on_ready = on_ready,
                                   .arg = l };
@@ -242,6 +260,7 @@ static void start_parts(struct log *l)
     log_writer_init(l);
     log_learner_init(l, ~l->c.seed);
     log_reader_init(l);
+    log_integrity_init(l);
 }
 
 static void log_free(struct log *l)
@@ -252,6 +271,7 @@ static void log_free(struct log *l)
     recover_release(&l->learner.recover);
     catchup_release(&l->learner.catchup);
     log_peers_release(l);
+    free(l->integrity.sums);
     buf_release(&l->error);
     free((void *)l->c.path);
     free(l);
@@ -264,8 +284,7 @@ int log_open(const struct log_config *c, struct log **ret, struct buf *err_text)
     l->c = *c;
     l->c.path = xstrdup(c->path);
     replica_init(&l->replica);
-    int err = storage_open(c->path, c->map_bytes, &l->storage, err_text);
-    if (!err) err = restore(l, err_text);
+    int err = open_replica(l, err_text);
     if (err) {
         log_free(l);
         return err;

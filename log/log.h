@@ -41,7 +41,7 @@ struct log_config {
 
 /* Opens the folder and restores the replica. Blocks, so only at the start. ERR_FOREIGN, ERR_CORRUPT, ERR_NOSPACE,
  * ERR_IO, ERR_BUSY (another process has it open), ERR_INVALID (the quorum contradicts what is stored); err_text says
- * what to do. */
+ * what to do. With a quorum above 1, a corrupt directory is no error: the replica recovers (log/integrity.h). */
 int log_open(const struct log_config *c, struct log **ret, struct buf *err_text);
 /* Ends pending requests with ERR_CLOSED, stores what is queued, then calls cb. */
 void log_close(struct log *l, void (*cb)(void *arg), void *arg);

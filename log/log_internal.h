@@ -4,6 +4,7 @@
  *   log_learner.c   what other processes write: recovery until this replica votes, then catching up
  *   log_reader.c    reads of stored entries
  *   log_peers.c     the other replicas: their numbers, messages to and from them
+ *   log_integrity.c faults of the own disk, and checksums for comparing replicas
  *   log.c           opening, closing, storage failures, and log_run(), which lets the parts advance
  *
  * Every event ends with log_run(). It calls the replica and each part until none has anything left to do. Users'
@@ -12,6 +13,7 @@
 #define AURORA_LOG_LOG_INTERNAL_H
 
 #include "log/disk/local.h"
+#include "log/integrity.h"
 #include "log/log.h"
 #include "log/paxos/catchup.h"
 #include "log/paxos/recover.h"
@@ -91,6 +93,21 @@ struct log_peers {
     unsigned n;
 };
 
+struct log_sum {
+    uint64_t position;
+    uint32_t crc;
+};
+
+struct log_integrity {
+    bool corrupt; /* the directory was corrupt at the start */
+    struct log_mark durable;
+    void (*on_commit)(void *arg);
+    void *arg;
+    struct log_sum *sums; /* one per record that is not truncated, by position */
+    size_t n_sums, cap_sums;
+    struct stat *outdated;
+};
+
 enum log_turn { LOG_TURN_NONE, LOG_TURN_RUNNING, LOG_TURN_AGAIN };
 
 struct log {
@@ -103,6 +120,7 @@ struct log {
     struct log_learner learner;
     struct log_reader reader;
     struct log_peers peers;
+    struct log_integrity integrity;
     enum log_turn turn;
     uv_timer_t timer; /* the earliest deadline of writer and learner */
 
@@ -156,6 +174,15 @@ void log_learner_tell(struct log *l);
 void log_reader_init(struct log *l);
 /* Ends a request with ERR_CLOSED. */
 void log_reader_stop(struct log *l);
+
+/* ---- log_integrity.c ---- */
+
+void log_integrity_init(struct log *l);
+/* Drops what was restored from a corrupt directory and opens an empty replacement. Logs and clears `why`. */
+int log_integrity_replace(struct log *l, struct buf *why);
+/* See local_config.on_record and on_committed. */
+void log_integrity_record(const struct action *a, void *log);
+void log_integrity_committed(uint64_t promised, uint64_t end, void *log);
 
 /* ---- log_peers.c ---- */
 

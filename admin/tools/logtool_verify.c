@@ -221,6 +221,7 @@ static void summarize(struct verifying *v)
     if (v->t->storage) {
         buf_addc(out, ',');
         logtool_add_metadata(v->t);
+        buf_addf(out, ",\"format\":%u", storage_format(v->t->storage));
         buf_addf(out, ",\"entries\":%" PRIu64 ",\"transactions\":%" PRIu64 ",\"snapshots\":%" PRIu64, v->entries,
                  v->transactions, v->snapshots);
     }

@@ -205,6 +205,17 @@ static size_t count_later(struct journal *j, uint64_t done)
     return n;
 }
 
+/* Whether the next record is at `at` with a corrupt header: its checksum matches the header that it should have. */
+static bool has_corrupt_header(struct journal *j, size_t at, uint64_t generation, bool any_number)
+{
+    struct record r;
+    if (!read_at(j, at, &r, sizeof(r)) || !r.n || r.n > JOURNAL_RECORD_MAX) return false;
+    r.generation = generation;
+    if (!any_number) r.number = j->number;
+    buf_reset(&j->out);
+    return read_at(j, at + sizeof(r), buf_reserve(&j->out, r.n), r.n) && r.crc == sum(&r, j->out.data);
+}
+
 int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg)
 {
     size_t n = 0;
@@ -216,10 +227,38 @@ int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data,
         err = replay_generation(j, &n, fn, arg);
     }
     if (err) return err;
+    j->torn = j->torn || has_corrupt_header(j, j->at, j->generation, n == 0) ||
+              has_corrupt_header(j, other_half(j), j->generation + (n > 0), n == 0);
     /* Each append waited for the one before, so nothing can follow an incomplete one. */
     bool complete = n == count_later(j, done);
     if (j->unreadable) return ERR_IO;
     return complete ? 0 : ERR_CORRUPT;
+}
+
+int journal_each_done(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg)
+{
+    int err = 0;
+    for (size_t half = 0; half < j->bytes && !err; half += JOURNAL_HALF) {
+        struct record first, r;
+        if (!later_record_at(j, half, 0, &first) || first.generation > done) continue;
+        for (size_t at = half; !err && later_record_at(j, at, 0, &r) && r.generation == first.generation;
+             at += whole_pages(sizeof(r) + r.n))
+            err = fn(j->out.data, r.n, arg);
+    }
+    return j->unreadable ? ERR_IO : err;
+}
+
+bool journal_is_blank(const char *file)
+{
+    static const struct record zero;
+    struct journal *j;
+    struct record r;
+    if (journal_open(file, true, &j)) return false;
+    bool blank = true;
+    for (size_t at = 0; at < j->bytes && blank; at += PAGE)
+        blank = read_at(j, at, &r, sizeof(r)) && memcmp(&r, &zero, sizeof(r)) == 0;
+    journal_close(j);
+    return blank;
 }
 
 bool journal_is_torn(const struct journal *j)

@@ -28,6 +28,8 @@ int journal_create(const char *file);
 /* read_only: nothing will be appended. ERR_IO (errno is set); ERR_CORRUPT: the file has the wrong size. */
 int journal_open(const char *file, bool read_only, struct journal **ret);
 void journal_close(struct journal *j);
+/* Whether the file is as journal_create() left it. */
+bool journal_is_blank(const char *file);
 /* Whether an earlier version made the file. It can only be read. */
 bool journal_is_old(const struct journal *j);
 
@@ -35,6 +37,8 @@ bool journal_is_old(const struct journal *j);
  * before a record is appended. A last record that a crash cut short is left out. ERR_CORRUPT: there are intact records
  * after a broken one, or of a generation that cannot follow `done`. Any other error is fn's. */
 int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg);
+/* Passes the records that journal_replay() skips to fn: those of generations up to `done` at the start of each half. */
+int journal_each_done(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg);
 /* Whether journal_replay() left out a record that was cut short. */
 bool journal_is_torn(const struct journal *j);
 /* The generation of the next record. */

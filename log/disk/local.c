@@ -29,6 +29,7 @@ struct batch {
     bool store_metadata;
     struct storage_metadata metadata;
     uint64_t purge_below;
+    uint64_t promised, end; /* of the replica when the commit started */
 };
 
 enum job { JOB_NONE, JOB_COMMIT, JOB_RECORDS, JOB_RANGE };
@@ -206,6 +207,7 @@ static void step(struct local *l, const struct action *record)
     replica_step(l->c.replica, i->m, record, &out);
     if (out.store_metadata) add_metadata(l);
     if (out.store_action) add_action(b, &out.action);
+    if (out.store_action) l->c.on_record(&out.action, l->c.arg);
     if (out.store_learned) add_learned(b, out.action.position);
     if (out.purge && purge_limit(&out.action) > b->purge_below) b->purge_below = purge_limit(&out.action);
     if (out.has_reply) add_answer(b, &out.reply, &i->origin);
@@ -300,6 +302,7 @@ static void committed(struct local *l)
     if (l->err) {
         fail(l, l->err);
     } else {
+        l->c.on_committed(done.promised, done.end, l->c.arg);
         /* Newer metadata may be waiting in the next batch. */
         bool stored = done.store_metadata && !l->batch.store_metadata;
         if (stored && l->c.on_stored) l->c.on_stored(l->c.arg);
@@ -345,6 +348,8 @@ static void start_commit(struct local *l)
     if (!l->has_written) add_metadata(l); /* the stored ones may say that the log is complete */
     l->has_written = true;
     l->running = l->batch;
+    l->running.promised = l->c.replica->promised;
+    l->running.end = l->c.replica->end;
     l->batch = (struct batch){ 0 };
     l->urgent = false;
     uv_timer_stop(&l->lazy);

@@ -42,6 +42,10 @@ struct local_config {
     void (*on_changed)(void *arg);
     /* The replica's latest metadata are durable. May be NULL. */
     void (*on_stored)(void *arg);
+    /* A step has produced this record, which is not durable yet. */
+    void (*on_record)(const struct action *a, void *arg);
+    /* A commit has made the replica's promise and its last position durable. */
+    void (*on_committed)(uint64_t promised, uint64_t end, void *arg);
     /* The storage has failed, and no request is answered any more. Called once. */
     void (*on_failed)(int err, const char *why, void *arg);
     /* local_pump() has something to do. */

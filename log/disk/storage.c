@@ -1,58 +1,16 @@
-#include "log/disk/storage.h"
-
 #include "core/base/err.h"
-#include "log/disk/journal.h"
-#include "log/disk/lmdb_check.h"
-#include "log/disk/recent.h"
 #include "log/disk/record.h"
+#include "log/disk/storage_internal.h"
 
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <lmdb.h>
-#include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <sys/file.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* The folder contains LOCK (ours, locked while open), data.mdb and lock.mdb (LMDB's), and the journal. Files are
- * created in new/ and moved when they are complete.
- *
- * Until the first storage_write(), nothing is written: LMDB takes no lock of its own, and batches that only the journal
- * has stay in memory. */
-static const char FORMAT[] = "aurora-scheduler log 1";
 enum { MOVE_BYTES = 1 << 20 }; /* of one commit */
-enum { PATH_BYTES = 4096, MODE_DIR = 0750, MODE_FILE = 0640, FREE_ENOUGH = 1 << 20 };
-
-struct storage {
-    char path[PATH_BYTES];
-    int lock;
-    MDB_env *env;
-    MDB_dbi meta, records;
-    uint64_t map_bytes;
-    struct journal *journal;
-    uint64_t done;      /* the journal's last generation that LMDB has; later ones are in memory, too */
-    struct buf encoded; /* the current batch */
-    bool read_only;
-    bool writing;        /* begin_writing() has succeeded */
-    struct recent young; /* the journal's current generation */
-    bool has_young;
-    struct recent old; /* the one before, which the mover only reads */
-    pthread_t mover;
-    bool moving;
-    atomic_bool moved;
-    int move_rc;          /* LMDB's; after a failure nothing is stored there any more */
-    uint64_t purge_below; /* LMDB still has records below it, to be deleted; 0: none. Used by whoever moves */
-    bool has_metadata;
-    struct storage_metadata metadata;
-    char error[256];
-};
+enum { FREE_ENOUGH = 1 << 20 };
 
 /* ---- errors ---- */
 
@@ -76,7 +34,7 @@ static int code_of(const struct storage *s, int rc)
     }
 }
 
-static int failed(struct storage *s, const char *what, int rc)
+int storage_failed(struct storage *s, const char *what, int rc)
 {
     int err = code_of(s, rc);
     if (rc == MDB_MAP_FULL)
@@ -108,19 +66,11 @@ static MDB_val val(const void *p, size_t n)
 
 /* ---- commits ---- */
 
-static int put_metadata(struct storage *s, MDB_txn *txn, const struct storage_metadata *m)
-{
-    uint8_t value[METADATA_BYTES_MAX];
-    MDB_val k = val("replica", 7), v = val(value, metadata_size(m));
-    metadata_encode(m, value);
-    return mdb_put(txn, s->meta, &k, &v, 0);
-}
-
-static int put_action(struct storage *s, MDB_txn *txn, const struct action *a)
+int storage_put_record(MDB_txn *txn, MDB_dbi records, const struct action *a)
 {
     assert(a->position < UINT64_MAX);
     MDB_val k = val(&a->position, sizeof(a->position)), v = val(NULL, record_size(a));
-    int rc = mdb_put(txn, s->records, &k, &v, MDB_RESERVE);
+    int rc = mdb_put(txn, records, &k, &v, MDB_RESERVE);
     if (!rc) record_encode(a, v.mv_data);
     return rc;
 }
@@ -148,26 +98,34 @@ static int purge(struct storage *s, MDB_txn *txn, size_t most)
     return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
-static int put_done(struct storage *s, MDB_txn *txn, uint64_t done)
-{
-    MDB_val k = val("journal", 7), v = val(&done, sizeof(done));
-    return mdb_put(txn, s->meta, &k, &v, 0);
-}
-
 /* Stores about MOVE_BYTES of the records from *at on, and with the last ones that the generation is done. */
 static int put_part(struct storage *s, MDB_txn *txn, const struct recent *r, uint64_t generation, size_t *at)
 {
     size_t bytes = 0, from = *at;
     int rc = 0;
     for (; *at < r->n && bytes < MOVE_BYTES && !rc; ++*at) {
-        rc = put_action(s, txn, r->v[*at]);
+        rc = storage_put_record(txn, s->records, r->v[*at]);
         bytes += record_size(r->v[*at]);
     }
     /* Twice as many as were added, so that a busy log does not grow between two truncations. */
     if (!rc && s->purge_below) rc = purge(s, txn, STORAGE_PURGE_PER_COMMIT + 2 * (*at - from));
     if (rc || *at < r->n) return rc;
-    if (r->has_metadata) rc = put_metadata(s, txn, &r->metadata);
-    return rc ? rc : put_done(s, txn, generation);
+    return meta_store(txn, s->meta, generation, r->has_metadata ? &r->metadata : NULL);
+}
+
+/* Commits put_part(). After a failure the same part can be tried again. */
+static int commit_part(struct storage *s, const struct recent *r, uint64_t generation, size_t *at)
+{
+    MDB_txn *txn;
+    size_t next = *at;
+    uint64_t purge_below = s->purge_below;
+    int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
+    if (!rc) rc = meta_commit(txn, s->meta, put_part(s, txn, r, generation, &next));
+    if (rc)
+        s->purge_below = purge_below;
+    else
+        *at = next;
+    return rc;
 }
 
 /* Stores a generation of the journal in LMDB, without the records that have been truncated meanwhile. Returns LMDB's
@@ -177,14 +135,11 @@ static int move_generation(struct storage *s, const struct recent *r, uint64_t g
     size_t at = recent_index(r, r->purge_below);
     if (r->purge_below > s->purge_below) s->purge_below = r->purge_below;
     do {
-        MDB_txn *txn;
-        int rc = mdb_txn_begin(s->env, NULL, 0, &txn);
-        if (rc) return rc;
-        rc = put_part(s, txn, r, generation, &at);
-        if (rc) mdb_txn_abort(txn);
-        if (!rc) rc = mdb_txn_commit(txn);
+        int rc = commit_part(s, r, generation, &at);
+        if (rc && code_of(s, rc) == ERR_NOSPACE && storage_release_reserve(s)) rc = commit_part(s, r, generation, &at);
         if (rc) return rc;
     } while (at < r->n);
+    storage_keep_reserve(s);
     return 0;
 }
 
@@ -208,7 +163,7 @@ static int end_move(struct storage *s, bool wait)
             s->done++;
         }
     }
-    return !s->moving && s->move_rc ? failed(s, "cannot write", s->move_rc) : 0;
+    return !s->moving && s->move_rc ? storage_failed(s, "cannot write", s->move_rc) : 0;
 }
 
 /* Lets a thread move the journal's current generation into LMDB, and begins the next one. */
@@ -245,8 +200,7 @@ static int mark_learned(struct storage *s, uint64_t position)
     return 0;
 }
 
-/* Keeps a batch that the journal has. */
-static int keep(struct storage *s, const struct storage_batch *b)
+int storage_keep(struct storage *s, const struct storage_batch *b)
 {
     int err = 0;
     s->has_young = true;
@@ -258,11 +212,10 @@ static int keep(struct storage *s, const struct storage_batch *b)
     return err;
 }
 
-/* Moves all that LMDB does not have, with `more` (may be NULL), which the journal does not have. */
-static int checkpoint(struct storage *s, const struct storage_batch *more)
+int storage_checkpoint(struct storage *s, const struct storage_batch *more)
 {
     int err = end_move(s, true);
-    if (!err && more) err = keep(s, more);
+    if (!err && more) err = storage_keep(s, more);
     if (err || !s->has_young) return err;
     uint64_t done = journal_generation(s->journal) + (more != NULL);
     s->move_rc = move_generation(s, &s->young, done);
@@ -272,364 +225,6 @@ static int checkpoint(struct storage *s, const struct storage_batch *more)
     s->done = done;
     journal_next(s->journal, done + 1);
     return 0;
-}
-
-/* ---- opening ---- */
-
-static int text(struct buf *out, int err, const char *path, const char *what)
-{
-    if (out) buf_addf(out, "log folder %s: %s", path, what);
-    return err;
-}
-
-static int os_error(struct buf *out, const char *path, const char *what)
-{
-    int e = errno;
-    if (out) buf_addf(out, "log folder %s: %s: %s", path, what, strerror(e));
-    return e == ENOSPC || e == EDQUOT ? ERR_NOSPACE : ERR_IO;
-}
-
-static const char *in(const struct storage *s, const char *name, char out[PATH_BYTES + 32])
-{
-    snprintf(out, PATH_BYTES + 32, "%s/%s", s->path, name);
-    return out;
-}
-
-static int take_lock(struct storage *s, struct buf *err_text)
-{
-    char name[PATH_BYTES + 32];
-    int flags = s->read_only ? O_RDONLY : O_RDWR | O_CREAT;
-    s->lock = open(in(s, "LOCK", name), flags | O_CLOEXEC, MODE_FILE);
-    if (s->lock < 0 && s->read_only && errno == ENOENT) return 0; /* a copy without LOCK: nobody uses it */
-    if (s->lock < 0) return os_error(err_text, s->path, "cannot open LOCK");
-    if (flock(s->lock, LOCK_EX | LOCK_NB) == 0) return 0;
-    if (errno != EWOULDBLOCK) return os_error(err_text, s->path, "cannot lock");
-    return text(err_text, ERR_BUSY, s->path,
-                "another process has it open; stop it, or give each scheduler a folder of its own "
-                "(-native_log_file_path)");
-}
-
-enum folder { FOLDER_EMPTY, FOLDER_OURS, FOLDER_MESOS, FOLDER_OTHER, FOLDER_UNREADABLE };
-
-static bool known_name(const char *n)
-{
-    static const char *const names[] = { ".", "..", "LOCK", "journal", "lock.mdb", "new", "lost+found" };
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-        if (strcmp(n, names[i]) == 0) return true;
-    return false;
-}
-
-static enum folder look(const char *path)
-{
-    DIR *d = opendir(path);
-    if (!d) return FOLDER_UNREADABLE;
-    bool data = false, leveldb = false, other = false;
-    for (struct dirent *e; (e = readdir(d));) {
-        if (strcmp(e->d_name, "data.mdb") == 0)
-            data = true;
-        else if (strcmp(e->d_name, "CURRENT") == 0 || strncmp(e->d_name, "MANIFEST-", 9) == 0)
-            leveldb = true;
-        else if (!known_name(e->d_name))
-            other = true;
-    }
-    closedir(d);
-    if (leveldb) return FOLDER_MESOS;
-    if (data) return FOLDER_OURS;
-    return other ? FOLDER_OTHER : FOLDER_EMPTY;
-}
-
-/* Before LOCK is created, so that a foreign folder stays unchanged. */
-static int check_folder(const char *path, struct buf *err_text)
-{
-    switch (look(path)) {
-    case FOLDER_MESOS:
-        return text(err_text, ERR_FOREIGN, path,
-                    "it holds a log of Mesos's C++ library (LevelDB), as Aurora's Java scheduler writes it; give this "
-                    "scheduler an empty folder: a member of a quorum fetches the log from the others, and a single "
-                    "scheduler begins with a backup of the old one (aurora-scheduler log import)");
-    case FOLDER_OTHER:
-        return text(err_text, ERR_FOREIGN, path, "it contains files of another program; use an empty or a new folder");
-    case FOLDER_UNREADABLE:
-        return os_error(err_text, path, "cannot read it");
-    default:
-        return 0;
-    }
-}
-
-static int open_env(const char *path, uint64_t map_bytes, unsigned flags, MDB_env **ret)
-{
-    MDB_env *env;
-    int rc = mdb_env_create(&env);
-    if (rc) return rc;
-    if (!rc) rc = mdb_env_set_maxdbs(env, 2);
-    if (!rc) rc = mdb_env_set_mapsize(env, map_bytes);
-    if (!rc) rc = mdb_env_open(env, path, MDB_NOTLS | flags, MODE_FILE);
-    if (rc)
-        mdb_env_close(env);
-    else
-        *ret = env;
-    return rc;
-}
-
-static int write_format(MDB_env *env)
-{
-    MDB_txn *txn;
-    MDB_dbi meta, records;
-    MDB_val k = val("format", 6), v = val(FORMAT, sizeof(FORMAT));
-    uint64_t none = 0;
-    MDB_val journal = val("journal", 7), done = val(&none, sizeof(none));
-    int rc = mdb_txn_begin(env, NULL, 0, &txn);
-    if (rc) return rc;
-    if (!rc) rc = mdb_dbi_open(txn, "meta", MDB_CREATE, &meta);
-    if (!rc) rc = mdb_dbi_open(txn, "records", MDB_CREATE | MDB_INTEGERKEY, &records);
-    if (!rc) rc = mdb_put(txn, meta, &k, &v, 0);
-    if (!rc) rc = mdb_put(txn, meta, &journal, &done, 0);
-    if (!rc) return mdb_txn_commit(txn);
-    mdb_txn_abort(txn);
-    return rc;
-}
-
-static int sync_folder(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0) return -1;
-    int rc = fsync(fd);
-    close(fd);
-    return rc;
-}
-
-static void remove_new(const struct storage *s)
-{
-    char name[PATH_BYTES + 32];
-    (void)unlink(in(s, "new/journal", name));
-    (void)unlink(in(s, "new/data.mdb", name));
-    (void)unlink(in(s, "new/lock.mdb", name));
-    (void)rmdir(in(s, "new", name));
-}
-
-static int move(const struct storage *s, const char *from, const char *to)
-{
-    char a[PATH_BYTES + 32], b[PATH_BYTES + 32];
-    return rename(in(s, from, a), in(s, to, b)) < 0 ? -1 : sync_folder(s->path);
-}
-
-static int create_files(struct storage *s, struct buf *err_text)
-{
-    char name[PATH_BYTES + 32];
-    MDB_env *env = NULL;
-    if (mkdir(in(s, "new", name), MODE_DIR) < 0) return os_error(err_text, s->path, "cannot create");
-    int rc = open_env(name, s->map_bytes, 0, &env);
-    if (!rc) rc = write_format(env);
-    if (env) mdb_env_close(env);
-    if (rc) {
-        int err = failed(s, "cannot create", rc);
-        return text(err_text, err, s->path, s->error);
-    }
-    if (journal_create(in(s, "new/journal", name)) < 0) return os_error(err_text, s->path, "cannot create the journal");
-    return 0;
-}
-
-/* If this is interrupted there is no data.mdb, and the next attempt starts over. */
-static int create(struct storage *s, struct buf *err_text)
-{
-    remove_new(s);
-    int err = create_files(s, err_text);
-    if (!err && (move(s, "new/journal", "journal") < 0 || move(s, "new/data.mdb", "data.mdb") < 0))
-        err = os_error(err_text, s->path, "cannot create");
-    remove_new(s);
-    return err;
-}
-
-static int load_metadata(struct storage *s, MDB_txn *txn)
-{
-    MDB_val k = val("replica", 7), v;
-    int rc = mdb_get(txn, s->meta, &k, &v);
-    if (rc == MDB_NOTFOUND) return 0;
-    if (rc) return rc;
-    if (metadata_decode(v.mv_data, v.mv_size, &s->metadata)) return MDB_CORRUPTED;
-    s->has_metadata = true;
-    return 0;
-}
-
-static int load_done(struct storage *s, MDB_txn *txn)
-{
-    MDB_val k = val("journal", 7), v;
-    int rc = mdb_get(txn, s->meta, &k, &v);
-    if (rc) return rc;
-    if (v.mv_size != sizeof(s->done)) return MDB_CORRUPTED;
-    memcpy(&s->done, v.mv_data, sizeof(s->done));
-    return 0;
-}
-
-/* MDB_NOTFOUND: it is not our file. */
-static int open_tables(struct storage *s, bool load)
-{
-    MDB_txn *txn;
-    MDB_val k = val("format", 6), v;
-    int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn);
-    if (rc) return rc;
-    if (!rc) rc = mdb_dbi_open(txn, "meta", 0, &s->meta);
-    if (!rc) rc = mdb_dbi_open(txn, "records", MDB_INTEGERKEY, &s->records);
-    if (!rc) rc = mdb_get(txn, s->meta, &k, &v);
-    if (!rc && (v.mv_size != sizeof(FORMAT) || memcmp(v.mv_data, FORMAT, sizeof(FORMAT)) != 0)) rc = MDB_NOTFOUND;
-    if (!rc && load) rc = load_done(s, txn);
-    if (!rc && load) rc = load_metadata(s, txn);
-    if (!rc) return mdb_txn_commit(txn); /* makes the handles permanent */
-    mdb_txn_abort(txn);
-    return rc;
-}
-
-static int damaged(struct buf *err_text, const char *path, const char *why)
-{
-    if (err_text)
-        buf_addf(
-            err_text,
-            "log folder %s is damaged (%s); do not start from it: move it away and start with an empty folder, so that "
-            "a quorum of other schedulers restores the log, or recover from a backup",
-            path, why);
-    return ERR_CORRUPT;
-}
-
-static int open_existing(struct storage *s, struct buf *err_text)
-{
-    char name[PATH_BYTES + 32];
-    const char *why = "";
-    int err = lmdb_check(in(s, "data.mdb", name), &why);
-    if (err == ERR_CORRUPT) return damaged(err_text, s->path, why);
-    if (err) return os_error(err_text, s->path, "cannot read data.mdb");
-    int rc = open_env(s->path, s->map_bytes, MDB_RDONLY | MDB_NOLOCK, &s->env);
-    if (rc == MDB_VERSION_MISMATCH)
-        return text(err_text, ERR_FOREIGN, s->path, "its LMDB format is of another version");
-    if (!rc) rc = open_tables(s, true);
-    if (rc == MDB_NOTFOUND || rc == MDB_INCOMPATIBLE)
-        return text(err_text, ERR_FOREIGN, s->path,
-                    "it contains an LMDB file of another program or version; use an empty or a new folder");
-    if (!rc) return 0;
-    err = failed(s, "cannot open", rc);
-    return err == ERR_CORRUPT ? damaged(err_text, s->path, s->error) : text(err_text, err, s->path, s->error);
-}
-
-static int keep_encoded(const void *data, size_t n, void *arg)
-{
-    struct storage *s = arg;
-    struct arena a = { 0 };
-    struct storage_batch b;
-    int err = batch_decode(data, n, &a, &b);
-    if (!err) err = keep(s, &b);
-    arena_release(&a);
-    return err;
-}
-
-static int read_journal(struct storage *s, struct buf *err_text)
-{
-    char name[PATH_BYTES + 32];
-    int err = journal_open(in(s, "journal", name), s->read_only, &s->journal);
-    if (err == ERR_IO && errno != ENOENT) return os_error(err_text, s->path, "cannot read the journal");
-    if (err) return damaged(err_text, s->path, "its journal is missing or cut short");
-    err = journal_replay(s->journal, s->done, keep_encoded, s);
-    if (err == ERR_CORRUPT) return damaged(err_text, s->path, "its journal is damaged");
-    return err ? os_error(err_text, s->path, "cannot read the journal") : 0;
-}
-
-/* Replaces the journal of an earlier version, which LMDB has completely. */
-static int renew_journal(struct storage *s)
-{
-    char name[PATH_BYTES + 32];
-    remove_new(s);
-    if (mkdir(in(s, "new", name), MODE_DIR) < 0 || journal_create(in(s, "new/journal", name)) < 0 ||
-        move(s, "new/journal", "journal") < 0)
-        return failed(s, "cannot create the journal", errno);
-    remove_new(s);
-    journal_close(s->journal);
-    s->journal = NULL;
-    return read_journal(s, NULL) ? failed(s, "cannot read the journal", EIO) : 0;
-}
-
-/* Reopens LMDB for writing and moves the journal's batches into it. This waits for the first write, so that a start
- * that is rejected, here or by any check above this module, leaves the files as they were. */
-static int begin_writing(struct storage *s)
-{
-    mdb_env_close(s->env);
-    s->env = NULL;
-    int rc = open_env(s->path, s->map_bytes, 0, &s->env);
-    if (!rc) rc = open_tables(s, false);
-    if (rc) return failed(s, "cannot open for writing", rc);
-
-    int err = checkpoint(s, NULL);
-    if (!err && journal_is_old(s->journal)) err = renew_journal(s);
-    s->writing = !err;
-    return err;
-}
-
-static int open_folder_to_read(struct storage *s, struct buf *err_text)
-{
-    if (access(s->path, F_OK) < 0 && errno == ENOENT)
-        return text(err_text, ERR_NOT_FOUND, s->path, "there is no such folder");
-    int err = check_folder(s->path, err_text);
-    if (!err && look(s->path) == FOLDER_EMPTY) err = text(err_text, ERR_NOT_FOUND, s->path, "it holds no log");
-    if (!err) err = take_lock(s, err_text);
-    if (!err) err = open_existing(s, err_text);
-    return err ? err : read_journal(s, err_text);
-}
-
-static int open_folder(struct storage *s, struct buf *err_text)
-{
-    if (mkdir(s->path, MODE_DIR) < 0 && errno != EEXIST) return os_error(err_text, s->path, "cannot make it");
-    int err = check_folder(s->path, err_text);
-    if (!err) err = take_lock(s, err_text);
-    if (!err && look(s->path) == FOLDER_EMPTY) err = create(s, err_text);
-    if (!err) err = open_existing(s, err_text);
-    return err ? err : read_journal(s, err_text);
-}
-
-static int open_as(const char *path, uint64_t map_bytes, bool read_only, struct storage **ret, struct buf *err_text)
-{
-    if (strlen(path) >= PATH_BYTES) return text(err_text, ERR_INVALID, path, "its name is too long");
-    struct storage *s = xcalloc(1, sizeof(*s));
-    memcpy(s->path, path, strlen(path) + 1);
-    s->lock = -1;
-    s->read_only = read_only;
-    s->map_bytes = map_bytes ? map_bytes : STORAGE_MAP_BYTES_DEFAULT;
-    int err = read_only ? open_folder_to_read(s, err_text) : open_folder(s, err_text);
-    if (err)
-        storage_close(s);
-    else
-        *ret = s;
-    return err;
-}
-
-int storage_open(const char *path, uint64_t map_bytes, struct storage **ret, struct buf *err_text)
-{
-    return open_as(path, map_bytes, false, ret, err_text);
-}
-
-int storage_open_read_only(const char *path, struct storage **ret, struct buf *err_text)
-{
-    return open_as(path, 0, true, ret, err_text);
-}
-
-void storage_close(struct storage *s)
-{
-    if (!s) return;
-    if (s->writing) (void)checkpoint(s, NULL); /* the next start is faster */
-    journal_close(s->journal);
-    if (s->env) mdb_env_close(s->env);
-    recent_release(&s->young);
-    recent_release(&s->old);
-    buf_release(&s->encoded);
-    if (s->lock >= 0) close(s->lock);
-    free(s);
-}
-
-bool storage_metadata(const struct storage *s, struct storage_metadata *ret)
-{
-    if (s->has_metadata) *ret = s->metadata;
-    return s->has_metadata;
-}
-
-bool storage_is_torn(const struct storage *s)
-{
-    return journal_is_torn(s->journal);
 }
 
 /* ---- reading ---- */
@@ -710,7 +305,7 @@ static int walk(struct walk *w, MDB_cursor *c, uint64_t from)
         if (ordered) floor = position + 1;
     }
     give_recent(w, UINT64_MAX);
-    return !rc || rc == MDB_NOTFOUND ? 0 : failed(w->s, "cannot read", rc);
+    return !rc || rc == MDB_NOTFOUND ? 0 : storage_failed(w->s, "cannot read", rc);
 }
 
 int storage_scan(struct storage *s, uint64_t from, uint64_t to,
@@ -724,10 +319,11 @@ int storage_scan(struct storage *s, uint64_t from, uint64_t to,
                       .arg = arg };
     MDB_txn *txn;
     MDB_cursor *c;
+    if (s->replaces) return 0;
     int rc = mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn);
-    if (rc) return failed(s, "cannot read", rc);
+    if (rc) return storage_failed(s, "cannot read", rc);
     rc = mdb_cursor_open(txn, s->records, &c);
-    int err = rc ? failed(s, "cannot read", rc) : walk(&w, c, from);
+    int err = rc ? storage_failed(s, "cannot read", rc) : walk(&w, c, from);
     if (!rc) mdb_cursor_close(c);
     mdb_txn_abort(txn);
     unmap_what_was_read(&w);
@@ -774,8 +370,9 @@ int storage_restore(struct storage *s, void (*fn)(const struct action *a, void *
 {
     struct restoring r = { fn, arg };
     int err = storage_each(s, 0, UINT64_MAX, restore_one, &r);
-    if (err == ERR_CORRUPT) return damaged(err_text, s->path, s->error);
-    return err ? text(err_text, err, s->path, s->error) : 0;
+    if (err == ERR_CORRUPT) return storage_corrupt(err_text, s->path, s->error);
+    if (err && err_text) buf_addf(err_text, "log folder %s: %s", s->path, s->error);
+    return err;
 }
 
 struct reading {
@@ -831,9 +428,9 @@ static int append(struct storage *s, const struct storage_batch *b)
 int storage_write(struct storage *s, const struct storage_batch *b)
 {
     assert(!s->read_only);
-    int err = s->writing ? end_move(s, false) : begin_writing(s);
+    int err = s->writing ? end_move(s, false) : storage_begin_writing(s);
     if (err) return err;
-    if (batch_size(b) > JOURNAL_RECORD_MAX) return checkpoint(s, b);
+    if (batch_size(b) > JOURNAL_RECORD_MAX) return storage_checkpoint(s, b);
     err = append(s, b);
-    return err ? err : keep(s, b);
+    return err ? err : storage_keep(s, b);
 }

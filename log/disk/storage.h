@@ -17,6 +17,8 @@
 #include "log/paxos/message.h"
 #include "log/paxos/quorum.h"
 
+/* The format that this release writes, and the newest that it reads (docs/log-format.md). */
+#define STORAGE_FORMAT 3
 /* LMDB's address space. The file only grows as far as it is used. */
 #define STORAGE_MAP_BYTES_DEFAULT ((uint64_t)64 << 30)
 /* Truncated records are deleted little by little: this many, and twice as many as are added, each time that a part of
@@ -43,11 +45,22 @@ int storage_open(const char *path, uint64_t map_bytes, struct storage **ret, str
 /* Opens a folder that no scheduler has open, without changing anything in it; it may be on a read-only file system. Do
  * not call storage_write(). ERR_NOT_FOUND: there is no log; otherwise as above. */
 int storage_open_read_only(const char *path, struct storage **ret, struct buf *err_text);
+/* Opens a corrupt directory as an empty replica that is RECOVERING. The first write moves the old files to corrupt/. */
+int storage_open_replacement(const char *path, uint64_t map_bytes, struct storage **ret, struct buf *err_text);
 void storage_close(struct storage *s);
+
+/* The format in which the directory was found. */
+unsigned storage_format(const struct storage *s);
+/* The space that data.mdb takes. */
+uint64_t storage_data_bytes(const struct storage *s);
+/* These three do not block, and the loop may call them at any time. See the log_ functions in log/integrity.h. */
+int64_t storage_created_ms(const struct storage *s);
+uint64_t storage_capacity(const struct storage *s);
+void storage_mark_diverged(struct storage *s);
 
 /* False: none have been stored yet. */
 bool storage_metadata(const struct storage *s, struct storage_metadata *ret);
-/* Opened read-only: whether the last batch was left out because it is incomplete. It was never acknowledged, unless the
+/* Before the first write: whether the last batch was left out because it is incomplete. It was never acknowledged, unless the
  * disk damaged it later, which looks the same. */
 bool storage_is_torn(const struct storage *s);
 /* Passes all records to fn by ascending position and checks each; bytes are valid during the call. ERR_CORRUPT,
@@ -67,6 +80,12 @@ struct storage_batch {
 /* Returns 0 once the batch is durable. After an error it is unknown whether the batch is stored, and nothing more may
  * be written. ERR_NOSPACE (disk or address space full), ERR_IO, ERR_CORRUPT. */
 int storage_write(struct storage *s, const struct storage_batch *b);
+/* Atomically replaces data.mdb by a file without free pages that has the records from b->purge_below on, and b's actions
+ * and metadata. Not after storage_write(); after success, only storage_data_bytes() and storage_close() may follow. */
+int storage_rewrite(struct storage *s, const struct storage_batch *b);
+/* The same for a full volume: builds the file in the empty directory `scratch`, then copies it over data.mdb. If the
+ * copying is interrupted or fails, the log is rejected as corrupt and the complete file stays in `scratch`. */
+int storage_rewrite_via(struct storage *s, const struct storage_batch *b, const char *scratch);
 /* Reads the record at position and copies its bytes into a. ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO. */
 int storage_read(struct storage *s, uint64_t position, struct arena *a, struct action *ret);
 /* Passes the records in [from, to] to fn by ascending position until it returns false. Bytes are valid during the

@@ -1,11 +1,12 @@
 """A start that is rejected changes no byte of the log directory, however often the supervisor retries it."""
+import re
 import shutil
 import struct
 import unittest
 import zlib
 
 from cluster import Cluster
-from replicas import directory, fingerprint, flip, rejected_start, set_flags, write, written
+from replicas import directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
 
 
 class RejectedStart(unittest.TestCase):
@@ -21,9 +22,9 @@ class RejectedStart(unittest.TestCase):
         self.roles |= write(self.s, "recent", 5)
         self.s.kill9()
 
-    def assert_rejected(self, message):
+    def assert_rejected(self, message, starts=3):
         before = fingerprint(self.s)
-        for _ in range(3):
+        for _ in range(starts):
             self.assertIn(message, rejected_start(self.s))
             self.assertEqual(fingerprint(self.s), before)
 
@@ -40,6 +41,58 @@ class RejectedStart(unittest.TestCase):
         self.crash()
         flip(self.data, b"stored2")
         self.assert_rejected("the record of position")
+
+    def test_missing_data_file(self):
+        self.crash()
+        self.data.unlink()
+        self.assert_rejected("data.mdb is missing")
+
+    def test_corrupt_metadata(self):
+        self.crash()
+        intact = self.data.read_bytes()
+        for key in (b"meta", b"records", b"format", b"journal", b"replica", b"seal"):
+            for offset in (0,) if key in (b"meta", b"records") else (0, len(key), len(key) + 1, len(key) + 7):
+                with self.subTest(key=key, offset=offset):
+                    self.data.write_bytes(intact)
+                    flip(self.data, key, offset)
+                    self.assert_rejected("metadata in data.mdb is corrupt", starts=1)
+
+    def change_seals(self, offset, value):
+        data = bytearray(self.data.read_bytes())
+        for at in [m.end() for m in re.finditer(b"seal", data)]:
+            struct.pack_into("=I", data, at + offset, value)
+            struct.pack_into("=I", data, at, zlib.crc32(data[at + 4:at + 24]))
+        self.data.write_bytes(data)
+
+    def test_corrupt_generation_after_a_rollback(self):
+        self.crash()
+        self.change_seals(8, 0)  # as if a release without seals had written since
+        self.change_seals(16, 0)
+        self.assertEqual(log_tool(self.s, "verify")["format"], 2)
+        flip(self.data, b"journal", 8)
+        self.assert_rejected("lacks writes that it counts as stored")
+
+    def test_newer_format(self):
+        self.crash()
+        self.assertEqual(log_tool(self.s, "verify")["format"], 3)
+        self.change_seals(4, 4)
+        self.assert_rejected("newer release (format 4;")
+        self.data.write_bytes(self.data.read_bytes().replace(b"scheduler log 1", b"scheduler log 7"))
+        self.assert_rejected("newer release (format 7;")
+
+    def test_a_dropped_tail_is_reported_and_not_rejected(self):
+        self.crash()
+        data, journal = self.data.read_bytes(), self.journal.read_bytes()
+        last = max(range(0, len(journal), 4096), key=lambda at: struct.unpack_from("=8xQI", journal, at))
+        for n, offset in enumerate((0, 4, 8, 16, 20, 60), 1):  # each field of the header, and the batch
+            self.data.write_bytes(data)
+            self.journal.write_bytes(journal)
+            flip(self.journal, journal[last:last + 24], offset)
+            self.s.start()
+            self.assertEqual(self.s.var("log_replica_faults_torn"), 1)
+            self.assertLessEqual(self.roles - written(self.s), {"recent4"})
+            self.s.stop()
+            self.assertEqual(self.s.log.count("log-journal-tail-dropped"), n)
 
     def test_entry_that_cannot_be_replayed(self):
         self.crash()
