@@ -156,6 +156,15 @@ $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_client) -o $@
+# The evaluator of .aurora files. Debian does not package pystachio, so pip fetches it; everything else builds without it.
+EVALUATOR := admin/client/jobfile/aurora/python
+$(B)/aurora: | $(patsubst $(EVALUATOR)/%,$(B)/python/%,$(wildcard $(EVALUATOR)/*.py)) $(B)/python/pystachio
+$(B)/python/%.py: $(EVALUATOR)/%.py
+	@install -Dm644 $< $@
+$(B)/python/pystachio: $(EVALUATOR)/requirements.txt
+	@mkdir -p $(@D)
+	@$(PYTHON) -m pip install --upgrade --no-deps --no-compile --retries 1 --timeout 10 --target $(@D) -r $< >$(B)/pip.log 2>&1 || \
+	    echo "warning: pip could not install pystachio, which .aurora job files need; see $(B)/pip.log" >&2
 $(B)/aurora_admin: $(B)/aurora
 	@ln -sf aurora $@
 
@@ -255,7 +264,7 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 # ---- Debian packages ----
 PKGS_BUILD := gcc make libc6-dev libuv1-dev node-llhttp libprotobuf-c-dev protobuf-c-compiler libzookeeper-st-dev \
     liblmdb-dev libcjson-dev libpcre2-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
-    libcurl4-openssl-dev libsystemd-dev uthash-dev python3 curl tzdata esbuild node-react node-react-dom
+    libcurl4-openssl-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 PKGS_TEST := $(PKGS_BUILD) git libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
     libclang-rt-14-dev nginx-light wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
@@ -293,6 +302,7 @@ install: all ## install programs, service, settings, man pages, completion and e
 	install -Dm755 $(B)/mesos-local $(DESTDIR)$(PREFIX)/bin/mesos-local
 	install -Dm755 $(B)/aurora $(DESTDIR)$(PREFIX)/bin/aurora
 	ln -sf aurora $(DESTDIR)$(PREFIX)/bin/aurora_admin
+	cd $(B) && find python '(' -name '*.py' -o -name METADATA ')' -exec install -Dm644 {} $(abspath $(DESTDIR)$(PREFIX))/share/aurora/{} ';'
 	install -Dm644 admin/packaging/completion.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora
 	ln -sf aurora $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora_admin
 	install -Dm755 admin/packaging/start $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start
@@ -317,6 +327,7 @@ DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
 deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb
 	+@$(SUBMAKE) all
+	@test -d $(B)/python/pystachio || { echo "the package must contain pystachio" >&2; exit 1; }
 	@rm -rf $(DEB) $(B)/aurora-scheduler*.deb && mkdir -p $(DEB)
 	@$(MAKE) -s --no-print-directory install DESTDIR=$(DEB)/tree PREFIX=/usr
 	@cp -r admin/packaging/debian $(DEB)/debian

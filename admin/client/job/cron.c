@@ -1,4 +1,5 @@
 /* aurora cron schedule, deschedule, start and show */
+#include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -51,6 +52,7 @@ static enum status schedule(void)
     enum status st = jobfile_find(o.file, &o.key, &job);
     if (!st) st = cluster_find(o.key.cluster, &c);
     if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
+    if (!st) st = aurora_job_prepare(c, &job);
     if (st) return st;
     if (!job.description->cron_schedule.p)
         return fail(STATUS_FAILED, "This job has no cron schedule: use 'aurora job create'.");

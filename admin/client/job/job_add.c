@@ -46,6 +46,15 @@ static struct job_key new_instances(const struct tasks *active)
     return k;
 }
 
+/* Apache Heron learns the new instances by parsing this line of --verbose. */
+static void note_instances(const struct job_key *added)
+{
+    struct buf ids = { 0 };
+    for (uint32_t i = 0; i < added->n_instances; i++) buf_addf(&ids, "%s%d", i ? ", " : "", added->instances[i]);
+    note("Querying instance statuses: [%s]", buf_cstr(&ids));
+    buf_release(&ids);
+}
+
 static enum status run(void)
 {
     struct cluster *c;
@@ -67,6 +76,7 @@ static enum status run(void)
     }
     struct api_response *r;
     st = rpc_ask(c, API_METHOD_ADD_INSTANCES, &args, RPC_ONCE, &client.arena, &r);
+    if (!st) note_instances(&added);
     if (!st) st = tasks_wait_until(c, &added, o.wait_until);
     if (st) return st;
     struct buf out = { 0 };

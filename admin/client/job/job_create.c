@@ -1,4 +1,5 @@
 /* aurora job create */
+#include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/jobfile/jobfile.h"
@@ -65,6 +66,7 @@ static enum status run(void)
     if (!st) st = cluster_find(o.key.cluster, &c);
     /* Aurora's client asks the scheduler while it reads the file. */
     if (!st && rpc_wait_ready(c)) st = STATUS_CONFIG;
+    if (!st) st = aurora_job_prepare(c, &job);
     if (st) return st;
     if (job.description->cron_schedule.p) return fail(STATUS_FAILED, "This is a cron job: use 'aurora cron schedule'.");
     if (o.dry_run) return print_plan(c, &job);

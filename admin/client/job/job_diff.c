@@ -1,4 +1,5 @@
 /* aurora job diff */
+#include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/verbs.h"
 
@@ -40,6 +41,7 @@ static enum status run(void)
     struct job job;
     enum status st = jobfile_find(o.file, &o.key, &job);
     if (!st) st = cluster_find(o.key.cluster, &c);
+    if (!st) st = aurora_job_prepare(c, &job);
     if (!st && job_populate(c, job.description)) st = STATUS_CONFIG;
     if (st) return st;
     if (o.from.cluster) {

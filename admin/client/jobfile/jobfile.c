@@ -1,6 +1,8 @@
+#include "admin/client/jobfile/aurora/evaluate.h"
 #include "admin/client/lib/clusters.h"
 #include "admin/client/jobfile/jobfile_impl.h"
 #include "core/base/text.h"
+#include "core/base/textfile.h"
 #include "core/thrift/job_key.h"
 
 #include <errno.h>
@@ -11,7 +13,7 @@
 #define LIMIT_JOB_FILE_BYTES (16u << 20)
 
 static struct texts binds;
-static bool ignored;
+static bool read_json;
 
 static bool parse_bind(const char *text, void *to, struct buf *why)
 {
@@ -25,25 +27,52 @@ static bool parse_bind(const char *text, void *to, struct buf *why)
 
 const struct option jobfile_options[] = {
     VALUE("bind", 0, "NAME=VALUE", parse_bind, &binds, "replace {{NAME}} in the job file; may be repeated"),
-    FLAG("read-json", 0, &ignored, NULL), /* all job files are JSON */
+    FLAG("read-json", 0, &read_json, "never evaluate the job file as Python"),
     OPTIONS_END,
 };
 
+const char *jobfile_binding(const char *name)
+{
+    size_t n = strlen(name);
+    for (uint32_t i = binds.n; i > 0; i--)
+        if (strncmp(binds.v[i - 1], name, n) == 0 && binds.v[i - 1][n] == '=') return binds.v[i - 1] + n + 1;
+    return NULL;
+}
+
+__attribute__((format(printf, 4, 0))) static void report(const struct source *s, bool is_warning, const char *at,
+                                                         const char *fmt, va_list ap)
+{
+    if (s->status || s->is_quiet) return;
+    struct buf text = { 0 };
+    buf_adds(&text, s->path);
+    if (!s->is_generated) {
+        buf_addc(&text, ':');
+        text_position(&text, s->text, at);
+    }
+    buf_adds(&text, ": ");
+    buf_vaddf(&text, fmt, ap);
+    if (is_warning)
+        warn("%s", buf_cstr(&text));
+    else
+        fail(STATUS_CONFIG, "%s", buf_cstr(&text));
+    buf_release(&text);
+}
+
 void source_error(struct source *s, const char *at, const char *fmt, ...)
 {
-    if (s->status) return;
-    s->status = STATUS_CONFIG;
-    if (s->is_quiet) return;
-    struct buf text = { 0 };
-    buf_addf(&text, "%s:", s->path);
-    text_position(&text, s->text, at);
-    buf_adds(&text, ": ");
     va_list ap;
     va_start(ap, fmt);
-    buf_vaddf(&text, fmt, ap);
+    report(s, s->is_generated && s->is_listing, at, fmt, ap);
     va_end(ap);
-    fail(STATUS_CONFIG, "%s", buf_cstr(&text));
-    buf_release(&text);
+    if (!s->status) s->status = STATUS_CONFIG;
+}
+
+void source_warning(const struct source *s, const char *at, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    report(s, true, at, fmt, ap);
+    va_end(ap);
 }
 
 /* ---- the text ---- */
@@ -62,7 +91,11 @@ static enum status read_text(struct source *s, struct buf *out)
     if (failed) fail(STATUS_CONFIG, "%s: %s", s->path, strerror(errno));
     if (f && !is_stdin) fclose(f);
     if (out->len >= LIMIT_JOB_FILE_BYTES) return fail(STATUS_CONFIG, "%s is too large for a job file", s->path);
-    return failed ? STATUS_CONFIG : STATUS_OK;
+    if (failed) return STATUS_CONFIG;
+
+    uint32_t line;
+    const char *problem = textfile_decode(out, &line);
+    return problem ? fail(STATUS_CONFIG, "%s:%u: %s", s->path, line, problem) : STATUS_OK;
 }
 
 /* The value for "{{name}}" at p, or NULL. */
@@ -78,10 +111,10 @@ static const char *bound_value(const char *p, size_t *ret_n)
 }
 
 /* Values are escaped, as they stand inside JSON strings. */
-static void replace_binds(struct buf *text)
+static struct str replace_binds(struct str text)
 {
     struct buf out = { 0 };
-    for (const char *p = buf_cstr(text), *end = p + text->len; p < end; p++) {
+    for (const char *p = text.p, *end = p + text.n; p < end; p++) {
         size_t n = 0;
         const char *value = p[0] == '{' && p[1] == '{' ? bound_value(p, &n) : NULL;
         if (!value) {
@@ -94,8 +127,9 @@ static void replace_binds(struct buf *text)
         buf_release(&quoted);
         p += n - 1;
     }
-    buf_release(text);
-    *text = out;
+    text = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
+    buf_release(&out);
+    return text;
 }
 
 /* ---- jobs ---- */
@@ -161,27 +195,57 @@ static void read_job(struct source *s, const struct node *n, struct job *ret)
     if (description && settings) read_settings(s, settings, ret->settings);
 }
 
-enum status jobfile_read(const char *path, struct jobs *ret)
+/* Aurora's client takes Python under any file name, and a file named .aurora may hold JSON. */
+static bool is_python(const struct source *s)
 {
-    struct source s = { .path = path };
-    struct buf text = { 0 };
+    const char *extension = strrchr(s->path, '.');
+    if (read_json || (extension && strcasecmp(extension, ".json") == 0)) return false;
+    struct str code = str_trim(json_strip_comments(s->text, &client.arena));
+    return code.n ? !strchr("{[/", code.p[0]) : extension && strcmp(extension, ".aurora") == 0;
+}
+
+/* A file has one job, a list of jobs, or {"jobs": [..]}. */
+static const struct node *first_job(const struct node *root)
+{
+    const struct node *list = node_member(root, "jobs");
+    if (list && list->kind == NODE_ARRAY) return list->first;
+    return root && root->kind == NODE_ARRAY ? root->first : root;
+}
+
+static enum status read_file(struct source *s, struct jobs *ret)
+{
+    struct buf content = { 0 };
+    enum status st = read_text(s, &content);
+    struct str text = s->text = arena_str(&client.arena, (struct str){ buf_cstr(&content), (uint32_t)content.len });
+    buf_release(&content);
+    if (st) return st;
+    if (is_python(s)) return aurora_file_read(s, &binds, ret);
+
+    /* By Aurora's rules the fields of a job take precedence over --bind, so its text must stay as it is. */
     const char *at, *why;
-    if (read_text(&s, &text)) return STATUS_CONFIG;
-    replace_binds(&text);
-    s.text = arena_str(&client.arena, (struct str){ buf_cstr(&text), (uint32_t)text.len });
-    buf_release(&text);
-    struct node *root = node_parse(s.text, &client.arena, &at, &why);
-    if (!root) {
-        source_error(&s, at, "%s", why);
-        return s.status;
+    s->is_strict = read_json;
+    s->text = json_strip_comments(text, &client.arena);
+    const struct node *root = read_json ? node_parse(s->text, &client.arena, &at, &why) : NULL;
+    if (!root || !is_aurora_job(first_job(root))) {
+        s->text = json_strip_comments(replace_binds(text), &client.arena);
+        root = node_parse(s->text, &client.arena, &at, &why);
     }
-    struct node *first = root->kind == NODE_ARRAY ? root->first : root;
+    if (!root) {
+        source_error(s, at, "%s", why);
+        return STATUS_CONFIG;
+    }
+
     ret->n = 0;
-    for (struct node *n = first; n; n = n->next) ret->n++;
+    for (const struct node *n = first_job(root); n; n = n->next) ret->n++;
     ret->v = ARENA_ARRAY(&client.arena, struct job, ret->n);
     uint32_t i = 0;
-    for (struct node *n = first; n && !s.status; n = n->next) read_job(&s, n, &ret->v[i++]);
-    return s.status;
+    for (const struct node *n = first_job(root); n && !s->status; n = n->next) read_job(s, n, &ret->v[i++]);
+    return s->status;
+}
+
+enum status jobfile_read(const char *path, struct jobs *ret)
+{
+    return read_file(&(struct source){ .path = path, .is_listing = true }, ret);
 }
 
 static bool fits(const struct job *j, const struct job_key *key)
@@ -225,7 +289,7 @@ enum status jobfile_find(const char *path, struct job_key *key, struct job *ret)
 {
     struct jobs all;
     if (!key->cluster && is_job_instead(path)) return fail(STATUS_USAGE, "The job file is missing after %s.", path);
-    enum status st = jobfile_read(path, &all);
+    enum status st = read_file(&(struct source){ .path = path, .wanted = key->cluster ? key : NULL }, &all);
     if (!st && !all.n) st = fail(STATUS_CONFIG, "%s: there is no job in this file", path);
     if (st) return st;
     if (!key->cluster) return take_key(path, &all, key, ret);

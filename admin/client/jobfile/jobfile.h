@@ -11,6 +11,8 @@
  * And that of Aurora's client, which its `job inspect --write-json` prints: {"cluster", "role", "environment", "name",
  * "task": {"processes": [..], "resources": {..}}, ..}, for jobs that Thermos runs.
  *
+ * A file that is not JSON is a .aurora file, which Python evaluates (aurora/evaluate.h).
+ *
  * Errors say in which line and column they are. {{name}} is replaced by the value of --bind name=value. */
 #ifndef AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_H
 #define AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_H
@@ -21,6 +23,8 @@ struct job {
     const char *cluster; /* if the file names one; otherwise NULL */
     struct api_job_configuration *description;
     struct api_job_update_settings *settings;
+    bool is_aurora;  /* from a .aurora file or Aurora's JSON: see aurora_job_prepare() */
+    bool needs_tier; /* the cluster's tiers decide what `production` means */
 };
 
 struct jobs {
@@ -32,7 +36,7 @@ struct jobs {
 extern const struct option jobfile_options[];
 
 /* All jobs of a file, perhaps none; "-" is standard input. STATUS_CONFIG if it cannot be read. Everything is in
- * client.arena. */
+ * client.arena. An invalid job of a .aurora file causes a warning, and has only its key. */
 enum status jobfile_read(const char *path, struct jobs *ret);
 /* The job with this key. A file whose only job has no key gets this one. If no key was given (key->cluster is NULL),
  * the file must have exactly one job, and *key becomes that job's. STATUS_CONFIG. */

@@ -1,42 +1,15 @@
 /* Jobs as Aurora's client writes them in JSON: a MesosJob with a Thermos task (apache/aurora
  * src/main/python/apache/aurora/config). The executor gets the job nearly as it is; this file derives what the
  * scheduler needs. */
-#include "admin/client/jobfile/jobfile_impl.h"
+#include "admin/client/jobfile/aurora/config.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
+#include "core/thrift/job_key.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
-#define THERMOS "AuroraExecutor"
 #define MB (1024 * 1024)
-
-static const char *const members[] = { "name",
-                                       "role",
-                                       "contact",
-                                       "cluster",
-                                       "environment",
-                                       "instances",
-                                       "task",
-                                       "announce",
-                                       "tier",
-                                       "cron_schedule",
-                                       "cron_collision_policy",
-                                       "update_config",
-                                       "constraints",
-                                       "metadata",
-                                       "service",
-                                       "max_task_failures",
-                                       "production",
-                                       "priority",
-                                       "health_check_config",
-                                       "lifecycle",
-                                       "task_links",
-                                       "executor_config",
-                                       "enable_hooks",
-                                       "partition_policy",
-                                       "sla_policy",
-                                       "container",
-                                       NULL };
 
 bool is_aurora_job(const struct node *n)
 {
@@ -89,13 +62,13 @@ static void find_ports(struct source *s, const struct node *n, struct ports *p)
 {
     const struct node *announce = node_member(n, "announce"), *map = node_member(announce, "portmap");
     const struct node *processes = node_member(node_member(n, "task"), "processes");
-    const struct node *primary = node_member(announce, "primary_port");
     for (const struct node *m = processes ? processes->first : NULL; m; m = m->next)
         add_ports_of_command(p, map, read_string(s, node_member(m, "cmdline")));
-    if (announce && !map) add_port(p, primary ? read_string(s, primary) : STR("http"));
     for (const struct node *m = map ? map->first : NULL; m; m = m->next) {
         struct str port = resolve(map, m->name);
-        if (!is_static(port))
+        if (s->is_strict && !is_static(port) && node_member(map, port.p))
+            source_error(s, m->source.p, "\"announce.portmap\" has a cycle through \"%s\"", port.p);
+        else if (!is_static(port))
             add_port(p, port);
         else if (!node_member(node_member(n, "constraints"), "dedicated"))
             source_error(s, m->source.p, "only a dedicated job may have static ports");
@@ -118,6 +91,7 @@ static void set_resources(struct source *s, const struct node *n, struct api_tas
                                    .disk_mb = (int64_t)read_number(s, node_member(r, "disk"), 0) / MB };
     if (r && (c->resources[0].num_cpus <= 0 || c->resources[1].ram_mb <= 0 || c->resources[2].disk_mb <= 0))
         source_error(s, r->source.p, "cpu, ram and disk must be positive; ram and disk are bytes, at least %d", MB);
+    if (gpu && gpu->number < 0) source_error(s, gpu->source.p, "gpu must not be negative (got %g)", gpu->number);
     if (gpu && gpu->number > 0)
         *to++ = (struct api_resource){ .has_num_gpus = true, .num_gpus = read_integer(s, gpu, 0) };
     for (uint32_t i = 0; i < ports.n; i++) *to++ = (struct api_resource){ .named_port = ports.v[i] };
@@ -134,7 +108,7 @@ static void set_constraint(struct source *s, const struct node *n, struct api_co
     c->name = n->name;
     if (text.n > 6 && memcmp(text.p, "limit:", 6) == 0) {
         int64_t limit = 0;
-        if (!text_parse_i64((struct str){ text.p + 6, text.n - 6 }, &limit) || limit > INT32_MAX)
+        if (!text_parse_i64(str_trim((struct str){ text.p + 6, text.n - 6 }), &limit) || limit != (int32_t)limit)
             source_error(s, n->source.p, "the limit is not a number");
         t->limit = ARENA_NEW(&client.arena, struct api_limit_constraint);
         *t->limit = (struct api_limit_constraint){ true, (int32_t)limit };
@@ -154,7 +128,7 @@ static void set_constraint(struct source *s, const struct node *n, struct api_co
 
 static void set_lists(struct source *s, const struct node *n, struct api_task_config *c)
 {
-    const struct node *constraints = read_object(s, node_member(n, "constraints"), "{\"host\": \"limit:1\"}");
+    const struct node *constraints = node_member(n, "constraints");
     const struct node *metadata = node_member(n, "metadata");
     c->has_constraints = c->has_metadata = c->has_task_links = true;
     c->constraints = ARENA_ARRAY(&client.arena, struct api_constraint, node_count(constraints));
@@ -191,8 +165,7 @@ static void set_policies(struct source *s, const struct node *n, struct api_task
             (struct api_percentage_sla_policy){ true, read_number(s, percentage, 0), true, seconds };
     } else {
         p->coordinator_sla_policy = ARENA_NEW(&client.arena, struct api_coordinator_sla_policy);
-        *p->coordinator_sla_policy =
-            (struct api_coordinator_sla_policy){ read_string(s, url), key ? read_string(s, key) : STR("drain") };
+        *p->coordinator_sla_policy = (struct api_coordinator_sla_policy){ read_string(s, url), read_string(s, key) };
     }
 }
 
@@ -224,7 +197,7 @@ static struct api_mesos_container *mesos(struct source *s, const struct node *n)
         c->image->appc = ARENA_NEW(&client.arena, struct api_appc_image);
         *c->image->appc = (struct api_appc_image){ name, read_string(s, node_member(image, "image_id")) };
     }
-    c->has_volumes = volumes != NULL;
+    c->has_volumes = volumes && !config_value_of(volumes)->is_default;
     c->volumes = ARENA_ARRAY(&client.arena, struct api_volume, node_count(volumes));
     for (const struct node *m = volumes ? volumes->first : NULL; m; m = m->next)
         c->volumes[c->n_volumes++] = (struct api_volume){
@@ -248,47 +221,16 @@ static struct api_container *container(struct source *s, const struct node *n)
 
 /* ---- the executor ---- */
 
-static bool is_for_executor(struct str name)
-{
-    return !str_eq(name, STR("update_config")) && !str_eq(name, STR("instances"));
-}
-
-/* The job without what would make each update change all tasks. */
-static struct str thermos_data(const struct node *n)
-{
-    struct buf out = { 0 };
-    buf_addc(&out, '{');
-    for (const struct node *m = n->first; m; m = m->next) {
-        if (!is_for_executor(m->name)) continue;
-        if (out.len > 1) buf_adds(&out, ", ");
-        text_json_string(&out, m->name, false);
-        buf_adds(&out, ": ");
-        json_layout(&out, m->source, LAYOUT_PYTHON, 0);
-    }
-    buf_addc(&out, '}');
-    struct str data = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
-    buf_release(&out);
-    return data;
-}
-
-/* Only the executor knows these variables. Others need --bind. */
-static void check_variables(struct source *s, const struct node *n)
-{
-    for (const struct node *m = n->first; m; m = m->next) check_variables(s, m);
-    for (const char *p = n->kind == NODE_STRING ? n->source.p : NULL; p && p + 2 < n->source.p + n->source.n; p++) {
-        if (p[0] != '{' || p[1] != '{' || p[2] == '{') continue;
-        int length = (int)strcspn(p + 2, "}\"");
-        if (strncmp(p + 2, "thermos.", 8) != 0 && strncmp(p + 2, "mesos.", 6) != 0)
-            source_error(s, p, "{{%.*s}} has no value; give it one with --bind %.*s=..", length, p + 2, length, p + 2);
-    }
-}
-
 static struct api_executor_config *executor(struct source *s, const struct node *n)
 {
     struct api_executor_config *e = ARENA_NEW(&client.arena, struct api_executor_config);
     const struct node *given = node_member(n, "executor_config");
-    e->name = given ? read_string(s, node_member(given, "name")) : STR(THERMOS);
-    e->data = str_eq(e->name, STR(THERMOS)) ? thermos_data(n) : read_string(s, node_member(given, "data"));
+    const struct node *data = node_member(given, "data");
+    e->name = read_string(s, node_member(given, "name"));
+    if (str_eq(e->name, STR(THERMOS_EXECUTOR)))
+        e->data = thermos_data(n);
+    else if (s->is_strict || !config_value_of(data)->is_default)
+        e->data = data->string;
     return e;
 }
 
@@ -336,27 +278,54 @@ static void set_strategy(struct source *s, const struct node *n, struct api_job_
     }
 }
 
-static void set_update(struct source *s, const struct node *u, int32_t instances, struct api_job_update_settings *to)
+static int32_t read_seconds_as_ms(struct source *s, const struct node *n)
+{
+    int32_t ms;
+    if (__builtin_mul_overflow(read_integer(s, n, 0), 1000, &ms) && n)
+        source_error(s, n->source.p, "\"%s\" must be at most %d (got %.0f)", config_value_of(n)->path, INT32_MAX / 1000,
+                     n->number);
+    return ms;
+}
+
+static void set_update(struct source *s, const struct node *u, struct api_job_update_settings *to)
 {
     const struct node *pulse = node_member(u, "pulse_interval_secs"), *strategy = node_member(u, "update_strategy");
-    int32_t watch = read_integer(s, node_member(u, "watch_secs"), 45);
     to->update_group_size = read_integer(s, node_member(u, "batch_size"), 1);
     to->max_per_instance_failures = read_integer(s, node_member(u, "max_per_shard_failures"), 0);
     to->max_failed_instances = read_integer(s, node_member(u, "max_total_failures"), 0);
-    to->min_wait_in_instance_running_ms = watch * 1000;
+    to->min_wait_in_instance_running_ms = read_seconds_as_ms(s, node_member(u, "watch_secs"));
     to->rollback_on_failure = read_truth(s, node_member(u, "rollback_on_failure"), true);
     to->wait_for_batch_completion = read_truth(s, node_member(u, "wait_for_batch_completion"), false);
     to->has_sla_aware = true;
     to->sla_aware = read_truth(s, node_member(u, "sla_aware"), false);
     to->has_block_if_no_pulses_after_ms = pulse != NULL;
-    to->block_if_no_pulses_after_ms = read_integer(s, pulse, 0) * 1000;
+    to->block_if_no_pulses_after_ms = read_seconds_as_ms(s, pulse);
     if (strategy) set_strategy(s, strategy, to);
+    if (strategy && (to->wait_for_batch_completion || to->update_group_size > 1))
+        source_warning(s, strategy->source.p, "update_strategy overrides batch_size and wait_for_batch_completion");
+}
+
+/* Aurora's client exits with status 1 for these. */
+static void check_update(struct source *s, const struct node *n, const struct job *job)
+{
+    static const char *const not_negative[] = { "update_config.watch_secs", "health_check_config.initial_interval_secs",
+                                                "health_check_config.interval_secs",
+                                                "health_check_config.max_consecutive_failures",
+                                                "health_check_config.min_consecutive_successes" };
     if (s->status) return;
-    if (watch < 0)
-        s->status = fail(STATUS_CRASH, "%s: watch_secs must not be negative", s->path);
-    else if (to->max_failed_instances >= instances)
-        s->status = fail(STATUS_CRASH, "%s: max_total_failures must be less than the number of instances, %d", s->path,
-                         instances);
+    for (size_t i = 0; i < sizeof(not_negative) / sizeof(*not_negative); i++) {
+        const struct node *m = node_at(n, str_c(not_negative[i]));
+        if (m->number < 0) source_error(s, m->source.p, "%s must not be negative (got %g)", not_negative[i], m->number);
+    }
+
+    const char *at = node_at(n, STR("update_config.max_total_failures"))->source.p;
+    int32_t instances = job->description->instance_count, failures = job->settings->max_failed_instances;
+    if (failures >= instances)
+        source_error(s, at, "max_total_failures must be less than the number of instances, %d", instances);
+    if (s->is_strict && node_member(node_member(n, "constraints"), "dedicated") && failures < instances / 50)
+        source_error(s, at, "max_total_failures of a dedicated job must be at least 2%% of its instances, %d",
+                     instances / 50);
+    if (s->status) s->status = STATUS_CRASH;
 }
 
 static void set_cron(struct source *s, const struct node *n, struct api_job_configuration *j)
@@ -364,33 +333,66 @@ static void set_cron(struct source *s, const struct node *n, struct api_job_conf
     const struct node *policy = node_member(n, "cron_collision_policy");
     int32_t v = API_CRON_COLLISION_POLICY_KILL_EXISTING;
     j->cron_schedule = read_string(s, node_member(n, "cron_schedule"));
-    if (policy && tenum_value(&api_cron_collision_policy_enum, read_string(s, policy), &v) < 0)
-        source_error(s, policy->source.p, "there is no such cron_collision_policy");
+    char *name = (char *)arena_str(&client.arena, policy->string).p;
+    for (char *p = name; *p; p++) *p = (char)toupper((unsigned char)*p);
+    if (tenum_value(&api_cron_collision_policy_enum, str_c(name), &v) < 0)
+        source_error(s, policy->source.p, "cron_collision_policy must be KILL_EXISTING or CANCEL_NEW (got \"%s\")",
+                     policy->string.p);
     j->has_cron_collision_policy = true;
     j->cron_collision_policy = (enum api_cron_collision_policy)v;
 }
 
-static void set_key(struct source *s, const struct node *n, struct job *ret)
+static struct str key_part(const struct node *n, const char *name)
 {
-    const struct node *name = node_member(n, "name");
-    struct api_job_key key = { read_string(s, node_member(n, "role")), read_string(s, node_member(n, "environment")),
-                               read_string(s, name ? name : node_member(node_member(n, "task"), "name")) };
-    if (!key.role.p || !key.environment.p || !key.name.p)
-        source_error(s, n->source.p, "the job needs \"role\", \"environment\" and \"name\"");
-    ret->cluster = read_string(s, node_member(n, "cluster")).p;
-    if (!s->status) set_job_key(ret->description, &key);
+    const struct node *part = node_member(n, name);
+    return part && part->string.p ? part->string : STR("?");
 }
 
-void aurora_job_read(struct source *s, const struct node *n, struct job *ret)
+bool aurora_job_read_key(const struct source *s, const struct node *n, struct job *ret)
 {
-    check_members(s, n, members);
-    if (!node_member(n, "task")) source_error(s, n->source.p, "\"task\" is missing");
-    check_variables(s, n);
-    struct api_job_configuration *j = ret->description = ARENA_NEW(&client.arena, struct api_job_configuration);
+    struct api_job_key *key = ARENA_NEW(&client.arena, struct api_job_key);
+    *key = (struct api_job_key){ key_part(n, "role"), key_part(n, "environment"), key_part(n, "name") };
+    ret->description = ARENA_NEW(&client.arena, struct api_job_configuration);
+    ret->description->key = key;
+    ret->cluster = node_member(n, "cluster") ? key_part(n, "cluster").p : NULL;
+    return !s->wanted ||
+           (job_key_eq(key, &s->wanted->job) && (!ret->cluster || strcmp(ret->cluster, s->wanted->cluster) == 0));
+}
+
+/* Returns NULL for an invalid job, and for one that is not wanted: it may need another --bind. */
+static const struct node *load_job(struct source *s, const struct node *written, struct job *ret)
+{
+    static const char *const key_fields[] = { "cluster", "role", "environment", "name" };
+    struct node *n = config_load(s, written);
+    if (s->status) return NULL;
+
+    for (size_t i = 0; i < sizeof(key_fields) / sizeof(*key_fields); i++)
+        config_resolve(&(struct source){ .is_quiet = true }, node_member(n, key_fields[i]));
+    if (!aurora_job_read_key(s, n, ret) && written->parent && !s->is_generated) return NULL;
+
+    config_resolve(s, n);
+    if (s->is_strict && !ret->cluster) source_error(s, n->source.p, "\"cluster\" is missing");
+    if (!job_key_valid(ret->description->key))
+        source_error(s, n->source.p,
+                     "role, environment and name may contain only letters, digits, '_', '-' and '.' (got %s)",
+                     job_text("", ret->description->key) + 1);
+    if (!s->status) config_check_processes(s, node_member(n, "task"));
+    return s->status ? NULL : n;
+}
+
+void aurora_job_read(struct source *s, const struct node *written, struct job *ret)
+{
+    const struct node *n = load_job(s, written, ret);
+    if (!n) return;
+
+    struct api_job_configuration *j = ret->description;
     j->has_instance_count = true;
     j->instance_count = read_integer(s, node_member(n, "instances"), 1);
     j->task_config = task(s, n);
     set_cron(s, n, j);
-    set_key(s, n, ret);
-    set_update(s, node_member(n, "update_config"), j->instance_count, ret->settings);
+    set_job_key(j, j->key);
+    set_update(s, node_member(n, "update_config"), ret->settings);
+    check_update(s, n, ret);
+    ret->is_aurora = true;
+    ret->needs_tier = s->is_generated && !node_member(n, "tier");
 }

@@ -11,11 +11,18 @@ struct source {
     const char *path;
     struct str text;
     enum status status;
-    bool is_quiet; /* prints no errors */
+    bool is_quiet;                /* prints no errors */
+    bool is_strict;               /* --read-json or a .aurora file: all rules of Aurora's client apply */
+    bool is_generated;            /* the text is the output of the evaluator, so its lines mean nothing to the user */
+    bool is_listing;              /* only the keys of the jobs are needed */
+    const struct job_key *wanted; /* the job that the command line names, or NULL */
 };
 
 /* "hello.json:3:12: message" */
 void source_error(struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+void source_warning(const struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* The value of the last --bind for this name, or NULL. */
+const char *jobfile_binding(const char *name);
 /* Reads JSON with the codec of the RPC. `n` is where it stands in the file. */
 void source_read_struct(struct source *s, const struct node *n, struct str json, const struct tdesc *d, void *obj);
 
@@ -38,6 +45,8 @@ void short_job_read(struct source *s, const struct node *n, struct job *ret);
 /* The form of Aurora's client: what `aurora job inspect --write-json` prints, and --read-json reads. */
 bool is_aurora_job(const struct node *n);
 void aurora_job_read(struct source *s, const struct node *n, struct job *ret);
+/* Makes ret a job that has only the cluster, role, environment and name of n. Returns false if another job is wanted. */
+bool aurora_job_read_key(const struct source *s, const struct node *n, struct job *ret);
 /* The settings of an update if the file says nothing: one instance after the other, and back if one fails. */
 struct api_job_update_settings *default_settings(void);
 /* Sets the key in all places that have it. */

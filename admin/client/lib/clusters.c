@@ -61,6 +61,7 @@ static void add_cluster(const cJSON *o)
         .auth_mechanism = text_of(o, "auth_mechanism"),
         .slave_root = text_of(o, "slave_root"),
         .slave_run_directory = text_of(o, "slave_run_directory"),
+        .docker_registry = text_of(o, "docker_registry"),
     };
 }
 

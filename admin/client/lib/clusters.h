@@ -24,6 +24,7 @@ struct cluster {
     const char *auth_mechanism; /* "KERBEROS", or NULL for a password from ~/.netrc */
     const char *slave_root;     /* for `task ssh`: the work_dir of agents */
     const char *slave_run_directory;
+    const char *docker_registry; /* resolves {{docker.image[..][..]}}; NULL: Docker Hub */
     /* The scheduler in use, without a slash at the end; NULL until cluster_url() has found it. */
     const char *url;
 };

@@ -109,7 +109,6 @@ static void assert_complaint(const char *text, const char *expected)
 static void test_complaints(void **state)
 {
     (void)state;
-    assert_complaint("{\n \"command\": \"x\",\n}", "3:1: a comma before a closing bracket");
     assert_complaint("{\"command\": \"x\"\n \"cpus\": 1}", "2:2: this is not JSON; is a comma or a quote missing?");
     assert_complaint("{\"command\": \"x\", ", "1:18: the file ends too early");
     assert_complaint("{\"command\": \"x\",\n\"cpu\": 1}", "2:8: there is no member \"cpu\"");

@@ -1,0 +1,80 @@
+#include "admin/client/jobfile/aurora/deploy.h"
+
+#include "admin/client/jobfile/aurora/config.h"
+#include "admin/client/jobfile/aurora/registry.h"
+#include "admin/client/lib/rpc.h"
+#include "core/thrift/job_key.h"
+
+static bool tier_is(const struct api_tier_config *tier, const char *setting)
+{
+    for (uint32_t i = 0; i < tier->n_settings; i++)
+        if (str_eq(tier->settings_keys[i], str_c(setting))) return str_eq(tier->settings[i], STR("true"));
+    return false;
+}
+
+/* Without a tier, `production` selects one of the cluster's: the default tier if it fits, otherwise the first. */
+static enum status choose_tier(struct cluster *c, struct api_task_config *task)
+{
+    struct api_get_tier_configs_args args = { 0 };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_TIER_CONFIGS, &args, RPC_REPEAT, &client.arena, &r);
+    const struct api_get_tier_config_result *all = st ? NULL : r->result->get_tier_config_result;
+
+    task->tier = (struct str){ 0 };
+    for (uint32_t i = 0; all && i < all->n_tiers; i++) {
+        const struct api_tier_config *tier = &all->tiers[i];
+        if (tier_is(tier, "revocable") || tier_is(tier, "preemptible") == task->production) continue;
+        if (!task->tier.p || str_eq(tier->name, all->default_tier_name)) task->tier = tier->name;
+    }
+    return st;
+}
+
+/* Clients differ in key order, in the defaults that they write, and in the owner. Returns whether that is all. */
+static bool adopt(struct api_job_configuration *job, const struct api_task_config *deployed)
+{
+    struct api_executor_config *ours = job->task_config->executor_config;
+    const struct api_executor_config *theirs = deployed ? deployed->executor_config : NULL;
+    if (!theirs || !str_eq(ours->name, theirs->name)) return false;
+    if (!str_eq(ours->data, theirs->data) &&
+        !(str_eq(ours->name, STR(THERMOS_EXECUTOR)) && thermos_data_equivalent(ours->data, theirs->data)))
+        return false;
+
+    ours->data = theirs->data;
+    if (deployed->owner) job->owner = job->task_config->owner = deployed->owner;
+    return true;
+}
+
+static enum status adopt_template(struct cluster *c, struct api_job_configuration *job)
+{
+    struct api_get_jobs_args args = { job->key->role };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_JOBS, &args, RPC_REPEAT, &client.arena, &r);
+    const struct api_get_jobs_result *all = st ? NULL : r->result->get_jobs_result;
+    for (uint32_t i = 0; all && i < all->n_configs; i++)
+        if (job_key_eq(all->configs[i].key, job->key)) adopt(job, all->configs[i].task_config);
+    return st;
+}
+
+static enum status adopt_instances(struct cluster *c, struct api_job_configuration *job)
+{
+    struct api_get_config_summary_args args = { job->key };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_GET_CONFIG_SUMMARY, &args, RPC_REPEAT, &client.arena, &r);
+    if (st || !r->result->config_summary_result) return st;
+
+    const struct api_config_summary *all = r->result->config_summary_result->summary;
+    for (uint32_t i = 0; all && i < all->n_groups; i++)
+        if (adopt(job, all->groups[i].config)) break;
+    return STATUS_OK;
+}
+
+enum status aurora_job_prepare(struct cluster *c, struct job *job)
+{
+    if (!job->is_aurora) return STATUS_OK;
+
+    struct api_job_configuration *j = job->description;
+    enum status st = registry_resolve_images(c, j->task_config);
+    if (!st && job->needs_tier) st = choose_tier(c, j->task_config);
+    if (!st) st = j->cron_schedule.p ? adopt_template(c, j) : adopt_instances(c, j);
+    return st ? STATUS_CONFIG : STATUS_OK;
+}
