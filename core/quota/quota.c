@@ -74,7 +74,10 @@ bool quota_allows_cron(struct command *c, const struct api_job_configuration *jo
 {
     if (config_quota_class(job->task_config) != QUOTA_PROD_SHARED) return true;
     struct usage wanted = quota_used(c->s, job->key->role, QUOTA_PROD_SHARED);
-    usage_add(&wanted, config_usage_of(job->task_config, job->instance_count), 1);
-    usage_add(&wanted, template_usage(c->s, job->key), -1);
+    /* The tasks of a run that is in progress keep their resources, whatever the new template says. */
+    const struct job *stored = store_job(c->s->store, job->key);
+    struct usage running = stored ? stored->used[QUOTA_PROD_SHARED] : (struct usage){ 0 };
+    usage_add(&wanted, usage_max(running, config_usage_of(job->task_config, job->instance_count)), 1);
+    usage_add(&wanted, usage_max(running, template_usage(c->s, job->key)), -1);
     return suffices(c, job->key->role, wanted);
 }

@@ -209,9 +209,9 @@ struct role {
     uint32_t n_cron_jobs; /* with or without */
     uint32_t n_tasks;
     struct usage active[QUOTA_CLASSES]; /* by its tasks that have not ended */
-    /* What the role's jobs use of its quota: used of each job, with two exceptions. A cron job counts in the class of
-     * its template only, with all of its instances if that is more than the tasks that it has. An active update counts
-     * with the larger of its initial and its desired state, in place of the tasks of these instances. */
+    /* What the role's jobs use of its quota: never less than `active`. A cron job counts with all instances of its
+     * template if that is more than its tasks. The instances of an active update count with the largest of their
+     * initial state, their desired state and their present tasks. */
     struct usage used[QUOTA_CLASSES];
 };
 const struct role *store_role(const struct store *s, struct str name);
@@ -227,9 +227,13 @@ void store_each_quota(const struct store *s,
 /* Of one instance, and how it counts. */
 struct usage config_usage(const struct api_task_config *c);
 enum quota_class config_quota_class(const struct api_task_config *c);
+/* Whether the task asks for dedicated hosts. A negated `dedicated` constraint does not. */
+bool config_is_dedicated(const struct api_task_config *c);
 /* Of n instances. */
 struct usage config_usage_of(const struct api_task_config *c, int64_t n);
 void usage_add(struct usage *sum, struct usage u, int sign);
+/* The larger amount of each resource. */
+struct usage usage_max(struct usage a, struct usage b);
 /* What the role would use if this were the active update of its job. Costs as much as the tasks of the job. */
 struct usage store_usage_with(const struct store *s, const struct api_job_update *update, enum quota_class class);
 

@@ -34,10 +34,19 @@ struct usage config_usage_of(const struct api_task_config *c, int64_t n)
                            bounded((double)one.disk_mb * times) };
 }
 
+bool config_is_dedicated(const struct api_task_config *c)
+{
+    for (uint32_t i = 0; c && i < c->n_constraints; i++) {
+        const struct api_task_constraint *rule = c->constraints[i].constraint;
+        bool negated = rule && rule->value && rule->value->negated;
+        if (!negated && str_eq(c->constraints[i].name, STR("dedicated"))) return true;
+    }
+    return false;
+}
+
 enum quota_class config_quota_class(const struct api_task_config *c)
 {
-    bool dedicated = false;
-    for (uint32_t i = 0; c && i < c->n_constraints; i++) dedicated |= str_eq(c->constraints[i].name, STR("dedicated"));
+    bool dedicated = config_is_dedicated(c);
     if (c && c->production) return dedicated ? QUOTA_PROD_DEDICATED : QUOTA_PROD_SHARED;
     return dedicated ? QUOTA_NON_PROD_DEDICATED : QUOTA_NON_PROD_SHARED;
 }
@@ -54,8 +63,7 @@ static int64_t larger(int64_t a, int64_t b)
     return a > b ? a : b;
 }
 
-/* The larger amount of each resource. */
-static struct usage most_of(struct usage a, struct usage b)
+struct usage usage_max(struct usage a, struct usage b)
 {
     return (struct usage){ larger(a.cpus, b.cpus), larger(a.ram_mb, b.ram_mb), larger(a.disk_mb, b.disk_mb) };
 }
@@ -106,7 +114,7 @@ struct update_claim update_claim(const struct api_job_update_instructions *in, s
         memcpy(ranges + at, state->instances, state->n_instances * sizeof(*ranges));
         at += state->n_instances;
     }
-    for (int i = 0; i < QUOTA_CLASSES; i++) c.most[i] = most_of(c.most[i], desired[i]);
+    for (int i = 0; i < QUOTA_CLASSES; i++) c.most[i] = usage_max(c.most[i], desired[i]);
     c.instances = ranges;
     c.n_instances = join_ranges(ranges, n);
     return c;
@@ -140,13 +148,11 @@ static struct usage quota_usage(const struct job_entry *j, const struct update_c
 {
     const struct api_job_configuration *cron = j->pub.cron;
     struct usage sum = j->pub.used[class];
-    if (cron)
-        sum = config_quota_class(cron->task_config) == class ? most_of(sum, config_usage_of(cron->task_config,
-                                                                                            cron->instance_count))
-                                                             : (struct usage){ 0 };
+    if (cron && config_quota_class(cron->task_config) == class)
+        sum = usage_max(sum, config_usage_of(cron->task_config, cron->instance_count));
     if (!claim) return sum;
     if (!cron) usage_add(&sum, claimed[class], -1);
-    usage_add(&sum, claim->most[class], 1);
+    usage_add(&sum, usage_max(claim->most[class], claimed[class]), 1);
     return sum;
 }
 

@@ -242,9 +242,12 @@ static void add_update_to_role(struct store *s, struct usage *sum, const struct 
 {
     struct of_update u = { .job = j, .in = in, .class = class };
     struct usage before = { 0 }, after = { 0 };
-    if (!j->cron) store_each_task(s, add_replaced, &u);
+    store_each_task(s, add_replaced, &u);
     for (uint32_t i = 0; i < in->n_initial_state; i++) add_state(&before, &in->initial_state[i], class);
     add_state(&after, in->desired_state, class);
+    after = (struct usage){ max(after.cpus, u.replaced.cpus), max(after.ram_mb, u.replaced.ram_mb),
+                            max(after.disk_mb, u.replaced.disk_mb) };
+    if (j->cron) u.replaced = (struct usage){ 0 };
     add(sum, (struct usage){ max(before.cpus, after.cpus) - u.replaced.cpus,
                              max(before.ram_mb, after.ram_mb) - u.replaced.ram_mb,
                              max(before.disk_mb, after.disk_mb) - u.replaced.disk_mb });
@@ -269,7 +272,8 @@ static void add_job_to_role(struct store *s, struct role *r, const struct job *j
     r->n_tasks += j->n_tasks;
     r->n_cron_jobs += j->cron != NULL;
     for (int c = 0; c < QUOTA_CLASSES; c++) add(&r->active[c], j->used[c]);
-    for (int c = 0; c < QUOTA_CLASSES && !j->cron; c++) add(&r->used[c], j->used[c]);
+    for (int c = 0; c < QUOTA_CLASSES; c++)
+        if (!j->cron || c != (int)config_quota_class(j->cron->task_config)) add(&r->used[c], j->used[c]);
     if (!j->cron) return;
     enum quota_class class = config_quota_class(j->cron->task_config);
     struct usage one = config_usage(j->cron->task_config), used = j->used[class];
