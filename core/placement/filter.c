@@ -1,5 +1,7 @@
 #include "core/placement/filter.h"
 
+#include "core/store/store.h"
+
 #include <assert.h>
 
 /* ---------------- the aggregate ---------------- */
@@ -47,6 +49,7 @@ void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, 
     for (uint32_t i = 0; i < host->n_attributes; i++)
         for (uint32_t j = 0; j < host->attributes[i].n_values; j++)
             count_value(a, host->attributes[i].name, host->attributes[i].values[j], n);
+    if (host_name_is_attribute(host)) count_value(a, STR("host"), host->host, n);
 }
 
 int32_t aggregate_get(const struct aggregate *a, struct str attribute, struct str value)
@@ -76,24 +79,10 @@ static void add_veto(struct vetoes *out, enum veto_type type, struct str what, i
     out->v[out->n++] = (struct veto){ type, what, score };
 }
 
-const struct api_attribute *host_attribute(const struct api_host_attributes *host, struct str name)
-{
-    for (uint32_t i = 0; host && i < host->n_attributes; i++)
-        if (str_eq(host->attributes[i].name, name)) return &host->attributes[i];
-    return NULL;
-}
-
-static bool names_dedicated(const struct api_task_config *config)
-{
-    for (uint32_t i = 0; i < config->n_constraints; i++)
-        if (str_eq(config->constraints[i].name, STR("dedicated"))) return true;
-    return false;
-}
-
 static void check_dedicated(const struct api_host_attributes *host, const struct api_task_config *config,
                             struct vetoes *out)
 {
-    if (host_attribute(host, STR("dedicated")) && !names_dedicated(config))
+    if (host_attribute(host, STR("dedicated")).n && !config_is_dedicated(config))
         add_veto(out, VETO_DEDICATED_CONSTRAINT_MISMATCH, (struct str){ 0 }, SCORE_DEDICATED);
 }
 
@@ -107,25 +96,25 @@ static void check_maintenance(const struct filter_offer *o, int64_t threshold_ms
         add_veto(out, VETO_MAINTENANCE, STR("draining"), SCORE_MAINTENANCE);
 }
 
-static bool value_matches(const struct api_value_constraint *c, const struct api_attribute *attribute)
+static bool value_matches(const struct api_value_constraint *c, struct attribute_values attribute)
 {
     bool found = false;
-    for (uint32_t i = 0; attribute && i < attribute->n_values; i++)
-        for (uint32_t j = 0; j < c->n_values && !found; j++) found = str_eq(attribute->values[i], c->values[j]);
+    for (uint32_t i = 0; i < attribute.n; i++)
+        for (uint32_t j = 0; j < c->n_values && !found; j++) found = attribute_value_eq(attribute.v[i], c->values[j]);
     return found != c->negated;
 }
 
 /* A host without the attribute does not match, since tasks on it cannot be counted. */
-static bool limit_matches(const struct api_constraint *c, const struct api_attribute *attribute,
+static bool limit_matches(const struct api_constraint *c, struct attribute_values attribute,
                           const struct aggregate *aggregate, struct vetoes *out)
 {
-    if (!attribute) {
+    if (!attribute.n) {
         add_veto(out, VETO_CONSTRAINT_MISMATCH, c->name, SCORE_CONSTRAINT);
         return false;
     }
     assert(aggregate);
-    for (uint32_t i = 0; i < attribute->n_values; i++) {
-        if (aggregate_get(aggregate, c->name, attribute->values[i]) < c->constraint->limit->limit) continue;
+    for (uint32_t i = 0; i < attribute.n; i++) {
+        if (aggregate_get(aggregate, c->name, attribute.v[i]) < c->constraint->limit->limit) continue;
         add_veto(out, VETO_LIMIT_NOT_SATISFIED, c->name, SCORE_CONSTRAINT);
         return false;
     }

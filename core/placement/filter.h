@@ -5,6 +5,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/hash.h"
+#include "core/placement/attributes.h"
 #include "core/placement/resources.h"
 
 /* In the order in which they are checked. Only vetoes of the first type that applies are reported. */
@@ -60,9 +61,6 @@ int64_t vetoes_score(const struct vetoes *v);
 /* Appends the text that users see, such as "Insufficient: CPU". */
 void veto_text(const struct veto *v, struct buf *out);
 const char *veto_type_name(enum veto_type t); /* as in the names of statistics */
-
-/* NULL: the host, which may be NULL, does not have it. */
-const struct api_attribute *host_attribute(const struct api_host_attributes *host, struct str name);
 
 bool config_has_limit_constraint(const struct api_task_config *config);
 

@@ -1,12 +1,14 @@
 #include "core/placement/offer_index.h"
 
+#include "core/store/store.h"
+
 #include <assert.h>
 
 /* ---------------- attributes ---------------- */
 
 void attribute_set_add(struct attribute_set *s, struct str name, struct str value)
 {
-    uint64_t h = hash_bytes(value.p, value.n, hash_bytes(name.p, name.n, 0));
+    uint64_t h = attribute_hash(name, value);
     uint32_t bit = (uint32_t)((h ^ (h >> 32)) % (64 * ATTRIBUTE_WORDS));
     s->w[bit / 64] |= UINT64_C(1) << (bit % 64);
 }
@@ -16,6 +18,7 @@ void attribute_set_add_host(struct attribute_set *s, const struct api_host_attri
     for (uint32_t i = 0; i < host->n_attributes; i++)
         for (uint32_t j = 0; j < host->attributes[i].n_values; j++)
             attribute_set_add(s, host->attributes[i].name, host->attributes[i].values[j]);
+    if (host_name_is_attribute(host)) attribute_set_add(s, STR("host"), host->host);
 }
 
 void offer_traits_measure(struct offer_traits *t, const struct bag *bag, const struct sched_config *sc)
@@ -55,11 +58,10 @@ void offer_traits_join(struct offer_traits *sum, const struct offer_traits *t)
 
 void offer_need_init(struct offer_need *n, const struct request *r, const struct api_task_config *config)
 {
-    *n = (struct offer_need){ .revocable = r->revocable };
+    *n = (struct offer_need){ .revocable = r->revocable, .dedicated = config_is_dedicated(config) };
     memcpy(n->least, r->total, sizeof(n->least));
     for (uint32_t i = 0; i < config->n_constraints; i++) {
         const struct api_constraint *c = &config->constraints[i];
-        n->dedicated |= str_eq(c->name, STR("dedicated"));
         const struct api_value_constraint *v = c->constraint ? c->constraint->value : NULL;
         if (!v || v->negated || n->n_values == NEED_VALUES) continue;
         for (uint32_t j = 0; j < v->n_values; j++) attribute_set_add(&n->v[n->n_values], c->name, v->values[j]);

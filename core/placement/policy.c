@@ -45,7 +45,7 @@ static bool lists(struct str list, struct str value)
     for (const char *at = list.p, *end = list.p + list.n; at <= end;) {
         const char *comma = memchr(at, ',', (size_t)(end - at));
         const char *stop = comma ? comma : end;
-        if (str_eq((struct str){ at, (uint32_t)(stop - at) }, value)) return true;
+        if (attribute_value_eq((struct str){ at, (uint32_t)(stop - at) }, value)) return true;
         at = stop + 1;
     }
     return false;
@@ -53,20 +53,20 @@ static bool lists(struct str list, struct str value)
 
 static bool is_met(const struct preference *p, const struct api_host_attributes *host)
 {
-    const struct api_attribute *a = host_attribute(host, p->attribute);
-    for (uint32_t i = 0; a && i < a->n_values; i++)
-        if (lists(p->values, a->values[i])) return !p->avoid;
+    struct attribute_values a = host_attribute(host, p->attribute);
+    for (uint32_t i = 0; i < a.n; i++)
+        if (lists(p->values, a.v[i])) return !p->avoid;
     return p->avoid;
 }
 
 /* A host without the attribute comes last. */
 static int64_t count_on(const struct api_host_attributes *host, struct str attribute, const struct aggregate *job)
 {
-    const struct api_attribute *a = host_attribute(host, attribute);
-    if (!a) return INT64_MAX;
+    struct attribute_values a = host_attribute(host, attribute);
+    if (!a.n) return INT64_MAX;
     int64_t most = 0;
-    for (uint32_t i = 0; i < a->n_values; i++) {
-        int64_t n = aggregate_get(job, attribute, a->values[i]);
+    for (uint32_t i = 0; i < a.n; i++) {
+        int64_t n = aggregate_get(job, attribute, a.v[i]);
         if (n > most) most = n;
     }
     return most;

@@ -47,12 +47,9 @@ static bool knows_value(const struct obstacle *o, struct str value)
 /* Which values the attribute has where the constraint is not met. */
 static void add_values(struct explanation *e, struct obstacle *o, const struct api_host_attributes *host)
 {
-    for (uint32_t i = 0; host && i < host->n_attributes; i++) {
-        const struct api_attribute *a = &host->attributes[i];
-        if (!str_eq(a->name, o->veto.what)) continue;
-        for (uint32_t k = 0; k < a->n_values && o->n_values < MAX_VALUES; k++)
-            if (!knows_value(o, a->values[k])) o->values[o->n_values++] = arena_str(&e->arena, a->values[k]);
-    }
+    struct attribute_values a = host_attribute(host, o->veto.what);
+    for (uint32_t k = 0; k < a.n && o->n_values < MAX_VALUES; k++)
+        if (!knows_value(o, a.v[k])) o->values[o->n_values++] = arena_str(&e->arena, a.v[k]);
 }
 
 /* Suits the task apart from that. */

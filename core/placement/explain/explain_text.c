@@ -47,11 +47,8 @@ static enum resource_kind kind_of(const struct veto *v)
 
 static void add_values(const struct api_host_attributes *host, struct str name, struct buf *out)
 {
-    for (uint32_t i = 0; host && i < host->n_attributes; i++) {
-        const struct api_attribute *a = &host->attributes[i];
-        if (!str_eq(a->name, name)) continue;
-        for (uint32_t k = 0; k < a->n_values; k++) buf_addf(out, "%s%.*s", k ? ", " : " is ", STR_ARG(a->values[k]));
-    }
+    struct attribute_values a = host_attribute(host, name);
+    for (uint32_t k = 0; k < a.n; k++) buf_addf(out, "%s%.*s", k ? ", " : " is ", STR_ARG(a.v[k]));
 }
 
 struct str explain_missing(const struct explanation *e, const struct vetoes *v, const milli *free,

@@ -1,0 +1,50 @@
+#include "core/placement/attributes.h"
+
+#include "core/base/hash.h"
+#include "core/base/text.h"
+
+struct attribute_values host_attribute(const struct api_host_attributes *host, struct str name)
+{
+    if (!host) return (struct attribute_values){ 0 };
+    for (uint32_t i = 0; i < host->n_attributes; i++) {
+        const struct api_attribute *a = &host->attributes[i];
+        if (str_eq(a->name, name)) return (struct attribute_values){ a->values, a->n_values };
+    }
+    if (host->host.p && str_eq(name, STR("host"))) return (struct attribute_values){ &host->host, 1 };
+    return (struct attribute_values){ 0 };
+}
+
+bool host_name_is_attribute(const struct api_host_attributes *host)
+{
+    return host_attribute(host, STR("host")).v == &host->host;
+}
+
+static bool is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* A JSON number, with leading zeros allowed. */
+static bool parse_scalar(struct str value, double *ret)
+{
+    if (!value.n || !(is_digit(value.p[0]) || value.p[0] == '-')) return false;
+    while (value.n > 1 && value.p[0] == '0' && is_digit(value.p[1])) value = (struct str){ value.p + 1, value.n - 1 };
+    if (!text_parse_double(value, ret)) return false;
+    if (*ret == 0) *ret = 0; /* -0 must hash like 0 */
+    return true;
+}
+
+bool attribute_value_eq(struct str a, struct str b)
+{
+    double x, y;
+    return str_eq(a, b) || (parse_scalar(a, &x) && parse_scalar(b, &y) && x == y);
+}
+
+uint64_t attribute_hash(struct str name, struct str value)
+{
+    uint64_t seed = hash_bytes(name.p, name.n, 0), bits;
+    double number;
+    if (!parse_scalar(value, &number)) return hash_bytes(value.p, value.n, seed);
+    memcpy(&bits, &number, sizeof(bits));
+    return hash_word(hash_word(seed, bits), 0);
+}
