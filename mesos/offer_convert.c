@@ -59,6 +59,14 @@ static bool is_reserved(const Mesos__Resource *r)
     return (r->role && strcmp(r->role, "*") != 0) || r->n_reservations > 0;
 }
 
+/* Mesos rejects a launch that takes part of a MOUNT, BLOCK or RAW disk, or of a persistent volume. */
+static bool is_indivisible_disk(const Mesos__Resource *r)
+{
+    if (!r->disk) return false;
+    return r->disk->persistence ||
+           (r->disk->source && r->disk->source->type != MESOS__RESOURCE__DISK_INFO__SOURCE__TYPE__PATH);
+}
+
 static void convert_resources(const Mesos__Offer *m, struct offer *o, struct arena *a)
 {
     milli left[RES_KINDS];
@@ -67,7 +75,7 @@ static void convert_resources(const Mesos__Offer *m, struct offer *o, struct are
     for (uint32_t i = 0; i < m->n_resources; i++) {
         const Mesos__Resource *r = m->resources[i];
         enum resource_kind kind;
-        if (!find_kind(r, &kind)) continue;
+        if (!find_kind(r, &kind) || is_indivisible_disk(r)) continue;
         struct offer_resource *out = &o->resources[o->n_resources++];
         *out = (struct offer_resource){
             .kind = kind, .index = i, .revocable = r->revocable != NULL, .reserved = is_reserved(r)

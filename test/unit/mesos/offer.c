@@ -249,11 +249,32 @@ static void test_offers_are_bounded(void **state)
     offer_table_release(&t);
 }
 
+static void test_indivisible_disks_are_left_out(void **state)
+{
+    (void)state;
+    struct arena a = { 0 };
+    Mesos__Offer *m = test_offer("O1", "S1", &a);
+    for (int i = 0; i < 6; i++) test_offer_add(m, test_scalar("disk", 1000, "*", &a));
+    for (int i = 0; i < 5; i++) m->resources[i]->disk = proto_new(&mesos__resource__disk_info__descriptor, &a);
+    m->resources[0]->disk->persistence = proto_new(&mesos__resource__disk_info__persistence__descriptor, &a);
+    for (int type = 1; type < 5; type++) { /* PATH, MOUNT, BLOCK, RAW */
+        m->resources[type]->disk->source = proto_new(&mesos__resource__disk_info__source__descriptor, &a);
+        m->resources[type]->disk->source->type = (Mesos__Resource__DiskInfo__Source__Type)type;
+    }
+    struct offer o;
+    offer_convert(m, &o, &a);
+    assert_int_equal(o.n_resources, 2);
+    assert_int_equal(o.resources[0].index, 1);
+    assert_int_equal(o.resources[1].index, 5);
+    arena_release(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_plain_offer_converts),
         cmocka_unit_test(test_unknown_resources_are_left_out_but_counted_in_the_index),
+        cmocka_unit_test(test_indivisible_disks_are_left_out),
         cmocka_unit_test(test_strange_amounts),
         cmocka_unit_test(test_sums_do_not_overflow),
         cmocka_unit_test(test_attributes_and_unavailability),
