@@ -21,6 +21,7 @@ struct waiting_task {
 };
 
 struct failed_agent {
+    uint32_t lost; /* stored tasks that were given up in the present minute */
     UT_hash_handle hh;
     char id[];
 };
@@ -30,6 +31,7 @@ struct brake {
     int64_t minute_ms;
     uint32_t tasks, all_agents;
     struct failed_agent *agents;
+    uint32_t most_lost; /* the highest value of failed_agent.lost */
 
     struct waiting_task *waiting; /* by id */
     struct waiting_task *queue;   /* the one that Mesos was asked about longest ago comes first */
@@ -57,34 +59,46 @@ static void renew_minute(struct sched *s)
     struct brake *b = s->brake;
     if (b->tasks && s->mono_ms - b->minute_ms < MINUTE_MS) return;
     b->minute_ms = s->mono_ms;
-    b->tasks = 0;
+    b->tasks = b->most_lost = 0;
     b->all_agents = store_busy_agents(s->store);
     forget_agents(b);
 }
 
-static bool agent_has_failed(const struct brake *b, struct str id)
+static struct failed_agent *find_failed_agent(const struct brake *b, struct str id)
 {
     struct failed_agent *a = NULL;
     if (id.p) HASH_FIND(hh, b->agents, id.p, id.n, a);
-    return a || !id.p;
+    return a;
 }
 
-static bool is_too_much(const struct sched *s, struct str agent_id)
+/* One dead agent is no mass failure, however many tasks it had: an agent that accounts for most of the lost tasks may exceed
+ * the limit, and then counts as one task. Unknown tasks, which are alive and would be killed, always count. */
+static bool is_too_much(const struct sched *s, struct str agent_id, bool is_stored)
 {
     const struct brake *b = s->brake;
+    const struct failed_agent *a = find_failed_agent(b, agent_id);
+    if (is_stored && a && 2 * a->lost > b->tasks) return false;
+
+    uint32_t tasks = b->most_lost > s->config.mass_failure_max_tasks ? b->tasks - b->most_lost + 1 : b->tasks;
+    if (s->config.mass_failure_max_tasks && tasks >= s->config.mass_failure_max_tasks) return true;
+
     int64_t percent = s->config.mass_failure_max_agents, agents = HASH_COUNT(b->agents) + 1;
-    if (s->config.mass_failure_max_tasks && b->tasks >= s->config.mass_failure_max_tasks) return true;
-    if (!percent || agent_has_failed(b, agent_id)) return false;
+    if (!percent || a || !agent_id.p) return false;
     return agents > FEW_AGENTS && 100 * agents > percent * b->all_agents;
 }
 
-static void count(struct brake *b, struct str agent_id)
+static void count(struct brake *b, struct str agent_id, bool is_stored)
 {
     b->tasks++;
-    if (agent_has_failed(b, agent_id)) return;
-    struct failed_agent *a = xcalloc(1, sizeof(*a) + agent_id.n + 1);
-    memcpy(a->id, agent_id.p, agent_id.n);
-    HASH_ADD_KEYPTR(hh, b->agents, a->id, agent_id.n, a);
+    if (!agent_id.p) return;
+    struct failed_agent *a = find_failed_agent(b, agent_id);
+    if (!a) {
+        a = xcalloc(1, sizeof(*a) + agent_id.n + 1);
+        memcpy(a->id, agent_id.p, agent_id.n);
+        HASH_ADD_KEYPTR(hh, b->agents, a->id, agent_id.n, a);
+    }
+    a->lost += is_stored;
+    if (a->lost > b->most_lost) b->most_lost = a->lost;
 }
 
 /* ---------------- tasks that wait ---------------- */
@@ -167,12 +181,13 @@ bool brake_allows(struct sched *s, struct str task_id, struct str agent_id)
     struct brake *b = s->brake;
     struct waiting_task *w = find(b, task_id);
     renew_minute(s);
+    bool is_stored = store_task(s->store, task_id) != NULL;
     bool confirmed = s->mono_ms < b->confirmed_until_ms;
-    if (!confirmed && !(w && w->may_pass) && (b->waiting || is_too_much(s, agent_id))) {
+    if (!confirmed && !(w && w->may_pass) && (b->waiting || is_too_much(s, agent_id, is_stored))) {
         if (!w) wait(s, task_id, agent_id);
         return false;
     }
-    count(b, agent_id);
+    count(b, agent_id, is_stored);
     if (w) let_go(s, w);
     return true;
 }

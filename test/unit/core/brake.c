@@ -101,6 +101,23 @@ static void more_than_a_hundred_tasks_a_minute_wait(void **state)
     assert_int_equal(stat_get(stats_int(r->stats, "mass_failure_brakes")), 1);
 }
 
+static void one_large_agent_is_no_mass_failure(void **state)
+{
+    struct rig *r = *state;
+    struct sched_config c = r->config;
+    c.mass_failure_max_tasks = PER_AGENT / 2;
+    rig_release(r);
+    rig_init(r, &c);
+    start(r, 40, "");
+    report(r, PER_AGENT, 1, RIG_LOST, MASTER);
+    lose_agents(r, 0, 1);
+    report(r, PER_AGENT + 1, 1, RIG_LOST, MASTER);
+    assert_int_equal(n_lost(r), PER_AGENT + 2);
+    assert_int_equal(look(r).waiting, 0);
+    lose_agents(r, 2, 1);
+    assert_int_equal(look(r).waiting, 13);
+}
+
 static void so_does_what_more_than_a_tenth_of_the_agents_had(void **state)
 {
     struct rig *r = *state;
@@ -271,6 +288,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(more_than_a_hundred_tasks_a_minute_wait),
+        RIG_TEST(one_large_agent_is_no_mass_failure),
         RIG_TEST(so_does_what_more_than_a_tenth_of_the_agents_had),
         RIG_TEST(a_small_cluster_may_lose_two_agents),
         RIG_TEST(one_after_the_other_is_no_mass_failure),
