@@ -187,6 +187,10 @@
 #define LIMIT_STEP_CRON_JOBS 100
 /* How often a step checks whether a pending task fits an offer. */
 #define LIMIT_STEP_OFFER_LOOKS 500
+/* Pending tasks that wait for the next offer of one agent. */
+#define LIMIT_AGENT_BOOKINGS 100
+/* The largest job whose tasks are counted per agent in one step. */
+#define LIMIT_STEP_COUNTED_TASKS 200
 /* How often the evaluation of a group looks at an offer to find out why nothing fits. */
 #define LIMIT_NEAREST_LOOKS 100
 /* Hosts and tasks that a step looks at to explain why another task does not start. */

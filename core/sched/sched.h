@@ -78,6 +78,7 @@ struct sched_config {
     int64_t flapping_task_threshold, initial_flapping_task_delay, max_flapping_task_delay,
         max_reschedule_task_delay_on_startup;
     int64_t min_offer_hold_time, offer_hold_jitter_window, offer_filter_duration, unavailability_threshold;
+    int64_t max_offer_wait; /* for the offer of a better agent; 0: only held offers count */
     bool hold_offers_forever;
     enum placement_policy placement_policy;
     enum offer_key offer_order[OFFER_ORDER_KEYS];
