@@ -175,6 +175,11 @@ bool quorum_may_initialize(const struct quorum_view *v)
 
 /* ---- replicas seen ---- */
 
+bool quorum_has_seen(const struct quorum_record *r, uint64_t replica)
+{
+    return is_in(replica, r->seen, r->n_seen);
+}
+
 bool quorum_record_eq(const struct quorum_record *a, const struct quorum_record *b)
 {
     if (a->replica != b->replica || a->size != b->size || a->changes != b->changes) return false;

@@ -73,6 +73,7 @@ bool quorum_claim(struct quorum_record *z, const uint64_t *voters, unsigned n);
  * a place. */
 void quorum_remember(const struct quorum_view *v, struct quorum_record *z);
 
+bool quorum_has_seen(const struct quorum_record *r, uint64_t replica);
 bool quorum_record_eq(const struct quorum_record *a, const struct quorum_record *b);
 
 /* A replica announces its record with the first message. With the second it also asks for that of the receiver. Both

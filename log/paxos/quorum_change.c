@@ -11,13 +11,6 @@ static int refuse(struct buf *why, const char *text)
     return ERR_INVALID;
 }
 
-static bool has_seen(const struct quorum_record *r, uint64_t replica)
-{
-    for (unsigned i = 0; i < r->n_seen; i++)
-        if (r->seen[i] == replica) return true;
-    return false;
-}
-
 static bool grows(const struct quorum_change *c)
 {
     return c->to > c->own.size;
@@ -141,7 +134,7 @@ int quorum_plan_size(const struct quorum_change *c, struct quorum_plan *ret, str
         return 0;
     }
     bool everything = has_everything(c);
-    if (!everything && !(grows(c) && has_seen(&c->znode, c->own.replica))) return refuse_incomplete(c, why);
+    if (!everything && !(grows(c) && quorum_has_seen(&c->znode, c->own.replica))) return refuse_incomplete(c, why);
     plan(c, everything, ret);
     return 0;
 }

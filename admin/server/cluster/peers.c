@@ -1,8 +1,10 @@
 #include "admin/server/cluster/peers.h"
 
+#include "admin/server/cluster/crosscheck.h"
+#include "admin/server/cluster/datanode.h"
+#include "admin/server/cluster/highwater.h"
 #include "admin/server/cluster/members.h"
 #include "admin/server/cluster/messenger.h"
-#include "admin/server/cluster/quorumnode.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "zk/group.h"
@@ -36,7 +38,9 @@ struct peers {
     struct members members;
     struct messenger *messenger;
     struct zk_group *zk_group;
-    struct quorumnode *node;
+    struct datanode *node;
+    struct highwater *highwater;   /* NULL until this replica has a place */
+    struct crosscheck *crosscheck; /* NULL without ZooKeeper or peers */
     struct zk_listener *listener;
     uv_timer_t recheck;
     bool logged_uninitialized;
@@ -246,8 +250,27 @@ static void join_group(struct peers *p)
     zk_group_join(p->zk_group, str_c(upid_text(messenger_self(p->messenger), own)));
 }
 
+static void on_disk_checked(void *arg)
+{
+    reconsider(arg);
+}
+
+/* The mark is read after the registration, a write, so even a lagging ZooKeeper server returns the latest one. */
+static bool disk_is_checked(struct peers *p)
+{
+    struct highwater_config c = { .zk = p->c.zk,
+                                  .log = p->c.log,
+                                  .group_path = p->c.group_path,
+                                  .ignore_stored = !p->group.size,
+                                  .on_ready = on_disk_checked,
+                                  .arg = p };
+    if (!p->highwater) p->highwater = highwater_new(&c);
+    return highwater_is_ready(p->highwater);
+}
+
 static void participate(struct peers *p)
 {
+    if (!disk_is_checked(p)) return;
     p->role = PARTICIPANT;
     messenger_accept_requests(p->messenger);
     log_join_group(p->c.log, p->group.changes);
@@ -327,6 +350,14 @@ static void reconsider(struct peers *p)
 
 /* ---- the group's record ---- */
 
+static void write_record(struct peers *p, const struct quorum_record *r, void (*cb)(int err, void *arg))
+{
+    struct buf data = { 0 };
+    quorum_encode(r, &data);
+    (void)datanode_write(p->node, str_c(buf_cstr(&data)), cb, p);
+    buf_release(&data);
+}
+
 static void refuse_record(struct peers *p)
 {
     struct buf why = { 0 };
@@ -358,7 +389,7 @@ static void claim_place(struct peers *p)
     if (p->registration != REGISTERED || has_place(p) || next.size != log_quorum_record(p->c.log)->size) return;
     if (!may_claim_now(p)) return;
     (void)quorum_claim(&next, v, voters(p, v));
-    (void)quorumnode_write(p->node, &next, on_place_claimed, p);
+    write_record(p, &next, on_place_claimed);
 }
 
 static void on_leader_recorded(int err, void *arg)
@@ -396,7 +427,7 @@ static void record_leader(struct peers *p)
     if (group->size && (group->size != own->size || group->changes != own->changes))
         fail(p, "the quorum size in ZooKeeper has been changed");
     else
-        (void)quorumnode_write(p->node, &next, on_leader_recorded, p);
+        write_record(p, &next, on_leader_recorded);
 }
 
 void peers_lead(struct peers *p)
@@ -408,9 +439,28 @@ void peers_lead(struct peers *p)
     record_leader(p);
 }
 
-static void on_record(const struct quorum_record *r, void *arg)
+static void refuse_data(struct peers *p)
+{
+    struct buf why = { 0 };
+    buf_addf(
+        &why,
+        "the data of the znode %s is not a quorum record of this version: check it, and if nobody needs it, delete "
+        "the znode, or set another -native_log_zk_group_path",
+        p->c.group_path);
+    fail(p, buf_cstr(&why));
+    buf_release(&why);
+}
+
+/* Mesos's replicas create the znode without data, which means that there is no record. */
+static void on_record(struct str data, void *arg)
 {
     struct peers *p = arg;
+    struct quorum_record *r = &(struct quorum_record){ 0 };
+    if (data.n && quorum_decode(data.p, data.n, r)) {
+        refuse_data(p);
+        return;
+    }
+    if (p->highwater) highwater_prune(p->highwater, &p->group, r);
     p->group = *r;
     p->unread &= ~(unsigned)UNREAD_RECORD;
     logline(LOG_INFO, "log-quorum-record", "path=%s quorum=%u leader=%016llx seen=%u", p->c.group_path, r->size,
@@ -420,7 +470,7 @@ static void on_record(const struct quorum_record *r, void *arg)
 
 /* ---- beginning and end ---- */
 
-static void on_zk_failed(const char *why, void *arg)
+static void on_part_failed(const char *why, void *arg)
 {
     fail(arg, why);
 }
@@ -429,7 +479,7 @@ static void on_zk_failed(const char *why, void *arg)
 static int watch_group(struct peers *p)
 {
     struct zk_group_config c = {
-        .session = p->c.zk, .path = p->c.group_path, .on_members = on_members, .on_failed = on_zk_failed, .arg = p
+        .session = p->c.zk, .path = p->c.group_path, .on_members = on_members, .on_failed = on_part_failed, .arg = p
     };
     p->registration = OBSERVING;
     p->unread = UNREAD_RECORD | UNREAD_MEMBERS;
@@ -448,12 +498,20 @@ static void on_session(enum zk_event ev, void *arg)
 
 static int open_group(struct peers *p)
 {
-    struct quorumnode_config c = {
-        .session = p->c.zk, .path = p->c.group_path, .on_record = on_record, .on_failed = on_zk_failed, .arg = p
+    struct datanode_config c = {
+        .session = p->c.zk, .path = p->c.group_path, .on_data = on_record, .on_failed = on_part_failed, .arg = p
     };
+    struct crosscheck_config check = { .loop = p->c.loop,
+                                       .lp = p->c.lp,
+                                       .log = p->c.log,
+                                       .members = &p->members,
+                                       .stats = p->c.stats,
+                                       .on_diverged = on_part_failed,
+                                       .arg = p };
+    if (p->c.quorum > 1) p->crosscheck = crosscheck_new(&check);
     p->listener = zk_listen(p->c.zk, on_session, p);
     int err = watch_group(p);
-    return err ? err : quorumnode_new(&c, &p->node);
+    return err ? err : datanode_new(&c, &p->node);
 }
 
 static void stats_init(struct peers *p)
@@ -486,7 +544,9 @@ void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
     p->registration = ENDED;
     p->close_cb = cb;
     p->close_arg = arg;
-    quorumnode_free(p->node);
+    crosscheck_free(p->crosscheck);
+    highwater_free(p->highwater);
+    datanode_free(p->node);
     zk_group_free(p->zk_group);
     zk_unlisten(p->listener);
     p->open_parts = 2;

@@ -1,5 +1,6 @@
 #include "admin/server/cluster/standby.h"
 
+#include "admin/server/cluster/binding.h"
 #include "admin/server/config/settings.h"
 #include "core/base/logline.h"
 
@@ -14,6 +15,7 @@ struct standby {
     enum state state;
     struct lead *lead;
     struct peers *peers;
+    struct binding *binding;
     uv_timer_t confirmation; /* ELECTED: how long to wait for a safe quorum size */
     struct buf waits_for;    /* the reason that was logged last */
     unsigned open_parts;
@@ -37,6 +39,7 @@ static bool quorum_is_safe(struct standby *s)
 {
     struct buf why = { 0 };
     enum quorum_verdict verdict = s->peers ? peers_judge(s->peers, &why) : QUORUM_SAFE;
+    if (verdict == QUORUM_SAFE && s->binding) verdict = binding_judge(s->binding, s->state == ELECTED, &why);
     if (verdict == QUORUM_REFUSED)
         end(s, 1, buf_cstr(&why));
     else if (why.len && strcmp(buf_cstr(&why), buf_cstr(&s->waits_for)) != 0)
@@ -161,7 +164,14 @@ int standby_new(const struct standby_config *c, struct standby **ret, struct buf
     if (!settings_zookeeper(c->flags)) return 0;
     int err = open_lead(s, err_text);
     if (!err && flag_text(c->flags, FLAG_native_log_zk_group_path)) err = open_peers(s, err_text);
-    return err;
+    if (err) return err;
+    s->binding = binding_new(&(struct binding_config){ .zk = lead_session(s->lead),
+                                                       .flags = c->flags,
+                                                       .hostname = c->hostname,
+                                                       .log = c->log,
+                                                       .on_changed = on_peers_changed,
+                                                       .arg = s });
+    return 0;
 }
 
 void standby_stop(struct standby *s)
@@ -179,6 +189,8 @@ static void on_left(void *arg)
 void standby_leave(struct standby *s, void (*cb)(void *arg), void *arg)
 {
     standby_stop(s);
+    binding_free(s->binding);
+    s->binding = NULL;
     s->leave_cb = cb;
     s->leave_arg = arg;
     if (s->peers)

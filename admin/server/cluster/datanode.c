@@ -1,4 +1,4 @@
-#include "admin/server/cluster/quorumnode.h"
+#include "admin/server/cluster/datanode.h"
 
 #include "core/base/buf.h"
 
@@ -6,20 +6,20 @@
 
 enum { RETRY_MS = 2000 };
 
-struct quorumnode {
-    struct quorumnode_config c;
+struct datanode {
+    struct datanode_config c;
     char *path;
     struct zk_listener *listener;
     uv_timer_t *retry; /* allocated by itself, since closing it takes longer than freeing the node */
     bool known, reading, dirty, writing, over;
-    int32_t version; /* of the record that was reported last */
+    int32_t version; /* of the data that was reported last */
     void (*written)(int err, void *arg);
     void *written_arg;
 };
 
-static void read_node(struct quorumnode *n);
+static void read_node(struct datanode *n);
 
-static void fail(struct quorumnode *n, const char *why)
+static void fail(struct datanode *n, const char *why)
 {
     if (n->over) return;
     n->over = true;
@@ -31,36 +31,19 @@ static void on_retry(uv_timer_t *t)
     read_node(t->data);
 }
 
-static void retry_later(struct quorumnode *n)
+static void retry_later(struct datanode *n)
 {
     if (zk_connected(n->c.session)) uv_timer_start(n->retry, on_retry, RETRY_MS, 0);
 }
 
-static void refuse_data(struct quorumnode *n)
+static void tell(struct datanode *n, const struct zk_result *r)
 {
-    struct buf why = { 0 };
-    buf_addf(
-        &why,
-        "the data of the znode %s is not a quorum record of this version: check it, and if nobody needs it, delete "
-        "the znode, or set another -native_log_zk_group_path",
-        n->path);
-    fail(n, buf_cstr(&why));
-    buf_release(&why);
-}
-
-static void tell(struct quorumnode *n, const struct zk_result *r)
-{
-    struct quorum_record record = { 0 };
-    if (r->data.n && quorum_decode(r->data.p, r->data.n, &record)) {
-        refuse_data(n);
-        return;
-    }
     n->known = true;
     n->version = r->version;
-    n->c.on_record(&record, n->c.arg);
+    n->c.on_data(r->data, n->c.arg);
 }
 
-static void refuse(struct quorumnode *n, const char *what)
+static void refuse(struct datanode *n, const char *what)
 {
     struct buf why = { 0 };
     zk_refusal(n->c.session, what, n->path, &why);
@@ -70,7 +53,7 @@ static void refuse(struct quorumnode *n, const char *what)
 
 static void on_made(const struct zk_result *r, void *arg)
 {
-    struct quorumnode *n = arg;
+    struct datanode *n = arg;
     n->reading = false;
     if (r->err == 0)
         read_node(n);
@@ -82,14 +65,14 @@ static void on_made(const struct zk_result *r, void *arg)
 
 static void on_changed(void *arg)
 {
-    struct quorumnode *n = arg;
+    struct datanode *n = arg;
     n->dirty = true;
     read_node(n);
 }
 
 static void on_read(const struct zk_result *r, void *arg)
 {
-    struct quorumnode *n = arg;
+    struct datanode *n = arg;
     n->reading = false;
     if (r->err == ERR_NOT_FOUND)
         n->reading = zk_ensure_path(n->c.session, n->path, on_made, n) == 0;
@@ -103,7 +86,7 @@ static void on_read(const struct zk_result *r, void *arg)
         tell(n, r);
 }
 
-static void read_node(struct quorumnode *n)
+static void read_node(struct datanode *n)
 {
     if (n->reading || n->over) return;
     n->dirty = false;
@@ -112,7 +95,7 @@ static void read_node(struct quorumnode *n)
 
 static void on_session(enum zk_event ev, void *arg)
 {
-    struct quorumnode *n = arg;
+    struct datanode *n = arg;
     if (ev == ZK_LOST)
         n->known = n->reading = false;
     else if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED)
@@ -121,10 +104,10 @@ static void on_session(enum zk_event ev, void *arg)
         fail(n, "ZooKeeper refuses the credentials");
 }
 
-int quorumnode_new(const struct quorumnode_config *c, struct quorumnode **ret)
+int datanode_new(const struct datanode_config *c, struct datanode **ret)
 {
     if (!c->path || c->path[0] != '/' || !c->path[1]) return ERR_INVALID;
-    struct quorumnode *n = xcalloc(1, sizeof(*n));
+    struct datanode *n = xcalloc(1, sizeof(*n));
     n->c = *c;
     n->path = xstrdup(c->path);
     n->retry = xmalloc(sizeof(*n->retry));
@@ -138,26 +121,32 @@ int quorumnode_new(const struct quorumnode_config *c, struct quorumnode **ret)
 
 static void on_written(const struct zk_result *r, void *arg)
 {
-    struct quorumnode *n = arg;
+    struct datanode *n = arg;
     n->writing = false;
     if (r->err == 0) n->version = r->version;
     if (r->err == ERR_REJECTED) on_changed(n);
     n->written(r->err, n->written_arg);
 }
 
-int quorumnode_write(struct quorumnode *n, const struct quorum_record *r, void (*cb)(int err, void *arg), void *arg)
+int datanode_write(struct datanode *n, struct str data, void (*cb)(int err, void *arg), void *arg)
 {
-    struct buf data = { 0 };
     if (!n->known || n->over) return ERR_CLOSED;
     if (n->writing) return ERR_BUSY;
     n->written = cb;
     n->written_arg = arg;
-    quorum_encode(r, &data);
-    int err = zk_set(n->c.session, n->path, (struct str){ (const char *)data.data, (uint32_t)data.len }, n->version,
-                     on_written, n);
+    int err = zk_set(n->c.session, n->path, data, n->version, on_written, n);
     n->writing = err == 0;
-    buf_release(&data);
     return err;
+}
+
+uint64_t datanode_number(struct str data, const char *key, int base)
+{
+    struct buf text = { 0 };
+    if (data.n) buf_add_str(&text, data);
+    const char *at = strstr(buf_cstr(&text), key);
+    uint64_t number = at ? strtoull(at + strlen(key), NULL, base) : 0;
+    buf_release(&text);
+    return number;
 }
 
 static void on_closed(uv_handle_t *h)
@@ -165,7 +154,7 @@ static void on_closed(uv_handle_t *h)
     free(h);
 }
 
-void quorumnode_free(struct quorumnode *n)
+void datanode_free(struct datanode *n)
 {
     if (!n) return;
     zk_forget(n->c.session, n);

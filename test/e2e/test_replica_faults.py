@@ -1,0 +1,194 @@
+"""Replicas with a corrupt, outdated or diverged disk recover from their peers, and an election belongs to one log."""
+import shutil
+import unittest
+
+from cluster import Cluster, wait_until
+from kazoo.client import KazooClient
+from releases import build_release
+from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
+
+
+def start(*schedulers):
+    for s in schedulers:
+        s.start(active=False)
+
+
+def stop(*schedulers):
+    for s in schedulers:
+        s.stop()
+
+
+def take_image(s):
+    shutil.copytree(directory(s), f"{directory(s)}.image")
+
+
+def restore_image(s):
+    shutil.rmtree(directory(s))
+    shutil.copytree(f"{directory(s)}.image", directory(s))
+
+
+def wait_fault(s, kind):
+    wait_until(lambda: s.var(f"log_replica_faults_{kind}") == 1, DEADLINE_S, what=f"{s.name} is {kind}")
+
+
+def wait_stored(s, role):
+    wait_until(lambda: role.encode() in (directory(s) / "journal").read_bytes(), DEADLINE_S, what=f"{role} is stored")
+
+
+class GroupTest(unittest.TestCase):
+    def group(self, n=3, **options):
+        self.c = self.enterContext(Cluster(simulate=True, schedulers=n, session_ms=4000, **options))
+        return [self.c.scheduler, *self.c.followers()]
+
+    def zookeeper(self):
+        zk = KazooClient(self.c.zk.address)
+        zk.start(DEADLINE_S)
+        self.addCleanup(zk.close)
+        self.addCleanup(zk.stop)
+        return zk
+
+    def assert_leads_with(self, s, roles):
+        """Restarts leaders until s leads."""
+        self.c.wait_votes()
+        while (leader := self.c.leader()) is not s:
+            self.assertEqual(written(leader), roles)
+            stop(leader)
+            start(leader)
+        self.assertEqual(written(s), roles)
+
+
+class Corrupt(GroupTest):
+    def test_each_kind_of_corruption_heals(self):
+        _, s, _ = self.group()
+        roles = set()
+        for name, harm in (("record", lambda d: flip(d / "data.mdb", b"record1")),
+                           ("missing", lambda d: (d / "data.mdb").unlink()),
+                           ("short", lambda d: (d / "journal").write_bytes(b"cut short"))):
+            roles |= write(self.c.leader(), name, 3)
+            wait_stored(s, f"{name}2")
+            stop(s)
+            harm(directory(s))
+            journal = (directory(s) / "journal").read_bytes()
+            start(s)
+            wait_fault(s, "corrupt")
+            self.c.wait_votes()
+            self.assertTrue((directory(s) / "corrupt/journal").read_bytes() == journal)
+        self.assertIn(b'aurora_log_replica_faults_total{kind="corrupt"} 1', s.get("/metrics"))
+        self.assertEqual(len(self.zookeeper().get_children("/aurora/log-marks")), 3)
+        self.assert_leads_with(s, roles)
+
+    def test_files_stay_without_a_quorum(self):
+        a, b, c = self.group()
+        stop(c)
+        roles = write(a, "role", 3)
+        stop(a, b)
+        flip(directory(b) / "data.mdb", b"role1")
+        before, recoveries = fingerprint(b), b.log.count("log-recovering")
+        start(b, c)
+        wait_until(lambda: b.log.count("log-recovering") > recoveries, DEADLINE_S)
+        self.assertFalse(b.replica()["votes"])
+        stop(b)
+        self.assertEqual(fingerprint(b), before)
+        start(b, a)
+        self.assert_leads_with(b, roles)
+
+    def test_one_of_five_waits_for_old_rounds_and_displaces_no_replica(self):
+        a, b, down, *_ = self.group(5, flags=["-native_log_election_timeout=5secs"])
+        roles = write(a, "role", 3)
+        wait_stored(b, "role2")
+        stop(b, down)
+        flip(directory(b) / "data.mdb", b"role1")
+        start(b)
+        wait_until(lambda: "log-recovery-delayed ms=13000" in b.log, DEADLINE_S)
+        roles |= write(a, "meanwhile", 3)
+        self.assertFalse(b.replica()["votes"])
+        wait_until(lambda: b.replica()["votes"], DEADLINE_S)
+        start(down)
+        self.assert_leads_with(b, roles)
+
+
+class OldImage(GroupTest):
+    def forget_writes(self):
+        """Only a has some acknowledged writes: c was down, and b is restored from an image of its running process."""
+        a, b, c = self.group()
+        stop(c)
+        self.early = write(a, "early", 1)
+        take_image(b)
+        self.late = write(a, "late", 5)
+        stop(a, b)
+        restore_image(b)
+        return a, b, c
+
+    def test_an_old_image_does_not_vote(self):
+        a, b, c = self.forget_writes()
+        before = fingerprint(b)
+        start(c)
+        for _ in range(2):
+            start(b)
+            wait_fault(b, "outdated")
+            self.assertFalse(b.replica()["votes"])
+            stop(b)
+            self.assertEqual(fingerprint(b), before)
+        start(b, a)
+        self.assert_leads_with(b, self.early | self.late)
+
+    def test_a_split_that_no_mark_prevented_is_found_and_ended(self):
+        a, b, c = self.forget_writes()
+        self.zookeeper().delete("/aurora/log-marks", recursive=True)
+        start(b, c)
+        other = write(self.c.leader(), "other", 10)
+        self.assertIn("log-replica-mismatch", rejected_start(a))
+        start(a)
+        wait_fault(a, "corrupt")
+        self.assert_leads_with(a, self.early | other)
+        self.assertTrue(b"late4" in (directory(a) / "corrupt/data.mdb").read_bytes())
+
+    def test_a_rollback_and_a_new_upgrade_are_no_fault(self):
+        current = self.group()[0].argv[0]
+        roles = set()
+        for program, version in ((f"{build_release('d9c16ad')}/aurora-scheduler", 3), (current, 2)):
+            self.assertEqual(self.c.leader().rpc("snapshot")["responseCode"], "OK")
+            roles |= write(self.c.scheduler, f"format{version}-", 3)
+            stop(*self.c.schedulers)
+            for s in self.c.schedulers:
+                s.argv[0] = current
+                self.assertEqual(log_tool(s, "verify")["format"], version)
+                s.argv[0] = program
+            start(*self.c.schedulers)
+            self.assertEqual(written(self.c.leader()), roles)
+        for s in self.c.schedulers:
+            self.assertNotRegex(s.log, "log-replica-(corrupt|outdated|mismatch)")
+
+
+class SharedElection(GroupTest):
+    def test_only_one_of_several_logs_leads(self):
+        a, b, c = self.group(start=False)
+        self.c.master.start()
+        self.c.zk.start()
+        for s in (a, b, c):
+            set_flags(s, native_log_zk_group_path=None, native_log_quorum_size=None)
+        start(a)
+        roles = write(self.c.leader(), "first", 1)
+        stop(a)
+        self.assertIn("used another log", rejected_start(b))
+
+        # A directory may move. The original is out of date once the copy has led.
+        shutil.copytree(directory(a), directory(c))
+        start(c)
+        self.assertEqual(written(self.c.leader()), roles)
+        zk = self.zookeeper()
+        wait_until(lambda: b"promised=2" in zk.get("/aurora/scheduler-log")[0], DEADLINE_S)
+        stop(c)
+        self.assertIn("used another log", rejected_start(a))
+
+        # A group of its own is another log, too, until the operator abandons the first.
+        set_flags(b, native_log_zk_group_path="/aurora/other")
+        start(b)
+        wait_until(lambda: 'quorum-waits reason="the last leader' in b.log, DEADLINE_S)
+        self.assertFalse(b.leads())
+        zk.delete("/aurora/scheduler-log")
+        self.assertEqual(written(self.c.leader()), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
