@@ -1,65 +1,16 @@
-/* Which task of a group goes onto which offer: first fit in the order of the offers, with a fair share on each, unless
- * the job or the operator has chosen another policy.
+/* Assigns the tasks of a group to agents, in two stages.
  *
- * Aurora puts one task per round on an offer. This spreads a job over the agents, but a large job waits for as many
- * allocation rounds as tasks share an agent. Here an offer gets at most ceil(waiting tasks / remaining offers) tasks,
- * so a small job is spread just as well, and a large one is placed at once. If tasks are left after the last offer,
- * they fill up the offers that were used in this step.
+ * First: does any held offer fit? Offers are found by their index, and vetoes are cached in the group, so a group for
+ * which nothing has changed costs nothing. If none fits, the group waits, and competes for the next offers in the order
+ * of turns.c.
  *
- * The offers are found by their index, and vetoes are remembered in the group, so that a group for which nothing has
- * changed costs nothing. Limit constraints count the tasks that were placed a moment ago, so the tasks of one attempt
- * cannot exceed them together. */
-#include "core/base/limits.h"
-#include "core/base/logline.h"
+ * Second: which agent is the best? That may be one whose offer is due, which the task then books. Limit constraints
+ * count the tasks that were placed a moment ago, so the tasks of one attempt cannot exceed them together. */
 #include "core/base/stats.h"
-#include "core/placement/placement_impl.h"
-#include "core/sched/long_command.h"
+#include "core/placement/assignment.h"
 #include "core/sched/tasks.h"
 
 #include <assert.h>
-
-struct assignment {
-    struct sched *s;
-    struct group *group;
-    const struct str *port_names;
-    uint32_t n_ports;
-    struct held_offer *reserved; /* of the agent that the group has reserved: tried first */
-    uint32_t at, end;            /* positions of offers: the next one to look at, and where they end */
-    uint32_t known_end;          /* plain offers before this position have been vetoed before */
-    struct held_offer *used;     /* after the last position: the next used offer to fill up */
-    uint32_t share, on_offer;    /* how many tasks the offer at `at` should get, and how many it got */
-    bool shared;                 /* an offer got its share and may have room for more */
-    struct held_offer *best;     /* of the last search; NULL: none yet */
-    struct points least;         /* that it had */
-    uint32_t looks, tests;       /* at offers, and at nodes of the index */
-};
-
-static void collect_port_names(struct assignment *as)
-{
-    const struct api_task_config *c = as->group->config->api;
-    struct str *names = ARENA_ARRAY(&as->s->step.scratch, struct str, c->n_resources);
-    for (uint32_t i = 0; i < c->n_resources; i++)
-        if (c->resources[i].named_port.p) names[as->n_ports++] = c->resources[i].named_port;
-    as->port_names = names;
-}
-
-/* So many tests of nodes take as long as a look at an offer. */
-enum { TESTS_PER_LOOK = 20 };
-
-/* Computes the share of the offer at `at`. Positions without an offer count too, which may make it a little smaller. A
- * large job becomes pending in parts. */
-static void set_share(struct assignment *as)
-{
-    uint32_t left = as->reserved ? 0 : as->end - as->at;
-    uint32_t tasks = as->group->n_tasks + creation_unannounced(as->s, as->group->config);
-    as->on_offer = 0;
-    as->share = left ? (tasks + left - 1) / left : UINT32_MAX;
-}
-
-static bool may_go_anywhere(const struct group *g)
-{
-    return !g->reservation || !g->reservation->instance.p;
-}
 
 /* ---------------- the next offer ---------------- */
 
@@ -83,62 +34,60 @@ static bool is_known(const struct group *g, const struct held_offer *o)
     return o->seq <= g->known_upto && !attribute_sets_meet(&o->traits.attributes, &g->revived);
 }
 
-/* The next position, at or after this one, whose offer may suit. */
-static uint32_t seek(struct assignment *as, uint32_t from)
+uint32_t assignment_seek_held(struct assignment *as, uint32_t from)
 {
     const struct offers *o = &as->s->placement->offers;
     if (from < o->plain.n) from = next_plain(as, from);
     if (from < o->plain.n) return from;
-    while (from < as->end && is_known(as->group, offers_at(o, from))) from++;
+    while (from < offers_end(o) && is_known(as->group, offers_at(o, from))) from++;
     return from;
 }
 
-/* When the other offers are full, those of doubted agents are tried. */
-static void try_doubted(struct assignment *as)
+static bool may_be_chosen(const struct offer_traits *t, const void *assignment)
 {
-    if (as->at < as->end || as->used) return;
-    as->end = offers_end(&as->s->placement->offers);
-    as->at = seek(as, as->at);
-    set_share(as);
+    const struct assignment *as = assignment;
+    return (as->match || (t->takes & TAKES_BOOKINGS)) && traits_may_fit_soon(t, &as->group->need);
+}
+
+uint32_t assignment_seek_any(struct assignment *as, uint32_t from)
+{
+    struct offers *o = &as->s->placement->offers;
+    if (!as->may_book) return assignment_seek_held(as, from > as->match_at ? from : as->match_at);
+    if (from >= o->plain.n) return from;
+    return offer_index_next(&o->index, from, o->plain.n, may_be_chosen, as, &as->tests);
 }
 
 struct assignment *assignment_begin(struct sched *s, struct group *g)
 {
     struct assignment *as = ARENA_NEW(&s->step.scratch, struct assignment);
     const struct offers *o = &s->placement->offers;
-    *as = (struct assignment){ .s = s, .group = g };
-    collect_port_names(as);
-    if (g->reservation) as->reserved = offer_of_reserved(s, g->reservation->agent->id);
-    as->at = as->end = offers_end(o);
+    as->s = s;
+    as->group = g;
     as->known_end = offers_after(o, g->known_upto);
-    bool in_order = policy_takes_first(&g->policy);
-    if (may_go_anywhere(g)) {
-        if (in_order) as->end = offers_trusted_end(o);
-        as->at = seek(as, offers_after(o, g->vetoed_upto));
-    }
-    set_share(as);
-    if (in_order)
-        try_doubted(as);
-    else
-        as->share = 0;
+    as->match_at = offers_after(o, g->vetoed_upto);
+    spread_resume(as);
     return as;
 }
 
 uint32_t assignment_share_left(const struct assignment *as)
 {
-    bool begun = as->at < as->end && as->on_offer > 0 && as->on_offer < as->share;
-    return begun ? as->share - as->on_offer : 0;
+    return as->share_left;
 }
 
 bool assignment_is_interrupted(const struct assignment *as)
 {
-    return as->looks + as->tests / TESTS_PER_LOOK >= LIMIT_STEP_OFFER_LOOKS &&
-           as->at < as->s->placement->offers.plain.n;
+    return as->is_interrupted;
+}
+
+bool assignment_has_match(const struct assignment *as)
+{
+    return as->match != NULL;
 }
 
 uint32_t assignment_end(struct assignment *as)
 {
-    return as->looks + as->tests / TESTS_PER_LOOK;
+    spread_suspend(as, !as->is_exhausted);
+    return assignment_spent(as);
 }
 
 /* ---------------- matching ---------------- */
@@ -154,136 +103,55 @@ static void record_vetoes(struct assignment *as, const struct vetoes *v)
     n->score = score;
 }
 
+bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret)
+{
+    struct filter_offer f = { &o->bag, offer_host(s, o), o->offer.unavailable_from_ms };
+    return filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, ret);
+}
+
+/* Whether the next task can be launched on the offer without taking what others have booked. Records why not. */
 static bool fits(struct assignment *as, struct held_offer *o)
 {
-    struct sched *s = as->s;
-    struct group *g = as->group;
-    struct filter_offer f = { &o->bag, offer_host(s, o), o->offer.unavailable_from_ms };
     struct vetoes v;
+    if (!(o->traits.takes & TAKES_LAUNCHES)) return false;
     as->looks++;
-    stat_add(s->placement->count.veto_evaluated, 1);
-    bool ok = filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, &v);
-    if (!ok) record_vetoes(as, &v);
-    return ok;
+    stat_add(as->s->placement->count.veto_evaluated, 1);
+    if (group_fits_offer(as->s, as->group, o, &v)) return !o->bookings || traits_may_fit(&o->traits, &as->group->need);
+    record_vetoes(as, &v);
+    return false;
 }
 
-/* After the last offer, those that were used in this step are tried again without regard to shares. */
-static struct held_offer *current_offer(const struct assignment *as)
+enum fit assignment_fit(struct assignment *as, struct held_offer *o)
 {
-    if (as->reserved) return as->reserved;
-    return as->at < as->end ? offers_at(&as->s->placement->offers, as->at) : as->used;
+    struct vetoes v;
+    if (o == as->match) return FITS_NOW;
+    if (!traits_may_fit_soon(&o->traits, &as->group->need)) return FITS_NOT;
+    as->looks++;
+    bool passes = group_fits_offer(as->s, as->group, o, &v);
+    if (passes && (o->traits.takes & TAKES_LAUNCHES)) return FITS_NOW;
+
+    /* The filter checks resources last, and the outlook has enough of them. */
+    if (!passes && v.v[0].type != VETO_INSUFFICIENT_RESOURCES) return FITS_NOT;
+    return as->may_book && (o->traits.takes & TAKES_BOOKINGS) ? FITS_SOON : FITS_NOT;
 }
 
-static void next_offer(struct assignment *as)
+uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o)
 {
-    if (as->reserved) {
-        as->reserved = NULL;
-        set_share(as);
-        return;
-    }
-    if (as->at == as->end) {
-        as->used = as->used->next_used;
-    } else {
-        const struct held_offer *o = current_offer(as);
-        if (o->rank == OFFER_PLAIN) as->group->vetoed_upto = o->seq; /* if it is in use, it will be gone */
-        as->at = seek(as, as->at + 1);
-        set_share(as);
-        if (as->at == as->end && as->shared) as->used = as->s->placement->offers.used;
-    }
-    try_doubted(as);
+    as->tests++;
+    return group_tasks_on(as->s, as->group, o, &as->tests);
 }
 
-static bool has_room(const struct assignment *as, const struct held_offer *o)
-{
-    if (o->rank == OFFER_RESERVED && o != as->reserved) return false;
-    return as->on_offer < as->share && o->room && !o->is_empty;
-}
-
-/* ---------------- the best offer ---------------- */
-
-static struct points points_of(struct assignment *as, struct held_offer *o)
-{
-    struct sched *s = as->s;
-    as->tests += TESTS_PER_LOOK / 4;
-    return policy_points(&as->group->policy, &o->bag, offer_host(s, o), group_aggregate(s, as->group), &s->config);
-}
-
-/* Offers before the first one that suits need no second look. */
-static void pass(struct assignment *as, const struct held_offer *o)
-{
-    if (o->rank == OFFER_PLAIN) as->group->vetoed_upto = o->seq;
-}
-
-/* Tasks that are placed make no offer better. So one that is as good as the last one was is the best, and there is none
- * before it. */
-static struct held_offer *find_equal(struct assignment *as)
+/* The first held offer that fits; NULL: none, or the evaluation is interrupted. */
+static struct held_offer *first_match(struct assignment *as)
 {
     const struct offers *all = &as->s->placement->offers;
-    for (uint32_t at = seek(as, as->at); at < as->end; at = seek(as, at + 1)) {
-        struct held_offer *o = offers_at(all, at);
-        if (o->rank != as->best->rank || o->doubted != as->best->doubted) return NULL;
-        struct points p = points_of(as, o);
-        if (points_cmp(&p, &as->least) > 0 || !o->room || o->is_empty || !fits(as, o)) continue;
-        as->at = at;
-        return o;
+    for (; (as->match_at = assignment_seek_held(as, as->match_at)) < offers_end(all); as->match_at++) {
+        struct held_offer *o = offers_at(all, as->match_at);
+        if (o->rank == OFFER_PLAIN && assignment_must_yield(as)) return NULL;
+        if (fits(as, o)) return o;
+        if (o->rank == OFFER_PLAIN) as->group->vetoed_upto = o->seq;
     }
     return NULL;
-}
-
-/* Those of agents that are in maintenance or doubted are taken only if no other one suits. */
-static struct held_offer *find_best(struct assignment *as)
-{
-    const struct offers *all = &as->s->placement->offers;
-    struct held_offer *best = NULL;
-    uint32_t best_at = as->end;
-    as->at = seek(as, offers_after(all, as->group->vetoed_upto));
-    for (; as->at < as->end && !assignment_is_interrupted(as); as->at = seek(as, as->at + 1)) {
-        struct held_offer *o = offers_at(all, as->at);
-        if (best && (o->rank != best->rank || o->doubted != best->doubted)) break;
-        struct points p = points_of(as, o);
-        if (best && points_cmp(&p, &as->least) >= 0) continue;
-        if (o->room && !o->is_empty && fits(as, o)) {
-            best = o;
-            best_at = as->at;
-            as->least = p;
-            if (points_none(&p)) break;
-        } else if (!best) {
-            pass(as, o);
-        }
-    }
-    if (best) as->at = best_at;
-    return best;
-}
-
-/* An offer that is being filled up gets more until it is full. */
-static struct held_offer *next_best(struct assignment *as)
-{
-    if (as->reserved && as->reserved->room && fits(as, as->reserved)) return as->reserved;
-    as->reserved = NULL;
-    if (as->group->policy.kind == PLACE_PACK && as->best && as->best->room && fits(as, as->best)) return as->best;
-    if (!may_go_anywhere(as->group)) return NULL;
-    struct held_offer *equal = as->best ? find_equal(as) : NULL;
-    as->best = equal ? equal : find_best(as);
-    return as->best;
-}
-
-/* ---------------- the first offer ---------------- */
-
-/* The offer for the next task, or NULL. */
-static struct held_offer *next_first(struct assignment *as)
-{
-    for (; as->reserved || as->at < as->end || as->used; next_offer(as)) {
-        struct held_offer *o = current_offer(as);
-        if (assignment_is_interrupted(as)) return NULL;
-        as->shared |= as->on_offer == as->share;
-        if (has_room(as, o) && fits(as, o)) return o;
-    }
-    return NULL;
-}
-
-static struct held_offer *next_match(struct assignment *as)
-{
-    return policy_takes_first(&as->group->policy) ? next_first(as) : next_best(as);
 }
 
 /* ---------------- why nothing fits ---------------- */
@@ -314,27 +182,72 @@ static void find_nearest(struct assignment *as)
 static void remember_vetoes(struct assignment *as)
 {
     struct group *g = as->group;
-    if (!may_go_anywhere(g)) return;
     g->vetoed_upto = g->known_upto = as->s->placement->offers.seq;
     g->revived = (struct attribute_set){ 0 };
     find_nearest(as);
 }
 
-/* ---------------- placing ---------------- */
+/* ---------------- choosing ---------------- */
 
-static void place(struct assignment *as, const struct task *t, struct held_offer *o)
+/* Whether the task may book an agent although it has no held offer to fall back on. A production instance that is being
+ * replaced thus keeps the resources that it has just freed, and no task preempts others while resources are due. */
+static bool books_without_match(const struct assignment *as)
+{
+    const struct group *g = as->group;
+    if (g->search.found || g->search.vacated) return true;
+    return !g->request.preemptible && store_job(as->s->store, g->config->api->job)->active_update;
+}
+
+static struct choice choose_agent(struct assignment *as)
 {
     struct sched *s = as->s;
-    const struct request *r = &as->group->request;
-    uint32_t *ports = ARENA_ARRAY(&s->step.scratch, uint32_t, as->n_ports);
-    struct assigned_port *assigned = ARENA_ARRAY(&s->step.scratch, struct assigned_port, as->n_ports);
-    bag_pick_ports(&o->bag, r->revocable, &s->config, as->n_ports, ports, &s->rng);
-    for (uint32_t i = 0; i < as->n_ports; i++)
-        assigned[i] = (struct assigned_port){ as->port_names[i], (int32_t)ports[i] };
+    struct group *g = as->group;
+    struct choice c = { 0 };
+    bool may_book = s->config.max_offer_wait > 0 && !g->unbooked->has_waited;
+    if (may_book != as->may_book) as->best = NULL;
+    as->may_book = may_book;
+    as->share_left = 0;
+
+    if (g->reservation) {
+        struct held_offer *o = offer_of_reserved(s, g->reservation->agent->id);
+        if (o && fits(as, o)) return (struct choice){ o, FITS_NOW };
+        if (o && assignment_fit(as, o) == FITS_SOON) offer_exchange(s, o);
+        if (sched_timer_is_set(&g->reservation->exclusive)) return c;
+    }
+
+    as->match = first_match(as);
+    if (as->is_interrupted) return c;
+    if (!as->match) remember_vetoes(as);
+    if (!as->match && !(may_book && books_without_match(as))) return c;
+
+    if (policy_takes_first(&g->policy)) c = spread_choose(as);
+    return c.agent || as->is_interrupted ? c : best_choose(as);
+}
+
+/* ---------------- placing ---------------- */
+
+void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
+{
+    const struct task *t = store_task(s->store, g->unbooked->id);
+    assert(t && t->status == API_SCHEDULE_STATUS_PENDING);
+    assert(t->config == g->config);
+    job_hosts_on_placed(s, g, o);
+    reclaim_on_placed(g, o->offer.agent_id);
+
+    const struct request *r = &g->request;
+    const struct api_resource *resource = g->config->api->resources;
+    uint32_t n_ports = (uint32_t)(r->task[RES_PORTS] / MILLI);
+    uint32_t *ports = ARENA_ARRAY(&s->step.scratch, uint32_t, n_ports);
+    struct assigned_port *assigned = ARENA_ARRAY(&s->step.scratch, struct assigned_port, n_ports);
+    bag_pick_ports(&o->bag, r->revocable, &s->config, n_ports, ports, &s->rng);
+    for (uint32_t i = 0; i < n_ports; i++, resource++) {
+        while (!resource->named_port.p) resource++;
+        assigned[i] = (struct assigned_port){ resource->named_port, (int32_t)ports[i] };
+    }
 
     struct carves task = { 0 }, executor = { 0 };
-    bag_take(&o->bag, r, ports, as->n_ports, &s->config, &o->arena, &task, &executor);
-    const struct task *now = task_assign(s, t, o->offer.agent_id, o->offer.hostname, assigned, as->n_ports);
+    bag_take(&o->bag, r, ports, n_ports, &s->config, &o->arena, &task, &executor);
+    const struct task *now = task_assign(s, t, o->offer.agent_id, o->offer.hostname, assigned, n_ports);
     offer_use(s, o,
               &(struct launch_task){ .task = now,
                                      .tier = r->tier,
@@ -343,19 +256,19 @@ static void place(struct assignment *as, const struct task *t, struct held_offer
                                      .executor_resources = executor.v,
                                      .n_executor_resources = executor.n });
     pending_remove(s, now->id);
-    as->on_offer++;
-    job_hosts_on_placed(s, as->group, offer_host(s, o));
 }
 
 /* The next tasks usually go to the next offers, one each. These are seldom in the processor's cache. */
 static void fetch_next_offers(const struct assignment *as, uint32_t n)
 {
-    const struct offers *all = &as->s->placement->offers;
+    struct offers *all = &as->s->placement->offers;
     struct held_offer *v[STORE_FETCHED_AT_ONCE];
     struct str agents[STORE_FETCHED_AT_ONCE], hosts[STORE_FETCHED_AT_ONCE];
     uint32_t found = 0;
-    if (as->share > 1) return;
-    for (uint32_t at = as->at; at < all->plain.n && found < n && found < STORE_FETCHED_AT_ONCE; at++)
+    if (as->group->spread.level > 1) return;
+    uint32_t tests = 0, from = as->spread_at > as->match_at ? as->spread_at : as->match_at;
+    from = offer_index_next(&all->index, from, all->plain.n, traits_may_fit, &as->group->need, &tests);
+    for (uint32_t at = from; at < all->plain.n && found < n && found < STORE_FETCHED_AT_ONCE; at++)
         if ((v[found] = all->plain.v[at])) __builtin_prefetch(v[found++]);
     if (!found) return;
     for (uint32_t i = 0; i < found; i++) {
@@ -368,8 +281,7 @@ static void fetch_next_offers(const struct assignment *as, uint32_t n)
         __builtin_prefetch(v[i]->offer.attributes);
         __builtin_prefetch(v[i]->host);
         __builtin_prefetch(v[i]->slots);
-        table_fetch_bucket(&all->by_id.table, v[i]->by_id.link.hash);
-        table_fetch_bucket(&all->by_agent, v[i]->by_agent.hash);
+        if (v[i]->is_held) table_fetch_bucket(&all->by_id.table, v[i]->by_id.link.hash);
     }
     store_fetch_agents(as->s->store, agents, hosts, found);
     for (uint32_t i = 0; i < found; i++) {
@@ -381,18 +293,18 @@ static void fetch_next_offers(const struct assignment *as, uint32_t n)
 struct attempt assignment_attempt(struct sched *s, struct assignment *as, uint32_t max_tasks)
 {
     struct group *g = as->group;
-    struct attempt result = { .tried = g->n_tasks < max_tasks ? g->n_tasks : max_tasks };
+    uint32_t unbooked = g->n_tasks - g->n_booked;
+    struct attempt result = { .tried = unbooked < max_tasks ? unbooked : max_tasks };
     stat_add(s->placement->count.attempts_fired, result.tried);
     fetch_next_offers(as, result.tried);
-    while (result.placed < result.tried) {
-        const struct task *t = store_task(s->store, g->head->id);
-        assert(t && t->status == API_SCHEDULE_STATUS_PENDING);
-        assert(t->config == g->config);
-        struct held_offer *o = next_match(as);
-        if (!o && !assignment_is_interrupted(as)) remember_vetoes(as);
-        if (!o) break;
-        place(as, t, o);
-        result.placed++;
+    for (; result.placed < result.tried; result.placed++) {
+        struct choice c = choose_agent(as);
+        as->is_exhausted = !c.agent && !as->is_interrupted;
+        if (!c.agent) break;
+        if (c.fit == FITS_NOW)
+            group_place_next(s, g, c.agent);
+        else
+            booking_add(s, g, c.agent);
     }
     stat_add(s->placement->count.attempts_no_match, result.tried - result.placed);
     return result;

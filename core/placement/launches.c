@@ -41,7 +41,7 @@ void offer_launch(struct sched *s, struct held_offer *o)
     assert(o->n_launches > 0);
     struct effect *e = step_effect(&s->step, EFFECT_LAUNCH);
     e->launch.offer_id = o->offer.id;
-    e->launch.agent_id = o->offer.agent_id;
+    e->launch.agent_id = o->launches[0].task->slave_id;
     e->launch.tasks = o->launches;
     e->launch.n_tasks = o->n_launches;
     /* The next task may need what remains. Mesos offers it only once, since we then hold it. */
@@ -49,7 +49,7 @@ void offer_launch(struct sched *s, struct held_offer *o)
     for (uint32_t i = 0; i < o->n_launches; i++) (void)step_pin(&s->step, o->launches[i].task);
     arena_join(&s->step.update->arena, &o->arena); /* the effect points into it */
     forget(s, o);
-    offer_remove(s, o);
+    offer_on_returned(s, o);
 }
 
 void launches_drop(struct sched *s)
@@ -78,6 +78,7 @@ static uint32_t share(const struct sched *s)
 {
     const struct offer_list *l = &s->placement->offers.plain;
     uint32_t tasks = s->placement->pending.by_id.n, offers = l->n - l->first - l->removed;
+    if (offers > map_count(&s->placement->offers.by_id)) offers = map_count(&s->placement->offers.by_id);
     if (!s->placement->pending.lists[GROUP_READY] || speaks_of_tasks(s->step.update)) return 0;
     for (const struct held_offer *o = s->placement->offers.used; o; o = o->next_used) tasks += o->n_launches;
     return offers ? (tasks + offers - 1) / offers : 0;

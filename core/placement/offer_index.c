@@ -21,18 +21,9 @@ void attribute_set_add_host(struct attribute_set *s, const struct api_host_attri
     if (host_name_is_attribute(host)) attribute_set_add(s, STR("host"), host->host);
 }
 
-void offer_traits_measure(struct offer_traits *t, const struct bag *bag, const struct sched_config *sc)
+void offer_traits_init(struct offer_traits *t, const struct api_host_attributes *host)
 {
-    for (int k = 0; k < RES_KINDS; k++)
-        for (int revocable = 0; revocable < 2; revocable++)
-            t->free[revocable][k] = bag_available(bag, (enum resource_kind)k, revocable, sc);
-}
-
-void offer_traits_init(struct offer_traits *t, const struct bag *bag, const struct api_host_attributes *host,
-                       const struct sched_config *sc)
-{
-    *t = (struct offer_traits){ .exists = true, .is_shared = true };
-    offer_traits_measure(t, bag, sc);
+    *t = (struct offer_traits){ .is_shared = true };
     if (!host) return;
     attribute_set_add_host(&t->attributes, host);
     for (uint32_t i = 0; i < host->n_attributes; i++)
@@ -46,13 +37,13 @@ static milli larger(milli a, milli b)
 
 void offer_traits_join(struct offer_traits *sum, const struct offer_traits *t)
 {
-    if (!t->exists) return;
+    if (!t->takes) return;
     for (int k = 0; k < RES_KINDS; k++) {
         sum->free[0][k] = larger(sum->free[0][k], t->free[0][k]);
         sum->free[1][k] = larger(sum->free[1][k], t->free[1][k]);
     }
     for (int i = 0; i < ATTRIBUTE_WORDS; i++) sum->attributes.w[i] |= t->attributes.w[i];
-    sum->exists = true;
+    sum->takes |= t->takes;
     sum->is_shared |= t->is_shared;
 }
 
@@ -78,18 +69,23 @@ static bool has_values(const struct offer_traits *t, const struct offer_need *n)
     return true;
 }
 
-bool traits_may_fit(const struct offer_traits *t, const void *need)
+bool traits_may_fit_soon(const struct offer_traits *t, const void *need)
 {
     const struct offer_need *n = need;
-    if (!t->exists || !(t->is_shared || n->dedicated)) return false;
+    if (!t->takes || !(t->is_shared || n->dedicated)) return false;
     for (int k = 0; k < RES_KINDS; k++)
         if (t->free[n->revocable][k] < n->least[k]) return false;
     return has_values(t, n);
 }
 
+bool traits_may_fit(const struct offer_traits *t, const void *need)
+{
+    return (t->takes & TAKES_LAUNCHES) && traits_may_fit_soon(t, need);
+}
+
 int64_t traits_least_score(const struct offer_traits *t, const struct offer_need *n)
 {
-    if (!t->exists) return INT64_MAX;
+    if (!(t->takes & TAKES_LAUNCHES)) return INT64_MAX;
     if (!t->is_shared && !n->dedicated) return SCORE_DEDICATED;
     if (!has_values(t, n)) return SCORE_CONSTRAINT;
     int64_t sum = 0;

@@ -22,17 +22,17 @@ static inline bool attribute_sets_meet(const struct attribute_set *a, const stru
     return common != 0;
 }
 
+enum { TAKES_LAUNCHES = 1, TAKES_BOOKINGS = 2 };
+
 /* What the index knows of an offer, or of all offers below a node. */
 struct offer_traits {
     milli free[2][RES_KINDS]; /* for tasks that are not revocable, and for those that are */
     struct attribute_set attributes;
-    uint32_t exists;
+    uint32_t takes;     /* TAKES_*; 0: there is no usable agent */
     uint32_t is_shared; /* the host is not dedicated */
 };
-void offer_traits_init(struct offer_traits *t, const struct bag *bag, const struct api_host_attributes *host,
-                       const struct sched_config *sc);
-/* Only what is free: after a part of the offer has been used. */
-void offer_traits_measure(struct offer_traits *t, const struct bag *bag, const struct sched_config *sc);
+/* Sets what follows from the host, which may be NULL, and clears the rest. */
+void offer_traits_init(struct offer_traits *t, const struct api_host_attributes *host);
 
 /* Adds those of another offer. */
 void offer_traits_join(struct offer_traits *sum, const struct offer_traits *t);
@@ -79,8 +79,10 @@ typedef bool (*traits_test)(const struct offer_traits *t, const void *arg);
 uint32_t offer_index_next(struct offer_index *x, uint32_t from, uint32_t end, traits_test test, const void *arg,
                           uint32_t *tests);
 
-/* Two such tests. `arg` is a struct offer_need. */
+/* Three such tests. `arg` is a struct offer_need. */
 bool traits_may_fit(const struct offer_traits *t, const void *need);
+/* Also passes agents whose offer is due. */
+bool traits_may_fit_soon(const struct offer_traits *t, const void *need);
 /* Not above the score of the vetoes that any offer below the node gets (vetoes_score()). */
 int64_t traits_least_score(const struct offer_traits *t, const struct offer_need *need);
 

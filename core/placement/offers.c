@@ -37,19 +37,13 @@ static void make_room(struct offers *o)
     l->first = l->removed = 0;
 }
 
-/* Tasks cannot use an empty offer. */
-static void index_plain(struct offers *offers, const struct held_offer *o)
-{
-    offer_index_set(&offers->index, o->at, o->is_empty ? NULL : &o->traits);
-}
-
 static void plain_add(struct offers *offers, struct held_offer *o)
 {
     struct offer_list *l = &offers->plain;
     if (l->n == l->cap) make_room(offers);
     o->at = l->n;
     l->v[l->n++] = o;
-    index_plain(offers, o);
+    offer_index_set(&offers->index, o->at, &o->traits);
 }
 
 static void plain_remove(struct offers *offers, struct held_offer *o)
@@ -130,18 +124,15 @@ const struct api_host_attributes *offer_host(const struct sched *s, struct held_
     return o->host;
 }
 
-/* Without cpus or memory an offer is of no use to any task. */
-static bool is_empty(const struct bag *b)
-{
-    return bag_total(b, RES_CPUS) <= 0 || bag_total(b, RES_RAM_MB) <= 0;
-}
-
 void offer_on_used(struct sched *s, struct held_offer *o)
 {
-    offer_traits_measure(&o->traits, &o->bag, &s->config);
-    o->is_empty = is_empty(&o->bag);
-    if (o->rank == OFFER_PLAIN) offer_index_use(&s->placement->offers.index, o->at, o->is_empty ? NULL : &o->traits);
     if (o->room != UINT32_MAX) o->room--;
+    outlook_measure(s, o);
+    if (o->rank != OFFER_PLAIN) return;
+    if (o->room)
+        offer_index_use(&s->placement->offers.index, o->at, &o->traits);
+    else /* it takes bookings from now on */
+        offer_index_set(&s->placement->offers.index, o->at, &o->traits);
 }
 
 static uint32_t room_on_agent(const struct sched *s, struct str agent_id)
@@ -159,10 +150,11 @@ static void make_usable(struct sched *s, struct held_offer *o)
     assert(o->rank == OFFER_RESTING);
     enum agent_trust trust = agent_trust(s, o->offer.agent_id);
     o->room = room_on_agent(s, o->offer.agent_id);
-    if (!o->room || trust == AGENT_RESTS) return;
-    offer_traits_init(&o->traits, &o->bag, offer_host(s, o), &s->config);
-    o->is_empty = is_empty(&o->bag);
-    if (!o->is_empty) offer_traits_join(&offers->fresh, &o->traits);
+    offer_traits_init(&o->traits, offer_host(s, o));
+    outlook_measure(s, o);
+    bookings_wake(s, o);
+    if ((!o->room && !sched_timer_is_set(&o->due)) || trust == AGENT_RESTS) return;
+    if (o->traits.takes & TAKES_LAUNCHES) offer_traits_join(&offers->fresh, &o->traits);
     if (agent_is_reserved(s, o->offer.agent_id)) {
         o->rank = OFFER_RESERVED;
         return;
@@ -173,7 +165,6 @@ static void make_usable(struct sched *s, struct held_offer *o)
     o->seq = ++offers->seq;
     bool leaves = o->offer.unavailable_from_ms >= 0 || o->mode != API_MAINTENANCE_MODE_NONE;
     o->rank = leaves || o->doubted ? OFFER_POSTPONED : OFFER_PLAIN;
-    offers->n_doubted += o->doubted;
     if (o->rank == OFFER_PLAIN)
         plain_add(offers, o);
     else
@@ -184,29 +175,20 @@ static void make_unusable(struct sched *s, struct held_offer *o)
 {
     if (o->rank == OFFER_PLAIN) plain_remove(&s->placement->offers, o);
     if (o->rank == OFFER_POSTPONED) postponed_remove(&s->placement->offers.postponed, o);
-    s->placement->offers.n_doubted -= o->doubted;
     o->doubted = false;
     o->rank = OFFER_RESTING;
 }
 
-struct held_offer *offer_of_agent(const struct sched *s, struct str agent_id)
+struct held_offer *offers_find_agent(const struct sched *s, struct str agent_id)
 {
-    if (!agent_id.p) return NULL;
-    struct table_link *l = table_first(&s->placement->offers.by_agent, hash_key(agent_id.p, agent_id.n));
-    while (l && !str_eq(container_of(l, struct held_offer, by_agent)->offer.agent_id, agent_id)) l = table_next(l);
+    struct map_link *l = map_find(&s->placement->offers.by_agent, agent_id);
     return l ? container_of(l, struct held_offer, by_agent) : NULL;
 }
 
-void offers_on_started(struct sched *s, struct str agent_id)
+struct held_offer *offer_of_agent(const struct sched *s, struct str agent_id)
 {
-    struct held_offer *o = offer_of_agent(s, agent_id);
-    if (!o) return;
-    if (o->rank != OFFER_RESTING) {
-        o->room = room_on_agent(s, agent_id);
-        return;
-    }
-    make_usable(s, o);
-    pending_wake(s);
+    struct held_offer *o = offers_find_agent(s, agent_id);
+    return o && o->is_held ? o : NULL;
 }
 
 static void renew(struct sched *s, struct held_offer *o)
@@ -217,15 +199,26 @@ static void renew(struct sched *s, struct held_offer *o)
     pending_wake(s);
 }
 
+void offers_on_started(struct sched *s, struct str agent_id)
+{
+    struct held_offer *o = offer_of_agent(s, agent_id);
+    if (o && o->room)
+        o->room = room_on_agent(s, agent_id);
+    else
+        renew(s, o);
+}
+
 void offers_reorder(struct sched *s, struct str host)
 {
-    renew(s, offer_of_agent(s, store_host(s->store, host)->slave_id));
+    struct held_offer *o = offers_find_agent(s, store_host(s->store, host)->slave_id);
+    if (o) bookings_cancel_all(s, o);
+    renew(s, o);
 }
 
 void offers_renew(struct sched *s, struct str agent_id)
 {
     victim_index_touch(s, agent_id, (struct str){ 0 });
-    renew(s, offer_of_agent(s, agent_id));
+    renew(s, offers_find_agent(s, agent_id));
 }
 
 struct held_offer *offer_of_reserved(const struct sched *s, struct str agent_id)
@@ -248,16 +241,26 @@ static void copy_resources(struct held_offer *h, const struct offer *o)
     }
 }
 
-static struct held_offer *held_new(const struct offer *o)
+struct held_offer *offers_add_agent(struct sched *s, struct str agent_id, struct str hostname)
 {
-    struct held_offer *h = xcalloc(1, sizeof(*h));
+    struct held_offer *h = xcalloc(1, sizeof(*h) + agent_id.n + hostname.n + 2);
+    memcpy(h->names, agent_id.p, agent_id.n);
+    memcpy(h->names + agent_id.n + 1, hostname.p, hostname.n);
+    h->offer = (struct offer){ .agent_id = { h->names, agent_id.n },
+                               .hostname = { h->names + agent_id.n + 1, hostname.n },
+                               .unavailable_from_ms = -1 };
+    h->key = agent_key(agent_id);
+    map_add(&s->placement->offers.by_agent, &h->by_agent, h->offer.agent_id);
+    return h;
+}
+
+static void copy_offer(struct held_offer *h, const struct offer *o)
+{
     struct arena *a = &h->arena;
-    h->offer = (struct offer){ .id = arena_str(a, o->id),
-                               .agent_id = arena_str(a, o->agent_id),
-                               .hostname = arena_str(a, o->hostname),
-                               .n_resources = o->n_resources,
-                               .n_attributes = o->n_attributes,
-                               .unavailable_from_ms = o->unavailable_from_ms };
+    h->offer.id = arena_str(a, o->id);
+    h->offer.n_resources = o->n_resources;
+    h->offer.n_attributes = o->n_attributes;
+    h->offer.unavailable_from_ms = o->unavailable_from_ms;
     copy_resources(h, o);
     h->offer.attributes = ARENA_ARRAY(a, struct offer_attribute, o->n_attributes);
     for (uint32_t i = 0; i < o->n_attributes; i++) {
@@ -265,7 +268,6 @@ static struct held_offer *held_new(const struct offer *o)
         h->offer.attributes[i].value = arena_str(a, o->attributes[i].value);
     }
     bag_init(&h->bag, &h->offer, a);
-    return h;
 }
 
 static void count_free(struct sched *s, struct held_offer *o)
@@ -276,18 +278,39 @@ static void count_free(struct sched *s, struct held_offer *o)
     usage_add(&s->placement->offers.free, o->free, 1);
 }
 
-void offer_remove(struct sched *s, struct held_offer *o)
+static void stop_holding(struct sched *s, struct held_offer *o)
 {
     assert(!o->n_launches);
     usage_add(&s->placement->offers.free, o->free, -1);
     sched_timer_cancel(s, &o->hold);
-    victim_index_touch(s, o->offer.agent_id, (struct str){ 0 });
-    make_unusable(s, o);
     slots_remove(s, o);
     map_remove(&s->placement->offers.by_id, &o->by_id);
-    table_remove(&s->placement->offers.by_agent, &o->by_agent);
     arena_release(&o->arena);
+    o->offer = (struct offer){ .agent_id = o->offer.agent_id,
+                               .hostname = o->offer.hostname,
+                               .unavailable_from_ms = o->offer.unavailable_from_ms };
+    o->bag = (struct bag){ 0 };
+    o->cap_launches = 0;
+    o->is_held = false;
+}
+
+void offer_remove(struct sched *s, struct held_offer *o)
+{
+    if (o->is_held) stop_holding(s, o);
+    bookings_cancel_all(s, o);
+    sched_timer_cancel(s, &o->due);
+    sched_timer_cancel(s, &o->serve);
+    victim_index_touch(s, o->offer.agent_id, (struct str){ 0 });
+    make_unusable(s, o);
+    map_remove(&s->placement->offers.by_agent, &o->by_agent);
     free(o);
+}
+
+void offer_on_returned(struct sched *s, struct held_offer *o)
+{
+    outlook_expect(s, o, &o->bag);
+    stop_holding(s, o);
+    outlook_update(s, o);
 }
 
 /* ---------------- declining ---------------- */
@@ -302,6 +325,13 @@ static void decline(struct sched *s, const struct str *ids, uint32_t n, int64_t 
     e->decline.offer_ids = copy;
     e->decline.n = n;
     e->decline.refuse_ms = refuse_ms;
+}
+
+void offer_exchange(struct sched *s, struct held_offer *o)
+{
+    if (!o->is_held || o->n_launches || !o->room) return;
+    decline(s, &o->offer.id, 1, 0);
+    offer_on_returned(s, o);
 }
 
 static void on_hold_end(struct sched *s, struct sched_timer *t)
@@ -371,7 +401,12 @@ static bool decline_both(struct sched *s, const struct offer *o)
     if (!held) return false;
     const struct str ids[] = { held->offer.id, o->id };
     decline(s, ids, str_eq(ids[0], ids[1]) ? 1 : 2, 0);
-    offer_remove(s, held);
+
+    struct bag second = { 0 };
+    if (!str_eq(ids[0], ids[1])) bag_init(&second, o, &s->step.scratch);
+    outlook_deduct(s, held, &second);
+    outlook_expect(s, held, &second);
+    offer_on_returned(s, held);
     return true;
 }
 
@@ -401,9 +436,19 @@ static void add_offer(struct sched *s, const struct offer *o)
     save_host(s, o);
     if (decline_both(s, o)) return;
     if (offer_find(s, o->id)) return; /* another agent has the id; Mesos never does this */
-    struct held_offer *h = held_new(o);
+
+    struct held_offer *h = offers_find_agent(s, o->agent_id);
+    if (h && !str_eq(h->offer.hostname, o->hostname)) {
+        offer_remove(s, h);
+        h = NULL;
+    }
+    if (!h) h = offers_add_agent(s, o->agent_id, o->hostname);
+    make_unusable(s, h);
+    copy_offer(h, o);
+    h->is_held = true;
+    h->room = room_on_agent(s, o->agent_id);
     map_add(&s->placement->offers.by_id, &h->by_id, h->offer.id);
-    table_add(&s->placement->offers.by_agent, &h->by_agent, hash_key(o->agent_id.p, o->agent_id.n));
+    outlook_on_offer(s, h);
     make_usable(s, h);
     count_free(s, h);
     victim_index_touch(s, h->offer.agent_id, (struct str){ 0 });
@@ -422,9 +467,8 @@ void offers_rescind(struct sched *s, struct str offer_id)
 {
     stat_add(s->placement->count.offers_rescinded, 1);
     struct held_offer *o = offer_find(s, offer_id);
-    if (o && o->n_launches)
-        offer_launch(s, o); /* Mesos will say that it is too late */
-    else if (o)
+    if (o && o->n_launches) offer_launch(s, o); /* Mesos will say that it is too late */
+    if (o)
         offer_remove(s, o);
     else
         stat_add(s->placement->count.offer_cancel_failures, 1);
@@ -433,9 +477,8 @@ void offers_rescind(struct sched *s, struct str offer_id)
 void offers_clear(struct sched *s)
 {
     assert(!s->placement->offers.used);
-    struct map *by_id = &s->placement->offers.by_id;
-    while (by_id->first) offer_remove(s, container_of(by_id->first, struct held_offer, by_id));
-    table_release(&s->placement->offers.by_agent);
+    struct map *agents = &s->placement->offers.by_agent;
+    while (agents->first) offer_remove(s, container_of(agents->first, struct held_offer, by_agent));
     free(s->placement->offers.plain.v);
     free(s->placement->offers.postponed.v);
     offer_index_release(&s->placement->offers.index);

@@ -67,8 +67,9 @@ void pending_wake(struct sched *s)
 {
     struct pending *p = &s->placement->pending;
     struct offer_traits *fresh = &s->placement->offers.fresh;
-    for (struct group *g = p->lists[GROUP_WAITING], *next; g && fresh->exists; g = next) {
+    for (struct group *g = p->lists[GROUP_WAITING], *next; g && fresh->takes; g = next) {
         next = g->next;
+        if (!g->unbooked) continue;
         if (!g->nearest.vetoes.n || traits_may_fit(fresh, &g->need)) set_state(s, g, GROUP_READY);
     }
     *fresh = (struct offer_traits){ 0 };
@@ -109,6 +110,7 @@ void pending_new_tiers(struct sched *s)
     for (struct group *g = s->placement->pending.groups; g; g = g->hh.next) {
         request_init(&g->request, g->config->api, &s->config);
         offer_need_init(&g->need, &g->request, g->config->api);
+        turns_served(g);
         group_look_again(s, g);
     }
 }
@@ -139,19 +141,19 @@ static struct pending_task *pending_find(const struct sched *s, struct str id)
 void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
 {
     if (pending_find(s, t->id)) return;
-    struct reservation *r = reservation_of(s, t);
+    struct reservation *r = reservation_claim(s, t);
     struct group *g = group_find(s, r ? (const void *)r : t->config);
     if (!g) g = group_new(s, t->config, r, delay_ms);
     struct pending_task *p = xcalloc(1, sizeof(*p) + t->id.n + 1);
     memcpy(p->bytes, t->id.p, t->id.n);
     p->id = (struct str){ p->bytes, t->id.n };
     p->group = g;
-    p->prev = g->tail;
-    if (g->tail)
-        g->tail->next = p;
-    else
-        g->head = p;
-    g->tail = p;
+    DL_APPEND(g->head, p);
+    if (!g->unbooked) {
+        g->unbooked = p;
+        pending_wake_group(s, g);
+    }
+    reclaim_on_pending(s, g, t);
     g->n_tasks++;
     usage_add(&g->role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));
@@ -162,14 +164,9 @@ void pending_remove(struct sched *s, struct str task_id)
     struct pending_task *p = pending_find(s, task_id);
     if (!p) return;
     struct group *g = p->group;
-    if (p->prev)
-        p->prev->next = p->next;
-    else
-        g->head = p->next;
-    if (p->next)
-        p->next->prev = p->prev;
-    else
-        g->tail = p->prev;
+    if (p->booking) booking_cancel(s, p->booking);
+    if (g->unbooked == p) g->unbooked = p->next;
+    DL_DELETE(g->head, p);
     g->n_tasks--;
     usage_add(&g->role->pending, g->config->usage, -1);
     table_remove(&s->placement->pending.by_id, &p->by_id);
@@ -203,6 +200,10 @@ const struct group *pending_group_of(const struct sched *s, struct str task_id)
 
 void group_reason(const struct group *g, const char *separator, struct buf *out)
 {
+    if (!g->unbooked) {
+        buf_adds(out, "Waiting for the next offer of the chosen agent");
+        return;
+    }
     for (uint32_t i = 0; i < g->nearest.vetoes.n; i++) {
         if (i) buf_adds(out, separator);
         veto_text(&g->nearest.vetoes.v[i], out);
@@ -255,6 +256,7 @@ struct evaluation {
     uint32_t placed;
     uint32_t looks;   /* at offers */
     bool interrupted; /* by the limit of the step: the remaining tasks may fit */
+    bool has_match;   /* an offer fits, so the looks were not in vain */
 };
 
 /* Makes attempts as long as they place all tasks that they try. */
@@ -264,12 +266,13 @@ static struct evaluation attempt_all(struct sched *s, struct group *g)
     struct attempt last = { 0 };
     struct assignment *as = assignment_begin(s, g);
     for (uint32_t n;
-         g->n_tasks && last.placed == last.tried && (n = attempt_size(s, as, room_for(s, g, e.placed))) > 0;) {
+         g->unbooked && last.placed == last.tried && (n = attempt_size(s, as, room_for(s, g, e.placed))) > 0;) {
         last = assignment_attempt(s, as, n);
         e.placed += last.placed;
         s->step.placed += last.placed;
     }
-    e.interrupted = last.placed == last.tried || assignment_is_interrupted(as);
+    e.interrupted = g->unbooked && (last.placed == last.tried || assignment_is_interrupted(as));
+    e.has_match = assignment_has_match(as);
     e.looks = assignment_end(as);
     return e;
 }
@@ -301,7 +304,7 @@ static void evaluate(struct sched *s, struct group *g)
     p->looks_in_step += e.looks;
     if (e.placed)
         turns_served(g);
-    else
+    else if (!e.has_match)
         p->limiter.tokens -= e.looks;
     if (!g->n_tasks)
         group_free(s, g);

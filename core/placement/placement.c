@@ -57,10 +57,19 @@ static void release(struct sched *s)
 
 /* ---------------- events ---------------- */
 
+/* Mesos rescinds a held offer itself, but one that is due will never come. */
+static void on_agent_lost(struct sched *s, struct str agent_id)
+{
+    struct held_offer *o = offers_find_agent(s, agent_id);
+    if (o && !o->is_held) offer_remove(s, o);
+    reservations_on_agent_closed(s, agent_id);
+}
+
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (ev->type == EV_OFFERS) offers_add(s, ev->offers.v, ev->offers.n);
     if (ev->type == EV_RESCIND) offers_rescind(s, ev->rescind.offer_id);
+    if (ev->type == EV_AGENT_LOST) on_agent_lost(s, ev->agent_lost.agent_id);
     if (ev->type == EV_TIERS) {
         pending_new_tiers(s);
         victim_index_restart(s);
@@ -70,11 +79,13 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     offers_clear(s);
 }
 
-/* When this process begins to lead, all pending tasks are announced at once. Spreads their first attempts. */
+/* When this process begins to lead, all pending tasks are announced at once. Spreads the first attempts of preemptible ones, which must not overtake production. */
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
     if (!replayed) return s->config.first_schedule_delay;
-    int64_t window = s->config.max_reschedule_task_delay_on_startup;
+    struct request request;
+    request_init(&request, t->config->api, &s->config);
+    int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
     int64_t spread = window > 0 ? (int64_t)rng_below(&s->rng, (uint64_t)window) : 0;
     return spread + flapping_penalty(s, t);
 }
@@ -97,6 +108,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     if (has_left_agent(c)) {
         job_hosts_on_gone(s, c->task);
+        outlook_on_task_gone(s, c->task);
         turns_on_gone(s, c->task);
     }
     if (has_started(c)) offers_on_started(s, c->task->slave_id);
@@ -110,7 +122,11 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 static void on_host_changed(struct sched *s, const struct host_changed *c)
 {
     if (!c->is_new) job_hosts_on_host_changed(s, c->host);
-    if (c->mode_changed) offers_reorder(s, c->host);
+    if (!c->mode_changed) return;
+    offers_reorder(s, c->host);
+    const struct api_host_attributes *host = store_host(s->store, c->host);
+    if (host->mode == API_MAINTENANCE_MODE_DRAINING || host->mode == API_MAINTENANCE_MODE_DRAINED)
+        reservations_on_agent_closed(s, host->slave_id);
 }
 
 static void on_step_end(struct sched *s)

@@ -3,6 +3,7 @@
 #define AURORA_CORE_PLACEMENT_PLACEMENT_IMPL_H
 
 #include "core/base/map.h"
+#include "core/placement/agent_counts.h"
 #include "core/placement/filter.h"
 #include "core/placement/offer_index.h"
 #include "core/placement/placement.h"
@@ -15,7 +16,7 @@
 
 /* Where an offer stands among those that tasks may use. */
 enum offer_rank {
-    OFFER_RESTING,  /* not among them: too many tasks are starting on its agent, or it rests */
+    OFFER_RESTING,  /* not among them: the agent is quarantined, or stuck at its launch limit */
     OFFER_RESERVED, /* not among them: only for those who have reserved its agent */
     OFFER_PLAIN,    /* tried first, in order of arrival */
     OFFER_POSTPONED /* tried last, since maintenance is announced for the host, or the agent is doubted */
@@ -23,8 +24,10 @@ enum offer_rank {
 
 enum { SLOT_SIZES = 4 };
 
+/* An agent with its offer. It outlives the offer while the next one is due (outlook.c). */
 struct held_offer {
-    struct offer offer; /* a copy, in `arena` */
+    bool is_held;       /* false: the bag is empty, and `offer` has only agent, host and unavailability */
+    struct offer offer; /* a copy, in `arena`; agent_id and hostname are in `names` */
     struct arena arena;
     struct bag bag;
     int64_t slots[2][SLOT_SIZES]; /* tasks that fit: not revocable, revocable */
@@ -35,17 +38,25 @@ struct held_offer {
     bool doubted;                           /* core/placement/black_holes.h */
     const struct api_host_attributes *host; /* use offer_host() */
     uint64_t host_version;
-    uint64_t seq; /* grows with each offer that becomes usable */
-    uint32_t at;  /* index among the plain ones */
-    struct offer_traits traits;
-    uint32_t room; /* how many more tasks may start on the agent now */
+    uint64_t key;               /* agent_key() */
+    uint64_t seq;               /* grows with each offer that becomes usable */
+    uint32_t at;                /* index among the plain ones */
+    struct offer_traits traits; /* .free is the outlook: bag + incoming - booked */
+    uint32_t room;              /* how many more tasks may start on the agent now */
     struct map_link by_id;
-    struct table_link by_agent; /* by its id */
+    struct map_link by_agent; /* by its id */
     /* What will be launched on it; in `arena`, with a reference to each task. */
     struct launch_task *launches;
     uint32_t n_launches, cap_launches;
     struct held_offer *prev_used, *next_used;
-    struct usage free; /* when it came */
+    struct usage free;            /* when it came */
+    milli incoming[2][RES_KINDS]; /* free on the agent, but not offered yet; indexed like traits.free */
+    milli booked[2][RES_KINDS];
+    struct sched_timer due;   /* set while an offer, or the end of a launch, is worth waiting for */
+    struct booking *bookings; /* the oldest first */
+    uint32_t n_bookings;
+    struct sched_timer serve; /* places the booked tasks */
+    char names[];
 };
 
 /* The offers of one rank in the order in which they are tried. */
@@ -56,14 +67,13 @@ struct offer_list {
 };
 
 struct offers {
-    struct map by_id;
-    struct table by_agent;
+    struct map by_id;            /* held offers */
+    struct map by_agent;         /* also agents whose offer is due */
     struct offer_list plain;     /* by seq */
     struct offer_index index;    /* of the plain ones, by their position */
     struct offer_list postponed; /* doubted last, by maintenance mode, later unavailability first, then by seq */
-    uint32_t n_doubted;
-    struct held_offer *used;  /* those with launches, in order of first use */
-    struct sched_timer close; /* when they must leave; set while some stay open after a step */
+    struct held_offer *used;     /* those with launches, in order of first use */
+    struct sched_timer close;    /* when they must leave; set while some stay open after a step */
     uint64_t seq;
     struct offer_traits fresh; /* of those that have become usable since pending_wake() */
     struct usage free;         /* on all offers, as they came */
@@ -80,11 +90,6 @@ static inline struct held_offer *offers_at(const struct offers *o, uint32_t posi
 {
     return position < o->plain.n ? o->plain.v[position] : o->postponed.v[position - o->plain.n];
 }
-/* Where the offers of doubted agents begin. They are used only after all others are full. */
-static inline uint32_t offers_trusted_end(const struct offers *o)
-{
-    return offers_end(o) - o->n_doubted;
-}
 /* The first position whose offer became usable after seq. Postponed offers always count as new. */
 uint32_t offers_after(const struct offers *o, uint64_t seq);
 
@@ -98,13 +103,15 @@ struct cache_stats {
 };
 
 /* Keeps the offers of one agent, for some time, for a single task or group: for the next task of an instance (update
- * affinity), which then goes nowhere else, or for a group that has preempted tasks on the agent. */
+ * affinity), or for a group that has preempted tasks on the agent. */
 struct reservation {
     struct sched_timer timer; /* its end */
     struct reserved_agent *agent;
-    struct group *group; /* that waits for the agent; NULL: the instance has no pending task yet */
-    struct str instance; /* role/environment/name/number; unset: it is for the group */
-    UT_hash_handle hh;   /* by instance */
+    struct group *group;          /* that waits for the agent; NULL: the instance has no pending task yet */
+    struct str instance;          /* role/environment/name/number; unset: it is for the group */
+    struct sched_timer exclusive; /* while it is set, the task of the instance goes to no other agent */
+    struct str host;              /* of a reservation for a group */
+    UT_hash_handle hh;            /* by instance */
     char bytes[];
 };
 
@@ -131,30 +138,37 @@ struct group_search {
     uint32_t wanted, turn;     /* agents to be found: in all, and before it is the next group's turn */
     uint64_t seen, era;        /* core/placement/preemption/victim_index.h */
     uint64_t failed;           /* agents without enough victims */
-    struct found_agent *found; /* the oldest first */
+    struct found_agent *found; /* the cheapest first */
+    uint32_t n_found;
+    bool rescans;                  /* the last search passed over agents only because others were cheaper */
+    struct vacated_place *vacated; /* reclaim.c; the oldest first */
+    uint32_t n_vacated;
 };
 
-/* Of a task that could be preempted. */
-#define PREEMPTIBLE_STATES (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING))
+/* Of a task that could be preempted, or already has been and is about to make room. */
+#define PREEMPTIBLE_STATES (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PREEMPTING))
 
 struct victim {
     const struct task *task;
     struct request request;
+    struct preemption_cost cost;
 };
 /* Those of one agent. A host may have several agents, in test clusters. */
 struct victims {
     struct str agent_id;
     const struct api_host_attributes *host;
     struct held_offer *offer; /* of the agent; NULL: none */
-    struct victim *v;         /* the largest first */
+    struct victim *v;         /* the least important first, and of these the largest */
     uint32_t n;
     const struct victim **chosen;
     uint32_t n_chosen;
+    struct preemption_cost cost; /* of the chosen ones */
 };
 
 /* victims.c */
 /* How much of a resource becomes free for tasks that are revocable, or not, when the victim ends. */
 milli victim_frees(const struct sched *s, const struct request *victim, int kind, bool revocable);
+struct preemption_cost victim_cost(const struct task *t, const struct request *r);
 /* Whether a task with this config may take its place. */
 bool victim_may_go(const struct victim *v, const struct api_task_config *config, const struct request *r);
 /* The tasks of an agent, in scratch memory. `tasks` are those of the host. */
@@ -170,16 +184,28 @@ bool victims_choose(struct sched *s, struct victims *all, struct group *g);
 /* No offer fits the group: uses an agent that the last search has found, or joins the next search. */
 void preemption_try(struct sched *s, struct group *g);
 void preemption_forget_group(struct sched *s, struct group *g);
-/* Whether the agent is trusted, and nobody else has it or will have it. */
+/* Whether the agent is not quarantined, and nobody else has it or will have it. */
 bool preemption_may_use(const struct sched *s, struct str agent_id);
+/* Preempts the cheapest victims on the agent and reserves it for the group. False: that would not make room. */
+bool preemption_take(struct sched *s, struct group *g, struct str agent_id, struct str host, bool only_preemptible);
+
+/* reclaim.c */
+void reclaim_on_pending(struct sched *s, struct group *g, const struct task *t);
+void reclaim_on_placed(struct group *g, struct str agent_id);
+/* Takes back a place that a task of the group had before it restarted. */
+void reclaim_try(struct sched *s, struct group *g);
+void reclaim_forget_group(struct group *g);
 
 /* ---------------- where jobs run ---------------- */
 
-/* The tasks of a job that are on agents. */
+/* The tasks of a job that are on agents, or have booked one. */
 struct job_hosts {
+    struct agent_counts per_agent;
+    bool has_all_agents; /* false: an agent without an entry in per_agent has not been counted yet */
+    bool is_large;       /* too large to be counted in one step, so it is kept without groups */
     struct aggregate tasks;
     uint32_t n_tasks;
-    bool is_stale;        /* to be counted again */
+    bool is_stale;        /* `tasks` and n_tasks must be counted before they are used */
     struct group *groups; /* those that need it */
     UT_hash_handle hh;    /* by name */
     char name[];
@@ -190,9 +216,35 @@ struct job_hosts {
 struct pending_task {
     struct group *group;
     struct pending_task *prev, *next;
+    struct booking *booking; /* NULL: none */
+    bool has_waited;         /* a booking has failed: the task takes the best offer that is held */
     struct table_link by_id;
     struct str id;
     char bytes[];
+};
+
+/* A pending task has chosen an agent, and waits for its offer. */
+struct booking {
+    struct pending_task *task;
+    struct held_offer *agent;
+    struct request request; /* as it was booked: tiers may be reloaded */
+    uint64_t host_version;  /* of the store, when it was counted for its job */
+    struct sched_timer deadline;
+    struct booking *prev, *next; /* of the agent */
+};
+
+/* How far FIRST_FIT has come with a group (spread.c). It lasts over steps and allocation rounds. */
+enum spread_pass { SPREAD_NEW, SPREAD_HELD, SPREAD_ALL, SPREAD_DONE };
+struct spread {
+    enum spread_pass pass;
+    uint64_t after_seq;            /* the pass is through with the agents up to this one */
+    uint32_t level;                /* agents are filled up to so many tasks of the job */
+    uint32_t extra;                /* so many agents get one more */
+    uint32_t n_level, least, most; /* eligible agents that have reached the level, and the range of their counts */
+    uint32_t n_agents;             /* that were known when the level was set */
+    bool may_book;                 /* of the tasks that the level was set for */
+    bool is_idle;                  /* the group has been waiting for offers, not just for its next step */
+    int64_t used_ms;
 };
 
 /* The vetoes of the host that came nearest to fitting: why the group waits. */
@@ -218,9 +270,11 @@ struct group {
     struct str name;                 /* job key; in `arena` */
     struct request request;
     struct policy policy;
-    bool counts_hosts; /* limit constraints or the policy need group_aggregate() */
-    struct pending_task *head, *tail;
-    uint32_t n_tasks;
+    bool counts_hosts;             /* limit constraints or the policy need group_aggregate() */
+    struct pending_task *head;     /* those with a booking come first */
+    struct pending_task *unbooked; /* the first one without; NULL: none */
+    uint32_t n_tasks, n_booked;
+    struct spread spread;
     enum group_state state;
     struct group *prev, *next; /* in the list of its state */
     struct waiting_role *role;
@@ -317,18 +371,50 @@ void offers_reorder(struct sched *s, struct str host);
 void offers_renew(struct sched *s, struct str agent_id);
 /* NULL: there is none, here and below. */
 struct held_offer *offer_of_agent(const struct sched *s, struct str agent_id);
+/* Also finds an agent whose offer is due. */
+struct held_offer *offers_find_agent(const struct sched *s, struct str agent_id);
+/* Adds an unknown agent without an offer. The caller must make one due. */
+struct held_offer *offers_add_agent(struct sched *s, struct str agent_id, struct str hostname);
 /* The one that those who have reserved the agent may use now. */
 struct held_offer *offer_of_reserved(const struct sched *s, struct str agent_id);
 /* A task is no longer on its way to the agent, so that another one may start there. */
 void offers_on_started(struct sched *s, struct str agent_id);
 /* Drops all offers without declining them: the master that made them is gone. */
 void offers_clear(struct sched *s);
+/* Forgets the agent, with its offer and its bookings. */
 void offer_remove(struct sched *s, struct held_offer *o);
+/* The offer has gone back to Mesos, which will offer the rest again. The agent keeps its position. */
+void offer_on_returned(struct sched *s, struct held_offer *o);
+/* Declines an offer that lacks resources which have become free since, so that the next allocation has all of them. */
+void offer_exchange(struct sched *s, struct held_offer *o);
 /* A task has taken its part of the offer. */
 void offer_on_used(struct sched *s, struct held_offer *o);
 /* The attributes of the offer's host; NULL if none are stored. Remembers them until some host changes, since every look
  * at an offer needs them. */
 const struct api_host_attributes *offer_host(const struct sched *s, struct held_offer *o);
+
+/* outlook.c */
+/* Adds the resources of a task to amounts that are indexed like offer_traits.free, or subtracts them (sign -1). */
+void outlook_add(const struct sched *s, milli sum[2][RES_KINDS], const struct request *r, int sign);
+/* Brings o->traits up to date; outlook_update() also tells the indexes. */
+void outlook_measure(const struct sched *s, struct held_offer *o);
+void outlook_update(struct sched *s, struct held_offer *o);
+/* The next offer of the agent is due, and will have the contents of the bag in addition. */
+void outlook_expect(struct sched *s, struct held_offer *o, const struct bag *bag);
+/* The contents of the bag have been offered, so they are no longer incoming. */
+void outlook_deduct(const struct sched *s, struct held_offer *o, const struct bag *bag);
+/* o->bag has just been offered. */
+void outlook_on_offer(struct sched *s, struct held_offer *o);
+void outlook_on_task_gone(struct sched *s, const struct task *t);
+
+/* bookings.c */
+/* Books the agent for g->unbooked. */
+void booking_add(struct sched *s, struct group *g, struct held_offer *o);
+/* The task chooses again. Not while a group is evaluated, here and below. */
+void booking_cancel(struct sched *s, struct booking *b);
+void bookings_cancel_all(struct sched *s, struct held_offer *o);
+/* The agent may be able to start its booked tasks now. */
+void bookings_wake(struct sched *s, struct held_offer *o);
 
 /* launches.c */
 /* Adds a task to what will be launched on the offer. What *t points to is in the offer's arena. */
@@ -347,10 +433,12 @@ void cache_stats_removed(struct cache_stats *c, bool expired);
 void reservations_init(struct sched *s);
 void reservations_clear(struct sched *s);
 bool agent_is_reserved(const struct sched *s, struct str agent_id);
-/* NULL: the instance may go to any agent. */
-struct reservation *reservation_of(struct sched *s, const struct task *t);
+/* The reservation for the instance of a task that has become pending; NULL: none. */
+struct reservation *reservation_claim(struct sched *s, const struct task *t);
 /* For -offer_reservation_duration, unless a task goes to the agent earlier. */
-void reserve_for_group(struct sched *s, struct group *g, struct str agent_id);
+void reserve_for_group(struct sched *s, struct group *g, struct str agent_id, struct str host);
+/* The agent will take no tasks, so the group that has reserved it may preempt elsewhere. */
+void reservations_on_agent_closed(struct sched *s, struct str agent_id);
 /* The group has no more tasks. */
 void reservation_drop_group(struct sched *s, struct group *g);
 /* The task was pending until now. */
@@ -393,13 +481,19 @@ void turns_release(struct sched *s);
 /* The tasks that the group's job has on agents; none if the group does not count them. Valid, and up to date, as
  * long as the group. */
 const struct aggregate *group_aggregate(struct sched *s, struct group *g);
+/* How many tasks of the group's job are on the agent or have booked it. Adds the tasks that it read to *visits. */
+uint32_t group_tasks_on(struct sched *s, struct group *g, const struct held_offer *o, uint32_t *visits);
 void job_hosts_forget_group(struct sched *s, struct group *g);
 /* There are no more groups. */
 void job_hosts_release(struct sched *s);
-/* A task of the group goes to the host (NULL: not stored). */
-void job_hosts_on_placed(struct sched *s, const struct group *g, const struct api_host_attributes *host);
+/* A task of the group is about to be assigned to the agent, or to book it. */
+void job_hosts_on_placed(struct sched *s, struct group *g, struct held_offer *o);
+/* The booking has ended. If it was cancelled, limit constraints may allow other hosts again. */
+void job_hosts_on_unbooked(struct sched *s, const struct booking *b, bool cancelled);
 /* A task is no longer on its agent. */
 void job_hosts_on_gone(struct sched *s, const struct task *t);
+/* The counts by attribute may be wrong: the groups of the job look at all hosts again. */
+void job_hosts_recount(struct sched *s, struct job_hosts *j);
 /* Its attributes have changed. */
 void job_hosts_on_host_changed(struct sched *s, struct str hostname);
 
@@ -416,7 +510,13 @@ struct attempt assignment_attempt(struct sched *s, struct assignment *a, uint32_
 uint32_t assignment_share_left(const struct assignment *a);
 /* The evaluation has taken long enough. It goes on where it has stopped. */
 bool assignment_is_interrupted(const struct assignment *a);
+/* Whether an offer fits, even if the choice among the agents is not complete. */
+bool assignment_has_match(const struct assignment *a);
 /* Returns how many offers were looked at. */
 uint32_t assignment_end(struct assignment *a);
+/* The filter, for a task of the group on what remains of the offer. */
+bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
+/* Assigns g->unbooked to an offer that it fits. Frees the group with its last task, unless it is being evaluated. */
+void group_place_next(struct sched *s, struct group *g, struct held_offer *o);
 
 #endif

@@ -72,25 +72,26 @@ static int64_t count_on(const struct api_host_attributes *host, struct str attri
     return most;
 }
 
-static int64_t size_by(enum offer_key key, const struct bag *bag, const struct sched_config *sc)
+static int64_t size_by(enum offer_key key, const struct offer_traits *agent, const struct sched_config *sc)
 {
     static const enum resource_kind kinds[] = {
         [OFFER_BY_CPU] = RES_CPUS, [OFFER_BY_MEMORY] = RES_RAM_MB, [OFFER_BY_DISK] = RES_DISK_MB
     };
-    if (key != OFFER_BY_REVOCABLE_CPU) return bag_available(bag, kinds[key], false, sc);
-    milli revocable = bag_total(bag, RES_CPUS) - bag_available(bag, RES_CPUS, false, sc);
+    if (key != OFFER_BY_REVOCABLE_CPU) return agent->free[0][kinds[key]];
+    milli revocable = agent->free[1][RES_CPUS] - (sc->enable_revocable_cpus ? 0 : agent->free[0][RES_CPUS]);
     return revocable ? revocable : INT64_MAX;
 }
 
-struct points policy_points(const struct policy *p, const struct bag *bag, const struct api_host_attributes *host,
-                            const struct aggregate *job, const struct sched_config *sc)
+struct points policy_points(const struct policy *p, const struct offer_traits *agent,
+                            const struct api_host_attributes *host, const struct aggregate *job,
+                            const struct sched_config *sc)
 {
     struct points r = { { 0 } };
-    for (uint32_t i = 0; i < p->n_preferences; i++) r.v[0] += !is_met(&p->preferences[i], host);
-    if (p->kind == PLACE_SPREAD_HOSTS) r.v[1] = count_on(host, STR("host"), job);
-    if (p->kind == PLACE_SPREAD_RACKS) r.v[1] = count_on(host, STR("rack"), job);
+    for (uint32_t i = 0; i < p->n_preferences; i++) r.v[POINT_PREFERENCES] += !is_met(&p->preferences[i], host);
+    if (p->kind == PLACE_SPREAD_HOSTS) r.v[POINT_POLICY] = count_on(host, STR("host"), job);
+    if (p->kind == PLACE_SPREAD_RACKS) r.v[POINT_POLICY] = count_on(host, STR("rack"), job);
     for (uint32_t i = 0; p->kind == PLACE_PACK && i < sc->n_offer_order; i++)
-        r.v[1 + i] = size_by(sc->offer_order[i], bag, sc);
+        r.v[POINT_POLICY + i] = size_by(sc->offer_order[i], agent, sc);
     return r;
 }
 

@@ -4,7 +4,7 @@
 #ifndef AURORA_CORE_PLACEMENT_POLICY_H
 #define AURORA_CORE_PLACEMENT_POLICY_H
 
-#include "core/placement/filter.h"
+#include "core/placement/offer_index.h"
 
 struct preference {
     struct str attribute;
@@ -20,7 +20,7 @@ struct policy {
 /* The preferences are in `a` and point into the config. */
 void policy_init(struct policy *p, const struct api_task_config *config, const struct sched_config *sc,
                  struct arena *a);
-/* The first offer that suits is the best one. */
+/* Only the tasks of the job on an agent matter: spread.c. */
 static inline bool policy_takes_first(const struct policy *p)
 {
     return p->kind == PLACE_FIRST_FIT && !p->n_preferences;
@@ -32,12 +32,21 @@ static inline bool policy_counts(const struct policy *p)
 }
 
 /* The fewer points the better; the first ones matter most. */
-enum { POLICY_POINTS = 1 + OFFER_ORDER_KEYS };
+enum {
+    POINT_POSTPONED,   /* the agent is in maintenance or suspect */
+    POINT_PREFERENCES, /* that it does not meet */
+    POINT_POLICY,
+    POINT_SIBLINGS = POINT_POLICY + OFFER_ORDER_KEYS, /* tasks of the job on the agent */
+    POINT_WAITS,                                      /* its offer is only due */
+    POLICY_POINTS
+};
 struct points {
     int64_t v[POLICY_POINTS];
 };
-struct points policy_points(const struct policy *p, const struct bag *bag, const struct api_host_attributes *host,
-                            const struct aggregate *job, const struct sched_config *sc);
+/* Sets the points for preferences and policy. */
+struct points policy_points(const struct policy *p, const struct offer_traits *agent,
+                            const struct api_host_attributes *host, const struct aggregate *job,
+                            const struct sched_config *sc);
 int points_cmp(const struct points *a, const struct points *b);
 /* No offer can be better. */
 bool points_none(const struct points *p);

@@ -6,6 +6,8 @@
 
 #include <assert.h>
 
+enum { EXTENSION_MS = 1000 };
+
 /* ---------------- statistics ---------------- */
 
 void cache_stats_init(struct cache_stats *c, struct stats *stats, const char *name)
@@ -68,6 +70,7 @@ static void end(struct sched *s, struct reservation *r, bool expired)
 {
     cache_stats_removed(stats_of(s, r), expired);
     sched_timer_cancel(s, &r->timer);
+    sched_timer_cancel(s, &r->exclusive);
     if (r->instance.p)
         HASH_DEL(s->placement->reservations.instances, r);
     else
@@ -83,15 +86,33 @@ static void end(struct sched *s, struct reservation *r, bool expired)
     free(r);
 }
 
-static void on_expired(struct sched *s, struct sched_timer *t)
+static bool has_stopping_victims(struct sched *s, const struct reservation *r)
 {
-    end(s, container_of(t, struct reservation, timer), true);
+    struct task_list l = store_host_current_tasks(s->store, r->host, UINT32_MAX, &s->step.scratch);
+    for (uint32_t i = 0; i < l.n; i++)
+        if (l.v[i]->status == API_SCHEDULE_STATUS_PREEMPTING && str_eq(l.v[i]->slave_id, r->agent->id)) return true;
+    return false;
 }
 
-/* `instance` may be unset. */
-static struct reservation *reserve(struct sched *s, struct str agent_id, struct str instance, int64_t hold_ms)
+/* A group keeps its agent until the victims have stopped and their resources have been offered. Otherwise it would
+ * preempt a second time. */
+static void on_expired(struct sched *s, struct sched_timer *t)
 {
-    struct reservation *r = xcalloc(1, sizeof(*r) + instance.n + 1);
+    struct reservation *r = container_of(t, struct reservation, timer);
+    const struct held_offer *o = offers_find_agent(s, r->agent->id);
+    if (!r->instance.p && (has_stopping_victims(s, r) ||
+                           (o && traits_may_fit_soon(&o->traits, &r->group->need) && sched_timer_is_set(&o->due))))
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, EXTENSION_MS, on_expired);
+    else
+        end(s, r, true);
+}
+
+/* Either `instance` or `host` is set. */
+static struct reservation *reserve(struct sched *s, struct str agent_id, struct str instance, struct str host,
+                                   int64_t hold_ms)
+{
+    struct reservation *r = xcalloc(1, sizeof(*r) + instance.n + host.n + 1);
+    if (host.p) r->host = (struct str){ memcpy(r->bytes, host.p, host.n), host.n };
     if (instance.p) {
         memcpy(r->bytes, instance.p, instance.n);
         r->instance = (struct str){ r->bytes, instance.n };
@@ -119,10 +140,32 @@ static struct str instance_text(struct sched *s, const struct api_job_key *job, 
     return arena_strf(&s->step.scratch, "%.*s/%d", STR_ARG(key), instance);
 }
 
-struct reservation *reservation_of(struct sched *s, const struct task *t)
+static struct reservation *reservation_of(struct sched *s, const struct task *t)
 {
     if (!s->placement->reservations.instances) return NULL;
     return instance_find(s, instance_text(s, task_job(t), t->instance_id));
+}
+
+static void on_exclusive_end(struct sched *s, struct sched_timer *t)
+{
+    const struct reservation *r = container_of(t, struct reservation, exclusive);
+    if (r->group) pending_wake_group(s, r->group);
+}
+
+struct reservation *reservation_claim(struct sched *s, const struct task *t)
+{
+    struct reservation *r = reservation_of(s, t);
+    if (!r) return NULL;
+
+    /* On a host that is going into maintenance the instance would be stopped a second time. */
+    struct held_offer *o = offers_find_agent(s, r->agent->id);
+    const struct api_host_attributes *host = o ? offer_host(s, o) : NULL;
+    if (host && (host->mode != API_MAINTENANCE_MODE_NONE || o->offer.unavailable_from_ms >= 0)) {
+        end(s, r, false);
+        return NULL;
+    }
+    sched_timer_set(s, &r->exclusive, TIMER_NEEDS_FRAMEWORK, s->config.max_offer_wait, on_exclusive_end);
+    return r;
 }
 
 void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_t instance, struct str agent_id)
@@ -132,16 +175,16 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
     struct str text = instance_text(s, job, instance);
     struct reservation *old = instance_find(s, text);
     if (old) end(s, old, false);
-    reserve(s, agent_id, text, hold_ms);
+    reserve(s, agent_id, text, (struct str){ 0 }, hold_ms);
     logline(LOG_INFO, "agent-kept", "agent=%s instance=%.*s", log_value(agent_id).text, STR_ARG(text));
 }
 
 /* ---------------- for a group ---------------- */
 
-void reserve_for_group(struct sched *s, struct group *g, struct str agent_id)
+void reserve_for_group(struct sched *s, struct group *g, struct str agent_id, struct str host)
 {
     assert(!g->reservation);
-    struct reservation *r = reserve(s, agent_id, (struct str){ 0 }, s->config.offer_reservation_duration);
+    struct reservation *r = reserve(s, agent_id, (struct str){ 0 }, host, s->config.offer_reservation_duration);
     assert(!r->agent->by_group);
     r->agent->by_group = r;
     r->group = g;
@@ -164,6 +207,12 @@ void reservations_on_left_pending(struct sched *s, const struct task *t)
     struct reservation *r = reservation_of(s, t);
     if (r) end(s, r, false);
     struct reserved_agent *a = agent_find(s, t->slave_id);
+    if (a && a->by_group) end(s, a->by_group, false);
+}
+
+void reservations_on_agent_closed(struct sched *s, struct str agent_id)
+{
+    struct reserved_agent *a = agent_find(s, agent_id);
     if (a && a->by_group) end(s, a->by_group, false);
 }
 

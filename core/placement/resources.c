@@ -90,6 +90,15 @@ milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable
     return sum;
 }
 
+void bag_add_available(const struct bag *b, const struct sched_config *sc, int sign, milli sum[2][RES_KINDS])
+{
+    for (uint32_t i = 0; i < b->n; i++) {
+        const struct offer_resource *r = &b->v[i].res;
+        if (usable(r, false, sc)) sum[0][r->kind] += sign * r->amount;
+        if (usable(r, true, sc)) sum[1][r->kind] += sign * r->amount;
+    }
+}
+
 milli bag_total(const struct bag *b, enum resource_kind kind)
 {
     milli sum = 0;

@@ -38,6 +38,8 @@ struct bag {
 void bag_init(struct bag *b, const struct offer *o, struct arena *a);
 /* What a task may take, depending on whether its tier is revocable. */
 milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable_task, const struct sched_config *sc);
+/* Adds bag_available() of each kind to sum[revocable_task], or subtracts it (sign -1). */
+void bag_add_available(const struct bag *b, const struct sched_config *sc, int sign, milli sum[2][RES_KINDS]);
 /* The sum of all entries, revocable or not. */
 milli bag_total(const struct bag *b, enum resource_kind kind);
 

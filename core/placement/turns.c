@@ -1,4 +1,4 @@
-/* Whose turn it is among the groups that may be evaluated. They are served by role: the one with the smallest dominant
+/* Whose turn it is among the groups that may be evaluated. Groups that are not preemptible come before all others. In each of the two classes they are served by role: the one with the smallest dominant
  * share first, which is the largest share that its tasks on agents have of any resource of the cluster. Within a role
  * it is by priority, and then the one that has waited longest since it placed a task. */
 #include "core/placement/placement_impl.h"
@@ -6,6 +6,8 @@
 #include <assert.h>
 
 enum { CAPACITY_MS = 1000, SHARES = 1000000000 };
+/* Added to the order of a preemptible group, and to the share of a role that has no other ready group. */
+#define AFTER_PRODUCTION (INT64_C(1) << 62)
 
 /* ---------------- shares ---------------- */
 
@@ -74,10 +76,11 @@ void turns_join(struct sched *s, struct group *g)
     turns_served(g);
 }
 
-/* The count fits into 31 bits: a role has far fewer evaluations while it has pending tasks all the time. */
+/* The count fits into 30 bits: a role has far fewer evaluations while it has pending tasks all the time. */
 void turns_served(struct group *g)
 {
-    g->order = -(int64_t)g->config->api->priority * (INT64_C(1) << 31) + ++g->role->served;
+    g->order = -(int64_t)g->config->api->priority * (INT64_C(1) << 30) + ++g->role->served;
+    if (g->request.preemptible) g->order += AFTER_PRODUCTION;
 }
 
 void turns_leave(struct sched *s, struct group *g)
@@ -103,7 +106,8 @@ void turns_begin(struct sched *s, struct group *g)
 {
     struct waiting_role *r = g->role;
     timers_set(&r->ready, &g->turn, g->order);
-    if (!timer_is_set(&r->turn)) timers_set(&s->placement->turns.by_share, &r->turn, 0);
+    bool moves_up = !g->request.preemptible && r->turn.due_ms >= AFTER_PRODUCTION / 2;
+    if (!timer_is_set(&r->turn) || moves_up) timers_set(&s->placement->turns.by_share, &r->turn, 0);
 }
 
 void turns_end(struct sched *s, struct group *g)
@@ -126,8 +130,10 @@ struct group *turns_next(struct sched *s)
     struct timers *by_share = &s->placement->turns.by_share;
     for (struct timer *t; (t = timers_first(by_share));) {
         struct waiting_role *r = container_of(t, struct waiting_role, turn);
-        int64_t share = by_share->n > 1 ? dominant_share(s, r) : t->due_ms;
-        if (share <= t->due_ms) return container_of(timers_first(&r->ready), struct group, turn);
+        struct group *first = container_of(timers_first(&r->ready), struct group, turn);
+        if (by_share->n == 1) return first;
+        int64_t share = dominant_share(s, r) + (first->request.preemptible ? AFTER_PRODUCTION : 0);
+        if (share <= t->due_ms) return first;
         timers_set(by_share, t, share);
     }
     return NULL;

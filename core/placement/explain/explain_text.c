@@ -257,6 +257,7 @@ static void add_next_attempt(struct sched *s, struct str task_id, struct buf *ou
 {
     const struct group *g = task_id.p ? pending_group_of(s, task_id) : NULL;
     if (!g) return;
+    if (!g->unbooked) buf_adds(out, " It has chosen an agent and waits for its next offer.");
     if (g->reservation) buf_adds(out, " An agent is reserved for it.");
     int64_t wait_ms = sched_timer_is_set(&g->timer) ? g->timer.timer.due_ms - s->mono_ms : 0;
     if (wait_ms > 1000)

@@ -4,7 +4,7 @@
  * preemption_slot_search_interval the groups that wait search one after the other, some agents per step. Each looks
  * only at agents that have changed since its last search (victim_index.h).
  *
- * What it finds are only agents. The group uses one when its next evaluation places nothing: the victims are chosen
+ * It keeps the agents with the cheapest victims. The group uses the cheapest one when its next evaluation places nothing: the victims are chosen
  * from what runs there then, and the agent is reserved for the group until a task goes there. It uses the next one
  * after that.
  *
@@ -31,6 +31,7 @@ struct found_agent {
     struct group *group;
     struct found_agent *prev, *next; /* of the group */
     struct str agent_id, host;
+    struct preemption_cost cost;
     UT_hash_handle hh; /* by agent */
     char bytes[];
 };
@@ -40,6 +41,7 @@ struct preemption {
     struct group *waiting;   /* for the next search */
     struct group *searching; /* in the present one; the first one has its turn */
     bool had_doubts;         /* at the last search, some tasks may have been gone already */
+    int64_t registered_ms;   /* monotonic clock */
     struct found_agent *found;
     struct cache_stats found_stats;
     struct stat *runs, *unmatched;
@@ -115,6 +117,7 @@ static void drop_found(struct sched *s, struct found_agent *f, bool expired)
     victim_index_touch(s, f->agent_id, (struct str){ 0 });
     HASH_DEL(s->preemption->found, f);
     DL_DELETE(f->group->search.found, f);
+    f->group->search.n_found--;
     cache_stats_removed(&s->preemption->found_stats, expired);
     free(f);
 }
@@ -134,7 +137,12 @@ static void add_found(struct sched *s, struct group *g, const struct agent_victi
     f->host = (struct str){ f->bytes + id.n, host.n };
     f->group = g;
     HASH_ADD_KEYPTR(hh, s->preemption->found, f->agent_id.p, f->agent_id.n, f);
-    DL_APPEND(g->search.found, f);
+    f->cost = a->cost;
+    struct found_agent *dearer = g->search.found;
+    if (dearer && cost_cmp(&dearer->prev->cost, &f->cost) <= 0) dearer = NULL;
+    while (dearer && cost_cmp(&dearer->cost, &f->cost) <= 0) dearer = dearer->next;
+    DL_PREPEND_ELEM(g->search.found, dearer, f);
+    g->search.n_found++;
     stat_add(s->preemption->found_stats.size, 1);
     sched_timer_set(s, &f->timer, TIMER_NEEDS_FRAMEWORK, s->config.preemption_slot_hold_time, on_hold_end);
 }
@@ -143,7 +151,7 @@ bool preemption_may_use(const struct sched *s, struct str agent_id)
 {
     struct found_agent *f;
     HASH_FIND(hh, s->preemption->found, agent_id.p, agent_id.n, f);
-    return !f && !agent_is_reserved(s, agent_id) && agent_trust(s, agent_id) == AGENT_TRUSTED;
+    return !f && !agent_is_reserved(s, agent_id) && agent_trust(s, agent_id) != AGENT_RESTS;
 }
 
 /* ---------------- who searches ---------------- */
@@ -171,7 +179,7 @@ static bool has_waited(const struct sched *s, const struct pending_task *p)
 static uint32_t count_waited(const struct sched *s, const struct group *g)
 {
     uint32_t n = 0;
-    for (const struct pending_task *p = g->head; p && n < LIMIT_GROUP_FOUND_AGENTS && has_waited(s, p); p = p->next)
+    for (const struct pending_task *p = g->unbooked; p && n < LIMIT_GROUP_FOUND_AGENTS && has_waited(s, p); p = p->next)
         n++;
     return n;
 }
@@ -184,42 +192,42 @@ static void join_search(struct sched *s, struct group *g)
     g->search.failed = 0;
     if (!g->search.wanted) return;
     if (g->counts_hosts) g->search.seen = 0; /* tasks of the job may have gone from anywhere */
+    if (g->search.rescans) g->search.seen = 0;
+    g->search.rescans = false;
     join(&s->preemption->waiting, g);
 }
 
 void preemption_forget_group(struct sched *s, struct group *g)
 {
     leave_search(g);
+    reclaim_forget_group(g);
     while (g->search.found) drop_found(s, g->search.found, false);
 }
 
 /* ---------------- the search ---------------- */
 
-/* The agent is the group's. After some agents it is the next group's turn. */
+/* The agent is the group's, unless cheaper ones displace it. After some agents it is the next group's turn. */
 static void on_found(struct sched *s, struct group *g, const struct agent_victims *a)
 {
     add_found(s, g, a);
-    count_search(s, g, ATTEMPTS, 1);
-    count_search(s, g, FOUND, 1);
-    bool turn_ends = ++g->search.turn >= s->config.preemption_reservation_max_batch_size;
-    if (--g->search.wanted == 0) {
-        count_search(s, g, NOT_FOUND, g->search.failed);
-        leave_search(g);
-    } else if (turn_ends) {
-        struct group **list = g->search.list;
-        DL_DELETE2(*list, g, search.prev, search.next);
-        join(list, g);
-        g->search.turn = 0;
-    }
-    pending_wake_group(s, g);
+    if (g->search.n_found >= g->search.wanted) g->search.rescans = true;
+    if (g->search.n_found > g->search.wanted) drop_found(s, g->search.found->prev, false);
+    if (++g->search.turn < s->config.preemption_reservation_max_batch_size) return;
+    struct group **list = g->search.list;
+    DL_DELETE2(*list, g, search.prev, search.next);
+    join(list, g);
+    g->search.turn = 0;
 }
 
-static void give_up(struct sched *s, struct group *g)
+static void end_search(struct sched *s, struct group *g)
 {
-    count_search(s, g, ATTEMPTS, 1);
+    bool unmatched = g->search.n_found < g->search.wanted;
+    count_search(s, g, ATTEMPTS, g->search.n_found + unmatched);
+    if (g->search.found) count_search(s, g, FOUND, g->search.n_found);
     count_search(s, g, NOT_FOUND, g->search.failed);
-    stat_add(s->preemption->unmatched, 1);
+    stat_add(s->preemption->unmatched, unmatched);
     leave_search(g);
+    if (g->search.found) pending_wake_group(s, g);
 }
 
 static void begin_pass(struct sched *s)
@@ -241,11 +249,13 @@ static void search_on(struct sched *s)
     if (!victim_index_fill(s, &looks, LIMIT_STEP_VICTIM_LOOKS)) return;
     while (p->searching && looks < LIMIT_STEP_VICTIM_LOOKS) {
         struct group *g = p->searching;
-        const struct agent_victims *a = victim_index_next(s, g, &looks, LIMIT_STEP_VICTIM_LOOKS);
+        const struct preemption_cost *below =
+            g->search.n_found < g->search.wanted ? NULL : &g->search.found->prev->cost;
+        const struct agent_victims *a = victim_index_next(s, g, below, &looks, LIMIT_STEP_VICTIM_LOOKS);
         if (a)
             on_found(s, g, a);
         else if (victim_index_is_over(s, g))
-            give_up(s, g);
+            end_search(s, g);
     }
 }
 
@@ -282,7 +292,7 @@ static void on_search(struct sched *s, struct sched_timer *t)
 
 static void preempt(struct sched *s, const struct group *g, const struct victim *v)
 {
-    struct str in_favor = g->head->id, job = job_key_text(task_job(v->task), &s->step.scratch);
+    struct str in_favor = g->unbooked->id, job = job_key_text(task_job(v->task), &s->step.scratch);
     stat_add(tier_stat(s, "preemptor_tasks_preempted", v->task->config->api->production), 1);
     count_job(s, PREEMPTED, job, 1);
     count_job(s, PREEMPTOR, g->name, 1);
@@ -294,23 +304,36 @@ static void preempt(struct sched *s, const struct group *g, const struct victim 
                               .cause = "preemption" });
 }
 
+bool preemption_take(struct sched *s, struct group *g, struct str agent_id, struct str host, bool only_preemptible)
+{
+    const struct api_host_attributes *stored = store_host(s->store, host);
+    if (!stored || !preemption_may_use(s, agent_id)) return false;
+    struct victims all;
+    victims_list(s, stored, agent_id, store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch),
+                 &all);
+    if (!victims_choose(s, &all, g) || (only_preemptible && all.cost.v[COST_PRODUCTION])) return false;
+
+    for (uint32_t i = 0; i < all.n_chosen; i++)
+        if (all.chosen[i]->task->status != API_SCHEDULE_STATUS_PREEMPTING) preempt(s, g, all.chosen[i]);
+    reserve_for_group(s, g, agent_id, host);
+    return true;
+}
+
 /* Returns false if the agent is of no use any more. It is not remembered in any case. */
 static bool use_found(struct sched *s, struct group *g)
 {
-    struct str agent_id = arena_str(&s->step.scratch, g->search.found->agent_id);
-    const struct api_host_attributes *host = store_host(s->store, g->search.found->host);
-    struct victims all = { 0 };
-    drop_found(s, g->search.found, false);
-    if (preemption_may_use(s, agent_id)) {
-        struct task_list tasks = store_host_current_tasks(s->store, host->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
-        victims_list(s, host, agent_id, tasks, &all);
-    }
-    bool valid = all.n && victims_choose(s, &all, g);
+    struct found_agent *f = g->search.found;
+    struct str agent_id = arena_str(&s->step.scratch, f->agent_id), host = arena_str(&s->step.scratch, f->host);
+    bool only_preemptible = !f->cost.v[COST_PRODUCTION];
+    int64_t rank = f->cost.v[COST_RANK];
+    drop_found(s, f, false);
+    bool valid = preemption_take(s, g, agent_id, host, only_preemptible);
     count_validation(s, g, valid);
-    if (!valid) return false;
-    for (uint32_t i = 0; i < all.n_chosen; i++) preempt(s, g, all.chosen[i]);
-    reserve_for_group(s, g, agent_id);
-    return true;
+
+    /* The agent may have more cheap victims. Those of a higher rank elsewhere are left to the next search. */
+    while (valid && g->search.found && g->search.found->prev->cost.v[COST_RANK] > rank)
+        drop_found(s, g->search.found->prev, false);
+    return valid;
 }
 
 static void use_first_valid(struct sched *s, struct group *g)
@@ -321,8 +344,12 @@ static void use_first_valid(struct sched *s, struct group *g)
 
 void preemption_try(struct sched *s, struct group *g)
 {
-    if (!s->config.enable_preemptor || g->reservation) return;
-    if (g->search.found && has_waited(s, g->head)) use_first_valid(s, g);
+    if (!s->config.enable_preemptor || g->reservation || !g->unbooked) return;
+    const struct preemption *p = s->preemption;
+    bool has_offers = sched_timer_is_set(&p->search) && s->mono_ms - p->registered_ms >= s->config.max_offer_wait;
+    if (has_offers) reclaim_try(s, g);
+    if (g->reservation || g->search.list) return;
+    if (g->search.found && has_waited(s, g->unbooked)) use_first_valid(s, g);
     if (!g->reservation) join_search(s, g);
 }
 
@@ -353,6 +380,7 @@ static void release(struct sched *s)
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (ev->type == EV_DISCONNECTED || ev->type == EV_REGISTERED) stop(s);
+    if (ev->type == EV_REGISTERED) s->preemption->registered_ms = s->mono_ms;
     if (ev->type == EV_REGISTERED && s->config.enable_preemptor)
         sched_timer_set(s, &s->preemption->search, TIMER_NEEDS_FRAMEWORK,
                         s->config.preemption_slot_search_initial_delay, on_search);
@@ -362,7 +390,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 static bool changes_victims(const struct task_changed *c)
 {
     bool was = c->from >= 0 && status_in((enum api_schedule_status)c->from, PREEMPTIBLE_STATES);
-    return was != (!c->deleted && status_in(c->task->status, PREEMPTIBLE_STATES));
+    return c->task->status == API_SCHEDULE_STATUS_PREEMPTING ||
+           was != (!c->deleted && status_in(c->task->status, PREEMPTIBLE_STATES));
 }
 
 static void on_host_changed(struct sched *s, const struct host_changed *c)

@@ -147,10 +147,17 @@ void victim_index_restart(struct sched *s)
 
 /* ---------------- sums ---------------- */
 
-static void add_victim(struct sched *s, struct agent_victims *a, const struct api_task_config *config)
+static void add_victim(struct sched *s, struct agent_victims *a, const struct task *t)
 {
+    const struct api_task_config *config = t->config->api;
     struct request r;
     request_init(&r, config, &s->config);
+    struct preemption_cost cost = victim_cost(t, &r);
+    for (int i = 0; i < COST_FIELDS; i++)
+        if (!a->n_classes || cost.v[i] < a->cheapest.v[i]) a->cheapest.v[i] = cost.v[i];
+    for (int k = 0; k < RES_KINDS; k++)
+        if (!a->n_classes || r.total[k] > a->largest[k]) a->largest[k] = r.total[k];
+
     struct victim_class new = {
         hash_bytes(config->job->role.p, config->job->role.n, 0), config->priority, r.preemptible, r.revocable, { 0 }
     };
@@ -169,16 +176,15 @@ static void add_victim(struct sched *s, struct agent_victims *a, const struct ap
 /* Returns how many tasks were looked at. */
 static uint32_t refresh(struct sched *s, struct agent_victims *a)
 {
-    const struct held_offer *o = offer_of_agent(s, a->agent_id);
+    const struct held_offer *o = offers_find_agent(s, a->agent_id);
     struct task_list l = store_host_current_tasks(s->store, a->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     a->is_stale = false;
     a->n_classes = 0;
     for (uint32_t i = 0; i < l.n; i++)
         if (str_eq(l.v[i]->slave_id, a->agent_id) && status_in(l.v[i]->status, PREEMPTIBLE_STATES))
-            add_victim(s, a, l.v[i]->config->api);
+            add_victim(s, a, l.v[i]);
     for (int r = 0; r < 2; r++)
-        for (int k = 0; k < RES_KINDS; k++)
-            a->free[r][k] = o ? bag_available(&o->bag, (enum resource_kind)k, r, &s->config) : 0;
+        for (int k = 0; k < RES_KINDS; k++) a->free[r][k] = o ? o->traits.free[r][k] : 0;
     return l.n;
 }
 
@@ -217,30 +223,54 @@ static bool makes_room(const struct sched *s, const struct agent_victims *a, con
 static bool is_candidate(struct sched *s, const struct agent_victims *a, struct group *g)
 {
     const struct api_host_attributes *host = store_host(s->store, a->host);
-    return host && preemption_may_use(s, a->agent_id) && victims_host_suits(s, host, offer_of_agent(s, a->agent_id), g);
+    return host && preemption_may_use(s, a->agent_id) &&
+           victims_host_suits(s, host, offers_find_agent(s, a->agent_id), g);
 }
 
-static bool has_victims(struct sched *s, const struct agent_victims *a, struct group *g, uint32_t *looks)
+/* A lower bound that needs no look at the tasks. It is exact if they are all alike. makes_room() must hold. */
+static bool may_cost_less(const struct agent_victims *a, const struct request *r, const struct preemption_cost *below)
+{
+    int64_t victims = 1;
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli missing = r->total[k] - a->free[r->revocable][k];
+        if (missing > victims * a->largest[k]) victims = (missing + a->largest[k] - 1) / a->largest[k];
+    }
+    struct preemption_cost least = { 0 };
+    cost_add(&least, &a->cheapest, victims);
+    return cost_cmp(&least, below) < 0;
+}
+
+static bool has_victims(struct sched *s, struct agent_victims *a, struct group *g, uint32_t *looks)
 {
     struct victims all;
     struct task_list l = store_host_current_tasks(s->store, a->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     victims_list(s, store_host(s->store, a->host), a->agent_id, l, &all);
-    *looks += 2 * l.n;
-    return victims_choose(s, &all, g);
+    *looks += 3 * l.n;
+    if (!victims_choose(s, &all, g)) return false;
+    a->cost = all.cost;
+    return true;
 }
 
-static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint64_t role, uint32_t *looks)
+static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint64_t role,
+                 const struct preemption_cost *below, uint32_t *looks)
 {
     ++*looks;
     if (a->is_stale) *looks += refresh(s, a);
     if (!a->n_classes) {
         drop(index_of(s), a);
+        g->search.failed++;
         return false;
     }
-    return makes_room(s, a, g, role) && is_candidate(s, a, g) && has_victims(s, a, g, looks);
+    bool has_room = makes_room(s, a, g, role);
+    if (has_room && below && !may_cost_less(a, &g->request, below)) return false;
+    if (has_room && is_candidate(s, a, g) && has_victims(s, a, g, looks))
+        return !below || cost_cmp(&a->cost, below) < 0;
+    g->search.failed++;
+    return false;
 }
 
-const struct agent_victims *victim_index_next(struct sched *s, struct group *g, uint32_t *looks, uint32_t limit)
+const struct agent_victims *victim_index_next(struct sched *s, struct group *g, const struct preemption_cost *below,
+                                              uint32_t *looks, uint32_t limit)
 {
     struct victim_index *x = index_of(s);
     struct str name = g->config->api->job->role;
@@ -252,8 +282,7 @@ const struct agent_victims *victim_index_next(struct sched *s, struct group *g, 
         g->search.seen = x->v[i].seq;
         if (g->search.seen > x->looked) x->looked = g->search.seen;
         if (!a) continue;
-        if (look(s, a, g, role, looks)) return a;
-        g->search.failed++;
+        if (look(s, a, g, role, below, looks)) return a;
     }
     return NULL;
 }

@@ -10,6 +10,7 @@
 #define AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
 
 #include "core/base/hash.h"
+#include "core/placement/preemption/cost.h"
 #include "core/placement/resources.h"
 
 struct group;
@@ -28,8 +29,11 @@ struct agent_victims {
     bool is_stale; /* the rest is not up to date */
     struct victim_class *classes;
     uint32_t n_classes;
-    milli free[2][RES_KINDS]; /* that its offer has for tasks that are not revocable, and for those that are */
-    UT_hash_handle hh;        /* by agent id */
+    milli free[2][RES_KINDS];        /* now or soon, for tasks that are not revocable, and for those that are */
+    struct preemption_cost cheapest; /* the least value of each field among its tasks */
+    milli largest[RES_KINDS];        /* the most that one of them frees */
+    struct preemption_cost cost;     /* for the group to which victim_index_next() has just returned it */
+    UT_hash_handle hh;               /* by agent id */
     char bytes[];
 };
 
@@ -60,8 +64,9 @@ bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit);
 void victim_index_forget(struct sched *s);
 /* The same, and the tasks of all agents are summed up again: their tiers have other settings. */
 void victim_index_restart(struct sched *s);
-/* The next agent where the group could preempt tasks; NULL: there is none, or *looks has reached the limit. */
-const struct agent_victims *victim_index_next(struct sched *s, struct group *g, uint32_t *looks, uint32_t limit);
+/* The next agent where the group could preempt tasks for less than `below` (NULL: at any cost). NULL: there is none, or *looks has reached the limit. */
+const struct agent_victims *victim_index_next(struct sched *s, struct group *g, const struct preemption_cost *below,
+                                              uint32_t *looks, uint32_t limit);
 /* Whether the group has looked at all agents. */
 bool victim_index_is_over(const struct sched *s, const struct group *g);
 void victim_index_release(struct victim_index *x);

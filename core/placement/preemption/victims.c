@@ -1,8 +1,10 @@
 /* Which tasks on an agent have to go so that a pending one fits. As in Aurora, a task may take the place of
  *   - tasks of a preemptible tier, if its own tier is not preemptible,
  *   - tasks of its role with a lower priority, if both tiers are preemptible or both are not.
- * The largest ones go first. Aurora may preempt more tasks than are needed; here each one is. Tasks that are already
- * being killed do not count, nor do those on an agent that Mesos cannot reach: preempting them makes no room. */
+ * The cheapest ones go (cost.h), and none that is not needed. A task that has been preempted already costs nothing, so a
+ * new leader does not preempt a second time. Other tasks that are being killed do not count, nor do those on an agent
+ * that Mesos cannot reach: preempting them makes no room. */
+#include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/brake.h"
 
@@ -24,10 +26,22 @@ milli victim_frees(const struct sched *s, const struct request *victim, int kind
     return differs ? 0 : frees(victim, kind);
 }
 
-static bool is_larger(const struct sched *s, const struct request *a, const struct request *b)
+struct preemption_cost victim_cost(const struct task *t, const struct request *r)
 {
+    if (t->status == API_SCHEDULE_STATUS_PREEMPTING) return (struct preemption_cost){ 0 };
+    int64_t tier = r->preemptible ? 1 : 2;
+    return (struct preemption_cost){ { [COST_PRODUCTION] = !r->preemptible,
+                                       [COST_RANK] = (tier << 32) + t->config->api->priority,
+                                       [COST_TASKS] = 1,
+                                       [COST_CPUS] = r->total[RES_CPUS],
+                                       [COST_RAM] = r->total[RES_RAM_MB] } };
+}
+
+static bool goes_before(const struct sched *s, const struct victim *a, const struct victim *b)
+{
+    if (a->cost.v[COST_RANK] != b->cost.v[COST_RANK]) return a->cost.v[COST_RANK] < b->cost.v[COST_RANK];
     for (int k = 0; k < RES_KINDS; k++) {
-        milli x = victim_frees(s, a, k, false), y = victim_frees(s, b, k, false);
+        milli x = victim_frees(s, &a->request, k, false), y = victim_frees(s, &b->request, k, false);
         if (x != y) return x > y;
     }
     return false;
@@ -37,7 +51,7 @@ static bool is_larger(const struct sched *s, const struct request *a, const stru
 static void insert(const struct sched *s, struct victims *all, const struct victim *v)
 {
     uint32_t i = all->n++;
-    for (; i && is_larger(s, &v->request, &all->v[i - 1].request); i--) all->v[i] = all->v[i - 1];
+    for (; i && goes_before(s, v, &all->v[i - 1]); i--) all->v[i] = all->v[i - 1];
     all->v[i] = *v;
 }
 
@@ -52,7 +66,7 @@ void victims_list(struct sched *s, const struct api_host_attributes *host, struc
     struct arena *a = &s->step.scratch;
     *ret = (struct victims){ .agent_id = agent_id,
                              .host = host,
-                             .offer = offer_of_agent(s, agent_id),
+                             .offer = offers_find_agent(s, agent_id),
                              .v = ARENA_ARRAY(a, struct victim, tasks.n),
                              .chosen = ARENA_ARRAY(a, const struct victim *, tasks.n) };
     if (ret->offer && ret->offer->n_launches) return; /* what the step in progress launches cannot be killed yet */
@@ -60,6 +74,7 @@ void victims_list(struct sched *s, const struct api_host_attributes *host, struc
         struct victim v = { .task = tasks.v[i] };
         if (!str_eq(v.task->slave_id, agent_id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
+        v.cost = victim_cost(v.task, &v.request);
         insert(s, ret, &v);
     }
 }
@@ -84,13 +99,12 @@ static bool suffices(const struct balance *b)
     return true;
 }
 
-static struct balance without_victims(const struct sched *s, const struct victims *all, const struct request *r)
+static struct balance without_victims(const struct victims *all, const struct request *r)
 {
     struct balance b;
     for (int k = 0; k < RES_KINDS; k++) {
         b.missing[k] = r->total[k];
-        if (all->offer)
-            b.missing[k] -= bag_available(&all->offer->bag, (enum resource_kind)k, r->revocable, &s->config);
+        if (all->offer) b.missing[k] -= all->offer->traits.free[r->revocable][k];
     }
     return b;
 }
@@ -103,17 +117,42 @@ static struct balance with(const struct sched *s, struct balance b, const struct
     return b;
 }
 
-/* Those that could stay because of later ones do stay. */
-static void spare(const struct sched *s, struct victims *all, struct balance b, const struct request *r)
+/* The balance after the first n of the chosen victims have gone. */
+static struct balance with_chosen(const struct sched *s, const struct victims *all, const struct request *r, uint32_t n)
 {
-    uint32_t n = all->n_chosen;
-    all->n_chosen = 0;
-    for (uint32_t i = 0; i < n; i++) {
+    struct balance b = without_victims(all, r);
+    for (uint32_t i = 0; i < n; i++) b = with(s, b, all->chosen[i], r, 1);
+    return b;
+}
+
+/* Victims that are not needed after all stay, the most important first. */
+static void spare(const struct sched *s, struct victims *all, const struct request *r)
+{
+    struct balance b = with_chosen(s, all, r, all->n_chosen);
+    for (uint32_t i = all->n_chosen; i--;) {
         struct balance less = with(s, b, all->chosen[i], r, -1);
-        if (suffices(&less))
-            b = less;
-        else
-            all->chosen[all->n_chosen++] = all->chosen[i];
+        if (!suffices(&less)) continue;
+        b = less;
+        all->n_chosen--;
+        memmove(&all->chosen[i], &all->chosen[i + 1], (all->n_chosen - i) * sizeof(struct victim *));
+    }
+}
+
+/* Taking the largest first keeps the victims few, but may overshoot. Replaces the chosen ones from `from` on by the
+ * cheapest single task that is enough in their place. */
+static void exchange_tail(const struct sched *s, struct victims *all, const struct group *g, uint32_t from)
+{
+    struct balance b = with_chosen(s, all, &g->request, from);
+    struct preemption_cost cost = { 0 };
+    for (uint32_t i = from; i < all->n_chosen; i++) cost_add(&cost, &all->chosen[i]->cost, 1);
+
+    for (const struct victim *v = from ? all->chosen[from - 1] + 1 : all->v; v < all->v + all->n; v++) {
+        if (cost_cmp(&v->cost, &cost) >= 0 || !victim_may_go(v, g->config->api, &g->request)) continue;
+        struct balance instead = with(s, b, v, &g->request, 1);
+        if (!suffices(&instead)) continue;
+        cost = v->cost;
+        all->chosen[from] = v;
+        all->n_chosen = from + 1;
     }
 }
 
@@ -133,7 +172,7 @@ bool victims_host_suits(struct sched *s, const struct api_host_attributes *host,
 
 bool victims_choose(struct sched *s, struct victims *all, struct group *g)
 {
-    struct balance b = without_victims(s, all, &g->request);
+    struct balance b = without_victims(all, &g->request);
     all->n_chosen = 0;
     if (suffices(&b)) return false;
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
@@ -142,6 +181,16 @@ bool victims_choose(struct sched *s, struct victims *all, struct group *g)
         all->chosen[all->n_chosen++] = &all->v[i];
     }
     if (!suffices(&b) || !victims_host_suits(s, all->host, all->offer, g)) return false;
-    spare(s, all, b, &g->request);
+
+    spare(s, all, &g->request);
+    exchange_tail(s, all, g, all->n_chosen - 1);
+    if (all->n_chosen > 1) exchange_tail(s, all, g, 0);
+    spare(s, all, &g->request);
+
+    all->cost = (struct preemption_cost){ 0 };
+    for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
+    bool leaves =
+        all->host->mode != API_MAINTENANCE_MODE_NONE || (all->offer && all->offer->offer.unavailable_from_ms >= 0);
+    all->cost.v[COST_AGENT] = all->cost.v[COST_TASKS] && (leaves || agent_trust(s, all->agent_id) != AGENT_TRUSTED);
     return true;
 }

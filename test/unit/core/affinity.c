@@ -38,20 +38,45 @@ static void the_instance_waits_for_its_agent(void **state)
     keep(r, "j", 0, "a");
     rig_create(r, "j", 2, "");
     rig_offer(r, "b", 10, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     rig_expect(r, "launch b: t1\n");
     rig_offer(r, "b", 10, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     rig_expect(r, "");
     rig_offer(r, "a", 0, 1000, 1000, NULL); /* its cpu is not free yet */
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     rig_expect(r, "");
     rig_rescind(r, "a");
     rig_offer(r, "a", 1, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     rig_expect(r, "launch a: t0\n");
     assert_int_equal(stat(r, "update_affinity_cache_size"), 0);
     assert_int_equal(stat(r, "update_affinity_cache_explicit_removals"), 1);
+}
+
+static void the_instance_waits_for_two_allocation_rounds_only(void **state)
+{
+    struct rig *r = *state;
+    keep(r, "j", 0, "a");
+    rig_create(r, "j", 1, "");
+    rig_offer(r, "b", 10, 1000, 1000, NULL);
+    rig_run(r, 2 * SECOND - 1);
+    rig_expect(r, "");
+    rig_run(r, 2);
+    rig_expect(r, "launch b: t0\n");
+    assert_int_equal(stat(r, "update_affinity_cache_size"), 0);
+}
+
+static void the_instance_does_not_return_to_a_deactivated_host(void **state)
+{
+    struct rig *r = *state;
+    rig_offer(r, "a", 10, 1000, 1000, NULL);
+    rig_offer(r, "b", 10, 1000, 1000, NULL);
+    keep(r, "j", 0, "a");
+    rig_call_json(r, "startMaintenance", "{\"hosts\":{\"hostNames\":[\"host-a\"]}}");
+    rig_create(r, "j", 1, "");
+    rig_run(r, 10);
+    rig_expect(r, "launch b: t0\n");
 }
 
 static void others_do_not_get_the_agent(void **state)
@@ -90,13 +115,13 @@ static void several_instances_share_an_agent(void **state)
     for (int i = 0; i < 3; i++) keep(r, "j", i, "a");
     rig_create(r, "j", 3, "");
     rig_offer(r, "b", 10, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     rig_expect(r, "");
     rig_offer(r, "a", 2, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     assert_int_equal(r->launched, 2);
     rig_offer(r, "a", 1, 1000, 1000, NULL);
-    rig_run(r, SECOND);
+    rig_run(r, SECOND / 2);
     assert_int_equal(r->launched, 3);
 }
 
@@ -140,6 +165,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         AFFINITY_TEST(the_instance_waits_for_its_agent),
+        AFFINITY_TEST(the_instance_waits_for_two_allocation_rounds_only),
+        AFFINITY_TEST(the_instance_does_not_return_to_a_deactivated_host),
         AFFINITY_TEST(others_do_not_get_the_agent),
         AFFINITY_TEST(the_agent_is_kept_for_a_limited_time),
         AFFINITY_TEST(several_instances_share_an_agent),

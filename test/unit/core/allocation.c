@@ -286,7 +286,7 @@ static void check_order(const struct offers *o, struct rng *g)
         if (!h) continue;
         if (last) assert_true(in_order(last, h));
         last = h;
-        n++;
+        n += h->is_held;
     }
     assert_int_equal(n, map_count(&o->by_id));
     assert_true(o->plain.cap <= 4 * MAX_AGENTS);

@@ -342,7 +342,7 @@ static void a_doubted_agent_is_used_last(void **state)
     rig_offer(&c->r, "a2", 2, 1000, 1000, NULL);
     rig_create(&c->r, "j", 3, "");
     rig_run(&c->r, SECOND);
-    rig_expect(&c->r, "launch a1: t3 t4\nlaunch a2: t5\n");
+    rig_expect(&c->r, "launch a1: t3 t5\nlaunch a2: t4\n");
     rig_offer(&c->r, "a2", 1, 1000, 1000, NULL);
     rig_create(&c->r, "k", 3, "");
     rig_run(&c->r, SECOND);

@@ -50,7 +50,7 @@ static void spreading_over_hosts(void **state)
 static void spreading_over_racks(void **state)
 {
     expect(*state, 5, METADATA("aurora.placement", "SPREAD_RACKS"),
-           "launch a0: t0 t3\nlaunch a2: t1 t4\nlaunch a4: t2\n");
+           "launch a0: t0\nlaunch a2: t1\nlaunch a4: t2\nlaunch a1: t3\nlaunch a3: t4\n");
 }
 
 /* What runs already counts. */
@@ -67,7 +67,7 @@ static void spreading_a_job_that_grows(void **state)
 
 static void preferences_need_not_be_met(void **state)
 {
-    expect(*state, 3, METADATA("aurora.prefer.host", "h5,h2"), "launch a2: t0 t1\nlaunch a5: t2\n");
+    expect(*state, 3, METADATA("aurora.prefer.host", "h5,h2"), "launch a2: t0 t2\nlaunch a5: t1\n");
 }
 
 static void what_is_avoided_comes_last(void **state)

@@ -185,7 +185,7 @@ static void an_agent_suits_again_after_its_maintenance(void **state)
     expect(&r, "");
     rig_call_json(&r, "endMaintenance", "{\"hosts\":{\"hostNames\":[\"host-a\"]}}");
     rig_run(&r, 5 * MINUTE);
-    expect(&r, "kill t0\nkill t1\n"); /* with its executor, the task needs the room of both */
+    expect(&r, "kill t0\n");
     rig_release(&r);
 }
 
@@ -204,9 +204,9 @@ static void only_as_many_as_are_needed(void **state)
     rig_run(r, SECOND);
     for (int i = 0; i < 3; i++) rig_status(r, (const char *[]){ "t0", "t1", "t2" }[i], RIG_RUNNING);
     rig_clear(r);
-    rig_create(r, "j", 1, PREFERRED CPUS(5)); /* 4 + 2 are the first that suffice; 4 + 1 would be enough, too */
+    rig_create(r, "j", 1, PREFERRED CPUS(5)); /* 4 + 2 are the first that suffice, but 4 + 1 are cheaper */
     rig_run(r, 5 * MINUTE);
-    expect(r, "kill t2\nkill t1\n");
+    expect(r, "kill t2\nkill t0\n");
 }
 
 /* Cpus come first, but it is the disk that is missing. */

@@ -51,8 +51,8 @@ static void create(struct rig *r)
         "\"taskConfig\":{\"job\":{\"role\":\"%s\",\"environment\":\"prod\",\"name\":\"j%d\"},\"priority\":%u,"
         "\"tier\":\"%s\",\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"},\"resources\":[{\"numCpus\":%u},{"
         "\"ramMb\":%u},{\"diskMb\":1}],\"constraints\":[%s]}}}",
-        role, jobs, 1 + below(3), role, jobs, below(3), PICK("preemptible", "preferred", "revocable"), 1 + below(6),
-        1 + below(60),
+        role, jobs, 1 + below(3), role, jobs, below(3), PICK("preemptible", "preemptible", "preferred", "revocable"),
+        1 + below(6), 1 + below(60),
         PICK("", "", "{\"name\":\"rack\",\"constraint\":{\"value\":{\"negated\":false,\"values\":[\"r1\"]}}}",
              "{\"name\":\"rack\",\"constraint\":{\"limit\":{\"limit\":1}}}"));
     jobs++;
@@ -169,7 +169,7 @@ static uint32_t compare(struct rig *r, struct group *g)
     uint32_t looks = 0, found = 0;
     const struct agent_victims *a;
     if (g->counts_hosts) g->search.seen = 0;
-    while ((a = victim_index_next(r->s, g, &looks, UINT32_MAX))) k->suits[atoi(a->agent_id.p + 1)] = true;
+    while ((a = victim_index_next(r->s, g, NULL, &looks, UINT32_MAX))) k->suits[atoi(a->agent_id.p + 1)] = true;
     assert_true(victim_index_is_over(r->s, g));
     for (uint32_t i = 0; i < AGENTS; i++) {
         bool suits = plain_scan(r, g, i);

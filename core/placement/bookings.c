@@ -1,0 +1,119 @@
+/* Pending tasks that have chosen an agent whose offer is due (outlook.c).
+ *
+ * A booking counts like an assignment: against the agent's free resources, and for the job's spreading and limit
+ * constraints. It is not stored; the task stays PENDING until the offer arrives and passes the filter. If that takes
+ * longer than max_offer_wait, the task takes the best offer that is held, and does not book again. */
+#include "core/placement/placement_impl.h"
+
+#include <utlist.h>
+
+static void on_deadline(struct sched *s, struct sched_timer *t)
+{
+    booking_cancel(s, container_of(t, struct booking, deadline));
+}
+
+static void start_deadline(struct sched *s, struct booking *b)
+{
+    sched_timer_set(s, &b->deadline, TIMER_NEEDS_FRAMEWORK, s->config.max_offer_wait, on_deadline);
+}
+
+void booking_add(struct sched *s, struct group *g, struct held_offer *o)
+{
+    job_hosts_on_placed(s, g, o);
+    struct booking *b = xmalloc(sizeof(*b));
+    *b = (struct booking){
+        .task = g->unbooked, .agent = o, .request = g->request, .host_version = store_host_version(s->store)
+    };
+    b->task->booking = b;
+    g->unbooked = b->task->next;
+    g->n_booked++;
+    start_deadline(s, b);
+
+    DL_APPEND(o->bookings, b);
+    o->n_bookings++;
+    outlook_add(s, o->booked, &b->request, 1);
+    offer_exchange(s, o);
+    outlook_update(s, o);
+}
+
+/* Frees the booking. Its task becomes the next one of its group. */
+static void booking_end(struct sched *s, struct booking *b, bool cancelled)
+{
+    struct pending_task *task = b->task;
+    struct group *g = task->group;
+    DL_DELETE(g->head, task);
+    DL_PREPEND_ELEM(g->head, g->unbooked, task);
+    g->unbooked = task;
+    g->n_booked--;
+    task->booking = NULL;
+    task->has_waited = true;
+
+    DL_DELETE(b->agent->bookings, b);
+    b->agent->n_bookings--;
+    outlook_add(s, b->agent->booked, &b->request, -1);
+    job_hosts_on_unbooked(s, b, cancelled);
+    sched_timer_cancel(s, &b->deadline);
+    free(b);
+}
+
+void booking_cancel(struct sched *s, struct booking *b)
+{
+    struct held_offer *o = b->agent;
+    pending_wake_group(s, b->task->group);
+    booking_end(s, b, true);
+    offers_renew(s, o->offer.agent_id);
+}
+
+/* The newest first, so that the tasks keep their order in their groups. */
+void bookings_cancel_all(struct sched *s, struct held_offer *o)
+{
+    for (uint32_t n = o->n_bookings; n; n--) booking_cancel(s, o->bookings->prev);
+}
+
+static bool offer_covers(const struct sched *s, const struct held_offer *o, const struct request *r)
+{
+    for (int k = 0; k < RES_KINDS; k++)
+        if (bag_available(&o->bag, (enum resource_kind)k, r->revocable, &s->config) < r->total[k]) return false;
+    return true;
+}
+
+/* Places the task if it still passes the filter, which must not count the task's own booking against a limit. */
+static void serve_booking(struct sched *s, struct booking *b)
+{
+    struct group *g = b->task->group;
+    struct held_offer *o = b->agent;
+    struct vetoes vetoes;
+    booking_end(s, b, false);
+    if (o->rank != OFFER_RESTING && group_fits_offer(s, g, o, &vetoes)) {
+        group_place_next(s, g, o);
+        s->step.placed++;
+        return;
+    }
+    job_hosts_recount(s, g->job_hosts);
+    offers_renew(s, o->offer.agent_id);
+}
+
+static void on_serve(struct sched *s, struct sched_timer *t)
+{
+    struct held_offer *o = container_of(t, struct held_offer, serve);
+    if (!o->is_held) return;
+    for (struct booking *b = o->bookings, *next; b && o->room; b = next) {
+        next = b->next;
+        if (step_full(&s->step)) {
+            bookings_wake(s, o);
+            return;
+        }
+        if (offer_covers(s, o, &b->request)) serve_booking(s, b);
+    }
+    if (!o->bookings) return;
+
+    /* An agent that starts tasks as fast as its launch limit allows is not late. */
+    if (!o->room && o->n_launches >= s->config.max_starting_tasks_per_agent)
+        for (struct booking *b = o->bookings; b; b = b->next) start_deadline(s, b);
+    offer_exchange(s, o);
+}
+
+void bookings_wake(struct sched *s, struct held_offer *o)
+{
+    if (o->bookings && o->is_held && o->room) sched_timer_set(s, &o->serve, TIMER_NEEDS_FRAMEWORK, 0, on_serve);
+}
