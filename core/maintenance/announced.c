@@ -1,22 +1,46 @@
-/* Maintenance that Mesos announces. From -unavailability_threshold before it on, all tasks are moved away from the
+/* Maintenance that Mesos announces. From -unavailability_threshold before it on, tasks are moved away from the
  * machine, and placement gives it no new ones. The mode of the host stays as it is, since the machine may be used again
  * without a word to us once it has returned. */
 #include "core/base/limits.h"
 #include "core/maintenance/maintenance_impl.h"
+#include "core/sla/sla.h"
 
-/* What a step cannot do is left for the next inverse offer. */
-static void stop_tasks(struct sched *s, struct str host)
+/* The job's own limits hold until the maintenance begins. After that the machine may go down at any moment, so a task
+ * that they hold back moves like one without a policy: that takes bounded time, and still not the whole service. */
+static void move_task(struct sched *s, const struct task *t, int64_t left_ms)
 {
-    struct task_list l = store_host_tasks(s->store, host, &s->step.scratch);
-    for (uint32_t i = 0; i < l.n && s->step.n_changes < LIMIT_STEP_CHANGED_TASKS && !step_full(&s->step); i++)
-        if (status_in(l.v[i]->status, TASKS_TO_DRAIN)) maintenance_stop_task(s, l.v[i]);
+    struct sla_question q = { .task = t,
+                              .policy = t->config->api->sla_policy,
+                              .max_unavailable = max_unavailable_of(t->config->api),
+                              .countdown_ms = left_ms > 0 ? left_ms : 0,
+                              .spares_coordinator = left_ms <= 0,
+                              .stop = maintenance_stop_task };
+    if (sla_ask(s, &q) != SLA_ALLOWS && left_ms <= 0)
+        sla_ask(s, &(struct sla_question){ .task = t, .stop = maintenance_stop_task });
 }
 
+static bool has_capacity(const struct step *st)
+{
+    return st->n_changes < LIMIT_STEP_CHANGED_TASKS && st->sla_looks < LIMIT_STEP_SLA_LOOKS && !step_full(st);
+}
+
+/* What the gate denies, or a step cannot do, is left for the next inverse offer. Hosts and tasks are taken from a
+ * random position on, so that those that have to wait do not starve the rest. */
 void maintenance_announced(struct sched *s, const struct sched_event *ev)
 {
-    for (uint32_t i = 0; i < ev->inverse_offers.n; i++) {
-        const struct inverse_offer *o = &ev->inverse_offers.v[i];
-        if (o->hostname.p && s->wall_ms > o->unavailable_from_ms - s->config.unavailability_threshold)
-            stop_tasks(s, o->hostname);
+    enum { QUESTION_COST = 10 };
+    uint64_t first = rng_below(&s->rng, UINT32_MAX);
+    for (uint32_t i = 0; i < ev->inverse_offers.n && has_capacity(&s->step); i++) {
+        const struct inverse_offer *o = &ev->inverse_offers.v[(first + i) % ev->inverse_offers.n];
+        int64_t left_ms = o->unavailable_from_ms - s->wall_ms;
+        if (!o->hostname.p || left_ms >= s->config.unavailability_threshold) continue;
+
+        uint32_t active = store_host_active(s->store, o->hostname);
+        struct task_list l = store_host_current_tasks(s->store, o->hostname, active, &s->step.scratch);
+        for (uint32_t k = 0; k < l.n && has_capacity(&s->step); k++) {
+            const struct task *t = l.v[(first + k) % l.n];
+            s->step.sla_looks += QUESTION_COST;
+            if (status_in(t->status, TASKS_TO_DRAIN)) move_task(s, t, left_ms);
+        }
     }
 }

@@ -1,6 +1,7 @@
 /* Draining hosts. Each host in mode DRAINING has rounds: one at once, one at each polling interval, and one at the
  * deadline of its request. A round asks for each task on the host whether it may be stopped; from the deadline on it
- * stops them without asking. When the last task has ended, the host is DRAINED.
+ * stops them without asking. When the last task has ended, the host is DRAINED. While a task waits for a
+ * replacement elsewhere, there are early rounds in between, which ask no coordinator.
  *
  * Hosts take turns, and a step deals with a limited number of tasks. */
 #include "core/base/hash.h"
@@ -15,6 +16,9 @@
 struct draining_host {
     struct sched_timer round;
     int64_t deadline_ms; /* monotonic */
+    int64_t poll_ms;     /* monotonic: when the next regular round is due */
+    int64_t retry_ms;    /* delay of the early round that this round has asked for; -1: none */
+    bool is_early;       /* the round in progress */
     bool due;            /* in the list maintenance.due */
     struct draining_host *prev, *next;
     struct str name;
@@ -95,19 +99,27 @@ static void may_stop(struct sched *s, const struct task *t)
     if (!h) return; /* maintenance has ended while a coordinator was asked */
     maintenance_stop_task(s, t);
     /* The coordinator has agreed after the round. Other tasks have waited for it. */
+    if (!h->due || h->is_early) h->poll_ms = s->mono_ms;
     if (!h->due) sched_timer_set(s, &h->round, TIMER_NEEDS_FRAMEWORK, 0, on_round);
 }
 
-/* The task's own policy counts, or else that of the request. Without any, the task stays until the deadline. */
-static void drain_task(struct sched *s, const struct draining_host *h, const struct task *t)
+/* The job's own policy and max_unavailable count; if it has neither, the policy of the request does. */
+static void drain_task(struct sched *s, struct draining_host *h, const struct task *t)
 {
-    int64_t left_ms = h->deadline_ms - s->mono_ms;
-    const struct api_sla_policy *policy = t->config->api->sla_policy;
-    if (!policy) policy = store_maintenance(s->store, h->name)->default_sla_policy;
-    if (left_ms <= 0)
+    struct sla_question q = { .task = t,
+                              .policy = t->config->api->sla_policy,
+                              .max_unavailable = max_unavailable_of(t->config->api),
+                              .countdown_ms = h->deadline_ms - s->mono_ms,
+                              .spares_coordinator = h->is_early,
+                              .stop = may_stop };
+    if (q.countdown_ms <= 0) {
         maintenance_stop_task(s, t);
-    else if (policy)
-        sla_ask(s, &(struct sla_question){ .task = t, .policy = policy, .countdown_ms = left_ms, .stop = may_stop });
+        return;
+    }
+
+    if (!q.policy && !q.max_unavailable.amount) q.policy = store_maintenance(s->store, h->name)->default_sla_policy;
+    int64_t retry_ms = sla_retry_ms(sla_ask(s, &q), HASH_COUNT(s->maintenance->hosts));
+    if (retry_ms >= 0) h->retry_ms = retry_ms;
 }
 
 /* ---------------- rounds ---------------- */
@@ -124,7 +136,9 @@ static void on_round(struct sched *s, struct sched_timer *t)
 static void end_round(struct sched *s, struct draining_host *h)
 {
     remove_due(s->maintenance, h);
-    int64_t delay = s->config.host_maintenance_polling_interval, left = h->deadline_ms - s->mono_ms;
+    if (!h->is_early) h->poll_ms = s->mono_ms + s->config.host_maintenance_polling_interval;
+    int64_t delay = h->poll_ms - s->mono_ms, left = h->deadline_ms - s->mono_ms;
+    if (h->retry_ms >= 0 && h->retry_ms < delay) delay = h->retry_ms;
     sched_timer_set(s, &h->round, TIMER_NEEDS_FRAMEWORK, left > 0 && left < delay ? left : delay, on_round);
 }
 
@@ -144,6 +158,8 @@ static void collect_tasks(struct sched *s, const struct draining_host *h)
 
 static void begin_round(struct sched *s, struct draining_host *h)
 {
+    h->is_early = s->mono_ms < h->poll_ms;
+    h->retry_ms = -1;
     if (!store_host_active(s->store, h->name)) {
         maintenance_end(s, h->name, API_MAINTENANCE_MODE_DRAINED);
     } else if (!store_maintenance(s->store, h->name)) {
@@ -217,6 +233,7 @@ static void start(struct sched *s, struct str host)
     struct draining_host *h = host_named(m, host);
     if (!h) h = add_host(m, host);
     h->deadline_ms = s->mono_ms + time_left_ms(s, store_maintenance(s->store, host));
+    h->poll_ms = s->mono_ms;
     remove_due(m, h);
     sched_timer_set(s, &h->round, TIMER_NEEDS_FRAMEWORK, 0, on_round);
 }

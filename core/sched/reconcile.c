@@ -21,8 +21,8 @@ struct reconcile {
     struct store_walk walk; /* of the explicit run */
     uint32_t states;        /* that it asks about */
     uint32_t batch_size;
-    int64_t began_ms; /* of the explicit run, on the monotonic clock */
-    bool is_current;
+    int64_t began_ms;   /* of the explicit run, on the monotonic clock */
+    int64_t current_ms; /* from when on reconcile_is_current() holds */
 };
 
 enum { MINUTE_MS = 60000, SECOND_MS = 1000 };
@@ -50,21 +50,39 @@ static int64_t batch_pause(const struct sched *s)
     return pause < most ? pause : most > 1 ? most : 1;
 }
 
+static void ask_about(struct sched *s, struct task_list l)
+{
+    if (!l.n) return; /* an empty list would ask for all tasks */
+    struct arena *a = &s->step.update->arena;
+    struct effect *e = step_effect(&s->step, EFFECT_RECONCILE);
+    struct task_on_agent *batch = ARENA_ARRAY(a, struct task_on_agent, l.n);
+    for (uint32_t i = 0; i < l.n; i++)
+        batch[i] = (struct task_on_agent){ arena_str(a, l.v[i]->id), arena_str(a, l.v[i]->slave_id) };
+    e->reconcile.tasks = batch;
+    e->reconcile.n = l.n;
+}
+
+void reconcile_job(struct sched *s, const struct job *j)
+{
+    struct task_list all = store_job_current_tasks(s->store, &j->key, &s->step.scratch), batch = { all.v, 0 };
+    for (uint32_t i = 0; i < all.n; i++) {
+        if (all.v[i]->status == API_SCHEDULE_STATUS_RUNNING) batch.v[batch.n++] = all.v[i];
+        if (batch.n < s->config.reconciliation_explicit_batch_size) continue;
+        ask_about(s, batch);
+        batch.n = 0;
+    }
+    ask_about(s, batch);
+    s->step.sla_looks += all.n;
+}
+
 static void send_batch(struct sched *s, struct sched_timer *t)
 {
-    struct arena *a = &s->step.update->arena;
     struct reconcile *r = s->reconcile;
     struct task_list l = store_walk_next(s->store, &r->walk, r->states, VISITS, r->batch_size, &s->step.scratch);
-    if (l.n) { /* an empty list would ask for all tasks */
-        struct effect *e = step_effect(&s->step, EFFECT_RECONCILE);
-        struct task_on_agent *batch = ARENA_ARRAY(a, struct task_on_agent, l.n);
-        for (uint32_t i = 0; i < l.n; i++)
-            batch[i] = (struct task_on_agent){ arena_str(a, l.v[i]->id), arena_str(a, l.v[i]->slave_id) };
-        e->reconcile.tasks = batch;
-        e->reconcile.n = l.n;
-    }
+    ask_about(s, l);
     if (store_walk_is_over(&r->walk)) {
-        r->is_current |= r->states == TASKS_SLAVE_ASSIGNED && r->began_ms >= s->connected_ms;
+        if (r->current_ms == INT64_MAX && r->states == TASKS_SLAVE_ASSIGNED && r->began_ms >= s->connected_ms)
+            r->current_ms = s->mono_ms + RECONCILE_RESPONSE_MS;
         return;
     }
     /* After a stretch without such tasks the next step goes on: a timer of 0 ms would run again in this one. */
@@ -111,7 +129,7 @@ void reconcile_implicit(struct sched *s)
 
 bool reconcile_is_current(const struct sched *s)
 {
-    return s->reconcile->is_current;
+    return s->mono_ms >= s->reconcile->current_ms;
 }
 
 static void on_explicit(struct sched *s, struct sched_timer *t)
@@ -143,7 +161,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 {
     const struct sched_config *c = &s->config;
     if (ev->type != EV_REGISTERED) return;
-    s->reconcile->is_current = !store_busy_agents(s->store);
+    s->reconcile->current_ms = store_busy_agents(s->store) ? INT64_MAX : s->mono_ms;
     int64_t first = whole(c->reconciliation_initial_delay, MINUTE_MS);
     int64_t spread = whole(c->reconciliation_schedule_spread, MINUTE_MS);
     /* Each later registration starts the delay again: a new master may not know our tasks, and does not say so. Before

@@ -179,7 +179,11 @@ uint32_t status_updates(struct sched *s, const struct status_update *v, uint32_t
 /* Both begin as soon as the framework has registered. An explicit run takes the place of one that is in progress. */
 void reconcile_explicit(struct sched *s, uint32_t batch_size);
 void reconcile_implicit(struct sched *s);
-/* Whether Mesos has been asked about every task that was on an agent at the latest registration. */
+/* Asks about the running tasks of one job immediately. */
+void reconcile_job(struct sched *s, const struct job *j);
+/* The time that the master is given to respond. */
+enum { RECONCILE_RESPONSE_MS = 2000 };
+/* Whether Mesos has had that time for every task that was on an agent at the latest registration. */
 bool reconcile_is_current(const struct sched *s);
 
 /* task_stats.c */

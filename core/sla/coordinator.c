@@ -17,6 +17,7 @@ struct question {
     bool sent;
     int64_t deadline_ms; /* monotonic: when the task is stopped anyway; -1: never */
     sla_stop_fn stop;
+    struct max_unavailable max_unavailable;
     struct str url, status_key, task_id; /* in arena */
     struct arena arena;
     struct question *next; /* in the queue */
@@ -103,6 +104,7 @@ static void add_question(struct sched *s, const struct sla_question *asked)
     q->id = ++c->last_id;
     q->deadline_ms = asked->countdown_ms < 0 ? -1 : s->mono_ms + asked->countdown_ms;
     q->stop = asked->stop;
+    q->max_unavailable = asked->max_unavailable;
     q->url = arena_str(&q->arena, p->coordinator_url);
     q->status_key = arena_str(&q->arena, p->status_key.p ? p->status_key : STR("drain"));
     q->task_id = arena_str(&q->arena, asked->task->id);
@@ -160,8 +162,9 @@ void coordinator_answered(struct sched *s, const struct sched_event *ev)
     logline(LOG_INFO, "coordinator-answered", "task=%.*s url=%s agrees=%s", STR_ARG(q->task_id), log_value(q->url).text,
             agrees ? "true" : "false");
     sla_stop_fn stop = q->stop;
+    struct max_unavailable max = q->max_unavailable;
     c->n_sent--;
     forget(c, q); /* so that whoever stops the task can ask about the next one */
-    if (agrees && t) stop(s, t);
+    if (agrees && t) sla_agreed(s, t, max, stop);
     send_queued(s);
 }

@@ -1,4 +1,4 @@
-/* SLA policies that the scheduler decides itself: a job must keep a number or a percentage of its tasks running. */
+/* The rules that the scheduler decides itself: how many instances of a job must stay available. */
 #include "core/sla/sla_impl.h"
 
 #include "core/base/limits.h"
@@ -15,22 +15,37 @@ bool sla_policy_complete(const struct api_sla_policy *p)
     return p->coordinator_sla_policy && p->coordinator_sla_policy->coordinator_url.n;
 }
 
-/* Small jobs, and jobs that may be preempted, have no claim. */
-static bool has_claim(const struct sched *s, const struct task *t, int64_t active)
+/* A task that an update kills is replaced in the step in which it terminates, so every instance has a task. */
+static int64_t present_instances(const struct job *j)
 {
-    return (t->config->api->production || s->config.sla_aware_kill_non_prod) &&
-           active >= s->config.min_required_instances_for_sla_check;
+    return j->n_tasks - j->n_terminal - j->n_leaving;
 }
 
-/* How many of `active` tasks must run while one is stopped. A policy that would allow none to be stopped allows one. */
-static int64_t least_count(const struct api_count_sla_policy *p, int64_t active)
+int64_t sla_job_size(struct sched *s, const struct job *j)
 {
-    return p->count < active ? p->count : active - 1;
+    int64_t planned = update_planned_size(s, j);
+    return planned >= 0 ? planned : present_instances(j);
 }
 
-static int64_t least_percentage(const struct api_percentage_sla_policy *p, int64_t active)
+bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p)
 {
-    double wanted = p->percentage, n = (double)active;
+    if (!p || p->coordinator_sla_policy) return p != NULL;
+    if (!t->config->api->production && !s->config.sla_aware_kill_non_prod) return false;
+
+    const struct job *j = store_job(s->store, task_job(t));
+    int64_t least = s->config.min_required_instances_for_sla_check;
+    return present_instances(j) >= least || sla_job_size(s, j) >= least;
+}
+
+/* How many of `size` tasks must run while one is stopped. A policy that would allow none to be stopped allows one. */
+static int64_t least_count(const struct api_count_sla_policy *p, int64_t size)
+{
+    return p->count < size ? p->count : size - 1;
+}
+
+static int64_t least_percentage(const struct api_percentage_sla_policy *p, int64_t size)
+{
+    double wanted = p->percentage, n = (double)size;
     if (!((1 - wanted / 100.0) * n >= 1)) wanted = (n - 1) / n * 100; /* also if it is not a number */
     if (wanted <= 0) return 0;
     int64_t least = (int64_t)(wanted / 100 * n);
@@ -53,13 +68,53 @@ bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_s
 {
     assert(p->percentage_sla_policy || p->count_sla_policy);
     const struct job *j = store_job(s->store, task_job(t));
-    int64_t active = j->n_tasks - j->n_terminal;
-    assert(active > 0);
-    if (!has_claim(s, t, active)) return true;
+    int64_t size = sla_job_size(s, j);
+    if (!size) return true;
+
     const struct api_percentage_sla_policy *percentage = p->percentage_sla_policy;
-    int64_t least = percentage ? least_percentage(percentage, active) : least_count(p->count_sla_policy, active);
+    int64_t least = percentage ? least_percentage(percentage, size) : least_count(p->count_sla_policy, size);
     if (least <= 0) return true;
     int64_t duration_ms = duration_ms_of(p);
-    bool counts = task_is_available(s, t) && task_age_ms(s, t) > duration_ms;
+    bool counts = task_age_ms(s, t) > duration_ms;
     return job_has_available(s, j, least + counts, duration_ms);
+}
+
+bool sla_budget_allows(struct sched *s, const struct task *t, struct max_unavailable max)
+{
+    if (!max.amount) return true;
+    const struct job *j = store_job(s->store, task_job(t));
+    int64_t size = sla_job_size(s, j), budget = max.is_percentage ? size * max.amount / 100 : max.amount;
+    if (budget < 1) budget = 1;
+    return job_has_available(s, j, size - budget + 1, -1);
+}
+
+/* Since when the instance of a task that does not run healthy has been in that condition, through the task's
+ * ancestors. If none of the latest ancestors ran, it is the creation of the oldest of them. */
+static int64_t outage_began_ms(struct sched *s, const struct task *t)
+{
+    enum { ANCESTORS = 8, LOOKUP_COST = 10 };
+    int64_t began_ms = task_last_event_ms(t);
+    for (int n = 0; t && n < ANCESTORS; n++, t = store_task(s->store, t->ancestor_id)) {
+        s->step.sla_looks += LOOKUP_COST;
+        for (uint32_t i = t->n_events; i > 0; i--) {
+            if (t->events[i - 1].status == API_SCHEDULE_STATUS_RUNNING) return began_ms;
+            began_ms = t->events[i - 1].timestamp_ms;
+        }
+    }
+    return began_ms;
+}
+
+bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms)
+{
+    if (job_has_available(s, j, present_instances(j), -1)) return false;
+    int64_t healthy = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
+    if (!job_has_available(s, j, healthy, -1)) return true; /* some are reported lost, which has no timestamp */
+
+    int64_t from_ms = s->wall_ms - window_ms;
+    const struct task *t = NULL;
+    while ((t = store_job_previous(j, t)) && task_last_event_ms(t) > from_ms) {
+        s->step.sla_looks++;
+        if (!task_runs_healthy(t) && !task_is_leaving(t) && outage_began_ms(s, t) > from_ms) return true;
+    }
+    return false;
 }

@@ -6,11 +6,23 @@
 
 struct sla {
     struct coordinators *coordinators;
+    struct gated_job *jobs;
 };
 
+/* sla.c */
+/* A coordinator has agreed. Stops the task unless max_unavailable forbids it by now. */
+void sla_agreed(struct sched *s, const struct task *t, struct max_unavailable max, sla_stop_fn stop);
+
 /* policy.c */
-/* Whether a policy with a count or a percentage allows the task, which must be active, to be stopped now. */
+/* The number of instances that the job should have. */
+int64_t sla_job_size(struct sched *s, const struct job *j);
+/* Small jobs, and jobs that may be preempted, have no claim to a count or a percentage. */
+bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p);
+/* Whether the task, which must be available, may be stopped now. p is a count or a percentage. */
 bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_sla_policy *p);
+bool sla_budget_allows(struct sched *s, const struct task *t, struct max_unavailable max);
+/* Whether an instance of the job became unavailable within the last window_ms, and still is. */
+bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms);
 
 /* coordinator.c */
 void coordinators_init(struct sched *s);

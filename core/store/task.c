@@ -1,7 +1,6 @@
 #include "core/store/task.h"
 
 #include "core/store/task_status.h"
-#include "core/thrift/task_messages.h"
 
 #include <assert.h>
 
@@ -23,12 +22,6 @@ const char *status_name(enum api_schedule_status s)
 {
     const char *name = tenum_name(&api_schedule_status_enum, (int32_t)s);
     return name ? name : "UNKNOWN";
-}
-
-bool is_health_event(enum api_schedule_status status, struct str message)
-{
-    return status == API_SCHEDULE_STATUS_RUNNING &&
-           (str_eq(message, STR(MESSAGE_UNHEALTHY)) || str_eq(message, STR(MESSAGE_HEALTHY)));
 }
 
 struct str task_killing_update(const struct task *t)
@@ -88,6 +81,7 @@ struct task *task_version_new(struct intern_pool *strings, struct config *config
                         .config = config_ref(config),
                         .events = events,
                         .n_events = api->n_task_events,
+                        .unhealthy = task_api_unhealthy(api),
                         .ports = ports,
                         .n_ports = a->n_assigned_ports };
     t->id = put(&at, a->task_id);
@@ -98,8 +92,6 @@ struct task *task_version_new(struct intern_pool *strings, struct config *config
         const struct api_task_event *e = &api->task_events[i];
         struct str scheduler = strings->last_scheduler = intern_again(strings, e->scheduler, strings->last_scheduler);
         events[i] = (struct task_event){ e->timestamp, e->status, put(&at, e->message), scheduler };
-        if (e->message.p && is_health_event(e->status, e->message))
-            t->unhealthy = str_eq(e->message, STR(MESSAGE_UNHEALTHY));
     }
     for (uint32_t i = 0; i < t->n_ports; i++)
         ports[i] = (struct assigned_port){ put(&at, a->assigned_ports_keys[i]), a->assigned_ports[i] };

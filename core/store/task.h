@@ -5,6 +5,7 @@
 
 #include "core/store/intern.h"
 #include "core/store/store.h"
+#include "core/thrift/task_messages.h"
 
 /* A new version with one reference. It takes its own reference to config. api must be valid (task_api_valid). `old` is
  * the version that it replaces, or NULL: the names that both have are not looked up again. */
@@ -34,8 +35,6 @@ static inline bool task_event_begins(const struct task_event *e, struct str pref
 {
     return e->message.n >= prefix.n && memcmp(e->message.p, prefix.p, prefix.n) == 0;
 }
-/* Whether an event reports the result of a health check, and not a new state. */
-bool is_health_event(enum api_schedule_status status, struct str message);
 /* The id of the job update that killed the task; unset if none did, or if a user has killed the task since. */
 struct str task_killing_update(const struct task *t);
 /* The task is being killed, and not by a job update: its instance no longer belongs to the job. */

@@ -3,6 +3,8 @@
 #ifndef AURORA_CORE_THRIFT_TASK_MESSAGES_H
 #define AURORA_CORE_THRIFT_TASK_MESSAGES_H
 
+#include "api.gen.h"
+
 /* Additional RUNNING events. The latest one tells whether the task is healthy. */
 #define MESSAGE_UNHEALTHY "Health check failed."
 #define MESSAGE_HEALTHY "Health check passed."
@@ -10,5 +12,10 @@
 #define MESSAGE_UPDATE_KILL "Killed for job update "
 /* Prefix of a LOST event that the task caused, not the platform. */
 #define MESSAGE_OWN_FAILURE "Task failure: "
+
+/* Whether an event reports the result of a health check, and not a new state. */
+bool is_health_event(enum api_schedule_status status, struct str message);
+/* Whether the latest of these events reports a failure. */
+bool task_api_unhealthy(const struct api_scheduled_task *api);
 
 #endif

@@ -1,10 +1,11 @@
 /* Replaces, adds and removes the task of one instance, as far as its SLA policy allows. */
 #include "core/placement/placement.h"
-#include "core/sched/brake.h"
+#include "core/sched/availability.h"
 #include "core/sched/tasks.h"
 #include "core/sla/sla.h"
 #include "core/store/task.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_messages.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
 #include "core/update/updater_impl.h"
@@ -18,23 +19,37 @@
 static void stop_task(struct sched *s, struct instance *i, const struct task *t)
 {
     const struct api_job_update_key *key = i->updater->details->update->summary->key;
-    struct str message = arena_strf(&s->step.scratch, "Killed for job update %.*s", STR_ARG(key->id));
+    struct str message = arena_strf(&s->step.scratch, MESSAGE_UPDATE_KILL "%.*s", STR_ARG(key->id));
     step_pin(&s->step, t);
     task_change(s, t->id,
                 &(struct task_order){
                     .to = API_SCHEDULE_STATUS_KILLING, .only_from = -1, .message = message, .cause = "update" });
     if (t->slave_id.p && i->target && instance_fits_in_place(t->config->api, i->target->api))
         placement_keep_agent(s, key->job, i->id, t->slave_id);
+
+    /* A task without an agent is deleted. Any other is replaced when it terminates: core/update/replacement.h. */
+    if (i->target && !instance_task(s, i)) tasks_insert(s, i->target, &i->id, 1, "update");
 }
 
-/* The policy that the job will have; a rollback returns to the earlier one. */
-static const struct api_sla_policy *policy_of(const struct instance *i)
+/* The limits are those that the job will have; a rollback returns to the earlier ones. If the update has no such
+ * configuration because it only removes the instance, they are the task's own. */
+static struct sla_question question_about(const struct instance *i, const struct task *t)
 {
     const struct updater *u = i->updater;
-    if (!u->settings->sla_aware) return NULL;
-    const struct api_instance_task_config *c =
+    const struct api_instance_task_config *state =
         u->forward ? u->details->update->instructions->desired_state : i->range->before;
-    return c ? c->task->sla_policy : NULL;
+    const struct api_task_config *config = state ? state->task : t->config->api;
+    return (struct sla_question){ .task = t,
+                                  .policy = u->settings->sla_aware ? config->sla_policy : NULL,
+                                  .max_unavailable = max_unavailable_of(config),
+                                  .countdown_ms = -1,
+                                  .stop = update_may_stop };
+}
+
+static void set_gate(struct instance *i, enum sla_verdict v)
+{
+    i->updater->n_gated += (v != SLA_ALLOWS) - (i->gate != SLA_ALLOWS);
+    i->gate = v;
 }
 
 static const char *sla_stat_name(struct sched *s, const char *what, const struct api_job_key *key)
@@ -61,19 +76,19 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 }
 
 /* Asks again later in any case: the question may remain without an answer. */
-static void ask_sla(struct sched *s, struct instance *i, const struct task *t, const struct api_sla_policy *policy)
+static void ask_sla(struct sched *s, struct instance *i, const struct sla_question *q)
 {
     struct updater *u = i->updater;
     if (!i->checks_sla) update_instance_event(s, u->details, i->id, u->actions->working, SLA_CHECKING);
     i->checks_sla = true;
-    i->sla_delay = truncated_backoff(s, i->sla_delay, s->config.sla_aware_kill_retry_min_delay,
-                                     s->config.sla_aware_kill_retry_max_delay);
-    sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, i->sla_delay, on_timer);
     count_sla(s, i, "attempt");
-    if (!status_in(t->status, TASKS_SLAVE_ASSIGNED))
-        update_may_stop(s, t); /* a task without an agent serves nobody */
-    else if (sla_policy_complete(policy))
-        sla_ask(s, &(struct sla_question){ t, policy, -1, update_may_stop });
+    set_gate(i, sla_ask(s, q));
+
+    int64_t delay_ms = sla_retry_ms(i->gate, u->n_gated);
+    if (delay_ms < 0)
+        delay_ms = i->sla_delay = truncated_backoff(s, i->sla_delay, s->config.sla_aware_kill_retry_min_delay,
+                                                    s->config.sla_aware_kill_retry_max_delay);
+    sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
 }
 
 /* ---------------- one instance ---------------- */
@@ -84,18 +99,18 @@ const struct task *instance_task(const struct sched *s, const struct instance *i
     return j ? store_job_instance(j, i->id) : NULL;
 }
 
-/* When a running task will have run for long enough. The time that has passed is measured once: the wall clock may be
+/* When a healthy task will have been so for the whole watch. The time that has passed is measured once: the wall clock may be
  * set, and differs between leaders.
  *
  * An instance may fail while no scheduler is in touch with Mesos. One that is being changed must therefore run for the
  * whole time again after that. If the brake on mass failure doubts that the task runs, look at it again soon. */
 static int64_t stable_at(const struct sched *s, struct instance *i, const struct task *t)
 {
-    if (brake_doubts(s, t->id)) return s->mono_ms + DOUBT_MS;
+    if (!task_is_available(s, t)) return s->mono_ms + DOUBT_MS;
     int64_t wait = i->updater->settings->min_wait_in_instance_running_ms;
     int64_t passed = s->wall_ms - task_last_event_ms(t);
     if (!i->stable_ms) i->stable_ms = s->mono_ms + wait - (passed < 0 ? 0 : passed < wait ? passed : wait);
-    int64_t in_touch = i->saved & STATUS_BIT(i->updater->actions->working) ? update_in_touch_since(s) + wait : 0;
+    int64_t in_touch = i->saved & STATUS_BIT(i->updater->actions->working) ? sched_connected_since(s) + wait : 0;
     return i->stable_ms > in_touch ? i->stable_ms : in_touch;
 }
 
@@ -107,8 +122,22 @@ static int64_t failures_since(const struct sched *s, const struct instance *i)
     return i->began_ms > s->wall_ms ? INT64_MIN : i->began_ms;
 }
 
+bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t)
+{
+    int64_t most = i->updater->settings->max_per_instance_failures;
+    return t && t->config == i->target && instance_failures(s->store, t, failures_since(s, i), most) > most;
+}
+
+/* A rollback owes nothing more than the old configuration to an instance that the update did not take down. */
+static bool is_restored(const struct instance *i, const struct task *t)
+{
+    if (i->updater->forward || !t || t->config != i->target || t->status == API_SCHEDULE_STATUS_KILLING) return false;
+    return i->was_unavailable || (i->met_gate && !i->passed_gate);
+}
+
 enum instance_verdict instance_needs(const struct sched *s, struct instance *i, const struct task *t)
 {
+    if (is_restored(i, t)) return INSTANCE_DONE;
     struct instance_facts f = { .target = i->target, .task = t };
     f.max_failures = i->updater->settings->max_per_instance_failures;
     if (t && t->config == i->target) {
@@ -118,29 +147,18 @@ enum instance_verdict instance_needs(const struct sched *s, struct instance *i, 
     return instance_judge(&f);
 }
 
-static void end_instance(struct sched *s, struct instance *i, bool failed)
-{
-    struct updater *u = i->updater;
-    instance_event(s, i, failed ? u->actions->failed : u->actions->done);
-    u->n_failed += failed;
-    if (failed) u->last_failed = i->id;
-    u->n_working--;
-    instance_drop(s, i);
-}
-
 static void kill_instance(struct sched *s, struct instance *i, const struct task *t)
 {
-    const struct api_sla_policy *policy = policy_of(i);
-    if (policy)
-        ask_sla(s, i, t, policy);
+    struct sla_question q = question_about(i, t);
+    if (q.policy || q.max_unavailable.amount)
+        ask_sla(s, i, &q);
     else
         stop_task(s, i, t);
 }
 
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
-    struct updater *u = i->updater;
-    instance_event(s, i, u->actions->working);
+    set_gate(i, SLA_ALLOWS);
     switch (v) {
     case INSTANCE_WAIT:
         return;
@@ -155,7 +173,7 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
         return;
     case INSTANCE_DONE:
     case INSTANCE_FAILED:
-        end_instance(s, i, v == INSTANCE_FAILED);
+        instance_end(s, i, v == INSTANCE_FAILED);
         return;
     }
     assert(!"no such verdict");

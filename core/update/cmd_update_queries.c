@@ -1,6 +1,7 @@
 /* getJobUpdateSummaries, getJobUpdateDetails. */
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
+#include "core/update/engine.h"
 #include "core/update/update.h"
 
 /* NULL after an answer with the reason. */
@@ -37,6 +38,13 @@ static struct api_job_update_details *keep(struct command *c, struct update_list
     return v;
 }
 
+static struct api_job_update_details *keep_with_waits(struct command *c, struct update_list l)
+{
+    struct api_job_update_details *v = keep(c, l);
+    for (uint32_t i = 0; i < l.n; i++) v[i].waiting_for = update_waiting_for(c->s, l.v[i], c->a);
+    return v;
+}
+
 void cmd_get_job_update_summaries(struct command *c)
 {
     const struct api_get_job_update_summaries_args *args = c->args;
@@ -61,7 +69,7 @@ static void details_by_query(struct command *c, const struct api_job_update_quer
     struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);
     r->has_details_list = true;
     r->n_details_list = l.n;
-    r->details_list = keep(c, l);
+    r->details_list = keep_with_waits(c, l);
     command_result(c)->get_job_update_details_result = r;
     command_workload(c, "scheduler_thrift_workload", l.n);
 }
@@ -78,7 +86,7 @@ static void details_by_key(struct command *c, const struct api_job_update_key *k
         return;
     }
     struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);
-    r->details = keep(c, (struct update_list){ &d, 1 });
+    r->details = keep_with_waits(c, (struct update_list){ &d, 1 });
     command_result(c)->get_job_update_details_result = r;
     command_note(c, "The key argument is deprecated, use the query argument instead");
 }

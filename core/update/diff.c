@@ -59,7 +59,7 @@ static void present(struct walk *w, const struct task *t)
     if (in_scope(w, t->instance_id)) {
         if (!requested)
             l = &d->removed;
-        else if (t->config != w->request->config)
+        else if (t->config != w->request->config || t->status == API_SCHEDULE_STATUS_KILLING)
             l = &d->changed;
     }
     l->v[l->n++] = t;

@@ -17,7 +17,7 @@ struct diff_request {
 
 struct diff {
     struct ranges added;        /* requested, but not present */
-    struct task_list changed;   /* present with another config */
+    struct task_list changed;   /* present with another config, or being killed */
     struct task_list removed;   /* present, but not requested */
     struct task_list unchanged; /* present and right, or out of scope */
     struct ranges replacements; /* the instances that get the config: added and changed */

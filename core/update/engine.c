@@ -5,12 +5,15 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/sla/sla.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
 #include "core/update/events.h"
 #include "core/update/fsm.h"
+#include "core/update/plan.h"
+#include "core/update/replacement.h"
 #include "core/update/update.h"
 #include "core/update/updater.h"
 
@@ -21,6 +24,7 @@ struct active_update {
     const struct api_job_update_details *details; /* in the store */
     int64_t pulsed_ms;                            /* monotonic clock; NEVER */
     struct updater *updater;                      /* NULL unless the update is rolling */
+    int64_t planned_size;                         /* cache of update_planned_size(); -1: not computed */
     bool queued;
     struct active_update *prev, *next; /* in the queue */
     UT_hash_handle hh;                 /* by the job's text */
@@ -33,8 +37,6 @@ struct updates {
     struct active_update *active;
     struct active_update *queue; /* those with work to do */
     struct sched_timer work;
-    int64_t registered_ms; /* monotonic clock */
-    bool disconnected;     /* since then */
     struct stat *recovery_errors;
 };
 
@@ -142,6 +144,7 @@ static void follow(struct sched *s, const struct api_job_update_details *d, int6
     memcpy(a->job, job.p, job.n);
     a->details = d;
     a->pulsed_ms = pulsed_ms;
+    a->planned_size = -1;
     HASH_ADD_KEYPTR(hh, s->updates->active, a->job, job.n, a);
     if (update_in(status_of(d), UPDATES_ROLLING)) begin_to_roll(s, a);
 }
@@ -160,6 +163,7 @@ void update_set_status(struct sched *s, const struct api_job_update_details *d, 
     update_event(s, d, status, user, message);
     struct active_update *a = find(s, d->update->summary->key->job);
     if (!a || a->details != d) return;
+    a->planned_size = -1;
     stop_rolling(s, a);
     if (update_in(status, UPDATES_ROLLING)) begin_to_roll(s, a);
     if (!update_in(status, UPDATES_ACTIVE)) forget(s, a);
@@ -178,6 +182,33 @@ void update_begin(struct sched *s, const struct api_job_update *update, struct s
     follow(s, d, NEVER);
 }
 
+/* Users cannot add or kill instances during an update, so the result holds until the update changes its direction. */
+int64_t update_planned_size(struct sched *s, const struct job *j)
+{
+    struct active_update *a = j->active_update ? find(s, &j->key) : NULL;
+    if (!a || a->planned_size >= 0) return a ? a->planned_size : -1;
+
+    struct plan plan;
+    plan_init(&plan, a->details->update->instructions, &s->step.scratch);
+    a->planned_size = update_turned_back(a->details) ? plan.total - plan.end[PLAN_CREATE] : plan.end[PLAN_CHANGE];
+    for (const struct task *t = store_job_previous(j, NULL); t; t = store_job_previous(j, t)) {
+        s->step.sla_looks++;
+        if (plan_has(&plan, t->instance_id)) continue;
+        a->planned_size += t->status != API_SCHEDULE_STATUS_KILLING || replacement_config(s, t);
+    }
+    return a->planned_size;
+}
+
+struct str update_waiting_for(const struct sched *s, const struct api_job_update_details *d, struct arena *a)
+{
+    const struct active_update *active = update_is_active(d) ? find(s, d->update->summary->key->job) : NULL;
+    if (!active || active->details != d) return (struct str){ 0 };
+    if (update_in(status_of(d), UPDATES_PAUSED)) return STR("The update is paused until a user resumes it.");
+    if (!active->updater) return STR("The update needs a pulse (pulseJobUpdate).");
+    if (!s->connected) return STR("The scheduler is not connected to Mesos.");
+    return updater_waiting_for(s, active->updater, a);
+}
+
 /* ---------------- work ---------------- */
 
 static void change(struct sched *s, const struct active_update *a, enum api_job_update_status status,
@@ -189,8 +220,7 @@ static void change(struct sched *s, const struct active_update *a, enum api_job_
 static void fail(struct sched *s, const struct active_update *a, bool forward)
 {
     bool back = forward && a->details->update->instructions->settings->rollback_on_failure;
-    struct str message =
-        arena_strf(&s->step.scratch, "Latest failure: instance %d exited.", updater_last_failed(a->updater));
+    struct str message = updater_failure(s, a->updater, &s->step.scratch);
     change(s, a, back ? API_JOB_UPDATE_STATUS_ROLLING_BACK : API_JOB_UPDATE_STATUS_FAILED, message);
 }
 
@@ -229,6 +259,7 @@ static void on_work(struct sched *s, struct sched_timer *t)
     struct updates *us = s->updates;
     for (int i = 0; us->queue && i < LIMIT_STEP_UPDATE_LOOKS; i++) {
         if (step_full(&s->step) || s->step.n_changes >= LIMIT_STEP_CHANGED_TASKS) break;
+        if (s->step.sla_looks >= LIMIT_STEP_SLA_LOOKS) break;
         struct active_update *a = us->queue;
         dequeue(us, a);
         work_on(s, a);
@@ -247,6 +278,7 @@ void update_may_stop(struct sched *s, const struct task *t)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    replacement_on_task_changed(s, c);
     struct active_update *a = c->from < 0 ? NULL : find(s, task_job(c->task));
     if (a && a->updater) updater_task_changed(s, a->updater, c->task->instance_id);
     if (c->deleted && !store_job_has_tasks(s->store, task_job(c->task))) update_remove_stats(s, task_job(c->task));
@@ -256,11 +288,13 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 static void take_over(struct sched *s, const struct api_job_update_details *d)
 {
     const struct job *job = store_job(s->store, d->update->summary->key->job);
-    if (job->active_update == d)
+    if (job->active_update == d) {
+        replacement_fill_gaps(s, d);
         follow(s, d, last_pulse(s, d));
-    else
+    } else {
         update_set_status(s, d, API_JOB_UPDATE_STATUS_ERROR, (struct str){ 0 },
                           STR("Internal scheduler error: Another update of the job is active."));
+    }
 }
 
 static void on_leading(struct sched *s)
@@ -274,17 +308,9 @@ static void on_leading(struct sched *s)
     for (uint32_t i = 0; i < l.n; i++) take_over(s, l.v[i]);
 }
 
-int64_t update_in_touch_since(const struct sched *s)
-{
-    return s->updates->disconnected ? s->mono_ms : s->updates->registered_ms;
-}
-
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     if (ev->type == EV_LEADING) on_leading(s);
-    if (ev->type == EV_REGISTERED) s->updates->registered_ms = s->mono_ms;
-    if (ev->type == EV_REGISTERED || ev->type == EV_DISCONNECTED)
-        s->updates->disconnected = ev->type == EV_DISCONNECTED;
 }
 
 static void init(struct sched *s)

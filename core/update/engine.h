@@ -14,6 +14,9 @@ bool update_misses_pulse(const struct sched *s, const struct api_job_update_deta
 /* Returns false if the update is not active or needs no pulses. */
 bool update_pulse(struct sched *s, const struct api_job_update_key *key);
 
+/* What the update is waiting for, as a sentence; unset if it has ended, or if this process does not lead. */
+struct str update_waiting_for(const struct sched *s, const struct api_job_update_details *d, struct arena *a);
+
 /* Removes the statistics of a job that has no tasks any more. */
 void update_remove_stats(struct sched *s, const struct api_job_key *job);
 
@@ -22,9 +25,6 @@ void update_remove_stats(struct sched *s, const struct api_job_key *job);
 struct active_update;
 /* Its updater has something to do. */
 void update_wake(struct sched *s, struct active_update *a);
-/* Since when this process has heard of all tasks that end, on the monotonic clock: now, if it is out of touch with
- * Mesos. */
-int64_t update_in_touch_since(const struct sched *s);
 /* A sla_stop_fn. */
 void update_may_stop(struct sched *s, const struct task *t);
 

@@ -1,5 +1,6 @@
 #include "core/update/instance.h"
 
+#include "core/sched/availability.h"
 #include "core/sched/stop_cause.h"
 #include "core/store/task.h"
 #include "core/thrift/thrift.h"
@@ -10,7 +11,7 @@ enum instance_verdict instance_judge(const struct instance_facts *f)
     if (!t) return f->target ? INSTANCE_ADD : INSTANCE_DONE;
     if (t->config != f->target) return t->status == API_SCHEDULE_STATUS_KILLING ? INSTANCE_WAIT : INSTANCE_KILL;
     if (f->failures > f->max_failures) return INSTANCE_FAILED;
-    if (t->status != API_SCHEDULE_STATUS_RUNNING) return INSTANCE_WAIT;
+    if (!task_runs_healthy(t)) return INSTANCE_WAIT;
     return f->stable ? INSTANCE_DONE : INSTANCE_WATCH;
 }
 

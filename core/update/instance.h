@@ -8,7 +8,7 @@
 struct instance_facts {
     const struct config *target; /* what the instance must run; NULL: nothing */
     const struct task *task;     /* the present one; NULL: none */
-    bool stable;                 /* it has been RUNNING for long enough */
+    bool stable;                 /* it has been available for long enough */
     int64_t failures, max_failures;
 };
 
@@ -23,8 +23,8 @@ enum instance_verdict {
 
 enum instance_verdict instance_judge(const struct instance_facts *f);
 
-/* How often the instance has failed with the configuration of its present task since a time: its ancestors that ended
- * by themselves. Stops counting above `most`. */
+/* How often the instance has failed with the configuration of its present task since a time: its ancestors that
+ * stopped by their own failure. Stops counting above `most`. */
 int64_t instance_failures(const struct store *s, const struct task *t, int64_t since_ms, int64_t most);
 
 /* Whether a task with the new configuration can take the place of one with the old configuration on its agent. */

@@ -1,6 +1,8 @@
 #include "core/update/request.h"
 
 #include "core/jobs/checks.h"
+#include "core/thrift/availability_options.h"
+#include "core/update/replacement.h"
 
 /* ---------------- settings, in Aurora's order ---------------- */
 
@@ -47,11 +49,17 @@ bool update_settings_ok(struct command *c, const struct update_request *r)
           "maxFailedInstances." },
         { s->min_wait_in_instance_running_ms >= 0, "minWaitInInstanceRunningMs must be non-negative." },
         { s->block_if_no_pulses_after_ms >= 0, "blockIfNoPulsesAfterMs must be positive." },
-        { !s->sla_aware || r->api->task_config->sla_policy, "slaAware is true, but no task slaPolicy is specified." },
+        { !s->sla_aware || r->api->task_config->sla_policy || max_unavailable_of(r->api->task_config).amount,
+          "slaAware is true, but no task slaPolicy is specified." },
     };
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
         if (!rules[i].ok) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", rules[i].why_not);
-    return true;
+
+    struct str deadline = metadata_value(r->api->metadata, r->api->n_metadata, STR(OPTION_PROGRESS_DEADLINE));
+    if (!deadline.p || option_positive(deadline)) return true;
+    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                        "Metadata " OPTION_PROGRESS_DEADLINE " must be an integer from 1 to %d (got \"%.*s\").",
+                        INT32_MAX, STR_ARG(deadline));
 }
 
 /* ---------------- the task, and what is to change ---------------- */
@@ -90,6 +98,17 @@ static bool job_ok(struct command *c, const struct api_job_update_request *r, co
     return r->settings ? scope_ok(c, r->settings) : command_fail_blank(c);
 }
 
+/* A task that is being killed does not count as present. If an earlier update will replace it, the instance still
+ * belongs to the job, and a rollback must keep it: the diff lists it as changed or removed. */
+static struct task_list present_tasks(struct sched *s, const struct api_job_key *job)
+{
+    struct task_list all = job_active_tasks(s, job, NULL, 0), present = { all.v, 0 };
+    for (uint32_t i = 0; i < all.n; i++)
+        if (all.v[i]->status != API_SCHEDULE_STATUS_KILLING || replacement_config(s, all.v[i]))
+            present.v[present.n++] = all.v[i];
+    return present;
+}
+
 bool update_request_compare(struct update_request *r, struct command *c, const char *why_no_cron)
 {
     struct api_job_update_request *api = r->api;
@@ -98,7 +117,7 @@ bool update_request_compare(struct update_request *r, struct command *c, const c
     if (!r->config)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                             "The task configuration contains a union without a value.");
-    struct diff_request d = { .present = job_active_tasks(c->s, api->task_config->job, NULL, 0),
+    struct diff_request d = { .present = present_tasks(c->s, api->task_config->job),
                               .config = r->config,
                               .count = api->instance_count,
                               .scope = api->settings->update_only_these_instances,

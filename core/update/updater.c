@@ -1,6 +1,7 @@
 #include "core/update/updater_impl.h"
 
 #include "core/base/buf.h"
+#include "core/sched/availability.h"
 #include "core/store/update_status.h"
 #include "core/thrift/thrift.h"
 #include "core/update/engine.h"
@@ -20,10 +21,16 @@ static const struct actions forward_actions = { API_JOB_UPDATE_ACTION_INSTANCE_U
 
 /* ---------------- instances ---------------- */
 
-static struct instance *instance_get(struct updater *u, int32_t id)
+static struct instance *instance_find(const struct updater *u, int32_t id)
 {
     struct instance *i;
     HASH_FIND(hh, u->instances, &id, sizeof(id), i);
+    return i;
+}
+
+static struct instance *instance_get(struct updater *u, int32_t id)
+{
+    struct instance *i = instance_find(u, id);
     if (i) return i;
     i = xcalloc(1, sizeof(*i));
     i->id = id;
@@ -32,7 +39,7 @@ static struct instance *instance_get(struct updater *u, int32_t id)
     return i;
 }
 
-void instance_drop(struct sched *s, struct instance *i)
+static void instance_drop(struct sched *s, struct instance *i)
 {
     struct updater *u = i->updater;
     sched_timer_cancel(s, &i->timer);
@@ -83,6 +90,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     u->n_events = d->n_instance_events;
     u->resumed_ms = last_resume(d);
     plan_init(&u->plan, in, &u->arena);
+    progress_made(s, u);
     if (strategy_init(&u->strategy, in->settings->update_strategy, forward, u->plan.total)) return u;
     updater_free(s, u);
     return NULL;
@@ -91,6 +99,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
 void updater_free(struct sched *s, struct updater *u)
 {
     if (!u) return;
+    sched_timer_cancel(s, &u->deadline);
     while (u->instances) instance_drop(s, u->instances);
     if (u->target) config_unref(u->target);
     arena_release(&u->arena);
@@ -112,12 +121,17 @@ static void read_event(struct updater *u, const struct api_job_instance_update_e
     if (!tenum_name(&api_job_update_action_enum, (int32_t)e->action)) return; /* from a newer version */
     struct instance *i = instance_get(u, e->instance_id);
     i->saved |= STATUS_BIT(e->action);
+    if (e->action == forward_actions.working) {
+        i->was_unavailable |= str_eq(e->message, WAS_UNAVAILABLE);
+        i->passed_gate |= str_eq(e->message, SLA_PASSED);
+        i->met_gate |= str_eq(e->message, SLA_CHECKING);
+    }
     if (e->action != u->actions->working && e->action != u->actions->done && e->action != u->actions->failed) return;
     if (!i->began_ms) i->began_ms = e->timestamp_ms;
     i->checks_sla |= str_eq(e->message, SLA_CHECKING);
     i->recent |= e->timestamp_ms > u->resumed_ms;
     u->any_began |= i->recent;
-    if (e->action != u->actions->working) set_ended(u, i, e->action == u->actions->failed);
+    if (e->action != u->actions->working) set_ended(u, i, i->failed || e->action == u->actions->failed);
 }
 
 static void read_events(struct updater *u)
@@ -126,32 +140,59 @@ static void read_events(struct updater *u)
         read_event(u, &u->details->instance_events[u->n_read++]);
 }
 
-void instance_event(struct sched *s, struct instance *i, enum api_job_update_action action)
+void instance_event(struct sched *s, struct instance *i, enum api_job_update_action action, struct str message)
 {
     if (i->saved & STATUS_BIT(action)) return;
     if (!i->began_ms) i->began_ms = s->wall_ms;
     i->saved |= STATUS_BIT(action);
-    update_instance_event(s, i->updater->details, i->id, action, (struct str){ 0 });
+    update_instance_event(s, i->updater->details, i->id, action, message);
 }
 
 /* ---------------- instances that are being changed ---------------- */
+
+void instance_end(struct sched *s, struct instance *i, bool failed)
+{
+    struct updater *u = i->updater;
+    instance_event(s, i, failed ? u->actions->failed : u->actions->done, (struct str){ 0 });
+    set_ended(u, i, failed);
+    if (!i->working) return;
+
+    sched_timer_cancel(s, &i->timer);
+    DL_DELETE2(u->working, i, working_prev, working_next);
+    i->working = false;
+    u->n_working--;
+    progress_made(s, u);
+}
+
+/* Failures of an updated instance count until the update completes. Not so in a rollback: failing it would leave the
+ * remaining instances with the bad version. */
+static bool may_still_fail(const struct instance *i)
+{
+    return i->updater->forward && i->ended && !i->failed && i->target;
+}
 
 static void go_on(struct sched *s, struct instance *i)
 {
     DL_DELETE(i->updater->changed, i);
     i->changed = false;
     const struct task *t = instance_task(s, i);
-    instance_act(s, i, t, instance_needs(s, i, t));
+    if (i->working)
+        instance_act(s, i, t, instance_needs(s, i, t));
+    else if (may_still_fail(i) && instance_has_failed(s, i, t))
+        instance_end(s, i, true);
 }
 
 void updater_task_changed(struct sched *s, struct updater *u, int32_t id)
 {
-    struct instance *i;
-    HASH_FIND(hh, u->instances, &id, sizeof(id), i);
-    if (!i || !i->working) return;
-    sched_timer_cancel(s, &i->timer);
-    i->stable_ms = 0;
-    instance_changed(s, i);
+    struct instance *i = instance_find(u, id);
+    if (i && (i->working || may_still_fail(i))) {
+        sched_timer_cancel(s, &i->timer);
+        i->stable_ms = 0;
+        instance_changed(s, i);
+    } else if (!i || !i->ended) {
+        u->scan_at = 0;
+        if (u->n_gated) update_wake(s, u->owner);
+    }
 }
 
 /* ---------------- the next instance ---------------- */
@@ -168,28 +209,50 @@ static void begin_group(struct updater *u)
         plan_group_init(&u->group, &u->plan, total - u->group_end, total - u->at);
 }
 
-static struct instance *next_instance(struct sched *s, struct updater *u)
+static struct instance *instance_in_range(struct sched *s, struct updater *u, const struct plan_range *r, int32_t id)
 {
-    int32_t id;
-    const struct plan_range *r = plan_group_next(&u->group, &u->plan, &id);
     struct instance *i = instance_get(u, id);
+    if (!i->range) i->target = target_of(s, u, r);
     i->range = r;
-    i->target = target_of(s, u, r);
-    u->at++;
     return i;
+}
+
+/* A rollback repairs what the update has touched, and waits for nothing else. */
+static bool is_out_of_scope(const struct updater *u, int32_t id)
+{
+    return !u->forward && !instance_find(u, id);
+}
+
+/* The one place where the work on an instance begins. */
+static void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
+{
+    static const uint32_t may_be_stuck = ST(PENDING) | ST(THROTTLED) | ST(STARTING) | ST(RUNNING);
+    struct updater *u = i->updater;
+    bool was_unavailable = u->forward && t && status_in(t->status, may_be_stuck) && !task_runs_healthy(t);
+    instance_event(s, i, u->actions->working, was_unavailable ? WAS_UNAVAILABLE : (struct str){ 0 });
+
+    i->working = true;
+    DL_APPEND2(u->working, i, working_prev, working_next);
+    u->n_working++;
+    instance_act(s, i, t, v);
 }
 
 /* Starts the next instance, or passes over one that needs no change. */
 static enum updater_progress start_next(struct sched *s, struct updater *u)
 {
-    if (!strategy_may_start(&u->strategy, u->at, u->group_end, u->n_working)) return UPDATER_WAITS;
     if (u->at == u->group_end) begin_group(u);
-    struct instance *i = next_instance(s, u);
-    if (i->ended) {
+    int32_t id;
+    const struct plan_range *r = plan_group_next(&u->group, &u->plan, &id);
+    u->at++;
+    if (is_out_of_scope(u, id)) return UPDATER_BUSY;
+
+    struct instance *i = instance_in_range(s, u, r, id);
+    if (i->ended || i->working) {
         u->group_began |= i->recent;
-        instance_drop(s, i);
+        if (may_still_fail(i)) instance_changed(s, i); /* it may have, during a pause or a failover */
         return UPDATER_BUSY;
     }
+
     const struct task *t = instance_task(s, i);
     enum instance_verdict v = instance_needs(s, i, t);
     bool is_new = !(i->saved & STATUS_BIT(u->actions->working));
@@ -199,10 +262,29 @@ static enum updater_progress start_next(struct sched *s, struct updater *u)
         return UPDATER_BUSY;
     }
     u->group_began = u->any_began = true;
-    i->working = true;
-    u->n_working++;
-    instance_act(s, i, t, v);
+    begin_instance(s, i, t, v);
     return UPDATER_BUSY;
+}
+
+/* When the gate holds back every instance in progress, the cause may be unavailable instances whose turn would then
+ * never come. They are replaced out of turn, one at a time, unless the user wants to inspect each batch. Examines one
+ * position of the plan; returns false if there is none to examine. */
+static bool start_unavailable(struct sched *s, struct updater *u)
+{
+    if (u->scan_at < u->at) u->scan_at = u->at;
+    if (!u->n_gated || u->n_gated < u->n_working || u->strategy.pauses || u->scan_at == u->plan.total) return false;
+
+    int64_t at = u->forward ? u->scan_at : u->plan.total - 1 - u->scan_at;
+    const struct plan_range *r = plan_find(&u->plan, at);
+    int32_t id = (int32_t)(r->first + (at - r->at));
+    const struct task *t = store_job_instance(store_job(s->store, u->details->update->summary->key->job), id);
+    u->scan_at++;
+    if (!t || task_runs_healthy(t) || !r->before || !r->after || is_out_of_scope(u, id)) return true;
+
+    struct instance *i = instance_in_range(s, u, r, id);
+    if (may_still_fail(i)) instance_changed(s, i);
+    if (!i->ended && !i->working) begin_instance(s, i, t, instance_needs(s, i, t));
+    return true;
 }
 
 enum updater_progress updater_work(struct sched *s, struct updater *u)
@@ -216,11 +298,9 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         go_on(s, u->changed);
         return UPDATER_BUSY;
     }
-    if (u->at < u->plan.total) return start_next(s, u);
-    return u->n_working ? UPDATER_WAITS : UPDATER_DONE;
-}
-
-int32_t updater_last_failed(const struct updater *u)
-{
-    return u->last_failed;
+    if (u->at < u->plan.total && strategy_may_start(&u->strategy, u->at, u->group_end, u->n_working))
+        return start_next(s, u);
+    if (!u->n_working) return UPDATER_DONE;
+    if (u->deadline_passed) return UPDATER_FAILED;
+    return start_unavailable(s, u) ? UPDATER_BUSY : UPDATER_WAITS;
 }

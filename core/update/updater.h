@@ -20,12 +20,14 @@ enum updater_progress {
     UPDATER_WAITS,  /* until it calls update_wake() */
     UPDATER_PAUSES, /* the next group must wait until somebody resumes the update */
     UPDATER_DONE,
-    UPDATER_FAILED, /* too many instances have failed */
+    UPDATER_FAILED, /* too many instances have failed, or the progress deadline has passed */
 };
 /* Looks at one instance, or at a few events, and acts on them. */
 enum updater_progress updater_work(struct sched *s, struct updater *u);
-/* The instance that failed last; only after UPDATER_FAILED. */
-int32_t updater_last_failed(const struct updater *u);
+/* The message of the update's event after UPDATER_FAILED. */
+struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a);
+/* Describes the first few instances in progress; unset if there are none. */
+struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a);
 
 /* The task of an instance has changed. */
 void updater_task_changed(struct sched *s, struct updater *u, int32_t instance);

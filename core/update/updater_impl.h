@@ -1,8 +1,10 @@
-/* Inside an updater: updater.c decides which instance has its turn, and changing.c carries out what it needs. */
+/* Inside an updater: updater.c decides which instance has its turn, changing.c carries out what it needs, and
+ * progress.c notices and explains when nothing happens. */
 #ifndef AURORA_CORE_UPDATE_UPDATER_IMPL_H
 #define AURORA_CORE_UPDATE_UPDATER_IMPL_H
 
 #include "core/base/hash.h"
+#include "core/sla/sla.h"
 #include "core/update/instance.h"
 #include "core/update/plan.h"
 #include "core/update/strategy.h"
@@ -10,21 +12,24 @@
 
 #define SLA_CHECKING STR("Checking SLA before continuing.")
 #define SLA_PASSED STR("SLA check passed, continuing.")
+#define WAS_UNAVAILABLE STR("The instance was unavailable before the update.")
 
 /* The actions of the stored events, by direction. */
 struct actions {
     enum api_job_update_action working, done, failed;
 };
 
-/* An instance that is being changed, or that has stored events and whose turn has not come yet. */
+/* An instance that has stored events. Those that are done stay, because their failures still count. */
 struct instance {
     int32_t id;
-    uint32_t saved;     /* actions of the stored events, as bits */
-    bool ended, failed; /* according to these events */
-    bool recent;        /* it has got one of them since the update was last resumed */
-    bool checks_sla;    /* one of them says so */
-    int64_t began_ms;   /* the first of this direction; 0: none */
+    uint32_t saved;                              /* actions of the stored events, as bits */
+    bool ended, failed;                          /* according to these events */
+    bool recent;                                 /* it has got one of them since the update was last resumed */
+    bool checks_sla;                             /* one of them says so */
+    int64_t began_ms;                            /* the first of this direction; 0: none */
+    bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
     bool working;
+    enum sla_verdict gate; /* what keeps its task from being stopped */
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
     struct sched_timer timer; /* until a running task is stable, or the next question about the SLA */
@@ -32,8 +37,9 @@ struct instance {
     int64_t sla_delay;
     struct updater *updater;
     bool changed;
-    struct instance *prev, *next; /* in updater.changed */
-    UT_hash_handle hh;            /* by id */
+    struct instance *prev, *next;                 /* in updater.changed */
+    struct instance *working_prev, *working_next; /* in updater.working */
+    UT_hash_handle hh;                            /* by id */
 };
 
 struct updater {
@@ -53,23 +59,34 @@ struct updater {
     bool any_began;            /* an instance has been changed since the last resume */
     int64_t n_working, n_failed;
     int32_t last_failed;
-    struct instance *instances, *changed;
+    int64_t n_gated;             /* working instances that the gate holds back */
+    int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */
+    struct sched_timer deadline; /* for progress */
+    bool deadline_extended, deadline_passed;
+    struct instance *instances, *changed, *working;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */
     struct config *target;
 };
 
 /* ---- updater.c ---- */
-void instance_drop(struct sched *s, struct instance *i);
+/* The instance is done or has failed; one that is done may fail later. */
+void instance_end(struct sched *s, struct instance *i, bool failed);
 /* The instance must be looked at again. */
 void instance_changed(struct sched *s, struct instance *i);
 /* Stores an action once for each instance, however often the update is interrupted. */
-void instance_event(struct sched *s, struct instance *i, enum api_job_update_action action);
+void instance_event(struct sched *s, struct instance *i, enum api_job_update_action action, struct str message);
 
 /* ---- changing.c ---- */
 /* Its present task; NULL: none. */
 const struct task *instance_task(const struct sched *s, const struct instance *i);
 enum instance_verdict instance_needs(const struct sched *s, struct instance *i, const struct task *t);
-/* Does what the instance needs. Frees it if it is done or has failed. */
+/* Does what the instance needs. */
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
+/* Whether the instance has failed more often than the update allows. t is its present task, or NULL. */
+bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t);
+
+/* ---- progress.c ---- */
+/* Starts the progress deadline again, if the update has one. */
+void progress_made(struct sched *s, struct updater *u);
 
 #endif

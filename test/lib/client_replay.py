@@ -20,7 +20,7 @@ import time
 import recordings
 from cluster import wait_until
 from compare import IDS, LISTS_IN_ORDER, Comparison
-from replayer import RACKS, START_S, add_agents, new_cluster, without
+from replayer import RACKS, START_S, add_agents, drop_field, new_cluster, without
 from thrift_tree import Set
 
 DATA = os.path.join(recordings.ROOT, "test", "data", "client")
@@ -121,6 +121,7 @@ class Result:
         if "stdout" in record:
             expected = record["stdout"]
             expected, actual = output(expected) if isinstance(expected, str) else values(expected), output(done.stdout)
+            drop_field(actual, "waiting_for")
             if (scenario, record["n"]) in LEFT_OUT:
                 expected, actual = (without(v, LEFT_OUT[scenario, record["n"]]) for v in (expected, actual))
             comparison.compare(expected, actual, "stdout")

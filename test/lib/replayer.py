@@ -111,6 +111,14 @@ def without(tree, member):
     return INSTANCE.sub("-N-", tree) if isinstance(tree, str) else tree
 
 
+def drop_field(tree, field):
+    """Removes an added field whose presence depends on timing, so that accepted.txt cannot list it."""
+    if isinstance(tree, dict):
+        tree.pop(field, None)
+    for child in tree.values() if isinstance(tree, dict) else tree if isinstance(tree, list) else ():
+        drop_field(child, field)
+
+
 class Replay:
     """Sends the requests of a scenario to a scheduler of the cluster."""
 
@@ -156,6 +164,7 @@ class Replay:
         actual = rename(answer_tree(exchange["http"].split()[1], status, headers, data), self.names)
         expected = recorded_tree(exchange)
         leave_out(exchange, expected, actual)
+        drop_field(actual, "waitingFor")
         left_out = LEFT_OUT.get((self.scenario, exchange["n"]))
         if left_out:
             expected, actual = without(expected, left_out), without(actual, left_out)

@@ -186,6 +186,10 @@ static void print_info_json(const struct api_job_update_details *d)
     buf_addf(&out, "{\"updateId\":\"%.*s\",\"job\":\"%s\",\"started\":%lld,\"last_modified\":\"%s\",\"status\":\"%s\"",
              STR_ARG(s->key->id), o.key.text, (long long)s->state->created_timestamp_ms,
              utc_text(s->state->last_modified_timestamp_ms), update_status_text(s->state->status));
+    if (d->waiting_for.p) {
+        buf_adds(&out, ",\"waiting_for\":");
+        json_write_string(&out, d->waiting_for, JSON_PLAIN);
+    }
     add_update_events(&out, d);
     add_instance_events(&out, d);
     if (s->has_metadata) buf_adds(&out, ",\"metadata\":[");
@@ -208,6 +212,7 @@ static void print_info(const struct api_job_update_details *d)
            update_status_text(s->state->status), time_text(s->state->created_timestamp_ms), s->user.p ? " by " : "",
            s->user.p ? s->user.p : "", time_text(s->state->last_modified_timestamp_ms), p.done,
            plural(p.total, "instance"), p.backwards ? "rolled back" : "done", p.failed);
+    if (d->waiting_for.p) printf("Waiting: %.*s\n", STR_ARG(d->waiting_for));
     struct table_out t = { 0 };
     table_row(&t, "TIME", "INSTANCE", "EVENT", "MESSAGE", NULL);
     for (uint32_t i = 0, k = 0; i < d->n_update_events || k < d->n_instance_events;) {
@@ -244,7 +249,7 @@ static enum status info(void)
 
 const struct verb update_info = {
     .name = "info",
-    .summary = "Show what an update has done",
+    .summary = "Show what an update has done, and what it is waiting for",
     .options = info_options,
     .run = info,
 };

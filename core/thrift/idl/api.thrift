@@ -487,6 +487,8 @@ struct JobUpdateDetails {
   1: JobUpdate update
   2: list<JobUpdateEvent> updateEvents
   3: list<JobInstanceUpdateEvent> instanceEvents
+  /** What an active update is waiting for. Only in responses of the leader. Not in Aurora. */
+  4: optional string waitingFor
 }
 
 struct JobUpdateRequest {

@@ -42,22 +42,22 @@ static const struct job *job_of(struct rig *r, uint32_t i)
     return store_job(sched_store(r->s), &key);
 }
 
-/* How many tasks each job had in DRAINING and in RUNNING before the step. */
+/* How many tasks each job had in RUNNING before the step. */
 struct before {
-    uint32_t draining[JOBS];
+    uint32_t running[JOBS];
 };
 
 static void look(struct rig *r, struct before *b)
 {
-    for (uint32_t i = 0; i < JOBS; i++) b->draining[i] = job_of(r, i)->n_in[API_SCHEDULE_STATUS_DRAINING];
+    for (uint32_t i = 0; i < JOBS; i++) b->running[i] = job_of(r, i)->n_in[API_SCHEDULE_STATUS_RUNNING];
 }
 
-/* A step that only lets time pass. */
+/* A step that only lets time pass. Tasks that do not run yet may always be drained. */
 static void check(struct rig *r, const struct before *b)
 {
     for (uint32_t i = 0; i < JOBS; i++) {
         const struct job *j = job_of(r, i);
-        if (j->n_in[API_SCHEDULE_STATUS_DRAINING] <= b->draining[i]) continue;
+        if (j->n_in[API_SCHEDULE_STATUS_RUNNING] >= b->running[i]) continue;
         assert_true(j->n_in[API_SCHEDULE_STATUS_RUNNING] >= jobs[i].least);
         checked += jobs[i].least > 0;
     }

@@ -92,8 +92,8 @@ static void policies(void **state)
         { 19, 1, 0, COUNT(19), false },
         { 19, 0, 1, COUNT(19), false },
         { 19, 0, 1, COUNT(18), true },
-        /* A task that does not count itself may be stopped. */
-        { 0, 0, 20, COUNT(1), false },
+        /* An unavailable task may always be stopped; a young one is available. */
+        { 0, 0, 20, COUNT(1), true },
         { 0, 20, 0, COUNT(1), false },
         /* A policy that would allow none is taken as one that allows one. */
         { 20, 0, 0, COUNT(20), true },

@@ -158,7 +158,7 @@ static void users_pause_resume_roll_back_and_abort(void **state)
     assert_string_equal(web_call(r, "pauseJobUpdate"), "OK");
     assert_string_equal(web_call(r, "pauseJobUpdate"), "OK");
     web_run(r, HOUR);
-    assert_string_equal(web_tasks(r), "- 1 1"); /* as in Aurora, an instance may be missing */
+    assert_string_equal(web_tasks(r), "2 1 1"); /* the instance in progress is not left without a task */
     assert_string_equal(web_call(r, "resumeJobUpdate"), "OK");
     assert_string_equal(web_call(r, "resumeJobUpdate"), "OK");
     web_run(r, 1000);
@@ -386,7 +386,7 @@ static void an_instance_in_doubt_is_not_done(void **state)
     static const char *const tasks[] = { "t1", "t2", "t3" };
     for (int i = 0; i < 3; i++)
         rig_status_of(&r, &(struct status_update){ .task_id = rig_id(&r, tasks[i]),
-                                                   .agent_id = STR("agent"),
+                                                   .agent_id = str_c(tasks[i]), /* one dead agent is no mass failure */
                                                    .state = RIG_LOST,
                                                    .reason = -1,
                                                    .timestamp_ms = -1 });

@@ -1,0 +1,84 @@
+/* What a rolling update is waiting for, and the deadline that ends the wait. */
+#include "core/base/buf.h"
+#include "core/sched/availability.h"
+#include "core/update/engine.h"
+#include "core/update/updater_impl.h"
+
+enum { DESCRIBED_INSTANCES = 3 };
+
+static int64_t deadline_ms(const struct updater *u)
+{
+    const struct api_job_update_summary *summary = u->details->update->summary;
+    return option_positive(metadata_value(summary->metadata, summary->n_metadata, STR(OPTION_PROGRESS_DEADLINE)));
+}
+
+static bool is_watched(const struct sched *s, const struct instance *i)
+{
+    const struct task *t = instance_task(s, i);
+    return t && t->config == i->target && task_is_available(s, t);
+}
+
+/* Time without Mesos does not count against the update. A watch that has begun may finish, but only one: an instance
+ * whose health keeps changing would begin the next one forever. */
+static void on_deadline(struct sched *s, struct sched_timer *t)
+{
+    struct updater *u = container_of(t, struct updater, deadline);
+    int64_t left_ms = sched_connected_since(s) + deadline_ms(u) - s->mono_ms;
+    for (const struct instance *i = u->working; i && left_ms <= 0 && !u->deadline_extended; i = i->working_next) {
+        u->deadline_extended = is_watched(s, i);
+        if (u->deadline_extended) left_ms = (int64_t)u->settings->min_wait_in_instance_running_ms + 1;
+    }
+    if (left_ms > 0) {
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, left_ms, on_deadline);
+        return;
+    }
+
+    u->deadline_passed = true;
+    update_wake(s, u->owner);
+}
+
+void progress_made(struct sched *s, struct updater *u)
+{
+    int64_t ms = deadline_ms(u);
+    u->deadline_passed = u->deadline_extended = false;
+    if (ms) sched_timer_set(s, &u->deadline, TIMER_NEEDS_FRAMEWORK, ms, on_deadline);
+}
+
+static void describe_instance(const struct sched *s, const struct instance *i, struct buf *out)
+{
+    const struct task *t = instance_task(s, i);
+    buf_addf(out, "%sInstance %d ", out->len ? " " : "", i->id);
+    if (i->gate != SLA_ALLOWS)
+        buf_adds(out, sla_verdict_text(i->gate));
+    else if (t && !task_is_available(s, t))
+        buf_adds(out, task_why_unavailable(s, t));
+    else if (is_watched(s, i))
+        buf_addf(out, "must stay healthy for %g s", i->updater->settings->min_wait_in_instance_running_ms / 1000.0);
+    else
+        buf_adds(out, "is being changed");
+    buf_addc(out, '.');
+}
+
+struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a)
+{
+    if (!u->working) return (struct str){ 0 };
+
+    struct buf out = { 0 };
+    int64_t n = 0;
+    for (const struct instance *i = u->working; i && n < DESCRIBED_INSTANCES; i = i->working_next, n++)
+        describe_instance(s, i, &out);
+    if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
+
+    struct str text = arena_str(a, str_c(buf_cstr(&out)));
+    buf_release(&out);
+    return text;
+}
+
+struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a)
+{
+    if (u->n_failed > u->settings->max_failed_instances)
+        return arena_strf(a, "Latest failure: instance %d exited.", u->last_failed);
+    struct str waiting = updater_waiting_for(s, u, a);
+    return arena_strf(a, "No progress within the deadline of %g s. %.*s", (double)deadline_ms(u) / 1000,
+                      STR_ARG(waiting));
+}
