@@ -232,10 +232,21 @@ static enum auth_verdict check_admin(struct auth *a, struct str user, const stru
     return deny(a);
 }
 
+/* A user who may drain hosts immediately may also do so gradually, as host_drain and the UI do. Naming a coordinator
+ * makes the scheduler send requests, and needs the method's own permission. */
+static bool is_implied_drain(struct auth *a, struct str user, const struct method *m, const void *args)
+{
+    if (m->idl != &api_methods[API_METHOD_SLA_DRAIN_HOSTS] || !args) return false;
+    const struct api_sla_policy *policy = ((const struct api_sla_drain_hosts_args *)args)->default_sla_policy;
+    struct str wanted[] = { STR("thrift.AuroraAdmin"), STR("drainHosts") };
+    return policy && !policy->coordinator_sla_policy && accounts_allow(a->accounts, user, wanted, 2);
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args, struct buf *why)
 {
     if (!auth_is_on(a) || strcmp(m->idl->service, "ReadOnlyScheduler") == 0) return AUTH_ALLOWED;
     if (!user.p) return need_login(a, why);
+    if (is_implied_drain(a, user, m, args)) return AUTH_ALLOWED;
     bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0;
     return by_job ? check_job(a, user, m, args, why) : check_admin(a, user, m, why);
 }

@@ -4,6 +4,8 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/store/task_status.h"
+#include "core/thrift/task_messages.h"
 
 #include <stdio.h>
 
@@ -54,21 +56,19 @@ struct queue {
     bool gave_up;
 };
 
-static struct str task_of(const struct tasks *active, int32_t id, bool *ret_running)
+/* NULL if the instance has no active task. */
+static const struct api_scheduled_task *task_of(const struct tasks *active, int32_t id)
 {
-    for (uint32_t i = 0; i < active->n; i++) {
-        if (active->v[i].assigned_task->instance_id != id) continue;
-        *ret_running = active->v[i].status == API_SCHEDULE_STATUS_RUNNING;
-        return active->v[i].assigned_task->task_id;
-    }
-    *ret_running = false;
-    return (struct str){ 0 };
+    for (uint32_t i = 0; i < active->n; i++)
+        if (active->v[i].assigned_task->instance_id == id) return &active->v[i];
+    return NULL;
 }
 
 static void look(struct watched *w, const struct tasks *active, int64_t now, int64_t start)
 {
-    bool running;
-    struct str task = task_of(active, w->id, &running);
+    const struct api_scheduled_task *t = task_of(active, w->id);
+    struct str task = t ? t->assigned_task->task_id : (struct str){ 0 };
+    bool running = t && t->status == API_SCHEDULE_STATUS_RUNNING;
     if (w->state == WAITING && running && !str_eq(task, w->old_task)) {
         w->state = RUNNING;
         w->running_since = now;
@@ -78,6 +78,10 @@ static void look(struct watched *w, const struct tasks *active, int64_t now, int
         w->state = FAILED;
     } else if (w->state == RUNNING && (!running || !str_eq(task, w->task))) {
         w->state = FAILED;
+    }
+    if (w->state == RUNNING && running && task_api_unhealthy(t)) {
+        w->running_since = now; /* it must be healthy for the whole watch */
+        if (now - start > PATIENCE_MS) w->state = FAILED;
     }
     if (w->state == RUNNING && now - w->running_since >= o.watch_secs * 1000) w->state = HEALTHY;
     if (w->state == FAILED) warn("Instance %d did not stay up", w->id);
@@ -110,9 +114,11 @@ static enum status restart(struct cluster *c, struct watched *batch, uint32_t n)
     struct api_restart_shards_args args = { .job = &o.key.job, .has_shard_ids = true, .n_shard_ids = n };
     args.shard_ids = ARENA_ARRAY(&client.arena, int32_t, n);
     for (uint32_t i = 0; i < n && !st; i++) {
-        bool running;
+        /* A task that has no agent yet is started, not replaced. */
+        const struct api_scheduled_task *t = task_of(&active, batch[i].id);
+        bool is_replaced = t && status_in(t->status, TASKS_SLAVE_ASSIGNED);
         batch[i].state = WAITING;
-        batch[i].old_task = task_of(&active, batch[i].id, &running);
+        batch[i].old_task = is_replaced ? t->assigned_task->task_id : (struct str){ 0 };
         args.shard_ids[i] = batch[i].id;
     }
     struct api_response *r;

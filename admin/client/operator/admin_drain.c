@@ -2,6 +2,7 @@
 #include "admin/client/lib/browser.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
 
 #include <errno.h>
@@ -10,7 +11,8 @@
 #include <unistd.h>
 
 #define LOOK_MS 5000
-#define PATIENCE_MS (5 * 60 * 1000)
+/* For the next task to leave: the scheduler waits up to 5 minutes for a replacement, and as long for a kill. */
+#define PATIENCE_MS (10 * 60 * 1000)
 /* Smaller jobs do not count in the check of SLAs. */
 #define MIN_INSTANCES 20
 
@@ -76,17 +78,40 @@ static bool is_drained(const struct host_statuses *l, struct str host)
     return s && s->mode == API_MAINTENANCE_MODE_DRAINED;
 }
 
-/* Drains the hosts, and waits until their tasks have gone, but not for ever. */
+static enum status count_active_tasks(struct cluster *c, const struct hosts *group, uint32_t *ret)
+{
+    struct api_task_query q = { .has_slave_hosts = true, .n_slave_hosts = group->n, .slave_hosts = group->v };
+    struct api_get_tasks_without_configs_args args = { &q };
+    struct api_response *r;
+    struct arena a = { 0 };
+    enum status st = rpc_ask(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, &a, &r);
+
+    const struct api_schedule_status_result *found = st ? NULL : r->result->schedule_status_result;
+    *ret = 0;
+    for (uint32_t i = 0; found && i < found->n_tasks; i++) *ret += status_is_active(found->tasks[i].status);
+    arena_release(&a);
+    return st;
+}
+
+/* Drains the hosts, and waits for as long as tasks keep leaving them. */
 static enum status drain(struct cluster *c, struct hosts *group, struct host_statuses *ret)
 {
-    int64_t start = client_now_ms();
     for (uint32_t i = 0; i < group->n; i++) say("Moving tasks away from %.*s", STR_ARG(group->v[i]));
-    enum status st = maintenance_change(c, API_METHOD_DRAIN_HOSTS, group, ret);
-    for (bool done = false; !st && !done && client_now_ms() - start < PATIENCE_MS;) {
+    enum status st = maintenance_sla_drain(c, group, o.sla, DRAIN_TIMEOUT_SECS, ret);
+
+    uint32_t remaining = UINT32_MAX;
+    for (int64_t progress_ms = client_now_ms(); !st && client_now_ms() - progress_ms < PATIENCE_MS;) {
         client_sleep_ms(LOOK_MS);
         st = maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, group, ret);
-        done = true;
+        bool done = true;
         for (uint32_t i = 0; i < group->n; i++) done = done && is_drained(ret, group->v[i]);
+        if (st || done) break;
+
+        uint32_t before = remaining;
+        st = count_active_tasks(c, group, &remaining);
+        if (st || !remaining || remaining >= before) continue;
+        progress_ms = client_now_ms();
+        say("Waiting for %s to move", plural(remaining, "task"));
     }
     return st;
 }
@@ -106,7 +131,7 @@ static enum status drain_group(struct cluster *c, struct hosts *group)
             if (o.script) run_program(argv);
         } else {
             warn("%.*s was not drained: %s.", STR_ARG(host),
-                 safe ? "it still has tasks after 5 minutes" : "jobs would not keep their SLAs");
+                 safe ? "no task has left it for 10 minutes" : "jobs would not keep their SLAs");
             left.v[left.n++] = host;
         }
     }
@@ -164,9 +189,9 @@ static enum status run(void)
 const struct verb admin_host_drain = {
     .name = "host_drain",
     .summary = "Move tasks away from hosts before their maintenance",
-    .description =
-        "Hosts whose jobs would not keep their SLAs are left out. Prints the hosts that were not drained; the "
-        "exit status is 0 nevertheless. Afterwards, host_activate brings hosts back.",
+    .description = "A service without an SLA policy moves one instance at a time. Hosts whose jobs would not keep "
+                   "their SLAs are left out. Prints the hosts that were not drained; the "
+                   "exit status is 0 nevertheless. Afterwards, host_activate brings hosts back.",
     .options = options,
     .run = run,
 };

@@ -42,6 +42,19 @@ enum status maintenance_change(struct cluster *c, enum api_method method, struct
     return st;
 }
 
+enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
+                                  struct host_statuses *ret)
+{
+    struct api_hosts h = { .has_host_names = true, .n_host_names = hosts->n, .host_names = hosts->v };
+    struct api_percentage_sla_policy percentage = { true, sla.percentage, true, sla.seconds };
+    struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
+    struct api_sla_drain_hosts_args args = { &h, &policy, true, timeout_secs };
+    struct api_response *r;
+    enum status st = rpc_ask(c, API_METHOD_SLA_DRAIN_HOSTS, &args, RPC_ONCE, &client.arena, &r);
+    if (!st) *ret = (struct host_statuses){ result_of(r->result)->statuses, result_of(r->result)->n_statuses };
+    return st;
+}
+
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)
 {
     for (uint32_t i = 0; i < l->n; i++)
@@ -176,7 +189,7 @@ const struct verb admin_host_status = {
 static struct {
     double percentage;
     int64_t seconds, timeout_secs;
-} s = { 95, 30 * 60, 7 * 86400 };
+} s = { 95, 30 * 60, DRAIN_TIMEOUT_SECS };
 
 static const struct option sla_options[] = {
     GROUP(options),
@@ -191,16 +204,12 @@ static const struct option sla_options[] = {
 static enum status sla_drain(void)
 {
     struct hosts hosts;
-    struct api_response *r;
+    struct cluster *c;
+    struct host_statuses statuses;
     enum status st = hosts_given(&hosts);
+    if (!st) st = admin_cluster(&c);
+    if (!st) st = maintenance_sla_drain(c, &hosts, (struct sla){ s.percentage, s.seconds }, s.timeout_secs, &statuses);
     if (st) return st;
-    struct api_hosts h = { .has_host_names = true, .n_host_names = hosts.n, .host_names = hosts.v };
-    struct api_percentage_sla_policy percentage = { true, s.percentage, true, s.seconds };
-    struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
-    struct api_sla_drain_hosts_args args = { &h, &policy, true, s.timeout_secs };
-    st = admin_ask(API_METHOD_SLA_DRAIN_HOSTS, &args, RPC_ONCE, &r);
-    if (st) return st;
-    struct host_statuses statuses = { result_of(r->result)->statuses, result_of(r->result)->n_statuses };
     maintenance_warn_unknown(&hosts, &statuses);
     print_statuses(&statuses);
     return STATUS_OK;
@@ -211,7 +220,7 @@ const struct verb admin_sla_host_drain = {
     .summary = "Move tasks away from hosts as their SLAs allow it",
     .description =
         "Returns at once. The scheduler moves the tasks as soon as that does not violate the SLA policies of "
-        "their jobs; host_status shows when a host is DRAINED.",
+        "their jobs; a service without one moves one instance at a time. host_status shows when a host is DRAINED.",
     .options = sla_options,
     .run = sla_drain,
 };

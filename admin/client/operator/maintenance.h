@@ -12,6 +12,11 @@ struct host_statuses {
 /* Calls startMaintenance, drainHosts, maintenanceStatus or endMaintenance. The result has no unknown hosts. */
 enum status maintenance_change(struct cluster *c, enum api_method method, struct hosts *hosts,
                                struct host_statuses *ret);
+/* The default of --force_drain_timeout. */
+#define DRAIN_TIMEOUT_SECS (INT64_C(7) * 86400)
+/* Calls slaDrainHosts with a default policy. */
+enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
+                                  struct host_statuses *ret);
 /* NULL if the host is unknown. */
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);
 /* Warns of each host that is unknown. */

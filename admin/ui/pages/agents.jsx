@@ -14,6 +14,12 @@ import { special } from "../parts/heat.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
 
+// The defaults of `aurora_admin sla_host_drain`.
+const DRAIN_LIMITS = {
+    defaultSlaPolicy: { percentageSlaPolicy: { percentage: 95, durationSecs: 30 * 60 } },
+    timeoutSecs: 7 * 86400,
+};
+
 const Drain = ({ host, tasks, onClose }) => (
     <Confirm
         title={`Drain ${host}?`}
@@ -26,14 +32,15 @@ const Drain = ({ host, tasks, onClose }) => (
                         : "Nothing runs on it now."}
                 </b>,
             ],
+            ["waiting", "Each service moves as fast as its SLA policy allows, or one instance at a time."],
             ["killed", "It gets no new tasks until the maintenance is ended."],
             ["done", <span className="dim">Other agents stay as they are.</span>],
         ]}
-        command={`aurora_admin host_drain --hosts=${host} CLUSTER`}
+        command={`aurora_admin sla_host_drain --hosts=${host} CLUSTER`}
         keep="Keep it in service"
         action={`Drain ${tasks ? count(tasks, "task") : "it"}`}
         isDanger={tasks > 0}
-        run={() => call("drainHosts", { hosts: { hostNames: [host] } })}
+        run={() => call("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS })}
         onClose={onClose}
     />
 );
