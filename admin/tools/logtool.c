@@ -241,6 +241,7 @@ static const struct command {
     { "read", OPTION_PATH | OPTION_FROM | OPTION_TO, OPTION_PATH, command_read },
     { "dump", OPTION_PATH | OPTION_FROM | OPTION_TO | OPTION_TJSON, OPTION_PATH, command_dump },
     { "verify", OPTION_PATH, OPTION_PATH, logtool_verify },
+    { "compact", OPTION_PATH, OPTION_PATH, logtool_compact },
     { "initialize", OPTION_PATH | OPTION_QUORUM, OPTION_PATH | OPTION_QUORUM, logtool_initialize },
     { "import", OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP, OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP,
       logtool_import },
@@ -250,6 +251,7 @@ static const char USAGE[] =
     "usage: aurora-scheduler log read       --path=DIR [--from=POSITION] [--to=POSITION]\n"
     "       aurora-scheduler log dump       --path=DIR [--from=POSITION] [--to=POSITION] [--thrift-json]\n"
     "       aurora-scheduler log verify     --path=DIR\n"
+    "       aurora-scheduler log compact    --path=DIR\n"
     "       aurora-scheduler log initialize --path=DIR --quorum=SIZE\n"
     "       aurora-scheduler log import     --path=DIR --quorum=SIZE --backup=FILE\n"
     "       aurora-scheduler log set-quorum | new-replica FLAGS  (see docs/log.md)\n"
@@ -258,6 +260,7 @@ static const char USAGE[] =
     "  read        a line for the replica's metadata, then one per position: what is stored and what it is\n"
     "  dump        the entries of the log, whole; --thrift-json: each as a LogEntry in Thrift's TJSONProtocol\n"
     "  verify      checks checksums, holes and frames, decodes all entries and replays them\n"
+    "  compact     verifies, then frees unused space; the log of a single scheduler becomes one snapshot\n"
     "  initialize  makes an empty folder a replica that votes, of a log with this quorum size\n"
     "  import      the same, and the log begins with what a backup holds\n"
     "Exit status: 0 all is well, 1 something stored is damaged or missing, 2 wrong arguments,\n"

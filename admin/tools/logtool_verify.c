@@ -250,7 +250,7 @@ static int check_all(struct verifying *v, struct buf *why)
     return err;
 }
 
-enum logtool_status logtool_verify(struct logtool *t)
+enum logtool_status logtool_verify_state(struct logtool *t, struct store **ret_state)
 {
     struct verifying v = { .t = t };
     struct buf why = { 0 };
@@ -261,8 +261,16 @@ enum logtool_status logtool_verify(struct logtool *t)
         summarize(&v);
     }
     if (t->status == LOGTOOL_OK && v.findings) t->status = LOGTOOL_DAMAGED;
-    store_free(v.store);
+    if (ret_state && t->status == LOGTOOL_OK && v.certain > t->replica.end)
+        *ret_state = v.store;
+    else
+        store_free(v.store);
     entry_reader_release(&v.reader);
     buf_release(&why);
     return t->status;
+}
+
+enum logtool_status logtool_verify(struct logtool *t)
+{
+    return logtool_verify_state(t, NULL);
 }
