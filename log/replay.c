@@ -30,6 +30,7 @@ struct batch {
 
     /* Decoding. */
     struct entry_reader reader; /* the replay's own; returned after the batch has been applied */
+    struct log_tail tail;       /* the replay's, brought up to date while decoding */
     uint32_t at;                /* the next record */
     bool decoding;              /* in the middle of an entry */
     struct entry_decoder decoder;
@@ -51,6 +52,7 @@ struct replay {
     uint32_t item;     /* the next one to apply */
     uint64_t position; /* of the last one */
     struct entry_reader reader;
+    struct log_tail tail;
     uint64_t bad_frames, deflated; /* already added to the stats */
     uv_idle_t slice;
     void (*close_cb)(void *arg);
@@ -135,6 +137,7 @@ static void end_entry(struct batch *b)
 static int next_record(struct batch *b)
 {
     const struct record *r = &b->records[b->at++];
+    b->tail.bytes += r->n + LOG_TAIL_RECORD_BYTES;
     struct str entry;
     int err = entry_reader_record(&b->reader, b->bytes.data + r->at, r->n, &entry, &b->why);
     return err || !entry.p ? err : begin_entry(b, entry);
@@ -144,6 +147,7 @@ static int build_state(struct batch *b)
 {
     struct store *s = store_new();
     int err = entry_decoder_state(&b->decoder, s, &b->why);
+    b->tail = (struct log_tail){ .snapshot_ms = b->decoder.timestamp_ms };
     if (err)
         store_free(s);
     else
@@ -226,6 +230,7 @@ static void finish(struct replay *r, int err)
 {
     struct batch *b = r->running;
     r->running = NULL;
+    r->tail = b->tail;
     r->reader = b->reader;
     b->reader = (struct entry_reader){ 0 };
     count_frames(r);
@@ -297,6 +302,7 @@ void replay_begin(struct replay *r)
     assert(r->gathered);
     struct batch *b = r->running = r->gathered;
     r->gathered = NULL;
+    b->tail = r->tail;
     b->reader = r->reader;
     r->reader = (struct entry_reader){ 0 };
     decode(b);
@@ -305,6 +311,11 @@ void replay_begin(struct replay *r)
 uint64_t replay_position(const struct replay *r)
 {
     return r->position;
+}
+
+struct log_tail replay_tail(const struct replay *r)
+{
+    return r->tail;
 }
 
 void replay_end(struct replay *r)

@@ -19,6 +19,14 @@
 /* The duration of a slice. */
 #define REPLAY_SLICE_NS 2000000
 
+/* The part of the log after its last snapshot. */
+struct log_tail {
+    uint64_t bytes;
+    int64_t snapshot_ms; /* the snapshot's timestamp; 0: the log has none */
+};
+/* About what a record takes on disk besides its bytes. */
+#define LOG_TAIL_RECORD_BYTES 64
+
 struct replay;
 
 struct replay_config {
@@ -44,6 +52,8 @@ bool replay_busy(const struct replay *r);
 void replay_begin(struct replay *r);
 /* The position of the entry that is being applied, for on_snapshot and on_op. Of several records, that of the last. */
 uint64_t replay_position(const struct replay *r);
+/* The tail of what has been applied. */
+struct log_tail replay_tail(const struct replay *r);
 /* Must be called at the end of the log. Drops a framed entry that is incomplete. Must not be called while busy. */
 void replay_end(struct replay *r);
 /* Closes the replay and calls cb later. No other callback is called from now on. May be called from on_applied, but not

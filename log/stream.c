@@ -5,7 +5,7 @@
 #include "core/base/logline.h"
 #include "log/entry/entry.h"
 #include "log/entry/large.h"
-#include "log/log.h"
+#include "log/integrity.h"
 #include "log/replay.h"
 #include "log/entry/snapshot.h"
 
@@ -92,6 +92,10 @@ struct stream {
     size_t record;
     uint64_t first_position, last_position; /* of the records so far */
     uint64_t entry_started_ns;
+
+    struct log_tail unsnapshotted;
+    void (*on_growth)(void *arg);
+    void *growth_arg;
 
     struct snapshot *snapshot; /* NULL if none is in progress */
     struct large *large;       /* NULL if none is being prepared */
@@ -347,6 +351,7 @@ static void append_record(struct stream *s)
     struct call *c = call_new(s, on_appended);
     entry_frames_record(&s->frames, s->record, &c->record);
     add_stat(s->st.bytes_written, (int64_t)c->record.len);
+    s->unsnapshotted.bytes += c->record.len + LOG_TAIL_RECORD_BYTES;
     log_append(s->c.log, &c->req, c->record.data, c->record.len);
 }
 
@@ -401,6 +406,7 @@ static void snapshot_written(struct stream *s)
 {
     struct call *c = call_new(s, on_truncated);
     add_elapsed(s->st.persist, s->entry_started_ns);
+    s->unsnapshotted = (struct log_tail){ .snapshot_ms = s->snapshot->images[0]->rest.timestamp };
     add_stat(s->st.snapshots, 1);
     if (s->st.unsnapshotted) stat_set(s->st.unsnapshotted, 0);
     s->entry_started_ns = uv_hrtime();
@@ -410,6 +416,7 @@ static void snapshot_written(struct stream *s)
 static void transaction_written(struct stream *s)
 {
     add_stat(s->st.unsnapshotted, 1);
+    if (s->on_growth) s->on_growth(s->growth_arg);
     pop(s);
     kick_later(s);
 }
@@ -573,6 +580,20 @@ size_t stream_queued_bytes(const struct stream *s)
 
 /* ---- snapshots ---- */
 
+struct stream_growth stream_growth(const struct stream *s)
+{
+    return (struct stream_growth){ .bytes = s->unsnapshotted.bytes,
+                                   .snapshot_ms = s->unsnapshotted.snapshot_ms,
+                                   .created_ms = log_created_ms(s->c.log),
+                                   .capacity = log_capacity(s->c.log) };
+}
+
+void stream_watch_growth(struct stream *s, void (*cb)(void *arg), void *arg)
+{
+    s->on_growth = cb;
+    s->growth_arg = arg;
+}
+
 static void encode_in_pool(uv_work_t *w)
 {
     struct snapshot *n = w->data;
@@ -690,6 +711,7 @@ static void count_lag(struct stream *s)
 static void replayed(struct stream *s)
 {
     replay_end(s->replay);
+    s->unsnapshotted = replay_tail(s->replay);
     s->ready = true;
     s->following = false;
     count_lag(s);

@@ -72,6 +72,16 @@ uint64_t stream_durable(const struct stream *s);
  * the entry sees the same one. */
 uint64_t stream_position(const struct stream *s);
 size_t stream_queued_bytes(const struct stream *s);
+/* What decides when a snapshot is due. Valid after on_ready, and includes what earlier writers have written. */
+struct stream_growth {
+    uint64_t bytes;      /* in the log after its last snapshot */
+    int64_t snapshot_ms; /* the time of that snapshot; 0: there is none */
+    int64_t created_ms;  /* see log_created_ms() */
+    uint64_t capacity;   /* see log_capacity() */
+};
+struct stream_growth stream_growth(const struct stream *s);
+/* Calls cb whenever a transaction has been written; NULL ends that. cb must not change the stream. */
+void stream_watch_growth(struct stream *s, void (*cb)(void *arg), void *arg);
 /* Writes a snapshot of the store in Aurora's format (deduplicated, deflated, framed), then truncates the log before it.
  *
  * The snapshot is encoded in libuv's thread pool, from images, while the store keeps changing. The first round encodes

@@ -263,6 +263,7 @@ static int open_snapshots(struct app *a, struct buf *err_text)
     const struct flags *f = a->flags;
     struct snapshots_config c = { .loop = a->loop,
                                   .interval_ms = flag_ms(f, FLAG_dlog_snapshot_interval),
+                                  .min_bytes = (uint64_t)flag_bytes(f, FLAG_dlog_snapshot_min_size),
                                   .backups = { .loop = a->loop,
                                                .dir = flag_text(f, FLAG_backup_dir),
                                                .interval_ms = flag_ms(f, FLAG_backup_interval),

@@ -268,9 +268,9 @@ int entry_decoder_op(struct entry_decoder *d, struct arena *a, const struct api_
 
 int entry_decoder_state(struct entry_decoder *d, struct store *s, struct buf *why)
 {
-    int64_t timestamp_ms;
     assert(d->kind == ENTRY_SNAPSHOT);
-    int err = d->deduplicated ? state_read_deduplicated(&d->values, s) : state_read(&d->values, s, &timestamp_ms);
+    int err = d->deduplicated ? state_read_deduplicated(&d->values, s, &d->timestamp_ms)
+                              : state_read(&d->values, s, &d->timestamp_ms);
     if (!err) err = end_entry(d);
     if (err == ERR_INVALID) return corrupt(why, "a snapshot is inconsistent");
     return err ? failed(d, err, why) : 0;

@@ -18,7 +18,8 @@ enum entry_kind { ENTRY_NOOP, ENTRY_TRANSACTION, ENTRY_SNAPSHOT };
 struct entry_decoder {
     enum entry_kind kind;
     bool deflated;
-    bool deduplicated; /* the snapshot lists tasks and configs separately */
+    bool deduplicated;    /* the snapshot lists tasks and configs separately */
+    int64_t timestamp_ms; /* of a snapshot, after entry_decoder_state() */
     struct values values;
     z_stream z;
     int z_status;

@@ -173,6 +173,7 @@ struct deduplicated {
     struct kept *first, **end;
     struct config **configs; /* counted references */
     uint32_t n_configs, cap_configs;
+    int64_t timestamp_ms;
 };
 
 static int keep_task(struct deduplicated *d, struct values *v)
@@ -278,14 +279,13 @@ static int apply_kept_tasks(struct deduplicated *d)
 
 static int read_deduplicated_field(struct deduplicated *d, struct values *v, unsigned type, uint16_t id)
 {
-    int64_t timestamp_ms;
-    if (id == PARTIAL_SNAPSHOT) return type == TT_STRUCT ? state_read(v, d->store, &timestamp_ms) : ERR_MALFORMED;
+    if (id == PARTIAL_SNAPSHOT) return type == TT_STRUCT ? state_read(v, d->store, &d->timestamp_ms) : ERR_MALFORMED;
     if (id == PARTIAL_TASKS) return type == TT_LIST ? keep_tasks(d, v) : ERR_MALFORMED;
     if (id == TASK_CONFIGS) return type == TT_LIST ? read_configs(d, v) : ERR_MALFORMED;
     return values_skip(v, type, NULL);
 }
 
-int state_read_deduplicated(struct values *v, struct store *s)
+int state_read_deduplicated(struct values *v, struct store *s, int64_t *ret_timestamp_ms)
 {
     struct deduplicated d = { .store = s };
     d.end = &d.first;
@@ -305,5 +305,6 @@ int state_read_deduplicated(struct values *v, struct store *s)
     while (d.first) drop_first(&d);
     for (uint32_t i = 0; i < d.n_configs; i++) config_unref(d.configs[i]);
     free(d.configs);
+    *ret_timestamp_ms = d.timestamp_ms;
     return err;
 }

@@ -12,6 +12,6 @@
 /* Reads a Snapshot struct. *ret_timestamp_ms stays unchanged if the snapshot has no timestamp. */
 int state_read(struct values *v, struct store *s, int64_t *ret_timestamp_ms);
 /* Reads a DeduplicatedSnapshot struct, which lists tasks and their configs separately. */
-int state_read_deduplicated(struct values *v, struct store *s);
+int state_read_deduplicated(struct values *v, struct store *s, int64_t *ret_timestamp_ms);
 
 #endif

@@ -16,11 +16,12 @@ import group_http  # noqa: E402
 import group_job  # noqa: E402
 import group_log  # noqa: E402
 import group_placement  # noqa: E402
+import group_start  # noqa: E402
 from table import print_table  # noqa: E402
 
 GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, "job": group_job.run, "idle": group_job.run_idle,
           "failover": group_failover.run, "aurora": group_aurora.run, "placement": group_placement.run,
-          "policies": group_placement.run_policies, "jobs": group_placement.run_jobs}
+          "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run}
 GROUP_S = 420 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
 
 

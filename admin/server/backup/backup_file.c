@@ -79,6 +79,21 @@ int backup_folder_open(const char *dir, struct buf *err_text)
     return 0;
 }
 
+int64_t backup_newest_ms(const char *dir)
+{
+    int64_t newest = 0;
+    DIR *d = opendir(dir);
+    if (!d) return 0;
+    for (struct dirent *e; (e = readdir(d));) {
+        struct stat st;
+        if (!begins_with(e->d_name, BACKUP_PREFIX) || fstatat(dirfd(d), e->d_name, &st, 0) != 0) continue;
+        int64_t ms = st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
+        if (ms > newest) newest = ms;
+    }
+    (void)closedir(d);
+    return newest;
+}
+
 void backup_name(int64_t now_ms, char out[64])
 {
     time_t secs = now_ms / 1000;

@@ -15,6 +15,9 @@
  * has left there. ERR_IO. */
 int backup_folder_open(const char *dir, struct buf *err_text);
 
+/* When the newest backup in the directory was written, in milliseconds since the epoch; 0 if there is none. */
+int64_t backup_newest_ms(const char *dir);
+
 /* The name of a backup that is made at this time. Later names sort after earlier ones. */
 void backup_name(int64_t now_ms, char out[64]);
 

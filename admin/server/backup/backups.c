@@ -18,7 +18,7 @@ struct save {
 struct backups {
     struct backups_config c;
     char *dir;
-    int64_t last_ms; /* the last attempt */
+    int64_t last_ms; /* the last attempt, or the newest file; 0: neither */
     struct save *head, *tail;
     uint32_t n;
     struct stat *success, *failed;
@@ -49,7 +49,8 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     struct backups *b = xcalloc(1, sizeof(*b));
     b->c = *c;
     b->dir = xstrdup(c->dir);
-    b->last_ms = c->now_ms(c->arg);
+    int64_t newest_ms = backup_newest_ms(c->dir), now_ms = c->now_ms(c->arg);
+    b->last_ms = newest_ms < now_ms ? newest_ms : now_ms;
     b->success = stats_int(c->stats, "scheduler_backup_success");
     b->failed = stats_int(c->stats, "scheduler_backup_failed");
     b->work.data = b;
@@ -57,9 +58,10 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     return 0;
 }
 
-bool backups_due(const struct backups *b)
+bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_ms)
 {
-    return b->c.now_ms(b->c.arg) >= b->last_ms + b->c.interval_ms;
+    return snapshot_ms > b->last_ms &&
+           b->c.now_ms(b->c.arg) >= (b->last_ms ? b->last_ms : created_ms) + b->c.interval_ms;
 }
 
 /* ---------------- writing ---------------- */

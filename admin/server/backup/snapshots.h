@@ -1,6 +1,6 @@
-/* Writes the scheduler's whole state: into the log every -dlog_snapshot_interval, into a backup along with that when
- * one is due, and both by RPC. A backup shows the state at which its snapshot was begun. The snapshot itself shows a
- * later one, since others write while it is encoded. */
+/* Writes the scheduler's whole state: into the log when the last snapshot is -dlog_snapshot_interval old or the log has
+ * outgrown the state, into a backup when one is due, and both by RPC. Age and size come from the log and the backup
+ * files, so they carry over from leader to leader. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_SNAPSHOTS_H
 #define AURORA_ADMIN_SERVER_BACKUP_SNAPSHOTS_H
 
@@ -13,12 +13,13 @@ struct snapshots;
 struct snapshots_config {
     uv_loop_t *loop;
     int64_t interval_ms;
+    uint64_t min_bytes;            /* -dlog_snapshot_min_size */
     struct backups_config backups; /* without a dir there are no backups */
 };
 
 /* Opens the folder of backups, which blocks (start-up only). ERR_IO with a line in err_text. */
 int snapshots_new(const struct snapshots_config *c, struct snapshots **ret, struct buf *err_text);
-/* Begins to count the interval: this process leads, and writes to the stream. */
+/* Begins to write what is due: this process leads, and writes to the stream. */
 void snapshots_start(struct snapshots *s, struct sched *sched, struct stream *stream);
 /* Writes no more by itself. */
 void snapshots_stop(struct snapshots *s);

@@ -288,13 +288,15 @@ static void test_due_after_the_interval(void **state)
 {
     struct fixture *f = *state;
     open_backups(f, 48);
-    assert_false(backups_due(f->b));
+    int64_t created_ms = f->now_ms;
+    assert_false(backups_due(f->b, f->now_ms + 1, created_ms));
     f->now_ms += 999;
-    assert_false(backups_due(f->b));
+    assert_false(backups_due(f->b, f->now_ms + 1, created_ms));
     f->now_ms += 1;
-    assert_true(backups_due(f->b));
+    assert_false(backups_due(f->b, 0, created_ms)); /* only after a snapshot */
+    assert_true(backups_due(f->b, f->now_ms + 1, created_ms));
     assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
-    assert_false(backups_due(f->b)); /* the interval begins with the attempt */
+    assert_false(backups_due(f->b, f->now_ms + 1, created_ms)); /* the interval begins with the attempt */
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->called, 1);
     assert_int_equal(f->last_err, 0);
