@@ -22,6 +22,8 @@ HELLO = os.path.join(HERE, "hello.json")
 JOB = json.load(open(HELLO, encoding="utf-8"))["description"]["key"]
 TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
 WAIT_S = 120
+# Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--attributes=host:127.0.0.%d;rack:r%d;zone:a"]
 
 
 def say(text=""):
@@ -107,13 +109,13 @@ class Run:
 
     def start_all(self):
         os.makedirs(self.folder, exist_ok=True)
-        self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", "--agents=2",
+        self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", *AGENTS,
                                    f"--work-dir={self.folder}/mesos"])
         self.wait_for("the master answers", lambda: get(self.mesos, "/health") is not None)
         self.start("aurora-scheduler",
                    [f"{self.build}/aurora-scheduler", "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
-                    f"-native_log_file_path={self.folder}/log",
+                    f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
                     # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against them that
                     # they were lost.
                     "-reconciliation_initial_delay=1secs", "-flapping_task_threshold=1secs",

@@ -35,7 +35,7 @@ char **environment_new(const struct task *t, const Mesos__TaskInfo *info, const 
     struct environment e = { 0 };
     char agent[UPID_TEXT_MAX];
     task_agent_pid(t, agent);
-    set(&e, "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+    set(&e, "PATH", ENVIRONMENT_PATH);
     set(&e, "LIBPROCESS_PORT", "0");
     set(&e, "MESOS_FRAMEWORK_ID", task_framework_id(t));
     set(&e, "MESOS_EXECUTOR_ID", task_executor_id(t));

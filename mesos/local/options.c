@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/quantity.h"
 
 #include <stdlib.h>
 
@@ -52,25 +53,11 @@ enum { N_OPTIONS = sizeof(options) / sizeof(*options) };
 
 int duration_parse(struct str text, int64_t *ret_ms)
 {
-    static const struct {
-        const char *unit;
-        double ms;
-    } units[] = { { "", 1000 },     { "ns", 1e-6 },     { "us", 1e-3 },       { "ms", 1 },
-                  { "s", 1000 },    { "secs", 1000 },   { "m", 60000 },       { "mins", 60000 },
-                  { "h", 3600000 }, { "hrs", 3600000 }, { "days", 86400000 }, { "weeks", 604800000 } };
-    char copy[64], *end;
-    if (!text.n || text.n >= sizeof(copy)) return ERR_MALFORMED;
-    memcpy(copy, text.p, text.n);
-    copy[text.n] = 0;
-    if ((copy[0] < '0' || copy[0] > '9') && copy[0] != '.') return ERR_MALFORMED;
-    double v = strtod(copy, &end);
-    for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++) {
-        if (strcmp(end, units[i].unit) != 0) continue;
-        if (!(v * units[i].ms <= 1e14)) return ERR_MALFORMED;
-        *ret_ms = (int64_t)(v * units[i].ms + 0.5);
-        return 0;
-    }
-    return ERR_MALFORMED;
+    double seconds;
+    if (!quantity_duration(text, QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds) || seconds > 1e11)
+        return ERR_MALFORMED;
+    *ret_ms = (int64_t)(seconds * 1000 + 0.5);
+    return 0;
 }
 
 static bool parse_number(const char *text, uint64_t max, uint64_t *ret)

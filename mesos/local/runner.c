@@ -1,6 +1,7 @@
 #include "mesos/local/runner.h"
 
 #include "mesos/local/environment.h"
+#include "mesos/local/fetcher.h"
 #include "mesos/local/health.h"
 #include "mesos/local/sandbox.h"
 #include "mesos/proto.h"
@@ -27,10 +28,12 @@ struct run {
     struct runner *r;
     struct task *task; /* NULL once the master has forgotten the task */
     uv_process_t process;
+    uv_process_t fetcher;
+    char **fetcher_argv;   /* NULL: nothing is left to fetch */
     uv_timer_t timer;      /* fires for the start, later for SIGKILL */
     struct health *health; /* NULL: no checks, or no more */
-    int open_parts;        /* the timer, the health checks, and the process after an attempt to spawn it */
-    bool spawned, running, killed;
+    int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
+    bool spawned, fetching, running, killed;
     uint64_t kill_at; /* when SIGKILL follows, in the time of uv_now() */
     struct sandbox sandbox;
     struct session_process used; /* by all processes together, when it was last measured */
@@ -70,6 +73,7 @@ static void part_closed(void *arg)
     sandbox_release(&run->sandbox);
     buf_release(&run->refusal.message);
     free(run->program);
+    words_free(run->fetcher_argv);
     words_free(run->argv);
     words_free(run->env);
     free(run);
@@ -143,21 +147,18 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
     finish(run);
 }
 
-static int spawn(struct run *run)
+/* Starts a process in the sandbox, as the task's user. *ret_opened: the handle must be closed, even after an error. */
+static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o, bool *ret_opened)
 {
     int stdout_fd = sandbox_open_output(&run->sandbox, "stdout");
     int stderr_fd = sandbox_open_output(&run->sandbox, "stderr");
     uv_stdio_container_t io[3] = { { .flags = UV_IGNORE },
                                    { .flags = UV_INHERIT_FD, .data.fd = stdout_fd },
                                    { .flags = UV_INHERIT_FD, .data.fd = stderr_fd } };
-    uv_process_options_t o = { .exit_cb = on_exit_of,
-                               .file = run->program,
-                               .args = run->argv,
-                               .env = run->env,
-                               .cwd = run->sandbox.path,
-                               .flags = UV_PROCESS_DETACHED, /* a session of its own */
-                               .stdio = io,
-                               .stdio_count = 3 };
+    o.cwd = run->sandbox.path;
+    o.flags = UV_PROCESS_DETACHED; /* a session of its own */
+    o.stdio = io;
+    o.stdio_count = 3;
     if (run->sandbox.has_user && run->sandbox.uid != geteuid()) {
         o.flags |= UV_PROCESS_SETUID | UV_PROCESS_SETGID;
         o.uid = run->sandbox.uid;
@@ -165,9 +166,9 @@ static int spawn(struct run *run)
     }
     int err = UV_EIO;
     if (stdout_fd >= 0 && stderr_fd >= 0) {
-        run->spawned = true;
+        *ret_opened = true;
         run->open_parts++;
-        err = uv_spawn(run->r->config.loop, &run->process, &o);
+        err = uv_spawn(run->r->config.loop, process, &o);
     }
     if (stdout_fd >= 0) close(stdout_fd);
     if (stderr_fd >= 0) close(stderr_fd);
@@ -226,16 +227,14 @@ static void prepare(struct run *run, const Mesos__TaskInfo *info)
     task_set_sandbox(run->task, run->sandbox.path);
     no->state = MESOS__TASK_STATE__TASK_FAILED;
     if (refuse_container(no, info->container)) return;
-    if (c->n_uris) {
-        no->reason = MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED;
-        buf_adds(&no->message, "Failed to launch container: Failed to fetch all URIs: mesos-local fetches nothing");
-    } else if (!c->value) {
+    if (!c->value) {
         no->after_starting = true;
         no->reason = MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED;
         buf_adds(&no->message, "Executor terminated"); /* the command executor aborts */
     } else {
         run->env = environment_new(run->task, info, run->sandbox.path);
         set_arguments(run, c);
+        if (c->n_uris) run->fetcher_argv = fetcher_arguments(c);
         if (info->health_check) prepare_checks(run, info->health_check);
     }
 }
@@ -253,7 +252,8 @@ static void spawn_failed(struct run *run, const char *why)
 
 static void start(struct run *run)
 {
-    int err = spawn(run);
+    uv_process_options_t o = { .exit_cb = on_exit_of, .file = run->program, .args = run->argv, .env = run->env };
+    int err = spawn(run, &run->process, o, &run->spawned);
     if (err) {
         spawn_failed(run, uv_strerror(err));
         return;
@@ -264,6 +264,47 @@ static void start(struct run *run)
     if (run->health) health_begin(run->health);
 }
 
+static void on_start(uv_timer_t *timer);
+
+static void fetch_failed(struct run *run, int64_t exit_status, int term_signal)
+{
+    run->refusal.reason = MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED;
+    buf_addf(&run->refusal.message, "Failed to launch container: Failed to fetch all URIs for container '%s': ",
+             strrchr(run->sandbox.path, '/') + 1);
+    exit_text(exit_status, term_signal, &run->refusal.message);
+}
+
+static void on_fetched(uv_process_t *p, int64_t exit_status, int term_signal)
+{
+    struct run *run = p->data;
+    run->fetching = false;
+    guard_remove(run->r->config.guard, p->pid);
+    uv_close((uv_handle_t *)p, on_closed);
+    if (exit_status || term_signal) fetch_failed(run, exit_status, term_signal);
+    on_start(&run->timer);
+}
+
+/* The task stays in TASK_STAGING meanwhile. Returns whether on_fetched() will follow. */
+static bool start_fetcher(struct run *run)
+{
+    uv_process_options_t o = { .exit_cb = on_fetched,
+                               .file = "/bin/sh",
+                               .args = run->fetcher_argv,
+                               .env = (char *[]){ "PATH=" ENVIRONMENT_PATH, NULL } };
+    bool opened = false;
+    run->fetching = spawn(run, &run->fetcher, o, &opened) == 0;
+    words_free(run->fetcher_argv);
+    run->fetcher_argv = NULL;
+
+    if (run->fetching) {
+        guard_add(run->r->config.guard, run->fetcher.pid);
+        return true;
+    }
+    if (opened) uv_close((uv_handle_t *)&run->fetcher, on_closed);
+    fetch_failed(run, 1, 0);
+    return false;
+}
+
 static void on_start(uv_timer_t *timer)
 {
     struct run *run = timer->data;
@@ -272,6 +313,7 @@ static void on_start(uv_timer_t *timer)
         report(run, MESOS__TASK_STATE__TASK_KILLED, MESOS__TASK_STATUS__REASON__REASON_TASK_KILLED_DURING_LAUNCH,
                "Killed before delivery to the executor");
     } else if (run->task) {
+        if (run->fetcher_argv && start_fetcher(run)) return;
         if (!no->message.len || no->after_starting) report(run, MESOS__TASK_STATE__TASK_STARTING, -1, NULL);
         if (!no->message.len) {
             start(run);
@@ -287,7 +329,7 @@ void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info)
     struct run *run = xcalloc(1, sizeof(*run));
     run->r = r;
     run->task = t;
-    run->process.data = run->timer.data = run;
+    run->process.data = run->fetcher.data = run->timer.data = run;
     DL_APPEND(r->runs, run);
     prepare(run, info);
     uv_timer_init(r->config.loop, &run->timer);
@@ -316,6 +358,7 @@ void runner_kill(void *handle, int64_t grace_ms)
     run->killed = true;
     run->kill_at = at;
     stop_checks(run);
+    if (run->fetching) session_signal(run->fetcher.pid, SIGKILL);
     if (!run->running) return; /* it will not start */
     if (first) kill(-run->process.pid, SIGTERM);
     uv_timer_start(&run->timer, on_grace_over, grace, 0);
@@ -327,6 +370,7 @@ void runner_forget(void *handle)
     run->task = NULL;
     stop_checks(run);
     /* on_exit_of() or on_start() frees it. */
+    if (run->fetching) session_signal(run->fetcher.pid, SIGKILL);
     if (run->running) session_signal(run->process.pid, SIGKILL);
 }
 
