@@ -180,8 +180,10 @@ static void add_rest(struct importing *m, const struct api_snapshot *s)
     for (uint32_t i = 0; i < s->n_host_attributes; i++)
         add_op(m, (struct api_op){ .save_host_attributes = &(struct api_save_host_attributes){
                                        .host_attributes = &s->host_attributes[i] } });
-    for (uint32_t i = 0; i < s->n_cron_jobs; i++)
-        add_op(m, (struct api_op){ .save_cron_job = &(struct api_save_cron_job){ s->cron_jobs[i].job_configuration } });
+    for (uint32_t i = 0; i < s->n_cron_jobs; i++) {
+        struct api_save_cron_job save = store_cron_job_op(&s->cron_jobs[i]);
+        add_op(m, (struct api_op){ .save_cron_job = &save });
+    }
     for (uint32_t i = 0; i < s->n_quota_configurations; i++) {
         struct api_quota_configuration *q = &s->quota_configurations[i];
         add_op(m, (struct api_op){ .save_quota = &(struct api_save_quota){ q->role, q->quota } });

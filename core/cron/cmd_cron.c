@@ -17,8 +17,11 @@ static bool schedule_ok(struct command *c, const struct api_job_configuration *j
     struct schedule schedule;
     struct str text = job->cron_schedule;
     if (!text.n) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job has an empty cron schedule.");
-    if (schedule_parse(text, &schedule) != 0)
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid cron schedule: %.*s", STR_ARG(text));
+    if (schedule_parse(text, &schedule) != 0) {
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid cron schedule: %.*s", STR_ARG(text));
+        command_note(c, schedule_problem(text));
+        return false;
+    }
     if (!schedule_has_days(&schedule))
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The cron schedule will never fire: %.*s",
                             STR_ARG(text));
@@ -31,6 +34,7 @@ static struct api_job_configuration *accept_cron_job(struct command *c, const st
 {
     if (!command_key_ok(c, sent ? sent->key : NULL)) return NULL;
     struct api_job_configuration *job = job_accept(c, sent, "");
+    if (job) job->cron_schedule = schedule_portable(job->cron_schedule, c->a);
     if (!job || job->cron_schedule.p) return job;
     struct str text = job_key_text(job->key, c->a);
     command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %.*s has no cron schedule", STR_ARG(text));
@@ -51,7 +55,8 @@ static void save(struct sched *s, struct api_job_configuration *job)
 {
     if (store_cron_job(s->store, job->key))
         step_record(&s->step, &(struct api_op){ .remove_job = &(struct api_remove_job){ .job_key = job->key } });
-    step_record(&s->step, &(struct api_op){ .save_cron_job = &(struct api_save_cron_job){ .job_config = job } });
+    struct api_save_cron_job op = { .job_config = job, .has_saved_ms = true, .saved_ms = s->wall_ms };
+    step_record(&s->step, &(struct api_op){ .save_cron_job = &op });
     cron_job_put(s, job->key);
 }
 

@@ -159,11 +159,12 @@ void cron_each_schedule(const struct sched *s, void (*fn)(struct str job, const 
 /* ---------------- a new leader ---------------- */
 
 /* Until when an earlier leader has taken care of the job. An event of its own tasks proves that. Another task's event
- * does so only for the time until shortly before. */
+ * does so only for the time until shortly before. A schedule does not apply to the time before it was saved. */
 static int64_t handled_until(const struct sched *s, const struct job *job)
 {
     int64_t own = job->n_tasks ? task_last_event_ms(store_job_latest_task(job)) : 0;
     int64_t others = s->cron->newest_event_ms - STARTING_MS, until = own > others ? own : others;
+    if (job->cron_saved_ms > until) until = job->cron_saved_ms;
     return until > s->wall_ms + CLOCK_DIFFERENCE_MS ? s->wall_ms : until;
 }
 

@@ -22,8 +22,14 @@ static int save_cron_job(struct store *s, const struct api_save_cron_job *op)
     job_set_cron(j, NULL);
     int err = record_put(s, &s->cron_jobs, j->pub.text, &api_job_configuration_desc, c);
     job_set_cron(j, record_get(&s->cron_jobs, j->pub.text));
+    if (!err) j->pub.cron_saved_ms = op->saved_ms;
     store_drop_job_if_empty(s, j);
     return err;
+}
+
+struct api_save_cron_job store_cron_job_op(const struct api_stored_cron_job *stored)
+{
+    return (struct api_save_cron_job){ stored->job_configuration, stored->has_saved_ms, stored->saved_ms };
 }
 
 static void remove_cron_job(struct store *s, const struct api_job_key *key)
@@ -252,8 +258,10 @@ int store_apply_snapshot(struct store *s, const struct api_snapshot *snap)
         err = save_host_attributes(s, &snap->host_attributes[i]);
     if (!err) err = save_tasks(s, &(struct api_save_tasks){ .n_tasks = snap->n_tasks, .tasks = snap->tasks });
     if (!err) store_sort_jobs(s);
-    for (uint32_t i = 0; i < snap->n_cron_jobs && !err; i++)
-        err = save_cron_job(s, &(struct api_save_cron_job){ .job_config = snap->cron_jobs[i].job_configuration });
+    for (uint32_t i = 0; i < snap->n_cron_jobs && !err; i++) {
+        struct api_save_cron_job op = store_cron_job_op(&snap->cron_jobs[i]);
+        err = save_cron_job(s, &op);
+    }
     if (!err && snap->scheduler_metadata && snap->scheduler_metadata->framework_id.p)
         err = save_framework_id(s, &(struct api_save_framework_id){ .id = snap->scheduler_metadata->framework_id });
     for (uint32_t i = 0; i < snap->n_quota_configurations && !err; i++)
@@ -284,8 +292,11 @@ static void snapshot_cron(const struct store *s, struct api_snapshot *out, struc
     out->n_cron_jobs = map_count(&s->cron_jobs);
     out->cron_jobs = ARENA_ARRAY(a, struct api_stored_cron_job, out->n_cron_jobs);
     uint32_t i = 0;
-    for (struct record *r = record_of(s->cron_jobs.first); r; r = record_of(r->by_key.next))
-        out->cron_jobs[i++].job_configuration = r->obj;
+    for (struct record *r = record_of(s->cron_jobs.first); r; r = record_of(r->by_key.next)) {
+        struct api_job_configuration *cron = r->obj;
+        int64_t saved_ms = store_job(s, cron->key)->cron_saved_ms;
+        out->cron_jobs[i++] = (struct api_stored_cron_job){ cron, saved_ms != 0, saved_ms };
+    }
 }
 
 static void snapshot_quotas(const struct store *s, struct api_snapshot *out, struct arena *a)

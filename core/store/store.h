@@ -180,6 +180,7 @@ struct job {
     uint32_t n_leaving;                                 /* tasks for which task_is_leaving() holds */
     struct usage used[QUOTA_CLASSES];                   /* by tasks that have not ended */
     const struct api_job_configuration *cron;           /* the template; NULL: not a cron job */
+    int64_t cron_saved_ms;                              /* when the template was saved; 0: unknown */
     const struct api_job_update_details *active_update; /* NULL: none */
     uint32_t n_ended_updates;
 };
@@ -218,6 +219,8 @@ const struct role *store_role(const struct store *s, struct str name);
 void store_each_role(const struct store *s, bool (*fn)(const struct role *r, void *arg), void *arg);
 
 const struct api_job_configuration *store_cron_job(const struct store *s, const struct api_job_key *key);
+/* The operation that restores a template from a snapshot. */
+struct api_save_cron_job store_cron_job_op(const struct api_stored_cron_job *stored);
 void store_each_cron_job(const struct store *s, bool (*fn)(const struct api_job_configuration *j, void *arg),
                          void *arg);
 const struct api_resource_aggregate *store_quota(const struct store *s, struct str role);

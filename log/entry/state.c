@@ -36,8 +36,7 @@ static int apply_task(struct store *s, void *obj)
 
 static int apply_cron_job(struct store *s, void *obj)
 {
-    const struct api_stored_cron_job *job = obj;
-    struct api_save_cron_job save = { .job_config = job->job_configuration };
+    struct api_save_cron_job save = store_cron_job_op(obj);
     return store_apply(s, &(struct api_op){ .save_cron_job = &save });
 }
 

@@ -12,6 +12,8 @@ struct SaveFrameworkId {
 
 struct SaveCronJob {
   2: api.JobConfiguration jobConfig
+  /** When the template was saved; catch-up starts there. Not in Aurora, which skips it. */
+  20: optional i64 savedMs
 }
 
 /** Of a cron job. */
@@ -131,6 +133,8 @@ struct Transaction {
 
 struct StoredCronJob {
   3: api.JobConfiguration jobConfiguration
+  /** When the template was saved; catch-up starts there. Not in Aurora, which skips it. */
+  20: optional i64 savedMs
 }
 
 struct SchedulerMetadata {

@@ -7,6 +7,7 @@
 #include "core/sched/task_fsm.h"
 #include "core/thrift/thrift.h"
 #include "log/stream.h"
+#include "test/sim/lib/crons.h"
 #include "test/sim/lib/simlog.h"
 #include "zk/election.h"
 
@@ -14,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define EPOCH_MS INT64_C(1600000000000)
 /* admin/server/app.c */
 #define REGISTER_RETRY_MS 1000
 #define WATCH_MAX_US 6000000
@@ -504,6 +504,7 @@ static void configure(struct process *p)
     c->history_min_retention_threshold = 600000;
     c->job_update_history_pruning_interval = 20000;
     c->job_update_history_per_job_threshold = 1;
+    c->cron_zone = &crons_zone;
     c->cron_catch_up = p->host->s->cron_catch_up_ms;
     c->mass_failure_max_tasks = p->host->s->mass_failure_max_tasks;
     c->mass_failure_tasks_per_min = 30;

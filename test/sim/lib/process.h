@@ -12,6 +12,9 @@
 
 struct process;
 
+/* The wall clock at the start of a run: 12:26:40 UTC. */
+#define EPOCH_MS INT64_C(1600000000000)
+
 struct host {
     struct sched_cluster *s;
     unsigned id;

@@ -261,7 +261,7 @@ static void cron_templates_show_in_summaries(void **state)
     struct api_job_configuration job = {
         .key = &key, .task_config = &task, .has_instance_count = true, .instance_count = 9
     };
-    struct api_save_cron_job save = { &job };
+    struct api_save_cron_job save = { .job_config = &job };
     assert_int_equal(sched_apply(r.s, &(struct api_op){ .save_cron_job = &save }), 0);
     assert_int_equal(store_apply(r.mirror, &(struct api_op){ .save_cron_job = &save }), 0);
     rig_lead(&r);

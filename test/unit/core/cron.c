@@ -65,7 +65,10 @@ static void the_answers_are_auroras(void **state)
     } v[] = {
         { TEMPLATE("c", ",\"instanceCount\":1"), "INVALID_REQUEST: Job role/prod/c has no cron schedule", NULL },
         { TEMPLATE("c", WITH("", "1")), "INVALID_REQUEST: Job has an empty cron schedule.", NULL },
-        { TEMPLATE("c", WITH("x", "1")), "INVALID_REQUEST: Invalid cron schedule: x", NULL },
+        { TEMPLATE("c", WITH("0 24 * * *", "1")),
+          "INVALID_REQUEST: Invalid cron schedule: 0 24 * * *; The hour must be 0 to 23, as a value, a list, an "
+          "ascending range or *, optionally with a /step.",
+          NULL },
         { TEMPLATE("c", WITH("0 0 31 2 *", "1")), "INVALID_REQUEST: The cron schedule will never fire: 0 0 31 2 *",
           NULL },
         { TEMPLATE("c", WITH("* * * * *", "0")), "INVALID_REQUEST: Instance count must be positive.", NULL },
@@ -339,6 +342,30 @@ static void take_over(const struct takeover *t)
     rig_release(&r);
 }
 
+/* The rig begins at 12:26:40. The schedule is saved after its time, as a new job or as an edit. */
+static void catch_up_starts_when_the_schedule_was_saved(void **state)
+{
+    (void)state;
+    for (int is_edit = 0; is_edit < 2; is_edit++) {
+        struct rig r;
+        struct sched_config c;
+        rig_defaults(&c);
+        c.cron_catch_up = HOUR;
+        rig_init(&r, &c);
+        if (is_edit) assert_string_equal(SCHEDULE(&r, "c", WITH("0 8 * * *", "1")), "OK");
+        rig_run(&r, 10 * MINUTE);
+        assert_string_equal(SCHEDULE(&r, "c", WITH("30,40 12 * * *", "1")), "OK");
+
+        for (uint32_t runs = 0; runs < 2; runs++) {
+            rig_fail_over(&r, runs * 10 * MINUTE);
+            rig_lead(&r);
+            rig_run(&r, SECOND);
+            assert_int_equal(stored(&r), runs);
+        }
+        rig_release(&r);
+    }
+}
+
 static void no_time_is_used_twice(void **state)
 {
     (void)state;
@@ -518,6 +545,7 @@ int main(void)
         RIG_TEST(many_jobs_at_once),
         RIG_TEST(a_step_begins_so_many_runs),
         cmocka_unit_test(no_time_is_used_twice),
+        cmocka_unit_test(catch_up_starts_when_the_schedule_was_saved),
         cmocka_unit_test(a_clock_set_right_repeats_no_run),
         RIG_TEST(a_replaced_task_hides_no_run),
         cmocka_unit_test(the_next_leader_goes_on_with_a_run),

@@ -38,27 +38,23 @@ static const char *const bad[] = {
     "",
     " ",
     "x",
-    "@daily",
+    "@reboot",
+    "* * * * 8",
+    "* * * * FRI-MON",
+    "0 0 */2 * 1",
+    "0 0 * * mondays",
     "* * * *",
     "* * * * * *",
-    " * * * * *",
-    "* * * * * ",
     "* * **",
-    "* * * * *\n",
     "60 * * * *",
     "* 24 * * *",
     "* * 0 * *",
     "* * 32 * *",
     "* * * 0 *",
     "* * * 13 *",
-    "* * * * 7",
-    "* * * * MON-SUN",
-    "* * 1 * 1",
     "5-1 * * * *",
     "*/0 * * * *",
     "0-59/0 * * * *",
-    "0-59/59 * * * *",
-    "1/1 * * * *",
     "1/2/3 * * * *",
     "1-2-3 * * * *",
     "-1 * * * *",
@@ -88,6 +84,37 @@ static void the_grammar(void **state)
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
         if (schedule_parse(str_c(bad[i]), &s) != ERR_INVALID) fail_msg("accepted: %s", bad[i]);
     assert_int_equal(schedule_parse((struct str){ "1\0 * * * *", 10 }, &s), ERR_INVALID);
+}
+
+static void crontab_spellings_are_stored_as_auroras(void **state)
+{
+    (void)state;
+    static const char *const v[][2] = {
+        { "@daily", "0 0 * * *" },
+        { " @Hourly\n", "0 * * * *" },
+        { "@weekly", "0 0 * * 0" },
+        { "@annually", "0 0 1 1 *" },
+        { " 0 3 * * * ", "0 3 * * *" },
+        { "*/5 3 * * 7", "*/5 3 * * 0" },
+        { "0 3 * * SAT-SUN", "0 3 * * 0,6" },
+        { "0 3 1 * MON-SUN", "0 3 1 * *" },
+        { "0 3 * * 1-7/2", "0 3 * * 0-1,3,5" },
+        { "0 3 * June monday-FRI", "0 3 * 6 1-5" },
+        { "5/20 0-12/12 * * *", "5,25,45 0,12 * * *" },
+        { "30 4 1,15 * 5", "30 4 1,15 * *,,5" },
+    };
+    struct arena a = { 0 };
+    for (size_t i = 0; i < sizeof(v) / sizeof(v[0]); i++) {
+        struct schedule typed, stored;
+        assert_string_equal(schedule_portable(str_c(v[i][0]), &a).p, v[i][1]);
+        assert_string_equal(schedule_portable(str_c(v[i][1]), &a).p, v[i][1]);
+        assert_int_equal(schedule_parse(str_c(v[i][0]), &typed), 0);
+        assert_int_equal(schedule_parse(str_c(v[i][1]), &stored), 0);
+        assert_memory_equal(&typed, &stored, offsetof(struct schedule, is_frequent) + 1);
+    }
+    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
+        assert_string_equal(schedule_portable(str_c(good[i][0]), &a).p, good[i][0]);
+    arena_release(&a);
 }
 
 static void some_schedules_never_come(void **state)
@@ -130,7 +157,12 @@ static struct str zone_file(const char *name, struct arena *a)
     return read_file(path, a);
 }
 
-/* The next times after each other, as Quartz gives them. */
+static bool is_near_change(const struct zone *z, int64_t ms)
+{
+    return zone_find(z, ms / 1000 - 3600) != zone_find(z, ms / 1000 + 3600);
+}
+
+/* The next times after each other, as Quartz gives them. Within an hour of a change of the clock, crontab's rules apply instead: see daylight_saving_time(). */
 static void check_line(char *line, const struct zone *z)
 {
     char *end, *schedule = strtok(line, "|"), *after = strtok(NULL, "|"), *times = strtok(NULL, "|");
@@ -139,9 +171,9 @@ static void check_line(char *line, const struct zone *z)
     int64_t at = strtoll(after, NULL, 10) * 1000;
     for (; *times && *times != '\n'; times = end) {
         int64_t want = strtoll(times, &end, 10) * 1000, next = schedule_next(&s, z, at);
-        if (next != want)
+        if (next != want && !is_near_change(z, next < want ? next : want))
             fail_msg("%s after %lld: %lld, not %lld", schedule, (long long)at, (long long)next, (long long)want);
-        at = next;
+        at = want;
     }
 }
 
@@ -164,6 +196,43 @@ static void the_next_times_are_those_of_quartz(void **state)
     }
     (void)fclose(f);
     assert_true(lines > 300);
+    arena_release(&a);
+}
+
+static void daylight_saving_time(void **state)
+{
+    (void)state;
+    /* Berlin in 2026: on 29 March 02:00 becomes 03:00, and on 25 October 03:00 becomes 02:00. */
+    enum { SPRING = 1774746000, AUTUMN = 1792890000, DAY = 1440 };
+    static const struct {
+        const char *schedule;
+        int64_t change, runs[4]; /* in minutes after the change; the search starts at -61 */
+    } v[] = {
+        { "*/30 * * * *", AUTUMN, { -60, -30, 0, 30 } },
+        { "@hourly", AUTUMN, { -60, 0, 60, 120 } },
+        { "15 0-23 * * *", AUTUMN, { -45, 15, 75, 135 } },
+        { "*/30 2 * * *", AUTUMN, { -60, -30, 0, 30 } },
+        { "30 2 * * *", AUTUMN, { -30, DAY + 30, 2 * DAY + 30, 3 * DAY + 30 } },
+        { "0 2,3 * * *", AUTUMN, { -60, 60, DAY, DAY + 60 } },
+        { "15 * * * *", SPRING, { -45, 15, 75, 135 } },
+        { "30 2 * * *", SPRING, { 0, DAY - 30, 2 * DAY - 30, 3 * DAY - 30 } },
+        { "0,30 2,3 * * *", SPRING, { 0, 30, DAY - 60, DAY - 30 } },
+        { "30 2 * * MON-SAT", SPRING, { DAY - 30, 2 * DAY - 30, 3 * DAY - 30, 4 * DAY - 30 } },
+        { "0 3 1 * MON", SPRING, { DAY, 3 * DAY, 8 * DAY, 15 * DAY } },
+    };
+    struct arena a = { 0 };
+    struct zone z;
+    assert_int_equal(zone_read(zone_file("Europe/Berlin", &a), &z, &a), 0);
+    for (size_t i = 0; i < sizeof(v) / sizeof(v[0]); i++) {
+        struct schedule s;
+        assert_int_equal(schedule_parse(str_c(v[i].schedule), &s), 0);
+        /* From every minute on the way, as a new leader would ask. */
+        for (int64_t at = -61, k = 0; at < v[i].runs[3]; at++) {
+            k += at == v[i].runs[k];
+            int64_t next = (schedule_next(&s, &z, (v[i].change + at * 60) * 1000) / 1000 - v[i].change) / 60;
+            if (next != v[i].runs[k]) fail_msg("%s after minute %d: %d", v[i].schedule, (int)at, (int)next);
+        }
+    }
     arena_release(&a);
 }
 
@@ -263,6 +332,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_grammar),
+        cmocka_unit_test(crontab_spellings_are_stored_as_auroras),
+        cmocka_unit_test(daylight_saving_time),
         cmocka_unit_test(some_schedules_never_come),
         cmocka_unit_test(the_next_times_are_those_of_quartz),
         cmocka_unit_test(a_time_on_the_minute_is_not_after_itself),
