@@ -65,6 +65,14 @@ void log_append(struct log *l, struct log_req *r, const void *bytes, size_t n);
 /* Removes the positions below `to`, which must not be above the last position written. As log_append(). */
 void log_truncate(struct log *l, struct log_req *r, uint64_t to);
 
+/* A quorum has just confirmed this writer, so a write that is under way waits for slow disks, which another writer would
+ * meet too. Its timeout begins again, a few times at most. */
+void log_extend_write(struct log *l);
+/* The ballot (proposal number) of this process's latest election. */
+uint64_t log_ballot(const struct log *l);
+/* The highest ballot that this replica has promised to a writer. */
+uint64_t log_promised(const struct log *l);
+
 /* ---- reading ---- */
 
 /* Reads the positions [from, to], about a megabyte at a time, and calls on_entry for each entry in order; positions
@@ -84,6 +92,9 @@ uint64_t log_heard(const struct log *l);
  * storage may have failed. */
 void log_follow(struct log *l, void (*on_learned)(void *arg), void *arg);
 void log_unfollow(struct log *l);
+/* The writer is alive, and has finished all positions below `decided`. These may be fetched without waiting; the next
+ * one is left alone. */
+void log_hear_writer(struct log *l, uint64_t decided);
 
 /* ---- failures ---- */
 

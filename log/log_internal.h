@@ -78,10 +78,11 @@ struct log_reader {
     uint64_t from, to;
     int (*on_entry)(uint64_t position, const void *bytes, size_t n, void *arg);
     void *arg;
-    uint64_t started_ns; /* the request */
-    unsigned steps_left; /* READING: of the slice's time-out */
-    int result;          /* FINISHED */
-    uv_timer_t timer;    /* READING, FINISHED */
+    uint64_t started_ns;   /* the request */
+    unsigned queued_steps; /* READING: that have passed while the disk was committing */
+    unsigned steps_left;   /* READING: of the slice's time-out */
+    int result;            /* FINISHED */
+    uv_timer_t timer;      /* READING, FINISHED */
     struct log_timing timing;
     struct stat *skipped;
 };

@@ -39,6 +39,11 @@ void log_unfollow(struct log *l)
     if (!l->closing) log_run(l);
 }
 
+void log_hear_writer(struct log *l, uint64_t decided)
+{
+    catchup_hear_writer(&l->learner.catchup, decided, uv_now(l->c.loop));
+}
+
 void log_learner_tell(struct log *l)
 {
     struct log_learner *n = &l->learner;

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-enum { READ_STEPS = 10 };
+enum { READ_STEPS = 10, QUEUED_STEPS = 2 * READ_STEPS };
 
 static void finish(struct log *l, int err)
 {
@@ -37,6 +37,8 @@ static void on_slice(int err, const struct local_records *r, void *arg);
 static void on_step(uv_timer_t *t)
 {
     struct log *l = t->data;
+    /* Slow syncs are no failure of the read, unless the disk seems to hang. */
+    if (local_read_is_queued(l->local) && l->reader.queued_steps++ < QUEUED_STEPS) return;
     if (--l->reader.steps_left == 0) finish(l, ERR_TIMEOUT);
 }
 
@@ -46,6 +48,7 @@ static void start_timeout(struct log *l)
 {
     uint64_t step = (l->c.read_timeout_ms + READ_STEPS - 1) / READ_STEPS;
     l->reader.steps_left = READ_STEPS;
+    l->reader.queued_steps = 0;
     if (step) uv_timer_start(&l->reader.timer, on_step, step, step);
 }
 

@@ -5,6 +5,9 @@
 
 /* Filling a position is tried again after this time. */
 #define FILL_TIMEOUT_MS 10000
+/* How many write timeouts an extended write may take. If only the own disk is slow, a failover helps. */
+#define SLOW_QUORUM_TIMEOUTS 5
+#define SLOW_OWN_DISK_TIMEOUTS 2
 
 /* ---- results ---- */
 
@@ -153,6 +156,27 @@ void log_append(struct log *l, struct log_req *r, const void *bytes, size_t n)
 void log_truncate(struct log *l, struct log_req *r, uint64_t to)
 {
     write_action(l, r, &l->writer.truncate, &(struct action){ .type = ACTION_TRUNCATE, .to = to });
+}
+
+void log_extend_write(struct log *l)
+{
+    struct coordinator *c = &l->writer.coordinator;
+    if (c->state != COORDINATOR_WRITE && c->state != COORDINATOR_WRITE_LEARN) return;
+
+    uint64_t timeouts = c->state == COORDINATOR_WRITE ? SLOW_QUORUM_TIMEOUTS : SLOW_OWN_DISK_TIMEOUTS;
+    uint64_t latest_ms = l->writer.started_ns / 1000000 + timeouts * l->c.write_timeout_ms;
+    uint64_t deadline_ms = lesser(uv_now(l->c.loop) + l->c.write_timeout_ms, latest_ms);
+    if (deadline_ms > c->deadline_ms) c->deadline_ms = deadline_ms;
+}
+
+uint64_t log_ballot(const struct log *l)
+{
+    return l->writer.coordinator.proposal;
+}
+
+uint64_t log_promised(const struct log *l)
+{
+    return l->replica.promised;
 }
 
 /* ---- beginning and end ---- */

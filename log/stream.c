@@ -80,6 +80,7 @@ struct call {
 
 struct stream {
     struct stream_config c;
+    bool cut_off;
     struct pending *head, *tail;
     size_t queued;
     uint64_t index, durable;
@@ -830,7 +831,14 @@ uint64_t stream_lag(const struct stream *s)
 {
     uint64_t begin = log_begin(s->c.log), heard = log_heard(s->c.log);
     uint64_t first = s->applied > begin ? s->applied : begin;
-    return s->ready || heard < first ? 0 : heard - first;
+    if (s->ready) return 0;
+    return heard > first ? heard - first : s->cut_off;
+}
+
+void stream_set_cut_off(struct stream *s, bool cut_off)
+{
+    s->cut_off = cut_off;
+    count_lag(s);
 }
 
 /* ---- taking over ---- */

@@ -51,6 +51,8 @@ void stream_follow(struct stream *s);
 /* The number of log positions that this process has heard of but not applied yet; 0 once it is ready. A follower that
  * missed the newest position fetches it some seconds later. Also available as the stat log_follower_lag_positions. */
 uint64_t stream_lag(const struct stream *s);
+/* While set, this follower would not hear of new entries, so its lag is unknown and is reported as at least 1. */
+void stream_set_cut_off(struct stream *s, bool cut_off);
 /* Makes this process the writer by an election, replays what has not been applied yet, then calls on_ready. */
 void stream_start(struct stream *s);
 /* The index of ops that the stream has refused. It never becomes durable. */

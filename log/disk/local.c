@@ -56,6 +56,7 @@ struct local {
     struct needed needed; /* JOB_RECORDS */
     struct {
         bool wanted;
+        bool covered; /* a commit that began after the request stores all that it needs */
         uint64_t from, to;
         void (*cb)(int err, const struct local_records *r, void *arg);
         void *arg;
@@ -352,6 +353,7 @@ static void start_commit(struct local *l)
     l->running.end = l->c.replica->end;
     l->batch = (struct batch){ 0 };
     l->urgent = false;
+    l->range.covered = true;
     uv_timer_stop(&l->lazy);
     start(l, JOB_COMMIT);
 }
@@ -481,14 +483,13 @@ void local_pump(struct local *l)
     if (l->job != JOB_NONE || uv_is_closing((uv_handle_t *)&l->lazy)) return;
     if (l->failed) {
         drop_range(l, ERR_IO);
+    } else if (l->range.wanted && l->range.covered && !l->closing) {
+        start(l, JOB_RANGE); /* before the next commit: on a slow disk there is always one */
     } else {
         if (step_queue(l)) return;
         commit_or_wait(l);
         if (l->job != JOB_NONE) return;
-        if (l->range.wanted && !dirty(&l->batch) && !l->closing) {
-            start(l, JOB_RANGE);
-            return;
-        }
+        if (l->range.wanted && l->range.covered && !l->closing) start(l, JOB_RANGE);
     }
     if (l->closing && (l->failed || !dirty(&l->batch))) finish_close(l);
 }
@@ -499,10 +500,16 @@ void local_read(struct local *l, uint64_t from, uint64_t to,
     assert(!l->range.wanted);
     assert(from <= to);
     l->range.wanted = true;
+    l->range.covered = !dirty(&l->batch);
     l->range.from = from;
     l->range.to = to;
     l->range.cb = cb;
     l->range.arg = arg;
+}
+
+bool local_read_is_queued(const struct local *l)
+{
+    return l->range.wanted && l->job == JOB_COMMIT;
 }
 
 bool local_is_reading(const struct local *l)

@@ -72,6 +72,8 @@ void local_read(struct local *l, uint64_t from, uint64_t to,
                 void (*cb)(int err, const struct local_records *r, void *arg), void *arg);
 /* Whether a read is under way. */
 bool local_is_reading(const struct local *l);
+/* A read waits for a commit. It waits for two at most. */
+bool local_read_is_queued(const struct local *l);
 
 /* Stores what was stepped, drops queued requests, then calls cb. A read that has not begun ends with ERR_CLOSED.
  * complete: see struct storage_metadata. */

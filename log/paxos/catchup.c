@@ -64,10 +64,17 @@ static void hear_of(struct catchup *c, uint64_t end, uint64_t now_ms)
     c->end_ms = now_ms;
 }
 
+void catchup_hear_writer(struct catchup *c, uint64_t decided, uint64_t now_ms)
+{
+    if (decided) hear_of(c, decided - 1, now_ms);
+    c->decided = decided;
+    c->end_ms = now_ms;
+}
+
 /* The last position that may be fetched. */
 static uint64_t last_decided(const struct catchup *c, uint64_t now_ms)
 {
-    bool being_written = c->survey.end == c->end && now_ms < c->end_ms + c->write_ms;
+    bool being_written = c->survey.end == c->end && c->end >= c->decided && now_ms < c->end_ms + c->write_ms;
     return being_written ? c->survey.end - 1 : c->survey.end;
 }
 

@@ -28,10 +28,11 @@ struct catchup {
     enum catchup_state state;
     struct survey survey;
     struct filler filler;
-    uint64_t due_ms; /* when to ask the peers next, or to stop waiting for answers */
-    uint64_t gap;    /* the gap for which due_ms was moved forward; UINT64_MAX: none */
-    uint64_t end;    /* the highest position that any replica has reported */
-    uint64_t end_ms; /* when it was reported first */
+    uint64_t due_ms;  /* when to ask the peers next, or to stop waiting for answers */
+    uint64_t gap;     /* the gap for which due_ms was moved forward; UINT64_MAX: none */
+    uint64_t end;     /* the highest position that any replica has reported */
+    uint64_t end_ms;  /* when it was reported first, or its writer was last known to be alive */
+    uint64_t decided; /* the writer has finished all positions below this one */
 };
 
 /* write_ms: no writer waits longer for a write. local must outlive it. */
@@ -46,6 +47,8 @@ void catchup_stop(struct catchup *c);
 void catchup_answer(struct catchup *c, uint64_t request, unsigned member, const struct message *m, uint64_t now_ms,
                     struct coordinator_output *out);
 void catchup_advance(struct catchup *c, uint64_t now_ms, struct coordinator_output *out);
+/* See log_hear_writer(). */
+void catchup_hear_writer(struct catchup *c, uint64_t decided, uint64_t now_ms);
 /* See coordinator_deadline(). */
 uint64_t catchup_deadline(const struct catchup *c);
 /* How many positions the own replica lags behind the highest one reported. */
