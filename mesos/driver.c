@@ -21,6 +21,8 @@ enum {
     AUTHENTICATION_TIMEOUT_MIN_MS = 5000,
     AUTHENTICATION_TIMEOUT_MAX_MS = 60000,
     ANSWER_TIMEOUT_MS = 60000,
+    ANSWER_STEPS = 3,       /* the timeout passes in steps, so that a pause of this process uses up only one */
+    HELD_MS = 10,           /* until may_call() is asked again */
     SILENCE_SUBSCRIBES = 3, /* unanswered: worth a warning. A master that has just been elected ignores the first. */
 };
 
@@ -52,6 +54,11 @@ static void enter(struct driver *d, enum registration_move move)
     driver_emit(d, &ev);
 }
 
+static bool may_call(const struct driver *d)
+{
+    return !d->c.may_call || d->c.may_call(d->c.arg);
+}
+
 void driver_set_deadline(struct driver *d, int64_t delay_ms)
 {
     uv_timer_start(&d->timer, on_deadline, (uint64_t)delay_ms, 0);
@@ -60,12 +67,35 @@ void driver_set_deadline(struct driver *d, int64_t delay_ms)
 void driver_expect_answer(struct driver *d)
 {
     assert(d->state == REG_CONNECTED);
-    if (!uv_is_active((uv_handle_t *)&d->timer)) driver_set_deadline(d, d->c.timing.answer_timeout);
+    if (d->silent_steps) return;
+    d->silent_steps = 1;
+    driver_set_deadline(d, d->c.timing.answer_timeout / ANSWER_STEPS);
 }
 
 void driver_heard_master(struct driver *d)
 {
-    if (d->state == REG_CONNECTED) uv_timer_stop(&d->timer);
+    if (d->state != REG_CONNECTED) return;
+    d->silent_steps = 0;
+    if (d->c.timing.probe_interval)
+        driver_set_deadline(d, d->c.timing.probe_interval);
+    else
+        uv_timer_stop(&d->timer);
+}
+
+/* Probes a silent master, and registers again over a new connection if it stays silent. */
+static void on_master_silent(struct driver *d)
+{
+    if (!may_call(d)) {
+        driver_set_deadline(d, HELD_MS);
+        return;
+    }
+    if (d->silent_steps++ == ANSWER_STEPS) {
+        lp_relink(d->self, &d->master);
+        driver_broken(d, "the master does not answer");
+        return;
+    }
+    driver_set_deadline(d, d->c.timing.answer_timeout / ANSWER_STEPS);
+    if (d->c.timing.probe_interval) driver_send_probe(d);
 }
 
 static void authenticate(struct driver *d)
@@ -80,6 +110,11 @@ static void subscribe(struct driver *d)
 {
     enter(d, MOVE_SUBSCRIBE);
     if (d->state != REG_SUBSCRIBING) return;
+    if (!may_call(d)) {
+        d->unanswered = 0;
+        driver_set_deadline(d, HELD_MS);
+        return;
+    }
     lp_link(d->self, &d->master);
     driver_send_subscribe(d);
     driver_set_deadline(d, backoff_next(&d->subscribe_backoff, &d->rng));
@@ -119,7 +154,7 @@ static void on_deadline(uv_timer_t *t)
         subscribe(d);
         break;
     case REG_CONNECTED:
-        driver_broken(d, "the master does not answer");
+        on_master_silent(d);
         break;
     default:
         assert(0);
@@ -140,6 +175,7 @@ void driver_registered(struct driver *d, struct str framework_id, bool first)
         d->framework_id = (struct str){ xstrndup(framework_id.p, framework_id.n), framework_id.n };
     }
     enter(d, MOVE_REGISTERED);
+    driver_heard_master(d);
     d->take_over = false;
     backoff_reset(&d->subscribe_backoff);
     backoff_reset(&d->retry_backoff);

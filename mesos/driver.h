@@ -34,6 +34,9 @@ struct driver_timing {
     /* 1 min: if the master is silent for this long after a question about tasks, the driver registers again. The master
      * may have removed the framework. If it only waits for its agents to return, this does no harm. */
     int64_t answer_timeout;
+    /* Never: a master that has been silent for this long is asked about a task that does not exist. Mesos does not tell
+     * a framework that it was torn down, and a rebooted machine closes no connection. */
+    int64_t probe_interval;
 };
 
 struct driver_config {
@@ -48,6 +51,9 @@ struct driver_config {
     uint64_t seed;                /* also of the process id, so it must differ from run to run */
     int64_t (*now_ms)(void *arg); /* wall clock */
     struct stats *stats;
+    /* While this returns false, the driver neither probes nor subscribes, which would take the framework from a newer
+     * leader. May be NULL. */
+    bool (*may_call)(void *arg);
     /* Gets every event from EV_REGISTERED to EV_EXECUTOR_LOST. Its memory is valid during the call. EV_REGISTERED comes
      * once per registration, EV_DISCONNECTED once per loss. */
     void (*on_event)(const struct sched_event *ev, void *arg);

@@ -325,6 +325,12 @@ static bool admitted(const struct driver *d, const struct handler *h, const stru
     return driver_is_master(d, from);
 }
 
+static bool is_probe_response(const struct handler *h, const void *message)
+{
+    const Mesos__Internal__StatusUpdateMessage *m = message;
+    return h->event == EVENT_UPDATE && strcmp(m->update->status->task_id->value, DRIVER_PROBE_ID) == 0;
+}
+
 void driver_on_message(struct lp_process *p, const struct upid *from, struct str name, const void *body, size_t n,
                        void *arg)
 {
@@ -350,7 +356,9 @@ void driver_on_message(struct lp_process *p, const struct upid *from, struct str
     }
     struct arena a = { 0 };
     const void *m = proto_unpack(h->d, body, n, &a);
-    if (m) {
+    if (m && is_probe_response(h, m)) {
+        logline(LOG_DEBUG, "mesos-probed", "master=%s", upid_text(from, pid));
+    } else if (m) {
         stat_add(d->stats.events[h->event], 1);
         h->handle(d, m, &a);
     } else {

@@ -17,6 +17,9 @@
 
 #include "mesos/scheduler.pb-c.h"
 
+/* The task and the agent of a probe. Without an agent id, a master that waits for its agents would not respond. */
+#define DRIVER_PROBE_ID "aurora-probe"
+
 enum auth_step { AUTH_NONE, AUTH_ASKED, AUTH_STARTED, AUTH_ANSWERED };
 
 /* Kinds of incoming messages. The names are those of Mesos's v1 API, as in the counters
@@ -70,6 +73,7 @@ struct driver {
     char failure[128];       /* why the last attempt failed; "" once connected */
     bool same_failure;       /* as that of the attempt before, so it is logged at LOG_DEBUG */
     unsigned unanswered;     /* SUBSCRIBEs since the state was entered */
+    unsigned silent_steps;   /* REG_CONNECTED: parts of answer_timeout that have begun; 0: no response is expected */
     struct backoff subscribe_backoff, retry_backoff;
 
     struct {
@@ -131,6 +135,7 @@ void driver_on_message(struct lp_process *p, const struct upid *from, struct str
 
 void driver_send_call(struct driver *d, Mesos__Scheduler__Call *call);
 void driver_send_subscribe(struct driver *d);
+void driver_send_probe(struct driver *d);
 /* Returns an offer that exceeds LIMIT_DRIVER_OFFERS. */
 void driver_decline_surplus(struct driver *d, struct str offer_id);
 void driver_accept_inverse_offers(struct driver *d, const struct str *ids, uint32_t n);

@@ -340,6 +340,12 @@ static void reconcile(struct driver *d, const struct effect *e)
     arena_release(&a);
 }
 
+void driver_send_probe(struct driver *d)
+{
+    struct task_on_agent task = { .task_id = STR(DRIVER_PROBE_ID), .agent_id = STR(DRIVER_PROBE_ID) };
+    reconcile(d, &(struct effect){ .type = EFFECT_RECONCILE, .reconcile = { .tasks = &task, .n = 1 } });
+}
+
 static void acknowledge(struct driver *d, const struct effect *e)
 {
     if (dropped(d, "ACKNOWLEDGE")) return;
