@@ -28,9 +28,13 @@ struct zk_election {
     char *candidate, *member; /* names of our nodes; NULL: there is none */
     char *reading;            /* the advertisement that is being read */
     bool doubtful;            /* nobody answered whether our advertisement was created */
+    char *pin;                /* the name of the pin that we want; NULL: none */
+    unsigned pins;            /* numbers the pins, so that one that is being deleted is not taken for the next */
+    struct zk_line line;
+    struct buf ahead; /* the names behind line.ahead, each with its zero; emptied when they are evicted */
     enum role role;
     bool busy, dirty, creating_candidate, creating_member;
-    bool leader_known;
+    bool leader_known, ambiguous;
     struct zk_endpoint leader; /* host "": none */
 };
 
@@ -212,14 +216,31 @@ static void make_member(struct zk_election *e)
     buf_release(&json);
 }
 
-/* ---- looking at the children ---- */
-
-const char *zk_lock_key(const char *name)
+/* The watch on the children reports a success, and a new connection lists them again. */
+static void ignore_result(const struct zk_result *r, void *arg)
 {
-    const char *key = name, *at = name;
-    while ((at = strstr(at, "lock-"))) key = at += 5;
-    return key;
+    (void)r;
+    (void)arg;
 }
+
+static void delete_node(struct zk_election *e, const char *name)
+{
+    if (!name) return;
+    struct buf p = { 0 };
+    child_path(e, name, &p);
+    zk_delete(e->cfg.session, buf_cstr(&p), ignore_result, NULL);
+    buf_release(&p);
+}
+
+static void make_pin(struct zk_election *e)
+{
+    struct buf p = { 0 };
+    child_path(e, e->pin, &p);
+    zk_create(e->cfg.session, buf_cstr(&p), str_c(e->host), ZK_EPHEMERAL_NODE, ignore_result, NULL);
+    buf_release(&p);
+}
+
+/* ---- looking at the children ---- */
 
 static bool has_prefix(struct str s, const char *prefix)
 {
@@ -255,8 +276,8 @@ static void on_member_data(const struct zk_result *r, void *arg)
         e->busy = false;
         return;
     }
-    if (r->err == 0 && zk_service_read(r->data, &leader))
-        logline(LOG_WARN, "leader-unreadable", "path=%s data=%s", e->path, log_value(r->data).text);
+    e->ambiguous = r->err == 0 && zk_service_read(r->data, &leader);
+    if (e->ambiguous) logline(LOG_WARN, "leader-unreadable", "path=%s data=%s", e->path, log_value(r->data).text);
     if (r->err == 0 && e->doubtful) settle_doubt(e, r->owner);
     tell_leader(e, &leader);
     done_looking(e);
@@ -281,6 +302,7 @@ static void look_at_members(struct zk_election *e, const struct zk_result *r)
     if (n == 0) e->doubtful = false;
     if (e->role == ADVERTISING && !e->member && !e->doubtful) make_member(e);
     if (n != 1) {
+        e->ambiguous = n > 1;
         tell_leader(e, &(struct zk_endpoint){ 0 });
         done_looking(e);
         return;
@@ -306,6 +328,8 @@ static void look_at_candidates(struct zk_election *e, const struct zk_result *r)
         if (!first || strcmp(zk_lock_key(name), zk_lock_key(first)) < 0) first = name;
     }
     buf_release(&prefix);
+    free(e->candidate);
+    e->candidate = mine ? xstrdup(mine) : NULL;
     if (!mine) {
         if (is_elected(e))
             defeat(e, "our candidate node was deleted");
@@ -313,12 +337,35 @@ static void look_at_candidates(struct zk_election *e, const struct zk_result *r)
             make_candidate(e);
         return;
     }
-    free(e->candidate);
-    e->candidate = xstrdup(mine);
     if (e->role == CANDIDATE && strcmp(first, mine) == 0) {
         e->role = ELECTED;
         e->cfg.on_elected(e->cfg.arg);
     }
+}
+
+/* Whether the znode would otherwise be in the way until a session expires: an earlier candidate or pin of this process,
+ * or the advertisement of an evicted leader. */
+static bool is_leftover(const struct zk_election *e, struct str name)
+{
+    uint64_t process = zk_marked_process(e->uuid);
+    if (!process) return false;
+    if (has_prefix(name, "member_")) return e->role == ADVERTISING && !e->member && !e->creating_member;
+    if (zk_marked_process(name.p) != process) return false;
+    return has_prefix(name, ZK_PIN_PREFIX) ? !str_eq(name, str_c(e->pin)) : !strstr(name.p, e->uuid);
+}
+
+static void look_at_line(struct zk_election *e, const struct zk_result *r)
+{
+    e->line = zk_line_read(r->names, r->n_names, e->candidate, e->pin);
+    buf_reset(&e->ahead);
+    for (uint32_t i = 0, n = 0; i < r->n_names; i++) {
+        struct str name = r->names[i];
+        if (is_leftover(e, name)) delete_node(e, name.p);
+        if (zk_is_ahead(name.p, e->candidate) && n++ < ZK_LINE_MAX) buf_add(&e->ahead, name.p, name.n + 1);
+    }
+
+    if (e->pin && !e->line.pinned) make_pin(e);
+    if (e->cfg.on_line) e->cfg.on_line(e->cfg.arg);
 }
 
 static void on_changed(void *arg)
@@ -346,6 +393,7 @@ static void on_children(const struct zk_result *r, void *arg)
         troubled(e, r, "list the candidates");
     } else {
         look_at_candidates(e, r);
+        look_at_line(e, r);
         look_at_members(e, r);
     }
 }
@@ -380,10 +428,12 @@ static void on_session(enum zk_event ev, void *arg)
         e->busy = false;
         look(e);
     } else if (ev == ZK_LOST) {
-        e->busy = e->creating_candidate = e->creating_member = e->doubtful = false;
+        e->busy = e->creating_candidate = e->creating_member = e->doubtful = e->ambiguous = false;
         free(e->candidate);
         free(e->member);
         e->candidate = e->member = NULL;
+        e->line = (struct zk_line){ .foreign = e->line.foreign };
+        buf_reset(&e->ahead);
         tell_leader(e, &(struct zk_endpoint){ 0 });
         renew_uuid(e);
         if (is_elected(e)) defeat(e, "the ZooKeeper session was lost");
@@ -414,7 +464,53 @@ int zk_election_new(const struct zk_election_config *c, struct zk_election **ret
 
 void zk_election_join(struct zk_election *e)
 {
-    if (e->role == WATCHING) e->role = CANDIDATE;
+    if (e->role != WATCHING && e->role != DEFEATED) return;
+    e->role = CANDIDATE;
+    if (zk_connected(e->cfg.session)) look(e);
+}
+
+/* With a new UUID the candidate is a leftover, even one whose creation is still under way. */
+void zk_election_withdraw(struct zk_election *e)
+{
+    if (e->role != CANDIDATE && e->role != ELECTED) return;
+    e->role = WATCHING;
+    e->line.n_ahead = 0;
+    renew_uuid(e);
+    if (zk_connected(e->cfg.session)) look(e);
+}
+
+const struct zk_line *zk_election_line(const struct zk_election *e)
+{
+    return &e->line;
+}
+
+void zk_election_evict(struct zk_election *e)
+{
+    if (!zk_connected(e->cfg.session)) return;
+    for (size_t at = 0; at < e->ahead.len;) {
+        const char *name = (const char *)e->ahead.data + at;
+        logline(LOG_INFO, "evicting", "znode=%s", log_value(str_c(name)).text);
+        delete_node(e, name);
+        at += strlen(name) + 1;
+    }
+    buf_reset(&e->ahead);
+}
+
+bool zk_election_ambiguous(const struct zk_election *e)
+{
+    return e->ambiguous;
+}
+
+void zk_election_pin(struct zk_election *e, bool pin)
+{
+    if (pin == (e->pin != NULL)) return;
+    struct buf name = { 0 };
+    buf_addf(&name, ZK_PIN_PREFIX "%s-%u", e->uuid, e->pins++);
+    free(e->pin);
+    e->pin = pin ? xstrdup(buf_cstr(&name)) : NULL;
+    buf_release(&name);
+
+    e->line.pinned = false;
     if (zk_connected(e->cfg.session)) look(e);
 }
 
@@ -422,25 +518,11 @@ void zk_election_advertise(struct zk_election *e)
 {
     assert(e->role != WATCHING);
     assert(e->role != CANDIDATE);
-    if (e->role == ELECTED) e->role = ADVERTISING;
+    if (e->role != ELECTED) return;
+    e->role = ADVERTISING;
     if (!zk_connected(e->cfg.session)) return;
-    if (e->role == ADVERTISING && !e->member && !e->doubtful) make_member(e);
+    if (!e->member && !e->doubtful && !zk_marked_process(e->uuid)) make_member(e);
     look(e);
-}
-
-static void on_deleted(const struct zk_result *r, void *arg)
-{
-    (void)r;
-    (void)arg;
-}
-
-static void delete_node(struct zk_election *e, const char *name)
-{
-    if (!name) return;
-    struct buf p = { 0 };
-    child_path(e, name, &p);
-    zk_delete(e->cfg.session, buf_cstr(&p), on_deleted, NULL);
-    buf_release(&p);
 }
 
 static void on_timer_closed(uv_handle_t *h)
@@ -454,11 +536,14 @@ void zk_election_free(struct zk_election *e)
     zk_forget(e->cfg.session, e);
     zk_unlisten(e->listener);
     delete_node(e, e->candidate); /* first, since the next leader waits for it */
+    delete_node(e, e->pin);
     delete_node(e, e->member);
     uv_close((uv_handle_t *)e->retry, on_timer_closed);
     free(e->candidate);
     free(e->member);
     free(e->reading);
+    free(e->pin);
+    buf_release(&e->ahead);
     free(e->path);
     free(e->host);
     free(e->endpoint_name);

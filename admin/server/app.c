@@ -6,6 +6,7 @@
 #include "admin/server/process/procstats.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/base/origin.h"
 #include "net/tls.h"
 
 #include <systemd/sd-daemon.h>
@@ -18,6 +19,9 @@
 #define STOP_TIMEOUT_MS 5000
 /* Return unused heap memory to the system every so many ticks of the statistics. */
 #define TRIM_TICKS 5
+/* A leader probes a master that has been silent for the first time span, and registers again after the second. */
+#define MASTER_PROBE_MS 3000
+#define MASTER_TIMEOUT_MS 6000
 
 int64_t app_now_ms(void *arg)
 {
@@ -71,16 +75,6 @@ void app_start_timer(struct app *a, enum app_timer t, uv_timer_cb cb, int64_t ms
 
 /* ---------------- leading ---------------- */
 
-static void on_registration_timeout(uv_timer_t *t)
-{
-    app_stop(t->data, 1, "Mesos has not registered the framework within max_registration_delay");
-}
-
-static void on_leading_timeout(uv_timer_t *t)
-{
-    app_stop(t->data, 0, "max_leading_duration has passed");
-}
-
 static void on_driver_fatal(const char *why, void *arg)
 {
     app_stop(arg, 1, why);
@@ -89,9 +83,23 @@ static void on_driver_fatal(const char *why, void *arg)
 static void on_master(const char *pid, void *arg)
 {
     struct app *a = arg;
-    if (a->phase == PHASE_STOPPING) return;
+    if (a->phase == PHASE_STOPPING || !a->driver) return;
     agents_set_master(a->agents, pid);
     if (driver_set_master(a->driver, pid) != 0) app_stop(a, 1, "the master's address is malformed");
+}
+
+static void on_master_response(bool after_silence, void *arg)
+{
+    struct app *a = arg;
+    standby_master_responded(a->standby);
+    /* The driver's backoff may have grown to a minute. */
+    if (after_silence && a->driver && !driver_connected(a->driver)) on_master(master_pid(a->master), a);
+}
+
+static void probe_mesos(void *arg)
+{
+    struct app *a = arg;
+    master_probe(a->master);
 }
 
 /* The election's session is shared if the master's znodes are on the same servers, which saves a connection. */
@@ -103,6 +111,8 @@ static int start_master(struct app *a)
                                .session = a->lead ? lead_session(a->lead) : NULL,
                                .session_endpoints = flag_text(f, FLAG_zk_endpoints),
                                .session_credentials = flag_text(f, FLAG_zk_digest_credentials),
+                               .lp = a->lp,
+                               .on_response = on_master_response,
                                .on_master = on_master,
                                .arg = a };
     return master_new(&c, &a->master);
@@ -114,7 +124,7 @@ static int start_driver(struct app *a)
     struct buf url = { 0 };
     const char *scheme = flag_text(f, FLAG_serverset_endpoint_name);
     uint16_t port = a->https_port && strcmp(scheme, "https") == 0 ? a->https_port : a->http_port;
-    buf_addf(&url, "%s://%s:%u", scheme, a->settings->hostname.p, port);
+    origin_write(&url, scheme, a->settings->hostname.p, port);
     struct driver_config c = {
         .loop = a->loop,
         .lp = a->lp,
@@ -138,6 +148,8 @@ static int start_driver(struct app *a)
         .seed = app_random_seed(),
         .now_ms = app_now_ms,
         .stats = a->stats,
+        .timing = { .probe_interval = MASTER_PROBE_MS, .answer_timeout = MASTER_TIMEOUT_MS },
+        .may_call = steps_may_release,
         .on_event = steps_on_driver_event,
         .on_fatal = on_driver_fatal,
         .arg = a,
@@ -151,7 +163,6 @@ static int start_driver(struct app *a)
 static void on_leading(void *arg)
 {
     struct app *a = arg;
-    const struct flags *f = a->flags;
     logline(LOG_INFO, "replayed", "tasks=%llu framework_id=%.*s",
             (unsigned long long)store_task_count(sched_store(a->sched)), STR_ARG(sched_framework_id(a->sched)));
     stat_timer_add(stats_timer(a->stats, "scheduler_storage_recover", "nanos"), (int64_t)(uv_hrtime() - a->elected_ns));
@@ -162,12 +173,8 @@ static void on_leading(void *arg)
     app_enter(a, PHASE_LEADING);
     struct sched_event ev = { .type = EV_LEADING };
     pipeline_step(a->pipeline, &ev);
-    if (start_master(a) != 0) {
-        app_stop(a, 1, "flag -mesos_master_address: the servers can't be used");
-        return;
-    }
-    app_start_timer(a, TIMER_REGISTRATION, on_registration_timeout, flag_ms(f, FLAG_max_registration_delay), 0);
-    app_start_timer(a, TIMER_LEADING, on_leading_timeout, flag_ms(f, FLAG_max_leading_duration), 0);
+    on_master(master_pid(a->master), a);
+    master_lost(a->master); /* its name may have been resolved long ago */
     snapshots_start(a->snapshots, a->sched, a->stream);
     slastats_start(a->slastats, sched_store(a->sched));
     if (a->webhook) webhook_start(a->webhook, sched_store(a->sched));
@@ -295,6 +302,11 @@ static void on_elected(void *arg)
     app_enter(a, PHASE_ELECTED);
 }
 
+static void on_active(void *arg)
+{
+    app_enter(arg, PHASE_ACTIVE);
+}
+
 /* Nothing is written from here on: no event is stepped any more, and what is queued is dropped. */
 static void on_over(int exit_status, const char *why, void *arg)
 {
@@ -312,13 +324,20 @@ static int open_standby(struct app *a, struct buf *err_text)
                                 .log = a->log,
                                 .stream = a->stream,
                                 .stats = a->stats,
+                                .seed = app_random_seed(),
                                 .on_elected = on_elected,
                                 .on_leading = on_leading,
+                                .on_active = on_active,
+                                .probe_mesos = probe_mesos,
                                 .on_over = on_over,
                                 .arg = a };
     int err = standby_new(&c, &a->standby, err_text);
     a->lead = standby_lead(a->standby);
     a->peers = standby_peers(a->standby);
+    if (err) return err;
+
+    err = start_master(a);
+    if (err) buf_adds(err_text, "flag -mesos_master_address: the servers can't be used");
     return err;
 }
 

@@ -2,7 +2,8 @@
  * once. There is no way back from a leader: whatever goes wrong ends the process, and its supervisor starts a new one.
  * With several schedulers (-zk_endpoints) those that do not lead follow the log and send clients to the leader.
  *
- * The phases, in order, each with the state that Aurora has for it (scheduler_lifecycle_* in /vars):
+ * cluster/leadership.h decides who leads. The phases follow its states, each with the state that Aurora has for it
+ * (scheduler_lifecycle_* in /vars):
  *
  *   STARTING     IDLE
  *   OPENING      PREPARING_STORAGE              ports are open; the log's folder is being opened
@@ -45,12 +46,10 @@ enum phase {
 };
 
 enum app_timer {
-    TIMER_SCHED,        /* sched_timeout() */
-    TIMER_TICK,         /* statistics */
-    TIMER_REGISTRATION, /* max_registration_delay */
-    TIMER_LEADING,      /* max_leading_duration */
-    TIMER_WATCHDOG,     /* systemd's */
-    TIMER_STOP,         /* an orderly end that takes too long */
+    TIMER_SCHED,    /* sched_timeout() */
+    TIMER_TICK,     /* statistics */
+    TIMER_WATCHDOG, /* systemd's */
+    TIMER_STOP,     /* an orderly end that takes too long */
     TIMER_COUNT
 };
 
@@ -67,7 +66,7 @@ struct app {
     struct stream *stream;
     struct libprocess *lp;
     struct driver *driver; /* from PHASE_LEADING on */
-    struct master *master; /* as the driver */
+    struct master *master;
     struct standby *standby;
     struct lead *lead;   /* the standby's; NULL: a single scheduler */
     struct peers *peers; /* the standby's; NULL: the only replica */
@@ -109,8 +108,7 @@ struct app {
 
     /* steps.c */
     uint64_t elected_ns;       /* uv_hrtime() of the election */
-    uint64_t registered_after; /* log index of the step that registered the framework; UINT64_MAX before */
-    uint64_t leads_until_ns;   /* uv_hrtime() up to which the ZooKeeper session was sure to last; 0: not known */
+    uint64_t registered_after; /* log index of the step that registered the framework; UINT64_MAX: none */
     struct statuses statuses;  /* of this pass of the loop */
     bool reads_first;          /* TIMER_SCHED was late, and waits for one more pass of the loop */
     uv_prepare_t end_of_pass;
@@ -149,6 +147,8 @@ bool steps_run(const struct app *a);
 bool steps_lead(struct app *a);
 /* A command may be stepped; an urgent one even if many others wait. If not, *why is the text for ERROR_TRANSIENT. */
 bool steps_accept(struct app *a, bool urgent, const char **why);
+/* See pipeline_config.may_release. */
+bool steps_may_release(void *app);
 /* See driver_config.on_event. */
 void steps_on_driver_event(const struct sched_event *ev, void *app);
 /* See stream_config.on_durable. */

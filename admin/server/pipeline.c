@@ -105,7 +105,7 @@ static uint32_t carry_out(struct pipeline *p, struct held *h)
 
 bool pipeline_releasable(const struct pipeline *p)
 {
-    return p->first && p->first->after <= p->durable;
+    return p->first && p->first->after <= p->durable && (!p->c.may_release || p->c.may_release(p->c.arg));
 }
 
 void pipeline_durable(struct pipeline *p, uint64_t durable)

@@ -32,6 +32,8 @@ struct pipeline_config {
     void (*prepare)(const struct api_op *op, bool last, void *arg);
     void (*commit)(void *arg);
     uint64_t (*durable)(void *arg);
+    /* While this returns false, durable effects are held too: the leader's lease has lapsed. May be NULL. */
+    bool (*may_release)(void *arg);
     /* Carry out the effects of each type, except EFFECT_REPLY. Must not call pipeline_step(). */
     void (*carry_out[EFFECT_TYPES])(const struct effect *e, void *arg);
     /* Sends the response to a command, after completing it with held_complete(). The response is valid until this

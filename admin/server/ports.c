@@ -7,6 +7,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/base/origin.h"
 #include "core/base/text.h"
 #include "net/tls.h"
 
@@ -113,6 +114,7 @@ static void look(struct view *v, void *app)
                         .log = a->log,
                         .stream = a->stream,
                         .driver = a->driver,
+                        .leadership = standby_leadership(a->standby),
                         .lead = a->lead,
                         .peers = a->peers,
                         .quorum = flag_int(a->flags, FLAG_native_log_quorum_size) };
@@ -146,7 +148,7 @@ static void confirm_failure(void *app)
 static void add_url(struct buf *out, const char *member, const char *scheme, const char *host, uint16_t port)
 {
     struct buf url = { 0 };
-    buf_addf(&url, "%s://%s:%u", scheme, host, port);
+    origin_write(&url, scheme, host, port);
     buf_addf(out, ",\"%s\":", member);
     json_write_string(out, str_c(buf_cstr(&url)), JSON_PLAIN);
     buf_release(&url);

@@ -6,8 +6,6 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 
-/* What ZooKeeper said last may have waited so long for this process to read it. ZooKeeper counts from before that. */
-#define LEAD_MARGIN_MS 100
 /* A timer that is due for longer than this was held up. */
 #define LATE_MS 50
 
@@ -34,29 +32,18 @@ bool steps_run(const struct app *a)
     return leads(a) && !recovery_is_restoring(a->recovery);
 }
 
-/* A leader that was stopped for a while may have been replaced without knowing it yet. The log refuses its writes,
- * but answers from its memory would be out of date, and tasks that it kills as unknown may belong to the new leader.
- * It wakes up in the middle of a pass of the loop, and what it reads from ZooKeeper may be as old as the pause. So
- * everything that comes from outside is first checked against the time up to which the session was sure to last when
- * the loop began to wait. */
-static bool stood_still(struct app *a)
-{
-    if (!leads(a) || !a->leads_until_ns || uv_hrtime() < a->leads_until_ns) return false;
-    app_stop(a, 0, "the ZooKeeper session was lost");
-    return true;
-}
-
-static void renew_lead(struct app *a)
-{
-    (void)stood_still(a);
-    if (!a->lead || a->phase == PHASE_STOPPING) return;
-    uint64_t left_ms = zk_session_left_ms(lead_session(a->lead)); /* from uv_now() on */
-    a->leads_until_ns = (uv_now(a->loop) + left_ms - (left_ms < LEAD_MARGIN_MS ? left_ms : LEAD_MARGIN_MS)) * 1000000;
-}
-
 bool steps_lead(struct app *a)
 {
-    return leads(a) && !stood_still(a);
+    return leads(a) && standby_accepts(a->standby);
+}
+
+/* A leader that was paused may have been replaced without knowing it. The log rejects its writes, but responses from its
+ * memory would be out of date, and tasks that it kills as unknown may belong to the new leader. So it may step whatever
+ * arrives, but effects leave only under its lease. */
+bool steps_may_release(void *app)
+{
+    struct app *a = app;
+    return standby_may_release(a->standby);
 }
 
 static bool has_room(const struct app *a, bool urgent)
@@ -103,7 +90,7 @@ static bool must_read_first(struct app *a)
 static void on_sched_timer(uv_timer_t *t)
 {
     struct app *a = t->data;
-    if (!steps_run(a) || stood_still(a) || log_lags(a) || must_read_first(a)) return;
+    if (!steps_run(a) || log_lags(a) || must_read_first(a)) return;
     struct sched_event ev = { .type = EV_TIMER };
     pipeline_step(a->pipeline, &ev);
 }
@@ -144,7 +131,7 @@ void steps_on_prepared(int err, void *app)
 {
     struct app *a = app;
     if (err) events_drop_prepared(a->events);
-    if (!steps_run(a) || stood_still(a)) return;
+    if (!steps_run(a)) return;
     struct sched_event ev = { .type = EV_PREPARED, .prepared = { err } };
     pipeline_step(a->pipeline, &ev);
 }
@@ -164,7 +151,7 @@ static void to_driver(const struct effect *e, void *arg)
 static void on_coordinator(const struct http_post *post, int err, int status, struct str answer)
 {
     struct app *a = post->arg;
-    if (!steps_run(a) || stood_still(a)) return;
+    if (!steps_run(a)) return;
     struct sched_event ev = { .type = EV_COORDINATOR, .coordinator = { post->id, status, err, answer } };
     pipeline_step(a->pipeline, &ev);
 }
@@ -185,10 +172,7 @@ static void to_coordinator(const struct effect *e, void *arg)
 /* Nobody is told that this process is active before the framework's id is durable. */
 static void check_registered(struct app *a)
 {
-    if (a->phase != PHASE_LEADING || stream_durable(a->stream) < a->registered_after) return;
-    uv_timer_stop(&a->timers[TIMER_REGISTRATION]);
-    app_enter(a, PHASE_ACTIVE);
-    if (a->lead) lead_advertise(a->lead);
+    standby_set_registered(a->standby, stream_durable(a->stream) >= a->registered_after);
 }
 
 void steps_on_durable(uint64_t index, void *app)
@@ -223,7 +207,7 @@ static void step_statuses(struct app *a)
 void steps_on_driver_event(const struct sched_event *ev, void *app)
 {
     struct app *a = app;
-    if (!steps_run(a) || stood_still(a)) return;
+    if (!steps_run(a)) return;
     if (ev->type == EV_STATUS) {
         statuses_add(&a->statuses, ev);
         if (statuses_waiting(&a->statuses) >= a->statuses.max) step_statuses(a);
@@ -238,6 +222,8 @@ void steps_on_driver_event(const struct sched_event *ev, void *app)
         check_registered(a);
     } else if (ev->type == EV_DISCONNECTED) {
         master_lost(a->master);
+        a->registered_after = UINT64_MAX;
+        check_registered(a);
     }
 }
 
@@ -253,7 +239,6 @@ static void on_more_to_release(uv_idle_t *i)
 static void on_end_of_pass(uv_prepare_t *p)
 {
     struct app *a = p->data;
-    renew_lead(a);
     step_statuses(a);
     if (a->phase != PHASE_STOPPING && pipeline_releasable(a->pipeline))
         pipeline_durable(a->pipeline, stream_durable(a->stream));
@@ -280,6 +265,7 @@ void steps_open(struct app *a)
         .prepare = prepare,
         .commit = commit,
         .durable = durable,
+        .may_release = steps_may_release,
         .carry_out = { [EFFECT_KILL] = to_driver,
                        [EFFECT_LAUNCH] = to_driver,
                        [EFFECT_DECLINE] = to_driver,

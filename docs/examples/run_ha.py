@@ -1,7 +1,7 @@
 """`make run-ha`: three schedulers, a ZooKeeper and a local Mesos on loopback; the leader is killed under load.
 
 Submits docs/examples/hello.json and keeps creating and killing jobs, then kills the leading scheduler (kill -9) and prints how long it
-took until the next one answered its first write, and how much of that was ZooKeeper's session time-out. The killed one is started
+took until the next one answered its first write, and how much of that passed before its election. The killed one is started
 again; everything stays up until Ctrl-C, which stops what was started here and nothing else. Each run begins with an empty folder.
 """
 import argparse
@@ -18,7 +18,7 @@ import time
 
 from run import Run, get, port_or_free, say
 
-SCHEDULERS, QUORUM, SESSION_MS = 3, 2, 3000
+SCHEDULERS, QUORUM = 3, 2
 LOADERS, LOAD_S = 4, 3
 ZK_CONFIG = """tickTime=200
 dataDir={folder}/zookeeper
@@ -103,7 +103,7 @@ class RunHa(Run):
         return self.start(f"scheduler-{i}", [
             f"{self.build}/aurora-scheduler", "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
             f"-http_port={self.ports[i]}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
-            f"-zk_endpoints=127.0.0.1:{self.zk}", f"-zk_session_timeout={SESSION_MS}ms", "-serverset_path=/aurora/scheduler",
+            f"-zk_endpoints=127.0.0.1:{self.zk}", "-serverset_path=/aurora/scheduler",
             "-native_log_zk_group_path=/aurora/replicated-log", f"-native_log_quorum_size={QUORUM}",
             f"-native_log_file_path={self.folder}/log-{i}", f"-backup_dir={self.folder}/backups-{i}",
             *self.FLAGS], {"LIBPROCESS_IP": "127.0.0.1"})
@@ -155,8 +155,8 @@ class RunHa(Run):
         Load.done.set()
         for t in loaders:
             t.join()
-        say(f"fail-over: {took:.0f} ms, of which {noticed:.0f} ms until ZooKeeper had given up on the dead one's session "
-            f"(-zk_session_timeout={SESSION_MS}ms) and {took - noticed:.0f} ms until the next one answered its first write")
+        say(f"fail-over: {took:.0f} ms, of which {noticed:.0f} ms until ZooKeeper had elected the next leader, "
+            f"and {took - noticed:.0f} ms until the next one answered its first write")
         return following
 
     def elected_at(self, i):

@@ -29,13 +29,14 @@ FLAGS = ["-history_max_per_job_threshold=100000", "-dlog_snapshot_interval=2secs
 class Faulty(unittest.TestCase):
     """The tests of a class share a cluster. At the end of each, all schedulers run and one leads."""
     SCHEDULERS = 3
+    FLAGS = FLAGS
 
     @classmethod
     def setUpClass(cls):
         print(f"SEED={SEED} BUILD=$BUILD python3 {__file__}", flush=True)
         cls.rng, cls.world, cls.net = random.Random(SEED), World(), Network()
         cls.addClassCleanup(cls.net.close)
-        cls.c = Cluster(agents=20, simulate=True, schedulers=cls.SCHEDULERS, flags=FLAGS, session_ms=SESSION_MS, net=cls.net)
+        cls.c = Cluster(agents=20, simulate=True, schedulers=cls.SCHEDULERS, flags=cls.FLAGS, session_ms=SESSION_MS, net=cls.net)
         cls.addClassCleanup(cls.c.close)
         cls.c.start()
         cls.steady = cls.make_steady()
@@ -101,7 +102,7 @@ class Faulty(unittest.TestCase):
     def ends(self, s, status, reason):
         """Waits until s ends by itself, and checks the line that gives the reason."""
         self.assertEqual(s.popen.wait(DEADLINE_S), status, s.log[-3000:])
-        self.says_once(s, f"stopping status={status} reason=\"[^\n]*{reason}")
+        self.says_once(s, f"stopping status={status} reason=\"[^\n]*(?:{reason})")
 
     def another_leads(self):
         others = [s for s in self.c.schedulers if s is not self.leader]
@@ -157,10 +158,10 @@ class FaultsTest(Faulty):
         self.heals([self.leader])
 
     def test_leader_cut_off_from_peers(self):
-        """The leader loses its ZooKeeper session and ends. Restarted, it waits for as long as it is alone."""
+        """The leader is evicted and exits. Restarted, it waits for as long as it is alone."""
         me = self.leader.net_name
         self.net.cut(*(w for other in self.names(self.followers) for w in both(me, other)))
-        self.ends(self.leader, 1, "writing to the log failed: timed out")
+        self.ends(self.leader, 0, "our candidate node was deleted|another scheduler has taken over")
         self.another_leads()
         self.leader.start(active=False)
         self.pids[self.leader] = self.leader.pid
@@ -184,7 +185,7 @@ class FaultsTest(Faulty):
     def test_leader_is_not_heard(self):
         me = self.leader.net_name
         self.net.cut(*((me, other) for other in self.names(self.followers)))
-        self.ends(self.leader, 1, "writing to the log failed: timed out")
+        self.ends(self.leader, 0, "our candidate node was deleted|another scheduler has taken over")
         self.another_leads()
         self.heals([self.leader])
 
@@ -192,7 +193,7 @@ class FaultsTest(Faulty):
         """The followers store what it writes, but their answers do not arrive."""
         me = self.leader.net_name
         self.net.cut(*((other, me) for other in self.names(self.followers)))
-        self.ends(self.leader, 1, "writing to the log failed: timed out")
+        self.ends(self.leader, 0, "our candidate node was deleted|another scheduler has taken over")
         self.another_leads()
         self.heals([self.leader])
 
@@ -225,12 +226,11 @@ class FaultsTest(Faulty):
         self.assertTrue(self.leader.leads())
 
     def test_zookeeper_loses_all(self):
-        """ZooKeeper loses its sessions, the election and the quorum record. Only the leader must restart."""
+        """ZooKeeper loses its sessions, the election and the quorum record. The leader stays."""
         self.c.zk.kill9()
         shutil.rmtree(os.path.join(self.c.zk.data, "version-2"))
         self.c.zk.start()
-        self.ends(self.leader, 0, "the ZooKeeper session was lost")
-        self.heals([self.leader])
+        self.advertises_again()
 
     # ---- processes that are paused
 
@@ -262,7 +262,7 @@ class FaultsTest(Faulty):
     def test_leader_frozen_for_a_moment(self):
         """Clients wait, and the leader continues."""
         self.freeze(self.leader)
-        threading.Event().wait(SESSION_MS / 1000 * self.rng.uniform(0.05, 0.2))
+        threading.Event().wait(self.rng.uniform(0.2, 0.5))
         self.thaw(self.leader)
         self.progress(self.leader)
         self.heals()
@@ -279,22 +279,50 @@ class FaultsTest(Faulty):
             self.assertFalse(self.said(s, "zookeeper-session state=lost"))
 
     def zookeeper_away(self):
-        """For longer than the session timeout. Nobody leads, and all schedulers say so."""
-        self.ends(self.leader, 0, "the ZooKeeper session was lost")
+        """For longer than the session timeout. The leader continues, and the followers still send clients to it."""
+        for s in self.c.schedulers:
+            wait_until(lambda s=s: self.said(s, "zookeeper-session state=lost"), DEADLINE_S, what="the session is lost")
+        self.progress(self.leader)
         for s in self.followers:
-            wait_until(lambda s=s: s.request("GET", "/leaderhealth")[0] == 502, DEADLINE_S, what="nobody leads")
-            self.assertEqual(s.request("POST", "/api/v1/getTasksStatus", '{"query":{}}')[0], 503)
-            self.says_once(s, "zookeeper-session state=lost")
+            self.assertEqual(s.request("POST", "/api/v1/getTasksStatus", '{"query":{}}')[0], 307)
+
+    def advertises_again(self):
+        pattern = f"(?s)state=lost.*leader address=127.0.0.1:{self.leader.http_port}"
+        for s in self.c.schedulers:
+            wait_until(lambda s=s: self.said(s, pattern), DEADLINE_S, what="ZooKeeper names the leader")
+        self.heals()
+        self.assertTrue(self.leader.leads())
 
     def test_zookeeper_frozen(self):
         self.freeze(self.c.zk)
         self.zookeeper_away()
         self.thaw(self.c.zk)
-        self.heals([self.leader])
+        self.advertises_again()
 
     def test_zookeeper_killed(self):
         self.c.zk.kill9()
         self.zookeeper_away()
+        self.c.zk.start()
+        self.advertises_again()
+
+
+class WithoutHeartbeatsTest(Faulty):
+    FLAGS = [*FLAGS, "-fast_failover=false"]
+
+    def test_leader_cut_off_from_peers(self):
+        self.net.cut(*(w for other in self.names(self.followers) for w in both(self.leader.net_name, other)))
+        self.ends(self.leader, 1, "writing to the log failed: timed out")
+        self.another_leads()
+        self.heals([self.leader])
+
+    def test_zookeeper_killed(self):
+        """For longer than the session timeout. Nobody leads, and all schedulers say so."""
+        self.c.zk.kill9()
+        self.ends(self.leader, 0, "the ZooKeeper session was lost")
+        for s in self.followers:
+            wait_until(lambda s=s: s.request("GET", "/leaderhealth")[0] == 502, DEADLINE_S, what="nobody leads")
+            self.assertEqual(s.request("POST", "/api/v1/getTasksStatus", '{"query":{}}')[0], 503)
+            self.says_once(s, "zookeeper-session state=lost")
         self.c.zk.start()
         self.heals([self.leader])
 

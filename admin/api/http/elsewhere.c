@@ -1,12 +1,15 @@
 #include "admin/api/http/elsewhere.h"
 
 #include "admin/server/cluster/schedulers.h"
-#include "core/base/buf.h"
+#include "core/base/origin.h"
 
 static void add_origins(const struct zk_endpoint *e, struct buf *out)
 {
-    buf_addf(out, " http://%s:%u", e->host, e->port);
-    if (e->https_port) buf_addf(out, " https://%s:%u", e->host, e->https_port);
+    buf_addc(out, ' ');
+    origin_write(out, "http", e->host, e->port);
+    if (!e->https_port) return;
+    buf_addc(out, ' ');
+    origin_write(out, "https", e->host, e->https_port);
 }
 
 void elsewhere_write(const struct lead *lead, struct buf *out)

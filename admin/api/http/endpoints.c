@@ -1,5 +1,6 @@
 #include "admin/api/http/endpoints.h"
 
+#include "admin/server/cluster/group_status.h"
 #include "admin/server/cluster/lead.h"
 #include "admin/server/cluster/peers.h"
 #include "admin/server/config/settings.h"
@@ -225,6 +226,7 @@ void page_health(struct page *p)
 
 static enum lead_who who_leads(const struct view *v)
 {
+    if (v->is_active && !group_status_in_contact(v->leadership)) return LEAD_NOBODY;
     if (v->lead) return lead_who(v->lead, NULL);
     return v->is_active ? LEAD_US : LEAD_NOBODY;
 }
@@ -253,7 +255,7 @@ void page_replica(struct page *p)
     struct zk_endpoint leader;
     uint64_t begin = log_begin(v->log);
     buf_addf(p->out, "{\"state\":\"%s\",\"leader\":", v->state);
-    if (v->lead && lead_who(v->lead, &leader) != LEAD_NOBODY) {
+    if (v->lead && who_leads(v) != LEAD_NOBODY && lead_who(v->lead, &leader) != LEAD_NOBODY) {
         buf_adds(p->out, "{\"host\":");
         json_write_string(p->out, str_c(leader.host), JSON_GSON);
         buf_addf(p->out, ",\"port\":%u}", leader.port);
@@ -262,6 +264,7 @@ void page_replica(struct page *p)
     }
     buf_addf(p->out, ",\"quorum\":%lld,\"members\":%u,\"votes\":%s", (long long)v->quorum,
              v->peers ? peers_members(v->peers) : 1, log_votes(v->log) ? "true" : "false");
+    group_status_write(v->leadership, p->out);
     buf_addf(p->out, ",\"begin\":%llu,\"known\":%llu,\"heard\":%llu,\"lag\":%llu}", (unsigned long long)begin,
              (unsigned long long)log_known(v->log, begin), (unsigned long long)log_heard(v->log),
              (unsigned long long)stream_lag(v->stream));

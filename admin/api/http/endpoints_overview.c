@@ -2,6 +2,7 @@
  * and has limits; the agents are written in the pool. */
 #include "admin/api/http/endpoints.h"
 
+#include "admin/server/cluster/group_status.h"
 #include "admin/server/cluster/peers.h"
 #include "admin/server/config/settings.h"
 #include "admin/api/events/digest.h"
@@ -233,10 +234,11 @@ static void write_replicas(const struct view *v, struct buf *out)
     const char *pid;
     last -= last > 0;
     add_string(out, ",\"replicas\":[{\"address\":", v->settings->hostname);
-    buf_addf(out, ",\"self\":true,\"position\":%llu,\"behind\":0}", (unsigned long long)last);
+    buf_addf(out, ",\"reachable\":true,\"self\":true,\"position\":%llu,\"behind\":0}", (unsigned long long)last);
     for (unsigned i = 0; log_peer(v->log, i, &pid, &position); i++) {
         const char *at = strchr(pid, '@');
         add_string(out, ",{\"address\":", str_c(at ? at + 1 : pid));
+        buf_addf(out, ",\"reachable\":%s", group_status_reachable(v->leadership, pid));
         buf_adds(out, ",\"self\":false,\"position\":");
         if (position)
             buf_addf(out, "%llu,\"behind\":%llu}", (unsigned long long)position,

@@ -2,6 +2,7 @@
 
 #include "admin/api/http/endpoints.h"
 #include "admin/api/rpc/exchange.h"
+#include "core/base/origin.h"
 
 /* Beginnings of paths, not folders: "/api" includes /apibeta and /api/v1. The last row are pages of the UI. */
 static const char *const prefixes[] = { "/agents", "/api",    "/cron",         "/maintenance",      "/massfailure",
@@ -35,8 +36,8 @@ static void answer_redirect(struct http_request *r, const struct zk_endpoint *le
 {
     struct buf location = { 0 };
     bool https = r->is_encrypted && leader->https_port;
-    buf_addf(&location, "http%s://%s:%u%.*s", https ? "s" : "", leader->host, https ? leader->https_port : leader->port,
-             STR_ARG(r->path));
+    origin_write(&location, https ? "https" : "http", leader->host, https ? leader->https_port : leader->port);
+    buf_add_str(&location, r->path);
     if (r->query.p) buf_addf(&location, "?%.*s", STR_ARG(r->query));
     struct http_header header = { STR("Location"), str_c(buf_cstr(&location)) };
     http_respond(r, 307, NULL, &header, 1, "", 0);

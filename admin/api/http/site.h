@@ -18,8 +18,9 @@ struct view {
     struct log *log;
     struct stream *stream;
     struct driver *driver; /* NULL until this process leads */
-    struct lead *lead;     /* NULL: a single scheduler */
-    struct peers *peers;   /* NULL: the only replica */
+    const struct leadership *leadership;
+    struct lead *lead;   /* NULL: a single scheduler */
+    struct peers *peers; /* NULL: the only replica */
     int64_t quorum;
 };
 

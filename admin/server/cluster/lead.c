@@ -8,6 +8,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* What ZooKeeper said last may have waited so long for this process to read it. ZooKeeper counts from before that. */
+#define SESSION_MARGIN_MS 100
+
 struct lead {
     struct lead_config cfg;
     char *host;
@@ -18,7 +21,7 @@ struct lead {
     struct schedulers *schedulers;
     uv_timer_t unreachable;    /* -zk_connection_timeout */
     struct zk_endpoint leader; /* host "": none */
-    bool advertised, over;
+    bool stands, elected, deleted;
     unsigned parts; /* still closing */
     void (*close_cb)(void *arg);
     void *close_arg;
@@ -44,30 +47,35 @@ static void on_session(enum zk_event ev, void *arg)
         uv_timer_stop(&l->unreachable);
     else
         watch_connection(l);
+    l->cfg.on_changed(l->cfg.arg);
 }
 
-static void end(struct lead *l, int exit_status, const char *why)
+static void on_line(void *arg)
 {
-    if (l->over) return;
-    l->over = true;
-    l->cfg.on_over(exit_status, why, l->cfg.arg);
+    struct lead *l = arg;
+    l->cfg.on_changed(l->cfg.arg);
 }
 
 static void on_elected(void *arg)
 {
     struct lead *l = arg;
-    if (!l->over) l->cfg.on_elected(l->cfg.arg);
+    l->elected = true;
+    l->cfg.on_changed(l->cfg.arg);
 }
 
-/* This is not an error. The supervisor starts the process again, as a standby. */
 static void on_defeated(const char *why, void *arg)
 {
-    end(arg, 0, why);
+    struct lead *l = arg;
+    (void)why;
+    l->elected = false;
+    l->deleted = zk_connected(l->session);
+    l->cfg.on_changed(l->cfg.arg);
 }
 
 static void on_failed(const char *why, void *arg)
 {
-    end(arg, 1, why);
+    struct lead *l = arg;
+    l->cfg.on_failed(why, l->cfg.arg);
 }
 
 static void on_leader(const struct zk_endpoint *leader, void *arg)
@@ -128,7 +136,10 @@ static int open_election(struct lead *l, struct buf *err)
 {
     const struct flags *f = l->cfg.flags;
     char uuid[UUID_SIZE];
-    make_uuid(uuid);
+    if (l->cfg.leadership->c.heartbeats)
+        zk_mark_uuid(uuid, l->cfg.leadership->c.process);
+    else
+        make_uuid(uuid);
     struct zk_election_config c = { .session = l->session,
                                     .path = flag_text(f, FLAG_serverset_path),
                                     .host = l->host,
@@ -139,6 +150,7 @@ static int open_election(struct lead *l, struct buf *err)
                                     .on_elected = on_elected,
                                     .on_defeated = on_defeated,
                                     .on_leader = on_leader,
+                                    .on_line = on_line,
                                     .on_failed = on_failed,
                                     .arg = l };
     int rv = zk_election_new(&c, &l->election);
@@ -175,30 +187,63 @@ int lead_new(const struct lead_config *c, struct lead **ret, struct buf *err_tex
     return rv;
 }
 
-void lead_stand(struct lead *l)
+void lead_read_facts(struct lead *l, struct leadership_facts *f)
 {
-    logline(LOG_INFO, "candidate", "path=%s", flag_text(l->cfg.flags, FLAG_serverset_path));
-    zk_election_join(l->election);
+    const struct zk_line *line = zk_election_line(l->election);
+    f->connected = zk_connected(l->session);
+    f->listed = line->listed;
+    f->foreign = line->foreign;
+    f->pinned = line->pinned;
+    f->pinned_by_other = line->pinned_by_other;
+    f->ahead = line->ahead;
+    f->n_ahead = line->n_ahead;
+    f->elected = l->elected;
+    f->deleted = l->deleted;
+    l->deleted = false;
+
+    uint64_t left_ms = zk_session_left_ms(l->session);
+    f->session_until_ms = uv_now(l->cfg.loop) + (left_ms > SESSION_MARGIN_MS ? left_ms - SESSION_MARGIN_MS : 0);
 }
 
-void lead_advertise(struct lead *l)
+void lead_apply(struct lead *l)
 {
-    l->advertised = true;
-    if (!l->leader.host[0]) { /* who asks now need not wait until ZooKeeper has the advertisement */
-        l->leader = (struct zk_endpoint){ .port = l->cfg.port, .https_port = l->cfg.https_port };
-        strcpy(l->leader.host, l->host);
+    const struct leadership *m = l->cfg.leadership;
+    if (m->out.stand != l->stands)
+        logline(m->out.stand ? LOG_INFO : LOG_WARN, m->out.stand ? "candidate" : "candidate-withdrawn", "path=%s",
+                flag_text(l->cfg.flags, FLAG_serverset_path));
+    l->stands = m->out.stand;
+    if (!l->stands) {
+        zk_election_withdraw(l->election);
+        l->elected = false;
+        return;
     }
-    zk_election_advertise(l->election);
+
+    zk_election_join(l->election);
+    zk_election_pin(l->election, m->out.pin);
+    if (m->out.evict) zk_election_evict(l->election);
+    if (m->state == LEADERSHIP_ACTIVE && l->elected) zk_election_advertise(l->election);
 }
 
 enum lead_who lead_who(const struct lead *l, struct zk_endpoint *ret)
 {
-    if (!l->leader.host[0] || l->over) return LEAD_NOBODY;
-    if (ret) *ret = l->leader;
-    bool ours = l->leader.port == l->cfg.port && strcmp(l->leader.host, l->host) == 0;
+    const struct leadership *m = l->cfg.leadership;
+    struct zk_endpoint unused;
+    if (!ret) ret = &unused;
+    if (zk_election_ambiguous(l->election)) return LEAD_NOBODY;
+    if (m->state == LEADERSHIP_ACTIVE) {
+        *ret = (struct zk_endpoint){ .port = l->cfg.port, .https_port = l->cfg.https_port };
+        strcpy(ret->host, l->host);
+        return LEAD_US;
+    }
+    if (m->state >= LEADERSHIP_FENCING) return LEAD_NOBODY;
+
+    const struct contact *other = leadership_other_leader(m);
+    if (other) return zk_service_read(str_c(other->last.service), ret) == 0 ? LEAD_OTHER : LEAD_NOBODY;
+
     /* An earlier process with the same address may still be advertised. */
-    if (ours) return l->advertised ? LEAD_US : LEAD_NOBODY;
-    return LEAD_OTHER;
+    *ret = l->leader;
+    bool ours = l->leader.port == l->cfg.port && strcmp(l->leader.host, l->host) == 0;
+    return ours || !l->leader.host[0] ? LEAD_NOBODY : LEAD_OTHER;
 }
 
 const struct schedulers_list *lead_others(const struct lead *l)

@@ -1,12 +1,10 @@
-/* Which of several schedulers leads: the ZooKeeper session, this process's candidacy and advertisement at
- * -serverset_path, and the leader that is advertised there. A single scheduler (without -zk_endpoints) has no struct
- * lead.
- *
- * A leader keeps leading while it is disconnected for less than the session timeout. Once the session is lost, it has
- * to end. on_over() is called by the local clock, before the server can let another scheduler lead. */
+/* The ZooKeeper side of leadership: the session, this process's candidate and advertisement at -serverset_path, and the
+ * leader that clients are sent to. It reports facts to the state machine (leadership.h) and executes its decisions. A
+ * single scheduler (without -zk_endpoints) has no struct lead. */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_LEAD_H
 #define AURORA_ADMIN_SERVER_CLUSTER_LEAD_H
 
+#include "admin/server/cluster/leadership.h"
 #include "admin/server/config/flags.h"
 #include "core/base/stats.h"
 #include "zk/election.h"
@@ -22,16 +20,20 @@ struct lead_config {
     uint16_t port;
     uint16_t https_port; /* 0: none */
     struct stats *stats;
-    void (*on_elected)(void *arg);
-    /* The process must end: leadership is lost, or the path cannot be used. Last callback. */
-    void (*on_over)(int exit_status, const char *why, void *arg);
+    const struct leadership *leadership; /* borrowed; initialized */
+    /* lead_read_facts() may have news. */
+    void (*on_changed)(void *arg);
+    /* The path cannot be used, so the process must exit. */
+    void (*on_failed)(const char *why, void *arg);
     void *arg;
 };
 
 /* Strings are copied. Follows the advertised leader from now on. ERR_INVALID with a line in err_text. */
 int lead_new(const struct lead_config *c, struct lead **ret, struct buf *err_text);
-void lead_stand(struct lead *l);     /* become a candidate */
-void lead_advertise(struct lead *l); /* elected and active: send clients here */
+/* Before a step: fills in the facts about ZooKeeper. */
+void lead_read_facts(struct lead *l, struct leadership_facts *f);
+/* After a step: brings the znodes into line with its output. */
+void lead_apply(struct lead *l);
 /* Gives up candidacy, advertisement and session, then calls cb. No other callback runs after the call. */
 void lead_close(struct lead *l, void (*cb)(void *arg), void *arg);
 
@@ -40,7 +42,7 @@ enum lead_who {
     LEAD_US,
     LEAD_OTHER,
 };
-/* The advertised leader. *ret (may be NULL) is set for LEAD_OTHER and LEAD_US. */
+/* The leader by its heartbeats, or else by its advertisement. *ret (may be NULL) is set for LEAD_OTHER and LEAD_US. */
 enum lead_who lead_who(const struct lead *l, struct zk_endpoint *ret);
 
 /* The other schedulers. Valid until the next pass of the loop. */

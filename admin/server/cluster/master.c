@@ -3,6 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "mesos/master_probe.h"
 #include "zk/detector.h"
 
 #include <assert.h>
@@ -17,6 +18,9 @@
 struct master {
     struct master_config cfg;
     char *address;
+    char *pid; /* NULL: unknown */
+    struct master_probe probe;
+    bool unconfirmed; /* the session in which `pid` was detected is lost */
     uv_timer_t retry;
     uv_getaddrinfo_t resolve;
     bool resolving, closing;
@@ -34,8 +38,16 @@ static void part_closed(struct master *m)
     void (*cb)(void *) = m->close_cb;
     void *arg = m->close_arg;
     free(m->address);
+    free(m->pid);
     free(m);
     if (cb) cb(arg);
+}
+
+static void report_master(struct master *m, const char *pid)
+{
+    free(m->pid);
+    m->pid = pid ? xstrdup(pid) : NULL;
+    m->cfg.on_master(pid, m->cfg.arg);
 }
 
 static void on_retry(uv_timer_t *t);
@@ -51,7 +63,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         char pid[64];
         uv_ip4_name((struct sockaddr_in *)list->ai_addr, ip, sizeof(ip));
         (void)snprintf(pid, sizeof(pid), "master@%s:%s", ip, strrchr(m->address, ':') + 1);
-        m->cfg.on_master(pid, m->cfg.arg);
+        report_master(m, pid);
     } else {
         logline(LOG_WARN, "master-unresolved", "address=%s reason=\"%s\"", m->address, uv_strerror(status));
         uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
@@ -74,8 +86,11 @@ static void on_retry(uv_timer_t *t)
 static void on_detected(const char *pid, void *arg)
 {
     struct master *m = arg;
+    bool confirms = m->unconfirmed && pid && m->pid && strcmp(pid, m->pid) == 0;
+    m->unconfirmed = !zk_connected(m->session ? m->session : m->cfg.session);
+    if (confirms || m->unconfirmed) return;
     logline(pid ? LOG_INFO : LOG_WARN, "mesos-master", "detected=%s", pid ? pid : "none");
-    m->cfg.on_master(pid, m->cfg.arg);
+    report_master(m, pid);
 }
 
 static bool same_text(const char *a, const char *b)
@@ -115,8 +130,9 @@ int master_new(const struct master_config *c, struct master **ret)
     m->address = xstrdup(c->address);
     uv_timer_init(c->loop, &m->retry);
     m->retry.data = m;
-    int rv = 0;
-    if (strncmp(c->address, "zk://", 5) == 0)
+    m->probe = (struct master_probe){ .on_response = c->on_response, .arg = c->arg };
+    int rv = master_probe_open(&m->probe, c->lp);
+    if (rv == 0 && strncmp(c->address, "zk://", 5) == 0)
         rv = detect(m);
     else
         uv_timer_start(&m->retry, on_retry, 0, 0);
@@ -138,6 +154,18 @@ void master_found(struct master *m)
     uv_timer_stop(&m->retry);
 }
 
+const char *master_pid(const struct master *m)
+{
+    return m->pid;
+}
+
+void master_probe(struct master *m)
+{
+    if (m->pid) master_probe_send(&m->probe, m->pid, uv_now(m->cfg.loop));
+    /* The name may have been resolved long ago. */
+    if (m->probe.unanswered > 1 && !uv_is_active((uv_handle_t *)&m->retry)) master_lost(m);
+}
+
 static void on_session_closed(void *arg)
 {
     part_closed(arg);
@@ -154,6 +182,7 @@ void master_close(struct master *m, void (*cb)(void *arg), void *arg)
     m->close_cb = cb;
     m->close_arg = arg;
     m->parts = 1U + m->resolving + (m->session != NULL);
+    master_probe_close(&m->probe);
     zk_detector_free(m->detector);
     m->detector = NULL;
     if (m->session) zk_session_close(m->session, on_session_closed, m);

@@ -8,6 +8,7 @@
 
 #include <uv.h>
 
+struct libprocess;
 struct master;
 struct zk_session;
 
@@ -18,7 +19,11 @@ struct master_config {
      * a new one is made. Must outlive the master. */
     struct zk_session *session;
     const char *session_endpoints, *session_credentials; /* of that session; credentials may be NULL */
-    /* The leading master's process id "master@ip:port"; NULL: there is none. */
+    struct libprocess *lp;                               /* for probes */
+    /* The master has responded to master_probe(). after_silence: the probes before got no response. */
+    void (*on_response)(bool after_silence, void *arg);
+    /* The leading master's process id "master@ip:port"; NULL: there is none. While ZooKeeper is unreachable, the last
+     * known master stays. */
     void (*on_master)(const char *pid, void *arg);
     void *arg;
 };
@@ -28,6 +33,10 @@ int master_new(const struct master_config *c, struct master **ret);
 /* The connection to the master has broken: looks it up again, unless master_found() comes first. */
 void master_lost(struct master *m);
 void master_found(struct master *m);
+/* What on_master() got last; NULL before. */
+const char *master_pid(const struct master *m);
+/* See mesos/master_probe.h. */
+void master_probe(struct master *m);
 /* Calls cb when closed. No other callback runs after the call. */
 void master_close(struct master *m, void (*cb)(void *arg), void *arg);
 

@@ -35,14 +35,31 @@ bool members_add(struct members *m, struct str data, const struct upid *self, co
     if (!m->v) m->v = xcalloc(MEMBERS_MAX, sizeof(*m->v));
     struct member *added = &m->v[m->n++];
     const struct member *before = members_find(known, &pid);
-    if (before) {
-        *added = *before;
-        return true;
-    }
+    if (before) *added = *before;
+    added->registered = true;
+    if (before) return true;
     added->pid = pid;
     added->silent_ms = now_ms + MEMBERS_SILENCE_MS;
     upid_text(&pid, added->text);
     return true;
+}
+
+void members_add_reached(struct members *m, const struct reached_replica *v, unsigned n,
+                         const struct quorum_record *group, const struct members *known)
+{
+    for (const struct reached_replica *r = v; r < v + n && m->n + 2 < 2 * group->size; r++) {
+        bool admitted = false;
+        for (unsigned i = 0; i < group->n_seen; i++) admitted |= group->seen[i] == r->replica;
+        for (unsigned i = 0; i < m->n; i++) admitted &= m->v[i].record.replica != r->replica;
+        if (!admitted || members_find(m, &r->pid)) continue;
+
+        if (!m->v) m->v = xcalloc(MEMBERS_MAX, sizeof(*m->v));
+        struct member *added = &m->v[m->n++];
+        const struct member *before = members_find(known, &r->pid);
+        *added = before ? *before : (struct member){ .pid = r->pid };
+        added->registered = false;
+        upid_text(&r->pid, added->text);
+    }
 }
 
 bool member_has_announced(const struct member *m)

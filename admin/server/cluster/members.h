@@ -15,6 +15,7 @@
 struct member {
     struct upid pid;
     char text[UPID_TEXT_MAX];
+    bool registered;             /* false: it has no znode, and is a member because it sends heartbeats */
     uint64_t silent_ms;          /* without an announcement until then, none is expected */
     struct quorum_record record; /* as announced; size 0: nothing yet */
 };
@@ -25,11 +26,21 @@ struct members {
     unsigned n;
 };
 
+/* A voting replica whose scheduler exchanges heartbeats with this one. */
+struct reached_replica {
+    struct upid pid;
+    uint64_t replica;
+};
+
 void members_release(struct members *m);
 /* Adds the member whose process id a znode has as data, with what `known` has of it. `self` and members that are listed
  * already are skipped. False: it is malformed, or one too many, and has been logged. */
 bool members_add(struct members *m, struct str data, const struct upid *self, const struct members *known,
                  uint64_t now_ms);
+/* Adds reached replicas that have lost their registration, as long as `group` has a place for them and the members stay
+ * within the number that its quorum size allows. A replica that has been replaced therefore stays out. */
+void members_add_reached(struct members *m, const struct reached_replica *v, unsigned n,
+                         const struct quorum_record *group, const struct members *known);
 /* NULL: it is not listed. */
 struct member *members_find(const struct members *m, const struct upid *pid);
 bool member_has_announced(const struct member *m);

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLICA_ID "log-replica(1)"
 #define NETWORK_ID "log-network(1)"
 #define REQUEST_PREFIX "__req_res__"
 #define LEARNED_MESSAGE "mesos.internal.log.LearnedMessage"
@@ -69,7 +68,7 @@ static void on_answer(struct lp_process *process, const struct upid *from, struc
     struct request *r = arg;
     struct messenger *m = r->messenger;
     (void)process;
-    (void)from;
+    if (m->c.on_response) m->c.on_response(from, m->c.arg);
     unlink_request(r);
     if (log_answer(m->c.log, r->number, r->peer, name, body, n)) count(m->dropped);
     request_free(r);
@@ -211,7 +210,7 @@ static int spawn(struct messenger *m)
 {
     struct lp_handlers replica = { .on_message = on_message, .arg = m, .no_answers = true };
     struct lp_handlers network = { .on_message = on_unexpected, .arg = m, .no_answers = true };
-    int err = lp_spawn(m->c.lp, REPLICA_ID, &replica, &m->replica);
+    int err = lp_spawn(m->c.lp, MESSENGER_REPLICA_ID, &replica, &m->replica);
     if (err) return err;
     err = lp_spawn(m->c.lp, NETWORK_ID, &network, &m->network);
     if (err) lp_terminate(m->replica);

@@ -9,6 +9,7 @@
 #include "log/log.h"
 #include "net/libprocess.h"
 
+#define MESSENGER_REPLICA_ID "log-replica(1)"
 #define MESSENGER_TIMEOUT_MS 10000
 #define MESSENGER_REQUESTS_MAX 256
 
@@ -21,6 +22,8 @@ struct messenger_config {
     struct stats *stats;   /* may be NULL */
     /* A peer, listed or not, has announced its quorum record. */
     void (*on_announced)(const struct upid *from, const struct quorum_record *r, void *arg);
+    /* A peer has responded to a request. May be NULL. */
+    void (*on_response)(const struct upid *from, void *arg);
     void *arg;
 };
 

@@ -36,6 +36,8 @@ struct peers {
     unsigned unread;
     struct quorum_record group; /* the group's, from its znode; size 0: none */
     struct members members;
+    struct reached_replica reached[MEMBERS_MAX];
+    unsigned n_reached;
     struct messenger *messenger;
     struct zk_group *zk_group;
     struct datanode *node;
@@ -135,6 +137,12 @@ static void add_member(struct peers *p, struct members *to, struct str data)
     if (!added && p->malformed) stat_add(p->malformed, 1);
 }
 
+static void add_reached(const struct peers *p, struct members *to)
+{
+    const struct quorum_record *group = p->group.size ? &p->group : log_quorum_record(p->c.log);
+    members_add_reached(to, p->reached, p->n_reached, group, &p->members);
+}
+
 static void on_members(const struct zk_member *m, uint32_t n, void *arg)
 {
     struct peers *p = arg;
@@ -144,6 +152,7 @@ static void on_members(const struct zk_member *m, uint32_t n, void *arg)
         add_member(p, &members, m[i].data);
         listed = listed || m[i].owner == zk_session_id(p->c.zk);
     }
+    add_reached(p, &members);
     p->unread &= ~(unsigned)UNREAD_MEMBERS;
     if (p->registration == JOINING || p->registration == REGISTERED) p->registration = listed ? REGISTERED : JOINING;
     replace_members(p, members);
@@ -161,6 +170,48 @@ int peers_set(struct peers *p, const char *const *pids, unsigned n)
 unsigned peers_members(const struct peers *p)
 {
     return p->members.n + 1;
+}
+
+const struct upid *peers_member(const struct peers *p, unsigned i)
+{
+    return &p->members.v[i].pid;
+}
+
+bool peers_votes(const struct peers *p)
+{
+    return p->role != OBSERVER && log_votes(p->c.log);
+}
+
+void peers_set_reached(struct peers *p, const struct reached_replica *v, unsigned n)
+{
+    if (n > MEMBERS_MAX) n = MEMBERS_MAX;
+    bool same = n == p->n_reached, more = n > p->n_reached;
+    for (unsigned i = 0; i < n; i++) {
+        same = same && v[i].replica == p->reached[i].replica && upid_eq(&v[i].pid, &p->reached[i].pid);
+        p->reached[i] = v[i];
+    }
+    p->n_reached = n;
+    if (same || p->registration == ENDED) return;
+
+    struct members members = { 0 };
+    for (unsigned i = 0; i < p->members.n; i++)
+        if (p->members.v[i].registered) add_member(p, &members, str_c(p->members.v[i].text));
+    add_reached(p, &members);
+    same = members.n == p->members.n;
+    for (unsigned i = 0; i < members.n; i++) same = same && members_find(&p->members, &members.v[i].pid);
+    if (!same) {
+        replace_members(p, members);
+        return;
+    }
+
+    members_release(&members);
+    if (more && p->role != OBSERVER) tell_log(p); /* a member that is back may have missed the write in flight */
+}
+
+static void on_response(const struct upid *from, void *arg)
+{
+    struct peers *p = arg;
+    if (p->c.on_response) p->c.on_response(from, p->c.arg);
 }
 
 /* ---- judging the quorum size ---- */
@@ -198,6 +249,14 @@ static bool has_place(const struct peers *p)
     for (unsigned i = 0; i < p->group.n_seen; i++)
         if (p->group.seen[i] == own) return true;
     return !p->c.zk || !p->group.size;
+}
+
+void peers_stop_waiting(struct peers *p, const struct upid *pid)
+{
+    struct member *m = members_find(&p->members, pid);
+    if (!m || m->silent_ms <= uv_now(p->c.loop) || !p->group.size || !has_place(p)) return;
+    m->silent_ms = uv_now(p->c.loop);
+    reconsider(p);
 }
 
 /* When everything that can be known of the others is known; UINT64_MAX: ZooKeeper has not answered yet. */
@@ -556,9 +615,13 @@ void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
 
 static int open_messenger(struct peers *p)
 {
-    struct messenger_config c = {
-        .loop = p->c.loop, .lp = p->c.lp, .log = p->c.log, .stats = p->c.stats, .on_announced = on_announced, .arg = p
-    };
+    struct messenger_config c = { .loop = p->c.loop,
+                                  .lp = p->c.lp,
+                                  .log = p->c.log,
+                                  .stats = p->c.stats,
+                                  .on_announced = on_announced,
+                                  .on_response = on_response,
+                                  .arg = p };
     return messenger_new(&c, &p->messenger);
 }
 

@@ -5,8 +5,8 @@
  *   role           OBSERVER ──► PARTICIPANT ──► RECORDING ──► LEADER     kept when a session is lost
  *
  * It registers once the quorum size is known to be safe, and becomes a participant once it is registered, the size is
- * still safe, and the group's record has a place for it. Until it is registered again after a lost session, no member
- * sends it requests.
+ * still safe, and the group's record has a place for it. After a lost session it stays a member for those that
+ * receive its heartbeats; the others send it no requests until it is registered again.
  *
  * To judge the quorum size the members are asked: this replica announces its quorum record, and whoever is asked
  * answers with its own (log/paxos/quorum.h).
@@ -15,6 +15,7 @@
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_PEERS_H
 #define AURORA_ADMIN_SERVER_CLUSTER_PEERS_H
 
+#include "admin/server/cluster/members.h"
 #include "log/log.h"
 #include "log/paxos/quorum.h"
 #include "net/libprocess.h"
@@ -38,6 +39,8 @@ struct peers_config {
 
     /* The members, an announcement or the group's record have changed, so peers_judge() may have too. May be NULL. */
     void (*on_changed)(void *arg);
+    /* A member has responded to a request of the log. May be NULL. */
+    void (*on_response)(const struct upid *from, void *arg);
     /* peers_lead() has finished. */
     void (*on_recorded)(void *arg);
     /* The group cannot be used, or not any more. Last callback. May be NULL. */
@@ -54,6 +57,14 @@ void peers_close(struct peers *p, void (*cb)(void *arg), void *arg);
 int peers_set(struct peers *p, const char *const *pids, unsigned n);
 /* The number of members, including this replica. */
 unsigned peers_members(const struct peers *p);
+/* The process id of another member; i < peers_members() - 1. */
+const struct upid *peers_member(const struct peers *p, unsigned i);
+/* This replica takes part in the log, and votes. */
+bool peers_votes(const struct peers *p);
+/* These replicas stay members while they have no znode (members_add_reached()). */
+void peers_set_reached(struct peers *p, const struct reached_replica *v, unsigned n);
+/* The member is unreachable, so a replica that has its place in the group no longer waits for its announcement. */
+void peers_stop_waiting(struct peers *p, const struct upid *pid);
 /* Whether what is known of the others allows this replica to lead with its quorum size. why (may be NULL) gets what to
  * set if not; QUORUM_WAITS without a reason: not enough is known yet. */
 enum quorum_verdict peers_judge(const struct peers *p, struct buf *why);

@@ -1,6 +1,8 @@
 #include "admin/server/cluster/standby.h"
 
 #include "admin/server/cluster/binding.h"
+#include "admin/server/cluster/group_status.h"
+#include "admin/server/cluster/heartbeats.h"
 #include "admin/server/config/settings.h"
 #include "core/base/logline.h"
 
@@ -8,16 +10,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum state { FOLLOWING, CANDIDATE, ELECTED, TAKING_OVER, LEADING, STOPPED };
-
 struct standby {
     struct standby_config c;
-    enum state state;
+    struct leadership leadership;
+    struct leadership_facts facts; /* keeps those that callbacks report */
+    struct heartbeats heartbeats;
+    struct buf service;
+    bool started, stopped;
+    bool admitted; /* the quorum size has been safe once */
     struct lead *lead;
     struct peers *peers;
     struct binding *binding;
-    uv_timer_t confirmation; /* ELECTED: how long to wait for a safe quorum size */
-    struct buf waits_for;    /* the reason that was logged last */
+    uv_timer_t timer;     /* the next step */
+    struct buf waits_for; /* the reason that was logged last */
     unsigned open_parts;
     void (*leave_cb)(void *arg);
     void *leave_arg;
@@ -27,8 +32,8 @@ struct standby {
 
 static void end(struct standby *s, int exit_status, const char *why)
 {
-    if (s->state == STOPPED) return;
-    s->state = STOPPED;
+    if (s->stopped) return;
+    standby_stop(s);
     s->c.on_over(exit_status, why, s->c.arg);
 }
 
@@ -39,7 +44,7 @@ static bool quorum_is_safe(struct standby *s)
 {
     struct buf why = { 0 };
     enum quorum_verdict verdict = s->peers ? peers_judge(s->peers, &why) : QUORUM_SAFE;
-    if (verdict == QUORUM_SAFE && s->binding) verdict = binding_judge(s->binding, s->state == ELECTED, &why);
+    if (verdict == QUORUM_SAFE && s->binding) verdict = binding_judge(s->binding, s->facts.elected, &why);
     if (verdict == QUORUM_REFUSED)
         end(s, 1, buf_cstr(&why));
     else if (why.len && strcmp(buf_cstr(&why), buf_cstr(&s->waits_for)) != 0)
@@ -49,78 +54,171 @@ static bool quorum_is_safe(struct standby *s)
     return verdict == QUORUM_SAFE;
 }
 
-static void on_unconfirmed(uv_timer_t *t)
+static void read_facts(struct standby *s)
 {
-    end(t->data, 1, "elected, but the quorum size has not been confirmed within max_registration_delay");
+    struct leadership_facts *f = &s->facts;
+    heartbeats_update_members(&s->heartbeats);
+    if (s->lead) lead_read_facts(s->lead, f);
+    f->votes = !s->peers || peers_votes(s->peers);
+    f->replica = log_quorum_record(s->c.log)->replica;
+    f->known = log_known(s->c.log, log_begin(s->c.log));
+    f->promised = log_promised(s->c.log);
+
+    /* The size is judged before the first candidacy, and again before taking over. */
+    bool due = s->leadership.state <= LEADERSHIP_CANDIDATE && (!s->admitted || f->elected);
+    f->quorum_safe = !due || quorum_is_safe(s);
+    if (f->quorum_safe && !s->admitted && s->leadership.fast)
+        logline(LOG_INFO, "candidate-waits", "reason=\"it stands for election while it votes and reaches a quorum\"");
+    s->admitted |= f->quorum_safe;
 }
 
-/* Goes on as far as the quorum size allows. */
-static void advance(struct standby *s)
+/* Does the work of the state that has just been entered. */
+static void enter_state(struct standby *s)
 {
-    if ((s->state != FOLLOWING && s->state != ELECTED) || !quorum_is_safe(s)) return;
-    if (s->state == FOLLOWING) {
-        s->state = CANDIDATE;
-        lead_stand(s->lead);
-    } else {
-        s->state = TAKING_OVER;
-        uv_timer_stop(&s->confirmation);
+    switch (s->leadership.state) {
+    case LEADERSHIP_FOLLOWING:
+    case LEADERSHIP_CANDIDATE:
+        break;
+    case LEADERSHIP_FENCING:
+        s->c.on_elected(s->c.arg);
         stream_start(s->c.stream);
+        break;
+    case LEADERSHIP_RECORDING:
+        s->facts.recorded = !s->peers;
+        if (s->peers) peers_lead(s->peers); /* nothing may be acknowledged before the group knows who has everything */
+        break;
+    case LEADERSHIP_LEADING:
+        s->c.on_leading(s->c.arg);
+        break;
+    case LEADERSHIP_ACTIVE:
+        s->c.on_active(s->c.arg);
+        break;
+    case LEADERSHIP_STOPPED:
+        end(s, s->leadership.out.exit_status, s->leadership.out.why);
+        break;
     }
 }
 
-static void on_elected(void *arg)
+/* Tells the log what only heartbeats show. */
+static void inform_log(struct standby *s)
+{
+    const struct leadership *l = &s->leadership;
+    const struct contact *leader = leadership_other_leader(l);
+    if (leader && leader->last.ballot) log_hear_writer(s->c.log, leader->last.known);
+    if (l->fast && leadership_may_act(l, l->now_ms)) log_extend_write(s->c.log);
+    stream_set_cut_off(s->c.stream, !leadership_in_contact(l, l->now_ms));
+}
+
+static void run_steps(uv_timer_t *t)
+{
+    struct standby *s = t->data;
+    struct leadership *l = &s->leadership;
+    bool was_fast = l->fast;
+    for (bool entered = true; entered && !s->stopped;) {
+        enum leadership_state before = l->state;
+        read_facts(s);
+        leadership_step(l, &s->facts, heartbeats_now_ms());
+        if (s->lead && l->state != LEADERSHIP_STOPPED) lead_apply(s->lead);
+        entered = l->state != before;
+        if (entered) enter_state(s);
+    }
+    if (s->stopped) return;
+
+    if (l->fast != was_fast) logline(LOG_INFO, "fast-failover", "enabled=%s", l->fast ? "true" : "false");
+    heartbeats_send(&s->heartbeats);
+    group_status_export(l, s->c.stats);
+    inform_log(s);
+    if (l->out.probe_mesos) s->c.probe_mesos(s->c.arg);
+
+    uint64_t deadline = leadership_deadline(l), now = uv_now(s->c.loop);
+    if (deadline != UINT64_MAX && !uv_is_active((uv_handle_t *)t))
+        uv_timer_start(t, run_steps, deadline > now ? deadline - now : 1, 0);
+}
+
+/* Steps run from the timer, so that none runs inside a callback of a part that it acts on. */
+static void step_soon(void *arg)
 {
     struct standby *s = arg;
-    if (s->state == STOPPED) return;
-    s->state = ELECTED;
-    s->c.on_elected(s->c.arg);
-    uint64_t ms = (uint64_t)flag_ms(s->c.flags, FLAG_max_registration_delay);
-    uv_timer_start(&s->confirmation, on_unconfirmed, ms, 0);
-    advance(s);
+    if (s->started && !s->stopped) uv_timer_start(&s->timer, run_steps, 0, 0);
+}
+
+void standby_start(struct standby *s)
+{
+    s->started = true;
+    if (s->peers) stream_follow(s->c.stream);
+    run_steps(&s->timer);
+}
+
+/* ---- facts that are reported ---- */
+
+void standby_replayed(struct standby *s)
+{
+    s->facts.replayed = true;
+    s->facts.ballot = log_ballot(s->c.log);
+    step_soon(s);
 }
 
 static void on_recorded(void *arg)
 {
     struct standby *s = arg;
-    if (s->state != TAKING_OVER) return;
-    s->state = LEADING;
-    s->c.on_leading(s->c.arg);
+    s->facts.recorded = true;
+    step_soon(s);
 }
 
-void standby_replayed(struct standby *s)
+void standby_set_registered(struct standby *s, bool registered)
 {
-    if (s->state != TAKING_OVER) return;
-    if (s->peers)
-        peers_lead(s->peers); /* nothing may be acknowledged before the group knows who has everything */
-    else
-        on_recorded(s);
+    if (registered != s->facts.registered) step_soon(s);
+    s->facts.registered = registered;
 }
 
-void standby_start(struct standby *s)
+void standby_master_responded(struct standby *s)
 {
-    if (!s->lead) {
-        on_elected(s);
-        return;
-    }
-    if (s->peers) stream_follow(s->c.stream);
-    advance(s);
+    s->facts.master_heard_ms = heartbeats_now_ms();
+    step_soon(s);
 }
 
-/* ---- beginning and end ---- */
-
-static void on_peers_changed(void *arg)
+static void on_response(const struct upid *from, void *arg)
 {
-    advance(arg);
+    struct standby *s = arg;
+    heartbeats_note_response(&s->heartbeats, from);
 }
 
-static void on_peers_failed(const char *why, void *arg)
+static void on_failed(const char *why, void *arg)
 {
     end(arg, 1, why);
 }
 
-static void on_over(int exit_status, const char *why, void *arg)
+/* ---- authority ---- */
+
+bool standby_may_release(const struct standby *s)
 {
-    end(arg, exit_status, why);
+    return !s->leadership.has_led || leadership_may_act(&s->leadership, heartbeats_now_ms());
+}
+
+bool standby_accepts(const struct standby *s)
+{
+    return leadership_confirmed(&s->leadership, heartbeats_now_ms(), s->leadership.c.write_timeout_ms);
+}
+
+/* ---- beginning and end ---- */
+
+static void init_leadership(struct standby *s)
+{
+    const struct flags *f = s->c.flags;
+    struct zk_endpoint own = { .port = s->c.http_port, .https_port = s->c.https_port };
+    (void)snprintf(own.host, sizeof(own.host), "%s", s->c.hostname);
+    zk_service_write(&s->service, &own, "http");
+
+    struct leadership_config c = { .process = zk_process_id(s->c.seed),
+                                   .quorum = (unsigned)flag_int(f, FLAG_native_log_quorum_size),
+                                   .alone = !settings_zookeeper(f),
+                                   .service = buf_cstr(&s->service),
+                                   .write_timeout_ms = (uint64_t)flag_ms(f, FLAG_native_log_write_timeout),
+                                   .session_timeout_ms = (uint64_t)flag_ms(f, FLAG_zk_session_timeout),
+                                   .max_registration_ms = (uint64_t)flag_ms(f, FLAG_max_registration_delay),
+                                   .max_leading_ms = (uint64_t)flag_ms(f, FLAG_max_leading_duration) };
+    c.heartbeats = c.quorum > 1 && flag_bool(f, FLAG_fast_failover);
+    leadership_init(&s->leadership, &c, heartbeats_now_ms());
 }
 
 static int open_lead(struct standby *s, struct buf *err_text)
@@ -131,8 +229,9 @@ static int open_lead(struct standby *s, struct buf *err_text)
                              .port = s->c.http_port,
                              .https_port = s->c.https_port,
                              .stats = s->c.stats,
-                             .on_elected = on_elected,
-                             .on_over = on_over,
+                             .leadership = &s->leadership,
+                             .on_changed = step_soon,
+                             .on_failed = on_failed,
                              .arg = s };
     return lead_new(&c, &s->lead, err_text);
 }
@@ -146,21 +245,27 @@ static int open_peers(struct standby *s, struct buf *err_text)
                               .group_path = flag_text(s->c.flags, FLAG_native_log_zk_group_path),
                               .quorum = (unsigned)flag_int(s->c.flags, FLAG_native_log_quorum_size),
                               .stats = s->c.stats,
-                              .on_changed = on_peers_changed,
+                              .on_changed = step_soon,
+                              .on_response = on_response,
                               .on_recorded = on_recorded,
-                              .on_failed = on_peers_failed,
+                              .on_failed = on_failed,
                               .arg = s };
     int err = peers_new(&c, &s->peers);
     if (err) buf_addf(err_text, "flag -native_log_zk_group_path: '%s' can't be used", c.group_path);
-    return err;
+    if (err) return err;
+
+    s->heartbeats =
+        (struct heartbeats){ .leadership = &s->leadership, .peers = s->peers, .on_input = step_soon, .arg = s };
+    return heartbeats_open(&s->heartbeats, s->c.lp);
 }
 
 int standby_new(const struct standby_config *c, struct standby **ret, struct buf *err_text)
 {
     struct standby *s = *ret = xcalloc(1, sizeof(*s));
     s->c = *c;
-    uv_timer_init(c->loop, &s->confirmation);
-    s->confirmation.data = s;
+    uv_timer_init(c->loop, &s->timer);
+    s->timer.data = s;
+    init_leadership(s);
     if (!settings_zookeeper(c->flags)) return 0;
     int err = open_lead(s, err_text);
     if (!err && flag_text(c->flags, FLAG_native_log_zk_group_path)) err = open_peers(s, err_text);
@@ -169,14 +274,19 @@ int standby_new(const struct standby_config *c, struct standby **ret, struct buf
                                                        .flags = c->flags,
                                                        .hostname = c->hostname,
                                                        .log = c->log,
-                                                       .on_changed = on_peers_changed,
+                                                       .on_changed = step_soon,
                                                        .arg = s });
     return 0;
 }
 
 void standby_stop(struct standby *s)
 {
-    s->state = STOPPED;
+    if (s->stopped) return;
+    s->stopped = true;
+    uv_timer_stop(&s->timer);
+    leadership_stop(&s->leadership, 0, "the process exits");
+    heartbeats_send(&s->heartbeats);
+    heartbeats_close(&s->heartbeats);
 }
 
 static void on_left(void *arg)
@@ -206,6 +316,7 @@ static void on_part_closed(void *arg)
     void (*cb)(void *arg) = s->close_cb;
     void *cb_arg = s->close_arg;
     buf_release(&s->waits_for);
+    buf_release(&s->service);
     free(s);
     cb(cb_arg);
 }
@@ -221,8 +332,13 @@ void standby_close(struct standby *s, void (*cb)(void *arg), void *arg)
     s->close_cb = cb;
     s->close_arg = arg;
     s->open_parts = 1U + (s->lead != NULL);
-    uv_close((uv_handle_t *)&s->confirmation, on_timer_closed);
+    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
     if (s->lead) lead_close(s->lead, on_part_closed, s);
+}
+
+const struct leadership *standby_leadership(const struct standby *s)
+{
+    return &s->leadership;
 }
 
 struct lead *standby_lead(const struct standby *s)

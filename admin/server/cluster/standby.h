@@ -1,13 +1,10 @@
-/* The scheduler's life until it leads: it follows the log, becomes a candidate, is elected and takes the log over.
+/* Runs the leadership state machine (leadership.h) on the event loop: collects its facts from ZooKeeper, the log and the
+ * other schedulers, and executes its decisions.
  *
- *   FOLLOWING ──────────► CANDIDATE ─────► ELECTED ──────────► TAKING_OVER ──────► LEADING
- *     the quorum size is    elected in       the size is safe    the log is replayed
- *     known to be safe      ZooKeeper        (mostly at once)    and names us as leader
+ * An unsafe quorum size makes the process exit, or wait for members that have not responded. Once it leads, a
+ * contradiction only keeps out the scheduler that brings it (log/paxos/quorum.h).
  *
- * An unsafe quorum size ends the process, or makes it wait for members that have not answered. Once it leads, a
- * contradiction is the fault of whoever brings it, and only keeps that one out (log/paxos/quorum.h).
- *
- * Without -zk_endpoints there is a single scheduler, which is elected at once. */
+ * Without -zk_endpoints there is a single scheduler, which is elected immediately. */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_STANDBY_H
 #define AURORA_ADMIN_SERVER_CLUSTER_STANDBY_H
 
@@ -27,10 +24,15 @@ struct standby_config {
     struct log *log;
     struct stream *stream;
     struct stats *stats;
+    uint64_t seed; /* random */
     /* Nobody else leads. The log is not ours yet. */
     void (*on_elected)(void *arg);
     /* The log is replayed and ours: changes may be acknowledged. */
     void (*on_leading)(void *arg);
+    /* Mesos has registered the framework, and clients are sent here. */
+    void (*on_active)(void *arg);
+    /* Called repeatedly while the group needs to know who reaches Mesos; see standby_master_responded(). */
+    void (*probe_mesos)(void *arg);
     /* The process must end. Last callback. */
     void (*on_over)(int exit_status, const char *why, void *arg);
     void *arg;
@@ -43,13 +45,22 @@ int standby_new(const struct standby_config *c, struct standby **ret, struct buf
 void standby_start(struct standby *s);
 /* The stream has replayed the log and this process is its writer (stream_config.on_ready). */
 void standby_replayed(struct standby *s);
-/* No callback runs after this call. */
+/* Whether the driver is connected and the framework's id is durable. */
+void standby_set_registered(struct standby *s, bool registered);
+void standby_master_responded(struct standby *s);
+/* Whether responses and calls to Mesos may leave the process now. Always true before it leads, when it only responds
+ * with what needs no leader. */
+bool standby_may_release(const struct standby *s);
+/* This process leads, and has had its lease recently enough that a request should wait for the next one. */
+bool standby_accepts(const struct standby *s);
+/* Gives up the lease. No callback runs after this call. */
 void standby_stop(struct standby *s);
 /* Leaves the group of the log's replicas. After cb, log and libprocess are not used any more. */
 void standby_leave(struct standby *s, void (*cb)(void *arg), void *arg);
 /* After standby_leave(): gives up leadership and the ZooKeeper session, so that another scheduler can lead. */
 void standby_close(struct standby *s, void (*cb)(void *arg), void *arg);
 
+const struct leadership *standby_leadership(const struct standby *s);
 /* NULL: a single scheduler. */
 struct lead *standby_lead(const struct standby *s);
 /* NULL: the only replica of the log. */
