@@ -211,6 +211,13 @@ stress-tests: deps-test ## run end-to-end tests N times in a row on a busy machi
 soak: deps-test ## three schedulers under load with a fault every minute: make soak HOURS=1
 	+@$(SUBMAKE) all
 	@$(PYTHON) test/soak.py --build build --hours $(or $(HOURS),1)
+chaos: deps-test ## random faults on real processes in network namespaces, as root: make chaos FAULTS=500
+	+@$(SUBMAKE) all
+	@$(PYTHON) test/chaos.py faults --build build --faults $(or $(FAULTS),500) --schedulers $(or $(SCHEDULERS),3) $(if $(SEED),--seed $(SEED))
+steady: deps-test ## busy CPUs and a million-task launch must cause no failover, as root: make steady MINUTES=30
+	+@$(SUBMAKE) all
+	@$(PYTHON) test/chaos.py steady --build build --minutes $(or $(MINUTES),30)
+.PHONY: chaos steady
 sim: ## run the simulations: make sim SEEDS=1000
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build/asan --only sim --seeds $(or $(SEEDS),1000)
@@ -268,7 +275,7 @@ PKGS_BUILD := gcc make libc6-dev libuv1-dev node-llhttp libprotobuf-c-dev protob
 PKGS_TEST := $(PKGS_BUILD) git libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
     libclang-rt-14-dev nginx-light wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
-    unzip jq systemd iproute2 mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
+    unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
 PKGS_DEB := $(PKGS_BUILD) debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless

@@ -1,0 +1,130 @@
+"""Long checks of failover on real processes with default flags (test/lib/lab.py).
+
+faults   Random faults, up to three at a time. No acknowledged write is lost, no read is stale, and the group recovers.
+steady   No fault, but busy CPUs and a large launch. The leader stays the same.
+"""
+import argparse
+import collections
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
+from cluster import die_with_parent, wait_until  # noqa: E402
+from lab import Lab, service  # noqa: E402
+
+TASKS_PER_JOB, TASKS_PER_AGENT = 4000, 200
+# Each takes the lab, a scheduler and another one.
+FAULTS = {
+    "kill": lambda lab, s, other: s.end(),
+    "terminate": lambda lab, s, other: s.end(signal.SIGTERM),
+    "power off": lambda lab, s, other: s.net and s.power_off(),
+    "freeze": lambda lab, s, other: s.freeze(),
+    "isolate": lambda lab, s, other: lab.cut(s, *(h for h in lab.hosts if h is not s)),
+    "cut from peers": lambda lab, s, other: lab.cut(s, *lab.others(s)),
+    "cut from one peer": lambda lab, s, other: lab.cut(s, other),
+    "drop incoming": lambda lab, s, other: s.ignore(*lab.others(s)),
+    "reset connections": lambda lab, s, other: lab.cut(s, *lab.others(s), *lab.zookeepers,
+                                                       action="reject with tcp reset"),
+    "lose packets": lambda lab, s, other: s.ignore(*lab.others(s), action="numgen random mod 100 < 30 drop"),
+    "cut from ZooKeeper": lambda lab, s, other: lab.cut(s, *lab.zookeepers),
+    "cut from Mesos": lambda lab, s, other: lab.cut(s, lab.master),
+    "slow disk": lambda lab, s, other: s.delay_syncs(1000),
+    "freeze ZooKeeper": lambda lab, s, other: lab.zookeepers[0].freeze(),
+    "kill ZooKeeper": lambda lab, s, other: lab.zookeepers[0].end(),
+    "kill all": lambda lab, s, other: [each.end() for each in lab.schedulers],
+}
+
+
+def repair(lab):
+    lab.heal()
+    for s in lab.schedulers:
+        s.delay_syncs(0)
+    for h in lab.hosts:
+        h.thaw()
+    for h in lab.hosts:
+        if not h.wanted:
+            h.restart()
+
+
+def run_faults(args):
+    rng, counts = random.Random(args.seed), collections.Counter()
+    print(f"make chaos SEED={args.seed} FAULTS={args.faults} SCHEDULERS={args.schedulers}", flush=True)
+    with Lab(args.build, args.schedulers) as lab:
+        lab.start()
+        lab.supervise()
+        lab.load(seconds=3)
+        while counts.total() < args.faults:
+            leader, story = lab.leader(), []
+            for name in rng.choices(list(FAULTS), k=min(rng.randint(1, 3), args.faults - counts.total())):
+                victim = rng.choice([leader, rng.choice(lab.schedulers)])
+                FAULTS[name](lab, victim, rng.choice(lab.others(victim)))
+                counts[name] += 1
+                story.append(f"{name} ({victim.name}{', leader' * (victim is leader)})")
+                time.sleep(rng.uniform(0, 2))
+            if rng.random() < 0.05:
+                time.sleep(20)  # ZooKeeper sessions expire
+            print(f"{time.strftime('%T')} {counts.total()}: {', '.join(story)}", end="", flush=True)
+
+            repair(lab)
+            repaired = time.monotonic()
+            lab.progress()
+            print(f"; writes {time.monotonic() - repaired:.1f} s after the repair", flush=True)
+            lab.check()
+
+        lab.settle()
+        lab.check()
+        leaders = sum(s.log.count("lifecycle state=ACTIVE") for s in lab.schedulers)
+        print(f"{counts.total()} faults, {leaders} leaders; none of {len(lab.acknowledged)} acknowledged writes lost, "
+              f"none of {lab.reads} reads stale")
+
+
+def run_steady(args):
+    agents = [f"--agents={args.tasks // TASKS_PER_AGENT + 1}", "--agent-resources=cpus:64;mem:65536;disk:1000000"]
+    for _ in range(args.busy):
+        subprocess.Popen([sys.executable, "-c", "while True: pass"], preexec_fn=die_with_parent)
+    with Lab(args.build, args.schedulers, master_flags=agents) as lab:
+        leader, began = lab.start(), time.monotonic()
+        lab.supervise()
+        lab.load(pause_s=0.5, seconds=60)
+
+        def undisturbed():
+            assert not lab.exits, f"a needless failover: {lab.exits}"
+            return True
+
+        for i in range(0, args.tasks, TASKS_PER_JOB):
+            job = service(f"job{i}", min(TASKS_PER_JOB, args.tasks - i))
+            wait_until(lambda job=job: undisturbed() and leader.rpc("createJob", 300, description=job).get(
+                "responseCode") == "OK", 600, pause=1, what="a job is created")
+        wait_until(lambda: undisturbed() and (leader.var("task_store_RUNNING") or 0) >= args.tasks, 3600, pause=5,
+                   what="all tasks run")
+        print(f"{args.tasks} tasks run after {time.monotonic() - began:.0f} s", flush=True)
+
+        while undisturbed() and time.monotonic() - began < args.minutes * 60:
+            time.sleep(1)
+        lab.check()
+        assert lab.leader() is leader
+        print(f"no failover in {(time.monotonic() - began) / 60:.0f} minutes; the longest time without a write was "
+              f"{lab.longest_gap(began):.1f} s; {leader.var('scheduler_framework_disconnects')} disconnects from Mesos")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("check", choices=["faults", "steady"])
+    parser.add_argument("--build", required=True, type=os.path.abspath)
+    parser.add_argument("--schedulers", type=int, default=3)
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6))
+    parser.add_argument("--faults", type=int, default=500)
+    parser.add_argument("--minutes", type=float, default=30)
+    parser.add_argument("--tasks", type=int, default=10**6)
+    parser.add_argument("--busy", type=int, default=os.cpu_count(), help="processes that only use a CPU")
+    args = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    (run_faults if args.check == "faults" else run_steady)(args)
+
+
+if __name__ == "__main__":
+    main()
