@@ -7,6 +7,7 @@ import statistics
 import time
 
 from cluster import Cluster, wait_until
+from quality import placement_quality
 from table import get, percentile, row
 
 
@@ -76,7 +77,7 @@ def run_job(c, name, instances, total):
 
 def run(build, rounds):
     rounds = min(rounds, 3)
-    seconds, p99s, worst = [], [], []
+    seconds, p99s, worst, qualities = [], [], [], []
     for _ in range(rounds):
         with Cluster(build=build, agents=1000, simulate=True, agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
                      flags=["-max_tasks_per_job=100000"]) as c:
@@ -91,7 +92,9 @@ def run(build, rounds):
             first = settled_rss_kib(c)  # buffers of a fixed size are full now
             run_job(c, "largest", 60000, 100000)
             second = settled_rss_kib(c)
-    row("createJob of 10,000 on 1,000 agents until all RUNNING", f"{statistics.median(seconds):.2f} s", "", "", "< 5 s")
+            qualities.append(placement_quality(c, ["large"], 1000))
+    took, quality = statistics.median_low(zip(seconds, qualities))
+    row("createJob of 10,000 on 1,000 agents until all RUNNING", f"{took:.2f} s; {quality}", "", "", "< 5 s")
     row("/health meanwhile, p99 (worst)", f"{statistics.median(p99s):.2f} ms ({max(worst):.2f} ms)", "", "", "< 10 ms")
     row("resident memory per running task", f"{(second - first) * 1024 / 60000:.0f} bytes", f"{idle} KiB with 1,000 offers", "",
         "< 1024 bytes")

@@ -1,4 +1,5 @@
 """Placement: how it scales, the policies side by side, and many jobs on many agents."""
+import collections
 import concurrent.futures
 import json
 import math
@@ -10,10 +11,13 @@ import time
 from chart import line_chart
 from cluster import Cluster, wait_until
 from group_job import HealthProbe, job, running
+from quality import placement_quality
+from releases import build_release
 from table import percentile, row
 
 POLICIES = ["FIRST_FIT", "PACK", "SPREAD_HOSTS", "SPREAD_RACKS"]
 RACK = 40  # agents
+BASELINE = "d9c16ad"  # the last release that chose only among the offers that it held
 SIZES = [1000, 2000, 5000, 10000, 20000, 50000]
 
 
@@ -60,23 +64,49 @@ def cpu_s(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def run_jobs(build, _rounds):
+JobsRun = collections.namedtuple("JobsRun", "seconds quality details latencies")
+
+
+def start_jobs(build, scheduler_build, jobs, tasks, agents, pause):
     """From the first createJob until all tasks run, with the log and simulated agents."""
-    for jobs, tasks, agents, aim_s in ((1000, 100, 10000, 8), (1000, 1000, 5000, 50), (10000, 100, 100000, 100)):
-        with Cluster(build=build, agents=RACK, simulate=True, agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
-                     master_flags=["--attributes=rack:r0", "--agent-hostname=h%d"]) as c:
-            port, racks = c.scheduler.http_port, agents // RACK
-            os.setpriority(os.PRIO_PROCESS, c.master.pid, 5)  # it stands for other machines
-            for i in range(1, racks):
-                c.master.post("/control/agents/add", {"n": RACK, "attributes": f"rack:r{i}"})
-            wait_until(lambda: c.scheduler.var("outstanding_offers") >= agents, 120)
-            probe, start = HealthProbe(port), time.perf_counter()
-            with concurrent.futures.ThreadPoolExecutor(16) as clients:
-                list(clients.map(lambda i: create(c, i, tasks, 2 * math.ceil(tasks / racks)), range(jobs)))
-            created = time.perf_counter() - start
-            wait_until(lambda: running(port) >= jobs * tasks, 200, pause=aim_s / 100)
-            took, latencies = time.perf_counter() - start, probe.stop()
-            row(f"{jobs * tasks:,} tasks of {jobs:,} jobs on {agents:,} agents until all RUNNING", f"{took:.1f} s",
-                f"{created:.1f} s to create them; CPU: scheduler {cpu_s(c.scheduler.pid):.1f} s, mesos-local {cpu_s(c.master.pid):.1f} s", "",
-                f"< {aim_s} s")
-            row("/health meanwhile, p99 (worst)", f"{percentile(latencies, 0.99):.2f} ms ({max(latencies):.2f} ms)", "", "", "< 10 ms")
+    c = Cluster(build=build, agents=RACK, simulate=True, agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
+                master_flags=["--attributes=rack:r0", "--agent-hostname=h%d"])
+    c.scheduler.argv[0] = f"{scheduler_build}/aurora-scheduler"
+    with c:
+        port, racks = c.scheduler.http_port, agents // RACK
+        os.setpriority(os.PRIO_PROCESS, c.master.pid, 5)  # it stands for other machines
+        for i in range(1, racks):
+            c.master.post("/control/agents/add", {"n": RACK, "attributes": f"rack:r{i}"})
+        wait_until(lambda: c.scheduler.var("outstanding_offers") >= agents, 120)
+        probe, start = HealthProbe(port), time.perf_counter()
+        with concurrent.futures.ThreadPoolExecutor(16) as clients:
+            list(clients.map(lambda i: create(c, i, tasks, 2 * math.ceil(tasks / racks)), range(jobs)))
+        created = time.perf_counter() - start
+        wait_until(lambda: running(port) >= jobs * tasks, 200, pause=pause)
+        took, latencies = time.perf_counter() - start, probe.stop()
+        details = (f"{created:.1f} s to create them; "
+                   f"CPU: scheduler {cpu_s(c.scheduler.pid):.1f} s, mesos-local {cpu_s(c.master.pid):.1f} s")
+        return JobsRun(took, placement_quality(c, (f"j{i}" for i in range(jobs)), agents), details, latencies)
+
+
+def health_row(latencies):
+    row("/health meanwhile, p99 (worst)", f"{percentile(latencies, 0.99):.2f} ms ({max(latencies):.2f} ms)", "", "", "< 10 ms")
+
+
+def run_spread(build, rounds):
+    """100,000 tasks, alternately with this scheduler and the baseline, on the same master. The median runs are shown."""
+    builds = build, build_release(BASELINE, optimized=True)
+    pairs = [[start_jobs(build, b, 1000, 100, 10000, 0.08) for b in builds] for _ in range(min(rounds, 3))]
+    ours, old = (statistics.median_low(runs) for runs in zip(*pairs))
+    row("100,000 tasks of 1,000 jobs on 10,000 agents until all RUNNING", f"{ours.seconds:.1f} s; {ours.quality}",
+        f"{BASELINE}: {old.seconds:.1f} s; {old.quality}", f"{ours.seconds / old.seconds:.2f}", "< 8 s; ratio at most 1.25")
+    row("of that", ours.details, f"{BASELINE}: {old.details}")
+    health_row(ours.latencies)
+
+
+def run_jobs(build, _rounds):
+    for jobs, tasks, agents, aim_s in ((1000, 1000, 5000, 50), (10000, 100, 100000, 100)):
+        r = start_jobs(build, build, jobs, tasks, agents, aim_s / 100)
+        row(f"{jobs * tasks:,} tasks of {jobs:,} jobs on {agents:,} agents until all RUNNING",
+            f"{r.seconds:.1f} s; {r.quality}", r.details, "", f"< {aim_s} s")
+        health_row(r.latencies)
