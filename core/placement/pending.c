@@ -153,7 +153,7 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
         g->unbooked = p;
         pending_wake_group(s, g);
     }
-    reclaim_on_pending(s, g, t);
+    if (reclaim_on_pending(s, g, t)) on_due(s, &g->timer); /* before any other task takes the place */
     g->n_tasks++;
     usage_add(&g->role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));

@@ -86,8 +86,7 @@ static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
     struct request request;
     request_init(&request, t->config->api, &s->config);
     int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
-    int64_t spread = window > 0 ? (int64_t)rng_below(&s->rng, (uint64_t)window) : 0;
-    return spread + flapping_penalty(s, t);
+    return window > 0 ? (int64_t)rng_below(&s->rng, (uint64_t)window) : 0;
 }
 
 /* Whether the task was on its way to an agent until this change. */
@@ -106,6 +105,7 @@ static bool has_left_agent(const struct task_changed *c)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    if (has_left_agent(c) || (c->deleted && !c->task->slave_id.p)) reclaim_on_task_gone(s, c->task);
     if (has_left_agent(c)) {
         job_hosts_on_gone(s, c->task);
         outlook_on_task_gone(s, c->task);
@@ -133,6 +133,7 @@ static void on_step_end(struct sched *s)
 {
     offers_launch_used(s);
     pending_on_step_end(s);
+    reclaim_on_step_end(s);
 }
 
 const struct sched_feature placement_feature = {

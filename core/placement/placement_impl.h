@@ -190,7 +190,11 @@ bool preemption_may_use(const struct sched *s, struct str agent_id);
 bool preemption_take(struct sched *s, struct group *g, struct str agent_id, struct str host, bool only_preemptible);
 
 /* reclaim.c */
-void reclaim_on_pending(struct sched *s, struct group *g, const struct task *t);
+/* The task has left its agent, or was deleted while it waited for one. */
+void reclaim_on_task_gone(struct sched *s, const struct task *t);
+void reclaim_on_step_end(struct sched *s);
+/* Returns whether it is a production task whose place has become free in this step. */
+bool reclaim_on_pending(struct sched *s, struct group *g, const struct task *t);
 void reclaim_on_placed(struct group *g, struct str agent_id);
 /* Takes back a place that a task of the group had before it restarted. */
 void reclaim_try(struct sched *s, struct group *g);
@@ -348,6 +352,7 @@ struct placement {
     struct turns turns;
     struct job_hosts *job_hosts;
     struct victim_index victim_index;
+    const struct task *last_gone; /* in this step; a counted reference, or NULL */
     struct placement_counters count;
     struct stat *slots[2][2][SLOT_SIZES]; /* dedicated, revocable */
 };

@@ -6,6 +6,7 @@
  * the group. */
 #include "core/base/limits.h"
 #include "core/placement/placement_impl.h"
+#include "core/thrift/job_key.h"
 
 #include <utlist.h>
 
@@ -25,16 +26,34 @@ static void forget_place(struct group *g, struct vacated_place *place)
     free(place);
 }
 
-void reclaim_on_pending(struct sched *s, struct group *g, const struct task *t)
+/* The replacement that an update inserts has no ancestor, but it is announced right after the task that it replaces. If
+ * that one was still pending, the place is its ancestor's. */
+void reclaim_on_task_gone(struct sched *s, const struct task *t)
 {
-    if (g->request.preemptible || !t->ancestor_id.p || g->search.n_vacated >= LIMIT_GROUP_FOUND_AGENTS) return;
-    const struct task *predecessor = store_task(s->store, t->ancestor_id);
-    if (!predecessor || !predecessor->slave_id.p) return;
+    if (!t->slave_id.p) t = store_task(s->store, t->ancestor_id);
+    if (s->placement->last_gone) task_unref(s->placement->last_gone);
+    s->placement->last_gone = t ? task_ref(t) : NULL;
+}
+
+void reclaim_on_step_end(struct sched *s)
+{
+    if (s->placement->last_gone) task_unref(s->placement->last_gone);
+    s->placement->last_gone = NULL;
+}
+
+bool reclaim_on_pending(struct sched *s, struct group *g, const struct task *t)
+{
+    if (g->request.preemptible) return false;
+    const struct task *gone = s->placement->last_gone;
+    bool follows = gone && gone->instance_id == t->instance_id && job_key_eq(task_job(gone), task_job(t));
+    const struct task *predecessor = follows ? gone : store_task(s->store, t->ancestor_id);
+    if (!predecessor || !predecessor->slave_id.p || g->search.n_vacated >= LIMIT_GROUP_FOUND_AGENTS) return follows;
 
     struct vacated_place *place = xmalloc(sizeof(*place));
     *place = (struct vacated_place){ .predecessor = task_ref(predecessor), .since_ms = s->mono_ms };
     DL_APPEND(g->search.vacated, place);
     g->search.n_vacated++;
+    return follows;
 }
 
 void reclaim_on_placed(struct group *g, struct str agent_id)
