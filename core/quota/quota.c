@@ -2,6 +2,10 @@
 
 #include "core/base/buf.h"
 #include "core/sched/long_command.h"
+#include "core/sched/update_configs.h"
+
+/* Examining a stopping task takes about as long as writing so many bytes of a step. */
+enum { BYTES_PER_STOPPING_TASK = 256 };
 
 /* ---------------- amounts ---------------- */
 
@@ -11,10 +15,62 @@ struct usage quota_amount(const struct api_resource_aggregate *a)
     return config_usage(&(struct api_task_config){ .n_resources = a->n_resources, .resources = a->resources });
 }
 
+/* The amount by which a exceeds b, for each resource. */
+static struct usage usage_above(struct usage a, struct usage b)
+{
+    a = usage_max(a, b);
+    usage_add(&a, b, -1);
+    return a;
+}
+
+/* How much more quota an instance needs with the second config. NULL stands for no task. */
+static struct usage growth(const struct api_task_config *from, const struct api_task_config *to)
+{
+    return usage_above(config_usage_of(to, config_quota_class(to) == QUOTA_PROD_SHARED),
+                       config_usage_of(from, config_quota_class(from) == QUOTA_PROD_SHARED));
+}
+
+/* The job's tasks, with the replacements that updates owe to those that they have killed. It follows from the store, so
+ * it holds through pauses, aborts and failovers. */
+static struct usage job_commitment(const struct sched *s, const struct job *j)
+{
+    struct usage sum = j->used[QUOTA_PROD_SHARED];
+    uint32_t left = j->active_update || j->n_ended_updates ? j->n_in[API_SCHEDULE_STATUS_KILLING] : 0;
+    for (const struct task *t = NULL; left && (t = store_job_previous(j, t));) {
+        if (t->status != API_SCHEDULE_STATUS_KILLING) continue;
+        left--;
+        const struct api_task_config *next = replacement_config(s, t);
+        if (next) usage_add(&sum, growth(t->config->api, next), 1);
+    }
+    return sum;
+}
+
+struct promises {
+    const struct sched *s;
+    struct usage sum;
+};
+
+static bool add_promises(const struct job *j, void *arg)
+{
+    struct promises *p = arg;
+    if (j->n_in[API_SCHEDULE_STATUS_KILLING])
+        usage_add(&p->sum, usage_above(job_commitment(p->s, j), store_job_quota_usage(j, QUOTA_PROD_SHARED)), 1);
+    return true;
+}
+
+/* What the store does not count yet: jobs that are being created, and replacements. */
+static struct usage promised(const struct sched *s, struct str role, enum quota_class class)
+{
+    struct promises p = { s, creations_usage(s, role, class) };
+    if (class == QUOTA_PROD_SHARED && store_status_count(s->store, API_SCHEDULE_STATUS_KILLING))
+        store_each_job(s->store, role, add_promises, &p);
+    return p.sum;
+}
+
 struct usage quota_used(const struct sched *s, struct str role, enum quota_class class)
 {
     const struct role *r = store_role(s->store, role);
-    struct usage sum = creations_usage(s, role, class);
+    struct usage sum = promised(s, role, class);
     if (r) usage_add(&sum, r->used[class], 1);
     return sum;
 }
@@ -30,14 +86,15 @@ static void add_excess(struct buf *text, const char *resource, int64_t excess, i
              (long long)(hundredths / 100), (long long)(hundredths % 100), unit);
 }
 
-/* `wanted` is what the role would use of its quota. */
+/* `wanted` is what the role would use of its quota. A role that is above its quota, as one may be after an upgrade, can still make changes that need no more. */
 static bool suffices(struct command *c, struct str role, struct usage wanted)
 {
     struct buf text = { 0 };
+    struct usage more = usage_above(wanted, quota_used(c->s, role, QUOTA_PROD_SHARED));
     usage_add(&wanted, quota_amount(store_quota(c->s->store, role)), -1);
-    add_excess(&text, "RAM", wanted.ram_mb, 1, "MB");
-    add_excess(&text, "CPU", wanted.cpus, 1000, "core(s)");
-    add_excess(&text, "disk", wanted.disk_mb, 1, "MB");
+    if (more.ram_mb) add_excess(&text, "RAM", wanted.ram_mb, 1, "MB");
+    if (more.cpus) add_excess(&text, "CPU", wanted.cpus, 1000, "core(s)");
+    if (more.disk_mb) add_excess(&text, "disk", wanted.disk_mb, 1, "MB");
     bool ok = !text.len ||
               command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Insufficient resource quota: %s", buf_cstr(&text));
     buf_release(&text);
@@ -58,7 +115,7 @@ bool quota_allows_update(struct command *c, const struct api_job_update *update)
     if (!desired || config_quota_class(desired->task) != QUOTA_PROD_SHARED) return true;
     struct str role = update->summary->key->job->role;
     struct usage wanted = store_usage_with(c->s->store, update, QUOTA_PROD_SHARED);
-    usage_add(&wanted, creations_usage(c->s, role, QUOTA_PROD_SHARED), 1);
+    usage_add(&wanted, promised(c->s, role, QUOTA_PROD_SHARED), 1);
     return suffices(c, role, wanted);
 }
 
@@ -80,4 +137,24 @@ bool quota_allows_cron(struct command *c, const struct api_job_configuration *jo
     usage_add(&wanted, usage_max(running, config_usage_of(job->task_config, job->instance_count)), 1);
     usage_add(&wanted, usage_max(running, template_usage(c->s, job->key)), -1);
     return suffices(c, job->key->role, wanted);
+}
+
+static bool usage_is_zero(struct usage u)
+{
+    return !u.cpus && !u.ram_mb && !u.disk_mb;
+}
+
+bool quota_allows_step(struct sched *s, const struct job *j, const struct task *present, const struct config *target)
+{
+    if (!target || target->quota_class != QUOTA_PROD_SHARED) return true;
+    struct usage wanted = growth(present ? present->config->api : NULL, target->api);
+    if (usage_is_zero(wanted)) return true;
+    s->step.bytes += (size_t)j->n_in[API_SCHEDULE_STATUS_KILLING] * BYTES_PER_STOPPING_TASK;
+
+    /* First from what the update has claimed and does not use, then from what the role has left. */
+    wanted = usage_above(wanted, usage_above(store_job_quota_usage(j, QUOTA_PROD_SHARED), job_commitment(s, j)));
+    if (usage_is_zero(wanted)) return true;
+    struct usage left =
+        usage_above(quota_amount(store_quota(s->store, j->key.role)), quota_used(s, j->key.role, QUOTA_PROD_SHARED));
+    return usage_is_zero(usage_above(wanted, left));
 }

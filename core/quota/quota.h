@@ -1,4 +1,4 @@
-/* Quota: what the production tasks of a role may use together. Tasks with a `dedicated` constraint do not count.
+/* Quota: what the production tasks of a role may use together. Tasks for dedicated hosts do not count.
  *
  * Each check answers the command with INVALID_REQUEST and the missing resources, and returns false, if the role's quota
  * does not suffice. Configurations must be in storage form. */
@@ -14,7 +14,10 @@ bool quota_allows_update(struct command *c, const struct api_job_update *update)
 /* For a new cron template, which takes the place of the job's present one. */
 bool quota_allows_cron(struct command *c, const struct api_job_configuration *job);
 
-/* What a role uses in a class. Jobs that are being created count as if they were there: together they must not exceed
+/* Whether the job's update may replace a task now. Either side may be NULL. This check has no command to reject. */
+bool quota_allows_step(struct sched *s, const struct job *j, const struct task *present, const struct config *target);
+
+/* What a role uses in a class. Jobs that are being created, and the replacements of tasks that an update has killed, count as if they were there: together they must not exceed
  * the quota either. */
 struct usage quota_used(const struct sched *s, struct str role, enum quota_class class);
 /* Zero for NULL, which is the quota of a role that has none. */

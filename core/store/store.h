@@ -237,6 +237,8 @@ struct usage config_usage_of(const struct api_task_config *c, int64_t n);
 void usage_add(struct usage *sum, struct usage u, int sign);
 /* The larger amount of each resource. */
 struct usage usage_max(struct usage a, struct usage b);
+/* The job's part of role.used. */
+struct usage store_job_quota_usage(const struct job *job, enum quota_class class);
 /* What the role would use if this were the active update of its job. Costs as much as the tasks of the job. */
 struct usage store_usage_with(const struct store *s, const struct api_job_update *update, enum quota_class class);
 

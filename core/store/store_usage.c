@@ -216,3 +216,9 @@ struct usage store_usage_with(const struct store *s, const struct api_job_update
     arena_release(&a);
     return sum;
 }
+
+struct usage store_job_quota_usage(const struct job *job, enum quota_class class)
+{
+    const struct job_entry *j = container_of(job, struct job_entry, pub);
+    return quota_usage(j, j->claim, j->claimed, class);
+}

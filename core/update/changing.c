@@ -1,5 +1,6 @@
 /* Replaces, adds and removes the task of one instance, as far as its SLA policy allows. */
 #include "core/placement/placement.h"
+#include "core/quota/quota.h"
 #include "core/sched/availability.h"
 #include "core/sched/tasks.h"
 #include "core/sla/sla.h"
@@ -159,6 +160,7 @@ static void kill_instance(struct sched *s, struct instance *i, const struct task
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
     set_gate(i, SLA_ALLOWS);
+    if (deferral_postpones(s, i, t, v)) return;
     switch (v) {
     case INSTANCE_WAIT:
         return;
@@ -186,6 +188,11 @@ void updater_may_stop(struct sched *s, struct updater *u, const struct task *t)
     if (!i || !i->working) return;
     const struct task *present = instance_task(s, i);
     if (!present || !str_eq(present->id, t->id) || instance_needs(s, i, present) != INSTANCE_KILL) return;
+    /* Another job may have taken the quota while a coordinator was being asked. */
+    if (!quota_allows_step(s, store_job(s->store, task_job(t)), present, i->target)) {
+        instance_changed(s, i);
+        return;
+    }
     update_instance_event(s, u->details, i->id, u->actions->working, SLA_PASSED);
     count_sla(s, i, "success");
     stop_task(s, i, present);

@@ -61,6 +61,8 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
 
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a)
 {
+    if (!u->working && u->deferred)
+        return arena_strf(a, "Instance %d needs more quota than the role has left.", u->deferred->id);
     if (!u->working) return (struct str){ 0 };
 
     struct buf out = { 0 };

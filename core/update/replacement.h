@@ -3,14 +3,7 @@
 #ifndef AURORA_CORE_UPDATE_REPLACEMENT_H
 #define AURORA_CORE_UPDATE_REPLACEMENT_H
 
-#include "core/sched/sched_impl.h"
-
-/* Whether the update has been turned back, whatever its state is now. */
-bool update_turned_back(const struct api_job_update_details *d);
-
-/* The configuration that replaces a task that an update has killed. NULL if the update removes the instance, or if no
- * update has killed the task. */
-const struct api_task_config *replacement_config(const struct sched *s, const struct task *t);
+#include "core/sched/update_configs.h"
 
 void replacement_on_task_changed(struct sched *s, const struct task_changed *c);
 

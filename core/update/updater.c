@@ -100,6 +100,7 @@ void updater_free(struct sched *s, struct updater *u)
 {
     if (!u) return;
     sched_timer_cancel(s, &u->deadline);
+    sched_timer_cancel(s, &u->quota_poll);
     while (u->instances) instance_drop(s, u->instances);
     if (u->target) config_unref(u->target);
     arena_release(&u->arena);
@@ -150,6 +151,15 @@ void instance_event(struct sched *s, struct instance *i, enum api_job_update_act
 
 /* ---------------- instances that are being changed ---------------- */
 
+void instance_stop_working(struct sched *s, struct instance *i)
+{
+    struct updater *u = i->updater;
+    sched_timer_cancel(s, &i->timer);
+    DL_DELETE2(u->working, i, working_prev, working_next);
+    i->working = false;
+    u->n_working--;
+}
+
 void instance_end(struct sched *s, struct instance *i, bool failed)
 {
     struct updater *u = i->updater;
@@ -157,10 +167,7 @@ void instance_end(struct sched *s, struct instance *i, bool failed)
     set_ended(u, i, failed);
     if (!i->working) return;
 
-    sched_timer_cancel(s, &i->timer);
-    DL_DELETE2(u->working, i, working_prev, working_next);
-    i->working = false;
-    u->n_working--;
+    instance_stop_working(s, i);
     progress_made(s, u);
 }
 
@@ -224,7 +231,7 @@ static bool is_out_of_scope(const struct updater *u, int32_t id)
 }
 
 /* The one place where the work on an instance begins. */
-static void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
+void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
     static const uint32_t may_be_stuck = ST(PENDING) | ST(THROTTLED) | ST(STARTING) | ST(RUNNING);
     struct updater *u = i->updater;
@@ -255,6 +262,7 @@ static enum updater_progress start_next(struct sched *s, struct updater *u)
 
     const struct task *t = instance_task(s, i);
     enum instance_verdict v = instance_needs(s, i, t);
+    if (deferral_postpones(s, i, t, v)) return UPDATER_BUSY;
     bool is_new = !(i->saved & STATUS_BIT(u->actions->working));
     if (v != INSTANCE_DONE && is_new && u->strategy.pauses && u->any_began && !u->group_began) return UPDATER_PAUSES;
     if (v == INSTANCE_DONE && !i->saved) { /* nothing had to be done: no events */
@@ -283,7 +291,9 @@ static bool start_unavailable(struct sched *s, struct updater *u)
 
     struct instance *i = instance_in_range(s, u, r, id);
     if (may_still_fail(i)) instance_changed(s, i);
-    if (!i->ended && !i->working) begin_instance(s, i, t, instance_needs(s, i, t));
+    if (i->ended || i->working) return true;
+    enum instance_verdict v = instance_needs(s, i, t);
+    if (!deferral_postpones(s, i, t, v)) begin_instance(s, i, t, v);
     return true;
 }
 
@@ -298,9 +308,11 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         go_on(s, u->changed);
         return UPDATER_BUSY;
     }
+    enum updater_progress resumed = deferral_resume(s, u);
+    if (resumed != UPDATER_WAITS) return resumed;
     if (u->at < u->plan.total && strategy_may_start(&u->strategy, u->at, u->group_end, u->n_working))
         return start_next(s, u);
-    if (!u->n_working) return UPDATER_DONE;
+    if (!u->n_working && !u->deferred) return UPDATER_DONE;
     if (u->deadline_passed) return UPDATER_FAILED;
     return start_unavailable(s, u) ? UPDATER_BUSY : UPDATER_WAITS;
 }

@@ -28,7 +28,7 @@ struct instance {
     bool checks_sla;                             /* one of them says so */
     int64_t began_ms;                            /* the first of this direction; 0: none */
     bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
-    bool working;
+    bool working, is_deferred;
     enum sla_verdict gate; /* what keeps its task from being stopped */
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
@@ -38,7 +38,7 @@ struct instance {
     struct updater *updater;
     bool changed;
     struct instance *prev, *next;                 /* in updater.changed */
-    struct instance *working_prev, *working_next; /* in updater.working */
+    struct instance *working_prev, *working_next; /* in updater.working or updater.deferred */
     UT_hash_handle hh;                            /* by id */
 };
 
@@ -64,11 +64,17 @@ struct updater {
     struct sched_timer deadline; /* for progress */
     bool deadline_extended, deadline_passed;
     struct instance *instances, *changed, *working;
+    struct instance *deferred; /* waiting for quota */
+    int64_t n_deferred, n_retried;
+    int64_t deferred_slots; /* left in the batch of deferred instances that is being started */
+    struct sched_timer quota_poll;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */
     struct config *target;
 };
 
 /* ---- updater.c ---- */
+void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
+void instance_stop_working(struct sched *s, struct instance *i);
 /* The instance is done or has failed; one that is done may fail later. */
 void instance_end(struct sched *s, struct instance *i, bool failed);
 /* The instance must be looked at again. */
@@ -84,6 +90,12 @@ enum instance_verdict instance_needs(const struct sched *s, struct instance *i, 
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
 /* Whether the instance has failed more often than the update allows. t is its present task, or NULL. */
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t);
+
+/* ---- deferral.c ---- */
+/* Defers the instance, and returns true, if acting on the verdict would exceed the quota. */
+bool deferral_postpones(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
+/* Tries one deferred instance. UPDATER_WAITS: none can begin now. */
+enum updater_progress deferral_resume(struct sched *s, struct updater *u);
 
 /* ---- progress.c ---- */
 /* Starts the progress deadline again, if the update has one. */

@@ -1,0 +1,77 @@
+/* Keeps an update within the quota at every step.
+ *
+ * An update is admitted if its initial and its final state fit, but a state in between may not: on the way from 10 x 1
+ * CPU to 2 x 5 CPUs, the usual order passes through 18. An instance that would exceed the quota is therefore deferred,
+ * with its old task still running, and resumes as soon as later steps have freed enough. With quota to spare the order
+ * is the usual one. Nothing is stored: a new updater meets the same instances again. */
+#include "core/quota/quota.h"
+#include "core/update/engine.h"
+#include "core/update/updater_impl.h"
+
+#include <utlist.h>
+
+enum { QUOTA_POLL_MS = 2000 };
+
+static bool step_fits(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
+{
+    if (v != INSTANCE_ADD && v != INSTANCE_KILL) return true;
+    return quota_allows_step(s, store_job(s->store, i->updater->details->update->summary->key->job), t, i->target);
+}
+
+bool deferral_postpones(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
+{
+    struct updater *u = i->updater;
+    if (i->is_deferred) {
+        DL_DELETE2(u->deferred, i, working_prev, working_next);
+        u->n_deferred--;
+    }
+    i->is_deferred = !step_fits(s, i, t, v);
+    if (!i->is_deferred) return false;
+
+    if (i->working) instance_stop_working(s, i);
+    DL_APPEND2(u->deferred, i, working_prev, working_next);
+    u->n_deferred++;
+    return true;
+}
+
+static void on_poll(struct sched *s, struct sched_timer *t)
+{
+    struct updater *u = container_of(t, struct updater, quota_poll);
+    u->n_retried = 0;
+    update_wake(s, u->owner);
+}
+
+/* Deferred instances form batches of their own, between those of the plan. */
+static bool has_free_slot(struct updater *u)
+{
+    if (u->at < u->group_end) return false;
+    if (!u->n_working) u->deferred_slots = u->strategy.sizes[0];
+    return u->strategy.waits ? u->deferred_slots > 0 : u->n_working < u->strategy.sizes[0];
+}
+
+enum updater_progress deferral_resume(struct sched *s, struct updater *u)
+{
+    struct instance *i = u->deferred;
+    if (!i || !has_free_slot(u)) {
+        u->deferred_slots = 0;
+        return UPDATER_WAITS;
+    }
+    const struct task *t = instance_task(s, i);
+    enum instance_verdict v = instance_needs(s, i, t);
+    if (!deferral_postpones(s, i, t, v)) {
+        if (u->strategy.pauses && u->any_began && !u->n_working) return UPDATER_PAUSES;
+        u->any_began = true;
+        u->deferred_slots--;
+        u->n_retried = 0;
+        begin_instance(s, i, t, v);
+        return UPDATER_BUSY;
+    }
+
+    /* When the update has nothing else to do, it tries each deferred instance, and then waits for other jobs to shrink
+     * or for more quota. */
+    u->deferred_slots = 0;
+    if (u->n_working || u->at < u->plan.total) return UPDATER_WAITS;
+    if (++u->n_retried < u->n_deferred) return UPDATER_BUSY;
+    sched_timer_set(s, &u->quota_poll, TIMER_NEEDS_FRAMEWORK, QUOTA_POLL_MS, on_poll);
+    return UPDATER_WAITS;
+}
