@@ -19,7 +19,7 @@ struct task_timer {
     struct sched_timer timer;
     enum api_schedule_status status; /* of the task when the timer was set */
     int64_t event_ms;   /* timestamp of the event that set it; tells it from an older one of the same status */
-    int64_t backoff_ms; /* kill retries; 0 during the shutdown delay */
+    int64_t backoff_ms; /* kill retries; 0 before this timer's first kill */
     int64_t began_ms;   /* timeouts: when the state began or the first kill was due, on the monotonic clock */
     struct task_timer *prev, *next;
     struct str id;
@@ -141,16 +141,19 @@ static void on_throttle_end(struct sched *s, struct sched_timer *t)
 
 /* ---------------- when they start ---------------- */
 
-/* Without a shutdown delay the first kill has left with the change of state. */
-static void start_transient(struct sched *s, const struct task *t)
+/* Without a shutdown delay the first kill has left with the change of state. A task that was already being
+ * stopped, for another reason or by the previous leader, has lost its retry timer, and is killed again now. */
+static void start_transient(struct sched *s, const struct task_changed *c)
 {
+    const struct task *t = c->task;
     bool stopping = status_in(t->status, TASKS_STOPPING);
     int64_t delay_ms = stopping ? kill_delay_left_ms(s, t) : 0;
     int64_t timeout_ms = delay_ms + s->config.transient_task_state_timeout;
     timer_start(s, t, TIMER_NEEDS_FRAMEWORK, timeout_ms, on_timeout)->began_ms = s->mono_ms + delay_ms;
     if (!stopping) return;
 
-    int64_t backoff_ms = delay_ms ? 0 : kill_backoff(s, 0);
+    bool is_continued = c->from < 0 || status_in((enum api_schedule_status)c->from, TASKS_STOPPING);
+    int64_t backoff_ms = delay_ms || is_continued ? 0 : kill_backoff(s, 0);
     timer_start(s, t, TIMER_NEEDS_FRAMEWORK, delay_ms + backoff_ms, on_kill_due)->backoff_ms = backoff_ms;
 }
 
@@ -187,7 +190,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     const struct task *t = c->task;
     /* The same event may have changed the task again. */
     if (c->deleted || !status_in(t->status, TASKS_TIMED) || store_task(s->store, t->id) != t) return;
-    if (status_in(t->status, TASKS_TRANSIENT)) start_transient(s, t);
+    if (status_in(t->status, TASKS_TRANSIENT)) start_transient(s, c);
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) start_partition(s, c);
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) start_throttle(s, c);
 }

@@ -626,9 +626,9 @@ static void a_new_version_stays_on_its_agent_if_it_can(void **state)
     web_update(&r, 1, 2, PLAIN);
     rig_run(&r, 1000);
     rig_status(&r, "t0", RIG_KILLED);
-    rig_run(&r, 1000);
+    rig_run(&r, 500);
     rig_offer(&r, "other", 10, 10000, 10000, NULL);
-    rig_run(&r, 1000);
+    rig_run(&r, 500);
     assert_string_equal(web_tasks(&r), "2 PENDING");
     rig_offer(&r, "agent", 10, 10000, 10000, NULL);
     rig_run(&r, 1000);

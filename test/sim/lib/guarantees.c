@@ -1,0 +1,260 @@
+#include "test/sim/lib/guarantees.h"
+
+#include "core/store/update_status.h"
+#include "test/sim/lib/mesos.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PACE_MS (5 * FLEET_MINUTE)
+#define LAUNCH_MS (20 * FLEET_SECOND)   /* less than any penalty for flapping */
+#define RETRY_MS (31 * FLEET_SECOND)    /* twice -initial_task_kill_retry_interval */
+#define TAKEOVER_MS (30 * FLEET_SECOND) /* -max_reschedule_task_delay_on_startup */
+
+void guarantees_violated(struct guarantees *g, const char *rule, unsigned job, const char *what)
+{
+    const char *only = getenv("RULE");
+    if (g->violation[0] || (only && strcmp(only, rule) != 0)) return;
+    (void)snprintf(g->violation, sizeof(g->violation), "%s: j%u: %s", rule, job, what);
+}
+
+uint32_t guarantees_serving(const struct guarantees *g, unsigned job, int64_t ms)
+{
+    const struct fleet *f = g->fleet;
+    uint32_t set = 0;
+    for (const struct fleet_process *p = f->processes; p < f->processes + f->n_processes; p++)
+        if (p->job == job && fleet_serves(f, p) && f->now_ms - p->healthy_ms >= ms) set |= 1U << p->instance;
+    return set;
+}
+
+static unsigned count_of(uint32_t set)
+{
+    return (unsigned)__builtin_popcount(set);
+}
+
+/* The job should have at least so many instances. */
+static unsigned size_of(const struct service *j)
+{
+    return j->update.active && !j->update.back ? j->update.size : count_of(j->required);
+}
+
+/* The instances that exist however the active update ends. */
+static uint32_t kept_instances(const struct service *j)
+{
+    return j->update.active ? j->required & instances_below(j->update.size) : j->required;
+}
+
+static bool has_ungated_update(const struct service *j)
+{
+    return j->update.rolling && !j->update.sla_aware;
+}
+
+/* ---------------- kills and launches ---------------- */
+
+static bool policy_holds(const struct guarantees *g, const struct fleet_process *p, unsigned size)
+{
+    const struct service *j = &g->jobs[p->job];
+    unsigned left = count_of(guarantees_serving(g, p->job, POLICY_DURATION_SECS * FLEET_SECOND) & ~(1U << p->instance));
+    if (left + 1 >= size) return true;
+    return j->policy == POLICY_COUNT ? left >= j->count : 100 * left >= GUARANTEED_PERCENTAGE * size;
+}
+
+static void judge_pace(struct guarantees *g, const struct fleet_process *p)
+{
+    struct service *j = &g->jobs[p->job];
+    uint32_t down = kept_instances(j) & ~guarantees_serving(g, p->job, 0);
+    for (unsigned i = 0; i < FLEET_INSTANCES; i++)
+        if (down >> i & 1 && j->moved_ms[i] && g->fleet->now_ms - j->moved_ms[i] < PACE_MS)
+            guarantees_violated(g, "pace", p->job, "an instance is stopped before the previous one is back");
+    j->moved_ms[p->instance] = g->fleet->now_ms;
+}
+
+/* A step may kill and then change the state of an update, so the more lenient of the two states counts. */
+static void judge_gate(struct guarantees *g, const struct fleet_process *p)
+{
+    struct service *j = &g->jobs[p->job];
+    uint32_t bit = 1U << p->instance;
+    unsigned size = size_of(j) < j->size_before_step ? size_of(j) : j->size_before_step;
+    if (j->max_unavailable && count_of(guarantees_serving(g, p->job, 0) & ~bit) + j->max_unavailable < size)
+        guarantees_violated(g, "gate", p->job, "a kill exceeds max_unavailable");
+    if (has_ungated_update(j) || j->ungated_before_step) return;
+
+    g->judged_kills++;
+    bool has_policy = j->policy != POLICY_NONE || (j->production && !j->max_unavailable && !g->announcing);
+    bool may_be_large = count_of(j->possible) >= POLICY_MIN_INSTANCES || j->update.size >= POLICY_MIN_INSTANCES;
+    if (j->policy == POLICY_COORDINATOR) {
+        if (!(j->consents & bit)) guarantees_violated(g, "gate", p->job, "a kill lacks the coordinator's consent");
+        j->consents &= ~bit;
+    } else if (has_policy && size >= POLICY_MIN_INSTANCES) {
+        if (!policy_holds(g, p, size)) guarantees_violated(g, "gate", p->job, "a kill violates the SLA policy");
+    } else if (!j->max_unavailable && !(has_policy && may_be_large)) {
+        judge_pace(g, p);
+    }
+}
+
+void guarantees_kill(struct guarantees *g, const struct fleet_process *p, bool is_lost)
+{
+    struct service *j = &g->jobs[p->job];
+    int64_t now_ms = g->fleet->now_ms;
+    if (p->written_off) return;
+    j->lost_kill_ms[p->instance] = is_lost ? now_ms : 0;
+
+    bool is_forced = g->forced_ms[p->agent] && now_ms >= g->forced_ms[p->agent];
+    if (fleet_serves(g->fleet, p) && !p->unreported && !is_forced && !j->restarting) judge_gate(g, p);
+}
+
+void guarantees_launch(struct guarantees *g, const struct fleet_process *p)
+{
+    const struct fleet *f = g->fleet;
+    g->jobs[p->job].absent_ms[p->instance] = 0;
+    for (const struct fleet_process *old = f->processes; old < f->processes + f->n_processes; old++)
+        if (old->job == p->job && old->instance == p->instance && fleet_is_alive(old) && !old->written_off)
+            guarantees_violated(g, "grace", p->job, "an instance runs twice");
+}
+
+void guarantees_exit(struct guarantees *g, const struct fleet_process *p)
+{
+    struct service *j = &g->jobs[p->job];
+    struct service_update *u = &j->update;
+    if (p->state != MESOS_FAILED) {
+        if (!p->written_off) j->absent_ms[p->instance] = g->fleet->now_ms;
+        return;
+    }
+    u->may_fail = true;
+    u->must_fail |= !p->written_off && p->version == u->version && p->instance < u->size &&
+                    u->touched >> p->instance & 1 && p->launched_ms > u->began_ms;
+}
+
+/* Unless the limits on mass failure hold the report back, the instance is replaced without a penalty. */
+void guarantees_partition(struct guarantees *g, const struct fleet_process *p)
+{
+    const struct fleet *f = g->fleet;
+    struct service *j = &g->jobs[p->job];
+    if (p->written_off) return;
+    j->lost_kill_ms[p->instance] = 0;
+    if (f->connected && !p->unreported && fleet_is_alive(p) && !f->config.mass_failure_max_agents)
+        j->absent_ms[p->instance] = f->now_ms;
+}
+
+void guarantees_restart(struct guarantees *g, unsigned job, unsigned instance)
+{
+    const struct fleet *f = g->fleet;
+    for (const struct fleet_process *p = f->processes; p < f->processes + f->n_processes; p++)
+        if (p->job == job && p->instance == instance) return;
+    if (!g->jobs[job].absent_ms[instance]) g->jobs[job].absent_ms[instance] = f->now_ms;
+}
+
+/* ---------------- events that users see ---------------- */
+
+static void on_update_event(struct guarantees *g, const struct api_save_job_update_event *op)
+{
+    unsigned job = (unsigned)(op->key->job->name.p[1] - '0');
+    struct service *j = &g->jobs[job];
+    struct service_update *u = &j->update;
+    enum api_job_update_status status = op->event->status;
+    if (!u->active) {
+        *u = j->requested;
+        u->began_ms = g->fleet->now_ms;
+        (void)snprintf(u->id, sizeof(u->id), "%.*s", STR_ARG(op->key->id));
+    }
+
+    bool fails = update_in(status, UPDATE_BIT(ROLLING_BACK) | UPDATE_BIT(FAILED)) && !op->event->user.p;
+    bool stalled = u->deadline_ms && g->fleet->now_ms - u->progress_ms >= u->deadline_ms;
+    if (fails && !u->may_fail && !stalled)
+        guarantees_violated(g, "crashes", job, "an update fails although no task did");
+    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD && u->must_fail)
+        guarantees_violated(g, "crashes", job, "an update succeeds although its version crashed");
+
+    u->active = update_in(status, UPDATES_ACTIVE);
+    u->rolling = update_in(status, UPDATES_ROLLING);
+    u->back |= status == API_JOB_UPDATE_STATUS_ROLLING_BACK;
+    u->progress_ms = g->fleet->now_ms;
+    if (u->active) return;
+
+    g->ended_updates++;
+    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) {
+        j->required = j->possible = instances_below(u->size);
+    } else if (status != API_JOB_UPDATE_STATUS_ROLLED_BACK) {
+        j->required &= instances_below(u->size) | ~u->touched;
+        j->possible |= u->touched;
+    }
+}
+
+static bool passed_watch(const struct guarantees *g, unsigned job, unsigned instance)
+{
+    const struct fleet *f = g->fleet;
+    const struct service_update *u = &g->jobs[job].update;
+    for (const struct fleet_process *p = f->processes; p < f->processes + f->n_processes; p++) {
+        if (p->job != job || p->instance != instance || p->version != u->version) continue;
+        if (p->unreported || (fleet_serves(f, p) && f->now_ms - p->healthy_ms >= u->watch_ms)) return true;
+    }
+    return false;
+}
+
+static void on_instance_event(struct guarantees *g, const struct api_save_job_instance_update_event *op)
+{
+    unsigned job = (unsigned)(op->key->job->name.p[1] - '0'), instance = (unsigned)op->event->instance_id;
+    struct service_update *u = &g->jobs[job].update;
+    enum api_job_update_action action = op->event->action;
+
+    if (action == API_JOB_UPDATE_ACTION_INSTANCE_UPDATING)
+        u->touched |= 1U << instance;
+    else if (action != API_JOB_UPDATE_ACTION_INSTANCE_ROLLING_BACK)
+        u->progress_ms = g->fleet->now_ms;
+    if (!(u->touched >> instance & 1)) guarantees_violated(g, "rollback", job, "it waits for an untouched instance");
+    if (action == API_JOB_UPDATE_ACTION_INSTANCE_UPDATED && instance < u->size && !passed_watch(g, job, instance))
+        guarantees_violated(g, "watch", job, "an instance counts as updated without a healthy watch");
+}
+
+static void on_host_event(struct guarantees *g, const struct api_host_attributes *h)
+{
+    const struct fleet *f = g->fleet;
+    unsigned agent = (unsigned)(h->host.p[1] - '0');
+    g->draining[agent] = h->mode == API_MAINTENANCE_MODE_DRAINING;
+    for (const struct fleet_process *p = f->processes; p < f->processes + f->n_processes; p++)
+        if (h->mode == API_MAINTENANCE_MODE_DRAINED && p->agent == agent && fleet_is_alive(p) && !p->written_off)
+            guarantees_violated(g, "grace", p->job, "a process runs on a DRAINED host");
+}
+
+void guarantees_step(struct guarantees *g, const struct api_op *ops, uint32_t n)
+{
+    for (unsigned job = 0; job < FLEET_JOBS; job++) {
+        struct service *j = &g->jobs[job];
+        j->size_before_step = size_of(j);
+        j->ungated_before_step = has_ungated_update(j);
+    }
+    for (const struct api_op *op = ops; n && op < ops + n; op++) {
+        if (op->save_job_update_event) on_update_event(g, op->save_job_update_event);
+        if (op->save_job_instance_update_event) on_instance_event(g, op->save_job_instance_update_event);
+        if (op->save_host_attributes) on_host_event(g, op->save_host_attributes->host_attributes);
+    }
+}
+
+/* ---------------- deadlines ---------------- */
+
+/* A new leader starts each of these waits again. */
+static bool is_overdue(const struct fleet *f, int64_t since_ms, int64_t limit_ms)
+{
+    return since_ms && f->now_ms - since_ms > limit_ms && f->now_ms - f->connect_ms > limit_ms + TAKEOVER_MS;
+}
+
+void guarantees_tick(struct guarantees *g)
+{
+    for (unsigned job = 0; job < FLEET_JOBS; job++) {
+        struct service *j = &g->jobs[job];
+        const struct service_update *u = &j->update;
+        if (u->rolling && u->deadline_ms &&
+            is_overdue(g->fleet, u->progress_ms, u->deadline_ms + u->watch_ms + FLEET_SECOND))
+            guarantees_violated(g, "deadline", job, "an update stalls beyond its progress deadline");
+
+        uint32_t serving = guarantees_serving(g, job, 0), kept = kept_instances(j);
+        for (unsigned i = 0; i < FLEET_INSTANCES; i++) {
+            if (serving >> i & 1) j->moved_ms[i] = 0;
+            if (!(kept >> i & 1)) j->absent_ms[i] = 0;
+            if (is_overdue(g->fleet, j->absent_ms[i], LAUNCH_MS))
+                guarantees_violated(g, "missing", job, "an instance that did not fail by itself is not replaced");
+            if (is_overdue(g->fleet, j->lost_kill_ms[i], RETRY_MS))
+                guarantees_violated(g, "retry", job, "a lost kill is not retried");
+        }
+    }
+}

@@ -1,0 +1,81 @@
+/* The rules of docs/availability.md as invariants. They are judged from the processes on the modelled agents, from what
+ * users have requested, and from the events of updates and hosts that users see; never from the scheduler's tasks.
+ *
+ *   gate     a serving process is killed only within its job's policy and max_unavailable
+ *   pace     a service without these moves one instance at a time
+ *   missing  an instance that did not fail by itself is replaced promptly, however an update ends
+ *   watch    an updated instance was healthy for the whole watch
+ *   crashes  an update fails if, and only if, its tasks do or its deadline passes
+ *   rollback it concerns only instances that the update has touched
+ *   deadline an update with a progress deadline does not stall
+ *   retry    a lost kill is retried
+ *   grace    no instance runs twice, and no host is DRAINED, while a process is shutting down
+ *   settle   without faults, updates and drains complete and all instances serve
+ *
+ * RULE=name checks only that one. */
+#ifndef AURORA_SIM_GUARANTEES_H
+#define AURORA_SIM_GUARANTEES_H
+
+#include "test/sim/lib/fleet.h"
+
+enum { GUARANTEED_PERCENTAGE = 90, POLICY_DURATION_SECS = 5, POLICY_MIN_INSTANCES = 20 };
+enum service_policy { POLICY_NONE, POLICY_COUNT, POLICY_PERCENTAGE, POLICY_COORDINATOR };
+
+/* Sets of instances are bits. */
+struct service_update {
+    bool active, rolling, back, sla_aware;
+    unsigned version, size;
+    int64_t watch_ms, deadline_ms; /* deadline_ms: 0 for none */
+    int64_t began_ms, progress_ms;
+    uint32_t touched;
+    bool must_fail, may_fail;
+    char id[40];
+};
+
+struct service {
+    bool production;
+    enum service_policy policy;
+    unsigned count, max_unavailable; /* count: of POLICY_COUNT */
+    uint32_t required, possible;     /* instances; they differ after an update that stopped halfway */
+    struct service_update requested, update;
+    unsigned size_before_step;
+    bool ungated_before_step;
+    uint32_t consents;                     /* of the coordinator */
+    bool restarting;                       /* a restartShards call is in progress */
+    int64_t moved_ms[FLEET_INSTANCES];     /* when it was stopped at the default pace; 0: it has served since */
+    int64_t absent_ms[FLEET_INSTANCES];    /* since when a launch is due; 0: none is */
+    int64_t lost_kill_ms[FLEET_INSTANCES]; /* since when a retry is due; 0: none is */
+};
+
+struct guarantees {
+    struct fleet *fleet;
+    struct service jobs[FLEET_JOBS];
+    int64_t forced_ms[FLEET_AGENTS]; /* the deadline of the agent's drain; 0: it has none */
+    bool draining[FLEET_AGENTS];
+    bool announcing; /* an inverse offer is being handled, which brings no default policy */
+    unsigned judged_kills, ended_updates;
+    char violation[256]; /* the first */
+};
+
+static inline uint32_t instances_below(unsigned n)
+{
+    return (1U << n) - 1;
+}
+
+void guarantees_violated(struct guarantees *g, const char *rule, unsigned job, const char *what);
+/* The instances of a job that have been serving for at least so long. */
+uint32_t guarantees_serving(const struct guarantees *g, unsigned job, int64_t ms);
+
+/* ---- observations ---- */
+/* The operations of a step, before its effects. */
+void guarantees_step(struct guarantees *g, const struct api_op *ops, uint32_t n);
+void guarantees_launch(struct guarantees *g, const struct fleet_process *p);
+void guarantees_kill(struct guarantees *g, const struct fleet_process *p, bool is_lost);
+/* The scheduler is about to hear that the process has exited. */
+void guarantees_exit(struct guarantees *g, const struct fleet_process *p);
+void guarantees_partition(struct guarantees *g, const struct fleet_process *p);
+/* A restart of the instance has been accepted. */
+void guarantees_restart(struct guarantees *g, unsigned job, unsigned instance);
+void guarantees_tick(struct guarantees *g);
+
+#endif
