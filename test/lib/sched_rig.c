@@ -467,9 +467,10 @@ const char *rig_create(struct rig *r, const char *name, int instances, const cha
     buf_addf(&b,
              "{\"description\":{\"key\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"%s\"},"
              "\"owner\":{\"user\":\"user\"},\"instanceCount\":%d,\"taskConfig\":{"
-             "\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"%s\"},\"owner\":{\"user\":\"user\"},"
-             "\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"}%s%s}}}",
+             "\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"%s\"},\"owner\":{\"user\":\"user\"}"
+             "%s%s%s}}}",
              name, instances, name,
+             strstr(more, "\"executorConfig\"") ? "" : ",\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"}",
              strstr(more, "\"resources\"") ? "" : ",\"resources\":[{\"numCpus\":1.0},{\"ramMb\":128},{\"diskMb\":64}]",
              more);
     const char *answer = rig_answer(r, rig_call_json(r, "createJob", buf_cstr(&b)));

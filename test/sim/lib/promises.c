@@ -51,25 +51,44 @@ static bool was_there(const struct api_job_update_instructions *in, int32_t id)
     return false;
 }
 
-/* As in Aurora, the new configuration has the policy, or on the way back the old one of the instance. If there is none,
- * nothing forbids the removal. The policy itself is the same in all versions of a job. */
+/* The policy is the same in all versions of a job. */
 static const struct api_sla_policy *policy_for_update(const struct job *j, const struct api_scheduled_task *t)
 {
     const struct api_job_update_details *d = j->active_update;
-    if (!d || !d->update->instructions->settings->sla_aware) return NULL;
-    const struct api_job_update_instructions *in = d->update->instructions;
-    bool back = d->update->summary->state->status == API_JOB_UPDATE_STATUS_ROLLING_BACK;
-    bool has_policy = back ? was_there(in, t->assigned_task->instance_id) : in->desired_state != NULL;
-    return has_policy ? t->assigned_task->task->sla_policy : NULL;
+    return d && d->update->instructions->settings->sla_aware ? t->assigned_task->task->sla_policy : NULL;
 }
 
-/* What stops the task in this operation; NULL: it does not stop, or a user wants it. */
+/* The instances that the job should have, at least: those that its update leads to, and the others that are not being
+ * killed. */
+static unsigned wanted_instances(const struct job *j)
+{
+    static const uint32_t backwards =
+        UPDATE_BIT(ROLLING_BACK) | UPDATE_BIT(ROLL_BACK_PAUSED) | UPDATE_BIT(ROLL_BACK_AWAITING_PULSE);
+    const struct api_job_update *u = j->active_update ? j->active_update->update : NULL;
+    unsigned n = 0;
+    for (int32_t id = 0; id < TRUTH_IDS_MAX; id++) {
+        const struct task *t = store_job_instance(j, id);
+        bool was = u && was_there(u->instructions, id), will = u && is_in(u->instructions->desired_state, id);
+        if (was || will)
+            n += update_in(u->summary->state->status, backwards) ? was : will;
+        else
+            n += t && t->status != API_SCHEDULE_STATUS_KILLING;
+    }
+    return n;
+}
+
+static bool serves(const struct task *t)
+{
+    return t->status == API_SCHEDULE_STATUS_RUNNING && !t->unhealthy;
+}
+
+/* What stops the task in this operation; NULL: it does not stop, is unavailable already, or a user wants it. */
 static const struct api_sla_policy *policy_for(const struct store *s, const struct api_scheduled_task *t)
 {
     const struct task *before = store_task(s, t->assigned_task->task_id);
     const struct api_task_event *last = &t->task_events[t->n_task_events - 1];
     static const struct str killed = STR("Killed for job update");
-    if (!before || before->status == t->status || !status_in(before->status, TASKS_SLAVE_ASSIGNED)) return NULL;
+    if (!before || before->status == t->status || !serves(before)) return NULL;
     if (t->status == API_SCHEDULE_STATUS_DRAINING) return policy_for_drain(s, t, last->timestamp);
     if (t->status != API_SCHEDULE_STATUS_KILLING || last->message.n < killed.n ||
         memcmp(last->message.p, killed.p, killed.n) != 0)
@@ -93,8 +112,7 @@ static unsigned count_running(const struct store *s, const struct api_op *op, co
     unsigned n = 0;
     struct task_list l = store_job_current_tasks(s, job, &a);
     for (uint32_t i = 0; i < l.n; i++)
-        n += l.v[i]->status == API_SCHEDULE_STATUS_RUNNING && task_last_event_ms(l.v[i]) < before_ms &&
-             !stops(s, op, l.v[i]);
+        n += serves(l.v[i]) && task_last_event_ms(l.v[i]) < before_ms && !stops(s, op, l.v[i]);
     arena_release(&a);
     return n;
 }
@@ -141,7 +159,7 @@ static void check_sla(struct checker *c, struct consents *k, const struct store 
     }
     const struct api_job_key *key = t->assigned_task->task->job;
     const struct job *j = store_job(s, key);
-    unsigned total = j->n_tasks - j->n_terminal;
+    unsigned total = wanted_instances(j);
     int64_t secs = p->count_sla_policy ? p->count_sla_policy->duration_secs : p->percentage_sla_policy->duration_secs;
     unsigned running = count_running(s, op, key, t->task_events[t->n_task_events - 1].timestamp - secs * 1000);
     if (total < SLA_LEAST_INSTANCES || is_kept(p, running, total)) return;

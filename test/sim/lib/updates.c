@@ -25,6 +25,24 @@ static bool has_new_config(const struct store *s, const struct api_job_key *job,
     return true;
 }
 
+static bool has_instance(const struct api_instance_task_config *state, int32_t id)
+{
+    for (uint32_t i = 0; state && i < state->n_instances; i++)
+        if (state->instances[i].first <= id && id <= state->instances[i].last) return true;
+    return false;
+}
+
+/* Whether an instance that exists both before and after the update has no task. */
+static bool misses_instance(const struct job *j, const struct api_job_update_instructions *in)
+{
+    for (int32_t id = 0; id < TRUTH_IDS_MAX; id++)
+        for (uint32_t i = 0; i < in->n_initial_state; i++)
+            if (has_instance(&in->initial_state[i], id) && has_instance(in->desired_state, id) &&
+                !store_job_instance(j, id))
+                return true;
+    return false;
+}
+
 /* Forward, back, ended: the only order. */
 static int phase(enum api_job_update_status s)
 {
@@ -52,6 +70,8 @@ static const char *wrong_state(const struct store *s, const struct api_job_updat
         return "goes on after its end, or forward again";
     if (e[n - 1].status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD && !has_new_config(s, job, d->update))
         return "has ended before all instances were changed";
+    /* A request is a step of its own, so no replacement is still to come in it. */
+    if (e[n - 1].user.p && misses_instance(store_job(s, job), d->update->instructions)) return "has lost an instance";
     return count_active(s, job) > 1 ? "is not the only active one" : NULL;
 }
 

@@ -3,6 +3,7 @@
  * Each operation of the log is checked:
  *   - it goes forward, then perhaps back, then ends; and only one update of a job is active
  *   - no instance is begun after more have failed than may
+ *   - no instance is without a task when a user pauses, aborts or rolls it back
  *   - when it has rolled forward, all its instances have the new configuration. */
 #ifndef AURORA_SIM_UPDATES_H
 #define AURORA_SIM_UPDATES_H

@@ -341,6 +341,22 @@ static void test_every_method(void **state)
     }
 }
 
+static void test_gradual_drain(void **state)
+{
+    struct fixture *f = *state;
+    start(f, "[users]\nann = a, oncall\nbob = b\n[roles]\noncall = thrift.AuroraAdmin:drainHosts\n", NULL);
+    const struct method *m = &method_table[API_METHOD_SLA_DRAIN_HOSTS];
+    struct api_sla_policy policy = { .count_sla_policy = &(struct api_count_sla_policy){ 0 } };
+    struct api_sla_drain_hosts_args args = { .default_sla_policy = &policy };
+    struct buf why = { 0 };
+    assert_int_equal(auth_call(f->auth, STR("ann"), m, &args, &why), AUTH_ALLOWED);
+    assert_int_equal(auth_call(f->auth, STR("bob"), m, &args, &why), AUTH_DENIED);
+    policy = (struct api_sla_policy){ .coordinator_sla_policy =
+                                          &(struct api_coordinator_sla_policy){ .coordinator_url = STR("http://c") } };
+    assert_int_equal(auth_call(f->auth, STR("ann"), m, &args, &why), AUTH_DENIED);
+    buf_release(&why);
+}
+
 static void test_job_roles(void **state)
 {
     struct fixture *f = *state;
@@ -392,6 +408,7 @@ int main(void)
         GATE_TEST(test_who),           GATE_TEST(test_hashed),    GATE_TEST(test_client_goes_while_it_waits),
         GATE_TEST(test_too_many_wait), GATE_TEST(test_reload),    GATE_TEST(test_reload_during_a_login),
         GATE_TEST(test_every_method),  GATE_TEST(test_job_roles), GATE_TEST(test_flags),
+        GATE_TEST(test_gradual_drain),
     };
     return cmocka_run_group_tests_name("admin/api/http: gate", tests, NULL, NULL);
 }

@@ -722,6 +722,8 @@ static void kills_go_on_after_a_change_of_leader(void **state)
     rig_clear(r);
     rig_step(r, &(struct sched_event){ .type = EV_LEADING });
     rig_step(r, &(struct sched_event){ .type = EV_REGISTERED, .registered = { STR("framework-1"), false } });
+    rig_run(r, 0);
+    rig_expect(r, "kill t0\n");
     rig_run(r, 30 * SECOND);
     rig_expect(r, "kill t0\n");
 }
