@@ -178,9 +178,22 @@ $(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(M
 	    $$(if $$(filter core,$(2)),-lm,$$(if $$(filter client,$(2)),$$(LDLIBS_client),$$(LDLIBS))) -o $$@
 endef
 $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(dir $(s)))))))
-$(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIMLIB_OBJ) $(TESTLIB) $(LIBS_admin)
+# A simulation intercepts each function for which test/sim/lib defines a __wrap_. LMDB and ZooKeeper's client are linked
+# statically, so that this covers their calls too.
+SIM_PARTS = $(SIMLIB_OBJ) $(OBJ)/test/sim/small_journal.o $(TESTLIB) $(LIBS_admin)
+SIM_LINK = $(LDFLAGS) $$(nm $(SIMLIB_OBJ) | sed -n 's/.* T __wrap_/-Wl,--wrap=/p') $(SIM_PARTS) -lcmocka \
+    -l:liblmdb.a -l:libzookeeper_st.a $(filter-out -llmdb -lzookeeper_st,$(LDLIBS))
+SIM_CC = $(CC) $(CPPFLAGS) -DJOURNAL_BYTES=1048576UL $(CFLAGS)
+$(OBJ)/test/sim/small_journal.o: log/disk/journal.c
 	@mkdir -p $(@D)
-	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(TESTLIB) $(LIBS_admin) -lcmocka $(LDLIBS) -o $@
+	@$(SIM_CC) $(WARN) -MMD -MP -c $< -o $@
+$(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
+	@mkdir -p $(@D)
+	@$(CC) $(CFLAGS) $< $(SIM_LINK) -o $@
+.PHONY: sim-planted
+sim-planted: $(B)/test/sim_log_cluster $(B)/test/sim_sched_cluster ## check that the simulations catch planted bugs
+	@PYTHONPATH=test $(PYTHON) -B test/sim/planted.py --compiler="$(SIM_CC)" --link="$(SIM_LINK)" \
+	    --objects=$(OBJ)/test/sim --only=$(ONLY)
 $(B)/test/tool_%: $(OBJ)/test/lib/tool_%.o $(LIBS_admin) $(call lib,mesos/local)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(call lib,mesos/local) $(LIBS_admin) $(LDLIBS) -o $@

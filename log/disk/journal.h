@@ -14,7 +14,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#ifndef JOURNAL_BYTES /* the simulations use a smaller file, which fills up more often */
 #define JOURNAL_BYTES ((size_t)8 << 20)
+#endif
 #define JOURNAL_HALF (JOURNAL_BYTES / 2)
 /* Earlier versions used a smaller file, and all of it for each generation. */
 #define JOURNAL_BYTES_OLD ((size_t)4 << 20)

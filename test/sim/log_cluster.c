@@ -1,387 +1,375 @@
-/* Simulates whole clusters of 1, 3 and 5 log replicas on virtual time. Each run follows from one seed
- * (test/sim/lib/seeds.h). In the first phase anything may fail, and the checker examines each step. Then a quorum is
- * healed, and must make progress within a time limit.
+/* Simulates groups of 1, 3 and 5 log replicas (README.md). Each process opens the log, joins its group through
+ * ZooKeeper, and then holds elections, writes and reads at random, so writers compete far more than schedulers do.
  *
- * Time here is the monotonic time of the loop, which jumps only while a process is stopped; the simulation includes
- * such jumps. sched_cluster.c covers wall clocks that are set.
+ * In the first phase anything may fail, and the checker examines each step. Then a quorum is healed and must make
+ * progress within a time limit. Finally one writer must go on undisturbed while the others catch up.
  *
- * In some clusters, a part of the nodes follows Mesos's own rule for writes: these replicas look at promises only,
+ * In some groups, a part of the nodes follows Mesos's own rule for writes: these replicas look at promises only,
  * and as writers they do not ask for more (log/paxos/replica.h). A delayed write of a slow writer can then replace a
  * write with a higher number that a replica has accepted without having promised that number, and an acknowledged
- * value is lost. No cluster with such nodes is safe from that, including one of Mesos's replicas only. The
+ * value is lost. No group with such nodes is safe from that, including one of Mesos's replicas only. The
  * simulation asserts what still holds: such a replacement is the only way to break the invariants, so all of them
  * hold until the first one, which ends the run; and it never happens when one of our writers meets one of our
  * replicas. */
-#include "core/base/err.h"
-#include "test/sim/lib/seeds.h"
+#include "admin/server/cluster/peers.h"
+#include "core/base/logline.h"
+#include "log/disk/journal.h"
+#include "test/sim/lib/isolation.h"
 #include "test/sim/lib/trouble.h"
+#include "zk/session.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stddef.h>
-#include <stdio.h>
 
 #include <cmocka.h>
 
-#define CHAOS_EVENTS 6000
-#define YOUNG_EVENTS 200 /* in some runs: then the log has hardly begun */
-#define CHAOS_MAX_US ((uint64_t)120 * 1000000)
-#define HEALED_MAX_US ((uint64_t)60 * 1000000)
-/* Time for three attempts, with the pauses between them. */
-#define RIVALS_US ((uint64_t)6 * ELECTION_TIMEOUT_MS * 1000)
-#define CALM_APPENDS 20
-#define HEALED_APPENDS 3
-/* A node that was stopped for longer finds a changed cluster. */
-#define PAUSE_MAX_US ((uint64_t)20 * 1000000)
+#define CHAOS_US (40 * SECOND_US)
+#define YOUNG_US (2 * SECOND_US) /* in some runs: then the log has hardly begun */
+#define HEALED_MAX_US (120 * SECOND_US)
+enum { ELECTION_TIMEOUT_MS = 1000, SESSION_TIMEOUT_MS = 4000, HEALED_APPENDS = 3, CALM_APPENDS = 20 };
 
-struct run {
-    struct cluster c; /* first: on_done() finds the run by it */
-    uint64_t seed;
-    unsigned tick_ms, trouble_ms;
-    unsigned elect_chance, truncate_chance, resign_chance; /* per mille of a client's ticks */
-    unsigned crash_chance, pause_chance, cut_chance, member_chance, full_chance, lose_disk_chance;
-    uint64_t pauses_end_us; /* then the last message arrives that has waited for a stopped node */
-    uint64_t chaos_events;
-    bool healed, calm;
-    unsigned alive;              /* who may run: a bit each */
-    unsigned champion, appended; /* the healed cluster's only writer */
+/* One process. */
+struct process {
+    struct node *node;
+    uv_loop_t loop;
+    uv_timer_t tick;
+    uv_signal_t sigterm;
+    struct libprocess *lp;
+    struct zk_session *zk;
+    struct log *log;
+    struct peers *peers;
+    struct log_req write, read;
+    struct buf value;
+    uint64_t read_next, read_last;
+    bool busy, reading, elected, recording, recorded, stopping;
 };
 
-/* ---- clients ---- */
+static struct {
+    struct cluster c;
+    struct trouble trouble;
+    struct process *members[SIM_NODES_MAX]; /* valid while the node has a log */
+    uint64_t tick_ms, write_timeout_ms, values;
+    unsigned elect_chance, truncate_chance, resign_chance, large_chance; /* per mille of ticks */
+    unsigned champion, appends_wanted;                                   /* after healing: the only writer */
+    bool calm;
+} run;
 
-struct tick {
-    struct event e;
-    struct run *r;
-    unsigned node;
-};
+/* ---- shutting down, in the scheduler's order ---- */
 
-static void on_tick(struct event *e);
-
-static void schedule_tick(struct run *r, unsigned node, uint64_t delay_us)
+static void on_closed(void *arg)
 {
-    struct tick *t = world_after(&r->c.w, delay_us, sizeof(*t), on_tick);
-    t->r = r;
-    t->node = node;
+    (void)arg;
 }
 
-static void write_something(struct run *r, struct node *n)
+static void on_group_left(void *arg)
 {
-    uint64_t begin = n->replica.begin, last = n->next - 1;
-    if (last > begin && world_chance(&r->c.w, r->truncate_chance))
-        node_truncate(n, world_between(&r->c.w, begin, last));
-    else
-        node_append(n);
+    struct process *m = arg;
+    libprocess_close(m->lp, on_closed, m);
+    log_close(m->log, on_closed, m);
+    zk_session_close(m->zk, on_closed, m);
 }
 
-static void chaos_client(struct run *r, struct node *n)
+static void on_stop_timer(uv_timer_t *t)
 {
-    struct world *w = &r->c.w;
-    if (node_is_writer(n) && world_chance(w, r->resign_chance))
-        node_resign(n);
-    else if (node_is_writer(n))
-        write_something(r, n);
-    else if (node_is_ready(n) && world_chance(w, r->elect_chance))
-        node_elect(n);
+    struct process *m = t->data;
+    uv_close((uv_handle_t *)&m->tick, NULL);
+    uv_close((uv_handle_t *)&m->sigterm, NULL);
+    peers_close(m->peers, on_group_left, m);
 }
 
-static void healed_client(struct run *r, struct node *n)
+static void stop_member(const char *why, void *arg)
 {
-    if (n->id != r->champion) {
-        if (node_is_writer(n)) node_resign(n);
+    struct process *m = arg;
+    if (m->stopping) return;
+    logline(LOG_ERROR, "stopping", "reason=\"%s\"", why);
+    m->stopping = true;
+    uv_timer_start(&m->tick, on_stop_timer, 0, 0);
+}
+
+static void on_sigterm(uv_signal_t *s, int number)
+{
+    (void)number;
+    stop_member("SIGTERM", s->data);
+}
+
+/* ---- reading ---- */
+
+static int on_entry(uint64_t position, const void *bytes, size_t n, void *arg)
+{
+    struct process *m = arg;
+    for (; m->read_next < position; m->read_next++) checker_read(&run.c.check, m->node->id, m->read_next, NULL);
+    checker_read(&run.c.check, m->node->id, m->read_next++,
+                 &(struct action){ .type = ACTION_APPEND, .bytes = bytes, .n = n });
+    return 0;
+}
+
+static void on_read(struct log_req *r, int err)
+{
+    struct process *m = r->data;
+    m->reading = false;
+    for (; !err && m->read_next <= m->read_last; m->read_next++)
+        checker_read(&run.c.check, m->node->id, m->read_next, NULL);
+}
+
+static void read_something(struct process *m)
+{
+    uint64_t begin = log_begin(m->log), known = log_known(m->log, begin);
+    if (m->reading || known <= begin) return;
+
+    m->reading = true;
+    m->read_next = world_between(&run.c.w, begin, known - 1);
+    m->read_last = known - 1;
+    m->read = (struct log_req){ .data = m, .cb = on_read };
+    log_read(m->log, &m->read, m->read_next, m->read_last, on_entry, m);
+}
+
+/* ---- writing ---- */
+
+static void resign(struct process *m)
+{
+    m->elected = false;
+    log_follow(m->log, NULL, NULL);
+}
+
+static void on_recorded(void *arg)
+{
+    ((struct process *)arg)->recorded = true;
+}
+
+static void on_elected_or_written(struct log_req *r, int err)
+{
+    struct process *m = r->data;
+    m->busy = false;
+    if (run.calm && err) checker_fail(&run.c.check, "a writer without a rival is disturbed: %s", err_str(err));
+    if (m->stopping) return;
+    if (err) {
+        resign(m);
         return;
     }
-    if (r->calm && r->appended >= CALM_APPENDS) return;
-    if (node_is_writer(n))
-        node_append(n);
-    else if (node_is_ready(n))
-        node_elect(n);
+
+    if (m->elected && m->node->id == run.champion && run.appends_wanted) run.appends_wanted--;
+    m->elected = true;
+    if (!m->recording) peers_lead(m->peers);
+    m->recording = true;
 }
 
-static void on_tick(struct event *e)
+/* Every value is unique. Most fit into a sector; some span pages, and a few bypass the journal. */
+static void write_something(struct process *m)
 {
-    const struct tick *t = (struct tick *)e;
-    struct run *r = t->r;
-    struct node *n = &r->c.nodes[t->node];
-    if (r->healed)
-        healed_client(r, n);
-    else if (!node_is_paused(n))
-        chaos_client(r, n);
-    schedule_tick(r, t->node, world_between(&r->c.w, 1000, (uint64_t)r->tick_ms * 1000));
-}
-
-static void on_done(struct node *n, enum doing what, int err)
-{
-    struct run *r = (struct run *)n->c;
-    if (r->healed && what == DOING_WRITE && !err) r->appended++;
-    if (r->calm && err) checker_fail(&r->c.check, "16: a writer without a rival is disturbed: %s", err_str(err));
-}
-
-/* ---- trouble ---- */
-
-struct restart {
-    struct event e;
-    struct run *r;
-    unsigned node;
-};
-
-static void on_restart(struct event *e)
-{
-    const struct restart *s = (struct restart *)e;
-    struct node *n = &s->r->c.nodes[s->node];
-    if (!n->up && s->r->alive >> s->node & 1) node_start(n);
-}
-
-static void schedule_restart(struct run *r, unsigned node)
-{
-    struct world *w = &r->c.w;
-    uint64_t delay = world_between(w, 1000, 3000000);
-    if (world_chance(w, r->lose_disk_chance)) delay += trouble_lose_disk(&r->c, node);
-    struct restart *s = world_after(w, delay, sizeof(*s), on_restart);
-    s->r = r;
-    s->node = node;
-}
-
-static void on_down(struct node *n)
-{
-    struct run *r = (struct run *)n->c;
-    if (!r->healed) schedule_restart(r, n->id);
-}
-
-static void stop_for_a_while(struct run *r, struct node *n)
-{
-    node_pause(n, world_between(&r->c.w, 100000, PAUSE_MAX_US));
-    if (n->resume_us > r->pauses_end_us) r->pauses_end_us = n->resume_us;
-}
-
-static void trouble(struct run *r)
-{
-    struct world *w = &r->c.w;
-    unsigned id = (unsigned)rng_below(&w->rng, r->c.n);
-    struct node *n = &r->c.nodes[id];
-    if (world_chance(w, r->cut_chance)) {
-        if (rng_below(&w->rng, 2))
-            trouble_cut_links(&r->c);
-        else
-            trouble_heal_links(&r->c);
+    struct world *w = &run.c.w;
+    uint64_t begin = log_begin(m->log), last = m->node->next - 1;
+    m->busy = true;
+    if (last > begin && world_chance(w, run.truncate_chance)) {
+        log_truncate(m->log, &m->write, world_between(w, begin, last));
+        return;
     }
-    if (world_chance(w, r->member_chance)) node_set_members(n, (unsigned)rng_below(&w->rng, 1u << r->c.n) | 1u << id);
-    if (world_chance(w, 500)) node_set_members(n, (1u << r->c.n) - 1);
-    n->full = world_chance(w, r->full_chance);
-    if (n->up && world_chance(w, r->pause_chance)) stop_for_a_while(r, n);
-    if (n->up && world_chance(w, r->crash_chance)) {
-        node_crash(n);
-        schedule_restart(r, id);
+
+    size_t n = 1;
+    if (world_chance(w, run.large_chance)) n = world_chance(w, 10) ? JOURNAL_RECORD_MAX : rng_below(&w->rng, 10000);
+    run.values++;
+    buf_reset(&m->value);
+    buf_add(&m->value, &run.values, sizeof(run.values));
+    memset(buf_reserve(&m->value, n), (int)run.values, n);
+    buf_commit(&m->value, n);
+    log_append(m->log, &m->write, m->value.data, m->value.len);
+}
+
+static void on_tick(uv_timer_t *t)
+{
+    struct process *m = t->data;
+    struct world *w = &run.c.w;
+    struct buf why = { 0 };
+    uv_timer_start(t, on_tick, world_between(w, 1, m->elected ? run.tick_ms : 300), 0);
+
+    enum quorum_verdict verdict = m->elected ? QUORUM_SAFE : peers_judge(m->peers, &why);
+    if (verdict == QUORUM_REFUSED) stop_member(buf_cstr(&why), m);
+    if (log_failure(m->log)) stop_member(log_error(m->log), m);
+    buf_release(&why);
+    if (m->stopping) return;
+
+    if (world_chance(w, 30)) read_something(m);
+    bool healed = run.trouble.healed, champion = m->node->id == run.champion;
+    if (m->busy || (healed && champion && !run.appends_wanted)) return;
+
+    if (m->elected && (healed ? !champion : world_chance(w, run.resign_chance))) {
+        resign(m);
+    } else if (m->elected) {
+        if (m->recorded) write_something(m);
+    } else if (verdict == QUORUM_SAFE && (healed ? champion : world_chance(w, run.elect_chance))) {
+        m->busy = true;
+        log_elect(m->log, &m->write);
     }
 }
 
-struct trouble_event {
-    struct event e;
-    struct run *r;
-};
+/* ---- a process ---- */
 
-static void on_trouble(struct event *e)
+static void join_group(struct process *m)
 {
-    struct run *r = ((struct trouble_event *)e)->r;
-    if (r->healed) return;
-    trouble(r);
-    struct trouble_event *next =
-        world_after(&r->c.w, world_between(&r->c.w, 1000, (uint64_t)r->trouble_ms * 1000), sizeof(*next), on_trouble);
-    next->r = r;
+    struct libprocess_config lp = { .loop = &m->loop, .ip = m->node->ip, .port = m->node->port };
+    struct zk_session_config zk = { .loop = &m->loop,
+                                    .endpoints = ZOOKEEPER_ADDRESS,
+                                    .session_timeout_ms = SESSION_TIMEOUT_MS };
+    int err = libprocess_new(&lp, &m->lp);
+    if (!err) err = zk_session_new(&zk, &m->zk);
+
+    struct peers_config peers = { .loop = &m->loop,
+                                  .lp = m->lp,
+                                  .log = m->log,
+                                  .zk = m->zk,
+                                  .group_path = "/aurora/log",
+                                  .quorum = run.c.quorum,
+                                  .on_recorded = on_recorded,
+                                  .on_failed = stop_member,
+                                  .arg = m };
+    if (!err) err = peers_new(&peers, &m->peers);
+    assert(!err);
+}
+
+static void run_member(struct node *n)
+{
+    struct process m = { .node = n, .write = { .data = &m, .cb = on_elected_or_written } };
+    struct buf why = { 0 };
+    struct log_config config = { .loop = &m.loop,
+                                 .path = n->directory,
+                                 .quorum = run.c.quorum,
+                                 .seed = rng_next(&run.c.w.rng),
+                                 .auto_initialize = true,
+                                 .election_timeout_ms = ELECTION_TIMEOUT_MS,
+                                 .election_retries = 3,
+                                 .read_timeout_ms = 5000,
+                                 .write_timeout_ms = run.write_timeout_ms };
+    run.members[n->id] = &m;
+    uv_loop_init(&m.loop);
+
+    if (log_open(&config, &m.log, &why) == 0) {
+        uv_update_time(&m.loop);
+        join_group(&m);
+        log_follow(m.log, NULL, NULL);
+
+        m.tick.data = m.sigterm.data = &m;
+        uv_timer_init(&m.loop, &m.tick);
+        uv_timer_start(&m.tick, on_tick, 1, 0);
+        uv_signal_init(&m.loop, &m.sigterm);
+        uv_signal_start(&m.sigterm, on_sigterm, SIGTERM);
+        uv_run(&m.loop, UV_RUN_DEFAULT);
+    }
+
+    if (uv_loop_close(&m.loop)) checker_fail(&run.c.check, "node %u exits with open handles", n->id);
+    run.members[n->id] = NULL;
+    buf_release(&m.value);
+    buf_release(&why);
 }
 
 /* ---- a run ---- */
 
-static void choose_faults(struct run *r)
-{
-    struct world *w = &r->c.w;
-    r->c.faults = trouble_faults(w);
-    r->crash_chance = trouble_some(w, 100);
-    r->pause_chance = trouble_some(w, 100);
-    r->cut_chance = trouble_some(w, 400);
-    r->member_chance = trouble_some(w, 200);
-    r->full_chance = trouble_some(w, 20);
-    r->lose_disk_chance = trouble_some(w, 300);
-    r->tick_ms = (unsigned)world_between(w, 10, 300);
-    r->trouble_ms = (unsigned)world_between(w, 50, 1000);
-    r->elect_chance = (unsigned)world_between(w, 2, 200);
-    r->resign_chance = (unsigned)world_between(w, 1, 100);
-    r->truncate_chance = trouble_some(w, 300);
-    if (world_chance(w, 300)) r->c.foreign = (unsigned)rng_below(&w->rng, 1u << r->c.n);
-    r->chaos_events = world_chance(w, 200) ? world_between(w, 1, YOUNG_EVENTS) : CHAOS_EVENTS;
-}
+struct totals {
+    uint64_t events, virtual_us, healing_us_max;
+    unsigned elections, acknowledged, submitted, truncations, recoveries, mixed, forgotten;
+    struct fault_counts faults;
+};
 
-static void begin(struct run *r, uint64_t seed)
+static void begin_run(uint64_t seed, struct totals *t)
 {
     static const unsigned sizes[] = { 1, 3, 3, 3, 3, 3, 5, 5, 5, 5 };
     struct rng g = { seed };
-    r->seed = seed;
+    struct world *w = &run.c.w;
     unsigned n = sizes[rng_below(&g, 10)];
-    cluster_init(&r->c, rng_next(&g), n, rng_below(&g, 2));
-    r->c.on_done = on_done;
-    r->c.on_down = on_down;
-    r->alive = (1u << n) - 1;
-    choose_faults(r);
-    for (unsigned i = 0; i < n; i++) {
-        node_start(&r->c.nodes[i]);
-        schedule_tick(r, i, world_between(&r->c.w, 1, 100000));
-    }
-    struct trouble_event *t = world_after(&r->c.w, 100000, sizeof(*t), on_trouble);
-    t->r = r;
+    cluster_init(&run.c, rng_next(&g), n, run_member, &t->faults);
+    trouble_start(&run.trouble, &run.c);
+
+    run.tick_ms = world_between(w, 10, 300);
+    run.write_timeout_ms = world_chance(w, 300) ? 700 : 3000;
+    run.elect_chance = (unsigned)world_between(w, 10, 30) + trouble_some(w, 300);
+    run.resign_chance = trouble_some(w, 50);
+    run.truncate_chance = trouble_some(w, 300);
+    run.large_chance = trouble_some(w, 500);
+    if (world_chance(w, 400)) run.c.anonymous = (unsigned)rng_below(&w->rng, 1U << n);
+    if (world_chance(w, 500)) run.c.foreign = run.c.anonymous;
 }
 
-/* The run has failed, or its invariants need not hold any more. */
-static bool is_over(const struct run *r)
+/* All survivors vote, and know everything that was acknowledged. */
+static bool all_caught_up(void)
 {
-    return checker_failed(&r->c.check) || r->c.check.n_forgotten;
-}
-
-static bool chaos(struct run *r)
-{
-    while (r->c.w.ran < r->chaos_events && !is_over(r))
-        if (!world_step(&r->c.w, CHAOS_MAX_US)) break;
-    return !is_over(r);
-}
-
-static void heal(struct run *r)
-{
-    struct cluster *c = &r->c;
-    r->alive = trouble_survivors(c);
-    r->healed = true;
-    c->faults = trouble_none();
-    trouble_heal_links(&r->c);
-    do r->champion = (unsigned)rng_below(&c->w.rng, c->n);
-    while (!(r->alive >> r->champion & 1));
-    for (unsigned i = 0; i < c->n; i++) {
-        struct node *n = &c->nodes[i];
-        n->full = false;
-        n->resume_us = 0;
-        node_set_members(n, (1u << c->n) - 1);
-        if (!(r->alive >> i & 1)) {
-            if (n->up) node_crash(n);
-            for (unsigned k = 0; k < c->n; k++) c->cut[i][k] = c->cut[k][i] = true;
-        } else if (!n->up) {
-            if (!trouble_is_away(n)) node_start(n);
-        } else if (node_is_writer(n)) {
-            node_resign(n);
-        }
-    }
-}
-
-/* All living nodes vote, and know all positions below `next`. */
-static bool caught_up(const struct run *r, uint64_t next)
-{
-    const struct node *champion = &r->c.nodes[r->champion];
-    for (unsigned i = 0; i < r->c.n; i++) {
-        const struct node *n = &r->c.nodes[i];
-        if (!n->up) continue;
-        if (n->recovering || n->replica.status != REPLICA_VOTING) return false;
-        if (replica_next_missing(&n->replica, champion->replica.begin, next - 1) != UINT64_MAX) return false;
+    for (unsigned i = 0; i < run.c.n; i++) {
+        const struct log *l = run.c.nodes[i].log;
+        if (!(run.c.alive >> i & 1)) continue;
+        if (!l || run.members[i]->stopping || !log_votes(l) || log_known(l, log_begin(l)) < run.c.check.floor)
+            return false;
     }
     return true;
 }
 
-static bool progress(struct run *r)
+static bool expect_progress(unsigned appends)
 {
-    struct cluster *c = &r->c;
-    const struct node *champion = &c->nodes[r->champion];
-    uint64_t until = c->w.now_us + HEALED_MAX_US;
-    while (!is_over(r)) {
-        /* The last position is still being written. */
-        bool all = caught_up(r, champion->next - 1);
-        if (r->appended >= HEALED_APPENDS && all) return true;
-        if (world_step(&c->w, until)) continue;
-        checker_fail(&c->check, "16: %u of %u appends within %" PRIu64 " s of healing, %s", r->appended, HEALED_APPENDS,
-                     HEALED_MAX_US / 1000000, all ? "all caught up" : "not all caught up");
+    uint64_t until_us = run.c.w.now_us + HEALED_MAX_US;
+    run.appends_wanted = appends;
+    while (cluster_run(&run.c, SECOND_US / 10)) {
+        if (!run.appends_wanted && all_caught_up()) return true;
+        if (run.c.w.now_us > until_us)
+            checker_fail(&run.c.check, "no progress after healing: %u of %u writes, %s", appends - run.appends_wanted,
+                         appends, all_caught_up() ? "all caught up" : "not all caught up");
     }
     return false;
 }
 
-/* When the last late message has arrived, and the last rival election is over. */
-static uint64_t rivals_end_us(const struct run *r)
+/* Once pauses, late messages and rival elections are over, there is one writer. The others miss half of the learned
+ * messages; their catching up must not disturb it. */
+static void expect_calm(void)
 {
-    uint64_t late_us = r->c.w.now_us + r->c.faults.late_max_us + r->c.faults.stall_max_us;
-    return (late_us > r->pauses_end_us ? late_us : r->pauses_end_us) + RIVALS_US;
+    if (!cluster_run(&run.c, PAUSE_MAX_US + 5 * SECOND_US) || !expect_progress(1)) return;
+    run.c.faults.lose_learned = 500;
+    run.c.faults.delay_max_us = 60000;
+    run.c.faults.disk_max_us = 20000;
+    run.calm = true;
+    expect_progress(CALM_APPENDS);
 }
-
-/* Then there is one writer. Its standbys miss half of the learned messages; their catching up must not disturb it. */
-static void calm_down(struct run *r, uint64_t over_us)
-{
-    struct cluster *c = &r->c;
-    while (!is_over(r) && world_step(&c->w, over_us)) continue;
-    uint64_t until = c->w.now_us + HEALED_MAX_US;
-    r->appended = 0;
-    while (!is_over(r) && !r->appended && world_step(&c->w, until)) continue;
-    c->faults = (struct faults){ .lose_learned = 500, .delay_max_us = 60000, .disk_max_us = 20000 };
-    r->calm = true;
-    r->appended = 0;
-    while (!is_over(r) && (r->appended < CALM_APPENDS || !caught_up(r, c->nodes[r->champion].next))) {
-        if (world_step(&c->w, until)) continue;
-        checker_fail(&c->check, "16: %u appends in calm, and not all caught up", r->appended);
-    }
-}
-
-struct totals {
-    uint64_t events, messages, virtual_us, healing_us_max;
-    unsigned elections, appends, submitted, truncations, crashes, lost_disks, recoveries, mixed, forgotten;
-};
-
-static void add_up(struct totals *t, const struct run *r, uint64_t healed_at_us)
-{
-    const struct checker *k = &r->c.check;
-    uint64_t healing = r->c.w.now_us - healed_at_us;
-    t->events += r->c.w.ran;
-    t->messages += r->c.messages;
-    t->virtual_us += r->c.w.now_us;
-    if (healing > t->healing_us_max) t->healing_us_max = healing;
-    t->elections += k->n_elections;
-    t->appends += k->n_acknowledged;
-    t->submitted += k->n_submitted;
-    t->truncations += k->n_truncations;
-    t->crashes += r->c.crashes;
-    t->lost_disks += r->c.lost_disks;
-    t->recoveries += k->n_recoveries;
-    t->mixed += r->c.foreign != 0;
-    t->forgotten += k->n_forgotten;
-}
-
-/* ---- many ---- */
 
 static void run_seed(uint64_t seed, char why[256], void *totals)
 {
-    static struct run r;
-    r = (struct run){ 0 };
-    begin(&r, seed);
-    bool ok = chaos(&r);
-    uint64_t healed_at_us = r.c.w.now_us;
-    uint64_t over_us = rivals_end_us(&r);
-    if (ok) {
-        heal(&r);
-        ok = progress(&r);
+    struct totals *t = totals;
+    struct cluster *c = &run.c;
+    begin_run(seed, t);
+
+    if (cluster_run(c, world_chance(&c->w, 100) ? world_between(&c->w, 1, YOUNG_US) : CHAOS_US)) {
+        uint64_t healed_us = c->w.now_us;
+        trouble_heal(&run.trouble);
+        do run.champion = (unsigned)rng_below(&c->w.rng, c->n);
+        while (!(c->alive >> run.champion & 1));
+
+        bool progressed = expect_progress(HEALED_APPENDS);
+        if (c->w.now_us - healed_us > t->healing_us_max) t->healing_us_max = c->w.now_us - healed_us;
+        if (progressed) expect_calm();
     }
-    add_up(totals, &r, healed_at_us);
-    if (ok) calm_down(&r, over_us);
-    snprintf(why, 256, "%s", r.c.check.text);
-    cluster_release(&r.c);
+
+    t->events += c->w.ran;
+    t->virtual_us += c->w.now_us;
+    t->elections += c->check.n_elections;
+    t->acknowledged += c->check.n_acknowledged;
+    t->submitted += c->check.n_submitted;
+    t->truncations += c->check.n_truncations;
+    t->recoveries += c->check.n_recoveries;
+    t->mixed += c->foreign != 0;
+    t->forgotten += c->check.n_forgotten != 0;
+    snprintf(why, 256, "%s", c->check.text);
 }
 
 static void any_fault_then_progress(void **state)
 {
     (void)state;
     struct totals t = { 0 };
-    uint64_t seeds = seeds_run(run_seed, &t);
-    print_message("%" PRIu64 " seeds: %" PRIu64 " events and %" PRIu64 " messages in %" PRIu64
-                  " virtual s; %u elections, %u of %u writes acknowledged, %u truncations, %u crashes, %u lost disks, "
-                  "%u recoveries, %u mixed clusters, in %u of them a write was forgotten; slowest healing %" PRIu64
-                  " ms\n",
-                  seeds, t.events, t.messages, t.virtual_us / 1000000, t.elections, t.appends, t.submitted,
-                  t.truncations, t.crashes, t.lost_disks, t.recoveries, t.mixed, t.forgotten, t.healing_us_max / 1000);
+    uint64_t seeds = isolation_run(run_seed, &t, sizeof(t));
+    print_message("%" PRIu64 " seeds: %" PRIu64 " events in %" PRIu64 " virtual s; slowest healing %" PRIu64 " s\n",
+                  seeds, t.events, t.virtual_us / SECOND_US, t.healing_us_max / SECOND_US);
+    print_message("%u elections, %u of %u writes acknowledged, %u truncations, %u recoveries; "
+                  "%u mixed groups, in %u of them a write was forgotten\n",
+                  t.elections, t.acknowledged, t.submitted, t.truncations, t.recoveries, t.mixed, t.forgotten);
+    fault_counts_print(&t.faults);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
-    (void)argc;
-    seeds_init(argv[0]);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_fault_then_progress),
     };

@@ -12,22 +12,12 @@ void checker_init(struct checker *c, unsigned nodes, unsigned quorum)
 {
     assert(nodes <= SIM_NODES_MAX);
     *c = (struct checker){ .nodes = nodes, .quorum = quorum };
-    for (unsigned i = 0; i < SIM_NODES_MAX; i++) c->status[i] = REPLICA_EMPTY;
-}
-
-void checker_release(struct checker *c)
-{
-    for (size_t p = 0; p < c->n; p++) {
-        for (size_t i = 0; i < c->slots[p].n; i++) free(c->slots[p].ballots[i].value);
-        free(c->slots[p].ballots);
-        free(c->slots[p].chosen);
-    }
-    free(c->slots);
+    for (unsigned i = 0; i < SIM_NODES_MAX; i++) c->stored[i].status = REPLICA_EMPTY;
 }
 
 void checker_fail(struct checker *c, const char *fmt, ...)
 {
-    if (checker_failed(c)) return; /* consequences of the first violation do not help */
+    if (checker_failed(c) || c->n_forgotten) return; /* consequences of the first violation do not help */
     va_list ap;
     va_start(ap, fmt);
     int n = vsnprintf(c->text, sizeof(c->text), fmt, ap);
@@ -53,12 +43,22 @@ static bool same(const struct action *a, const struct action *b)
     return (a->type == ACTION_NOP && b->type == ACTION_NOP) || action_same_value(a, b);
 }
 
+/* Whether a record is the stored one, or one that a later write could have put in its place. */
+static bool preserves(const struct action *a, const struct action *stored)
+{
+    if (!a) return false;
+    if (stored->learned) return a->learned && same(a, stored);
+    if (a->learned) return true;
+    return a->promised >= stored->promised && (!stored->has_performed || a->performed > stored->performed ||
+                                               (a->performed == stored->performed && same(a, stored)));
+}
+
 static struct message *copy(const struct action *a)
 {
     return message_copy(&(struct message){ .kind = MESSAGE_LEARNED, .action = *a });
 }
 
-/* ---- what is accepted and chosen: 1, 2 ---- */
+/* ---- what is accepted and chosen ---- */
 
 static void choose(struct checker *c, uint64_t position, const struct ballot *b)
 {
@@ -76,40 +76,56 @@ static void choose(struct checker *c, uint64_t position, const struct ballot *b)
                          LL(s->ballots[i].proposal), LL(position), LL(b->proposal));
 }
 
-static struct ballot *ballot_of(struct slot *s, uint64_t proposal, const struct action *a)
+static struct ballot *find_ballot(const struct slot *s, const struct action *a)
 {
     for (size_t i = 0; i < s->n; i++)
-        if (s->ballots[i].proposal == proposal && same(&s->ballots[i].value->action, a)) return &s->ballots[i];
-    s->ballots = xrealloc(s->ballots, (s->n + 1) * sizeof(*s->ballots));
-    s->ballots[s->n] = (struct ballot){ proposal, copy(a), 0 };
-    return &s->ballots[s->n++];
+        if (s->ballots[i].proposal == a->performed && same(&s->ballots[i].value->action, a)) return &s->ballots[i];
+    return NULL;
 }
 
-static void accepted(struct checker *c, unsigned node, const struct action *a)
+static void note_vote(struct checker *c, unsigned node, const struct action *a)
 {
     struct slot *s = slot_at(c, a->position);
+    struct ballot *b = find_ballot(s, a);
+    if (!b) {
+        for (size_t i = 0; i < s->n; i++)
+            if (s->ballots[i].proposal == a->performed)
+                checker_fail(c, "two values are proposed at %llu under %llu", LL(a->position), LL(a->performed));
+        s->ballots = xrealloc(s->ballots, (s->n + 1) * sizeof(*s->ballots));
+        b = &s->ballots[s->n++];
+        *b = (struct ballot){ .proposal = a->performed, .value = copy(a) };
+    }
+    b->stepped |= 1u << node;
+}
+
+void checker_durable_record(struct checker *c, unsigned node, const struct action *a)
+{
+    struct slot *s = slot_at(c, a->position);
+    ledger_put(&c->stored[node], a);
+
+    /* Promises and learned messages store values too, but only a write is a vote. */
+    struct ballot *b = find_ballot(s, a);
+    if (!b || !(b->stepped & ~b->nodes & 1u << node)) return;
+
     if (s->chosen && a->performed > s->chosen_at && !same(&s->chosen->action, a))
         checker_fail(c, "node %u accepts another value at %llu under %llu than was chosen under %llu", node,
                      LL(a->position), LL(a->performed), LL(s->chosen_at));
-    struct ballot *b = ballot_of(s, a->performed, a);
     b->nodes |= 1u << node;
     if ((unsigned)__builtin_popcount(b->nodes) >= c->quorum) choose(c, a->position, b);
 }
 
-void checker_durable(struct checker *c, unsigned node, const struct disk_op *op)
+void checker_durable_metadata(struct checker *c, unsigned node, enum replica_status status, uint64_t promised)
 {
-    if (op->origin == ORIGIN_METADATA) {
-        if (op->promised < c->durable_promised[node])
-            checker_fail(c, "the promise of node %u falls from %llu to %llu", node, LL(c->durable_promised[node]),
-                         LL(op->promised));
-        c->durable_promised[node] = op->promised;
-        c->status[node] = op->status;
-    } else if (op->origin == ORIGIN_WRITE) {
-        accepted(c, node, &op->record->action);
-    }
+    struct ledger *stored = &c->stored[node];
+    if (promised < stored->promised)
+        checker_fail(c, "the promise of node %u falls from %llu to %llu", node, LL(stored->promised), LL(promised));
+    if (stored->status == REPLICA_VOTING && status != REPLICA_VOTING)
+        checker_fail(c, "node %u gives up its vote although its disk is intact", node);
+    stored->promised = promised;
+    stored->status = status;
 }
 
-/* ---- one step of one replica: 6, 8, 10, 15 ---- */
+/* ---- one step of one replica ---- */
 
 static void check_learned(struct checker *c, unsigned node, const struct action *a)
 {
@@ -166,6 +182,12 @@ static void check_sets(struct checker *c, unsigned node, const struct replica *b
 void checker_stepped(struct checker *c, unsigned node, const struct replica *before, const struct replica *after,
                      const struct message *request, const struct action *record, const struct replica_output *out)
 {
+    uint64_t position = request->kind == MESSAGE_LEARNED ? request->action.position : request->position;
+    const struct action *read = record;
+    record = ledger_get(&c->stepped[node], position);
+    if (read && !(record && preserves(read, record) && preserves(record, read)))
+        checker_fail(c, "node %u reads an outdated record at %llu from its storage", node, LL(position));
+
     bool accepts = out->has_reply && out->reply.kind != MESSAGE_RECOVER_RESPONSE && out->reply.answer == ANSWER_ACCEPT;
     if (before->status != REPLICA_VOTING) {
         if (accepts) checker_fail(c, "node %u accepts and may not vote", node);
@@ -179,40 +201,54 @@ void checker_stepped(struct checker *c, unsigned node, const struct replica *bef
     else if (out->store_learned)
         check_learned(c, node, record);
     check_sets(c, node, before, after);
+
+    if (out->store_action && request->kind == MESSAGE_WRITE_REQUEST) {
+        if (request->proposal < (record ? record->promised : before->promised))
+            checker_fail(c, "node %u accepts %llu at %llu against its promise", node, LL(request->proposal),
+                         LL(position));
+        note_vote(c, node, &out->action);
+    }
+    if (out->store_action) ledger_put(&c->stepped[node], &out->action);
+    if (out->store_learned) ledger_mark_learned(&c->stepped[node], position);
 }
 
-/* ---- status: 12, 13 ---- */
+/* ---- status ---- */
 
-void checker_status(struct checker *c, unsigned node, const struct replica *r, enum replica_status to, uint64_t begin,
-                    uint64_t end)
+void checker_status(struct checker *c, unsigned node, const struct replica *r, enum replica_status to,
+                    uint64_t promised, uint64_t begin, uint64_t end)
 {
     enum replica_status from = r->status;
     unsigned voting = 0;
-    for (unsigned i = 0; i < c->nodes; i++) voting += c->status[i] == REPLICA_VOTING;
+    for (unsigned i = 0; i < c->nodes; i++) voting += c->stored[i].status == REPLICA_VOTING;
     if (to == REPLICA_STARTING && (from != REPLICA_EMPTY || voting))
         checker_fail(c, "node %u initialises beside %u voters", node, voting);
     if (to == REPLICA_VOTING && from == REPLICA_EMPTY) checker_fail(c, "node %u votes from nothing", node);
     if (to == REPLICA_VOTING && from == REPLICA_RECOVERING) {
         c->n_recoveries++;
+        if (end + 1 < c->at_loss[node].floor)
+            checker_fail(c, "node %u votes again without acknowledged position %llu", node, LL(end + 1));
+        if (promised < c->at_loss[node].elected)
+            checker_fail(c, "node %u votes again without the promise to writer %llu", node,
+                         LL(c->at_loss[node].elected));
         if (replica_next_missing(r, begin, end) != UINT64_MAX)
             checker_fail(c, "node %u votes and misses %llu", node, LL(replica_next_missing(r, begin, end)));
     }
 }
 
-/* ---- answers: 7, 9 ---- */
+/* ---- answers ---- */
 
-static void promised(struct checker *c, unsigned node, const struct disk *d, uint64_t proposal)
+static void promised(struct checker *c, unsigned node, const struct ledger *d, uint64_t proposal)
 {
     if (d->promised < proposal) checker_fail(c, "node %u promised %llu, which is not on its disk", node, LL(proposal));
     if (c->promised[node] > proposal) checker_fail(c, "node %u promised %llu twice", node, LL(proposal));
     c->promised[node] = proposal + 1;
 }
 
-static void promised_at(struct checker *c, unsigned node, const struct disk *d, const struct message *m, uint64_t p)
+static void promised_at(struct checker *c, unsigned node, const struct ledger *d, const struct message *m, uint64_t p)
 {
     struct slot *s = slot_at(c, p);
     if (m->has_action && m->action.tombstone) return; /* there are no promises for truncated positions */
-    const struct action *a = disk_read(d, p);
+    const struct action *a = ledger_get(d, p);
     bool kept = p < c->truncated || (a && (a->learned || a->promised >= m->proposal));
     if (!kept) checker_fail(c, "node %u promised %llu at %llu, which is not on its disk", node, LL(m->proposal), LL(p));
     /* Learned values need no promise, so a learned message may lower the number. */
@@ -230,16 +266,17 @@ static void wrote(struct checker *c, unsigned node, const struct message *m)
     checker_fail(c, "node %u accepted %llu at %llu, which was not on its disk", node, LL(m->proposal), LL(m->position));
 }
 
-void checker_answered(struct checker *c, unsigned node, const struct disk *d, const struct message *m,
-                      const uint64_t *position)
+void checker_answered(struct checker *c, unsigned node, const struct message *m, const uint64_t *position)
 {
+    const struct ledger *d = &c->stored[node];
+    bool votes = d->status == REPLICA_VOTING;
     if (m->kind == MESSAGE_RECOVER_RESPONSE) {
-        if (m->status == REPLICA_VOTING && c->status[node] != REPLICA_VOTING)
+        if (m->status == REPLICA_VOTING && !votes)
             checker_fail(c, "node %u says that it votes before that is on its disk", node);
         return;
     }
     if (m->answer != ANSWER_ACCEPT) return;
-    if (c->status[node] != REPLICA_VOTING) checker_fail(c, "node %u accepts and may not vote", node);
+    if (!votes) checker_fail(c, "node %u accepts and may not vote", node);
     if (m->kind == MESSAGE_WRITE_RESPONSE)
         wrote(c, node, m);
     else if (position)
@@ -248,36 +285,56 @@ void checker_answered(struct checker *c, unsigned node, const struct disk *d, co
         promised(c, node, d, m->proposal);
 }
 
-/* ---- restarts: 14 ---- */
+/* ---- restarts ---- */
 
-void checker_restarted(struct checker *c, unsigned node, const struct replica *before, const struct replica *restored)
+void checker_restarted(struct checker *c, unsigned node, const struct replica *r, const struct ledger *restored)
 {
-    bool equal = before->status == restored->status && before->promised == restored->promised &&
-                 before->begin == restored->begin && before->end == restored->end &&
-                 iset_eq(&before->holes, &restored->holes) && iset_eq(&before->unlearned, &restored->unlearned);
-    if (!equal) checker_fail(c, "node %u comes back in another state", node);
+    const struct ledger *stored = &c->stored[node];
+    if (stored->status == REPLICA_VOTING && r->status != REPLICA_VOTING)
+        checker_fail(c, "node %u restarts without its vote although its disk is intact", node);
+    if (r->promised < stored->promised)
+        checker_fail(c, "node %u restarts without its durable promise %llu", node, LL(stored->promised));
+    for (uint64_t p = r->begin; p < stored->n; p++)
+        if (ledger_get(stored, p) && !preserves(ledger_get(restored, p), ledger_get(stored, p)))
+            checker_fail(c, "node %u restarts without its durable record at %llu", node, LL(p));
+
+    /* What the process has found counts as durable from now on. */
+    checker_durable_metadata(c, node, r->status, r->promised);
+    ledger_clear(&c->stepped[node]);
+    for (uint64_t p = r->begin; p < restored->n; p++) {
+        const struct action *a = ledger_get(restored, p);
+        if (replica_missing(r, p) == (a && a->learned))
+            checker_fail(c, "node %u restarts with a wrong index of position %llu", node, LL(p));
+        if (a) checker_durable_record(c, node, a);
+        if (a && a->learned) check_learned(c, node, a);
+        if (a) ledger_put(&c->stepped[node], a);
+    }
+    check_sets(c, node, r, r);
 }
 
 void checker_disk_lost(struct checker *c, unsigned node)
 {
-    c->promised[node] = c->durable_promised[node] = 0;
-    c->status[node] = REPLICA_EMPTY;
+    c->promised[node] = 0;
+    c->at_loss[node].floor = c->floor;
+    c->at_loss[node].elected = c->elected;
+    ledger_clear(&c->stored[node]);
     for (size_t p = 0; p < c->n; p++) c->slots[p].granted[node] = 0;
 }
 
-/* ---- writers and readers: 3, 4, 5, 11 ---- */
+/* ---- writers and readers ---- */
 
 void checker_elected(struct checker *c, unsigned node, const struct submission *s, uint64_t proposal, uint64_t last,
-                     const struct replica *r, const struct action *(*record)(void *arg, uint64_t position), void *arg)
+                     const struct replica *r)
 {
     c->n_elections++;
+    if (proposal == c->elected) checker_fail(c, "two elections are won under %llu", LL(proposal));
     if (proposal > c->elected) c->elected = proposal;
     if (replica_next_missing(r, 0, last) != UINT64_MAX)
         checker_fail(c, "node %u is elected and misses %llu", node, LL(replica_next_missing(r, 0, last)));
     if (s->floor > last + 1)
         checker_fail(c, "node %u is elected at %llu, but %llu was acknowledged", node, LL(last), LL(s->floor - 1));
     for (uint64_t p = r->begin; p <= last && !checker_failed(c); p++) {
-        const struct action *a = record(arg, p);
+        const struct action *a = ledger_get(&c->stepped[node], p);
         const struct slot *slot = slot_at(c, p);
         if (!a || !a->learned)
             checker_fail(c, "node %u is elected and has not learned %llu", node, LL(p));
@@ -307,4 +364,12 @@ void checker_acknowledged(struct checker *c, unsigned node, const struct submiss
         checker_fail(c, "node %u acknowledges %llu and has not learned it", node, LL(position));
     slot->acknowledged = true;
     if (position >= c->floor) c->floor = position + 1;
+}
+
+void checker_read(struct checker *c, unsigned node, uint64_t position, const struct action *entry)
+{
+    const struct message *chosen = slot_at(c, position)->chosen;
+    if (!entry && position < c->truncated) return;
+    if (!chosen || (entry ? !same(entry, &chosen->action) : chosen->action.type == ACTION_APPEND))
+        checker_fail(c, "node %u reads at %llu what was not chosen", node, LL(position));
 }

@@ -8,14 +8,14 @@
 #define AURORA_SIM_CHECKER_H
 
 #include "log/paxos/replica.h"
-#include "test/sim/lib/disk.h"
+#include "test/sim/lib/ledger.h"
 
 #define SIM_NODES_MAX 5
 
 struct ballot {
     uint64_t proposal;
     struct message *value;
-    unsigned nodes; /* a bit for each that accepted */
+    unsigned stepped, nodes; /* a bit for each node that accepted it: in memory, and durably */
 };
 
 struct slot {
@@ -35,33 +35,35 @@ struct checker {
     uint64_t floor;     /* the position after the highest acknowledged one */
     uint64_t elected;   /* the highest number with which an election was won */
     unsigned n_submitted, n_acknowledged, n_elections, n_truncations, n_recoveries;
-    unsigned n_forgotten;             /* writes that replaced one with a higher number, as Mesos's rule allows */
-    uint64_t promised[SIM_NODES_MAX]; /* the highest implicit promise that a node has sent, plus 1 */
-    uint64_t durable_promised[SIM_NODES_MAX];
-    enum replica_status status[SIM_NODES_MAX]; /* on disk */
-    char text[256];                            /* the first violation; empty: none */
+    unsigned n_forgotten;                 /* writes that replaced one with a higher number, as Mesos's rule allows */
+    uint64_t promised[SIM_NODES_MAX];     /* the highest implicit promise that a node has sent, plus 1 */
+    struct ledger stored[SIM_NODES_MAX];  /* what the storage has reported as durable */
+    struct ledger stepped[SIM_NODES_MAX]; /* the records after the latest step */
+    struct {
+        uint64_t floor, elected;
+    } at_loss[SIM_NODES_MAX]; /* when the node last lost its data */
+    char text[256];           /* the first violation; empty: none */
 };
 
 void checker_init(struct checker *c, unsigned nodes, unsigned quorum);
-void checker_release(struct checker *c);
 void checker_fail(struct checker *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static inline bool checker_failed(const struct checker *c)
 {
     return c->text[0] != 0;
 }
 
-/* A replica has made a step. record is what it had at the position before; NULL: nothing. */
+/* A replica has made a step. record is what it has read from its storage for that; NULL: nothing. */
 void checker_stepped(struct checker *c, unsigned node, const struct replica *before, const struct replica *after,
                      const struct message *request, const struct action *record, const struct replica_output *out);
 /* Recovery changes a status. [begin, end] are the positions that had to be learned. */
-void checker_status(struct checker *c, unsigned node, const struct replica *r, enum replica_status to, uint64_t begin,
-                    uint64_t end);
-/* The change is on the node's disk. */
-void checker_durable(struct checker *c, unsigned node, const struct disk_op *op);
+void checker_status(struct checker *c, unsigned node, const struct replica *r, enum replica_status to,
+                    uint64_t promised, uint64_t begin, uint64_t end);
+/* The node's storage reports these as durable. checker_restarted() holds it to that. */
+void checker_durable_metadata(struct checker *c, unsigned node, enum replica_status status, uint64_t promised);
+void checker_durable_record(struct checker *c, unsigned node, const struct action *a);
 /* An answer leaves the node. position is that of the request; NULL: an implicit promise. */
-void checker_answered(struct checker *c, unsigned node, const struct disk *d, const struct message *answer,
-                      const uint64_t *position);
-void checker_restarted(struct checker *c, unsigned node, const struct replica *before, const struct replica *restored);
+void checker_answered(struct checker *c, unsigned node, const struct message *answer, const uint64_t *position);
+void checker_restarted(struct checker *c, unsigned node, const struct replica *r, const struct ledger *restored);
 void checker_disk_lost(struct checker *c, unsigned node);
 
 /* What was true when an election or a write began. */
@@ -71,11 +73,13 @@ struct submission {
 };
 /* A client hands a value to a writer that was elected under `proposal`, or begins an election (UINT64_MAX). */
 struct submission checker_submitted(struct checker *c, uint64_t proposal);
-/* The writer at a node has won its election; record() reads its replica. */
+/* The writer at a node has won its election. */
 void checker_elected(struct checker *c, unsigned node, const struct submission *s, uint64_t proposal, uint64_t last,
-                     const struct replica *r, const struct action *(*record)(void *arg, uint64_t position), void *arg);
+                     const struct replica *r);
 /* The writer reports success. */
 void checker_acknowledged(struct checker *c, unsigned node, const struct submission *s, uint64_t position,
                           const struct action *value, const struct replica *r);
+/* log_read() returns this entry for the position; NULL: it skips the position. */
+void checker_read(struct checker *c, unsigned node, uint64_t position, const struct action *entry);
 
 #endif

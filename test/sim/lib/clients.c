@@ -84,7 +84,7 @@ static void task_json(const struct client *k, struct buf *b)
     buf_adds(b, "{\"job\":");
     key_json(k, b);
     buf_adds(b, ",\"owner\":{\"user\":\"user\"},\"isService\":true,"
-                "\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"},"
+                "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"true\"},"
                 "\"resources\":[{\"numCpus\":1.0},{\"ramMb\":128},{\"diskMb\":64}]");
     version_json(k->all->jobs[k->job].version, b);
     buf_adds(b, k->all->jobs[k->job].promises.json);
@@ -184,7 +184,7 @@ static void on_question(struct event *e)
     struct client *k = m->k;
     struct host *h = &k->all->s->hosts[m->host];
     if (!k->busy || m->attempt != k->attempt) return; /* the connection has been closed since */
-    if (h->p && node_is_paused(&k->all->s->c.nodes[m->host])) {
+    if (node_is_paused(&k->all->s->c.nodes[m->host])) {
         e->at_us = k->all->s->c.nodes[m->host].resume_us;
         return;
     }
@@ -432,6 +432,7 @@ void clients_on_reply(struct clients *all, struct host *h, uint64_t cookie, cons
 {
     struct client *k = &all->v[cookie >> 32];
     if (!k->busy || (cookie & UINT32_MAX) != k->attempt) return;
+    if (response->response_code == API_RESPONSE_CODE_ERROR_TRANSIENT && !h->s->c.nodes[h->id].ballot) k->delivered--;
     bool rightful = process_is_rightful(h);
     if (is_refused(k, response)) {
         answer(k, h->id, rightful, 0, true);

@@ -1,121 +1,112 @@
-/* A cluster of log replicas in one process. Each node has a replica, a writer, a recovery and a standby, connected
- * as in log/log.c and log/disk/local.c. The network and the disks fail as configured. The checker sees everything. */
+/* The machines of one simulated run. Each runs one process of unmodified product code, under a supervisor that restarts
+ * whatever exits. README.md in the parent directory shows what is real and what is modelled. */
 #ifndef AURORA_SIM_CLUSTER_H
 #define AURORA_SIM_CLUSTER_H
 
-#include "log/paxos/catchup.h"
-#include "log/paxos/recover.h"
 #include "test/sim/lib/checker.h"
 #include "test/sim/lib/world.h"
 
-#define ELECTION_TIMEOUT_MS 1000
-#define WRITE_TIMEOUT_MS 700
+#define SECOND_US ((uint64_t)1000000)
+/* The wall clock at the start of a run: 12:26:40 UTC. */
+#define EPOCH_MS INT64_C(1600000000000)
 
-/* Probabilities of faults, per mille. */
+/* Declares both sides of a function that the linker intercepts. The Makefile passes --wrap for every __wrap_ function
+ * that is defined in this directory. */
+#define WRAP(name) extern __typeof__(name) __real_##name, __wrap_##name
+
+/* The replicas come first. Node i has the address 192.0.2.(i + 1), which exists in the model only. */
+enum { NODE_ZOOKEEPER = SIM_NODES_MAX, NODE_MESOS, NODES };
+#define ZOOKEEPER_ADDRESS "192.0.2.6:2181"
+#define MESOS_ADDRESS "192.0.2.7:5050"
+
+/* Faults of single operations. Probabilities are per mille. */
 struct faults {
-    unsigned lose_learned; /* of learned messages, in addition to `lose` */
-    unsigned lose, repeat; /* of messages */
-    unsigned late;         /* messages that take up to late_max_us */
-    unsigned crash;        /* at the end of a commit */
-    unsigned fail;         /* commits that end in an error: the node stops */
-    unsigned stall;        /* commits that take up to stall_max_us */
-    uint64_t delay_max_us, late_max_us, disk_max_us, stall_max_us;
+    unsigned lose, repeat;  /* a message of the replicated log is dropped, or sent twice */
+    unsigned lose_learned;  /* a learned message is dropped, in addition to `lose` */
+    unsigned late;          /* a TCP segment takes up to late_max_us */
+    unsigned reset;         /* a TCP segment breaks its connection */
+    unsigned crash;         /* the process crashes in a file operation */
+    unsigned fail;          /* a write or a sync returns EIO */
+    unsigned stall;         /* a sync takes up to stall_max_us */
+    unsigned crash_early;   /* a process crashes while it replays its journal, or recovers from its peers */
+    unsigned restart_voter; /* a replica restarts right after a vote */
+    unsigned power;         /* a crash is a power loss */
+    unsigned new_port;      /* a process starts on another port than its predecessor */
+    unsigned lose_disk;     /* a process finds its disk empty */
+    unsigned corrupt;       /* a process finds a synced write corrupted */
+    uint64_t delay_max_us, late_max_us, disk_max_us, stall_max_us, work_max_us, restart_max_us;
 };
-
-struct request {
-    struct request *next;
-    struct message *m;
-    unsigned from;
-    uint64_t number;
-};
-
-struct answer_out {
-    unsigned to;
-    uint64_t number;
-    struct message *m;
-    bool implicit;
-    uint64_t position; /* of the request */
-};
-
-struct answers {
-    struct answer_out *v;
-    size_t n, cap;
-};
-
-enum doing { DOING_NOTHING, DOING_ELECTION, DOING_WRITE };
-
-struct cluster;
 
 struct node {
     struct cluster *c;
     unsigned id;
-    bool up, full;          /* full: there is no space left on its disk */
-    uint64_t resume_us;     /* until then it is stopped, as by SIGSTOP, and events wait */
-    uint64_t away_until_us; /* see trouble_lose_disk() */
-    struct disk disk;
+    char ip[16], directory[256]; /* directory: of the replicated log */
+    uint16_t port;               /* of libprocess */
+    void (*main)(struct node *n);
+    bool up, powered_off;
+    uint64_t life;          /* counts the processes that have started here */
+    uint64_t resume_us;     /* the process is paused until then, as by SIGSTOP */
+    uint64_t away_until_us; /* the supervisor starts no process before then */
+    bool sigterm;           /* the signal is pending */
 
-    /* Of this life. */
-    uint64_t life;
-    struct replica replica;
-    struct coordinator writer;
-    struct recover recover;
-    struct catchup catchup;
-    bool recovering;
-    struct request *head, **tail;
-    struct commit batch, running;
-    struct answers waiting, leaving; /* of batch, of running */
-    bool committing, urgent, recover_stores, recover_stored;
-    bool changed; /* on_changed is due */
-    uint64_t lazy_at_us, wake_at_us;
-    unsigned members; /* that are listed, a bit each */
+    /* The monotonic clock showed mono_us at the world's since_us. It runs at `rate` per mille of the true speed. */
+    uint64_t mono_us, since_us, rate;
+    int64_t wall_ahead_ms;
 
-    /* Its client. */
-    enum doing doing;
-    struct message *value; /* being written */
-    struct submission submission;
-    uint64_t next; /* position that the next write must get */
+    bool full;               /* writes fail with ENOSPC */
+    bool corrupt;            /* a stored byte was flipped, and the replica has not got over that yet */
+    bool replaced;           /* the process has told the operator to move its directory away */
+    unsigned rejections;     /* consecutive starts that rejected the directory as corrupt */
+    unsigned crash_in;       /* file operations until a crash; 0: none is planned */
+    bool restart_after_vote; /* the next vote for a peer is followed by a quick restart */
+    bool restart_quickly;    /* the supervisor does not wait before the next start */
+
+    struct log *log; /* of the running process; NULL: not open */
+    uint64_t ballot; /* with which the process last became the writer; 0: never */
+    uint64_t next;   /* the position that its next write must get */
+};
+
+/* What has happened, summed over runs. */
+struct fault_counts {
+    unsigned crashes, power_losses, early_crashes, exits, new_ports, voter_restarts;
+    unsigned torn_writes, corruptions, rejected_starts, lost_disks;
 };
 
 struct cluster {
     struct world w;
     struct checker check;
     struct faults faults;
+    struct fault_counts *counts;
     unsigned n, quorum;
-    bool auto_initialize;
-    unsigned foreign; /* nodes that neither send nor know binding writes, like Mesos's own replicas; a bit each */
-    struct node nodes[SIM_NODES_MAX];
-    bool cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* from, to */
-    uint64_t next_value;
-    unsigned crashes, lost_disks, messages;
-    /* An election or a write is over; the node is idle again. */
-    void (*on_done)(struct node *n, enum doing what, int err);
-    /* A node has stopped by itself. */
-    void (*on_down)(struct node *n);
-    /* The node's replica has made a step, or may vote now. May be NULL. */
-    void (*on_changed)(struct node *n);
+    unsigned alive;     /* nodes that the supervisor restarts, a bit each */
+    unsigned anonymous; /* nodes whose messages have no replica id, like those of older releases */
+    unsigned foreign;   /* of those, nodes without binding writes, like Mesos's replicas */
+    unsigned writer;    /* the node that last won an election of the log */
+    struct node nodes[NODES];
+    bool cut[NODES][NODES]; /* from, to */
 };
 
-void cluster_init(struct cluster *c, uint64_t seed, unsigned n, bool auto_initialize);
-void cluster_release(struct cluster *c);
+/* Sets up n replicas that will run `program`, and starts ZooKeeper. A cluster is never released, because each run has
+ * an operating-system process of its own (isolation.h). */
+void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(struct node *n),
+                  struct fault_counts *counts);
+/* Returns false as soon as a check has failed, or the invariants need not hold any more. */
+bool cluster_run(struct cluster *c, uint64_t us);
+void fault_counts_print(const struct fault_counts *t);
 
 void node_start(struct node *n);
+/* Kills the process or cuts the power. Does not return if the caller is a thread of that process. */
 void node_crash(struct node *n);
-/* Stops the node for this long. Events that arrive meanwhile are handled before any timer. */
+/* The process exits by itself. Does not return. */
+void node_exit(struct node *n);
+/* Sends SIGTERM. */
+void node_terminate(struct node *n);
 void node_pause(struct node *n, uint64_t us);
 bool node_is_paused(const struct node *n);
-/* Only for a node that is down. */
-void node_lose_disk(struct node *n);
-void node_set_members(struct node *n, unsigned members);
-/* The replica votes and neither an election nor a write is under way. */
-bool node_is_ready(const struct node *n);
-bool node_is_writer(const struct node *n);
-void node_elect(struct node *n);
-/* Writer only: an append, or a truncation. */
-void node_append(struct node *n);
-void node_truncate(struct node *n, uint64_t to);
-void node_write(struct node *n, const struct action *value); /* which is copied */
-void node_resign(struct node *n);
-/* The record in the replica's memory, whether on disk yet or not; NULL: none. */
-const struct action *node_record(const struct node *n, uint64_t position);
+/* With the probability faults.crash_early, plans a crash within the next few file operations. */
+void node_risk_early_crash(struct node *n);
+
+/* With TRACE=1, prints a line with the virtual time and the node, which may be NULL. */
+void node_trace(const struct node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -37,7 +37,7 @@ static void ensure_schedule(struct host *h, const char *name, const char *schedu
     buf_addf(&args,
              "{\"description\":{\"key\":" KEY ",\"owner\":{\"user\":\"user\"},\"instanceCount\":1,"
              "\"cronSchedule\":\"%s\",\"cronCollisionPolicy\":\"CANCEL_NEW\",\"taskConfig\":{\"job\":" KEY
-             ",\"owner\":{\"user\":\"user\"},\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"},"
+             ",\"owner\":{\"user\":\"user\"},\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"true\"},"
              "\"metadata\":[{\"key\":\"behaviour\",\"value\":\"fail\"}],"
              "\"resources\":[{\"numCpus\":1.0},{\"ramMb\":128},{\"diskMb\":64}]}}}",
              name, schedule, name);

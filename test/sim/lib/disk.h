@@ -1,42 +1,28 @@
-/* The disk of a log replica, in memory. The changes of a commit are on it once the commit has succeeded. A crash
- * before that leaves all of them, none, or a first part. */
+/* The disks of the nodes. Files are real, in a temporary directory that plays the page cache. disk.c intercepts the
+ * calls that change them, those of LMDB included, and remembers how to undo whatever has not been synced. A sync takes
+ * virtual time. Any write or sync may fail, or be the last thing that its process does. */
 #ifndef AURORA_SIM_DISK_H
 #define AURORA_SIM_DISK_H
 
-#include "log/paxos/message.h"
+#include "test/sim/lib/cluster.h"
 
-/* Why a record is written, for the checker. */
-enum origin { ORIGIN_PROMISE, ORIGIN_WRITE, ORIGIN_LEARNED, ORIGIN_METADATA };
+/* Undoes a random part of what is not synced: sectors of writes in any order, renames and new directories. */
+void disk_lose_power(struct node *n);
+/* Flips a bit that was recently written and synced. Returns false if there is none. The newest write of a file is
+ * spared, because no journal can tell its corruption from a torn write. */
+bool disk_corrupt(struct node *n);
+/* Flips that bit back. */
+void disk_repair(struct node *n);
+void disk_erase(struct node *n);
+/* The number of writes and renames so far. */
+uint64_t disk_changes(const struct node *n);
 
-struct disk_op {
-    enum origin origin;
-    enum replica_status status; /* ORIGIN_METADATA */
-    uint64_t promised;
-    struct message *record; /* for all other origins: the record with one action */
-};
+/* The node's process is gone, and with it its descriptors and locks. */
+void disk_close_all(struct node *n);
+/* The descriptor is about to be closed. */
+void disk_forget_descriptor(int fd);
 
-struct commit {
-    struct disk_op *ops; /* in the order of the steps that caused them */
-    size_t n, cap;
-    uint64_t purge_below;
-};
-
-struct disk {
-    enum replica_status status;
-    uint64_t promised;
-    struct message **records; /* by position; NULL: none */
-    size_t n;
-};
-
-void disk_init(struct disk *d);
-void disk_release(struct disk *d);
-/* Applies the first n ops, and the purge if these are all. */
-void disk_apply(struct disk *d, const struct commit *c, size_t n);
-/* NULL: none. */
-const struct action *disk_read(const struct disk *d, uint64_t position);
-
-void commit_metadata(struct commit *c, enum replica_status status, uint64_t promised);
-void commit_record(struct commit *c, enum origin origin, const struct action *a);
-void commit_release(struct commit *c);
+/* Removes a real directory with all that it contains. */
+void remove_tree(const char *path);
 
 #endif

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #define UPDATES_MAX 8
-#define SECOND_US ((uint64_t)1000000)
 #define OFFER_TIMEOUT_US (10 * SECOND_US)
 #define TASK_LIFE_MAX_US (120 * SECOND_US)
 #define LATE_MAX_US (5 * SECOND_US)
@@ -65,7 +64,6 @@ struct mesos {
 
 struct mesos_link {
     struct mesos *m;
-    struct loop *loop;
     void (*on_event)(struct sched_event *ev, void *arg);
     void (*on_fatal)(void *arg);
     void *arg;
@@ -103,10 +101,6 @@ static void on_message(struct event *e)
 {
     struct mesos_message *v = (struct mesos_message *)e;
     struct mesos_link *l = v->l;
-    if (v->type > TO_SCHEDULER && !l->gone && l->loop->resume_us > l->m->w->now_us) {
-        e->at_us = l->loop->resume_us;
-        return;
-    }
     if (v->epoch != l->epoch || l->gone) {
         /* lost with the connection */
     } else if (v->type == TO_SCHEDULER_EVENT) {
@@ -538,13 +532,11 @@ void mesos_set_faults(struct mesos *m, const struct mesos_faults *f)
 
 /* ---- links ---- */
 
-struct mesos_link *mesos_connect(struct mesos *m, struct loop *loop,
-                                 void (*on_event)(struct sched_event *ev, void *arg), void (*on_fatal)(void *arg),
-                                 void *arg)
+struct mesos_link *mesos_connect(struct mesos *m, void (*on_event)(struct sched_event *ev, void *arg),
+                                 void (*on_fatal)(void *arg), void *arg)
 {
     struct mesos_link *l = xcalloc(1, sizeof(*l));
-    *l =
-        (struct mesos_link){ .m = m, .loop = loop, .on_event = on_event, .on_fatal = on_fatal, .arg = arg, .users = 1 };
+    *l = (struct mesos_link){ .m = m, .on_event = on_event, .on_fatal = on_fatal, .arg = arg, .users = 1 };
     return l;
 }
 

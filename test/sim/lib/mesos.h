@@ -11,8 +11,7 @@
 #define AURORA_SIM_MESOS_H
 
 #include "core/sched/sched.h"
-#include "test/sim/lib/checker.h"
-#include "test/sim/lib/loop.h"
+#include "test/sim/lib/cluster.h"
 
 #define MESOS_AGENTS 4
 #define MESOS_CPUS 6
@@ -51,9 +50,8 @@ void mesos_free(struct mesos *m);
 void mesos_set_faults(struct mesos *m, const struct mesos_faults *f);
 
 /* on_event: registered, offers, ...; borrowed until it returns. on_fatal: another scheduler has taken over. */
-struct mesos_link *mesos_connect(struct mesos *m, struct loop *loop,
-                                 void (*on_event)(struct sched_event *ev, void *arg), void (*on_fatal)(void *arg),
-                                 void *arg);
+struct mesos_link *mesos_connect(struct mesos *m, void (*on_event)(struct sched_event *ev, void *arg),
+                                 void (*on_fatal)(void *arg), void *arg);
 /* The process is gone. No callback follows. */
 void mesos_vanish(struct mesos_link *l);
 /* Breaks the connection. The process sees EV_DISCONNECTED and must register again. */

@@ -1,6 +1,5 @@
-/* A scheduler cluster in one process: hosts on which scheduler processes live and die, with everything around them.
- * A process runs the real core, pipeline, stream, replay and election on a node of the simulated log cluster. Short
- * versions of admin/server/app.c, admin/server/cluster/standby.c and mesos/driver.c connect them. */
+/* A cluster of whole schedulers. Each process runs the daemon from app_start() to app_free(). Clients reach it over
+ * HTTP, and everything that it releases is checked against the log. */
 #ifndef AURORA_SIM_PROCESS_H
 #define AURORA_SIM_PROCESS_H
 
@@ -8,58 +7,42 @@
 #include "test/sim/lib/cluster.h"
 #include "test/sim/lib/mesos.h"
 #include "test/sim/lib/promises.h"
-#include "test/sim/lib/zookeeper.h"
-
-struct process;
-
-/* The wall clock at the start of a run: 12:26:40 UTC. */
-#define EPOCH_MS INT64_C(1600000000000)
 
 struct host {
     struct sched_cluster *s;
     unsigned id;
-    int64_t clock_ms;  /* how far its clock is ahead */
-    struct process *p; /* NULL: down */
+    struct app *app; /* valid while process_is_up() */
 };
 
 struct sched_cluster {
     struct cluster c; /* first: the node's callbacks find the whole by it */
     struct truth truth;
     struct consents consents;
-    struct zookeeper *zk;
     struct mesos *mesos;
     struct host hosts[SIM_NODES_MAX];
-    bool over;          /* no process is started any more */
-    unsigned processes; /* processes whose memory is not free yet */
-    uint64_t snapshot_max_us;
+    bool over;              /* no process is started any more */
+    bool standalone;        /* a single scheduler without ZooKeeper */
+    bool leases;            /* -fast_failover */
+    uint64_t acting_ballot; /* of the latest leader that has released anything */
+    unsigned snapshot_secs; /* 0: the default */
     int64_t cron_catch_up_ms, mass_failure_max_tasks;
     unsigned n_takeovers, n_comparisons;
-    /* A process has ended by itself or because its log failed. */
-    void (*on_exit)(struct host *h);
+    unsigned n_deposed; /* leaders that were still active when their successor acted */
     void (*on_reply)(struct host *h, uint64_t cookie, const struct api_response *response);
 };
 
-void sched_cluster_init(struct sched_cluster *s, uint64_t seed, unsigned n, bool auto_initialize);
-/* Kills all processes and runs the remaining events. */
-void sched_cluster_release(struct sched_cluster *s);
+void sched_cluster_init(struct sched_cluster *s, uint64_t seed, unsigned n, struct fault_counts *counts);
 
-void process_start(struct host *h);
-void process_kill(struct host *h);
-void process_pause(struct host *h, uint64_t us);
-/* Makes it a rival, which believes itself elected whatever ZooKeeper says. */
-void process_usurp(struct host *h);
-/* Returns false, and does nothing, if the process is down or not ready. */
+/* Sends a request, whose response goes to on_reply. Returns false, and does nothing, if the process is not up. */
 bool process_call(struct host *h, uint64_t cookie, const char *method, const char *args_json);
-/* It has won the election in ZooKeeper; a rival has not. */
-bool process_is_elected(const struct host *h);
-/* Its session with ZooKeeper is alive, and nobody has won an election of the log since it has. */
+/* It has started, and is not shutting down. */
+bool process_is_up(const struct host *h);
+/* Its responses must be up to date. With leases that is always so; without, only until a successor wins the log. */
 bool process_is_rightful(const struct host *h);
 /* It leads and is registered with the master. */
 bool process_is_active(const struct host *h);
 const struct store *process_store(const struct host *h);
 /* Positions that are not applied yet; 0 for a writer. */
 uint64_t process_lag(const struct host *h);
-struct zk_session *process_session(const struct host *h); /* of a process that is up */
-struct mesos_link *process_link(const struct host *h);    /* NULL: it has none */
 
 #endif

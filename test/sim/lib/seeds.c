@@ -45,9 +45,15 @@ static uint64_t number(const char *name, uint64_t otherwise)
     return text ? strtoull(text, NULL, 10) : otherwise;
 }
 
+uint64_t seeds_wanted(uint64_t *ret_first)
+{
+    *ret_first = number("SEED", number("FIRST", 1));
+    return getenv("SEED") ? 1 : number("SEEDS", 100);
+}
+
 uint64_t seeds_run(void (*run)(uint64_t seed, char why[256], void *arg), void *arg)
 {
-    uint64_t n = getenv("SEED") ? 1 : number("SEEDS", 100), first = number("SEED", number("FIRST", 1));
+    uint64_t first, n = seeds_wanted(&first);
     for (uint64_t i = 0; i < n; i++) {
         char why[256] = "";
         current_seed = first + i;

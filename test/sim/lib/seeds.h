@@ -10,6 +10,8 @@
 
 /* Must be called first in main(). */
 void seeds_init(const char *program);
+/* Returns how many runs the environment asks for. */
+uint64_t seeds_wanted(uint64_t *ret_first);
 /* run() puts a text into `why` if the run failed, which ends the test. Returns the number of runs. */
 uint64_t seeds_run(void (*run)(uint64_t seed, char why[256], void *arg), void *arg);
 

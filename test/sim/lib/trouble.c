@@ -1,79 +1,215 @@
 #include "test/sim/lib/trouble.h"
 
+#include "test/sim/lib/system.h"
+#include "test/sim/lib/zookeeper.h"
+
+#include <string.h>
+
+/* No monotonic clock runs 25% faster than another, which is what the leader's lease assumes. */
+enum { RATE_MIN = 900, RATE_MAX = 1120 };
+enum { WALL_BACK_MS = 60000, WALL_AHEAD_MS = 7200000 };
+#define MINORITY_US (6 * SECOND_US)
+
+struct tick {
+    struct event e;
+    struct trouble *t;
+};
+
 unsigned trouble_some(struct world *w, unsigned max)
 {
     return rng_below(&w->rng, 2) ? 0 : (unsigned)world_between(w, 1, max);
 }
 
-struct faults trouble_faults(struct world *w)
+/* Up to max, with short times as likely as long ones on a logarithmic scale. */
+static uint64_t some_time(struct world *w, uint64_t max_us)
 {
-    return (struct faults){ .lose = trouble_some(w, 200),
-                            .repeat = trouble_some(w, 200),
-                            .late = trouble_some(w, 100),
-                            .crash = trouble_some(w, 20),
-                            .fail = trouble_some(w, 10),
-                            .stall = trouble_some(w, 50),
-                            .delay_max_us = world_between(w, 100, 20000),
-                            .late_max_us = world_between(w, 50000, 5000000),
-                            .disk_max_us = world_between(w, 100, 10000),
-                            .stall_max_us = world_between(w, 50000, 3000000) };
+    return world_between(w, 1000, max_us >> rng_below(&w->rng, 5));
 }
 
-struct faults trouble_none(void)
+/* ---- the network ---- */
+
+struct reconnection {
+    struct event e;
+    struct cluster *c;
+    unsigned from, to;
+};
+
+static void on_reconnection(struct event *e)
 {
-    return (struct faults){ .delay_max_us = 2000, .late_max_us = 2000, .disk_max_us = 5000, .stall_max_us = 5000 };
+    const struct reconnection *r = (struct reconnection *)e;
+    r->c->cut[r->from][r->to] = false;
 }
 
-void trouble_heal_links(struct cluster *c)
+static void cut_link(struct cluster *c, unsigned from, unsigned to, uint64_t us)
 {
-    for (unsigned i = 0; i < c->n; i++)
-        for (unsigned k = 0; k < c->n; k++) c->cut[i][k] = false;
+    if (from == to || c->cut[from][to]) return;
+    node_trace(&c->nodes[from], "sim: cannot send to %u for %.3f s", to, (double)us / SECOND_US);
+    c->cut[from][to] = true;
+
+    struct reconnection *r = world_after(&c->w, us, sizeof(*r), on_reconnection);
+    r->c = c;
+    r->from = from;
+    r->to = to;
 }
 
-void trouble_cut_links(struct cluster *c)
+/* Separates two sets of nodes in both directions or in one, or cuts random links between them. */
+static void partition(struct cluster *c, unsigned side, unsigned other_side)
 {
-    struct world *w = &c->w;
-    unsigned side = (unsigned)rng_below(&w->rng, 1u << c->n), kind = (unsigned)rng_below(&w->rng, 3);
-    trouble_heal_links(c);
-    for (unsigned i = 0; i < c->n; i++) {
-        for (unsigned k = 0; k < c->n; k++) {
-            bool out = (side >> i & 1) && !(side >> k & 1), in = (side >> k & 1) && !(side >> i & 1);
-            bool cut = kind == 0 ? out || in : kind == 1 ? out : world_chance(w, 300);
-            c->cut[i][k] = i != k && cut;
+    enum { BOTH, OUTWARD, INWARD, RANDOM, KINDS };
+    uint64_t kind = rng_below(&c->w.rng, KINDS), us = some_time(&c->w, 30 * SECOND_US);
+    for (unsigned i = 0; i < NODES; i++) {
+        for (unsigned k = 0; k < NODES; k++) {
+            if (!(side >> i & 1) || !(other_side >> k & 1)) continue;
+            if (kind == RANDOM ? world_chance(&c->w, 500) : kind != INWARD) cut_link(c, i, k, us);
+            if (kind == RANDOM ? world_chance(&c->w, 500) : kind != OUTWARD) cut_link(c, k, i, us);
         }
     }
 }
 
-uint64_t trouble_lose_disk(struct cluster *c, unsigned node)
+/* Leaves the writer one vote short of a quorum, while the membership changes and its remaining peers restart. */
+static void strand_writer_in_minority(struct cluster *c)
 {
-    struct node *n = &c->nodes[node];
-    unsigned others = 0;
-    for (unsigned i = 0; i < c->n; i++) others += i != node && c->check.status[i] == REPLICA_VOTING;
-    if (others < c->quorum) return 0;
-    uint64_t away_us = LOST_DISK_US + c->faults.late_max_us;
-    node_lose_disk(n);
-    n->away_until_us = c->w.now_us + away_us;
-    return away_us;
+    unsigned peers = 0, first = (unsigned)rng_below(&c->w.rng, c->n);
+    for (unsigned i = 0; i < c->n; i++) {
+        struct node *n = &c->nodes[(first + i) % c->n];
+        if (n->id == c->writer || !n->up) continue;
+
+        if (++peers < c->quorum - 1) {
+            n->restart_after_vote = true;
+        } else if (world_chance(&c->w, 600)) {
+            n->away_until_us = c->w.now_us + MINORITY_US;
+            node_terminate(n);
+        } else {
+            cut_link(c, c->writer, n->id, MINORITY_US);
+        }
+    }
 }
 
-bool trouble_is_away(const struct node *n)
+/* ---- ticks ---- */
+
+static void disturb_network(const struct trouble *t, const struct node *n)
 {
-    return n->c->w.now_us < n->away_until_us;
+    struct cluster *c = t->c;
+    struct world *w = &c->w;
+    unsigned replicas = (1U << c->n) - 1, side = 1U << n->id;
+    if (world_chance(w, 300)) side |= (unsigned)rng_below(&w->rng, replicas + 1);
+
+    if (world_chance(w, t->partition)) partition(c, side, replicas & ~side);
+    if (world_chance(w, t->zookeeper_cut)) partition(c, side, 1U << NODE_ZOOKEEPER);
+    if (world_chance(w, t->mesos_cut)) partition(c, side, 1U << NODE_MESOS);
+    if (world_chance(w, t->minority) && c->nodes[c->writer].ballot) strand_writer_in_minority(c);
+    if (world_chance(w, t->expire)) zookeeper_expire(n);
+    if (world_chance(w, t->zookeeper_restart)) zookeeper_restart(some_time(w, 20 * SECOND_US));
 }
 
-static unsigned with_status(const struct cluster *c, enum replica_status status)
+static void disturb_machine(const struct trouble *t, struct node *n)
 {
-    unsigned nodes = 0;
-    for (unsigned i = 0; i < c->n; i++) nodes |= (unsigned)(c->check.status[i] == status) << i;
-    return nodes;
+    struct world *w = &t->c->w;
+    n->full = world_chance(w, t->full);
+    if (world_chance(w, t->drift)) clock_set_rate(n, world_chance(w, 500) ? RATE_MIN : RATE_MAX);
+    if (world_chance(w, t->wall_clock))
+        n->wall_ahead_ms = world_chance(w, 300) ? 0 : (int64_t)world_between(w, 0, WALL_AHEAD_MS) - WALL_BACK_MS;
+
+    if (!n->up) return;
+    if (world_chance(w, t->pause) && !node_is_paused(n)) node_pause(n, some_time(w, PAUSE_MAX_US));
+    if (world_chance(w, t->terminate)) node_terminate(n);
+    if (world_chance(w, t->crash)) node_crash(n);
 }
 
-unsigned trouble_survivors(struct cluster *c)
+static void on_tick(struct event *e)
 {
-    unsigned all = (1u << c->n) - 1, voters = with_status(c, REPLICA_VOTING), chosen = 0;
-    unsigned able = voters | (voters ? with_status(c, REPLICA_STARTING) : 0);
-    if ((unsigned)__builtin_popcount(able) < c->quorum) return all;
-    while ((unsigned)__builtin_popcount(chosen) < c->quorum || !(chosen & voters))
-        chosen |= able & 1u << rng_below(&c->w.rng, c->n);
+    const struct trouble *t = ((struct tick *)e)->t;
+    struct cluster *c = t->c;
+    if (t->healed) return;
+
+    struct node *victim = &c->nodes[world_chance(&c->w, 300) ? c->writer : rng_below(&c->w.rng, c->n)];
+    disturb_network(t, victim);
+    disturb_machine(t, victim);
+    if (world_chance(&c->w, t->blackout))
+        for (unsigned i = 0; i < c->n; i++)
+            if (c->nodes[i].up) node_crash(&c->nodes[i]);
+    e->at_us += world_between(&c->w, 1000, t->tick_max_us);
+}
+
+static void choose_faults(struct faults *f, struct world *w)
+{
+    f->lose = trouble_some(w, 100);
+    f->repeat = trouble_some(w, 200);
+    f->late = trouble_some(w, 10);
+    f->reset = trouble_some(w, 5);
+    f->delay_max_us = world_between(w, 100, 20000);
+    f->late_max_us = some_time(w, 5 * SECOND_US);
+
+    f->crash = trouble_some(w, 5);
+    f->fail = trouble_some(w, 3);
+    f->stall = trouble_some(w, 30);
+    f->lose_disk = trouble_some(w, 100);
+    f->corrupt = trouble_some(w, 500);
+    f->disk_max_us = world_between(w, 100, 10000);
+    f->stall_max_us = some_time(w, 3 * SECOND_US);
+
+    f->crash_early = trouble_some(w, 400);
+    f->restart_voter = trouble_some(w, 10);
+    f->power = (unsigned)world_between(w, 0, 1000);
+    f->new_port = 500 * (unsigned)rng_below(&w->rng, 3);
+    f->work_max_us = world_between(w, 100, 50000);
+    f->restart_max_us = some_time(w, 3 * SECOND_US) + 50000;
+}
+
+void trouble_start(struct trouble *t, struct cluster *c)
+{
+    struct world *w = &c->w;
+    choose_faults(&c->faults, w);
+    *t = (struct trouble){ .c = c, .tick_max_us = world_between(w, 200000, 2 * SECOND_US) };
+    t->crash = trouble_some(w, 100);
+    t->terminate = trouble_some(w, 60);
+    t->blackout = trouble_some(w, 20);
+    t->pause = trouble_some(w, 100);
+    t->full = trouble_some(w, 10);
+    t->partition = trouble_some(w, 200);
+    t->minority = trouble_some(w, c->n == 5 ? 100 : 20);
+    t->zookeeper_cut = trouble_some(w, 60);
+    t->mesos_cut = trouble_some(w, 30);
+    t->expire = trouble_some(w, 40);
+    t->zookeeper_restart = trouble_some(w, 20);
+    t->wall_clock = trouble_some(w, 100);
+    t->drift = t->wall_clock ? 500 : 0;
+
+    for (unsigned i = 0; i < c->n; i++) node_start(&c->nodes[i]);
+    struct tick *tick = world_after(w, world_between(w, 1000, 2 * SECOND_US), sizeof(*tick), on_tick);
+    tick->t = t;
+}
+
+/* ---- healing ---- */
+
+/* A random quorum of voters, and any others. Before there is such a quorum, all replicas are needed. */
+static unsigned choose_survivors(struct cluster *c)
+{
+    unsigned all = (1U << c->n) - 1, voters = 0, chosen = 0;
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->check.stored[i].status == REPLICA_VOTING && !c->nodes[i].corrupt && !c->nodes[i].replaced)
+            voters |= 1U << i;
+    if ((unsigned)__builtin_popcount(voters) < c->quorum) return all;
+
+    while ((unsigned)__builtin_popcount(chosen) < c->quorum) chosen |= voters & 1U << rng_below(&c->w.rng, c->n);
     return chosen | (unsigned)rng_below(&c->w.rng, all + 1);
+}
+
+void trouble_heal(struct trouble *t)
+{
+    struct cluster *c = t->c;
+    t->healed = true;
+    c->alive = choose_survivors(c);
+    node_trace(&c->nodes[NODE_ZOOKEEPER], "sim: healed, survivors 0x%x", c->alive);
+    c->faults = (struct faults){
+        .delay_max_us = 2000, .disk_max_us = 5000, .work_max_us = 2000, .restart_max_us = 2 * SECOND_US
+    };
+    memset(c->cut, 0, sizeof(c->cut));
+
+    for (unsigned i = 0; i < c->n; i++) {
+        struct node *n = &c->nodes[i];
+        n->full = n->restart_after_vote = false;
+        n->crash_in = 0;
+        if (n->up && !(c->alive >> i & 1)) node_crash(n);
+    }
 }

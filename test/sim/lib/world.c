@@ -10,12 +10,6 @@ void world_init(struct world *w, uint64_t seed)
     *w = (struct world){ .rng = { seed } };
 }
 
-void world_release(struct world *w)
-{
-    for (size_t i = 0; i < w->n; i++) free(w->heap[i]);
-    free(w->heap);
-}
-
 static bool before(const struct event *a, const struct event *b)
 {
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;

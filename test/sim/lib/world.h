@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* The first member of a malloc'ed block, which is freed after run(), or without run() when the world ends before.
+/* The first member of a malloc'ed block, which is freed after run().
  * run() may postpone the event by raising at_us. */
 struct event {
     uint64_t at_us, order; /* order: events of the same time run in the order in which they were made */
@@ -23,7 +23,6 @@ struct world {
 };
 
 void world_init(struct world *w, uint64_t seed);
-void world_release(struct world *w);
 static inline uint64_t world_ms(const struct world *w)
 {
     return w->now_us / 1000;

@@ -1,604 +1,401 @@
+/* Each packet is a length and a record. Numbers are big-endian; a string is a length and its bytes. The records are
+ * those of the client's header zookeeper.jute.h. */
 #include "test/sim/lib/zookeeper.h"
 
-#include "core/base/buf.h"
+#include "core/base/arena.h"
+#include "test/sim/lib/network.h"
+#include "test/sim/lib/thread.h"
 
 #include <assert.h>
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <utlist.h>
+#include <zookeeper/zookeeper.h>
 
-#define SESSION_US ((uint64_t)SIM_SESSION_MS * 1000)
-/* The time between pings of a client. When the connection breaks, much of the session timeout may have passed
- * already. */
-#define PING_US (SESSION_US / 3)
-/* The server looks for expired sessions this often. */
-#define TICK_US ((uint64_t)500000)
-#define SESSIONS_MAX 4096
+enum { PORT = 2181, TICK_US = 200000, NOTIFICATION_XID = -1 };
+
+struct session {
+    struct session *next;
+    int64_t id, timeout_ms;
+    const struct node *client;
+    uint64_t heard_us;
+    bool ended;
+};
+
+struct watch {
+    struct watch *next;
+    struct str path;
+    bool children;
+};
+
+struct connection {
+    struct connection *next;
+    struct socket *socket;
+    struct session *session; /* NULL before the handshake */
+    struct watch *watches;
+};
 
 struct znode {
-    struct znode *next;
-    int64_t owner;
-    char *path, *data;
+    struct znode *next, *parent;
+    struct str path, data;
+    struct Stat stat;
 };
 
-struct zookeeper {
-    struct world *w;
-    uint64_t delay_max_us;
-    struct znode *nodes;
-    struct zk_session *clients;
-    int64_t version; /* of the children of the only path */
-    int64_t last_session;
-    uint32_t last_number;
-    bool alive[SESSIONS_MAX];
-};
+static struct {
+    struct node *node;
+    struct arena memory; /* of everything, until the run ends */
+    struct znode *znodes;
+    struct session *sessions;
+    struct connection *connections;
+    int64_t zxid;
+    uint64_t down_until_us;
+} server;
 
-enum verb { VERB_CREATE, VERB_DELETE, VERB_GET, VERB_CHILDREN, VERB_PATH, VERB_NOTIFY };
+/* ---- encoding ---- */
 
-/* A request, its answer, or the notification of a watch. */
-struct message_event {
-    struct event e;
-    struct zk_session *z;
-    uint64_t epoch;
-    struct request_state *r;
-    bool back;
-};
-
-struct request_state {
-    struct request_state *next;
-    enum verb verb;
-    char *path, *data;
-    int flags;
-    bool listed, under_way; /* freed when neither is set */
-    zk_cb cb;               /* NULL: cancelled */
-    void *arg;
-    struct zk_result result;
-    char **names;
-};
-
-struct zk_listener {
-    struct zk_listener *next;
-    struct zk_session *z;
-    void (*fn)(enum zk_event ev, void *arg);
-    void *arg;
-};
-
-struct zk_session {
-    struct zk_session *next;
-    struct zookeeper *zk;
-    struct loop *loop;
-    unsigned users; /* the process, and events on their way */
-    bool gone, cut, connected, had_session;
-    int64_t id;
-    uint64_t epoch; /* of the connection */
-    uint64_t to_server_us, to_client_us, reachable_us;
-    unsigned silences; /* how often the server has begun to wait for it */
-    struct zk_listener *listener;
-    struct request_state *requests;
-    struct {
-        void (*changed)(void *arg);
-        void *arg;
-        int64_t version;
-    } watch;
-};
-
-struct client_event {
-    struct event e;
-    struct zk_session *z;
-    uint64_t epoch;
-    void (*run)(struct zk_session *z);
-};
-
-/* ---- small things ---- */
-
-static void unref(struct zk_session *z)
+static int64_t take_number(struct str *in, uint32_t bytes)
 {
-    if (--z->users) return;
-    assert(!z->requests);
-    free(z);
+    uint64_t value = 0;
+    assert(in->n >= bytes);
+    for (uint32_t i = 0; i < bytes; i++) value = value << 8 | (uint8_t)in->p[i];
+    *in = (struct str){ in->p + bytes, in->n - bytes };
+    return bytes == 4 ? (int32_t)value : (int64_t)value;
 }
 
-static bool is_stopped(const struct zk_session *z)
+static struct str take_string(struct str *in)
 {
-    return !z->gone && z->loop->resume_us > z->zk->w->now_us;
+    int64_t length = take_number(in, 4);
+    struct str s = { in->p, length < 0 ? 0 : (uint32_t)length };
+    assert(in->n >= s.n);
+    *in = (struct str){ in->p + s.n, in->n - s.n };
+    return arena_str(&server.memory, s);
 }
 
-static void on_client_event(struct event *e)
+static void put_number(struct buf *out, int64_t value, unsigned bytes)
 {
-    struct client_event *v = (struct client_event *)e;
-    struct zk_session *z = v->z;
-    if (is_stopped(z)) {
-        e->at_us = z->loop->resume_us + 2000; /* the connection breaks after what came through it */
-        return;
-    }
-    if (!z->gone && v->epoch == z->epoch) v->run(z);
-    unref(z);
+    while (bytes--) buf_addc(out, (char)((uint64_t)value >> 8 * bytes));
 }
 
-static void client_after(struct zk_session *z, uint64_t delay_us, void (*run)(struct zk_session *z))
+static void put_string(struct buf *out, struct str s)
 {
-    struct client_event *v = world_after(z->zk->w, delay_us, sizeof(*v), on_client_event);
-    v->z = z;
-    v->epoch = z->epoch;
-    v->run = run;
-    z->users++;
+    put_number(out, s.n, 4);
+    buf_add_str(out, s);
 }
 
-static void request_free(struct request_state *r)
+static void put_stat(struct buf *out, const struct znode *z)
 {
-    if (r->listed || r->under_way) return;
-    for (uint32_t i = 0; i < r->result.n_names; i++) free(r->names[i]);
-    free(r->names);
-    free((void *)r->result.names);
-    free(r->path);
-    free(r->data);
-    free(r);
+    const struct Stat *s = &z->stat;
+    const int64_t fields[][2] = { { s->czxid, 8 },       { s->mzxid, 8 },          { s->ctime, 8 },
+                                  { s->mtime, 8 },       { s->version, 4 },        { s->cversion, 4 },
+                                  { s->aversion, 4 },    { s->ephemeralOwner, 8 }, { z->data.n, 4 },
+                                  { s->numChildren, 4 }, { s->pzxid, 8 } };
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        put_number(out, fields[i][0], (unsigned)fields[i][1]);
 }
 
-static void tell(struct zk_session *z, enum zk_event ev)
+/* Releases the record. */
+static void send_packet(struct connection *c, struct buf *record)
 {
-    if (z->listener && !z->gone) z->listener->fn(ev, z->listener->arg);
+    struct buf packet = { 0 };
+    put_string(&packet, (struct str){ (char *)record->data, (uint32_t)record->len });
+    if (!c->socket->closed) socket_write(c->socket, packet.data, packet.len);
+    buf_release(&packet);
+    buf_release(record);
 }
 
-/* ---- the server ---- */
-
-static void notify(struct zk_session *z);
-
-static void changed(struct zookeeper *zk)
+/* Releases the body. */
+static void send_reply(struct connection *c, int64_t xid, int error, struct buf *body)
 {
-    zk->version++;
-    for (struct zk_session *z = zk->clients; z; z = z->next) notify(z);
+    struct buf record = { 0 };
+    put_number(&record, xid, 4);
+    put_number(&record, xid == NOTIFICATION_XID ? -1 : server.zxid, 8);
+    put_number(&record, error, 4);
+    buf_add(&record, body->data, body->len);
+    buf_release(body);
+    send_packet(c, &record);
 }
 
-static void remove_node(struct zookeeper *zk, struct znode **at)
+/* ---- znodes and watches ---- */
+
+static struct znode *find_znode(struct str path)
 {
-    struct znode *n = *at;
-    *at = n->next;
-    free(n->path);
-    free(n->data);
-    free(n);
-    (void)zk;
-}
-
-static void end_session(struct zookeeper *zk, int64_t id)
-{
-    bool any = false;
-    if (!zk->alive[id]) return;
-    zk->alive[id] = false;
-    for (struct znode **at = &zk->nodes; *at;) {
-        if ((*at)->owner != id) {
-            at = &(*at)->next;
-            continue;
-        }
-        remove_node(zk, at);
-        any = true;
-    }
-    if (any) changed(zk);
-}
-
-static struct znode **find(struct zookeeper *zk, const char *path)
-{
-    struct znode **at = &zk->nodes;
-    while (*at && strcmp((*at)->path, path) != 0) at = &(*at)->next;
-    return at;
-}
-
-static void carry_out_create(struct zk_session *z, struct request_state *r)
-{
-    struct zookeeper *zk = z->zk;
-    char path[256];
-    assert(r->flags == (ZK_EPHEMERAL_NODE | ZK_SEQUENTIAL));
-    snprintf(path, sizeof(path), "%s%010" PRIu32, r->path, zk->last_number++);
-    struct znode *n = xcalloc(1, sizeof(*n));
-    *n = (struct znode){ .next = zk->nodes, .owner = z->id, .path = xstrdup(path), .data = xstrdup(r->data) };
-    zk->nodes = n;
-    free(r->path);
-    r->path = xstrdup(path);
-    r->result.path = str_c(r->path);
-    changed(zk);
-}
-
-unsigned zookeeper_advertised(const struct zookeeper *zk)
-{
-    unsigned n = 0;
-    for (const struct znode *k = zk->nodes; k; k = k->next) n += strstr(k->path, "/member_") != NULL;
-    return n;
-}
-
-static void carry_out_children(struct zk_session *z, struct request_state *r)
-{
-    struct zookeeper *zk = z->zk;
-    uint32_t n = 0;
-    for (struct znode *k = zk->nodes; k; k = k->next) n++;
-    struct str *names = xcalloc(n + 1, sizeof(*names));
-    r->names = xcalloc(n + 1, sizeof(*r->names));
-    for (struct znode *k = zk->nodes; k; k = k->next) {
-        char *name = r->names[r->result.n_names] = xstrdup(strrchr(k->path, '/') + 1);
-        names[r->result.n_names++] = str_c(name);
-    }
-    r->result.names = names;
-    z->watch.version = zk->version;
-}
-
-static void carry_out(struct zk_session *z, struct request_state *r)
-{
-    struct znode **at = find(z->zk, r->path);
-    switch (r->verb) {
-    case VERB_CREATE:
-        carry_out_create(z, r);
-        break;
-    case VERB_CHILDREN:
-        carry_out_children(z, r);
-        break;
-    case VERB_DELETE:
-    case VERB_GET:
-        if (!*at) {
-            r->result.err = ERR_NOT_FOUND;
-        } else if (r->verb == VERB_DELETE) {
-            remove_node(z->zk, at);
-            changed(z->zk);
-        } else {
-            r->data = xstrdup((*at)->data);
-            r->result.data = str_c(r->data);
-            r->result.owner = (*at)->owner;
-        }
-        break;
-    case VERB_PATH:
-    case VERB_NOTIFY:
-        break;
-    }
-}
-
-/* ---- the connection ---- */
-
-static void on_message(struct event *e);
-
-static void send_message(struct zk_session *z, struct request_state *r, bool back)
-{
-    struct world *w = z->zk->w;
-    uint64_t *last = back ? &z->to_client_us : &z->to_server_us;
-    uint64_t at = w->now_us + world_between(w, 50, z->zk->delay_max_us);
-    if (at < *last) at = *last;
-    *last = at;
-    struct message_event *m = world_after(w, at - w->now_us, sizeof(*m), on_message);
-    m->z = z;
-    m->epoch = z->epoch;
-    m->r = r;
-    m->back = back;
-    r->under_way = true;
-    z->users++;
-}
-
-static void unlist(struct zk_session *z, struct request_state *r)
-{
-    struct request_state **at = &z->requests;
-    while (*at != r) at = &(*at)->next;
-    *at = r->next;
-    r->listed = false;
-}
-
-/* At the client: an answer, or a notification. */
-static void arrived(struct zk_session *z, struct request_state *r)
-{
-    if (r->verb == VERB_NOTIFY) {
-        void (*fn)(void *arg) = z->watch.changed;
-        z->watch.changed = NULL;
-        if (fn) fn(z->watch.arg);
-        return;
-    }
-    unlist(z, r);
-    if (r->cb) r->cb(&r->result, r->arg);
-}
-
-static void on_message(struct event *e)
-{
-    const struct message_event *m = (struct message_event *)e;
-    struct zk_session *z = m->z;
-    if (m->back && is_stopped(z)) {
-        e->at_us = z->loop->resume_us;
-        return;
-    }
-    m->r->under_way = false;
-    bool there = m->epoch == z->epoch && !z->cut && (m->back ? z->connected && !z->gone : z->zk->alive[z->id]);
-    if (there && m->back) {
-        arrived(z, m->r);
-    } else if (there) {
-        carry_out(z, m->r);
-        send_message(z, m->r, true);
-    }
-    request_free(m->r);
-    unref(z);
-}
-
-/* Watches that were missed while the connection was broken are notified when it is back. */
-static void notify(struct zk_session *z)
-{
-    if (z->gone || !z->connected || !z->watch.changed || z->watch.version == z->zk->version) return;
-    struct request_state *r = xcalloc(1, sizeof(*r));
-    r->verb = VERB_NOTIFY;
-    send_message(z, r, true);
-}
-
-/* ---- the client: sessions come and go ---- */
-
-static void on_reconnect(struct zk_session *z);
-
-static void reconnect_later(struct zk_session *z)
-{
-    client_after(z, world_between(z->zk->w, 10000, 400000), on_reconnect);
-}
-
-static void fail_requests(struct zk_session *z)
-{
-    while (z->requests && !z->gone) {
-        struct request_state *r = z->requests;
-        zk_cb cb = r->cb;
-        void *arg = r->arg;
-        unlist(z, r);
-        request_free(r);
-        if (cb) cb(&(struct zk_result){ .err = ERR_CLOSED }, arg);
-    }
-}
-
-static void lost(struct zk_session *z)
-{
-    z->had_session = false;
-    z->watch.changed = NULL;
-    tell(z, ZK_LOST);
-}
-
-/* By the client's own clock, the server may have expired the session. */
-static void on_own_expiry(struct zk_session *z)
-{
-    if (z->connected || !z->had_session) return;
-    z->epoch++;
-    lost(z);
-    if (!z->gone) reconnect_later(z);
-}
-
-static void on_broken(struct zk_session *z)
-{
-    if (!z->connected) return;
-    z->epoch++;
-    z->connected = false;
-    fail_requests(z);
-    tell(z, ZK_SUSPENDED);
-    if (z->gone) return;
-    reconnect_later(z);
-    uint64_t heard = z->reachable_us, now = z->zk->w->now_us;
-    client_after(z, heard + SESSION_US > now ? heard + SESSION_US - now : 0, on_own_expiry);
-}
-
-static void connect_anew(struct zk_session *z)
-{
-    struct zookeeper *zk = z->zk;
-    assert(zk->last_session + 1 < SESSIONS_MAX);
-    z->id = ++zk->last_session;
-    zk->alive[z->id] = true;
-    z->connected = z->had_session = true;
-    tell(z, ZK_CONNECTED);
-}
-
-static void on_reconnect(struct zk_session *z)
-{
-    if (z->connected) return;
-    if (z->cut) {
-        reconnect_later(z);
-        return;
-    }
-    z->epoch++;
-    if (z->had_session && z->zk->alive[z->id]) {
-        z->connected = true;
-        tell(z, ZK_RECONNECTED);
-        if (!z->gone) notify(z);
-        return;
-    }
-    if (z->had_session) lost(z);
-    if (!z->gone) connect_anew(z);
-}
-
-/* ---- the server's clock ---- */
-
-struct expiry {
-    struct event e;
-    struct zk_session *z;
-    int64_t id;
-    unsigned silence;
-};
-
-/* The server has not heard from the session since the expiry was scheduled. */
-static void on_server_expiry(struct event *e)
-{
-    const struct expiry *x = (struct expiry *)e;
-    struct zk_session *z = x->z;
-    bool silent = z->gone || z->cut || !z->connected || is_stopped(z);
-    if (z->id != x->id) {
-        end_session(z->zk, x->id); /* the client has given up the session */
-    } else if (silent && z->silences == x->silence) {
-        end_session(z->zk, x->id);
-        if (!z->gone) client_after(z, 1000, on_broken);
-    }
-    unref(z);
-}
-
-/* The session's last ping was a while ago. */
-static void arm_server_expiry(struct zk_session *z)
-{
-    struct world *w = z->zk->w;
-    if (!z->had_session) return;
-    uint64_t since_ping = world_between(w, 0, PING_US);
-    z->reachable_us = w->now_us > since_ping ? w->now_us - since_ping : 0;
-    struct expiry *x =
-        world_after(w, SESSION_US - since_ping + world_between(w, 0, TICK_US), sizeof(*x), on_server_expiry);
-    x->z = z;
-    x->id = z->id;
-    x->silence = ++z->silences;
-    z->users++;
-}
-
-/* ---- what the simulation does ---- */
-
-struct zookeeper *zookeeper_new(struct world *w)
-{
-    struct zookeeper *zk = xcalloc(1, sizeof(*zk));
-    zk->w = w;
-    zk->delay_max_us = 2000;
-    return zk;
-}
-
-void zookeeper_free(struct zookeeper *zk)
-{
-    assert(!zk->clients);
-    while (zk->nodes) remove_node(zk, &zk->nodes);
-    free(zk);
-}
-
-void zookeeper_set_delay(struct zookeeper *zk, uint64_t max_us)
-{
-    zk->delay_max_us = max_us;
-}
-
-struct zk_session *zookeeper_connect(struct zookeeper *zk, struct loop *loop)
-{
-    struct zk_session *z = xcalloc(1, sizeof(*z));
-    *z = (struct zk_session){ .next = zk->clients, .zk = zk, .loop = loop, .users = 1 };
-    zk->clients = z;
-    reconnect_later(z);
+    struct znode *z = server.znodes;
+    while (z && !str_eq(z->path, path)) z = z->next;
     return z;
 }
 
-void zookeeper_vanish(struct zk_session *z)
+static void notify(struct connection *c, int event, struct str path)
 {
-    struct zk_session **at = &z->zk->clients;
-    while (*at != z) at = &(*at)->next;
-    *at = z->next;
-    arm_server_expiry(z);
-    z->gone = true;
-    z->connected = false;
-    z->epoch++;
-    while (z->requests) {
-        struct request_state *r = z->requests;
-        unlist(z, r);
-        request_free(r);
+    struct buf body = { 0 };
+    put_number(&body, event, 4);
+    put_number(&body, ZOO_CONNECTED_STATE, 4);
+    put_string(&body, path);
+    send_reply(c, NOTIFICATION_XID, ZOK, &body);
+}
+
+static void add_watch(struct connection *c, struct str path, bool children)
+{
+    struct watch *w = ARENA_NEW(&server.memory, struct watch);
+    *w = (struct watch){ c->watches, path, children };
+    c->watches = w;
+}
+
+static void trigger_watches(int event, struct str path)
+{
+    for (struct connection *c = server.connections; c; c = c->next) {
+        bool triggered = false;
+        for (struct watch **at = &c->watches; *at;) {
+            bool concerned = event == ZOO_DELETED_EVENT || (*at)->children == (event == ZOO_CHILD_EVENT);
+            if (concerned && str_eq((*at)->path, path)) {
+                *at = (*at)->next;
+                triggered = true;
+            } else {
+                at = &(*at)->next;
+            }
+        }
+        if (triggered && !c->session->ended) notify(c, event, path);
     }
-    client_after(z, 0, NULL); /* keeps the session until this event is over */
-    unref(z);
 }
 
-void zookeeper_cut(struct zk_session *z, bool cut)
+/* A client that reconnects names its watches, and is told what it has missed. */
+static void restore_watches(struct connection *c, struct str *in)
 {
-    if (z->cut == cut) return;
-    z->cut = cut;
-    if (!cut || !z->connected) return;
-    arm_server_expiry(z);
-    client_after(z, world_between(z->zk->w, 0, PING_US), on_broken);
+    enum { DATA, EXISTENCE, CHILDREN, LISTS };
+    int64_t seen = take_number(in, 8);
+    for (int list = DATA; list < LISTS; list++) {
+        for (int64_t n = take_number(in, 4); n > 0; n--) {
+            struct str path = take_string(in);
+            const struct znode *z = find_znode(path);
+            assert(list != EXISTENCE);
+            if (!z)
+                notify(c, ZOO_DELETED_EVENT, path);
+            else if ((list == DATA ? z->stat.mzxid : z->stat.pzxid) > seen)
+                notify(c, list == DATA ? ZOO_CHANGED_EVENT : ZOO_CHILD_EVENT, path);
+            else
+                add_watch(c, path, list == CHILDREN);
+        }
+    }
 }
 
-void zookeeper_paused(struct zk_session *z)
+static void change_children(struct znode *parent, int added)
 {
-    arm_server_expiry(z);
+    parent->stat.numChildren += added;
+    parent->stat.cversion++;
+    parent->stat.pzxid = ++server.zxid;
+    trigger_watches(ZOO_CHILD_EVENT, parent->path);
 }
 
-void zookeeper_expire(struct zk_session *z, uint64_t delay_us)
+static int create_znode(const struct session *s, struct str *in, struct buf *out)
 {
-    if (!zookeeper_is_alive(z)) return;
-    end_session(z->zk, z->id);
-    client_after(z, delay_us, on_broken);
+    struct str path = take_string(in), data = take_string(in);
+    for (int64_t acls = take_number(in, 4); acls > 0; acls--) {
+        take_number(in, 4);
+        take_string(in);
+        take_string(in);
+    }
+    int64_t flags = take_number(in, 4);
+
+    struct znode *parent = find_znode((struct str){ path.p, (uint32_t)(strrchr(path.p, '/') - path.p) });
+    if (!parent) return ZNONODE;
+    if (parent->stat.ephemeralOwner) return ZNOCHILDRENFOREPHEMERALS;
+    if (flags & ZOO_SEQUENCE) path = arena_strf(&server.memory, "%s%010d", path.p, parent->stat.cversion);
+    if (find_znode(path)) return ZNODEEXISTS;
+
+    node_trace(server.node, "zookeeper: %u creates %s", s->client->id, path.p);
+    change_children(parent, 1);
+    struct znode *z = ARENA_NEW(&server.memory, struct znode);
+    *z = (struct znode){ .next = server.znodes, .parent = parent, .path = path, .data = data };
+    z->stat.czxid = z->stat.mzxid = z->stat.pzxid = server.zxid;
+    z->stat.ephemeralOwner = flags & ZOO_EPHEMERAL ? s->id : 0;
+    server.znodes = z;
+    put_string(out, path);
+    return ZOK;
 }
 
-bool zookeeper_is_alive(const struct zk_session *z)
+static void delete_znode(struct znode *z)
 {
-    return z->had_session && z->zk->alive[z->id];
+    node_trace(server.node, "zookeeper: %s deleted", z->path.p);
+    LL_DELETE(server.znodes, z);
+    trigger_watches(ZOO_DELETED_EVENT, z->path);
+    change_children(z->parent, -1);
 }
 
-/* ---- zk/session.h ---- */
-
-struct zk_listener *zk_listen(struct zk_session *z, void (*fn)(enum zk_event ev, void *arg), void *arg)
+static int set_or_delete_znode(int64_t operation, struct str *in, struct buf *out)
 {
-    assert(!z->listener);
-    struct zk_listener *l = z->listener = xcalloc(1, sizeof(*l));
-    *l = (struct zk_listener){ .z = z, .fn = fn, .arg = arg };
-    return l;
+    struct znode *z = find_znode(take_string(in));
+    struct str data = operation == ZOO_SETDATA_OP ? take_string(in) : STR("");
+    int64_t version = take_number(in, 4);
+    if (!z) return ZNONODE;
+    if (version != -1 && version != z->stat.version) return ZBADVERSION;
+
+    if (operation == ZOO_DELETE_OP) {
+        if (z->stat.numChildren) return ZNOTEMPTY;
+        delete_znode(z);
+        return ZOK;
+    }
+    z->data = data;
+    z->stat.version++;
+    z->stat.mzxid = ++server.zxid;
+    trigger_watches(ZOO_CHANGED_EVENT, z->path);
+    put_stat(out, z);
+    return ZOK;
 }
 
-void zk_unlisten(struct zk_listener *l)
+static int read_znode(struct connection *c, bool children, struct str *in, struct buf *out)
 {
-    l->z->listener = NULL;
-    free(l);
+    const struct znode *z = find_znode(take_string(in));
+    if (!z) return ZNONODE;
+    if (take_number(in, 1)) add_watch(c, z->path, children);
+
+    if (!children) {
+        put_string(out, z->data);
+        put_stat(out, z);
+        return ZOK;
+    }
+    put_number(out, z->stat.numChildren, 4);
+    for (const struct znode *child = server.znodes; child; child = child->next)
+        if (child->parent == z) put_string(out, str_c(child->path.p + z->path.n + 1));
+    return ZOK;
 }
 
-bool zk_connected(const struct zk_session *z)
+/* ---- sessions ---- */
+
+static void end_session(struct session *s)
 {
-    return z->connected;
+    s->ended = true;
+    LL_DELETE(server.sessions, s);
+    for (struct znode *z = server.znodes; z; z = z->next)
+        if (z->stat.ephemeralOwner == s->id) delete_znode(z);
 }
 
-int64_t zk_session_id(const struct zk_session *z)
+static void disconnect(const struct session *s)
 {
-    return z->id;
+    for (struct connection *c = server.connections; c; c = c->next)
+        if (c->session == s) socket_close(c->socket);
 }
 
-uv_loop_t *zk_loop(const struct zk_session *z)
+/* Starts or resumes a session. A response without an id says that it has expired. */
+static void serve_handshake(struct connection *c, struct str in)
 {
-    return &z->loop->uv;
+    take_number(&in, 4);
+    take_number(&in, 8);
+    int64_t timeout_ms = take_number(&in, 4), id = take_number(&in, 8);
+
+    struct session *s;
+    LL_SEARCH_SCALAR(server.sessions, s, id, id);
+    if (s) disconnect(s);
+    if (!id) {
+        s = ARENA_NEW(&server.memory, struct session);
+        *s = (struct session){ .id = ++server.zxid, .timeout_ms = timeout_ms, .client = c->socket->remote };
+        LL_PREPEND(server.sessions, s);
+    }
+    c->session = s;
+
+    struct buf record = { 0 };
+    put_number(&record, 0, 4);
+    put_number(&record, s ? s->timeout_ms : 0, 4);
+    put_number(&record, s ? s->id : 0, 8);
+    put_string(&record, STR("sixteen bytes..."));
+    put_number(&record, false, 1); /* read-only */
+    send_packet(c, &record);
+    if (!s) socket_close(c->socket);
 }
 
-static int request(struct zk_session *z, enum verb verb, const char *path, const char *data, int flags, zk_cb cb,
-                   void *arg)
+static void serve_request(struct connection *c, struct str in)
 {
-    if (!z->connected) return ERR_CLOSED;
-    struct request_state *r = xcalloc(1, sizeof(*r));
-    *r = (struct request_state){ .next = z->requests,
-                                 .verb = verb,
-                                 .path = xstrdup(path),
-                                 .data = data ? xstrdup(data) : NULL,
-                                 .flags = flags,
-                                 .listed = true,
-                                 .cb = cb,
-                                 .arg = arg };
-    z->requests = r;
-    send_message(z, r, false);
-    return 0;
+    int64_t xid = take_number(&in, 4), operation = take_number(&in, 4);
+    struct buf body = { 0 };
+    int error = ZOK;
+
+    if (operation == ZOO_CREATE_OP)
+        error = create_znode(c->session, &in, &body);
+    else if (operation == ZOO_SETDATA_OP || operation == ZOO_DELETE_OP)
+        error = set_or_delete_znode(operation, &in, &body);
+    else if (operation == ZOO_GETDATA_OP || operation == ZOO_GETCHILDREN_OP)
+        error = read_znode(c, operation == ZOO_GETCHILDREN_OP, &in, &body);
+    else if (operation == ZOO_SETWATCHES_OP)
+        restore_watches(c, &in);
+    else if (operation == ZOO_CLOSE_OP)
+        end_session(c->session);
+    else if (operation != ZOO_PING_OP)
+        checker_fail(&server.node->c->check, "ZooKeeper operation %d is not modelled", (int)operation);
+
+    send_reply(c, xid, error, &body);
+    if (operation == ZOO_CLOSE_OP) socket_close(c->socket);
 }
 
-int zk_create(struct zk_session *z, const char *path, struct str data, int flags, zk_cb cb, void *arg)
+static void serve_connection(struct connection *c)
 {
-    return request(z, VERB_CREATE, path, data.p, flags, cb, arg);
+    struct buf *received = &c->socket->received;
+    while (received->len >= 4) {
+        struct str in = { (char *)received->data, (uint32_t)received->len }, length = in;
+        if (take_number(&length, 4) > in.n - 4) break;
+        struct str packet = take_string(&in);
+        buf_consume(received, 4 + packet.n);
+
+        if (!c->session)
+            serve_handshake(c, packet);
+        else if (!c->session->ended)
+            serve_request(c, packet);
+        if (c->session) c->session->heard_us = server.node->c->w.now_us;
+    }
+    if (c->socket->eof || c->socket->error) socket_close(c->socket);
 }
 
-int zk_delete(struct zk_session *z, const char *path, zk_cb cb, void *arg)
+static void run_server(struct node *n)
 {
-    return request(z, VERB_DELETE, path, NULL, 0, cb, arg);
+    const struct world *w = &n->c->w;
+    struct socket *listener = socket_new(n);
+    listener->port = PORT;
+    listener->listening = true;
+
+    for (;; thread_wait(n, w->now_us + TICK_US)) {
+        bool down = w->now_us < server.down_until_us;
+        for (struct socket *s; (s = socket_accept(listener));) {
+            struct connection *c = ARENA_NEW(&server.memory, struct connection);
+            c->socket = s;
+            LL_APPEND(server.connections, c);
+        }
+
+        for (struct connection *c = server.connections; c; c = c->next) {
+            if (down) socket_close(c->socket);
+            serve_connection(c);
+            if (c->socket->closed) LL_DELETE(server.connections, c);
+        }
+
+        for (struct session *s = server.sessions; s; s = s->next) {
+            if (down) s->heard_us = server.down_until_us;
+            if (w->now_us < s->heard_us + (uint64_t)s->timeout_ms * 1000) continue;
+            disconnect(s);
+            end_session(s);
+        }
+    }
 }
 
-int zk_get(struct zk_session *z, const char *path, zk_cb cb, void *arg)
+void zookeeper_start(struct cluster *c)
 {
-    return request(z, VERB_GET, path, NULL, 0, cb, arg);
+    server.znodes = ARENA_NEW(&server.memory, struct znode);
+    server.znodes->path = STR("");
+    server.node = &c->nodes[NODE_ZOOKEEPER];
+    server.node->main = run_server;
+    node_start(server.node);
 }
 
-int zk_ensure_path(struct zk_session *z, const char *path, zk_cb cb, void *arg)
+void zookeeper_restart(uint64_t down_us)
 {
-    return request(z, VERB_PATH, path, NULL, 0, cb, arg);
+    node_trace(server.node, "sim: ZooKeeper is down for %.3f s", (double)down_us / SECOND_US);
+    server.down_until_us = server.node->c->w.now_us + down_us;
+    threads_wake(server.node, server.node);
 }
 
-int zk_children_watch(struct zk_session *z, const char *path, void (*changed_cb)(void *arg), zk_cb cb, void *arg)
+void zookeeper_expire(const struct node *n)
 {
-    int err = request(z, VERB_CHILDREN, path, NULL, 0, cb, arg);
-    if (err) return err;
-    z->watch.changed = changed_cb;
-    z->watch.arg = arg;
-    z->watch.version = z->zk->version; /* the data that is read has at least this version */
-    return 0;
+    node_trace(n, "sim: session expired");
+    for (struct session *s = server.sessions; s; s = s->next)
+        if (s->client == n) end_session(s);
 }
 
-void zk_forget(struct zk_session *z, void *arg)
+unsigned zookeeper_count(const char *prefix)
 {
-    for (struct request_state *r = z->requests; r; r = r->next)
-        if (r->arg == arg) r->cb = NULL;
-    if (z->watch.arg == arg) z->watch.changed = NULL;
-}
-
-/* This model never denies access. */
-void zk_refusal(const struct zk_session *z, const char *what, const char *path, struct buf *out)
-{
-    (void)z;
-    buf_addf(out, "%s at %s", what, path);
+    unsigned n = 0;
+    for (const struct znode *z = server.znodes; z; z = z->next) n += strncmp(z->path.p, prefix, strlen(prefix)) == 0;
+    return n;
 }

@@ -1,0 +1,229 @@
+/* Shows the checker what the replicated log does. Each wrapper calls the real function. Only two things are changed on
+ * the way: single messages are lost or repeated, and some nodes lack our extensions of Mesos's protocol. */
+#include "core/base/err.h"
+#include "log/log_internal.h"
+#include "log/wire.h"
+#include "net/libprocess.h"
+#include "test/sim/lib/disk.h"
+#include "test/sim/lib/thread.h"
+
+#include <assert.h>
+#include <inttypes.h>
+
+enum { VOTE_LEAVES_US = 500 };
+
+/* The node's election or write in progress. */
+static struct observed {
+    void (*cb)(struct log_req *r, int err);
+    struct submission submission;
+    struct action value; /* ACTION_NONE: an election */
+} observed[SIM_NODES_MAX];
+
+/* ---- storage ---- */
+
+static void note_restored(const struct action *a, void *ledger)
+{
+    ledger_put(ledger, a);
+}
+
+static void check_rejected_start(struct node *n, uint64_t changes_before, const char *why)
+{
+    n->rejections++;
+    n->c->counts->rejected_starts++;
+    if (!n->corrupt) checker_fail(&n->c->check, "node %u rejects an intact directory: %s", n->id, why);
+    if (disk_changes(n) != changes_before)
+        checker_fail(&n->c->check, "a rejected start of node %u changes its files", n->id);
+}
+
+WRAP(log_open);
+int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *why)
+{
+    struct node *n = this_node();
+    uint64_t changes = disk_changes(n);
+
+    int err = __real_log_open(c, ret, why);
+    if (err) node_trace(n, "sim: %s", buf_cstr(why));
+    if (err && err != ERR_IO && err != ERR_NOSPACE) check_rejected_start(n, changes, buf_cstr(why));
+    if (err) return err;
+
+    struct log *l = n->log = *ret;
+    struct ledger restored = { 0 };
+    err = storage_restore(l->storage, note_restored, &restored, NULL);
+    assert(!err);
+
+    /* A corrupt replica may forget anything, provided that it gives up its vote. */
+    n->rejections = 0;
+    if (log_votes(l)) n->corrupt = false;
+    if (n->corrupt) checker_disk_lost(&n->c->check, n->id);
+    checker_restarted(&n->c->check, n->id, &l->replica, &restored);
+    ledger_clear(&restored);
+    return 0;
+}
+
+WRAP(storage_write);
+int __wrap_storage_write(struct storage *s, const struct storage_batch *b)
+{
+    struct node *n = this_node();
+    struct checker *check = &n->c->check;
+    int err = __real_storage_write(s, b);
+    if (err || !n->log) return err; /* what log_open() writes is checked when it returns */
+
+    if (b->metadata) checker_durable_metadata(check, n->id, b->metadata->status, b->metadata->promised);
+    for (size_t i = 0; i < b->n; i++) checker_durable_record(check, n->id, &b->actions[i]);
+    for (size_t i = 0; i < b->n_learned; i++) ledger_mark_learned(&check->stored[n->id], b->learned[i]);
+    n->corrupt = false;
+    return 0;
+}
+
+/* ---- the acceptor ---- */
+
+WRAP(replica_step);
+void __wrap_replica_step(struct replica *r, const struct message *request, const struct action *record,
+                         struct replica_output *out)
+{
+    struct node *n = this_node();
+    struct replica before = { .status = r->status, .promised = r->promised, .begin = r->begin, .end = r->end };
+    struct message m = *request;
+    if (n->c->foreign >> n->id & 1) m.binding = false;
+    if (n->c->foreign >> n->id & 1 && m.kind == MESSAGE_CHOSEN)
+        checker_fail(&n->c->check, "node %u gets a message that it does not know", n->id);
+
+    __real_replica_step(r, &m, record, out);
+    if (m.kind != MESSAGE_RECOVER_REQUEST)
+        node_trace(n, "paxos: %s proposal=%" PRIu64 " position=%" PRIu64 " answer=%d", message_name(m.kind), m.proposal,
+                   m.has_action ? m.action.position : m.position, out->reply.answer);
+    checker_stepped(&n->c->check, n->id, &before, r, &m, record, out);
+
+    /* A promise response does not say what was requested, so a field that it does not use carries that. */
+    if (m.kind == MESSAGE_PROMISE_REQUEST) out->reply.end = m.has_position ? m.position : UINT64_MAX;
+}
+
+WRAP(replica_set_metadata);
+void __wrap_replica_set_metadata(struct replica *r, enum replica_status status, uint64_t promised,
+                                 struct replica_output *out)
+{
+    struct node *n = this_node();
+    const struct recover *recover = &n->log->learner.recover;
+    checker_status(&n->c->check, n->id, r, status, promised, recover->begin, recover->end);
+    if (status == REPLICA_RECOVERING) node_risk_early_crash(n);
+    __real_replica_set_metadata(r, status, promised, out);
+}
+
+/* Runs in a thread of the voter, while the round may still wait for other votes. */
+static void restart_voter(void *node)
+{
+    struct node *n = node;
+    thread_sleep(VOTE_LEAVES_US);
+    n->c->counts->voter_restarts++;
+    n->restart_quickly = true;
+    if (world_chance(&n->c->w, 500))
+        node_terminate(n);
+    else
+        node_crash(n);
+}
+
+WRAP(log_peers_own_answer);
+void __wrap_log_peers_own_answer(const struct local_origin *origin, const struct message *response, void *log)
+{
+    struct node *n = this_node();
+    checker_answered(&n->c->check, n->id, response, response->end == UINT64_MAX ? NULL : &response->end);
+
+    bool votes = origin->peer && response->answer == ANSWER_ACCEPT;
+    if (votes && (n->restart_after_vote || world_chance(&n->c->w, n->c->faults.restart_voter))) {
+        n->restart_after_vote = false;
+        thread_start(n, restart_voter, n);
+    }
+    __real_log_peers_own_answer(origin, response, log);
+}
+
+/* ---- the proposer ---- */
+
+static void on_request_done(struct log_req *r, int err)
+{
+    struct node *n = this_node();
+    struct observed *o = &observed[n->id];
+    struct checker *check = &n->c->check;
+    node_trace(n, "paxos: %s position=%" PRIu64 ": %s", o->value.type ? "write" : "election", r->position,
+               err ? err_str(err) : "ok");
+
+    if (!err && o->value.type == ACTION_NONE) {
+        n->ballot = n->log->writer.coordinator.proposal;
+        n->c->writer = n->id;
+        checker_elected(check, n->id, &o->submission, n->ballot, r->position, &n->log->replica);
+    } else if (!err) {
+        if (r->position != n->next) checker_fail(check, "node %u skips a position", n->id);
+        checker_acknowledged(check, n->id, &o->submission, r->position, &o->value, &n->log->replica);
+    }
+    if (!err) n->next = r->position + 1;
+
+    r->cb = o->cb;
+    r->cb(r, err);
+}
+
+static void observe_request(struct log_req *r, struct action value)
+{
+    struct node *n = this_node();
+    struct observed *o = &observed[n->id];
+    o->submission = checker_submitted(&n->c->check, value.type == ACTION_NONE ? UINT64_MAX : n->ballot);
+    o->value = value;
+    o->cb = r->cb;
+    r->cb = on_request_done;
+}
+
+WRAP(log_elect);
+void __wrap_log_elect(struct log *l, struct log_req *r)
+{
+    observe_request(r, (struct action){ .type = ACTION_NONE });
+    __real_log_elect(l, r);
+}
+
+WRAP(log_append);
+void __wrap_log_append(struct log *l, struct log_req *r, const void *bytes, size_t n)
+{
+    observe_request(r, (struct action){ .type = ACTION_APPEND, .bytes = bytes, .n = n });
+    __real_log_append(l, r, bytes, n);
+}
+
+WRAP(log_truncate);
+void __wrap_log_truncate(struct log *l, struct log_req *r, uint64_t to)
+{
+    observe_request(r, (struct action){ .type = ACTION_TRUNCATE, .to = to });
+    __real_log_truncate(l, r, to);
+}
+
+/* ---- messages ---- */
+
+WRAP(message_encode);
+void __wrap_message_encode(const struct message *m, struct buf *out)
+{
+    const struct node *n = this_node();
+    struct message sent = *m;
+    if (n->c->foreign >> n->id & 1) sent.binding = false;
+    if (n->c->anonymous >> n->id & 1) {
+        sent.wants_replica = false;
+        sent.replica = 0;
+    }
+    __real_message_encode(&sent, out);
+}
+
+WRAP(message_decode);
+int __wrap_message_decode(enum message_kind kind, const void *data, size_t n, struct arena *a, struct message *ret)
+{
+    int err = __real_message_decode(kind, data, n, a, ret);
+    if (err) checker_fail(&this_node()->c->check, "a %s breaks the protocol", message_name(kind));
+    return err;
+}
+
+/* TCP loses messages only with their connection, but Paxos must survive any loss and any duplicate. */
+WRAP(lp_send);
+int __wrap_lp_send(struct lp_process *from, const struct upid *to, const char *name, const void *body, size_t n)
+{
+    enum message_kind kind;
+    if (message_kind_of(str_c(name), &kind) == 0) {
+        struct cluster *c = this_node()->c;
+        bool learned = kind == MESSAGE_LEARNED || kind == MESSAGE_CHOSEN;
+        if (world_chance(&c->w, c->faults.lose + (learned ? c->faults.lose_learned : 0))) return 0;
+        if (world_chance(&c->w, c->faults.repeat)) (void)__real_lp_send(from, to, name, body, n);
+    }
+    return __real_lp_send(from, to, name, body, n);
+}

@@ -1,0 +1,95 @@
+"""Proves that the simulations can fail: plants one bug at a time and runs the seeds of `make test` against it.
+
+Each bug is compiled from a changed copy of one source file, and linked ahead of the real one. Run it with
+`make sim-planted`, or `make sim-planted ONLY=name,name`.
+"""
+
+import argparse
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from run import SEEDS
+
+COORDINATOR, REPLICA, TALLY = "log/paxos/coordinator.c", "log/paxos/replica.c", "log/paxos/tally.c"
+JOURNAL, LOCAL, OPEN = "log/disk/journal.c", "log/disk/local.c", "log/disk/storage_open.c"
+
+# name: (file, {text: replacement})
+LOG_BUGS = {
+    "votes-counted-by-slot": (TALLY, {"replica != 0 &&": "false &&", "t->members_changed = true;": "return;"}),
+    "rejected-start-stores-its-replay": (
+        OPEN,
+        {"MDB_RDONLY | MDB_NOLOCK": "0", "if (s->writing) (void)": "if (s->journal) (void)"},
+    ),
+    "tally-without-ids-not-restarted": (TALLY, {"t->has_anonymous && t->members_changed": "false"}),
+    "journal-not-synced": (JOURNAL, {"fdatasync(j->fd) < 0": "false"}),
+    "lmdb-not-synced": (OPEN, {"MDB_NOTLS | flags": "MDB_NOTLS | MDB_NOSYNC | flags"}),
+    "directories-not-synced": (OPEN, {"int rc = fsync(fd);": "int rc = 0;"}),
+    "journal-checksum-ignored": (JOURNAL, {"ret->crc == sum(ret, j->out.data)": "true"}),
+    "journal-gap-ignored": (JOURNAL, {"n == count_later(j, done)": "true"}),
+    "second-journal-half-not-replayed": (JOURNAL, {"if (!err && n && !j->torn &&": "if (false &&"}),
+    "failed-commit-acknowledged": (LOCAL, {"    if (l->err) {": "if (false) {"}),
+    "uncommitted-record-read": (LOCAL, {"in_batch(&l->batch, position) || ": ""}),
+    "promise-not-stored": (REPLICA, {"    out->store_metadata = true;": ""}),
+    "equal-proposal-promised": (REPLICA, {"if (proposal <= r->promised)": "if (proposal < r->promised)"}),
+    "write-ignores-promise": (REPLICA, {"if (!record) return r->promised;": "if (!record) return 0;"}),
+    "truncation-one-too-far": (REPLICA, {"raise_begin(r, a->to)": "raise_begin(r, a->to + 1)"}),
+    "quorum-off-by-one": ("log/log_writer.c", {".quorum = c->quorum,": ".quorum = c->quorum - (c->quorum > 2),"}),
+    "fill-takes-oldest-value": (COORDINATOR, {"performed >= m->action.performed": "performed <= m->action.performed"}),
+    "election-takes-last-reported-end": (COORDINATOR, {" && m->position > c->round.end": ""}),
+    "recovery-forgets-promises": ("log/paxos/recover.c", {"VOTING, promised,": "VOTING, r->local->promised,"}),
+    "catch-up-fills-write-in-flight": ("log/paxos/catchup.c", {"being_written ? ": "false ? "}),
+}
+SCHEDULER_BUGS = {}
+
+
+def build_with_bug(args, simulation, bug, directory):
+    path, edits = bug
+    source = Path(path).read_text(encoding="utf-8")
+    for text, replacement in edits.items():
+        if source.count(text) != 1:
+            sys.exit(f"{path} must contain {text!r} exactly once; update {__file__}")
+        source = source.replace(text, replacement)
+
+    copy, program = Path(directory, "planted.c"), Path(directory, simulation)
+    copy.write_text(source, encoding="utf-8")
+    main_object = f"{args.objects}/{simulation}.o"
+    command = [*shlex.split(args.compiler), "-w", "-Wl,--allow-multiple-definition", copy, main_object]
+    subprocess.run([*command, *shlex.split(args.link), "-o", program], check=True)
+    return program
+
+
+def first_failure(program):
+    """The seed and the check that failed, or None."""
+    env = dict(os.environ, SEEDS=str(SEEDS[f"sim_{program.name}"][0]), FAILURES="1")
+    output = subprocess.run([program], env=env, capture_output=True, text=True, check=False).stderr
+    failure = re.search(r"^seed \d+: .*", output, re.M)
+    return failure and failure[0]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    for option in ("compiler", "link", "objects", "only"):
+        parser.add_argument(f"--{option}", required=True)
+    args = parser.parse_args()
+    names = args.only.split(",") if args.only else [*LOG_BUGS, *SCHEDULER_BUGS]
+
+    missed = 0
+    for name in names:
+        simulation, bugs = ("log_cluster", LOG_BUGS) if name in LOG_BUGS else ("sched_cluster", SCHEDULER_BUGS)
+        if name not in bugs:
+            parser.error(f"no bug is named {name}")
+        with tempfile.TemporaryDirectory() as directory:
+            failure = first_failure(build_with_bug(args, simulation, bugs[name], directory))
+        print(f"{name}: {failure or 'NOT CAUGHT'}", flush=True)
+        missed += not failure
+    print(f"{len(names) - missed} caught, {missed} not caught")
+    return missed > 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
