@@ -18,7 +18,8 @@ static void set_timer(struct log *l)
 {
     uint64_t writer = log_writer_deadline(l), learner = log_learner_deadline(l), now = uv_now(l->c.loop);
     uint64_t at = writer < learner ? writer : learner;
-    if (l->closing || at == UINT64_MAX)
+    /* After a failure no role advances, so a deadline that has passed would fire again without end. */
+    if (l->closing || l->failure || at == UINT64_MAX)
         uv_timer_stop(&l->timer);
     else
         uv_timer_start(&l->timer, on_deadline, at > now ? at - now : 0, 0);
