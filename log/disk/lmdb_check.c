@@ -12,7 +12,7 @@
 
 /* LMDB 0.9's format on 64-bit machines: a page is a 16-byte header, an array of 2-byte offsets, free space, nodes. */
 enum { PAGE_HEADER = 16, NODE_HEADER = 8, DEPTH_MAX = 32, MIN_PAGE = 512, MAX_PAGE = 65536 };
-enum { PAGE_BRANCH = 1, PAGE_LEAF = 2, PAGE_OVERFLOW = 4, PAGE_META = 8, PAGE_KINDS = 15 };
+enum { PAGE_BRANCH = 1, PAGE_LEAF = 2, PAGE_OVERFLOW = 4, PAGE_META = 8 };
 enum { NODE_BIG = 1, NODE_SUBTREE = 2, NODE_DUPLICATES = 4 };
 #define META_MAGIC 0xBEEFC0DEu
 #define NO_PAGE UINT64_MAX
@@ -72,7 +72,8 @@ static const uint8_t *page(struct check *c, uint64_t number, int kind, struct pa
     }
     const uint8_t *p = c->file + number * c->page_bytes;
     memcpy(ret, p, sizeof(*ret));
-    if (ret->number == number && (ret->flags & PAGE_KINDS) == kind) return p;
+    /* Any other flag makes LMDB read the page in another layout, or write to its read-only mapping. */
+    if (ret->number == number && ret->flags == kind) return p;
     bad(c, "a page has a wrong header");
     return NULL;
 }
