@@ -419,6 +419,21 @@ static int open_folder_to_read(struct storage *s, struct buf *err_text)
     return err ? err : load_files(s, err_text);
 }
 
+/* A process that was killed between a write and its sync leaves data that can be read and is not durable. The new
+ * process treats all that it has read as durable: it reports it to its peers and builds on it. */
+static int sync_loaded_files(const struct storage *s, struct buf *err_text)
+{
+    static const char *const files[] = { "data.mdb", "journal", "." };
+    char name[PATH_BYTES + 32];
+    int err = 0;
+    for (size_t i = 0; i < sizeof(files) / sizeof(*files) && !err; i++) {
+        int fd = open(storage_file(s, files[i], name), O_RDONLY | O_CLOEXEC);
+        if (fd < 0 || fsync(fd) < 0) err = os_error(err_text, s->path, "cannot sync");
+        if (fd >= 0) close(fd);
+    }
+    return err;
+}
+
 static int open_folder(struct storage *s, struct buf *err_text)
 {
     if (mkdir(s->path, MODE_DIR) < 0 && errno != EEXIST) return os_error(err_text, s->path, "cannot make it");
@@ -427,7 +442,8 @@ static int open_folder(struct storage *s, struct buf *err_text)
     if (!err && has_file(s, "DIVERGED"))
         err = storage_corrupt(err_text, s->path, "the file DIVERGED says that its entries differ from a quorum's");
     if (!err && look(s->path) == FOLDER_EMPTY) err = check_new(s, err_text) ? ERR_CORRUPT : create(s, err_text);
-    return err ? err : load_files(s, err_text);
+    if (!err) err = load_files(s, err_text);
+    return err ? err : sync_loaded_files(s, err_text);
 }
 
 /* The id is kept if it can be read: a new one would need a place in the group, perhaps that of a replica that is down. */
