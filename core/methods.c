@@ -1,6 +1,7 @@
 #include "core/methods.h"
 
 #include "core/cron/cron.h"
+#include "core/deploy/deploy.h"
 #include "core/jobs/commands.h"
 #include "core/maintenance/maintenance.h"
 #include "core/placement/placement.h"
@@ -33,7 +34,10 @@ const struct method method_table[] = {
     READS(GET_JOB_UPDATE_DIFF, .job = "request.taskConfig.job", .run = cmd_get_job_update_diff),
     READS(GET_TIER_CONFIGS, .run = cmd_get_tier_configs),
     READS(EXPLAIN, .needs_leader = true, .job = "job", .run = cmd_explain),
+    READS(PLAN_JOB, .needs_leader = true, .job = "request.description.key", .run = cmd_plan_job),
+    READS(EXPORT_JOB, .job = "job", .run = cmd_export_job),
     /* AuroraSchedulerManager */
+    WRITES(APPLY_JOB, .job = "request.description.key", .run = cmd_apply_job),
     WRITES(CREATE_JOB, .job = "description.key", .run = cmd_create_job),
     WRITES(SCHEDULE_CRON_JOB, .job = "description.key", .run = cmd_schedule_cron_job),
     REMOVES(DESCHEDULE_CRON_JOB, .job = "job", .run = cmd_deschedule_cron_job),

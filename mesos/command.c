@@ -18,24 +18,15 @@ static void add_variable(Mesos__Environment *e, struct str name, struct str valu
     e->variables[e->n_variables++] = v;
 }
 
-/* The name of a port as part of a shell variable's name: "http-admin" becomes "http_admin". */
-static struct str variable_part(struct str name, struct arena *a)
-{
-    struct str s = arena_str(a, name);
-    for (uint32_t i = 0; i < s.n; i++)
-        if (!isalnum((unsigned char)s.p[i])) ((char *)s.p)[i] = '_';
-    return s;
-}
-
 /* Agents do not tell a command its ports. Thermos knows them from the AssignedTask, which a command does not get.
  * PORT0, PORT1, ... and PORTS are the names that Marathon uses. */
 static void add_ports(Mesos__Environment *e, const struct task *t, struct arena *a)
 {
     struct buf all = { 0 };
     for (uint32_t i = 0; i < t->n_ports; i++) {
-        struct str name = variable_part(t->ports[i].name, a), port = arena_strf(a, "%d", t->ports[i].port);
+        struct str port = arena_strf(a, "%d", t->ports[i].port);
         add_variable(e, arena_strf(a, "PORT%u", i), port, a);
-        add_variable(e, arena_strf(a, "PORT_%.*s", STR_ARG(name)), port, a);
+        add_variable(e, command_task_port_variable(t->ports[i].name, a), port, a);
         buf_addf(&all, "%s%.*s", i ? "," : "", STR_ARG(port));
     }
     if (t->n_ports) add_variable(e, STR("PORTS"), str_c(buf_cstr(&all)), a);
@@ -111,10 +102,10 @@ void command_keep_from_root(const struct task *t, struct api_command_task *c, st
 
 Mesos__KillPolicy *command_kill_policy(const struct api_command_task *c, struct arena *a)
 {
-    if (!c->has_kill_grace_secs) return NULL;
+    double secs = c->has_kill_grace_secs ? c->kill_grace_secs : COMMAND_TASK_DEFAULT_GRACE_SECS;
     Mesos__KillPolicy *m = proto_new(&mesos__kill_policy__descriptor, a);
     m->grace_period = proto_new(&mesos__duration_info__descriptor, a);
-    m->grace_period->nanoseconds = (int64_t)(c->kill_grace_secs * 1e9);
+    m->grace_period->nanoseconds = (int64_t)(secs * 1e9);
     return m;
 }
 

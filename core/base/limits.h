@@ -103,6 +103,16 @@
 /* Role, environment, job name, tier and owner; and an Idempotency-Key. */
 #define LIMIT_IDENTIFIER_BYTES 255
 
+/* ---- job files ---- */
+/* A file that is sent to the scheduler, and the memory of its JSON tree. */
+#define LIMIT_JOB_TEXT_BYTES (4u << 20)
+#define LIMIT_JOB_TREE_BYTES (16u << 20)
+/* Warnings about one file, and about one task. */
+#define LIMIT_JOB_WARNINGS 20
+/* Larger executor data is compared byte by byte instead of as JSON. Also bounds the configs in the diffs of a plan. */
+#define LIMIT_JOB_COMPARED_BYTES (256u << 10)
+#define LIMIT_PLAN_DIFFS 10
+
 /* ---- users ---- */
 
 /* A stored password, hashed or not, and how often it may be hashed: ten million times take seconds. */

@@ -9,6 +9,24 @@ struct str command_user(const struct command *c)
     return c->ev->command.user.p ? c->ev->command.user : STR("UNSECURE");
 }
 
+static void add_warnings(struct command *c, const struct validation *v)
+{
+    for (uint32_t i = 0; i < v->report.n_warnings; i++) command_warn(c, v->report.warnings[i].text);
+}
+
+/* An update can create a job. One that exists stays manageable after its environment was disallowed. */
+bool task_accept(struct command *c, struct api_task_config *task, int32_t instance_count)
+{
+    struct validation v = { .config = &c->s->config, .arena = c->a, .lenient_isset = c->ev->command.lenient_isset };
+    if (!validate_task(&v, task, instance_count) ||
+        !(job_exists(c->s, task->job) || validate_environment(&v, task->job)))
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%.*s", STR_ARG(v.message));
+
+    add_warnings(c, &v);
+    thrift_normalize(&api_task_config_desc, task, c->a);
+    return true;
+}
+
 struct api_job_configuration *job_accept(struct command *c, const struct api_job_configuration *sent,
                                          const char *prefix)
 {
@@ -22,6 +40,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s%.*s", prefix, STR_ARG(v.message));
         return NULL;
     }
+    add_warnings(c, &v);
     thrift_normalize(&api_job_configuration_desc, job, c->a);
     return job;
 }

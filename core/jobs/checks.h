@@ -12,6 +12,8 @@ struct str command_user(const struct command *c);
  * is not valid. */
 struct api_job_configuration *job_accept(struct command *c, const struct api_job_configuration *sent,
                                          const char *prefix);
+/* Validates a normalized task that comes without a job, and fills in its defaults. */
+bool task_accept(struct command *c, struct api_task_config *task, int32_t instance_count);
 /* The stored form of a valid config, with a reference. NULL, after an answer, if it cannot be stored. */
 struct config *config_accept(struct command *c, const struct api_task_config *task);
 /* Whether this process leads, and the job is neither being created nor updated. */

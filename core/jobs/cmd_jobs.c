@@ -76,6 +76,8 @@ void cmd_add_instances(struct command *c)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "No active task found for a given instance ID.");
         return;
     }
+    /* The cluster's rules may have changed. A job that is too small for its SLA policy must be allowed to grow. */
+    if (!task_accept(c, command_normal(c, &api_task_config_desc, (*like)->config->api), INT32_MAX)) return;
     int32_t last = l.v[l.n - 1]->instance_id;
     if (!job_size_ok(c, (int64_t)l.n + args->count) || !quota_allows_instances(c, (*like)->config->api, args->count))
         return;

@@ -45,17 +45,10 @@ static const struct executor_setting *executor_named(const struct sched_config *
     return NULL;
 }
 
-static bool has_port(const struct api_task_config *t, struct str name)
-{
-    for (uint32_t i = 0; i < t->n_resources; i++)
-        if (str_eq(t->resources[i].named_port, name)) return true;
-    return false;
-}
-
 static bool port_ok(const struct api_task_config *t, struct str port)
 {
     int64_t number;
-    return text_parse_i64(port, &number) ? number >= 1 && number <= 65535 : has_port(t, port);
+    return text_parse_i64(port, &number) ? number >= 1 && number <= 65535 : task_config_has_port(t, port);
 }
 
 static bool check_command(struct validation *v, const struct api_task_config *t)
@@ -142,7 +135,7 @@ static bool check_container_type(struct validation *v, const struct api_task_con
 
 struct resource_sums {
     uint32_t n_cpus, n_ram, n_disk, n_gpus;
-    double cpus, ram, disk;
+    double cpus, ram, disk, gpus;
 };
 
 static struct resource_sums sum_resources(const struct api_task_config *t)
@@ -157,6 +150,7 @@ static struct resource_sums sum_resources(const struct api_task_config *t)
         if (r->has_num_cpus) s.cpus += r->num_cpus;
         if (r->has_ram_mb) s.ram += (double)r->ram_mb;
         if (r->has_disk_mb) s.disk += (double)r->disk_mb;
+        if (r->has_num_gpus) s.gpus += (double)r->num_gpus;
     }
     return s;
 }
@@ -179,7 +173,9 @@ static bool check_resources(struct validation *v, const struct api_task_config *
     if (!(s.cpus > 0)) return FAIL(v, "num_cpus must be greater than 0.0");
     if (!(s.ram > 0)) return FAIL(v, "ram_mb must be greater than 0.0");
     if (!(s.disk > 0)) return FAIL(v, "disk_mb must be greater than 0.0");
-    if (s.n_gpus && !v->config->allow_gpu_resource) return FAIL(v, "GPU resource support is disabled in this cluster.");
+    if (s.gpus < 0) return FAIL(v, "num_gpus must not be negative (got %.0f)", s.gpus);
+    if (s.gpus > 0 && !v->config->allow_gpu_resource)
+        return FAIL(v, "GPU resource support is disabled in this cluster.");
     return true;
 }
 
@@ -243,42 +239,35 @@ static bool check_sla(struct validation *v, const struct api_task_config *t, int
     return true;
 }
 
-/* ---------------- task links ---------------- */
-
-static void default_links(struct validation *v, struct api_task_config *t)
-{
-    if (t->n_task_links) return;
-    t->has_task_links = true;
-    t->task_links_keys = ARENA_ARRAY(v->arena, struct str, 2);
-    t->task_links = ARENA_ARRAY(v->arena, struct str, 2);
-    const struct str names[] = { STR("health"), STR("http") };
-    for (int i = 0; i < 2; i++) {
-        if (!has_port(t, names[i])) continue;
-        t->task_links_keys[t->n_task_links] = names[i];
-        t->task_links[t->n_task_links++] = arena_strf(v->arena, "http://%%host%%:%%port:%s%%", names[i].p);
-    }
-}
-
 bool validate_task(struct validation *v, struct api_task_config *t, int32_t instance_count)
 {
     if (!check_tier(v, t) || !check_key(v, t->job) || !check_executor(v, t) || !check_constraints(v, t) ||
         !check_docker(v, t) || !check_container_type(v, t) || !check_resources(v, t) || !check_features(v, t) ||
         !check_sla(v, t, instance_count))
         return false;
-    default_links(v, t);
+
+    v->report = (struct jobspec_report){ .arena = v->arena };
+    if (!jobspec_check_task(t, &v->report)) return FAIL(v, "%s", v->report.error.text.p);
+    jobspec_default_links(t, v->arena);
     return true;
 }
 
 /* ---------------- the job ---------------- */
+
+bool validate_environment(struct validation *v, const struct api_job_key *key)
+{
+    struct str env = key->environment;
+    if (!v->config->environment_ok(env, v->config->environment_arg))
+        return FAIL(v, "Job environment %.*s doesn't match: %.*s", STR_ARG(env), STR_ARG(v->config->environment_regex));
+    return true;
+}
 
 bool validate_job(struct validation *v, struct api_job_configuration *job)
 {
     if (!job->task_config) return FAIL(v, "Job configuration must have taskConfig set.");
     if (job->instance_count <= 0) return FAIL(v, "Instance count must be positive.");
     if (!check_key(v, job->key)) return false;
-    struct str env = job->key->environment;
-    if (!v->config->environment_ok(env, v->config->environment_arg))
-        return FAIL(v, "Job environment %.*s doesn't match: %.*s", STR_ARG(env), STR_ARG(v->config->environment_regex));
+    if (!validate_environment(v, job->key)) return false;
     if (job->owner && !identifier_valid(job->owner->user))
         return FAIL(v, "Job user contains illegal characters: %s", job->owner->user.p ? job->owner->user.p : "null");
     if (!validate_task(v, job->task_config, job->instance_count)) return false;

@@ -3,13 +3,15 @@
 #define AURORA_CORE_SCHED_VALIDATE_H
 
 #include "core/base/arena.h"
+#include "core/jobspec/jobspec.h"
 #include "core/sched/sched.h"
 
 struct validation {
     const struct sched_config *config;
-    struct arena *arena; /* for defaults and messages */
-    bool lenient_isset;  /* an unset number looks like 0: do not check the limits of SLA policies */
-    struct str message;  /* of the first check that failed */
+    struct arena *arena;          /* for defaults and messages */
+    bool lenient_isset;           /* an unset number looks like 0: do not check the limits of SLA policies */
+    struct str message;           /* of the first check that failed */
+    struct jobspec_report report; /* has the warnings about a valid task */
 };
 
 /* Returns whether the job is valid, and fills in defaults. `job` must be normalized, and must be normalized again after
@@ -17,5 +19,7 @@ struct validation {
 bool validate_job(struct validation *v, struct api_job_configuration *job);
 /* The same for a task without a job. */
 bool validate_task(struct validation *v, struct api_task_config *task, int32_t instance_count);
+/* -allowed_job_environments. The key must be valid. */
+bool validate_environment(struct validation *v, const struct api_job_key *key);
 
 #endif

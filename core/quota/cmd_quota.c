@@ -7,7 +7,7 @@
 
 #include <math.h>
 
-static struct api_resource_aggregate *show_usage(struct command *c, struct usage u)
+struct api_resource_aggregate *quota_aggregate(struct command *c, struct usage u)
 {
     struct api_resource_aggregate *a = ARENA_NEW(c->a, struct api_resource_aggregate);
     *a = (struct api_resource_aggregate){ .has_resources = true, .n_resources = 3 };
@@ -24,11 +24,12 @@ void cmd_get_quota(struct command *c)
     if (!command_not_blank(c, role) || !command_ready(c)) return;
     const struct api_resource_aggregate *quota = store_quota(c->s->store, role);
     struct api_get_quota_result *r = ARENA_NEW(c->a, struct api_get_quota_result);
-    r->quota = quota ? thrift_clone(&api_resource_aggregate_desc, quota, c->a) : show_usage(c, (struct usage){ 0 });
-    r->prod_shared_consumption = show_usage(c, quota_used(c->s, role, QUOTA_PROD_SHARED));
-    r->non_prod_shared_consumption = show_usage(c, quota_used(c->s, role, QUOTA_NON_PROD_SHARED));
-    r->prod_dedicated_consumption = show_usage(c, quota_used(c->s, role, QUOTA_PROD_DEDICATED));
-    r->non_prod_dedicated_consumption = show_usage(c, quota_used(c->s, role, QUOTA_NON_PROD_DEDICATED));
+    r->quota =
+        quota ? thrift_clone(&api_resource_aggregate_desc, quota, c->a) : quota_aggregate(c, (struct usage){ 0 });
+    r->prod_shared_consumption = quota_aggregate(c, quota_used(c->s, role, QUOTA_PROD_SHARED));
+    r->non_prod_shared_consumption = quota_aggregate(c, quota_used(c->s, role, QUOTA_NON_PROD_SHARED));
+    r->prod_dedicated_consumption = quota_aggregate(c, quota_used(c->s, role, QUOTA_PROD_DEDICATED));
+    r->non_prod_dedicated_consumption = quota_aggregate(c, quota_used(c->s, role, QUOTA_NON_PROD_DEDICATED));
     command_result(c)->get_quota_result = r;
 }
 

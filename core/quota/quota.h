@@ -28,6 +28,8 @@ extern const struct sched_feature usage_stats_feature;
 void usage_stats_role_changed(struct sched *s, struct str role);
 
 /* cmd_quota.c */
+/* An amount for the response of c. */
+struct api_resource_aggregate *quota_aggregate(struct command *c, struct usage u);
 void cmd_get_quota(struct command *c);
 void cmd_set_quota(struct command *c);
 

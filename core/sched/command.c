@@ -1,6 +1,7 @@
 #include "core/sched/command.h"
 
 #include "core/base/buf.h"
+#include "core/jobspec/jobspec.h"
 #include "core/sched/repeat.h"
 #include "core/thrift/job_key.h"
 #include "core/base/stats.h"
@@ -18,6 +19,13 @@ static void add_detail(struct command *c, struct str text)
     r->details = more;
 }
 
+/* Warnings are dropped: clients and the audit log take the first message as the reason. */
+static void set_error(struct command *c, enum api_response_code code)
+{
+    if (c->response->response_code == API_RESPONSE_CODE_OK) c->response->n_details = 0;
+    c->response->response_code = code;
+}
+
 bool command_fail(struct command *c, enum api_response_code code, const char *fmt, ...)
 {
     struct buf b = { 0 };
@@ -25,7 +33,7 @@ bool command_fail(struct command *c, enum api_response_code code, const char *fm
     va_start(ap, fmt);
     buf_vaddf(&b, fmt, ap);
     va_end(ap);
-    c->response->response_code = code;
+    set_error(c, code);
     add_detail(c, arena_str(c->a, (struct str){ buf_cstr(&b), (uint32_t)b.len }));
     buf_release(&b);
     return false;
@@ -33,7 +41,7 @@ bool command_fail(struct command *c, enum api_response_code code, const char *fm
 
 bool command_fail_blank(struct command *c)
 {
-    c->response->response_code = API_RESPONSE_CODE_ERROR;
+    set_error(c, API_RESPONSE_CODE_ERROR);
     add_detail(c, (struct str){ 0 });
     return false;
 }
@@ -60,6 +68,14 @@ const char *command_count(struct command *c, uint32_t n, const char *noun)
 void command_note(struct command *c, const char *text)
 {
     add_detail(c, arena_str(c->a, str_c(text)));
+}
+
+void command_warn(struct command *c, struct str text)
+{
+    struct str warning = arena_strf(c->a, JOBSPEC_WARNING "%.*s", STR_ARG(text));
+    for (uint32_t i = 0; i < c->response->n_details; i++)
+        if (str_eq(c->response->details[i].message, warning)) return;
+    add_detail(c, warning);
 }
 
 bool command_ready(struct command *c)
@@ -123,6 +139,12 @@ static void show_revision(struct command *c)
     c->response->revision = arena_strf(c->a, "%016llx", (unsigned long long)revision);
 }
 
+void command_fix_revision(struct command *c)
+{
+    if (c->revised) show_revision(c);
+    c->revised = NULL;
+}
+
 void command_answer(struct command *c)
 {
     repeat_end(c);
@@ -173,6 +195,7 @@ void command_run(struct sched *s, const struct sched_event *ev)
         command_answer(&c);
         return;
     }
+    for (uint32_t i = 0; i < ev->command.options.n_warnings; i++) command_warn(&c, ev->command.options.warnings[i]);
     if (c.method->run)
         c.method->run(&c);
     else

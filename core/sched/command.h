@@ -37,6 +37,10 @@ bool command_fail(struct command *c, enum api_response_code code, const char *fm
 /* ERROR with an empty message: what Aurora answers when an argument makes it throw a NullPointerException. */
 bool command_fail_blank(struct command *c);
 void command_note(struct command *c, const char *text);
+/* Adds a warning to the response, unless it already has it. */
+void command_warn(struct command *c, struct str text);
+/* The response gets the job's present revision, even if it is sent in a later step. */
+void command_fix_revision(struct command *c);
 /* Returns false and answers ERROR_TRANSIENT while this process does not lead, unless the client accepts a stale answer.
  */
 bool command_ready(struct command *c);

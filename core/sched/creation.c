@@ -79,7 +79,7 @@ static void prepare_slice(struct sched *s, struct creation *k)
 static void prepare_answer(struct sched *s, struct creation *k)
 {
     struct api_response ok = { .has_response_code = true, .response_code = API_RESPONSE_CODE_OK, .has_details = true };
-    k->answer = repeat_op(s, &k->l.call, &ok, &k->arena);
+    k->answer = repeat_op(s, &k->l.call, k->l.response ? k->l.response : &ok, &k->arena);
     step_prepare(&s->step, k->answer, true);
 }
 

@@ -30,6 +30,7 @@ struct long_command *long_command_next(const struct sched *s)
 static void release(struct sched *s, struct long_command *l)
 {
     free((char *)l->call.key.p);
+    arena_release(&l->response_arena);
     l->kind->release(s, l);
 }
 
@@ -61,6 +62,8 @@ void long_command_start(struct command *c, struct long_command *l, const struct 
     l->shows_revision = c->revised != NULL;
     if (c->call.key.p)
         l->call = (struct call_id){ { xstrndup(c->call.key.p, c->call.key.n), c->call.key.n }, c->call.hash };
+    if (c->response->n_details || c->response->result)
+        l->response = thrift_clone(&api_response_desc, c->response, &l->response_arena);
     c->deferred = !run_slice(c->s, l);
     if (c->deferred) return;
     kind->finish(c, l);
@@ -132,6 +135,7 @@ void long_command_go_on(struct sched *s, struct long_command *l)
         struct command c;
         command_resume(&c, s, l->method, l->cookie);
         c.call = l->call;
+        if (l->response) c.response = thrift_clone(&api_response_desc, l->response, c.a);
         if (l->shows_revision) c.revised = l->job;
         l->kind->finish(&c, l);
         command_answer(&c);

@@ -34,6 +34,8 @@ struct long_command {
     struct call_id call;           /* its key is malloc'ed */
     bool shows_revision;           /* of the job, in the answer */
     const struct api_job_key *job; /* that it changes, in memory of its kind */
+    struct api_response *response; /* what the handler had put into it before the start; NULL: nothing */
+    struct arena response_arena;
     bool waits;
     struct long_command *next;
 };

@@ -65,6 +65,7 @@ struct sched_config {
     struct str default_tier;
     bool allow_docker, allow_mesos, allow_docker_parameters, require_docker_use_executor, allow_container_volumes,
         allow_gpu_resource, allow_root_jobs, enable_mesos_fetcher, sla_aware_kill_non_prod;
+    bool creation_disabled, updates_disabled; /* -enable_job_creation and -enable_job_updates, for applyJob */
     struct api_docker_parameter *default_docker_parameters;
     uint32_t n_default_docker_parameters;
     bool enable_revocable_cpus, enable_revocable_ram;
@@ -163,6 +164,8 @@ struct call_options {
     /* Answer although this process does not lead, and say that it lags so much. Only for methods that may be stale
      * (core/methods.h); NULL: refuse. */
     const struct api_lag *lag;
+    const struct str *warnings; /* from reading the request, for the response */
+    uint32_t n_warnings;
 };
 
 struct sched_event {

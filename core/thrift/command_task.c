@@ -2,8 +2,10 @@
 
 #include "core/json/jsonin.h"
 
+#include <ctype.h>
+
 /* A shell command can begin with a brace as well: `{ a; b; }`. */
-static bool is_object_with_command(struct str data)
+bool command_task_is_json(struct str data)
 {
     struct arena a = { 0 };
     struct jsonin in = { .p = (const uint8_t *)data.p, .end = (const uint8_t *)data.p + data.n, .a = &a };
@@ -97,7 +99,7 @@ static const char *wrong_in_task(const struct api_command_task *t)
 int command_task_read(struct str data, struct arena *a, struct api_command_task *ret, struct buf *err_text)
 {
     *ret = (struct api_command_task){ .command = data };
-    if (!is_object_with_command(data)) return 0;
+    if (!command_task_is_json(data)) return 0;
     struct buf text = { 0 };
     *ret = (struct api_command_task){ 0 };
     int err = json_read(data.p, data.n, &api_command_task_desc, ret, a, JSON_STRICT, &text);
@@ -112,4 +114,19 @@ bool command_task_has_root_executor(const struct api_task_config *t)
 {
     const struct api_container *c = t->container;
     return c && (c->docker || (c->mesos && c->mesos->image));
+}
+
+bool task_config_has_port(const struct api_task_config *t, struct str name)
+{
+    for (uint32_t i = 0; i < t->n_resources; i++)
+        if (str_eq(t->resources[i].named_port, name)) return true;
+    return false;
+}
+
+struct str command_task_port_variable(struct str name, struct arena *a)
+{
+    struct str variable = arena_strf(a, "PORT_%.*s", STR_ARG(name));
+    for (uint32_t i = 0; i < variable.n; i++)
+        if (!isalnum((unsigned char)variable.p[i])) ((char *)variable.p)[i] = '_';
+    return variable;
 }

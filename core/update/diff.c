@@ -1,5 +1,8 @@
 #include "core/update/diff.h"
 
+#include "core/base/map.h"
+#include "core/jobspec/jobspec.h"
+
 #include <assert.h>
 
 /* Goes through the ids from the lowest to the highest, in turns of absent ranges and present instances. */
@@ -9,6 +12,14 @@ struct walk {
     uint32_t n_scope;
     struct diff *diff;
     struct arena *a;
+    struct map verdicts;
+};
+
+/* Whether a present config is equivalent to the requested one. Each is compared only once. */
+struct verdict {
+    struct map_link by_config; /* first member */
+    uintptr_t config;
+    bool is_equivalent;
 };
 
 static int64_t least(int64_t x, int64_t y)
@@ -51,6 +62,22 @@ static bool in_scope(struct walk *w, int32_t id)
     return w->n_scope && w->scope->first <= id;
 }
 
+static bool has_requested_config(struct walk *w, const struct task *t)
+{
+    if (t->config == w->request->config) return true;
+
+    uintptr_t key = (uintptr_t)t->config;
+    struct verdict *v = (struct verdict *)map_find(&w->verdicts, (struct str){ (const char *)&key, sizeof(key) });
+    if (v) return v->is_equivalent;
+
+    v = ARENA_NEW(w->a, struct verdict);
+    v->config = key;
+    v->is_equivalent = jobspec_task_equivalent(t->config->api, w->request->config->api);
+    map_add(&w->verdicts, &v->by_config, (struct str){ (const char *)&v->config, sizeof(key) });
+    if (v->is_equivalent) w->diff->equivalent = t->config;
+    return v->is_equivalent;
+}
+
 static void present(struct walk *w, const struct task *t)
 {
     struct diff *d = w->diff;
@@ -59,7 +86,7 @@ static void present(struct walk *w, const struct task *t)
     if (in_scope(w, t->instance_id)) {
         if (!requested)
             l = &d->removed;
-        else if (t->config != w->request->config || t->status == API_SCHEDULE_STATUS_KILLING)
+        else if (!has_requested_config(w, t) || t->status == API_SCHEDULE_STATUS_KILLING)
             l = &d->changed;
     }
     l->v[l->n++] = t;
@@ -69,7 +96,7 @@ static void present(struct walk *w, const struct task *t)
 void diff_compute(const struct diff_request *r, struct arena *a, struct diff *ret)
 {
     static const struct api_range all = { .first = 0, .last = INT32_MAX };
-    struct walk w = { r, r->n_scope ? r->scope : &all, r->n_scope ? r->n_scope : 1, ret, a };
+    struct walk w = { r, r->n_scope ? r->scope : &all, r->n_scope ? r->n_scope : 1, ret, .a = a };
     *ret = (struct diff){ 0 };
     ret->changed.v = ARENA_ARRAY(a, const struct task *, r->present.n);
     ret->removed.v = ARENA_ARRAY(a, const struct task *, r->present.n);
@@ -83,5 +110,6 @@ void diff_compute(const struct diff_request *r, struct arena *a, struct diff *re
         next = (int64_t)t->instance_id + 1;
     }
     absent(&w, next, INT32_MAX);
+    while (w.verdicts.first) map_remove(&w.verdicts, w.verdicts.first);
     if (!r->n_scope) ret->out_of_reach.n = 0;
 }

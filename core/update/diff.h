@@ -22,6 +22,7 @@ struct diff {
     struct task_list unchanged; /* present and right, or out of scope */
     struct ranges replacements; /* the instances that get the config: added and changed */
     struct ranges out_of_reach; /* in the scope, but neither present nor requested */
+    struct config *equivalent;  /* a present config that differs from the requested one only in form, or NULL */
 };
 
 void diff_compute(const struct diff_request *r, struct arena *a, struct diff *ret);

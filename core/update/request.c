@@ -64,17 +64,8 @@ bool update_settings_ok(struct command *c, const struct update_request *r)
 
 /* ---------------- the task, and what is to change ---------------- */
 
-static bool task_ok(struct command *c, struct api_job_update_request *r)
-{
-    struct validation v = { .config = &c->s->config, .arena = c->a, .lenient_isset = c->ev->command.lenient_isset };
-    if (!validate_task(&v, r->task_config, r->instance_count))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%.*s", STR_ARG(v.message));
-    thrift_normalize(&api_task_config_desc, r->task_config, c->a);
-    return true;
-}
-
 /* The ranges are in ascending order. */
-static bool scope_ok(struct command *c, const struct api_job_update_settings *s)
+bool update_scope_ok(struct command *c, const struct api_job_update_settings *s)
 {
     const struct api_range *v = s->update_only_these_instances;
     for (uint32_t i = 0; i < s->n_update_only_these_instances; i++) {
@@ -95,12 +86,12 @@ static bool job_ok(struct command *c, const struct api_job_update_request *r, co
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", why_no_cron);
     if (r->instance_count < 0)
         return command_fail(c, API_RESPONSE_CODE_ERROR, "Invalid range: [0..%d)", r->instance_count);
-    return r->settings ? scope_ok(c, r->settings) : command_fail_blank(c);
+    return r->settings ? update_scope_ok(c, r->settings) : command_fail_blank(c);
 }
 
 /* A task that is being killed does not count as present. If an earlier update will replace it, the instance still
  * belongs to the job, and a rollback must keep it: the diff lists it as changed or removed. */
-static struct task_list present_tasks(struct sched *s, const struct api_job_key *job)
+struct task_list update_present_tasks(struct sched *s, const struct api_job_key *job)
 {
     struct task_list all = job_active_tasks(s, job, NULL, 0), present = { all.v, 0 };
     for (uint32_t i = 0; i < all.n; i++)
@@ -112,17 +103,24 @@ static struct task_list present_tasks(struct sched *s, const struct api_job_key 
 bool update_request_compare(struct update_request *r, struct command *c, const char *why_no_cron)
 {
     struct api_job_update_request *api = r->api;
-    if (!task_ok(c, api) || !job_ok(c, api, why_no_cron)) return false;
+    if (!task_accept(c, api->task_config, api->instance_count) || !job_ok(c, api, why_no_cron)) return false;
     r->config = store_intern_config(c->s->store, api->task_config);
     if (!r->config)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                             "The task configuration contains a union without a value.");
-    struct diff_request d = { .present = present_tasks(c->s, api->task_config->job),
+    struct diff_request d = { .present = update_present_tasks(c->s, api->task_config->job),
                               .config = r->config,
                               .count = api->instance_count,
                               .scope = api->settings->update_only_these_instances,
                               .n_scope = api->settings->n_update_only_these_instances };
     diff_compute(&d, c->a, &r->diff);
+
+    /* New instances get the form that the others have, so that the job keeps a single config. */
+    if (r->diff.equivalent) {
+        config_unref(r->config);
+        r->config = config_ref(r->diff.equivalent);
+        api->task_config = thrift_clone(&api_task_config_desc, r->config->api, c->a);
+    }
     return true;
 }
 

@@ -3,6 +3,8 @@ import os
 import re
 import sys
 
+import job_fields
+
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 NOTE = "<!-- Made by `make reference` from {}. -->\n"
 STRING = r'"((?:[^"\\]|\\.)*)"'
@@ -175,8 +177,11 @@ def endpoints():
 
 
 def main():
-    for name, text in (("flags", flags()), ("statistics", statistics()), ("endpoints", endpoints())):
-        with open(os.path.join(sys.argv[1], f"{name}.md"), "w", encoding="utf-8") as f:
+    fields = job_fields.parse_table(source("core/jobspec/fields.def"))
+    for name, text in (("flags.md", flags()), ("statistics.md", statistics()), ("endpoints.md", endpoints()),
+                       ("job-file.md", NOTE.format("core/jobspec/fields.def") + job_fields.reference_page(fields)),
+                       ("job-file.schema.json", job_fields.json_schema(fields))):
+        with open(os.path.join(sys.argv[1], name), "w", encoding="utf-8") as f:
             f.write(text.rstrip("\n") + "\n")
 
 

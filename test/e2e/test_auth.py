@@ -70,6 +70,10 @@ class AuthTest(unittest.TestCase):
                 "resources": [{"numCpus": 0.1}, {"ramMb": 16}, {"diskMb": 16}]}
         return self.call("createJob", user, description={"key": key, "owner": {"user": "x"}, "instanceCount": 1, "taskConfig": task})
 
+    def test_job_files_are_authorized_for_their_job(self):
+        for user, role, code in [(None, "www", "AUTH_FAILED"), ("bob:builder", "ads", "AUTH_FAILED"), ("bob:builder", "www", "OK")]:
+            self.assertEqual(code, self.call("applyJob?dryRun", user, job=f"{role}/devel/file", command="true")["responseCode"])
+
     def test_every_encoding_and_port(self):
         own = self.c.scheduler.http_port
         self.addCleanup(setattr, self.c.scheduler, "http_port", own)

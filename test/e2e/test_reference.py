@@ -11,7 +11,7 @@ REFERENCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..",
 def pages(folder):
     out = {}
     for name in os.listdir(folder):
-        if name.endswith(".md"):
+        if name.endswith((".md", ".json")):
             with open(os.path.join(folder, name), encoding="utf-8") as f:
                 out[name] = f.read()
     return out
@@ -20,7 +20,7 @@ def pages(folder):
 class ReferenceTest(unittest.TestCase):
     def test_up_to_date(self):
         with tempfile.TemporaryDirectory() as d:
-            subprocess.run([sys.executable, os.path.join(REFERENCE, "generate.py"), d], check=True)
+            subprocess.run([sys.executable, "-B", os.path.join(REFERENCE, "generate.py"), d], check=True)
             self.assertEqual([name for name, text in pages(d).items() if pages(REFERENCE).get(name) != text], [], "run `make reference`")
 
 

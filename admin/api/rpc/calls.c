@@ -482,6 +482,8 @@ static void read_args(struct rpc_call *call)
 {
     struct rpc_request *q = &call->request;
     call->is_valid = rpc_read_args(q, &call->calls->c.server, &call->x.answer);
+    call->options.warnings = q->warnings;
+    call->options.n_warnings = q->n_warnings;
     if (call->is_valid && call->options.key.p)
         call->options.hash = repeat_hash(q->method, rpc_call_user(call), q->args);
 }

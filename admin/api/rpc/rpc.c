@@ -1,5 +1,6 @@
 #include "admin/api/rpc/rpc.h"
 
+#include "admin/api/rpc/job_file.h"
 #include "admin/api/rpc/query.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
@@ -241,7 +242,8 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
 bool rpc_read_args(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
 {
     bool is_thrift = q->sent_form == RPC_TJSON || q->sent_form == RPC_TBINARY;
-    bool ok = is_thrift ? read_thrift_args(q, a) : read_json_args(q, server, a);
+    bool ok = is_thrift ? read_thrift_args(q, a) : rpc_take_body_as_job_file(q) || read_json_args(q, server, a);
+    ok = ok && rpc_parse_job_file(q, server, a);
     q->body = (struct str){ 0 };
     /* The commands need sorted sets. Large requests are read on another thread, so sort them there. */
     if (ok) thrift_sort(q->method->idl->args, q->args);

@@ -25,11 +25,13 @@ struct rpc_request {
     enum rpc_form form;      /* of the answer */
     enum rpc_form sent_form; /* of the request: a Thrift client may choose another one for the answer */
     const struct method *method;
-    struct str name;    /* of the method, as it was sent */
-    int32_t seqid;      /* Thrift forms */
-    struct str body;    /* the caller's; read by rpc_read_args() and not used after it */
-    size_t args_at;     /* where the arguments begin in it */
-    void *args;         /* of type method->idl->args */
+    struct str name;      /* of the method, as it was sent */
+    int32_t seqid;        /* Thrift forms */
+    struct str body;      /* the caller's; read by rpc_read_args() and not used after it */
+    size_t args_at;       /* where the arguments begin in it */
+    void *args;           /* of type method->idl->args */
+    struct str *warnings; /* about a job file in the arguments */
+    uint32_t n_warnings;
     struct arena arena; /* owns all but the body */
 };
 

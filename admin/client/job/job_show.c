@@ -31,7 +31,7 @@ static enum status run_inspect(void)
     enum status st = jobfile_find(o.file, &o.key, &job);
     if (!st) st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
     if (st) return st;
-    jobfile_write(&out, job.description, !o.raw && !client.json);
+    jobspec_write(&out, job.description, o.raw || client.json ? JOBSPEC_LONG : jobspec_best_format(job.description));
     print_buf(&out);
     return STATUS_OK;
 }
@@ -59,7 +59,7 @@ static enum status run_export(void)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = job_description(c, &o.key, &job);
     if (st) return st;
-    jobfile_write(&out, job, !client.json);
+    jobspec_write(&out, job, client.json ? JOBSPEC_LONG : jobspec_best_format(job));
     print_buf(&out);
     return STATUS_OK;
 }

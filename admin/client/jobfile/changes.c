@@ -55,14 +55,17 @@ enum status job_description(struct cluster *c, const struct job_key *key, struct
     const struct api_config_summary *all =
         r->result->config_summary_result ? r->result->config_summary_result->summary : NULL;
     const struct api_config_group *best = NULL;
-    uint64_t total = 0;
+    uint64_t total = 0, span = 0;
     for (uint32_t i = 0; all && i < all->n_groups; i++) {
         const struct api_config_group *g = &all->groups[i];
         total += count(g);
+        for (uint32_t k = 0; k < g->n_instances; k++)
+            if ((uint64_t)g->instances[k].last >= span) span = (uint64_t)g->instances[k].last + 1;
         if (key->n_instances ? has_instance(g, key->instances[0]) : !best || count(g) > count(best)) best = g;
     }
     if (!best || !best->config) return no_such_job(key);
     if (all->n_groups > 1 && !key->n_instances) warn("The instances of %s have different configs.", key->text);
+    if (span > total) warn("The instance numbers of %s have gaps, which a job file cannot express.", key->text);
     *ret = ARENA_NEW(&client.arena, struct api_job_configuration);
     **ret = (struct api_job_configuration){ .key = best->config->job,
                                             .owner = best->config->owner,
@@ -83,12 +86,12 @@ enum status job_populate(struct cluster *c, struct api_job_configuration *job)
 
 /* ---- differences of configs ---- */
 
-static bool write_temporary(char *path, const struct api_job_configuration *job, bool is_short)
+static bool write_temporary(char *path, const struct api_job_configuration *job, enum jobspec_format format)
 {
     struct buf text = { 0 };
     strcpy(path, "/tmp/aurora-XXXXXX");
     int fd = mkstemp(path);
-    jobfile_write(&text, job, is_short);
+    jobspec_write(&text, job, format);
     bool ok = fd >= 0 && write(fd, text.data, text.len) == (ssize_t)text.len;
     if (fd >= 0) close(fd);
     buf_release(&text);
@@ -99,8 +102,8 @@ enum status print_diff(const struct api_job_configuration *old, const struct api
 {
     char before[32] = "", after[32] = "";
     const char *viewer = getenv("DIFF_VIEWER");
-    bool is_short = jobfile_is_short(old) && jobfile_is_short(new);
-    bool ok = write_temporary(before, old, is_short) && write_temporary(after, new, is_short);
+    enum jobspec_format format = jobspec_best_format(old) == JOBSPEC_SHORT ? jobspec_best_format(new) : JOBSPEC_LONG;
+    bool ok = write_temporary(before, old, format) && write_temporary(after, new, format);
     const char *const own[] = { viewer, before, after, NULL };
     const char *const usual[] = {
         "diff", "-U2", "--label", "now", "--label", "new", output_has_colours() ? "--color=always" : "--color=never",

@@ -134,65 +134,25 @@ static struct str replace_binds(struct str text)
 
 /* ---- jobs ---- */
 
-void source_read_struct(struct source *s, const struct node *n, struct str json, const struct tdesc *d, void *obj)
-{
-    struct buf why = { 0 };
-    if (json_read(json.p, json.n, d, obj, &client.arena, JSON_STRICT, &why) < 0) {
-        const char *text = buf_cstr(&why), *colon = strstr(text, ": ");
-        const struct node *at = colon ? node_at(n, (struct str){ text, (uint32_t)(colon - text) }) : n;
-        source_error(s, at->source.p, "%s", text);
-    }
-    buf_release(&why);
-}
-
-/* ExecutorConfig.data may be written as an object. Executors get the text that Aurora's client would send. */
-static struct str with_data_as_text(struct str job, struct str data, bool is_command)
-{
-    struct buf plain = { 0 }, text = { 0 };
-    json_layout(&plain, data, is_command ? LAYOUT_COMPACT : LAYOUT_PYTHON, 0);
-    buf_add(&text, job.p, (size_t)(data.p - job.p));
-    text_json_string(&text, (struct str){ buf_cstr(&plain), (uint32_t)plain.len }, false);
-    buf_add(&text, data.p + data.n, (size_t)(job.p + job.n - data.p - data.n));
-    struct str copy = arena_str(&client.arena, (struct str){ buf_cstr(&text), (uint32_t)text.len });
-    buf_release(&plain);
-    buf_release(&text);
-    return copy;
-}
-
-static void long_job_read(struct source *s, const struct node *n, struct job *ret)
-{
-    const struct node *executor = node_member(node_member(n, "taskConfig"), "executorConfig");
-    const struct node *data = node_member(executor, "data"), *name = node_member(executor, "name");
-    struct str json = n->source;
-    if (data && data->kind == NODE_OBJECT)
-        json = with_data_as_text(json, data->source, name && str_eq(name->string, STR("CommandExecutor")));
-    ret->description = ARENA_NEW(&client.arena, struct api_job_configuration);
-    source_read_struct(s, n, json, &api_job_configuration_desc, ret->description);
-    if (!s->status && !ret->description->task_config) source_error(s, n->source.p, "\"taskConfig\" is missing");
-    if (!s->status && ret->description->key) set_job_key(ret->description, ret->description->key);
-}
-
-/* What the file leaves out keeps its default. */
-static void read_settings(struct source *s, const struct node *n, struct api_job_update_settings *to)
-{
-    struct api_job_update_settings checked = { 0 };
-    source_read_struct(s, n, n->source, &api_job_update_settings_desc, &checked);
-    if (!s->status) json_read(n->source.p, n->source.n, &api_job_update_settings_desc, to, &client.arena, 0, NULL);
-}
-
 static void read_job(struct source *s, const struct node *n, struct job *ret)
 {
-    const struct node *description = node_member(n, "description"), *settings = node_member(n, "settings");
-    ret->settings = default_settings();
-    if (n->kind != NODE_OBJECT)
-        source_error(s, n->source.p, "a job is an object: {\"job\": .., \"command\": ..}");
-    else if (description || node_member(n, "taskConfig"))
-        long_job_read(s, description ? description : n, ret);
-    else if (is_aurora_job(n))
+    if (is_aurora_job(n)) {
+        ret->settings = jobspec_default_settings(&client.arena);
         aurora_job_read(s, n, ret);
-    else
-        short_job_read(s, n, ret);
-    if (description && settings) read_settings(s, settings, ret->settings);
+        return;
+    }
+
+    struct jobspec spec = { 0 };
+    struct jobspec_report found = { .arena = &client.arena };
+    bool valid = jobspec_read(n, &spec, &found);
+    for (uint32_t i = 0; i < found.n_warnings; i++)
+        source_warning(s, found.warnings[i].at, "%s", found.warnings[i].text.p);
+    if (!valid) source_error(s, found.error.at, "%s", found.error.text.p);
+    *ret = (struct job){ .cluster = spec.cluster.p,
+                         .description = spec.job,
+                         .settings = spec.settings,
+                         .update_metadata = spec.update_metadata,
+                         .n_update_metadata = spec.n_update_metadata };
 }
 
 /* Aurora's client takes Python under any file name, and a file named .aurora may hold JSON. */
@@ -250,7 +210,8 @@ enum status jobfile_read(const char *path, struct jobs *ret)
 
 static bool fits(const struct job *j, const struct job_key *key)
 {
-    return job_key_eq(j->description->key, &key->job) && (!j->cluster || strcmp(j->cluster, key->cluster) == 0);
+    return j->description->key && job_key_eq(j->description->key, &key->job) &&
+           (!j->cluster || strcmp(j->cluster, key->cluster) == 0);
 }
 
 static const char *describe(const struct job *j, const char *cluster)
@@ -294,7 +255,7 @@ enum status jobfile_find(const char *path, struct job_key *key, struct job *ret)
     if (st) return st;
     if (!key->cluster) return take_key(path, &all, key, ret);
     if (all.n == 1 && !all.v[0].description->key) {
-        set_job_key(all.v[0].description, &key->job);
+        jobspec_set_key(all.v[0].description, &key->job, &client.arena);
         *ret = all.v[0];
         return STATUS_OK;
     }

@@ -1,14 +1,8 @@
 /* Job files. A file has one job, or a list of them: [{...}, {...}]. Each is written in one of three ways.
  *
- * The short one, which the web interface accepts, too (admin/ui/README.md). Only `command` is needed, and `job` if the
- * command line names none:
+ * The short and the long format are those of core/jobspec/jobspec.h.
  *
- *     {"job": "www-data/prod/hello", "command": "exec ./server --port=$PORT_http", "instances": 3,
- *      "cpus": 0.5, "ram": "512 MB", "ports": ["http"], "health": {"path": "/health"}}
- *
- * The long one, the JobConfiguration of the RPC, or {"description": JobConfiguration, "settings": JobUpdateSettings}.
- *
- * And that of Aurora's client, which its `job inspect --write-json` prints: {"cluster", "role", "environment", "name",
+ * The third is that of Aurora's client, which its `job inspect --write-json` prints: {"cluster", "role", "environment", "name",
  * "task": {"processes": [..], "resources": {..}}, ..}, for jobs that Thermos runs.
  *
  * A file that is not JSON is a .aurora file, which Python evaluates (aurora/evaluate.h).
@@ -18,11 +12,14 @@
 #define AURORA_ADMIN_CLIENT_JOBFILE_JOBFILE_H
 
 #include "admin/client/lib/keys.h"
+#include "core/jobspec/jobspec.h"
 
 struct job {
     const char *cluster; /* if the file names one; otherwise NULL */
     struct api_job_configuration *description;
     struct api_job_update_settings *settings;
+    struct api_metadata *update_metadata; /* options for JobUpdateRequest.metadata */
+    uint32_t n_update_metadata;
     bool is_aurora;  /* from a .aurora file or Aurora's JSON: see aurora_job_prepare() */
     bool needs_tier; /* the cluster's tiers decide what `production` means */
 };
@@ -41,10 +38,5 @@ enum status jobfile_read(const char *path, struct jobs *ret);
 /* The job with this key. A file whose only job has no key gets this one. If no key was given (key->cluster is NULL),
  * the file must have exactly one job, and *key becomes that job's. STATUS_CONFIG. */
 enum status jobfile_find(const char *path, struct job_key *key, struct job *ret);
-/* Whether the short form can say everything about a job. */
-bool jobfile_is_short(const struct api_job_configuration *job);
-/* Appends the job as the text of a job file; in the short form if that is allowed and says everything. The task that is
- * made from the text is the same to the byte, so that an update with it changes nothing. */
-void jobfile_write(struct buf *out, const struct api_job_configuration *job, bool allow_short);
 
 #endif

@@ -390,7 +390,7 @@ void aurora_job_read(struct source *s, const struct node *written, struct job *r
     j->instance_count = read_integer(s, node_member(n, "instances"), 1);
     j->task_config = task(s, n);
     set_cron(s, n, j);
-    set_job_key(j, j->key);
+    jobspec_set_key(j, j->key, &client.arena);
     set_update(s, node_member(n, "update_config"), ret->settings);
     check_update(s, n, ret);
     ret->is_aurora = true;

@@ -23,33 +23,19 @@ void source_error(struct source *s, const char *at, const char *fmt, ...) __attr
 void source_warning(const struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The value of the last --bind for this name, or NULL. */
 const char *jobfile_binding(const char *name);
-/* Reads JSON with the codec of the RPC. `n` is where it stands in the file. */
-void source_read_struct(struct source *s, const struct node *n, struct str json, const struct tdesc *d, void *obj);
 
 /* Read a member, or return the default if there is none (n is NULL). They complain about other types. */
 double read_number(struct source *s, const struct node *n, double otherwise);
 int32_t read_integer(struct source *s, const struct node *n, int32_t otherwise);
 bool read_truth(struct source *s, const struct node *n, bool otherwise);
 struct str read_string(struct source *s, const struct node *n);
-/* A list of texts, or a single one. Returns their number. */
-uint32_t read_texts(struct source *s, const struct node *n, struct str **ret);
-/* Returns n. The example is for the complaint if it is no object. */
-const struct node *read_object(struct source *s, const struct node *n, const char *example);
-/* Complains about members that are not in the list, which ends with NULL. */
-void check_members(struct source *s, const struct node *n, const char *const *known);
 /* Of anything that a person may write for a text: "true", true, 12. */
 struct str node_text(const struct node *n);
 
-/* The short form. ret is zeroed. */
-void short_job_read(struct source *s, const struct node *n, struct job *ret);
 /* The form of Aurora's client: what `aurora job inspect --write-json` prints, and --read-json reads. */
 bool is_aurora_job(const struct node *n);
 void aurora_job_read(struct source *s, const struct node *n, struct job *ret);
 /* Makes ret a job that has only the cluster, role, environment and name of n. Returns false if another job is wanted. */
 bool aurora_job_read_key(const struct source *s, const struct node *n, struct job *ret);
-/* The settings of an update if the file says nothing: one instance after the other, and back if one fails. */
-struct api_job_update_settings *default_settings(void);
-/* Sets the key in all places that have it. */
-void set_job_key(struct api_job_configuration *job, const struct api_job_key *key);
 
 #endif

@@ -87,17 +87,6 @@ bool parse_instances_key(const char *text, void *to, struct buf *why)
     return key_from(&p, text, to, why) && (p.n == 4 || !*p.v[4] || parse_instance_list(p.v[4], to, why));
 }
 
-bool job_name_read(struct str text, struct job_key *ret, struct buf *why)
-{
-    struct parts p = { 0 };
-    bool ok = text.p && split(text.p, &p), has_cluster = p.n == 4;
-    if (ok && p.n == 3) insert_cluster(&p);
-    if (!ok || p.n != 4) buf_adds(why, "\"job\" must look like \"role/environment/name\"");
-    if (!ok || p.n != 4 || !key_from(&p, text.p, ret, why)) return false;
-    if (!has_cluster) ret->cluster = NULL;
-    return true;
-}
-
 static int by_number(const void *a, const void *b)
 {
     int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;

@@ -42,8 +42,6 @@ bool parse_instances_key(const char *text, void *to, struct buf *why); /* struct
 bool parse_job_pattern(const char *text, void *to, struct buf *why);   /* struct job_pattern */
 bool parse_role_key(const char *text, void *to, struct buf *why);      /* struct role_key */
 
-/* Reads the key in a job file: "role/environment/name", or with a cluster before it. Without one, cluster is NULL. */
-bool job_name_read(struct str text, struct job_key *ret, struct buf *why);
 /* Reads "0-3,7". */
 bool parse_instance_list(const char *text, struct job_key *to, struct buf *why);
 /* Whether the pattern selects the job. `*` stands for any text, `?` for a character. */

@@ -1,6 +1,7 @@
 #include "admin/client/lib/rpc.h"
 
 #include "admin/client/lib/http.h"
+#include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
 
 #include <stddef.h>
@@ -83,6 +84,24 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
     return STATUS_OK;
 }
 
+/* Prints the warnings of a response and removes them from it. A subcommand may send one job in several calls, so only
+ * the first response with warnings is shown. */
+static void take_warnings(struct api_response *r)
+{
+    static bool shown;
+    size_t prefix = strlen(JOBSPEC_WARNING);
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < r->n_details; i++) {
+        const char *text = r->details[i].message.p;
+        if (!text || strncmp(text, JOBSPEC_WARNING, prefix) != 0)
+            r->details[kept++] = r->details[i];
+        else if (!shown)
+            warn("%s", text + prefix);
+    }
+    shown |= kept < r->n_details;
+    r->n_details = kept;
+}
+
 enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                      struct arena *a, struct api_response **ret)
 {
@@ -112,6 +131,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
     buf_release(&body);
     if (!st && o != ANSWERED)
         st = fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+    if (!st) take_warnings(*ret);
     return st;
 }
 

@@ -70,13 +70,17 @@ static struct api_job_update_request request_for(const struct job *job)
 {
     if (o.key.has_instances) select_instances(job->settings);
     struct api_metadata *id = client_update_id();
+    struct api_metadata *metadata = ARENA_ARRAY(&client.arena, struct api_metadata, 1 + job->n_update_metadata);
+    uint32_t n = 0;
+    if (id) metadata[n++] = *id;
+    for (uint32_t i = 0; i < job->n_update_metadata; i++) metadata[n++] = job->update_metadata[i];
     return (struct api_job_update_request){ .task_config = job->description->task_config,
                                             .has_instance_count = true,
                                             .instance_count = job->description->instance_count,
                                             .settings = job->settings,
-                                            .has_metadata = id != NULL,
-                                            .n_metadata = id != NULL,
-                                            .metadata = id };
+                                            .has_metadata = n > 0,
+                                            .n_metadata = n,
+                                            .metadata = metadata };
 }
 
 /* ---- what it will do ---- */
@@ -126,7 +130,9 @@ static bool is_ours(const struct api_response *r, const struct api_job_update_re
     const struct api_start_job_update_result *started = r->result ? r->result->start_job_update_result : NULL;
     const struct api_job_update_summary *s = started ? started->update_summary : NULL;
     for (uint32_t i = 0; s && i < s->n_metadata; i++)
-        if (request->n_metadata && str_eq(s->metadata[i].value, request->metadata->value)) return true;
+        if (request->n_metadata && str_eq(s->metadata[i].key, STR(CLIENT_UPDATE_ID)) &&
+            str_eq(s->metadata[i].value, request->metadata->value))
+            return true;
     return false;
 }
 

@@ -221,6 +221,8 @@ static void set_job_rules(struct sched_config *c, const struct flags *f)
     c->require_docker_use_executor = flag_bool(f, FLAG_require_docker_use_executor);
     c->allow_container_volumes = flag_bool(f, FLAG_allow_container_volumes);
     c->allow_gpu_resource = flag_bool(f, FLAG_allow_gpu_resource);
+    c->creation_disabled = !flag_bool(f, FLAG_enable_job_creation);
+    c->updates_disabled = !flag_bool(f, FLAG_enable_job_updates);
     c->allow_root_jobs = flag_bool(f, FLAG_allow_root_jobs);
     c->enable_mesos_fetcher = flag_bool(f, FLAG_enable_mesos_fetcher);
     c->sla_aware_kill_non_prod = flag_bool(f, FLAG_sla_aware_kill_non_prod);

@@ -550,10 +550,96 @@ struct CommandTask {
   /** A shell command. */
   1: string command
   2: optional map<string, string> environment
-  /** From SIGTERM to SIGKILL. Default: set by the agent */
+  /** From SIGTERM to SIGKILL. Default: 5 */
   3: optional double killGraceSecs
   /** The task is RUNNING when its first check has succeeded. */
   4: optional HealthCheck healthCheck
+}
+
+// ---------------------------------------------------------------- job files (not in Aurora)
+
+/** A job as it should be: a file, or else a description with optional settings and metadata. */
+struct DeployRequest {
+  /** The text of a job file with one job, in the short or the long format. */
+  1: optional string file
+  2: optional JobConfiguration description
+  /** For an update. Default: those of a job file */
+  3: optional JobUpdateSettings settings
+  /** For an update. */
+  4: optional set<Metadata> metadata
+  /** For the first event of an update. */
+  5: optional string message
+}
+
+enum DeployAction {
+  /** The job already matches the request. */
+  NONE = 0,
+  CREATE = 1,
+  UPDATE = 2,
+  /** Creates or replaces a cron job. */
+  SCHEDULE = 3
+}
+
+/** A field of the job file. A value is unset if the file does not have the field. */
+struct FieldDiff {
+  1: string field
+  2: optional string before
+  3: optional string after
+}
+
+struct JobDiff {
+  /** The instances that are restarted for this change. */
+  1: set<Range> instances
+  /** Unchanged fields are included. */
+  2: list<FieldDiff> fields
+}
+
+/** An estimate from the resources that are free now, or that the job itself frees. It ignores preemption. */
+struct PlacementPlan {
+  /** Instances that need an agent. */
+  1: i32 needed
+  2: i32 placeable
+  /** Why the agents cannot take the others. */
+  3: list<Obstacle> obstacles
+}
+
+/** The quota of the role, and what the role uses of it. */
+struct QuotaPlan {
+  1: ResourceAggregate quota
+  2: ResourceAggregate before
+  3: ResourceAggregate after
+}
+
+struct PlanJobResult {
+  1: DeployAction action
+  /** The job with all defaults. */
+  2: JobConfiguration description
+  /** Why applyJob would reject the request now; unset if it would not. */
+  3: optional string rejection
+  /** Numbers of instances. They are 0 for a cron job. */
+  4: i32 added
+  5: i32 updated
+  6: i32 removed
+  7: i32 unchanged
+  /** One for each config that is replaced; if none is, one for the whole job. */
+  8: list<JobDiff> diffs
+  9: PlacementPlan placement
+  /** Unset if the job needs no quota. */
+  10: optional QuotaPlan quota
+  /** Set for an update. */
+  11: optional JobUpdateSettings settings
+}
+
+struct ApplyJobResult {
+  1: DeployAction action
+  2: JobKey key
+  /** The update that was started. */
+  3: optional JobUpdateKey update
+}
+
+struct ExportJobResult {
+  /** The text of the job file. */
+  1: string file
 }
 
 // ---------------------------------------------------------------- administration
@@ -710,6 +796,9 @@ union Result {
   26: GetJobUpdateDiffResult getJobUpdateDiffResult
   27: GetTierConfigResult getTierConfigResult
   28: ExplainResult explainResult
+  40: PlanJobResult planJobResult
+  41: ApplyJobResult applyJobResult
+  42: ExportJobResult exportJobResult
 }
 
 struct ResponseDetail {
@@ -771,9 +860,15 @@ service ReadOnlyScheduler {
    * its task that has waited longest; or the id of a task.
    */
   Response explain(1: JobConfiguration description, 2: JobKey job, 3: string taskId)
+  /** What applyJob would do: the diff, placement and quota. In /api/v1 the body may be the job file itself. */
+  Response planJob(1: DeployRequest request)
+  /** The job as a job file. */
+  Response exportJob(1: JobKey job)
 }
 
 service AuroraSchedulerManager extends ReadOnlyScheduler {
+  /** Creates, updates or schedules a job, as needed. In /api/v1 the body may be the job file itself. */
+  Response applyJob(1: DeployRequest request)
   /** Creates a job and starts its instances. */
   Response createJob(1: JobConfiguration description)
   /** Creates or replaces a cron job. */

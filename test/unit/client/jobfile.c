@@ -111,9 +111,10 @@ static void test_complaints(void **state)
     (void)state;
     assert_complaint("{\"command\": \"x\"\n \"cpus\": 1}", "2:2: this is not JSON; is a comma or a quote missing?");
     assert_complaint("{\"command\": \"x\", ", "1:18: the file ends too early");
-    assert_complaint("{\"command\": \"x\",\n\"cpu\": 1}", "2:8: there is no member \"cpu\"");
-    assert_complaint("{\"command\": \"x\",\n \"ram\": \"2 XB\"}", "2:9: \"ram\" must look like \"512 MB\" or \"4 GB\"");
-    assert_complaint("{\"cpus\": 1}", "1:1: \"command\" is missing: what shall it run?");
+    assert_complaint("{\"command\": \"x\",\n\"cpu\": 1}", "2:8: unknown field \"cpu\"; did you mean \"cpus\"?");
+    assert_complaint("{\"command\": \"x\",\n \"ram\": \"2 XB\"}",
+                     "2:9: field \"ram\" must be a size such as \"512 MB\" or \"4 GB\" (got \"2 XB\")");
+    assert_complaint("{\"cpus\": 1}", "1:1: field \"command\" is required");
     assert_complaint("{\"taskConfig\": {\n  \"resources\": [{\"numCpus\": 1}, {\"ramMb\": \"x\"}]}}",
                      "2:43: taskConfig.resources[1].ramMb: not an integer");
 }

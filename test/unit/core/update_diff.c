@@ -10,7 +10,8 @@
 
 #include <cmocka.h>
 
-static struct config configs[3]; /* a, b, c */
+static const struct api_task_config apis[] = { { .tier = { "a", 1 } }, { .tier = { "b", 1 } }, { .tier = { "c", 1 } } };
+static struct config configs[] = { { .api = &apis[0] }, { .api = &apis[1] }, { .api = &apis[2] } };
 
 /* "0a 1b 7a": the present instances with their configs. */
 static struct task_list tasks(const char *text, struct arena *a)
@@ -194,6 +195,7 @@ static void the_work_is_linear(void **state)
     struct task_list l = { ARENA_ARRAY(&a, const struct task *, N), N };
     for (int32_t i = 0; i < N; i++) {
         t[i].instance_id = 2 * i;
+        c[i].api = &apis[1];
         t[i].config = &c[i];
         l.v[i] = &t[i];
     }

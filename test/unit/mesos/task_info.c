@@ -284,7 +284,7 @@ static void test_a_check_runs_like_the_command(void **state)
     assert_string_equal(check->user, "www");
     assert_string_equal(check->environment->variables[0]->name, "PORT0");
     assert_int_equal(f->info->health_check->consecutive_failures, 3);
-    assert_null(f->info->kill_policy);
+    assert_int_equal(f->info->kill_policy->grace_period->nanoseconds, 5000000000);
 }
 
 static void test_discovery(void **state)

@@ -116,7 +116,7 @@ static enum status read_entry(const struct source *file, const struct node *entr
     struct source s = *file;
     s.path = arena_strf(&client.arena, "%s: job %s", file->path, ret->description->key->name.p).p;
     s.is_generated = s.is_strict = true;
-    ret->settings = default_settings();
+    ret->settings = jobspec_default_settings(&client.arena);
     if (error) source_error(&s, NULL, "%.*s", STR_ARG(error->string));
     if (job) aurora_job_read(&s, job, ret);
     return s.is_listing ? STATUS_OK : s.status;

@@ -1,0 +1,133 @@
+/* applyJob, and the decision that it shares with planJob. */
+#include "core/cron/cron.h"
+#include "core/cron/schedule.h"
+#include "core/deploy/deploy.h"
+#include "core/deploy/deployment.h"
+#include "core/jobs/checks.h"
+#include "core/jobs/commands.h"
+#include "core/jobspec/jobspec.h"
+#include "core/thrift/job_key.h"
+#include "core/update/request.h"
+#include "core/update/update.h"
+
+static enum api_deploy_action choose_action(struct deployment *d, struct command *c)
+{
+    const struct api_job_configuration *template = store_cron_job(c->s->store, d->job->key);
+    if (d->job->cron_schedule.p)
+        return template && jobspec_job_equivalent(template, d->job) ? API_DEPLOY_ACTION_NONE
+                                                                    : API_DEPLOY_ACTION_SCHEDULE;
+
+    struct diff_request wanted = { .present = update_present_tasks(c->s, d->job->key),
+                                   .config = d->config,
+                                   .count = d->job->instance_count };
+    if (wanted.present.n) {
+        wanted.scope = d->settings->update_only_these_instances;
+        wanted.n_scope = d->settings->n_update_only_these_instances;
+    }
+    diff_compute(&wanted, c->a, &d->diff);
+    if (!job_exists(c->s, d->job->key)) return API_DEPLOY_ACTION_CREATE;
+    if (template || d->diff.changed.n || d->diff.removed.n) return API_DEPLOY_ACTION_UPDATE;
+
+    /* The completed instances of a batch job are not missing. */
+    if (!d->job->task_config->is_service && d->diff.unchanged.n &&
+        batch_instance_count(c->s, d->diff.unchanged.v[0]) == d->job->instance_count)
+        d->diff.added = d->diff.replacements = (struct ranges){ 0 };
+    return d->diff.added.n ? API_DEPLOY_ACTION_UPDATE : API_DEPLOY_ACTION_NONE;
+}
+
+bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request)
+{
+    *d = (struct deployment){ .request = request };
+    if (!request || !request->description) {
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The request has no job file.");
+        return false;
+    }
+    d->job = job_accept(c, request->description, "");
+    if (!d->job || !command_ready(c) || !job_size_ok(c, d->job->instance_count)) return false;
+    if (d->job->cron_schedule.n) d->job->cron_schedule = schedule_portable(d->job->cron_schedule, c->a);
+
+    d->settings = command_normal(c, &api_job_update_settings_desc,
+                                 request->settings ? request->settings : jobspec_default_settings(c->a));
+    update_backfill_strategy(d->settings, c->a);
+    if (!update_scope_ok(c, d->settings)) return false;
+
+    d->config = config_accept(c, d->job->task_config);
+    if (!d->config) return false;
+    d->action = choose_action(d, c);
+    return true;
+}
+
+void deployment_release(struct deployment *d)
+{
+    config_unref(d->config);
+}
+
+/* Says what to do in the cases for which the handlers have only Aurora's messages. */
+static bool deployment_is_possible(const struct deployment *d, struct command *c)
+{
+    bool updates = d->action == API_DEPLOY_ACTION_UPDATE, was_cron = store_cron_job(c->s->store, d->job->key);
+    const char *obstacle = NULL;
+    if (d->action == API_DEPLOY_ACTION_CREATE && c->s->config.creation_disabled)
+        obstacle = "cannot be created: this scheduler has -enable_job_creation=false";
+    else if (updates && c->s->config.updates_disabled)
+        obstacle = "cannot be updated: this scheduler has -enable_job_updates=false";
+    else if (updates && was_cron)
+        obstacle = "is a cron job, but the file has no schedule. Deschedule the job first";
+    else if (updates && !d->job->task_config->is_service)
+        obstacle = "has active tasks, and only services can be updated. Wait for the tasks, or kill them";
+    else if (d->action == API_DEPLOY_ACTION_SCHEDULE && !was_cron && job_exists(c->s, d->job->key))
+        obstacle = "has active tasks and is not a cron job. Kill them before you schedule it";
+
+    if (obstacle)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(d->job->key, c->a).p,
+                            obstacle);
+    /* During an update or a kill, instances that match the file now may be replaced in a moment. */
+    return job_not_updating(c, d->job->key) && (was_cron || job_is_settled(c, d->job->key));
+}
+
+static void run_handler(struct command *c, void (*handler)(struct command *c), const void *args)
+{
+    const void *own = c->args;
+    c->args = args;
+    handler(c);
+    c->args = own;
+}
+
+void deployment_execute(const struct deployment *d, struct command *c)
+{
+    if (!deployment_is_possible(d, c)) return;
+
+    struct api_job_configuration *sent = d->request->description;
+    struct api_job_update_request update = { .task_config = sent->task_config,
+                                             .has_instance_count = true,
+                                             .instance_count = sent->instance_count,
+                                             .settings = d->settings,
+                                             .has_metadata = true,
+                                             .n_metadata = d->request->n_metadata,
+                                             .metadata = d->request->metadata };
+    if (d->action == API_DEPLOY_ACTION_CREATE)
+        run_handler(c, cmd_create_job, &(struct api_create_job_args){ sent });
+    else if (d->action == API_DEPLOY_ACTION_SCHEDULE)
+        run_handler(c, cmd_schedule_cron_job, &(struct api_schedule_cron_job_args){ sent });
+    else if (d->action == API_DEPLOY_ACTION_UPDATE)
+        run_handler(c, cmd_start_job_update, &(struct api_start_job_update_args){ &update, d->request->message });
+}
+
+void cmd_apply_job(struct command *c)
+{
+    struct deployment d;
+    if (!deployment_init(&d, c, ((const struct api_apply_job_args *)c->args)->request)) return;
+
+    /* The result is set first, because a large creation responds in a later step. */
+    struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
+    *result = (struct api_apply_job_result){ .key = d.job->key, .has_action = true, .action = d.action };
+    command_result(c)->apply_job_result = result;
+    deployment_execute(&d, c);
+    deployment_release(&d);
+
+    const struct api_result *of_handler = c->response->result;
+    c->response->result = NULL;
+    if (c->response->response_code != API_RESPONSE_CODE_OK) return;
+    if (of_handler->start_job_update_result) result->update = of_handler->start_job_update_result->key;
+    command_result(c)->apply_job_result = result;
+}

@@ -1,0 +1,12 @@
+/* Deploys job files. These methods choose among creating, updating and scheduling a job, and leave the work and the
+ * checks to the handlers of createJob, startJobUpdate and scheduleCronJob. */
+#ifndef AURORA_CORE_DEPLOY_DEPLOY_H
+#define AURORA_CORE_DEPLOY_DEPLOY_H
+
+#include "core/sched/command.h"
+
+void cmd_plan_job(struct command *c);
+void cmd_apply_job(struct command *c);
+void cmd_export_job(struct command *c);
+
+#endif

@@ -1,0 +1,27 @@
+/* A requested job compared with the present one: what planJob shows and applyJob executes. */
+#ifndef AURORA_CORE_DEPLOY_DEPLOYMENT_H
+#define AURORA_CORE_DEPLOY_DEPLOYMENT_H
+
+#include "core/sched/command.h"
+#include "core/update/diff.h"
+
+struct deployment {
+    const struct api_deploy_request *request;
+    struct api_job_configuration *job; /* the request's, validated and with the scheduler's defaults */
+    struct api_job_update_settings *settings;
+    struct config *config; /* of job->task_config; a counted reference */
+    enum api_deploy_action action;
+    struct diff diff; /* empty for a cron job */
+};
+
+/* Validates the request and decides on the action. Returns false with an error in the response; otherwise the caller
+ * must call deployment_release(). */
+bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request);
+/* Executes the action as a part of the command, which may be a dry run. */
+void deployment_execute(const struct deployment *d, struct command *c);
+void deployment_release(struct deployment *d);
+
+/* export.c: the instance count of the batch job to which the task belongs, completed instances included. */
+int32_t batch_instance_count(struct sched *s, const struct task *t);
+
+#endif

@@ -1,0 +1,115 @@
+/* planJob: what applyJob would do, and whether the cluster has the quota and the capacity for it. */
+#include "core/deploy/deploy.h"
+#include "core/deploy/deployment.h"
+#include "core/jobspec/jobspec.h"
+#include "core/placement/explain/capacity.h"
+#include "core/quota/quota.h"
+#include "core/sched/long_command.h"
+
+/* Executes the deployment as a dry run, so that plan and apply cannot disagree. Unset if it would be accepted. */
+static struct str find_rejection(const struct deployment *d, const struct command *c)
+{
+    struct sched_event event = *c->ev;
+    struct method method = *c->method;
+    struct api_response response = { .response_code = API_RESPONSE_CODE_OK };
+    event.command.options.dry_run = true;
+    method.writes = true;
+
+    deployment_execute(
+        d, &(struct command){ .s = c->s, .method = &method, .ev = &event, .a = c->a, .response = &response });
+    if (response.response_code == API_RESPONSE_CODE_OK) return (struct str){ 0 };
+
+    struct str reason = response.details[0].message.p ? response.details[0].message : STR("The request is not valid.");
+    for (uint32_t i = 1; i < response.n_details; i++)
+        reason = arena_strf(c->a, "%s\n%.*s", reason.p, STR_ARG(response.details[i].message));
+    return reason;
+}
+
+/* One diff for each config that is replaced, within the limits. If none is, one for the job as a whole. */
+static void add_diffs(const struct deployment *d, struct command *c, struct api_plan_job_result *plan)
+{
+    plan->has_diffs = true;
+    plan->diffs = ARENA_ARRAY(c->a, struct api_job_diff, LIMIT_PLAN_DIFFS);
+    struct config_groups groups = config_groups(d->diff.changed, c->a);
+    struct api_job_configuration before = *d->job;
+    if (d->action != API_DEPLOY_ACTION_NONE) before.instance_count = plan->updated + plan->removed + plan->unchanged;
+
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < groups.n && i < LIMIT_PLAN_DIFFS; i++) {
+        bytes += d->config->n_bytes + groups.first[i]->config->n_bytes;
+        if (bytes > LIMIT_JOB_COMPARED_BYTES) break;
+
+        before.task_config = groups.v[i].config;
+        before.owner = before.task_config->owner;
+        struct api_job_diff *diff = &plan->diffs[plan->n_diffs++];
+        *diff = jobspec_diff(&before, d->job, c->a);
+        diff->n_instances = groups.v[i].n_instances;
+        diff->instances = groups.v[i].instances;
+    }
+
+    if (!groups.n && d->config->n_bytes <= LIMIT_JOB_COMPARED_BYTES) {
+        const struct api_job_configuration *present = store_cron_job(c->s->store, d->job->key);
+        if (!present && before.instance_count) present = &before;
+        plan->diffs[plan->n_diffs++] = jobspec_diff(present, d->job, c->a);
+    }
+    if (!plan->n_diffs || plan->n_diffs < groups.n)
+        command_warn(c, STR("the diff is incomplete, because the job's configurations are too large or too many"));
+}
+
+static struct api_quota_plan *plan_quota(const struct deployment *d, struct command *c)
+{
+    if (d->config->quota_class != QUOTA_PROD_SHARED) return NULL;
+
+    struct str role = d->job->key->role;
+    struct usage used = quota_used(c->s, role, QUOTA_PROD_SHARED), after = used;
+    const struct api_job_configuration *template = store_cron_job(c->s->store, d->job->key);
+    if (template && config_quota_class(template->task_config) == QUOTA_PROD_SHARED)
+        usage_add(&after, config_usage_of(template->task_config, template->instance_count), -1);
+
+    const struct task_list stopped[] = { d->diff.changed, d->diff.removed };
+    for (int list = 0; list < 2 && !template; list++)
+        for (uint32_t i = 0; i < stopped[list].n; i++) {
+            const struct config *config = stopped[list].v[i]->config;
+            if (config->quota_class == QUOTA_PROD_SHARED) usage_add(&after, config->usage, -1);
+        }
+    int64_t started = d->job->cron_schedule.p ? d->job->instance_count : (int64_t)ranges_count(&d->diff.replacements);
+    usage_add(&after, config_usage_of(d->job->task_config, started), 1);
+
+    struct api_quota_plan *plan = ARENA_NEW(c->a, struct api_quota_plan);
+    plan->quota = quota_aggregate(c, quota_amount(store_quota(c->s->store, role)));
+    plan->before = quota_aggregate(c, used);
+    plan->after = quota_aggregate(c, after);
+    return plan;
+}
+
+static void finish_plan(struct command *c, struct api_placement_plan *placement)
+{
+    c->response->result->plan_job_result->placement = placement;
+}
+
+void cmd_plan_job(struct command *c)
+{
+    struct deployment d;
+    if (!long_command_room(c) || !deployment_init(&d, c, ((const struct api_plan_job_args *)c->args)->request)) return;
+
+    struct api_plan_job_result *plan = ARENA_NEW(c->a, struct api_plan_job_result);
+    command_result(c)->plan_job_result = plan;
+    plan->description = d.job;
+    plan->has_action = plan->has_added = plan->has_updated = plan->has_removed = plan->has_unchanged = true;
+    plan->action = d.action;
+    plan->added = (int32_t)ranges_count(&d.diff.added);
+    plan->updated = (int32_t)d.diff.changed.n;
+    plan->removed = (int32_t)d.diff.removed.n;
+    plan->unchanged = (int32_t)d.diff.unchanged.n;
+    if (d.action == API_DEPLOY_ACTION_UPDATE) plan->settings = d.settings;
+
+    plan->rejection = find_rejection(&d, c);
+    plan->quota = plan_quota(&d, c);
+    add_diffs(&d, c, plan);
+
+    /* The job may change while the agents are examined. The revision must be that of the diff. */
+    command_fix_revision(c);
+    uint32_t starting = (uint32_t)(d.job->cron_schedule.p ? d.job->instance_count : plan->added + plan->updated);
+    capacity_start(c, d.config, starting, d.diff.unchanged, finish_plan);
+    deployment_release(&d);
+}

@@ -1,0 +1,184 @@
+/* The table of job fields (fields.def), and what the files of this directory share. */
+#ifndef AURORA_CORE_JOBSPEC_FIELD_H
+#define AURORA_CORE_JOBSPEC_FIELD_H
+
+#include "core/base/text.h"
+#include "core/jobspec/jobspec.h"
+#include "core/json/tree.h"
+#include "core/json/write.h"
+#include "core/thrift/availability_options.h"
+
+#define COMMAND_EXECUTOR STR("CommandExecutor")
+#define OPTION_PREFIX "aurora."
+#define PREFERENCE_PREFIX "aurora.prefer."
+
+/* A job while it is read or written. The paths of field.stored start at the first four members. */
+struct draft {
+    struct api_job_configuration *job;
+    struct api_task_config *task;
+    struct api_command_task *command;         /* the decoded data of CommandExecutor */
+    struct api_job_update_settings *settings; /* NULL while writing */
+    struct api_job_update_request update;     /* only its metadata is used */
+    struct str cluster;
+    struct arena *arena;
+    struct jobspec_report *report;
+};
+
+/* The value of a scalar field: `text` if it is set, otherwise `number`. */
+struct scalar {
+    double number;
+    struct str text;
+};
+
+struct field;
+
+/* A scalar type has parse() and format(), and the row says where the value is stored. Any other type has from_json() and
+ * to_json(), which access the draft themselves. */
+struct field_type {
+    const char *expected; /* completes "must be ..." */
+    const char *unit;     /* of the limits, for messages */
+    bool (*parse)(struct draft *d, const struct field *f, const struct node *n, struct scalar *ret);
+    /* Appends JSON, or nothing if a job file cannot have this value. */
+    void (*format)(const struct field *f, struct scalar value, struct buf *out);
+    bool is_numeric;
+
+    void (*from_json)(struct draft *d, const struct field *f, const struct node *n);
+    /* Appends JSON, or nothing if the file does not need the field. NULL for a field that is never exported. */
+    void (*to_json)(const struct draft *d, const struct field *f, struct buf *out);
+};
+
+struct field {
+    const char *name;
+    const struct field_type *type;
+    /* A path of IDL names from a member of the draft. Of "a.x|b.x", the first whose parent exists, or else the last. */
+    const char *stored;
+    const char *metadata; /* instead of .stored: the key in TaskConfig.metadata; no entry is made for .initial */
+    bool of_update;       /* the key is in JobUpdateRequest.metadata instead */
+    double scale;         /* stored units per unit of the type, such as 1000 for milliseconds; 0 means 1 */
+    const char *initial;  /* the default, as the JSON that an export would write */
+    double min, max;      /* in the unit of the type; a .max of 0 means INT32_MAX */
+    const char *choices;  /* "a,b", or "a=STORED_A,b=STORED_B" */
+    bool required;        /* within its group */
+    bool always_written;  /* exported even if it has the default */
+    void (*finish)(struct draft *d, const struct node *group); /* checks a group after its fields were read */
+    /* For the manual only: */
+    const char *implied; /* what applies without the field, if there is no .initial */
+    const char *older;   /* how a leader of the previous release differs */
+};
+
+#define SECTION(title)
+#define FIELD(name, type, ...) extern const struct field_type field_type_##type;
+#include "core/jobspec/fields.def"
+#undef FIELD
+#undef SECTION
+
+/* ---- fields.c ---- */
+
+/* Ends with a row without a name. */
+extern const struct field job_fields[];
+/* Reads the fields of `group`, or with NULL those at the top level. `object` may be NULL. */
+void fields_read(struct draft *d, const struct field *group, const struct node *object);
+void fields_write(const struct draft *d, const struct field *group, struct buf *out);
+const struct field *field_named(const char *name);
+/* Parses a value of a scalar type and checks the limits of the field. Reports an error and returns false otherwise. */
+bool field_parse(struct draft *d, const struct field *f, const struct field_type *type, const struct node *n,
+                 struct scalar *ret);
+static inline double field_max(const struct field *f)
+{
+    return f->max > 0 ? f->max : INT32_MAX;
+}
+
+/* ---- storage.c ---- */
+
+/* A field of a struct of the IDL. */
+struct slot_ref {
+    void *owner; /* NULL if a struct on the path is unset */
+    const struct tfield *field;
+};
+/* Follows f->stored. With `create`, allocates the structs on the path. */
+struct slot_ref field_locate(const struct draft *d, const struct field *f, bool create);
+void field_store(struct draft *d, const struct field *f, struct scalar value);
+/* Returns false if the field is unset. */
+bool field_load(const struct draft *d, const struct field *f, struct scalar *ret);
+/* The field that is stored under this key of TaskConfig.metadata, or NULL. */
+const struct field *field_of_metadata(struct str key);
+/* Returns false if a job file could not have produced this metadata value. */
+bool field_decode_metadata(const struct field *f, struct str stored, struct scalar *ret);
+void draft_add_metadata(struct draft *d, struct str key, struct str value);
+
+/* Returns an array with capacity for one more element. Only for arrays that were built with it from the start. */
+void *draft_grow(struct arena *a, void *array, uint32_t count, size_t size);
+/* Appends a zeroed element to a list of an IDL struct, and returns its address. */
+#define DRAFT_APPEND(d, owner, list)                                                                                   \
+    ((owner)->has_##list = true,                                                                                       \
+     (owner)->list = draft_grow((d)->arena, (owner)->list, (owner)->n_##list, sizeof(*(owner)->list)),                 \
+     &(owner)->list[(owner)->n_##list++])
+
+/* ---- report.c ---- */
+
+/* `at` may be NULL. Only the first error is kept. Always returns false. */
+bool report_error(struct jobspec_report *r, const struct node *at, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+void report_warning(struct jobspec_report *r, const struct node *at, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Reports: field "name" must be `expected` (got the value). Always returns false. */
+bool report_mismatch(struct draft *d, const struct field *f, const struct node *n, const char *expected);
+/* A user's string for a message: shortened, quoted, with control characters escaped. */
+const char *report_quote(struct jobspec_report *r, struct str text);
+/* Reports the first field of the object that is not in `known`, a list that ends with NULL, with a suggestion. */
+void report_unknown_fields(struct draft *d, const struct field *f, const struct node *object, const char *const *known);
+
+/* ---- helpers of the types ---- */
+
+/* for (item = first_item(n); item; item = next_item(n, item)) visits a list, or one value in place of a list. */
+static inline const struct node *first_item(const struct node *n)
+{
+    return n->kind == NODE_ARRAY ? n->first : n;
+}
+static inline const struct node *next_item(const struct node *n, const struct node *item)
+{
+    return n->kind == NODE_ARRAY ? item->next : NULL;
+}
+/* A field of the object, or NULL if it is absent or null. */
+static inline const struct node *given_field(const struct node *object, const char *name)
+{
+    const struct node *n = node_member(object, name);
+    return n && n->kind != NODE_NULL ? n : NULL;
+}
+/* Removes the prefix and returns true if *text has it and more. */
+static inline bool strip_prefix(struct str *text, const char *prefix)
+{
+    uint32_t n = (uint32_t)strlen(prefix);
+    if (text->n <= n || memcmp(text->p, prefix, n) != 0) return false;
+    *text = (struct str){ text->p + n, text->n - n };
+    return true;
+}
+/* Moves the content of the buffer into the arena, and releases the buffer. */
+static inline struct str move_to_arena(struct buf *b, struct arena *a)
+{
+    struct str copy = arena_str(a, (struct str){ buf_cstr(b), (uint32_t)b->len });
+    buf_release(b);
+    return copy;
+}
+
+/* scalars.c: a string, or a number or boolean as it was written. Anything else is an error, and yields "". */
+struct str read_word(struct draft *d, const struct field *f, const struct node *n);
+/* type_placement.c: whether `prefer` exports this entry. */
+bool metadata_is_preference(const struct api_metadata *m);
+
+/* short_format.c */
+void short_format_read(struct draft *d, const struct node *object);
+void short_format_write(struct buf *out, const struct api_job_configuration *job, struct arena *a);
+void finish_health(struct draft *d, const struct node *group);
+void finish_sla(struct draft *d, const struct node *group);
+
+/* long_format.c */
+bool is_long_format(const struct node *object);
+void long_format_read(struct draft *d, const struct node *object);
+void long_format_write(struct buf *out, const struct api_job_configuration *job, struct arena *a);
+/* The string that an executor receives for data that a file has as an object. */
+struct str executor_data_from_json(struct str executor, struct str json, struct arena *a);
+/* The data as a tree if it is a JSON object without repeated keys, of at most LIMIT_JOB_COMPARED_BYTES; or NULL. */
+const struct node *executor_data_tree(struct str data, struct arena *a);
+
+#endif

@@ -1,0 +1,130 @@
+/* Reads and writes an object by the table of fields. */
+#include "core/jobspec/field.h"
+#include "core/thrift/value.h"
+
+#include <assert.h>
+
+#define SECTION(title)
+#define FIELD(name_, type_, description, ...) { .name = name_, .type = &field_type_##type_, __VA_ARGS__ },
+const struct field job_fields[] = {
+#include "core/jobspec/fields.def"
+    { 0 }
+};
+
+const struct field *field_named(const char *name)
+{
+    const struct field *f = job_fields;
+    while (f->name && strcmp(f->name, name) != 0) f++;
+    assert(f->name);
+    return f;
+}
+
+/* The name of f within the group, or NULL if it belongs elsewhere. */
+static const char *name_in_group(const struct field *f, const struct field *group)
+{
+    struct str name = str_c(f->name);
+    if (group && !(strip_prefix(&name, group->name) && strip_prefix(&name, "."))) return NULL;
+    return strchr(name.p, '.') ? NULL : name.p;
+}
+
+/* ---- reading ---- */
+
+bool field_parse(struct draft *d, const struct field *f, const struct field_type *type, const struct node *n,
+                 struct scalar *ret)
+{
+    *ret = (struct scalar){ 0 };
+    if (!type->parse(d, f, n, ret)) return report_mismatch(d, f, n, type->expected);
+    if (!type->is_numeric || (ret->number >= f->min && ret->number <= field_max(f))) return true;
+
+    bool too_small = ret->number < f->min;
+    struct str rule = arena_strf(d->arena, "at %s %.15g%s", too_small ? "least" : "most",
+                                 too_small ? f->min : field_max(f), type->unit ? type->unit : "");
+    return report_mismatch(d, f, n, rule.p);
+}
+
+static bool is_default(const struct field *f, struct scalar value)
+{
+    struct buf json = { 0 };
+    f->type->format(f, value, &json);
+    bool same = f->initial && strcmp(buf_cstr(&json), f->initial) == 0;
+    buf_release(&json);
+    return same;
+}
+
+static void read_field(struct draft *d, const struct field *f, const struct node *n)
+{
+    struct scalar value;
+    if (f->type->from_json)
+        f->type->from_json(d, f, n);
+    else if (field_parse(d, f, f->type, n, &value) && !(f->metadata && is_default(f, value)))
+        field_store(d, f, value);
+}
+
+void fields_read(struct draft *d, const struct field *group, const struct node *object)
+{
+    const char *known[sizeof(job_fields) / sizeof(*job_fields)] = { 0 }, **next = known;
+    for (const struct field *f = job_fields; f->name; f++)
+        if ((*next = name_in_group(f, group))) next++;
+    if (object) report_unknown_fields(d, group, object, known);
+
+    for (const struct field *f = job_fields; f->name && !d->report->error.text.p; f++) {
+        const char *name = name_in_group(f, group), *at, *why;
+        if (!name) continue;
+
+        const struct node *n = given_field(object, name);
+        if (!n && f->initial) n = node_parse(str_c(f->initial), d->arena, &at, &why);
+        if (n)
+            read_field(d, f, n);
+        else if (f->required)
+            report_error(d->report, object, "field \"%s\" is required", f->name);
+    }
+}
+
+/* ---- writing ---- */
+
+void fields_write(const struct draft *d, const struct field *group, struct buf *out)
+{
+    struct buf json = { 0 };
+    buf_addc(out, '{');
+    for (const struct field *f = job_fields; f->name; f++) {
+        const char *name = name_in_group(f, group);
+        if (!name) continue;
+
+        struct scalar value;
+        buf_reset(&json);
+        if (f->type->to_json)
+            f->type->to_json(d, f, &json);
+        else if (f->type->format && field_load(d, f, &value) && (f->always_written || !is_default(f, value)))
+            f->type->format(f, value, &json);
+
+        const char *text = buf_cstr(&json);
+        if (!json.len || strcmp(text, "[]") == 0 || (strcmp(text, "{}") == 0 && !f->stored)) continue;
+        json_add_name(out, str_c(name));
+        buf_add(out, text, json.len);
+    }
+    buf_addc(out, '}');
+    buf_release(&json);
+}
+
+/* ---- groups ---- */
+
+static void read_group(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind != NODE_OBJECT) {
+        report_mismatch(d, f, n, arena_strf(d->arena, "an object such as {\"%s\": ...}", name_in_group(f + 1, f)).p);
+        return;
+    }
+    fields_read(d, f, n);
+    if (f->finish && !d->report->error.text.p) f->finish(d, n);
+}
+
+static void write_group(const struct draft *d, const struct field *f, struct buf *out)
+{
+    if (f->stored) {
+        struct slot_ref slot = field_locate(d, f, false);
+        if (!slot.owner || !tfield_is_set(slot.field, slot.owner)) return;
+    }
+    fields_write(d, f, out);
+}
+
+const struct field_type field_type_group = { .from_json = read_group, .to_json = write_group };

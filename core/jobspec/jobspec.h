@@ -1,0 +1,82 @@
+/* Job files: the only code that knows what they mean. The scheduler and the command line both use it.
+ *
+ * The short format has the fields of fields.def. The long format is the RPC's JobConfiguration, alone or as
+ * {"description": JobConfiguration, "settings": JobUpdateSettings}.
+ *
+ * All results are allocated in the given arena, which must not have a limit. */
+#ifndef AURORA_CORE_JOBSPEC_JOBSPEC_H
+#define AURORA_CORE_JOBSPEC_JOBSPEC_H
+
+#include "core/base/limits.h"
+#include "core/thrift/thrift.h"
+
+#include "api.gen.h"
+
+struct node; /* core/json/tree.h */
+
+struct jobspec {
+    struct str cluster;                /* unset unless the file's job key names one */
+    struct api_job_configuration *job; /* job->key is NULL if the file has no job key */
+    struct api_job_update_settings *settings;
+    struct api_metadata *update_metadata; /* options for JobUpdateRequest.metadata */
+    uint32_t n_update_metadata;
+};
+
+/* Starts a warning among the details of a response. */
+#define JOBSPEC_WARNING "Warning: "
+
+struct jobspec_message {
+    const char *at; /* the place in the text of the file, or NULL */
+    struct str text;
+};
+
+/* The first error and the first warnings. Initialize it with the arena alone. */
+struct jobspec_report {
+    struct arena *arena;
+    struct jobspec_message error; /* error.text is unset if there is none */
+    struct jobspec_message warnings[LIMIT_JOB_WARNINGS];
+    uint32_t n_warnings;
+};
+
+/* ---- reading ---- */
+
+/* Reads one job in either format. Returns false after an error. The result points into the tree. */
+bool jobspec_read(const struct node *object, struct jobspec *ret, struct jobspec_report *report);
+/* Reads a file with one job, as an editor saved it. Messages start with "line 3, column 12: ". */
+bool jobspec_read_file(struct str bytes, struct jobspec *ret, struct jobspec_report *report);
+/* The update settings of a file that has none. */
+struct api_job_update_settings *jobspec_default_settings(struct arena *a);
+/* Sets the key of the job and of its task. The role becomes the owner, unless there is one. */
+void jobspec_set_key(struct api_job_configuration *job, const struct api_job_key *key, struct arena *a);
+/* Gives a task without links one for each of its ports `health` and `http`. */
+void jobspec_default_links(struct api_task_config *task, struct arena *a);
+
+/* ---- validation ---- */
+
+/* Checks what the RPC's types leave open: options in the metadata, the data of CommandExecutor, port names and
+ * constraints. Returns false after an error. Rules that depend on the cluster are in core/jobs/validate.h. */
+bool jobspec_check_task(const struct api_task_config *task, struct jobspec_report *report);
+
+/* ---- writing and comparing ---- */
+
+enum jobspec_format { JOBSPEC_SHORT, JOBSPEC_LONG };
+
+/* The short format if the job runs a command and that format loses nothing; otherwise the long one. */
+enum jobspec_format jobspec_best_format(const struct api_job_configuration *job);
+/* Whether reading what jobspec_write() writes yields an equivalent job. The long format loses only what JSON cannot
+ * represent: strings that are not UTF-8, and numbers that are not finite. */
+bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_format format);
+/* Appends the job file. */
+void jobspec_write(struct buf *out, const struct api_job_configuration *job, enum jobspec_format format);
+
+/* Whether a task with the config `running` needs no restart to become `wanted`. They may differ in the key order and
+ * layout of JSON executor data, and `running` may lack the default owner. Both must be normalized. */
+bool jobspec_task_equivalent(const struct api_task_config *running, const struct api_task_config *wanted);
+/* The same for whole jobs, which need not be normalized or have the scheduler's default links. */
+bool jobspec_job_equivalent(const struct api_job_configuration *running, const struct api_job_configuration *wanted);
+
+/* Lists the fields of both jobs' files side by side, equal ones included. `before` is NULL for a new job. */
+struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,
+                                 struct arena *a);
+
+#endif

@@ -1,0 +1,174 @@
+/* Reads a job file: what applies to both formats. */
+#include "core/base/map.h"
+#include "core/base/textfile.h"
+#include "core/jobspec/field.h"
+#include "core/thrift/command_task.h"
+
+/* ---- defaults ---- */
+
+struct api_job_update_settings *jobspec_default_settings(struct arena *a)
+{
+    struct jobspec_report report = { .arena = a };
+    struct draft d = { .settings = ARENA_NEW(a, struct api_job_update_settings), .arena = a, .report = &report };
+    d.settings->has_update_only_these_instances = true;
+    fields_read(&d, field_named("update"), NULL);
+    return d.settings;
+}
+
+void jobspec_set_key(struct api_job_configuration *job, const struct api_job_key *key, struct arena *a)
+{
+    job->key = job->task_config->job = thrift_clone(&api_job_key_desc, key, a);
+    if (!job->owner) {
+        job->owner = ARENA_NEW(a, struct api_identity);
+        job->owner->user = job->key->role;
+    }
+    if (!job->task_config->owner) job->task_config->owner = job->owner;
+}
+
+void jobspec_default_links(struct api_task_config *task, struct arena *a)
+{
+    if (task->n_task_links) return;
+    task->has_task_links = true;
+    task->task_links_keys = ARENA_ARRAY(a, struct str, 2);
+    task->task_links = ARENA_ARRAY(a, struct str, 2);
+
+    const struct str names[] = { STR("health"), STR("http") };
+    for (int i = 0; i < 2; i++) {
+        if (!task_config_has_port(task, names[i])) continue;
+        task->task_links_keys[task->n_task_links] = names[i];
+        task->task_links[task->n_task_links++] = arena_strf(a, "http://%%host%%:%%port:%s%%", names[i].p);
+    }
+}
+
+/* ---- mistakes that any value can have ---- */
+
+/* Whether all entries of the object count even if they have the same name: constraints, metadata, executor data. */
+static bool keeps_repeated_keys(const struct node *object)
+{
+    for (; object; object = object->parent)
+        if (str_eq(object->name, STR("where")) || str_eq(object->name, STR("metadata")) ||
+            str_eq(object->name, STR("data")))
+            return true;
+    return false;
+}
+
+/* A repeated key is an error if one of two different values would be lost. */
+static void check_repeated_keys(const struct node *object, struct jobspec_report *report)
+{
+    const struct node *n = object->first;
+    while (n && !n->is_repeated) n = n->next;
+    if (!n) return;
+
+    struct first_value {
+        struct map_link link; /* first member */
+        struct str source;
+    };
+    struct map seen = { 0 };
+    for (n = object->first; n; n = n->next) {
+        struct first_value *first = (struct first_value *)map_find(&seen, n->name);
+        if (!first) {
+            first = ARENA_NEW(report->arena, struct first_value);
+            first->source = n->source;
+            map_add(&seen, &first->link, n->name);
+        } else if (str_eq(first->source, n->source)) {
+            report_warning(report, n, "field %s is repeated", report_quote(report, n->name));
+        } else if (keeps_repeated_keys(object)) {
+            report_warning(report, n, "field %s is repeated; both values are kept", report_quote(report, n->name));
+        } else {
+            report_error(report, n, "field %s is repeated with a different value", report_quote(report, n->name));
+        }
+    }
+    while (seen.first) map_remove(&seen, seen.first);
+}
+
+/* Only a warning, since commands contain other programs' templates: docker inspect -f '{{.State}}'. Thermos binds its
+ * own names on the agent. */
+static void check_unbound_names(const struct node *n, struct str text, bool runs_thermos, struct jobspec_report *report)
+{
+    while (text.n) {
+        const char *end = text.p + text.n, *from = memmem(text.p, text.n, "{{", 2);
+        const char *to = from ? memmem(from, (size_t)(end - from), "}}", 2) : NULL;
+        if (!to) return;
+
+        struct str whole = { from, (uint32_t)(to + 2 - from) }, name = whole;
+        if (!runs_thermos || !(strip_prefix(&name, "{{thermos.") || strip_prefix(&name, "{{mesos.")))
+            report_warning(report, n, "%s is not bound, and is kept as it is; --bind NAME=VALUE replaces {{NAME}}",
+                           report_quote(report, whole));
+        text = (struct str){ to + 2, (uint32_t)(end - to - 2) };
+    }
+}
+
+/* ---- jobs and files ---- */
+
+bool jobspec_read(const struct node *object, struct jobspec *ret, struct jobspec_report *report)
+{
+    if (object->kind != NODE_OBJECT)
+        return report_error(report, object, "a job must be an object such as {\"job\": ..., \"command\": ...}");
+    for (const struct node *n = object; n; n = node_walk(object, n)) check_repeated_keys(n, report);
+
+    struct arena *a = report->arena;
+    struct draft d = { .job = ARENA_NEW(a, struct api_job_configuration), .arena = a, .report = report };
+    d.settings = jobspec_default_settings(a);
+    if (is_long_format(object))
+        long_format_read(&d, object);
+    else
+        short_format_read(&d, object);
+
+    const struct api_executor_config *executor = d.job->task_config ? d.job->task_config->executor_config : NULL;
+    bool runs_thermos = executor && !str_eq(executor->name, COMMAND_EXECUTOR);
+    for (const struct node *n = object; n; n = node_walk(object, n)) {
+        check_unbound_names(n, n->name, runs_thermos, report);
+        check_unbound_names(n, n->string, runs_thermos, report);
+    }
+    if (report->error.text.p || !d.job->task_config) return false;
+
+    if (d.job->key) jobspec_set_key(d.job, d.job->key, a);
+    *ret = (struct jobspec){ d.cluster, d.job, d.settings, d.update.metadata, d.update.n_metadata };
+    return true;
+}
+
+static bool read_only_job(struct str text, struct jobspec *ret, struct jobspec_report *report)
+{
+    const char *at, *why;
+    struct arena tree = { .max_bytes = LIMIT_JOB_TREE_BYTES };
+    const struct node *root = node_parse(text, &tree, &at, &why);
+    arena_join(report->arena, &tree);
+    if (!root) {
+        report->error = (struct jobspec_message){ at, str_c(why) };
+        return false;
+    }
+
+    if (root->kind == NODE_ARRAY && node_count(root) != 1)
+        return report_error(report, root, "the file must have exactly one job (got %u)", node_count(root));
+    root = first_item(root);
+    if (node_member(node_member(root, "task"), "processes"))
+        return report_error(report, root, "this is the JSON format of Aurora's client; submit it with `aurora`");
+    return jobspec_read(root, ret, report);
+}
+
+static void add_location(struct jobspec_message *message, struct str text, struct arena *a)
+{
+    if (!message->at) return;
+    struct text_location where = text_locate(text, message->at);
+    message->text = arena_strf(a, "line %u, column %u: %s", where.line, where.column, message->text.p);
+}
+
+bool jobspec_read_file(struct str bytes, struct jobspec *ret, struct jobspec_report *report)
+{
+    if (bytes.n > LIMIT_JOB_TEXT_BYTES)
+        return report_error(report, NULL, "a job file must have at most %u bytes (got %u)", LIMIT_JOB_TEXT_BYTES,
+                            bytes.n);
+
+    struct buf content = { 0 };
+    uint32_t line = 0;
+    buf_add_str(&content, bytes);
+    const char *why = textfile_decode(&content, &line);
+    struct str text = json_strip_comments((struct str){ buf_cstr(&content), (uint32_t)content.len }, report->arena);
+    buf_release(&content);
+    if (why) return report_error(report, NULL, "line %u: %s", line, why);
+
+    bool ok = read_only_job(text, ret, report);
+    add_location(&report->error, text, report->arena);
+    for (uint32_t i = 0; i < report->n_warnings; i++) add_location(&report->warnings[i], text, report->arena);
+    return ok;
+}

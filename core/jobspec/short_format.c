@@ -1,0 +1,163 @@
+/* The short format beyond its table: rules that involve several fields, and the data of CommandExecutor. */
+#include "core/jobspec/field.h"
+#include "core/thrift/command_task.h"
+
+/* ---- groups ---- */
+
+void finish_health(struct draft *d, const struct node *group)
+{
+    struct api_health_check *check = d->command->health_check;
+    if (check->command.p) {
+        if (check->http || given_field(group, "port"))
+            report_warning(d->report, group, "\"health\" has a \"command\", so its path, port and scheme are ignored");
+        check->http = NULL;
+        check->tcp = NULL;
+    } else if (check->http && !check->http->path.p) {
+        report_error(d->report, group, "field \"health.scheme\" requires \"health.path\"");
+    } else if (check->http && check->http->path.p[0] != '/') {
+        report_mismatch(d, field_named("health.path"), node_member(group, "path"), "a path that starts with /");
+    }
+}
+
+/* The defaults of `duration` and `status_key` have created members of the union that the file did not choose. */
+void finish_sla(struct draft *d, const struct node *group)
+{
+    struct api_sla_policy *policy = d->task->sla_policy;
+    if (!given_field(group, "count")) policy->count_sla_policy = NULL;
+    if (!given_field(group, "coordinator")) policy->coordinator_sla_policy = NULL;
+
+    if (!!policy->percentage_sla_policy + !!policy->count_sla_policy + !!policy->coordinator_sla_policy != 1)
+        report_error(d->report, group,
+                     "\"sla\" must have exactly one of \"percentage\", \"count\" and \"coordinator\"");
+    const struct node *unused = given_field(group, policy->coordinator_sla_policy ? "duration" : "status_key");
+    if (unused) report_error(d->report, unused, "field \"sla.%s\" does not apply to this policy", unused->name.p);
+}
+
+/* ---- the data of CommandExecutor ----
+ *
+ * The order and the number format are those of earlier releases, whose schedulers restart a task if a byte differs. */
+
+static void add_optional_number(struct buf *out, const char *name, bool is_set, double value)
+{
+    if (!is_set) return;
+    json_add_name(out, str_c(name));
+    buf_addf(out, "%.15g", value);
+}
+
+static void add_health_check(struct buf *out, const struct api_health_check *h)
+{
+    buf_adds(out, ",\"healthCheck\":{");
+    add_optional_number(out, "intervalSecs", h->has_interval_secs, h->interval_secs);
+    add_optional_number(out, "timeoutSecs", h->has_timeout_secs, h->timeout_secs);
+    add_optional_number(out, "gracePeriodSecs", h->has_grace_period_secs, h->grace_period_secs);
+    add_optional_number(out, "maxConsecutiveFailures", h->has_max_consecutive_failures, h->max_consecutive_failures);
+    add_optional_number(out, "delaySecs", h->has_delay_secs, h->delay_secs);
+
+    if (h->http) {
+        json_add_name(out, STR("http"));
+        json_write(out, &api_http_check_desc, h->http, JSON_PLAIN);
+    } else if (h->tcp) {
+        json_add_name(out, STR("tcp"));
+        json_write(out, &api_tcp_check_desc, h->tcp, JSON_PLAIN);
+    } else {
+        json_add_string_field(out, "command", h->command);
+    }
+    buf_addc(out, '}');
+}
+
+static struct str encode_command(const struct draft *d)
+{
+    const struct api_command_task *c = d->command;
+    if (!c->has_environment && !c->health_check && !c->has_kill_grace_secs) return c->command;
+
+    struct buf out = { 0 };
+    buf_addc(&out, '{');
+    json_add_string_field(&out, "command", c->command);
+    if (c->has_environment) {
+        json_add_name(&out, STR("environment"));
+        field_type_map.to_json(d, field_named("env"), &out);
+    }
+    if (c->health_check) add_health_check(&out, c->health_check);
+    add_optional_number(&out, "killGraceSecs", c->has_kill_grace_secs, c->kill_grace_secs);
+    buf_addc(&out, '}');
+    return move_to_arena(&out, d->arena);
+}
+
+/* ---- the job ---- */
+
+static void check_combinations(struct draft *d, const struct node *object)
+{
+    static const char *const exclusive[][2] = { { "executor", "command" },
+                                                { "docker", "image" },
+                                                { "docker", "volumes" } };
+    for (size_t i = 0; i < sizeof(exclusive) / sizeof(*exclusive); i++) {
+        const struct node *first = given_field(object, exclusive[i][0]), *second = given_field(object, exclusive[i][1]);
+        if (first && second)
+            report_error(d->report, second, "fields \"%s\" and \"%s\" cannot be combined", first->name.p,
+                         second->name.p);
+    }
+
+    const struct node *command = given_field(object, "command");
+    if (command && (!str_trim(command->string).n || strlen(command->string.p) != command->string.n))
+        report_mismatch(d, field_named("command"), command, "a shell command");
+    if (!command && !given_field(object, "executor") && !given_field(object, "docker"))
+        report_error(d->report, object, "field \"command\" is required");
+
+    for (const struct field *f = job_fields; f->name && !command; f++) {
+        struct str path = str_c(f->stored);
+        const struct node *n = strip_prefix(&path, "command.") ? given_field(object, f->name) : NULL;
+        if (n) report_error(d->report, n, "field \"%s\" requires \"command\"", f->name);
+    }
+}
+
+static void complete_lifecycle(struct draft *d, const struct node *object)
+{
+    struct api_task_config *task = d->task;
+    bool is_cron = d->job->cron_schedule.p != NULL;
+    if (!task->has_is_service) task->is_service = !is_cron;
+    if (!task->has_max_task_failures) task->max_task_failures = task->is_service ? -1 : 1;
+    task->has_is_service = task->has_max_task_failures = true;
+    if (task->is_service && task->max_task_failures != -1)
+        report_warning(d->report, node_member(object, "retries"),
+                       "field \"retries\" has no effect on a service, which is always restarted");
+
+    if (!is_cron && d->job->has_cron_collision_policy) {
+        report_warning(d->report, node_member(object, "overlap"), "field \"overlap\" has no effect without \"cron\"");
+        d->job->cron_collision_policy = API_CRON_COLLISION_POLICY_KILL_EXISTING;
+    }
+    d->job->has_cron_collision_policy = is_cron;
+}
+
+void short_format_read(struct draft *d, const struct node *object)
+{
+    d->task = d->job->task_config = ARENA_NEW(d->arena, struct api_task_config);
+    d->task->has_constraints = true;
+    d->command = ARENA_NEW(d->arena, struct api_command_task);
+    fields_read(d, NULL, object);
+    check_combinations(d, object);
+    if (d->report->error.text.p) return;
+
+    complete_lifecycle(d, object);
+    if (!d->command->command.p) return;
+    d->task->executor_config = ARENA_NEW(d->arena, struct api_executor_config);
+    *d->task->executor_config = (struct api_executor_config){ COMMAND_EXECUTOR, encode_command(d) };
+}
+
+void short_format_write(struct buf *out, const struct api_job_configuration *job, struct arena *a)
+{
+    struct api_job_configuration shown = *job;
+    struct api_task_config task = *job->task_config;
+    shown.has_cron_collision_policy = job->cron_schedule.p != NULL;
+    task.has_task_links = task.n_task_links > 0;
+
+    /* Not command_task_read(), which would add the defaults of a health check. */
+    struct api_command_task command = { 0 };
+    if (task.executor_config && str_eq(task.executor_config->name, COMMAND_EXECUTOR)) {
+        struct str data = task.executor_config->data;
+        if (!command_task_is_json(data) || json_read(data.p, data.n, &api_command_task_desc, &command, a, 0, NULL))
+            command = (struct api_command_task){ .command = data };
+        task.executor_config = NULL;
+    }
+
+    fields_write(&(struct draft){ .job = &shown, .task = &task, .command = &command, .arena = a }, NULL, out);
+}

@@ -1,0 +1,114 @@
+/* Field types whose names the user chooses: env, links, metadata and ports. */
+#include "core/jobspec/field.h"
+#include "core/thrift/value.h"
+
+#define EXPECTED_MAP "an object such as {\"name\": \"value\"}"
+
+/* A variable may be meant to hold JSON, so any value is accepted as its text. */
+static struct str read_map_value(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind == NODE_STRING) return n->string;
+    if (n->kind != NODE_NUMBER && n->kind != NODE_BOOL)
+        report_warning(d->report, n, "%s in \"%s\" is not a string, and is read as %s",
+                       report_quote(d->report, n->name), f->name, report_quote(d->report, n->source));
+    return arena_str(d->arena, n->source);
+}
+
+static void read_map(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind != NODE_OBJECT) {
+        report_mismatch(d, f, n, EXPECTED_MAP);
+        return;
+    }
+
+    struct str *keys = ARENA_ARRAY(d->arena, struct str, node_count(n));
+    struct str *values = ARENA_ARRAY(d->arena, struct str, node_count(n));
+    uint32_t count = 0;
+    for (const struct node *entry = n->first; entry; entry = entry->next) {
+        if (entry->is_repeated) continue;
+        keys[count] = entry->name;
+        values[count++] = read_map_value(d, f, entry);
+    }
+
+    struct slot_ref slot = field_locate(d, f, true);
+    tfield_set_container(slot.field, slot.owner, count, keys, values);
+}
+
+static void write_map(const struct draft *d, const struct field *f, struct buf *out)
+{
+    struct slot_ref slot = field_locate(d, f, false);
+    if (!slot.owner || !tfield_is_set(slot.field, slot.owner)) return;
+
+    const struct str *keys = *tfield_keys(slot.field, slot.owner), *values = *tfield_array(slot.field, slot.owner);
+    buf_addc(out, '{');
+    for (uint32_t i = 0; i < *tfield_count(slot.field, slot.owner); i++) {
+        json_add_name(out, keys[i]);
+        text_json_string(out, values[i], false);
+    }
+    buf_addc(out, '}');
+}
+
+const struct field_type field_type_map = { .from_json = read_map, .to_json = write_map };
+
+/* ---- metadata ---- */
+
+static void read_metadata(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind != NODE_OBJECT) {
+        report_mismatch(d, f, n, EXPECTED_MAP);
+        return;
+    }
+    d->task->has_metadata = true;
+    for (const struct node *entry = n->first; entry; entry = entry->next)
+        draft_add_metadata(d, entry->name, read_map_value(d, f, entry));
+}
+
+/* Leaves out the entries that other fields write. */
+static void write_metadata(const struct draft *d, const struct field *f, struct buf *out)
+{
+    (void)f;
+    buf_addc(out, '{');
+    for (uint32_t i = 0; i < d->task->n_metadata; i++) {
+        const struct api_metadata *m = &d->task->metadata[i];
+        const struct field *option = field_of_metadata(m->key);
+        struct scalar unused;
+        if (metadata_is_preference(m) || (option && field_decode_metadata(option, m->value, &unused))) continue;
+        json_add_name(out, m->key);
+        text_json_string(out, m->value, false);
+    }
+    buf_addc(out, '}');
+}
+
+const struct field_type field_type_metadata = { .from_json = read_metadata, .to_json = write_metadata };
+
+/* ---- ports ---- */
+
+static void read_ports(struct draft *d, const struct field *f, const struct node *n)
+{
+    for (const struct node *item = first_item(n); item; item = next_item(n, item)) {
+        struct str name = read_word(d, f, item);
+        int64_t number;
+        if (text_parse_i64(name, &number) || strpbrk(name.p, ":="))
+            report_warning(d->report, item, "%s in \"ports\" is only a name; the scheduler chooses the port number",
+                           report_quote(d->report, name));
+        else if (!name.n || item->kind != NODE_STRING || strpbrk(name.p, ",; "))
+            report_warning(d->report, item, "%s is read as the name of one port; write a list: [\"http\", \"admin\"]",
+                           report_quote(d->report, name));
+        DRAFT_APPEND(d, d->task, resources)->named_port = name;
+    }
+}
+
+static void write_ports(const struct draft *d, const struct field *f, struct buf *out)
+{
+    (void)f;
+    buf_addc(out, '[');
+    for (uint32_t i = 0; i < d->task->n_resources; i++) {
+        if (!d->task->resources[i].named_port.p) continue;
+        json_add_separator(out);
+        text_json_string(out, d->task->resources[i].named_port, false);
+    }
+    buf_addc(out, ']');
+}
+
+const struct field_type field_type_ports = { "a list of names such as [\"http\"]", .from_json = read_ports,
+                                             .to_json = write_ports };

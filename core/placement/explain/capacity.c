@@ -1,0 +1,155 @@
+#include "core/placement/explain/capacity.h"
+
+#include "core/base/limits.h"
+#include "core/placement/black_holes.h"
+#include "core/placement/placement_impl.h"
+#include "core/sched/long_command.h"
+#include "core/thrift/job_key.h"
+
+enum { MAX_OBSTACLES = 8 };
+
+struct capacity {
+    struct long_command command; /* first member */
+    void (*done)(struct command *c, struct api_placement_plan *result);
+    struct arena arena;
+    struct config *config; /* a counted reference */
+    struct request request;
+    int32_t *kept; /* ascending ids of the instances that stay on their agents */
+    uint32_t n_kept;
+    bool stops_tasks;           /* other tasks of the job will free their resources */
+    struct aggregate aggregate; /* the kept instances and those placed so far, for limit constraints */
+    struct buf last_host;       /* empty before the first */
+    struct api_placement_plan result;
+};
+
+static void count_obstacle(struct capacity *x, const char *reason)
+{
+    struct api_placement_plan *r = &x->result;
+    uint32_t i = 0;
+    while (i < r->n_obstacles && strcmp(r->obstacles[i].reason.p, reason) != 0) i++;
+    if (i == MAX_OBSTACLES) return;
+
+    if (i == r->n_obstacles) r->obstacles[r->n_obstacles++].reason = arena_str(&x->arena, str_c(reason));
+    r->obstacles[i].has_agents = true;
+    r->obstacles[i].agents++;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+/* Adds the resources of the job's tasks on this host that will stop. Returns the number of tasks examined. */
+static uint32_t add_freed_resources(struct sched *s, const struct capacity *x, struct str host, milli *available)
+{
+    struct task_list tasks = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        const struct task *t = tasks.v[i];
+        if (!job_key_eq(t->config->api->job, x->config->api->job) ||
+            bsearch(&t->instance_id, x->kept, x->n_kept, sizeof(*x->kept), compare_ids))
+            continue;
+
+        struct request used;
+        request_init(&used, t->config->api, &s->config);
+        for (int k = 0; k < RES_KINDS; k++) available[k] += victim_frees(s, &used, k, x->request.revocable);
+    }
+    return tasks.n;
+}
+
+/* Places instances on the agent until something prevents the next one. Returns the work done. */
+static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api_host_attributes *host)
+{
+    static const struct bag nothing = { 0 };
+    const struct held_offer *offer = offer_of_agent(s, host->slave_id);
+    if (!offer && !store_host_active(s->store, host->host)) return 1;
+    if (agent_trust(s, host->slave_id) == AGENT_RESTS) {
+        count_obstacle(x, "Agent is quarantined");
+        return 1;
+    }
+
+    milli available[RES_KINDS];
+    for (int k = 0; k < RES_KINDS; k++)
+        available[k] = bag_available(offer ? &offer->bag : &nothing, k, x->request.revocable, &s->config);
+    uint32_t work = 1 + (x->stops_tasks ? add_freed_resources(s, x, host->host, available) : 0);
+
+    /* The filter is asked for the shortfall from an empty offer, so that it names the resources that are missing. */
+    struct filter_offer empty = { &nothing, host, offer ? offer->offer.unavailable_from_ms : -1 };
+    struct request shortfall = x->request;
+    struct vetoes vetoes = { 0 };
+    for (; x->result.placeable < x->result.needed; x->result.placeable++, work++) {
+        for (int k = 0; k < RES_KINDS; k++) {
+            available[k] -= x->request.total[k];
+            shortfall.total[k] = available[k] < 0 ? -available[k] : 0;
+        }
+        if (!filter_offer(&empty, x->config->api, &shortfall, &x->aggregate, &s->config, s->wall_ms, &vetoes)) break;
+        if (config_has_limit_constraint(x->config->api)) aggregate_add(&x->aggregate, host, 1);
+    }
+
+    for (uint32_t i = 0; i < vetoes.n; i++) {
+        struct buf reason = { 0 };
+        veto_text(&vetoes.v[i], &reason);
+        count_obstacle(x, buf_cstr(&reason));
+        buf_release(&reason);
+    }
+    return work;
+}
+
+static enum slice fill_next_agents(struct sched *s, struct long_command *l)
+{
+    struct capacity *x = container_of(l, struct capacity, command);
+    for (uint32_t work = 0; work < LIMIT_STEP_EXPLAIN_LOOKS;) {
+        struct str after = { x->last_host.len ? buf_cstr(&x->last_host) : NULL, (uint32_t)x->last_host.len };
+        const struct api_host_attributes *host = store_next_host(s->store, after);
+        if (!host || x->result.placeable == x->result.needed) return SLICE_LAST;
+
+        buf_reset(&x->last_host);
+        buf_add_str(&x->last_host, host->host);
+        work += fill_agent(s, x, host);
+    }
+    return SLICE_MORE;
+}
+
+static void finish_capacity(struct command *c, struct long_command *l)
+{
+    struct capacity *x = container_of(l, struct capacity, command);
+    if (x->result.placeable == x->result.needed) x->result.n_obstacles = 0;
+    x->done(c, thrift_clone(&api_placement_plan_desc, &x->result, c->a));
+}
+
+static void release_capacity(struct sched *s, struct long_command *l)
+{
+    (void)s;
+    struct capacity *x = container_of(l, struct capacity, command);
+    config_unref(x->config);
+    aggregate_release(&x->aggregate);
+    arena_release(&x->arena);
+    buf_release(&x->last_host);
+    free(x);
+}
+
+void capacity_start(struct command *c, struct config *config, uint32_t starting, struct task_list kept,
+                    void (*done)(struct command *c, struct api_placement_plan *result))
+{
+    static const struct long_command_kind kind = { fill_next_agents, finish_capacity, release_capacity };
+    struct capacity *x = xcalloc(1, sizeof(*x));
+    x->done = done;
+    x->config = config_ref(config);
+    request_init(&x->request, config->api, &c->s->config);
+
+    x->kept = ARENA_ARRAY(&x->arena, int32_t, kept.n);
+    bool has_limits = config_has_limit_constraint(config->api);
+    for (uint32_t i = 0; i < kept.n; i++) {
+        if (!kept.v[i]->slave_host.p) continue;
+        x->kept[x->n_kept++] = kept.v[i]->instance_id;
+        const struct api_host_attributes *host = has_limits ? store_host(c->s->store, kept.v[i]->slave_host) : NULL;
+        if (host) aggregate_add(&x->aggregate, host, 1);
+    }
+    const struct job *job = store_job(c->s->store, config->api->job);
+    x->stops_tasks = job && job->n_tasks - job->n_terminal > kept.n;
+
+    x->result.has_needed = x->result.has_placeable = x->result.has_obstacles = true;
+    x->result.needed = (int32_t)(starting + kept.n - x->n_kept);
+    x->result.obstacles = ARENA_ARRAY(&x->arena, struct api_obstacle, MAX_OBSTACLES);
+    long_command_start(c, &x->command, &kind);
+}

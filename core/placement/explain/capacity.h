@@ -1,0 +1,14 @@
+/* Counts how many instances of a config the agents could take now, without preemption. It fills one agent after the
+ * other with the scheduler's own filter, some per step, and changes nothing. */
+#ifndef AURORA_CORE_PLACEMENT_EXPLAIN_CAPACITY_H
+#define AURORA_CORE_PLACEMENT_EXPLAIN_CAPACITY_H
+
+#include "core/sched/command.h"
+
+/* Looks for places for `starting` new instances, and for those in `kept` that have no agent yet. `kept` is in the order
+ * of instances; all other tasks of the job are assumed to stop. `done` completes the response, perhaps in a later
+ * step. */
+void capacity_start(struct command *c, struct config *config, uint32_t starting, struct task_list kept,
+                    void (*done)(struct command *c, struct api_placement_plan *result));
+
+#endif

@@ -1,0 +1,181 @@
+"""Makes the reference page and the JSON Schema of job files from core/jobspec/fields.def."""
+import json
+import re
+from dataclasses import dataclass
+from typing import Any
+
+Schema = dict[str, Any]
+LITERAL = r'"(?:[^"\\]|\\.)*"'
+LITERALS = rf"(?:{LITERAL}\s*)+"
+
+INTRODUCTION = """# Job files
+
+A job file describes a job in JSON. The [command line](../client.md), the [web UI](../web.md) and the
+[RPC](../rpc.md#job-files) read it with the same code. Only `command` and the job key are required:
+
+```json
+{
+  "job": "www-data/prod/report",
+  "command": "df -h .",
+  "cron": "0 3 * * *",
+  "retries": 2,
+  "prefer": {"disk": ["ssd", "nvme"]}
+}
+```
+
+For completion and checks in an editor, set `"$schema"` to the path of [job-file.schema.json](job-file.schema.json).
+
+## Syntax
+
+| subject | rule |
+| --- | --- |
+| encoding | UTF-8 or UTF-16, with any line endings. A byte order mark is allowed. |
+| comments | `//`, `#` and `/* */`. Trailing commas are allowed. |
+| sizes | `"512 MB"`, `"512M"`, `"512MiB"`, `"1Gi"`, `"1.5g"`. All are powers of 1024. A plain number is in MB. |
+| durations | `"500ms"`, `"30s"`, `"30secs"`, `"1m30s"`, `"2 hours"`. A plain number is in seconds. |
+| CPUs | `0.5` or `"500m"` |
+| numbers and booleans | They may be in quotes. Numbers are from 0 to 2147483647 unless the table gives limits. |
+| lists | A single value needs no brackets. |
+| `null` | The field has its default. |
+| `{{name}}` | `--bind name=value` replaces it. An unbound name is kept and causes a warning. |
+| key order | It never restarts a task. |
+
+An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.
+`a.b` below is the field `b` of the object `a`.
+
+Every field is stored in a form that older releases and Java Aurora load. **Older leaders** marks what an older release
+does not honour while it leads. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
+
+"""
+
+LONG_FORMAT = """## The long format
+
+A job file can also be the RPC's `JobConfiguration`, alone or as `{"description": ..., "settings": ...}` with
+`JobUpdateSettings`. `executorConfig.data` may be an object. [hello.json](../examples/hello.json) is an example. An
+export uses this format for jobs with an executor, and whenever the fields above would not reproduce the job exactly.
+"""
+
+
+def object_of(required: list[str], **fields: Schema) -> Schema:
+    return {"type": "object", "properties": fields, "required": required, "additionalProperties": False}
+
+
+def one_or_list(*forms: Schema) -> Schema:
+    return {"anyOf": [*forms, {"type": "array", "items": {"anyOf": list(forms)}}]}
+
+
+def or_quoted(kind: str, pattern: str) -> Schema:
+    """A value of this JSON type, or a string with the pattern or with a name for --bind."""
+    return {"type": [kind, "string"], "pattern": rf"^\s*({pattern})\s*$|\{{\{{"}
+
+
+STRING: Schema = {"type": "string"}
+WORD: Schema = {"type": ["string", "number", "boolean"]}
+BOOLEAN = or_quoted("boolean", "true|false")
+INTEGER = or_quoted("integer", r"-?\d+")
+MAP: Schema = {"type": "object", "additionalProperties": WORD}
+ATTRIBUTES: Schema = {"type": "object", "additionalProperties": one_or_list(WORD)}
+
+# For each type of the table: its name in the manual, and its schema.
+TYPES: dict[str, tuple[str, Schema]] = {
+    **dict.fromkeys(["string", "ignored", "key", "owner", "choice"], ("string", STRING)),
+    **dict.fromkeys(["boolean", "service", "pause"], ("boolean", BOOLEAN)),
+    **dict.fromkeys(["map", "metadata"], ("object", MAP)),
+    **dict.fromkeys(["constraints", "preferences"], ("object", ATTRIBUTES)),
+    **dict.fromkeys(["ports", "parameters"], ("list", one_or_list(STRING))),
+    "group": ("object", {}),
+    "integer": ("integer", INTEGER),
+    "cpus": ("CPUs", or_quoted("number", r"[\d.]+\s*m?")),
+    "size": ("size", or_quoted("number", r"[\d.]+\s*[A-Za-z]*")),
+    "duration": ("duration", or_quoted("number", r"[\d.][\d.\sA-Za-z]*")),
+    "percentage": ("number", or_quoted("number", r"[\d.]+\s*%?")),
+    "share": ('integer from 1, or a percentage such as `"25%"`', or_quoted("integer", r"\d+%?") | {"minimum": 1}),
+    "retries": ('`"unlimited"` or integer', or_quoted("integer", r"\d+|unlimited")),
+    "batch": ("list or integer", one_or_list(INTEGER)),
+    "port": ("string or integer", {"type": ["string", "integer"]}),
+    "data": ("string or object", {"type": ["string", "object"]}),
+    "image": ("string or object", {"anyOf": [STRING, object_of(["appc", "id"], appc=STRING, id=STRING)]}),
+    "fetch": ("list", one_or_list(STRING, object_of(["url"], url=STRING, file=STRING, extract=BOOLEAN, cache=BOOLEAN))),
+    "volumes": ("list", one_or_list(STRING, object_of(["host", "container"], host=STRING, container=STRING,
+                                                      mode={"enum": ["rw", "ro"]}))),
+}
+NUMERIC = {"integer", "cpus", "size", "duration", "percentage", "retries", "batch"}
+
+
+@dataclass
+class Field:
+    section: str
+    name: str
+    type: str
+    description: str
+    options: dict[str, str]
+
+    @property
+    def choices(self) -> list[str]:
+        return [choice.split("=")[0] for choice in self.options.get("choices", "").split(",") if choice]
+
+
+def c_value(text: str) -> str:
+    """Adjacent string literals, joined; any other token as it is."""
+    return "".join(json.loads(part) for part in re.findall(LITERAL, text)) or text
+
+
+def parse_table(source: str) -> list[Field]:
+    fields, section = [], ""
+    for macro, arguments in re.findall(rf'^(SECTION|FIELD)\(((?:{LITERAL}|[^")])*)\)', source, re.M):
+        if macro == "SECTION":
+            section = c_value(arguments)
+            continue
+        row = re.fullmatch(rf"({LITERAL}),\s*(\w+),\s*({LITERALS})(.*)", arguments, re.S)
+        if not row:
+            raise ValueError(f"cannot parse FIELD({arguments})")
+        options = {name: c_value(value) for name, value in re.findall(rf"\.(\w+) =\s+({LITERALS}|[-\w.]+)", row[4])}
+        fields.append(Field(section, c_value(row[1]), row[2], c_value(row[3]), options))
+    return fields
+
+
+def table_row(field: Field) -> str:
+    options = field.options
+    kind = ", ".join(f'`"{choice}"`' for choice in field.choices) or TYPES[field.type][0]
+    unit = " s" if field.type == "duration" else ""
+    kind += "".join(f", {words} {options[limit]}{unit}"
+                    for limit, words in (("min", "at least"), ("max", "at most")) if limit in options)
+
+    default = "required" if "required" in options else options.get("implied", "none")
+    if "initial" in options:
+        default = f"`{options['initial']}`"
+    older = f" **Older leaders:** {options['older']}" if "older" in options else ""
+    return f"| `{field.name}` | {kind} | {default} | {field.description}{older} |\n"
+
+
+def reference_page(fields: list[Field]) -> str:
+    text = INTRODUCTION
+    for section in dict.fromkeys(field.section for field in fields):
+        text += f"## {section}\n\n| field | type | default | description |\n| --- | --- | --- | --- |\n"
+        text += "".join(table_row(field) for field in fields if field.section == section) + "\n"
+    return text + LONG_FORMAT
+
+
+def json_schema(fields: list[Field]) -> str:
+    job = object_of([])
+    job["anyOf"] = [{"required": [name]} for name in ("command", "executor", "docker")]
+    for field in fields:
+        schema: Schema = {"description": field.description}
+        schema |= object_of([]) if field.type == "group" else TYPES[field.type][1]
+        if field.choices:
+            schema["enum"] = field.choices
+        if field.type in NUMERIC:
+            schema["minimum"] = json.loads(field.options.get("min", "0"))
+            schema["maximum"] = json.loads(field.options.get("max", "2147483647"))
+        if "initial" in field.options:
+            schema["default"] = json.loads(field.options["initial"])
+
+        group, _, name = field.name.rpartition(".")
+        parent = job["properties"][group] if group else job
+        parent["properties"][name] = schema
+        if "required" in field.options:
+            parent["required"].append(name)
+
+    return json.dumps({"$schema": "http://json-schema.org/draft-07/schema#", "title": "Aurora job file",
+                       "allowComments": True, "allowTrailingCommas": True,
+                       **one_or_list({"$ref": "#/definitions/job"}), "definitions": {"job": job}}, indent=2)
