@@ -2,6 +2,7 @@
 
 Screenshots go to the folder of the build; SCREENSHOTS=1 writes those of the documentation to docs/images, too.
 """
+import json
 import os
 import shutil
 import unittest
@@ -121,9 +122,9 @@ class Pages(Case):
         browser.open("/scheduler?view=submit&job=ads/prod/click-log", "Nothing differs")
         job = browser.js("return document.querySelector('textarea').value")
         browser.type("textarea", job.replace('"instances": 12', '"instances": 14').replace("300 MB", "400 MB").replace("sleep 60", "sleep 30"))
-        browser.wait("There is room for all 2")
+        browser.wait("has capacity for 14 instances")
         self.shoot("ui-submit")
-        self.check("/scheduler?view=submit", "There is room")
+        self.check("/scheduler?view=submit", "has capacity for")
 
     def test_unknown_things(self):
         self.check("/scheduler/nobody", "This role has no jobs")
@@ -253,7 +254,7 @@ class UserActions(Case):
         """A new job, and then a change of it."""
         browser.open("/scheduler?view=submit", "Nothing has been changed yet")
         browser.type("textarea", '{"job": "ads/devel/fresh", "command": "sleep 1000", "instance')
-        browser.wait("Line 1:")
+        browser.wait("line 1, column")
         browser.type("textarea", '{"job": "ads/devel/fresh", "command": "sleep 1000", "instances": 2}')
         browser.press("Run 2 instances")
         browser.wait("All 2 instances run")
@@ -263,6 +264,20 @@ class UserActions(Case):
         browser.wait("sleep 2000")
         browser.press("Update 3 instances")
         browser.wait("It is done", 60)
+
+    def test_submit_keeps_another_deploy(self):
+        job = {"job": "ads/devel/shared", "command": "echo v1", "cron": "0 3 29 2 *"}
+        scene.scheduler.rpc("applyJob", **job)
+        browser.open("/scheduler?view=submit&job=ads/devel/shared", "Nothing differs")
+        browser.type("textarea", json.dumps(job | {"instances": 2}))
+        browser.wait("will run on the schedule")
+        scene.scheduler.rpc("applyJob", **job | {"command": "echo v2"})
+        browser.press("Change the cron job")
+        browser.wait("The job has changed since you opened this form")
+        browser.press("Load the current job")
+        browser.wait("Nothing differs")
+        self.assertIn("echo v2", browser.js("return document.querySelector('textarea').value"))
+        browser.errors()  # the browser itself notes the rejected call
 
 
 class WithoutScheduler(Case):

@@ -8,7 +8,7 @@ class Library(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.js(library("config", "expression", "format", "jobfile", "links", "route", "uptime"))
+        cls.browser.js(library("config", "expression", "format", "links", "route", "uptime"))
 
     @classmethod
     def tearDownClass(cls):
@@ -41,17 +41,11 @@ class Library(unittest.TestCase):
             with self.assertRaises(Exception, msg=text):
                 self.evaluate(text)
 
-    def test_job_files(self):
-        short = {"job": "a/b/c", "command": "run", "instances": 3, "cpus": 2, "ram": "3 GB", "disk": "1 GB", "ports": ["http"], "env": {"A": "1"},
-                 "where": {"ssd": "true", "not zone": ["x", "y"], "per host": 2}, "health": {"path": "/h", "every": "10s"}, "tier": "preferred",
-                 "metadata": {"version": "1"}}
-        parsed = self.browser.js("return lib.jobfile.parseJob(JSON.stringify(arguments[0]))", short)["description"]
-        again = self.browser.js("return lib.jobfile.parseJob(lib.jobfile.jobText(arguments[0]))", parsed)["description"]
-        self.assertEqual([], [r for r in self.browser.js("return lib.config.compare(arguments[0])", [parsed["taskConfig"], again["taskConfig"]]) if not r["same"]])
-        self.assertEqual({"description": parsed}, {"description": self.browser.js("return lib.jobfile.parseJob(JSON.stringify(arguments[0])).description", {"description": parsed})})
-        for text, error in [("{", "Line 1"), ('{\n"job": }', "Line 2"), ('{"job": "a/b"}', "role/environment/name"), ('{"job": "a/b/c"}', "command"),
-                            ('{"job": "a/b/c", "command": "x", "rma": 1}', "rma"), ('{"job": "a/b/c", "command": "x", "ram": "3 XB"}', "ram"), ("[]", "object")]:
-            self.assertIn(error, self.call("jobfile.parseJob", text)["error"])
+    def test_any_accepted_config_can_be_shown(self):
+        data = ['{"command": {"a": 1}}', '{"task": {"processes": 5}}', '{"task": {"processes": [null, {"cmdline": []}]}}']
+        configs = [{"executorConfig": {"name": name, "data": d}} for d in data for name in ("CommandExecutor", "other")]
+        for config in [*configs, {"constraints": [{"name": "rack"}], "metadata": [{"value": "v"}]}]:
+            self.assertEqual({str}, {type(part) for row in self.call("config.fieldsOf", config) for part in row[:2]})
 
     def test_changes(self):
         split = lambda a, b: self.call("config.splitChange", a, b)

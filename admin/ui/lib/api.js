@@ -2,9 +2,10 @@
 
 /** An answer that is not the wanted one; its message is for people. */
 export class ApiError extends Error {
-    constructor(message, status = 0) {
+    constructor(message, status = 0, code = null) {
         super(message);
         this.status = status;
+        this.code = code; // the responseCode of a rejected call
     }
 }
 
@@ -43,7 +44,7 @@ export async function callFull(method, args = {}) {
     server = body.serverInfo ?? server;
     if (body.responseCode === "OK" || body.responseCode === "WARNING") return body;
     const why = (body.details ?? []).map((d) => d.message).join(" ");
-    throw new ApiError(why || body.responseCode || "The call failed.", answer.status);
+    throw new ApiError(why || body.responseCode || "The call failed.", answer.status, body.responseCode);
 }
 
 /** The result itself: the one member of the union. */

@@ -1,6 +1,8 @@
 // A TaskConfig as a list of fields that people can read and compare.
 import { exactMegabytes, number } from "./format.js";
 
+/** Executor data is arbitrary JSON, so a value can have any type. */
+const asText = (value) => (typeof value === "string" ? value : (JSON.stringify(value) ?? ""));
 const sorted = (list) => [...(list ?? [])].sort();
 
 export function resourcesOf(config) {
@@ -16,6 +18,7 @@ export function resourcesOf(config) {
 }
 
 export function constraintText({ name, constraint }) {
+    if (!constraint) return `${name} (no rule)`;
     if (constraint.limit) return `at most ${constraint.limit.limit} on one ${name}`;
     const { values, negated } = constraint.value ?? {};
     return `${name} ${negated ? "is not" : "="} ${sorted(values).join(" or ")}`;
@@ -33,6 +36,7 @@ function parse(text) {
 /** {a: {b: 1}} becomes [["a.b", "1"]]. */
 function leaves(value, path = "") {
     if (value === null || typeof value !== "object") return [[path, String(value)]];
+    if (path.length > 500) return [[path, "…"]];
     return Object.entries(value).flatMap(([k, v]) => leaves(v, path ? `${path}.${k}` : k));
 }
 
@@ -45,8 +49,8 @@ function whatRuns(executor) {
         const { command, ...options } = data;
         return [["Command", command], ...leaves(options).map(([k, v]) => [k.replace(/^environment\./, "$"), v, true])];
     }
-    const processes = data.task?.processes ?? [];
-    const commands = processes.map((p) => [processes.length > 1 ? `Command of ${p.name}` : "Command", p.cmdline]);
+    const processes = [data.task?.processes].flat().filter((p) => typeof p?.cmdline === "string");
+    const commands = processes.map((p) => [processes.length > 1 ? `Command of ${asText(p.name)}` : "Command", p.cmdline]);
     return [...commands, ["Executor", executor.name, true], ...leaves(data).map(([k, v]) => [k, v, true])];
 }
 
@@ -54,8 +58,10 @@ function policyText(policy) {
     if (!policy) return null;
     if (policy.percentageSlaPolicy) return `${number(policy.percentageSlaPolicy.percentage)}% run`;
     if (policy.countSlaPolicy) return `${policy.countSlaPolicy.count} run`;
-    return `as ${policy.coordinatorSlaPolicy.coordinatorUrl} says`;
+    return `as ${policy.coordinatorSlaPolicy?.coordinatorUrl} says`;
 }
+
+const volumeText = (v) => `${v.hostPath}:${v.containerPath}:${v.mode === "RW" ? "rw" : "ro"}`;
 
 function imageText({ mesos, docker } = {}) {
     if (docker) return docker.image;
@@ -77,6 +83,7 @@ export function fieldsOf(c) {
         ["Where", sorted((c.constraints ?? []).map(constraintText)).join(", ")],
         ["Fetch", sorted((c.mesosFetcherUris ?? []).map((u) => u.value)).join(", ")],
         ["Image", imageText(c.container)],
+        ["Volumes", (c.container?.mesos?.volumes ?? []).map(volumeText).join(", ")],
         ["Tier", c.tier],
         ["Priority", c.priority ? String(c.priority) : null],
         ["Always up", policyText(c.slaPolicy)],
@@ -92,30 +99,22 @@ export function fieldsOf(c) {
         ],
         ["When partitioned", c.partitionPolicy ? JSON.stringify(c.partitionPolicy) : null, true],
     ];
-    return fields.filter(([, text]) => text !== null && text !== undefined && text !== "");
+    return fields
+        .filter(([, text]) => text !== null && text !== undefined && text !== "")
+        .map(([name, text, ...rest]) => [asText(name), asText(text), ...rest]);
 }
 
-/**
- * Lines up the fields of several configs, after the extra ones [[name, texts]]: [{name, texts, same, isDetail}], those
- * that differ first.
- */
-export function compare(configs, extra = []) {
+/** Lines up the fields of several configs: [{name, texts, same, isDetail}], those that differ first. */
+export function compare(configs) {
     const maps = configs.map(
         (c) => new Map(c ? fieldsOf(c).map(([name, text, isDetail]) => [name, { text, isDetail }]) : []),
     );
     const names = [...new Set(maps.flatMap((m) => [...m.keys()]))];
-    const row = (name, texts, isDetail) => ({ name, texts, same: texts.every((t) => t === texts[0]), isDetail });
-    const rows = [
-        ...extra.filter(([, texts]) => texts.some((t) => t !== null)).map(([name, texts]) => row(name, texts, false)),
-        ...names.map((name) => {
-            const cells = maps.map((m) => m.get(name));
-            return row(
-                name,
-                cells.map((c) => c?.text ?? null),
-                cells.some((c) => c?.isDetail),
-            );
-        }),
-    ];
+    const rows = names.map((name) => {
+        const cells = maps.map((m) => m.get(name));
+        const texts = cells.map((c) => c?.text ?? null);
+        return { name, texts, same: texts.every((t) => t === texts[0]), isDetail: cells.some((c) => c?.isDetail) };
+    });
     return [...rows.filter((r) => !r.same), ...rows.filter((r) => r.same)];
 }
 

@@ -5,7 +5,7 @@ import { Choice, Name, Panel, Quota } from "../parts/basics.jsx";
 import { Editor } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
-import { EXAMPLE, useChecked, useSubmit, Verdict } from "./submit.jsx";
+import { EXAMPLE, usePlan, Verdict } from "./submit.jsx";
 
 const EXAMPLES = {
     Hello: EXAMPLE,
@@ -37,9 +37,8 @@ const EXAMPLES = {
 function First() {
     const [which, setWhich] = useState("Hello");
     const [text, setText] = useState(EXAMPLE);
-    const checked = useChecked(text);
-    const [send, { busy, error }] = useSubmit(checked);
-    const name = checked.job.description?.key?.name ?? "it";
+    const { plan, error, canSend, send } = usePlan(text);
+    const name = plan?.description.key.name ?? "it";
     const choose = (example) => {
         setWhich(example);
         setText(EXAMPLES[example]);
@@ -58,12 +57,12 @@ function First() {
             <div className="pb first">
                 <Editor value={text} onChange={setText} label="The job as JSON" />
                 <div className="acts">
-                    <button className="btn go" disabled={!checked.plan || busy} onClick={send}>
+                    <button className="btn go" disabled={!canSend} onClick={send}>
                         Run {name}
                     </button>
                     <span className="dim small">Change what you like: the command runs in a shell</span>
                 </div>
-                {(checked.error || error) && <Verdict checked={checked} refused={error} />}
+                {(error || plan?.warnings.length > 0) && <Verdict plan={plan} error={error} />}
             </div>
             <ol className="next">
                 <li>
@@ -148,7 +147,7 @@ export const EmptyPage = ({ cluster }) => (
         <Panel title="Or from the command line">
             <div className="pb">
                 <pre className="log" tabIndex="0">
-                    {`curl -X POST --data-binary @docs/examples/hello.json ${cluster.scheduler}/api/v1/createJob`}
+                    {`curl -d '{"job": "www-data/prod/nap", "command": "sleep 600"}' ${cluster.scheduler}/api/v1/applyJob`}
                 </pre>
             </div>
         </Panel>

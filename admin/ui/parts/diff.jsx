@@ -23,17 +23,18 @@ const Value = ({ text }) => (
 
 const Same = ({ rows }) => rows.map((r) => `${r.name} ${r.texts[0]}`).join(" · ");
 
-/**
- * configs: of the columns, whose headings are `heads`. marks: for each column the element that marks what differs.
- * extra: rows that are not part of a config, [[name, texts], ...].
- */
-export function ConfigTable({ heads, configs, marks, extra }) {
+/** configs: of the columns, whose headings are `heads`. marks: for each column the element that marks what differs. */
+export const ConfigTable = ({ heads, configs, marks }) => (
+    <FieldTable heads={configs.length > 1 ? heads : null} marks={marks} rows={compare(configs)} />
+);
+
+/** rows: [{name, texts, same, isDetail}]. Without `heads` there is one column. */
+export function FieldTable({ heads, marks, rows }) {
     const [all, setAll] = useState(false);
-    const rows = compare(configs, extra);
     const differing = rows.filter((r) => !r.same);
     const same = rows.filter((r) => r.same);
     const short = same.filter((r) => !r.isDetail);
-    if (configs.length === 1) return <OneConfig rows={rows} all={all} setAll={setAll} />;
+    if (!heads) return <OneConfig rows={rows} all={all} setAll={setAll} />;
     return (
         <>
             <table className="diff">
@@ -52,7 +53,7 @@ export function ConfigTable({ heads, configs, marks, extra }) {
                         <tr key={r.name}>
                             <td className="dim">{r.name}</td>
                             {r.same ? (
-                                <td colSpan={configs.length}>
+                                <td colSpan={heads.length}>
                                     <Value text={r.texts[0]} />
                                 </td>
                             ) : (
@@ -66,7 +67,7 @@ export function ConfigTable({ heads, configs, marks, extra }) {
                     ))}
                     {!differing.length && !all && (
                         <tr>
-                            <td colSpan={configs.length + 1}>Nothing differs.</td>
+                            <td colSpan={heads.length + 1}>Nothing differs.</td>
                         </tr>
                     )}
                 </tbody>

@@ -1,5 +1,5 @@
 // A text with numbered lines, and the file that it may come from.
-import { useRef } from "react";
+import { useRef, useState } from "react";
 
 export function Editor({ value, onChange, rows = 7, label }) {
     const lines = value.split("\n").length;
@@ -18,15 +18,37 @@ export function Editor({ value, onChange, rows = 7, label }) {
     );
 }
 
+/** file.text() would assume UTF-8, and replace the bytes that are not. Null if the encoding is unknown. */
+async function readText(file) {
+    const bytes = new Uint8Array(await file.arrayBuffer());
+    let encoding = "utf-8";
+    if (bytes[0] === 0xff || bytes[1] === 0) encoding = "utf-16le";
+    if (bytes[0] === 0xfe || bytes[0] === 0) encoding = "utf-16be";
+    try {
+        return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    } catch {
+        return null;
+    }
+}
+
 export function OpenFile({ onText }) {
     const input = useRef();
+    const [error, setError] = useState(null);
     const onFile = async (e) => {
         const [file] = e.target.files;
-        if (file) onText(await file.text());
+        if (!file) return;
+        const text = await readText(file);
+        setError(text === null ? "The file is neither UTF-8 nor UTF-16. " : null);
+        if (text !== null) onText(text);
         e.target.value = "";
     };
     return (
         <>
+            {error && (
+                <span className="t-failed" role="alert">
+                    {error}
+                </span>
+            )}
             <input ref={input} type="file" accept=".json,application/json" hidden onChange={onFile} />
             <button type="button" className="btn s" onClick={() => input.current.click()}>
                 Open a file

@@ -1,0 +1,70 @@
+// The scheduler's methods for job files. To the UI a job file is only text. The types follow api.thrift.
+import { callFull } from "./api.js";
+import { jobUrl, updateUrl } from "./jobs.js";
+
+export interface JobKey {
+    role: string;
+    environment: string;
+    name: string;
+}
+
+export interface JobDiff {
+    instances: { first: number; last: number }[];
+    fields: { field: string; before?: string; after?: string }[];
+}
+
+export interface UpdateSettings {
+    maxFailedInstances: number;
+    minWaitInInstanceRunningMs: number;
+    rollbackOnFailure: boolean;
+    updateStrategy: Record<string, { groupSize?: number; groupSizes?: number[]; autopauseAfterBatch?: boolean }>;
+}
+
+/** What every response about one job has. */
+interface JobResponse {
+    revision: string;
+    warnings: string[];
+}
+
+export interface Plan extends JobResponse {
+    action: "NONE" | "CREATE" | "UPDATE" | "SCHEDULE";
+    description: { key: JobKey; cronSchedule?: string };
+    rejection?: string;
+    added: number;
+    updated: number;
+    removed: number;
+    unchanged: number;
+    diffs: JobDiff[];
+    placement: { needed: number; placeable: number; obstacles: { reason: string; agents: number }[] };
+    quota?: Record<"quota" | "before" | "after", object>;
+    settings?: UpdateSettings;
+}
+
+export interface ExportedJob extends JobResponse {
+    name: string;
+    file: string;
+}
+
+async function callAboutJob<Result>(method: string, args: object): Promise<Result & JobResponse> {
+    const { result, revision, details } = await callFull(method, args);
+    const warnings = details.map((detail: { message: string }) => detail.message);
+    return { ...(Object.values(result)[0] as Result), revision, warnings };
+}
+
+export const planJob = (file: string) => callAboutJob<Plan>("planJob", { request: { file } });
+
+/** `path` is "role/environment/name". */
+export async function exportJob(path: string): Promise<ExportedJob> {
+    const [role, environment, name] = path.split("/");
+    const exported = await callAboutJob<{ file: string }>("exportJob", { job: { role, environment, name } });
+    return { ...exported, name: path };
+}
+
+/** Fails with JOB_UPDATING_ERROR unless the job still has this revision. Returns the address that shows the outcome. */
+export async function applyJob(file: string, revision: string): Promise<string> {
+    const { key, update } = await callAboutJob<{ key: JobKey; update?: { id: string } }>(
+        `applyJob?revision=${encodeURIComponent(revision)}`,
+        { request: { file, message: "Started from the web UI" } },
+    );
+    return update ? updateUrl(key, update.id) : jobUrl(key);
+}
