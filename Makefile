@@ -17,32 +17,32 @@ PYTHON ?= /usr/bin/python3
 JOBS ?= $(shell nproc)
 # Builds run in a second make, once missing packages are installed: this one has already looked for headers, and may run without -j.
 SUBMAKE = $(MAKE) --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS))
-WARN := -Wall -Wextra -Werror -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wvla
-CPPFLAGS += -I. -I$(GEN) -I/usr/share/include/llhttp -D_GNU_SOURCE
+# Only CI sets WERROR: a warning that a newer compiler adds must not break a user's build.
+WARN := -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wvla
+include admin/packaging/libraries.mk
+override CPPFLAGS += -I. -I$(GEN) $(LIBRARY_CPPFLAGS) -D_GNU_SOURCE
 CFLAGS ?= -O2 -g
-CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
-LDLIBS := -luv -lzookeeper_st -lprotobuf-c -llmdb -lcjson -lpcre2-8 -ldeflate -lz -lssl -lcrypto -lgssapi_krb5 -lsystemd -lpthread -lm
-LDLIBS_client := -lcurl -luv -lzookeeper_st -lcjson -lm
+override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
 
 ifeq ($(MODE),asan)
-CFLAGS += -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
-LDFLAGS += -fsanitize=address,undefined
+override CFLAGS += -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override LDFLAGS += -fsanitize=address,undefined
 endif
 ifeq ($(MODE),tsan)
-CFLAGS += -O1 -fsanitize=thread -DSANITIZED=1
-LDFLAGS += -fsanitize=thread
+override CFLAGS += -O1 -fsanitize=thread -DSANITIZED=1
+override LDFLAGS += -fsanitize=thread
 endif
 ifeq ($(MODE),fuzz)
 CC := clang
-CFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
-LDFLAGS += -fsanitize=address,undefined
+override CFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override LDFLAGS += -fsanitize=address,undefined
 endif
 
 MODULES := core net log zk mesos mesos/local admin admin/client
 # In link order: each library is followed by those that it uses. Programs and tests take what they need from the archives.
 lib = $(B)/lib$(subst /,_,$(1)).a
 LIBS_core := $(call lib,core)
-LIBS_net := $(call lib,net) $(B)/libllhttp.a $(LIBS_core)
+LIBS_net := $(call lib,net) $(LLHTTP_ARCHIVE) $(LIBS_core)
 LIBS_log := $(call lib,log) $(LIBS_core)
 LIBS_zk := $(call lib,zk) $(LIBS_core)
 LIBS_mesos := $(call lib,mesos) $(LIBS_net)
@@ -100,6 +100,10 @@ TESTLIB := $(B)/libtest.a
 all: $(PROGRAMS) ## build the programs into build/
 
 # ---- generated sources ----
+$(GEN)/libraries-found:
+	@CC="$(CC) $(CPPFLAGS)" PKG_CONFIG="$(PKG_CONFIG)" sh admin/packaging/check-libraries $(sort $(PC_SERVER) $(PC_CLIENT))
+	@mkdir -p $(@D) && touch $@
+$(GEN_H) $(GEN)/ui/index.html: | $(GEN)/libraries-found
 $(GEN)/api.gen.h: $(IDL) core/thrift/idl/gen.py
 	@mkdir -p $(GEN)
 	@thrift --gen xml:merge -out $(GEN) core/thrift/idl/storage.thrift
@@ -145,7 +149,7 @@ endef
 $(foreach r,$(MODULES),$(eval $(call module_rules,$(r))))
 ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
-$(OBJ)/core/%.o: CFLAGS += -fsanitize-coverage=trace-pc
+$(OBJ)/core/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
 $(call lib,core): $(OBJ)/test/lib/work.o
 endif
 
@@ -172,7 +176,7 @@ $(B)/aurora_admin: $(B)/aurora
 $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
 	@rm -f $@ && ar qcs $@ $^
 define unit_rule
-$(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(B)/libllhttp.a
+$(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(LLHTTP_ARCHIVE)
 	@mkdir -p $$(@D)
 	@$$(CC) $$(CFLAGS) $$(LDFLAGS) $$(filter %.o,$$^) $$(TESTLIB) $$(LIBS_$(2)) -lcmocka \
 	    $$(if $$(filter core,$(2)),-lm,$$(if $$(filter client,$(2)),$$(LDLIBS_client),$$(LDLIBS))) -o $$@
@@ -268,7 +272,7 @@ reference: ## write docs/reference/ from the tables in the sources
 	@$(PYTHON) docs/reference/generate.py docs/reference
 tidy: compile_commands.json ## check format, headers, language, and run clang-tidy
 	@clang-format --dry-run --Werror $(FORMATTED)
-	@$(PYTHON) test/tidy.py
+	@$(PYTHON) test/tidy.py $(CPPFLAGS)
 LINT_TOOLS := build/lint/tools
 .PHONY: lint
 lint: $(GEN_H) $(LINT_TOOLS)/installed ## lint and type-check new files, or some: make lint FILES="a.c b.py"
@@ -282,25 +286,17 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 	@$(PYTHON) test/compile_commands.py "$(CC) $(CPPFLAGS) $(CFLAGS) $(WARN)" $(LINTED) > $@
 
 # ---- Debian packages ----
-PKGS_BUILD := gcc make libc6-dev libuv1-dev node-llhttp libprotobuf-c-dev protobuf-c-compiler libzookeeper-st-dev \
+PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-dev protobuf-c-compiler $(PKG_ZOOKEEPER) \
     liblmdb-dev libcjson-dev libpcre2-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
-    libcurl4-openssl-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
+    $(PKG_CURL) libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 PKGS_TEST := $(PKGS_BUILD) git libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
-    libclang-rt-14-dev nginx-light wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
+    libclang-rt-dev nginx-light wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
     unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
 PKGS_DEB := $(PKGS_BUILD) debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
-define install_missing
-missing=""; for p in $(1); do dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'ok installed' || missing="$$missing $$p"; done; \
-if [ -n "$$missing" ]; then \
-  echo "installing:$$missing"; \
-  if [ "$$(id -u)" = 0 ]; then S=; elif command -v sudo >/dev/null; then S=sudo; \
-  else echo "these Debian packages are missing and only root can install them:$$missing" >&2; exit 1; fi; \
-  $$S apt-get update -qq && $$S env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null; \
-fi
-endef
+install_missing = sh admin/packaging/install-packages $(1)
 deps: ## install missing Debian packages (build)
 	@$(call install_missing,$(PKGS_BUILD))
 deps-ha: ## install missing Debian packages (run-ha)

@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 MODULES = ["core", "net", "log", "zk", "mesos", "admin"]
-FLAGS = ["-I.", "-Ibuild/gen", "-I/usr/share/include/llhttp", "-D_GNU_SOURCE", "-std=gnu11"]
+FLAGS = [*sys.argv[1:], "-std=gnu11"]
 BANNED = re.compile(r"TO" r"DO|FIX" r"ME|(?<!X)XX" r"X\b|/home/|/ro" r"ot/|-Wno-|NO" r"LINT")
 # Phrases that readers stumble over, and what to write instead. Only those that are wrong wherever they appear.
 PHRASES = [(re.compile(pattern, re.I), better) for pattern, better in [

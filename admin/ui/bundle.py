@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-MODULES = "/usr/share/nodejs"  # where Debian keeps React
+MODULES = os.environ.get("NODE_MODULES", "/usr/share/nodejs")  # the default is where Debian keeps React
 
 
 def build(out, entry, defines=()):

@@ -1,0 +1,43 @@
+"""The build on other systems and with a packager's flags."""
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+from tree import ROOT, make
+
+
+def compile_command(*variables):
+    lines = make("-n", "-W", "core/base/text.c", "build/obj/core/base/text.o", *variables, WERROR="").splitlines()
+    return set(next(line for line in lines if " -c core/base/text.c" in line).split())
+
+
+class BuildTest(unittest.TestCase):
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def test_given_flags_add_to_the_required_ones(self):
+        self.assertLessEqual({"-Os", "-DX", "-std=gnu11", "-fno-strict-aliasing", "-D_GNU_SOURCE", "-I."},
+                             compile_command("CFLAGS=-Os", "CPPFLAGS=-DX"))
+
+    def test_warnings_are_errors_only_on_request(self):
+        self.assertNotIn("-Werror", compile_command())
+        self.assertIn("-Werror", compile_command("WERROR=1"))
+
+    def test_missing_libraries_are_named(self):
+        with self.assertRaises(subprocess.CalledProcessError) as failure:
+            make("all", f"GEN={self.dir}/gen", f"B={self.dir}", PKG_CONFIG_LIBDIR=str(self.dir), PKG_CONFIG_PATH="")
+        self.assertRegex(failure.exception.stderr, "Missing.* libuv .*lmdb")
+
+    def test_apt_installs_what_is_missing_and_may_remove_nothing(self):
+        for name, script in [("apt-get", 'echo "$@" >&2'), ("id", "echo 0")]:
+            (self.dir / name).write_text(f"#!/bin/sh\n{script}\n")
+            (self.dir / name).chmod(0o755)
+        p = subprocess.run(["sh", f"{ROOT}/admin/packaging/install-packages", "absent-a", "make", "absent-b"],
+                           env={"PATH": f"{self.dir}:{os.defpath}"}, capture_output=True, text=True, check=True)
+        self.assertRegex(p.stderr, "install .*--no-remove .* absent-a absent-b$")
+
+
+if __name__ == "__main__":
+    unittest.main()
