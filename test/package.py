@@ -1,12 +1,15 @@
-"""Tries the Debian package for real, in a new Debian made with mmdebstrap: installs it, runs the service's command as its user, upgrades,
-restarts, removes and purges. Also starts the program of aurora-scheduler.zip there before any library is installed. Needs root.
+"""Tries the Debian package for real, in a new Debian 12 and 13 made with mmdebstrap: installs it, runs the service's command as its user, upgrades,
+restarts, removes and purges. Also starts the trial cluster from the package, and from aurora-scheduler.zip before the package's
+libraries are installed. For a release other than this machine's, HEAD is built in that release first. Needs root.
 
     test/package.py --build build        what `make test-package` runs
 """
 import argparse
+import contextlib
 import glob
 import json
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -34,10 +37,10 @@ def run(*command, **options):
 class Debian:
     """A folder with a Debian, and the programs that run in it."""
 
-    def __init__(self, path):
+    def __init__(self, path, suite):
         self.path = path
         self.root = os.path.join(path, "root")
-        run("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", '--aptopt=Acquire::Languages "none"', "bookworm", self.root)
+        run("mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", '--aptopt=Acquire::Languages "none"', suite, self.root)
         run("mount", "-t", "proc", "proc", f"{self.root}/proc")
         shutil.copy("/etc/resolv.conf", f"{self.root}/etc/resolv.conf")
         self.run("apt-get", "update", "-q")
@@ -48,6 +51,9 @@ class Debian:
     def run(self, *command):
         return run("chroot", self.root, "env", "DEBIAN_FRONTEND=noninteractive", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", *command)
 
+    def install(self, *packages):
+        self.run("apt-get", "install", "-y", "-q", "--no-install-recommends", *packages)
+
     def has(self, path):
         return os.path.lexists(self.root + path)
 
@@ -56,6 +62,17 @@ class Debian:
         p.spawn()
         p.wait_ready(ready)
         return p
+
+
+@contextlib.contextmanager
+def new_debian(suite):
+    path = tempfile.mkdtemp(prefix="aurora-package-")
+    debian = Debian(path, suite)
+    try:
+        yield debian
+    finally:
+        debian.close()
+        shutil.rmtree(path)
 
 
 def as_aurora(*command):
@@ -109,15 +126,24 @@ class Service:
         return self.vars().get("task_store_RUNNING")
 
 
+def try_trial(debian, directory):
+    assert "Its own output" in debian.run(f"{directory}/aurora-trial", "--once")
+    say(f"{directory}/aurora-trial runs the example job")
+
+
 def try_zip(debian, build):
     run("unzip", "-q", f"{build}/aurora-scheduler.zip", "-d", f"{debian.root}/usr/local")
     say(f"zip: {debian.run('/usr/local/aurora-scheduler/bin/aurora-scheduler', '--version').strip()} without libraries of the system")
+    debian.run("/usr/local/aurora-scheduler/bin/aurora", "--version")
+    debian.install("python3", "curl")
+    try_trial(debian, "/usr/local/aurora-scheduler/bin")
 
 
 def try_deb(debian, deb):
     shutil.copy(deb, f"{debian.root}/tmp/first.deb")
     with_version(deb, "9999", f"{debian.root}/tmp/second.deb")
-    debian.run("apt-get", "install", "-y", "-q", "--no-install-recommends", "/tmp/first.deb")
+    debian.install("/tmp/first.deb")
+    try_trial(debian, "/usr/bin")
     owner = debian.run("stat", "-c", "%U:%G %a", STATE).strip()
     assert owner == "aurora:aurora 750", owner
     assert debian.has("/usr/share/doc/aurora-scheduler/docs/log.md"), "error messages name this page"
@@ -145,21 +171,39 @@ def try_deb(debian, deb):
     say("removed and purged: the log is still there")
 
 
+def build_in(suite, build):
+    """Returns a directory with the packages and the zip, built from HEAD in a new Debian."""
+    out = f"{build}/{suite}"
+    shutil.rmtree(out, ignore_errors=True)
+    os.makedirs(out)
+    with new_debian(suite) as debian:
+        run("git", "clone", "-q", os.path.dirname(HERE), f"{debian.root}/src")
+        # pystachio is pure Python, and pip's settings are not in the new system.
+        run("mkdir", f"{debian.root}/src/build")
+        run("cp", "-r", f"{build}/python", f"{debian.root}/src/build")
+        debian.install("make", "git")
+        for target in ("deb", "dist"):
+            debian.run("make", "-C", "/src", target)
+        debian.run("sh", "-c", "lintian --fail-on error,warning /src/build/aurora-scheduler_*.deb")
+        for pattern in ("*.deb", "*.zip"):
+            for path in glob.glob(f"{debian.root}/src/build/{pattern}"):
+                shutil.copy(path, out)
+    return out
+
+
 def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--build", required=True)
-    build = os.path.abspath(ap.parse_args().build)
-    deb = next(d for d in glob.glob(f"{build}/aurora-scheduler_*.deb"))
-    run("lintian", "--fail-on", "error,warning", deb)
-    say(f"lintian: {os.path.basename(deb)} is clean")
-    path = tempfile.mkdtemp(prefix="aurora-package-")
-    debian = Debian(path)
-    try:
-        try_zip(debian, build)
-        try_deb(debian, deb)
-    finally:
-        debian.close()
-        shutil.rmtree(path)
+    ap.add_argument("--suites", default="bookworm,trixie")
+    a = ap.parse_args()
+    build = os.path.abspath(a.build)
+    run("lintian", "--fail-on", "error,warning", *glob.glob(f"{build}/aurora-scheduler_*.deb"))
+    for suite in a.suites.split(","):
+        built = build if suite == platform.freedesktop_os_release().get("VERSION_CODENAME") else build_in(suite, build)
+        say(f"{suite}: built, and lintian is clean")
+        with new_debian(suite) as debian:
+            try_zip(debian, built)
+            try_deb(debian, *glob.glob(f"{built}/aurora-scheduler_*.deb"))
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""Packs aurora-scheduler.zip, laid out as Aurora's distribution: dist.py PROGRAM ZIP.
+"""Packs aurora-scheduler.zip, laid out as Aurora's distribution: dist.py PREFIX ZIP.
 
-PROGRAM finds its libraries in ../lib. All but those of the C library are packed, so that it starts on any Linux of its architecture
-with a C library that is not older.
+PREFIX is an installation whose programs find their libraries in ../lib. All but those of the C library are packed, so that they
+start on any Linux of their architecture with a C library that is not older.
 """
 import glob
 import os
@@ -14,6 +14,10 @@ import zipfile
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 HOME = "aurora-scheduler"
 C_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|pthread|dl|rt|resolv|util|nss_.*))\.so")
+PROGRAMS = ("aurora-scheduler", "mesos-local", "aurora")
+# Directories of the installation, and their places in the archive.
+PLACES = {"bin": "bin", "share/aurora": "share/aurora", "share/aurora-scheduler/trial": "share/aurora-scheduler/trial",
+          "share/man": "share/man", "share/doc/aurora-scheduler/docs": "docs", "share/doc/aurora-scheduler/examples": "examples/scheduler"}
 RECOVERY_TOOL = '#!/bin/sh\nexec "$(dirname "$0")/aurora-scheduler" recovery-tool "$@"\n'
 
 
@@ -33,17 +37,15 @@ def licence(library):
     raise SystemExit(f"dist: no package has {library}")
 
 
-def main(program, out):
-    files = {"bin/aurora-scheduler": program}
-    for library in libraries(program):
+def main(prefix, out):
+    files = {f"{place}/{name}": f"{prefix}/{directory}/{name}" for directory, place in PLACES.items()
+             for name in glob.glob("**", root_dir=f"{prefix}/{directory}", recursive=True)}
+    for library in {path for program in PROGRAMS for path in libraries(f"{prefix}/bin/{program}")}:
         package, text = licence(library)
         files[f"lib/{os.path.basename(library)}"] = os.path.realpath(library)
         files[f"lib/licences/{package}"] = text
-    for path in ("LICENSE", "CHANGELOG.md"):
+    for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md"):
         files[path] = os.path.join(ROOT, path)
-    for path in glob.glob(os.path.join(ROOT, "docs", "examples", "*")):
-        if not path.endswith(".py"):
-            files[f"examples/scheduler/{os.path.basename(path)}"] = path
     with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z:
         for name, path in sorted(files.items()):
             z.write(path, f"{HOME}/{name}")

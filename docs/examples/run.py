@@ -10,6 +10,7 @@ import datetime
 import json
 import os
 import shlex
+import shutil
 import signal
 import socket
 import subprocess
@@ -28,6 +29,10 @@ AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--attributes=host:127.0.
 
 def say(text=""):
     print(text, flush=True)
+
+
+def short_path(path):
+    return min(path, os.path.relpath(path), key=len)
 
 
 def port_or_free(wanted):
@@ -78,9 +83,9 @@ class Process:
 
 
 class Run:
-    def __init__(self, build):
+    def __init__(self, build, directory=None):
         self.build = os.path.abspath(build)
-        self.folder = os.path.join(self.build, "run")
+        self.folder = os.path.abspath(directory or os.path.join(self.build, "run"))
         self.http, self.mesos = port_or_free(8081), port_or_free(5050)
         self.processes = []
 
@@ -109,11 +114,14 @@ class Run:
 
     def start_all(self):
         os.makedirs(self.folder, exist_ok=True)
+        if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
+            raise SystemExit(f"{self.folder} belongs to another user; choose a directory with --directory")
+        scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
         self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", *AGENTS,
                                    f"--work-dir={self.folder}/mesos"])
         self.wait_for("the master answers", lambda: get(self.mesos, "/health") is not None)
         self.start("aurora-scheduler",
-                   [f"{self.build}/aurora-scheduler", "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
+                   [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
                     f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
                     # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against them that
@@ -125,7 +133,7 @@ class Run:
                       lambda: json.loads(get(self.http, "/vars.json")).get("framework_registered") == 1)
 
     def submit(self):
-        cmd = ["curl", "-sS", "-X", "POST", "--data-binary", f"@{os.path.relpath(HELLO)}",
+        cmd = ["curl", "-sS", "-X", "POST", "--data-binary", f"@{short_path(HELLO)}",
                f"http://127.0.0.1:{self.http}/api/v1/createJob"]
         say(f"\n$ {shlex.join(cmd)}")
         out = subprocess.run(cmd, check=True, stdout=subprocess.PIPE).stdout.decode()
@@ -180,7 +188,7 @@ class Run:
 
     def print_urls(self):
         base, key = f"http://127.0.0.1:{self.http}", "/".join(JOB.values())
-        aurora = f"{os.path.relpath(self.build)}/aurora"
+        aurora = f"{short_path(self.build)}/aurora"
         if self.http != 8081:
             aurora = f"AURORA_URL={base} {aurora}"
         say(f"""
@@ -194,7 +202,7 @@ Or talk to the scheduler from another terminal:
 
   the cluster  {base}/scheduler
   statistics   {base}/vars
-  logs         {os.path.relpath(self.folder)}/*.log
+  logs         {short_path(self.folder)}/*.log
 """)
 
     def stop_all(self):
@@ -205,17 +213,18 @@ Or talk to the scheduler from another terminal:
 def main():
     ap = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     ap.add_argument("--build", default="build")
+    ap.add_argument("--directory", help="where state and process logs are kept")
     ap.add_argument("--once", action="store_true", help="end as soon as the task runs")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job of a shell has it ignored
-    run = Run(a.build)
+    run = Run(a.build, a.directory)
     try:
         run.start_all()
         run.submit()
         run.show_output(run.follow())
         run.print_urls()
-        say("Ctrl-C stops everything. The next `make run` finds the job again.")
+        say("Ctrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)
             run.check()

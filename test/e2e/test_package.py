@@ -82,6 +82,11 @@ class PackageTest(unittest.TestCase):
         self.assertEqual(version, f"aurora-scheduler {variables['build.version']}\n")
         usage = subprocess.run([f"{home}/bin/recovery-tool", "--help"], check=True, capture_output=True, text=True).stdout
         self.assertIn("-from=BACKUP -to=LOG", usage)
+        self.assertIn("aurora-scheduler/docs/log.md", names)
+        self.assertIn("set_quota", subprocess.check_output([f"{home}/bin/aurora_admin", "--help"], text=True))
+        os.chmod(self.dir, 0o755)  # the example job runs as its role
+        trial = subprocess.check_output([f"{home}/bin/aurora-trial", "--once", f"--directory={self.dir}/trial"], cwd="/", text=True)
+        self.assertIn("Its own output", trial)
 
         port, script = free_port(), os.path.join(self.dir, "aurora.sh")
         with open(script, "w", encoding="utf-8") as f:
