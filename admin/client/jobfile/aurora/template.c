@@ -93,17 +93,22 @@ static struct str look_up(struct expansion *e, const struct node *n, const char 
     if (strcmp(reference, "mesos.cluster") == 0) return STR("{{cluster}}");
 
     const char *path = reference;
-    int skipped = 0;
-    while (skip_prefix(&path, "super.")) skipped++;
+    bool is_super = false;
+    while (skip_prefix(&path, "super.")) is_super = true;
     skip_prefix(&path, "self.");
-    for (const struct node *scope = n->parent; scope; scope = scope->parent) {
-        if (!is_struct(scope) || skipped-- > 0) continue;
-        const struct node *found = follow_path(scope, path);
-        if (!found || found == n) continue;
-        /* A direct field is expanded where it is used, a nested one where it is defined. */
-        return found->parent == scope ? template_scalar(found) : expand(e, found, template_scalar(found));
+
+    /* For "super.", pystachio leaves out the innermost struct and searches from the outside in. */
+    const struct node *found = NULL;
+    unsigned level = 0;
+    for (const struct node *scope = n->parent; scope && (is_super || !found); scope = scope->parent) {
+        if (!is_struct(scope) || (is_super && level++ == 0)) continue;
+        const struct node *candidate = follow_path(scope, path);
+        if (candidate && candidate != n) found = candidate;
     }
-    return str_c(jobfile_binding(path));
+    if (!found || (is_super && jobfile_binding(path))) return str_c(jobfile_binding(path));
+
+    /* A direct field is expanded where it is used, a nested one where it is defined. */
+    return strpbrk(path, ".[") ? expand(e, found, template_scalar(found)) : template_scalar(found);
 }
 
 /* Replaces references until nothing changes: a replacement can contain references, or complete an outer one. */
