@@ -134,7 +134,7 @@ static bool check_container_type(struct validation *v, const struct api_task_con
 }
 
 struct resource_sums {
-    uint32_t n_cpus, n_ram, n_disk, n_gpus;
+    uint32_t n_cpus, n_ram, n_disk, n_gpus, n_ips;
     double cpus, ram, disk, gpus;
 };
 
@@ -146,6 +146,7 @@ static struct resource_sums sum_resources(const struct api_task_config *t)
         s.n_cpus += r->has_num_cpus;
         s.n_ram += r->has_ram_mb;
         s.n_disk += r->has_disk_mb;
+        s.n_ips += r->has_ip_addr;
         s.n_gpus += r->has_num_gpus;
         if (r->has_num_cpus) s.cpus += r->num_cpus;
         if (r->has_ram_mb) s.ram += (double)r->ram_mb;
@@ -173,6 +174,8 @@ static bool check_resources(struct validation *v, const struct api_task_config *
     if (!(s.cpus > 0)) return FAIL(v, "num_cpus must be greater than 0.0");
     if (!(s.ram > 0)) return FAIL(v, "ram_mb must be greater than 0.0");
     if (!(s.disk > 0)) return FAIL(v, "disk_mb must be greater than 0.0");
+    /* Storing a new one would also make the log unreadable for earlier releases and for Apache Aurora. */
+    if (s.n_ips) return FAIL(v, "The resource ipAddr is not supported: this scheduler allocates no IP addresses.");
     if (s.gpus < 0) return FAIL(v, "num_gpus must not be negative (got %.0f)", s.gpus);
     if (s.gpus > 0 && !v->config->allow_gpu_resource)
         return FAIL(v, "GPU resource support is disabled in this cluster.");

@@ -233,6 +233,8 @@ union Resource {
   3: i64 diskMb
   4: string namedPort
   5: i64 numGpus
+  /** Of Aurora 0.23 to 0.27. Kept in stored tasks, but not allocated, and rejected in new jobs. */
+  6: i64 ipAddr
 }
 
 /** What happens to a task whose agent is partitioned away. */
