@@ -67,7 +67,6 @@ static int run(const struct flags *f, struct settings *settings, struct buf *err
     struct app app = { 0 };
     int err = uv_loop_init(&loop);
     assert(!err);
-    logsink_open(STDERR_FILENO, getenv("JOURNAL_STREAM") != NULL);
     logline_set_level(wanted_level(f));
     log_start(f);
     err = app_start(&app, &loop, f, settings, err_text);
@@ -119,6 +118,8 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "log") == 0)
         return (int)logtool(argc - 2, (const char *const *)argv + 2, stdout, stderr);
     if (argc == 2 && strcmp(argv[1], "hash-password") == 0) return passwordtool(stdin, stdout, stderr);
+    /* Reading the settings can cause warnings. */
+    logsink_open(STDERR_FILENO, getenv("JOURNAL_STREAM") != NULL);
     if (flags_parse(&flags, argc, (const char *const *)argv, settings_read_file, NULL, &err) != 0)
         complain(&err);
     else if (flags.help)
@@ -127,6 +128,7 @@ int main(int argc, char **argv)
         complain(&err);
     else
         status = run(&flags, &settings, &err);
+    logsink_close();
     settings_release(&settings);
     flags_release(&flags);
     buf_release(&err);

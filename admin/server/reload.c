@@ -2,6 +2,7 @@
  * content stays in force. */
 #include "admin/server/app.h"
 
+#include "admin/server/config/tier_file.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "net/tls.h"
@@ -11,10 +12,10 @@
 
 /* Strings of the old content stay in the settings' memory, since parts of the scheduler may still refer to them. */
 
-static int take_tiers(struct app *a, struct str json, struct arena *arena, struct buf *err_text)
+static int take_tiers(struct app *a, struct json_file *file)
 {
     struct sched_config new = a->settings->sched;
-    int err = settings_read_tiers(&new, json, arena, err_text);
+    int err = tier_file_read(&new, file);
     if (err) return err;
     a->settings->sched = new;
     sched_set_tiers(a->sched, &new);
@@ -22,10 +23,10 @@ static int take_tiers(struct app *a, struct str json, struct arena *arena, struc
     return 0;
 }
 
-static int take_webhook(struct app *a, struct str json, struct arena *arena, struct buf *err_text)
+static int take_webhook(struct app *a, struct json_file *file)
 {
     struct webhook_settings new;
-    int err = webhook_file_read(&new, json, arena, err_text);
+    int err = webhook_file_read(&new, file);
     if (!err) a->settings->webhook = new;
     return err;
 }
@@ -33,8 +34,8 @@ static int take_webhook(struct app *a, struct str json, struct arena *arena, str
 static const struct reloadable {
     enum flag_id flag; /* names the file */
     /* Runs on the loop. Strings that are kept must be in the arena, which lives as long as the settings if all is well.
-     * On an error nothing has changed, and err_text has one line. */
-    int (*take)(struct app *a, struct str content, struct arena *arena, struct buf *err_text);
+     * On an error nothing has changed, and file->error has one line. */
+    int (*take)(struct app *a, struct json_file *file);
 } reloadables[] = {
     { FLAG_tier_config, take_tiers },
     { FLAG_webhook_config, take_webhook },
@@ -79,10 +80,11 @@ static void take(struct app *a, const struct reloadable *what, const char *path,
 {
     struct buf why = { 0 };
     struct arena arena = { 0 };
+    struct json_file file = { path, { buf_cstr(content), (uint32_t)content->len }, &arena, &why, NULL };
     if (err)
         buf_addf(&why, "can't read it: %s", err_str(err));
     else
-        err = what->take(a, (struct str){ buf_cstr(content), (uint32_t)content->len }, &arena, &why);
+        err = what->take(a, &file);
     report(path, &why);
     if (!err) arena_join(&a->settings->arena, &arena);
     arena_release(&arena);

@@ -101,3 +101,8 @@ struct log_value log_value(struct str s)
     buf_release(&masked);
     return v;
 }
+
+void log_settings_warning(const char *message)
+{
+    logline(LOG_WARN, "settings", "problem=%s", log_value(str_c(message)).text);
+}

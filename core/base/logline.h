@@ -33,4 +33,7 @@ struct log_value {
  */
 struct log_value log_value(struct str s);
 
+/* Logs a doubtful flag or line of a settings file. The message starts with the file and line, if there are any. */
+void log_settings_warning(const char *message);
+
 #endif

@@ -103,3 +103,15 @@ uint32_t textfile_invalid_line(struct str text)
     }
     return 0;
 }
+
+uint32_t textfile_assume_latin1(struct buf *content)
+{
+    uint32_t line = textfile_invalid_line((struct str){ buf_cstr(content), (uint32_t)content->len });
+    if (!line) return 0;
+
+    struct buf out = { 0 };
+    for (size_t i = 0; i < content->len; i++) utf8_add(&out, content->data[i]);
+    buf_release(content);
+    *content = out;
+    return line;
+}

@@ -12,5 +12,7 @@
 const char *textfile_decode(struct buf *content, uint32_t *ret_line);
 /* The first line that is not valid UTF-8, or 0. */
 uint32_t textfile_invalid_line(struct str text);
+/* Converts `content` from Latin-1 unless it is valid UTF-8. Returns the first invalid line, or 0. */
+uint32_t textfile_assume_latin1(struct buf *content);
 
 #endif

@@ -4,6 +4,8 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 
+#include "core/base/textfile.h"
+#include "core/json/file.h"
 #include "mesos/authentication.pb-c.h"
 
 #include <assert.h>
@@ -113,7 +115,7 @@ static int load_lines(struct authn *a, char *text, struct buf *err_text)
     int err = 0;
     for (char *save = NULL, *line = strtok_r(text, "\r\n", &save); line && !err; line = strtok_r(NULL, "\r\n", &save)) {
         char *word = NULL, *principal = strtok_r(line, " \t", &word), *secret = strtok_r(NULL, " \t", &word);
-        if (!principal) continue;
+        if (!principal || *principal == '#') continue;
         if (secret) err = add_credential(a, principal, secret, err_text);
         if (secret) continue;
         buf_addf(err_text, "credentials: no secret for '%s'", principal);
@@ -124,9 +126,21 @@ static int load_lines(struct authn *a, char *text, struct buf *err_text)
 
 int authn_load(struct authn *a, struct str text, struct buf *err_text)
 {
-    char *copy = xstrndup(text.p, text.n);
-    int err = copy[strspn(copy, " \t\r\n")] == '{' ? load_json(a, copy, err_text) : load_lines(a, copy, err_text);
-    free(copy);
+    struct buf content = { 0 };
+    struct arena scratch = { 0 };
+    struct json_file file = { .path = "credentials", .text = text, .arena = &scratch, .error = err_text };
+    uint32_t line;
+    int err = ERR_MALFORMED;
+    buf_add_str(&content, text);
+    const char *problem = textfile_decode(&content, &line);
+    if (problem)
+        buf_addf(err_text, "credentials:%u: %s", line, problem);
+    else if (*str_trim(json_strip_comments(str_c(buf_cstr(&content)), &scratch)).p != '{')
+        err = load_lines(a, (char *)content.data, err_text);
+    else if (json_file_parse(&file))
+        err = load_json(a, file.text.p, err_text);
+    arena_release(&scratch);
+    buf_release(&content);
     return err;
 }
 

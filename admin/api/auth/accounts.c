@@ -3,7 +3,9 @@
 #include "admin/api/auth/permission.h"
 #include "core/base/arena.h"
 #include "core/base/err.h"
+#include "core/base/textfile.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <uthash.h>
 
@@ -11,23 +13,27 @@
 struct entry {
     struct str name;
     struct str *values;
-    uint32_t n;
+    uint32_t n, line;
+    struct str text; /* the values as written */
     UT_hash_handle hh;
 };
 
 struct accounts {
     struct entry *users, *roles;
+    struct buf warnings;
     struct arena arena;
 };
 
-enum section { NONE, USERS, ROLES };
+enum section { NONE, OTHER, USERS, ROLES };
 
 struct reader {
     struct accounts *a;
     const struct matcher *passwords;
     enum section section;
-    bool seen[ROLES + 1];
-    struct buf line; /* with those that continue it */
+    struct str section_name;
+    bool is_repeated; /* an earlier section of this name has entries */
+    uint32_t number;  /* of the line where the current entry starts */
+    struct buf line;  /* with those that continue it */
     struct buf *err_text;
 };
 
@@ -55,14 +61,16 @@ static void split_pair(struct str line, struct str *name, struct str *value)
     *value = (struct str){ line.p + at, line.n - at };
 }
 
-/* Takes the text up to the next comma outside of quotes, without the quotes. */
-static struct str next_value(struct str *rest, struct buf *b)
+/* Takes the text up to the next comma outside of quotes, without the quotes. A comment ends the line, except within a password. */
+static struct str next_value(struct str *rest, bool is_password, struct buf *b)
 {
     bool quoted = false;
     uint32_t i = 0;
     buf_reset(b);
     for (; i < rest->n && (quoted || rest->p[i] != ','); i++) {
-        if (rest->p[i] != '"') {
+        if (!quoted && !is_password && i && isspace((unsigned char)rest->p[i - 1]) && strchr("#;", rest->p[i])) {
+            i = rest->n - 1;
+        } else if (rest->p[i] != '"') {
             buf_addc(b, rest->p[i]);
         } else if (quoted && i + 1 < rest->n && rest->p[i + 1] == '"') {
             buf_addc(b, '"');
@@ -75,14 +83,15 @@ static struct str next_value(struct str *rest, struct buf *b)
     return str_trim((struct str){ buf_cstr(b), (uint32_t)b->len });
 }
 
-static void split_values(struct entry *e, struct str text, struct arena *a)
+static void split_values(struct entry *e, struct str text, bool is_user, struct arena *a)
 {
     uint32_t most = 1;
     for (uint32_t i = 0; i < text.n; i++) most += text.p[i] == ',';
     e->values = ARENA_ARRAY(a, struct str, most);
     struct buf b = { 0 };
     for (;;) {
-        e->values[e->n++] = arena_str(a, next_value(&text, &b));
+        struct str value = next_value(&text, is_user && !e->n, &b);
+        if (value.n || !e->n) e->values[e->n++] = arena_str(a, value);
         if (!text.n) break;
         text = (struct str){ text.p + 1, text.n - 1 }; /* the comma */
     }
@@ -115,19 +124,30 @@ static int take_entry(struct reader *r, struct str line)
         buf_addf(r->err_text, "'%.*s' is in front of the sections [users] and [roles]", STR_ARG(name));
         return ERR_INVALID;
     }
+    if (r->section == OTHER || r->is_repeated) {
+        buf_addf(r->err_text,
+                 r->is_repeated ? "section [%.*s] occurs twice"
+                                : "there may be sections [users] and [roles], but not [%.*s]",
+                 STR_ARG(r->section_name));
+        return ERR_INVALID;
+    }
     if (!name.n || !value.n) {
         buf_addf(r->err_text, "'%.*s' has no value", STR_ARG(name));
         return ERR_INVALID;
     }
     struct entry *e = ARENA_NEW(&r->a->arena, struct entry);
     e->name = arena_str(&r->a->arena, name);
-    split_values(e, value, &r->a->arena);
+    e->line = r->number;
+    e->text = arena_str(&r->a->arena, value);
+    split_values(e, value, r->section == USERS, &r->a->arena);
     const struct str *bad = bad_value(r, e);
     if (bad && r->section == USERS) /* never show a password */
         buf_addf(r->err_text, "the password of user '%s' is not of the form that the matcher reads", e->name.p);
     else if (bad)
         buf_addf(r->err_text, "role '%s': '%s' is not a permission", e->name.p, bad->p);
     if (bad) return ERR_INVALID;
+    if (find(r->section == USERS ? r->a->users : r->a->roles, name))
+        buf_addf(&r->a->warnings, "%u: '%s' is repeated; the last line is used\n", e->line, e->name.p);
     put(r->section == USERS ? &r->a->users : &r->a->roles, e);
     return 0;
 }
@@ -142,19 +162,12 @@ static int end_line(struct reader *r)
     return err;
 }
 
-static int take_section(struct reader *r, struct str name)
+/* Shiro drops sections without entries, so only an entry makes a section wrong. */
+static void take_section(struct reader *r, struct str name)
 {
-    enum section s = str_eq(name, STR("users")) ? USERS : str_eq(name, STR("roles")) ? ROLES : NONE;
-    if (s == NONE || r->seen[s]) {
-        buf_addf(r->err_text,
-                 s == NONE ? "there may be sections [users] and [roles], but not [%.*s]"
-                           : "section [%.*s] occurs twice",
-                 STR_ARG(name));
-        return ERR_INVALID;
-    }
-    r->seen[s] = true;
-    r->section = s;
-    return 0;
+    r->section = str_eq(name, STR("users")) ? USERS : str_eq(name, STR("roles")) ? ROLES : OTHER;
+    r->section_name = name;
+    r->is_repeated = (r->section == USERS && r->a->users) || (r->section == ROLES && r->a->roles);
 }
 
 static bool continues(struct str line)
@@ -164,14 +177,17 @@ static bool continues(struct str line)
     return n % 2 == 1;
 }
 
-static int take_line(struct reader *r, struct str line)
+static int take_line(struct reader *r, struct str line, uint32_t number)
 {
     line = str_trim(line);
     if (!line.n || line.p[0] == '#' || line.p[0] == ';') return 0;
-    if (line.p[0] == '[' && line.p[line.n - 1] == ']') {
+    struct str header = str_trim((struct str){ line.p, (uint32_t)strcspn(line.p, "#;\n") });
+    if (header.p[0] == '[' && header.p[header.n - 1] == ']') {
         int err = end_line(r);
-        return err ? err : take_section(r, str_trim((struct str){ line.p + 1, line.n - 2 }));
+        take_section(r, str_trim((struct str){ header.p + 1, header.n - 2 }));
+        return err;
     }
+    if (!r->line.len) r->number = number;
     bool more = continues(line);
     buf_add(&r->line, line.p, line.n - more);
     return more ? 0 : end_line(r);
@@ -180,22 +196,41 @@ static int take_line(struct reader *r, struct str line)
 static int read_all(struct reader *r, struct str ini)
 {
     int err = 0;
-    for (const char *p = ini.p, *end = p + ini.n; p < end && !err;) {
-        const char *nl = memchr(p, '\n', (size_t)(end - p));
-        if (!nl) nl = end;
-        err = take_line(r, (struct str){ p, (uint32_t)(nl - p) });
-        p = nl + 1;
-    }
+    for (uint32_t number = 1; ini.n && !err; number++) err = take_line(r, str_cut(&ini, '\n'), number);
     if (!err) err = end_line(r);
     if (err || r->a->users || r->a->roles) return err;
     buf_adds(r->err_text, "there are no users and no roles");
     return ERR_INVALID;
 }
 
+/* An undefined role may be the rest of a password with a comma, so it is named only if a space sets it apart. */
+static void check_user(struct accounts *a, const struct entry *user)
+{
+    if (strstr(user->values[0].p, " #") && *user->text.p != '"')
+        buf_addf(&a->warnings, "%u: the comment is part of the password of user '%s'\n", user->line, user->name.p);
+
+    const char *comma = strchr(user->text.p, ',');
+    for (uint32_t i = 1; comma && i < user->n; i++) {
+        if (find(a->roles, user->values[i])) continue;
+        struct str role =
+            comma[1] == ' ' ? arena_strf(&a->arena, "'%s'", user->values[i].p) : arena_strf(&a->arena, "number %u", i);
+        buf_addf(&a->warnings, "%u: role %s of user '%s' is not defined in [roles]\n", user->line, role.p,
+                 user->name.p);
+    }
+}
+
 int accounts_read(struct str ini, const struct matcher *passwords, struct accounts **ret, struct buf *err_text)
 {
-    struct reader r = { .a = xcalloc(1, sizeof(*r.a)), .passwords = passwords, .err_text = err_text };
-    int err = read_all(&r, ini);
+    struct buf text = { 0 }, why = { 0 };
+    struct reader r = { .a = xcalloc(1, sizeof(*r.a)), .passwords = passwords, .number = 1, .err_text = &why };
+    buf_add_str(&text, ini);
+    const char *problem = textfile_decode(&text, &r.number);
+    int err = problem ? ERR_INVALID : read_all(&r, str_c(buf_cstr(&text)));
+    if (err) buf_addf(err_text, "%u: %s", r.number, problem ? problem : buf_cstr(&why));
+    for (const struct entry *user = r.a->users; user && !err; user = user->hh.next) check_user(r.a, user);
+
+    buf_release(&why);
+    buf_release(&text);
     buf_release(&r.line);
     if (err)
         accounts_free(r.a);
@@ -209,11 +244,17 @@ void accounts_free(struct accounts *a)
     if (!a) return;
     HASH_CLEAR(hh, a->users);
     HASH_CLEAR(hh, a->roles);
+    buf_release(&a->warnings);
     arena_release(&a->arena);
     free(a);
 }
 
 /* ---------------- asking ---------------- */
+
+struct str accounts_warnings(const struct accounts *a)
+{
+    return (struct str){ (const char *)a->warnings.data, (uint32_t)a->warnings.len };
+}
 
 uint32_t accounts_count(const struct accounts *a)
 {

@@ -5,7 +5,7 @@
  *   becky = letmein, webapp               webapp = thrift.AuroraSchedulerManager:*:webapp
  *
  * A value that contains a comma is put in double quotes; "" inside of them is one quote. Lines that begin with # or ;
- * are comments. A line that ends with a backslash continues in the next one. There are no other sections. */
+ * are comments, and a comment may follow a role, a permission or a section. A line that ends with a backslash continues in the next one. Other sections must be empty. */
 #ifndef AURORA_ADMIN_API_AUTH_ACCOUNTS_H
 #define AURORA_ADMIN_API_AUTH_ACCOUNTS_H
 
@@ -13,10 +13,11 @@
 
 struct accounts;
 
-/* Reads the text of a file. `passwords` is how they will be compared; NULL: they will not be used. ERR_INVALID with one
- * line in err_text. */
+/* Reads the text of a file. `passwords` is how they will be compared; NULL: they will not be used. ERR_INVALID with "LINE: cause" in err_text. */
 int accounts_read(struct str ini, const struct matcher *passwords, struct accounts **ret, struct buf *err_text);
 void accounts_free(struct accounts *a);
+/* Lines of the form "LINE: cause". */
+struct str accounts_warnings(const struct accounts *a);
 uint32_t accounts_count(const struct accounts *a);
 
 /* What the file says about the user's password. Unset: there is no such user. */

@@ -79,7 +79,7 @@ static int read_accounts(const struct auth *a, struct accounts **ret, struct buf
         struct buf why = { 0 };
         const struct matcher *passwords = a->kerberos ? NULL : &a->matcher;
         err = accounts_read((struct str){ buf_cstr(&text), (uint32_t)text.len }, passwords, ret, &why);
-        if (err) buf_addf(err_text, "%s: %s", a->path, buf_cstr(&why));
+        if (err) buf_addf(err_text, "%s:%s", a->path, buf_cstr(&why));
         buf_release(&why);
     }
     buf_release(&text);
@@ -91,6 +91,12 @@ static void use(struct auth *a, struct accounts *accounts)
     accounts_free(a->accounts);
     a->accounts = accounts;
     logins_forget(a);
+    struct arena scratch = { 0 };
+    for (struct str rest = accounts_warnings(accounts); rest.n;) {
+        struct str warning = str_cut(&rest, '\n');
+        log_settings_warning(arena_strf(&scratch, "%s:%.*s", a->path, STR_ARG(warning)).p);
+    }
+    arena_release(&scratch);
     logline(LOG_INFO, "users-read", "file=%s users=%u", log_value(str_c(a->path)).text, accounts_count(accounts));
 }
 

@@ -3,6 +3,7 @@
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/uptimes.h"
 #include "admin/client/verbs.h"
 #include "core/store/task_status.h"
 #include "core/thrift/task_messages.h"
@@ -19,16 +20,33 @@ static struct {
     bool strict, force, open_browser, dry_run;
 } o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
 
+/* "90" or "1m30s" */
+static const char *as_seconds(const char *text)
+{
+    int64_t seconds;
+    return duration_read(str_c(text), &seconds) ? arena_strf(&client.arena, "%lld", (long long)seconds).p : text;
+}
+
+static bool parse_watch(const char *text, void *to, struct buf *why)
+{
+    return parse_int(as_seconds(text), to, why);
+}
+
+static bool parse_interval(const char *text, void *to, struct buf *why)
+{
+    return parse_count(as_seconds(text), to, why);
+}
+
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
     VALUE("batch-size", 0, "N", parse_count, &o.batch_size, "restart N instances at a time (default: 1)"),
-    VALUE("watch-secs", 0, "SECONDS", parse_int, &o.watch_secs,
+    VALUE("watch-secs", 0, "SECONDS", parse_watch, &o.watch_secs,
           "an instance must run this long before the next ones are restarted (default: 30)"),
     VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
           "stop after more than N failures (default: 0)"),
     VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
           "try an instance that fails N times again (default: 0)"),
-    VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_count, &o.interval_secs,
+    VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "look at the instances this often (default: 3)"),
     FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),

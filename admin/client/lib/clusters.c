@@ -1,17 +1,18 @@
 #include "admin/client/lib/clusters.h"
 
+#include "admin/client/lib/clusters_file.h"
+#include "admin/client/lib/input_file.h"
 #include "admin/client/lib/leader.h"
 #include "core/base/alloc.h"
 #include "core/base/mask.h"
 #include "core/base/str.h"
 
-#include <cjson/cJSON.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define DEFAULT_URL "http://127.0.0.1:8081"
-#define ZK_PORT 2181
 
 static struct {
     struct cluster **v;
@@ -19,12 +20,6 @@ static struct {
 } clusters; /* all */
 
 /* ---- reading clusters.json ---- */
-
-static const char *text_of(const cJSON *o, const char *name)
-{
-    const cJSON *v = cJSON_GetObjectItemCaseSensitive(o, name);
-    return cJSON_IsString(v) ? arena_str(&client.arena, str_c(v->valuestring)).p : NULL;
-}
 
 static struct cluster *lookup(const char *name)
 {
@@ -45,64 +40,25 @@ static struct cluster *cluster_named(const char *name)
     return c;
 }
 
-static void add_cluster(const cJSON *o)
+static void print_warning(const char *message)
 {
-    const char *name = text_of(o, "name");
-    if (!name) return;
-    struct cluster *c = cluster_named(name);
-    const cJSON *port = cJSON_GetObjectItemCaseSensitive(o, "zk_port");
-    *c = (struct cluster){
-        .name = name,
-        .scheduler_uri = text_of(o, "scheduler_uri"),
-        .proxy_url = text_of(o, "proxy_url"),
-        .zk = text_of(o, "zk"),
-        .zk_port = cJSON_IsNumber(port) ? port->valueint : ZK_PORT,
-        .scheduler_zk_path = text_of(o, "scheduler_zk_path"),
-        .auth_mechanism = text_of(o, "auth_mechanism"),
-        .slave_root = text_of(o, "slave_root"),
-        .slave_run_directory = text_of(o, "slave_run_directory"),
-        .docker_registry = text_of(o, "docker_registry"),
-    };
+    warn("%s", message);
 }
 
-static bool read_file(const char *path, struct buf *out)
-{
-    FILE *f = fopen(path, "r");
-    if (!f) return false;
-    size_t n;
-    do {
-        n = fread(buf_reserve(out, 4096), 1, 4096, f);
-        buf_commit(out, n);
-    } while (n);
-    fclose(f);
-    return true;
-}
-
-static unsigned line_of(const char *text, const char *at)
-{
-    unsigned n = 1;
-    for (; text < at && *text; text++) n += *text == '\n';
-    return n;
-}
-
-/* A list of clusters, or an object that has them as members. */
 static enum status load_file(const char *path)
 {
-    struct buf text = { 0 };
-    if (!read_file(path, &text)) return STATUS_OK;
-    const char *end = NULL;
-    cJSON *all = cJSON_ParseWithOpts(buf_cstr(&text), &end, true);
-    enum status st = STATUS_OK;
-    const cJSON *o;
-    if (!all) st = fail(STATUS_CRASH, "%s, line %u: this is not JSON", path, line_of(buf_cstr(&text), end));
-    cJSON_ArrayForEach(o, all)
-    {
-        if (!cJSON_IsObject(o)) st = fail(STATUS_CRASH, "%s: a cluster is an object, such as {\"name\": ..}", path);
-        if (st) break;
-        add_cluster(o);
+    if (access(path, R_OK) != 0) {
+        if (access(path, F_OK) == 0) warn("%s is ignored: it is not readable", path);
+        return STATUS_OK;
     }
-    cJSON_Delete(all);
-    buf_release(&text);
+
+    struct buf error = { 0 };
+    struct json_file file = { .path = path, .arena = &client.arena, .error = &error, .warn = print_warning };
+    struct clusters found = { 0 };
+    enum status st = input_file_read(path, &file.text);
+    if (!st && clusters_file_read(&file, &found) != 0) st = fail(STATUS_CRASH, "%s", buf_cstr(&error));
+    for (uint32_t i = 0; i < found.n; i++) *cluster_named(found.v[i]->name) = *found.v[i];
+    buf_release(&error);
     return st;
 }
 

@@ -1,4 +1,5 @@
 #include "admin/client/lib/uptimes.h"
+#include "core/base/quantity.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -38,21 +39,9 @@ int64_t uptimes_at(const struct uptimes *u, double percentile)
 
 bool duration_read(struct str text, int64_t *ret)
 {
-    static const struct {
-        char name;
-        int64_t seconds;
-    } units[] = { { 'd', 86400 }, { 'h', 3600 }, { 'm', 60 }, { 's', 1 } };
-    int64_t total = 0;
-    const char *p = text.p, *end = text.p + text.n;
-    for (unsigned i = 0; i < 4 && p < end; i++) {
-        int64_t v = 0;
-        const char *q = p;
-        for (; q < end && *q >= '0' && *q <= '9' && v < INT32_MAX; q++) v = v * 10 + (*q - '0');
-        if (q == p || q == end || *q != units[i].name) continue;
-        total += v * units[i].seconds;
-        p = q + 1;
-    }
-    if (!text.n || p < end) return false;
-    *ret = total;
+    double seconds;
+    if (!quantity_duration(text, QUANTITY_SECONDS, QUANTITY_UNIT_REQUIRED, &seconds) || seconds > 1e10) return false;
+    if (fabs(seconds - round(seconds)) > 1e-6) return false; /* its users count whole seconds */
+    *ret = llround(seconds);
     return true;
 }

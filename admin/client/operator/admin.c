@@ -1,5 +1,6 @@
 #include "admin/client/operator/admin.h"
 
+#include "admin/client/lib/input_file.h"
 #include "admin/client/lib/output.h"
 
 #include <errno.h>
@@ -57,36 +58,24 @@ static void tidy(struct hosts *h)
     h->n = n;
 }
 
-static enum status read_file(const char *path, struct buf *out)
-{
-    FILE *f = fopen(path, "r");
-    if (!f) return fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
-    char data[4096];
-    for (size_t n; (n = fread(data, 1, sizeof(data), f));) buf_add(out, data, n);
-    bool failed = ferror(f);
-    fclose(f);
-    return failed ? fail(STATUS_CRASH, "%s cannot be read.", path) : STATUS_OK;
-}
-
 enum status hosts_read(const char *list, const char *file, struct hosts *ret)
 {
-    struct buf text = { 0 };
-    const char *separator = file ? "\n" : ",";
     if (list && file) return fail(STATUS_CRASH, "Give either a list of hosts or a file, not both.");
-    enum status st = file ? read_file(file, &text) : STATUS_OK;
-    if (st) return st;
-    if (list) buf_adds(&text, list);
-    const char *p = buf_cstr(&text);
-    uint32_t n = 1;
-    for (const char *q = p; *q; q++) n += *q == *separator;
-    *ret = (struct hosts){ ARENA_ARRAY(&client.arena, struct str, n), 0 };
-    for (; *p; p += strspn(p, separator)) {
-        uint32_t length = (uint32_t)strcspn(p, separator);
-        struct str host = str_trim((struct str){ p, length });
-        if (host.n) ret->v[ret->n++] = arena_str(&client.arena, host);
-        p += length;
+    struct str text = str_c(list);
+    if (file && input_file_read(file, &text)) return STATUS_CRASH;
+
+    uint32_t most = 1;
+    for (uint32_t i = 0; i < text.n; i++) most += text.p[i] == ',' || text.p[i] == '\n';
+    *ret = (struct hosts){ ARENA_ARRAY(&client.arena, struct str, most), 0 };
+    for (uint32_t number = 1; text.n; number++) {
+        for (struct str line = input_file_line(&text); line.n;) {
+            struct str host = arena_str(&client.arena, str_trim(str_cut(&line, ',')));
+            if (strpbrk(host.p, " \t;\"'"))
+                return fail(STATUS_CRASH, "%s:%u: '%s' is not a host name; separate hosts by lines or commas",
+                            file ? file : "the list of hosts", number, host.p);
+            if (host.n) ret->v[ret->n++] = host;
+        }
     }
-    buf_release(&text);
     tidy(ret);
     return (list || file) && !ret->n ? fail(STATUS_CRASH, "No hosts in %s.", file ? file : "this list") : STATUS_OK;
 }

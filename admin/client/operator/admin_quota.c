@@ -2,6 +2,7 @@
 #include "admin/client/operator/admin.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
+#include "core/base/quantity.h"
 #include "core/base/text.h"
 
 #include <math.h>
@@ -17,27 +18,24 @@ static struct {
 /* "512MB", "1.5g". Without a unit, Aurora's client takes bytes, and so sets a quota of 0. */
 static bool parse_size(const char *text, void *to, struct buf *why)
 {
-    static const struct {
-        const char *name;
-        double mb;
-    } units[] = { { "kb", 1.0 / 1024 }, { "k", 1.0 / 1024 }, { "mb", 1 },           { "m", 1 },
-                  { "gb", 1024 },       { "g", 1024 },       { "tb", 1024 * 1024 }, { "t", 1024 * 1024 } };
-    size_t n = strspn(text, "0123456789.");
-    double v;
-    bool ok = text_parse_double((struct str){ text, (uint32_t)n }, &v);
-    for (unsigned i = 0; ok && i < sizeof(units) / sizeof(units[0]); i++) {
-        if (strcasecmp(text + n, units[i].name) != 0 || v * units[i].mb > 1e15) continue;
-        *(int64_t *)to = (int64_t)(v * units[i].mb);
+    double mb;
+    if (quantity_size(str_c(text), QUANTITY_MB, QUANTITY_UNIT_REQUIRED, &mb) && mb < 1e15) {
+        *(int64_t *)to = (int64_t)mb;
         return true;
     }
     buf_addf(why, "'%s' is not a size with a unit, such as 512MB or 4GB", text);
     return false;
 }
 
+static bool parse_cpus(const char *text, void *to, struct buf *why)
+{
+    return quantity_cpus(str_c(text), to) || parse_number(text, to, why);
+}
+
 static const struct option options[] = {
     GROUP(admin_options),
     ARGUMENT("ROLE", parse_text, &o.role, "the role"),
-    ARGUMENT("CPU", parse_number, &o.cpus, "processors"),
+    ARGUMENT("CPU", parse_cpus, &o.cpus, "processors"),
     ARGUMENT("RAM", parse_size, &o.ram_mb, "memory, such as 4GB"),
     ARGUMENT("DISK", parse_size, &o.disk_mb, "disk, such as 100GB"),
     OPTIONS_END,

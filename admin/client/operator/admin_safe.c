@@ -1,4 +1,5 @@
 /* aurora_admin sla_list_safe_domain and sla_probe_hosts */
+#include "admin/client/lib/input_file.h"
 #include "admin/client/operator/admin.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
@@ -104,24 +105,24 @@ static const struct option safe_options[] = {
 
 static enum status read_exceptions(const char *path)
 {
-    FILE *f = fopen(path, "r");
-    if (!f) return fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
-    char line[4096], job[1024], percentage[64], duration[64], more[2];
-    enum status st = STATUS_OK;
-    while (!st && fgets(line, sizeof(line), f)) {
+    struct str text;
+    char job[1024], percentage[64], duration[64], more[2];
+    enum status st = input_file_read(path, &text);
+    for (uint32_t number = 1; !st && text.n; number++) {
+        const char *line = input_file_line(&text).p;
         struct exception e = { 0 };
         struct buf why = { 0 };
         int n = sscanf(line, "%1023s %63s %63s %1s", job, percentage, duration, more);
         if (n <= 0) continue;
         if (n != 3 || !parse_percentage(percentage, &e.sla.percentage, &why) ||
             !parse_duration(duration, &e.sla.seconds, &why))
-            st = fail(STATUS_CRASH, "%s: a line must look like 'main/www/prod/web 95 2h', not '%s'", path, line);
+            st = fail(STATUS_CRASH, "%s:%u: a line must look like 'main/www/prod/web 95 2h', not '%s'", path, number,
+                      line);
         buf_release(&why);
         e.job = arena_str(&client.arena, str_c(job)).p;
         ARRAY_GROW(o.exceptions, o.n_exceptions + 1, o.cap);
         o.exceptions[o.n_exceptions++] = e;
     }
-    fclose(f);
     return st;
 }
 

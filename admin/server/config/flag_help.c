@@ -30,7 +30,7 @@ void flags_help(struct buf *out)
         "usage: aurora-scheduler -flag=value ...\n"
         "\n"
         "  -h, -help  prints this. Booleans also read -flag and -no_flag; @file stands for the lines of a file.\n"
-        "  Times are like 30secs (ns us ms secs mins hrs days), amounts like 512KB.\n"
+        "  Durations are like 30secs, 30s or 1m30s, sizes like 512KB, 512K or 1.5GiB.\n"
         "  LIBPROCESS_IP, LIBPROCESS_PORT, LIBPROCESS_ADVERTISE_IP, LIBPROCESS_ADVERTISE_PORT in the environment say\n"
         "  where Mesos reaches the scheduler, LIBPROCESS_SSL_* whether over TLS; GLOG_v=1 logs more. SSL_CERT_FILE\n"
         "  names the authorities that are trusted for https:// URLs of SLA coordinators and the webhook.\n");

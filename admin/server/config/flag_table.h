@@ -31,5 +31,7 @@ const char *flag_expects(const struct flag *fl);
 const char *flag_broken_rule(const struct flag *fl, const struct flag_value *v);
 /* "true" or "false" in any case. */
 int flag_read_bool(const char *z, bool *ret);
+/* Whether a size has one of the units that mean bits in Aurora's flags: BITS, Kb, Mb, Gb. */
+bool flag_counts_bits(struct str text);
 
 #endif

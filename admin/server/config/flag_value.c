@@ -2,38 +2,12 @@
 #include "admin/server/config/flag_table.h"
 
 #include "core/base/err.h"
+#include "core/base/quantity.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <stdlib.h>
-
-struct unit {
-    const char *name;
-    int64_t factor;
-};
-static const struct unit time_units[] = { { "ns", 1 },
-                                          { "us", 1000 },
-                                          { "ms", 1000000 },
-                                          { "secs", 1000000000 },
-                                          { "mins", 60000000000 },
-                                          { "hrs", 3600000000000 },
-                                          { "days", 86400000000000 },
-                                          { NULL, 0 } };
-/* In bits, since some of them are smaller than a byte. */
-static const struct unit data_units[] = {
-    { "BITS", 1 },
-    { "Kb", 1 << 10 },
-    { "Mb", 1 << 20 },
-    { "Gb", 1 << 30 },
-    { "BYTES", 8 },
-    { "KB", INT64_C(8) << 10 },
-    { "MB", INT64_C(8) << 20 },
-    { "GB", INT64_C(8) << 30 },
-    { "TB", INT64_C(8) << 40 },
-    { "PB", INT64_C(8) << 50 },
-    { NULL, 0 },
-};
 
 static int read_integer(const char *z, int64_t min, int64_t max, int64_t *ret)
 {
@@ -45,21 +19,28 @@ static int read_integer(const char *z, int64_t min, int64_t max, int64_t *ret)
     return 0;
 }
 
-static int read_amount(const char *z, const struct unit *units, int64_t *ret)
+static int read_nanoseconds(struct str text, int64_t *ret)
 {
-    size_t digits = strspn(z, "0123456789");
-    if (!digits || digits > 19) return ERR_INVALID;
-    errno = 0;
-    long long v = strtoll(z, NULL, 10);
-    if (errno) return ERR_INVALID;
-    for (; units->name; units++) {
-        if (strcmp(z + digits, units->name) != 0) continue;
-        int64_t product;
-        if (__builtin_mul_overflow((int64_t)v, units->factor, &product)) return ERR_INVALID;
-        *ret = product;
-        return 0;
-    }
-    return ERR_INVALID;
+    double ms;
+    if (!quantity_duration(text, QUANTITY_MS, QUANTITY_UNIT_REQUIRED, &ms) || ms >= 9223372036854.0) return ERR_INVALID;
+    *ret = (int64_t)ms * 1000000 + llround((ms - floor(ms)) * 1e6);
+    return 0;
+}
+
+bool flag_counts_bits(struct str text)
+{
+    if (text.n > 4 && memcmp(text.p + text.n - 4, "BITS", 4) == 0) return true;
+    return text.n > 2 && text.p[text.n - 1] == 'b' && strchr("KMG", text.p[text.n - 2]);
+}
+
+static int read_bytes(struct str text, int64_t *ret)
+{
+    double v;
+    bool bits = flag_counts_bits(text);
+    if (bits && text.p[text.n - 1] == 'S') text.n -= 3; /* BITS becomes B */
+    if (!quantity_size(text, QUANTITY_BYTES, QUANTITY_UNIT_REQUIRED, &v) || v >= 0x1p60) return ERR_INVALID;
+    *ret = (int64_t)ceil(bits ? v / 8 : v);
+    return 0;
 }
 
 static int read_double(const char *z, double *ret)
@@ -180,13 +161,12 @@ static int read_scalar(struct flags *f, const struct flag *fl, struct flag_value
     case KIND_LONG:
         return read_integer(z, INT64_MIN, INT64_MAX, &v->i);
     case KIND_DOUBLE:
+        if (fl == &flag_table[FLAG_thermos_executor_cpu] && quantity_cpus(text, &v->d)) return 0;
         return read_double(z, &v->d);
     case KIND_TIME:
-        return read_amount(z, time_units, &v->i);
+        return read_nanoseconds(text, &v->i);
     case KIND_DATA:
-        if (read_amount(z, data_units, &v->i) != 0) return ERR_INVALID;
-        v->i = v->i / 8 + (v->i % 8 != 0);
-        return 0;
+        return read_bytes(text, &v->i);
     case KIND_ENUM:
         v->text = arena_str(&f->arena, find_choice(fl->choices, text));
         return v->text.p ? 0 : ERR_INVALID;
@@ -211,9 +191,9 @@ const char *flag_expects(const struct flag *fl)
     case KIND_DOUBLE:
         return "a number";
     case KIND_TIME:
-        return "a time like 30secs (units: ns us ms secs mins hrs days)";
+        return "a duration with a unit, such as 30secs or 1m30s";
     case KIND_DATA:
-        return "an amount like 512KB (units: BITS Kb Mb Gb BYTES KB MB GB TB PB)";
+        return "a size with a unit, such as 512KB or 1.5G";
     case KIND_ENUM:
     case KIND_ENUMS:
         return fl->choices;

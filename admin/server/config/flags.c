@@ -2,7 +2,9 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/logline.h"
 #include "core/base/mask.h"
+#include "core/base/textfile.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -47,6 +49,11 @@ static int set_value(struct flags *f, enum flag_id id, struct str raw, struct bu
         buf_addf(err_text, "flag -%s: '%.*s' is not %s", fl->name, STR_ARG(shown(fl, text)), flag_expects(fl));
         return ERR_INVALID;
     }
+    if (fl->kind == KIND_DATA && flag_counts_bits(text))
+        log_settings_warning(arena_strf(&f->arena,
+                                        "flag -%s: '%s' counts bits, as in Aurora; KB, MB and GB count bytes", fl->name,
+                                        v->text.p)
+                                 .p);
     const char *broken = flag_broken_rule(fl, v);
     if (broken) buf_addf(err_text, "flag -%s: '%.*s' %s", fl->name, STR_ARG(shown(fl, text)), broken);
     return broken ? ERR_INVALID : 0;
@@ -68,50 +75,47 @@ static void set_defaults(struct flags *f)
 
 struct args {
     struct str *v;
-    uint32_t n, cap;
+    const char **origins; /* "file:line: " for each, or "" for the command line */
+    uint32_t n;
 };
 
-static int add_arg(struct flags *f, struct args *a, struct str s, struct buf *err_text)
+static int add_arg(struct flags *f, struct args *a, struct str s, const char *origin, struct buf *err_text)
 {
     if (a->n == LIMIT_FLAG_ARGUMENTS) {
         buf_addf(err_text, "more than %d arguments", LIMIT_FLAG_ARGUMENTS);
         return ERR_INVALID;
     }
-    if (a->n == a->cap) {
-        uint32_t cap = a->cap ? 2 * a->cap : 64;
-        struct str *v = ARENA_ARRAY(&f->arena, struct str, cap);
-        if (a->n) memcpy(v, a->v, a->n * sizeof(*v));
-        a->v = v;
-        a->cap = cap;
-    }
+    a->origins[a->n] = origin;
     a->v[a->n++] = arena_str(&f->arena, s);
     return 0;
 }
 
-static int add_file(struct flags *f, struct args *a, const char *path, flags_read_file read, void *arg,
-                    struct buf *err_text)
+/* Appends the lines of a file, except empty ones and comments. `what` names its content in messages. */
+static int add_file(struct flags *f, struct args *a, const char *path, const char *what, flags_read_file read,
+                    void *arg, struct buf *err_text)
 {
     struct buf content = { 0 };
+    uint32_t number = 1;
     int err = read ? read(path, &content, arg) : ERR_NOT_FOUND;
-    if (err) buf_addf(err_text, "can't read the arguments in %s: %s", path, err_str(err));
-    for (size_t at = 0; !err && at < content.len;) {
-        const char *p = (const char *)content.data + at;
-        const char *nl = memchr(p, '\n', content.len - at);
-        size_t n = nl ? (size_t)(nl - p) : content.len - at;
-        at += n + 1;
-        struct str line = str_trim((struct str){ p, (uint32_t)n });
-        if (line.n && line.p[0] != '#') err = add_arg(f, a, line, err_text);
+    const char *problem = err ? NULL : textfile_decode(&content, &number);
+    if (err) buf_addf(err_text, "can't read %s in %s: %s", what, path, err_str(err));
+    if (problem) buf_addf(err_text, "%s:%u: %s", path, number, problem);
+
+    for (struct str rest = str_c(buf_cstr(&content)); !err && !problem && rest.n; number++) {
+        struct str line = str_trim(str_cut(&rest, '\n'));
+        if (line.n && line.p[0] != '#')
+            err = add_arg(f, a, line, arena_strf(&f->arena, "%s:%u: ", path, number).p, err_text);
     }
     buf_release(&content);
-    return err ? ERR_INVALID : 0;
+    return err || problem ? ERR_INVALID : 0;
 }
 
 static int collect(struct flags *f, struct args *a, int argc, const char *const *argv, flags_read_file read, void *arg,
                    struct buf *err_text)
 {
     for (int i = 1; i < argc; i++) {
-        int err = argv[i][0] == '@' && argv[i][1] ? add_file(f, a, argv[i] + 1, read, arg, err_text)
-                                                  : add_arg(f, a, str_c(argv[i]), err_text);
+        int err = argv[i][0] == '@' && argv[i][1] ? add_file(f, a, argv[i] + 1, "the arguments", read, arg, err_text)
+                                                  : add_arg(f, a, str_c(argv[i]), "", err_text);
         if (err) return err;
     }
     return 0;
@@ -129,7 +133,7 @@ struct option {
     int id; /* -1: unknown */
     bool negated;
     struct str name;  /* without dashes */
-    struct str value; /* unset without = */
+    struct str value; /* after = or whitespace; otherwise unset */
 };
 
 static struct option split_option(struct str arg)
@@ -137,11 +141,11 @@ static struct option split_option(struct str arg)
     struct option o = { 0 };
     uint32_t dashes = arg.n > 1 && arg.p[1] == '-' ? 2 : 1;
     o.name = (struct str){ arg.p + dashes, arg.n - dashes };
-    const char *eq = memchr(o.name.p, '=', o.name.n);
-    if (eq) {
-        o.value = (struct str){ eq + 1, (uint32_t)(o.name.p + o.name.n - eq - 1) };
-        o.name.n = (uint32_t)(eq - o.name.p);
-    }
+    uint32_t n = 0;
+    while (n < o.name.n && o.name.p[n] != '=' && !isspace((unsigned char)o.name.p[n])) n++;
+    struct str rest = str_trim((struct str){ o.name.p + n, o.name.n - n });
+    if (rest.n) o.value = *rest.p == '=' ? (struct str){ rest.p + 1, rest.n - 1 } : rest;
+    o.name.n = n;
     struct str last = o.name; /* without the class of a qualified name */
     const char *dot = memrchr(last.p, '.', last.n);
     if (dot) last = (struct str){ dot + 1, (uint32_t)(last.p + last.n - dot - 1) };
@@ -163,7 +167,8 @@ static bool is_option(struct str arg)
 
 static bool names_flag(struct str arg)
 {
-    return is_option(arg) && split_option(arg).id >= 0;
+    /* With whitespace after the name it is a value, as in: -thermos_executor_flags "--hostname x" */
+    return is_option(arg) && split_option(arg).id >= 0 && strcspn(arg.p, " \t") >= strcspn(arg.p, "=");
 }
 
 static bool is_bool_word(struct str s)
@@ -182,12 +187,70 @@ static int set_bool(struct flags *f, const struct option *o, struct buf *err_tex
     return set_value(f, (enum flag_id)o->id, value, err_text);
 }
 
+/* A flag that starts a word of the value. The executor's options have two dashes, and some have our names. */
+static int embedded_flag(const struct option *o)
+{
+    for (const char *p = o->value.p; p < o->value.p + o->value.n; p++) {
+        if (*p != '-' || !isspace((unsigned char)p[-1])) continue;
+        if (p[1] == '-' && o->id == FLAG_thermos_executor_flags) continue;
+        int id = split_option((struct str){ p, (uint32_t)strcspn(p, "= \t\n") }).id;
+        if (id >= 0) return id;
+    }
+    return -1;
+}
+
+/* Where a comment or a shell's continuation starts in the value, or its end. */
+static const char *find_trailer(struct str value)
+{
+    const char *quote = value.n && strchr("\"'", *value.p) ? memchr(value.p + 1, *value.p, value.n - 1) : NULL;
+    const char *p = quote ? quote : value.p, *end = value.p + value.n;
+    while (p < end && !(isspace((unsigned char)p[-1]) && (*p == '#' || (*p == '\\' && p + 1 == end)))) p++;
+    return p;
+}
+
+/* Handles what a shell would have taken out of a value, which follows its flag's name in the same argument. */
+static int clean_value(struct flags *f, struct option *o, const char *origin, struct buf *err_text)
+{
+    const struct flag *fl = &flag_table[o->id];
+    struct str whole = str_trim(o->value);
+    struct str value = *origin ? str_trim((struct str){ whole.p, (uint32_t)(find_trailer(whole) - whole.p) }) : whole;
+    bool is_quoted = value.n > 1 && unquote(value).n < value.n && !memchr(value.p + 1, *value.p, value.n - 2);
+    o->value = value.n || !whole.n || fl->kind != KIND_BOOL ? value : STR("true");
+
+    int other = is_quoted || !value.n ? -1 : embedded_flag(o);
+    if (other >= 0) {
+        const char *message =
+            arena_strf(&f->arena,
+                       "flag -%s: its value contains the flag -%s; put each flag on its own line, or quote the value",
+                       fl->name, flag_table[other].name)
+                .p;
+        if (o->id != FLAG_thermos_executor_flags) {
+            buf_adds(err_text, message);
+            return ERR_INVALID;
+        }
+        log_settings_warning(arena_strf(&f->arena, "%s%s", origin, message).p);
+    }
+
+    /* In free text it may be meant. Dropping it could change a password, or the directory of the replicated log. */
+    bool is_text =
+        fl->kind == KIND_TEXT || fl->kind == KIND_SECRET || fl->kind == KIND_REGEX || fl->kind == KIND_PARAMS;
+    if (value.n < whole.n && is_text && !is_quoted && o->id != FLAG_mesos_master_address) {
+        o->value = whole;
+        log_settings_warning(
+            arena_strf(&f->arena, "%sflag -%s: the comment or backslash is part of its value; put the value in quotes",
+                       origin, fl->name)
+                .p);
+    }
+    return 0;
+}
+
 /* Reads the option at args[*at] and moves *at past it and its value. */
 static int read_option(struct flags *f, const struct args *args, uint32_t *at, struct buf *err_text)
 {
     struct str arg = args->v[(*at)++];
     if (!is_option(arg)) {
-        buf_addf(err_text, "'%.*s' is not a flag: flags begin with a dash (see -help)", STR_ARG(arg));
+        buf_addf(err_text, "'%.*s' is not a flag: flags begin with a dash (see -help)", (int)strcspn(arg.p, "= \t"),
+                 arg.p);
         return ERR_INVALID;
     }
     struct option o = split_option(arg);
@@ -196,6 +259,7 @@ static int read_option(struct flags *f, const struct args *args, uint32_t *at, s
         return ERR_INVALID;
     }
     const struct flag *fl = &flag_table[o.id];
+    if (o.value.p && clean_value(f, &o, args->origins[*at - 1], err_text) != 0) return ERR_INVALID;
     struct str next = *at < args->n ? args->v[*at] : (struct str){ 0 };
     if (fl->kind == KIND_BOOL) {
         if (!o.value.p && !o.negated && next.p && is_bool_word(next)) o.value = args->v[(*at)++];
@@ -271,19 +335,43 @@ static void take_former(struct flags *f)
     }
 }
 
+/* libmesos also takes the master as file://PATH, which holds the address, and as master@host:port. Reuses `lines`. */
+static int resolve_master(struct flags *f, struct args *lines, flags_read_file read, void *arg, struct buf *err_text)
+{
+    struct str *address = &f->v[FLAG_mesos_master_address].text;
+    if (strncmp(address->p, "file://", 7) == 0) {
+        const char *path = address->p + 7;
+        lines->n = 0;
+        if (add_file(f, lines, path, "-mesos_master_address", read, arg, err_text) != 0) return ERR_INVALID;
+        if (lines->n != 1 || !strchr(lines->v[0].p, ':')) {
+            buf_addf(err_text, "flag -mesos_master_address: %s must have one line, host:port or a zk:// URL", path);
+            return ERR_INVALID;
+        }
+        *address = lines->v[0];
+    }
+    if (strncmp(address->p, "master@", 7) == 0) *address = str_c(address->p + 7);
+    return 0;
+}
+
 static int parse(struct flags *f, int argc, const char *const *argv, flags_read_file read, void *arg,
                  struct buf *err_text)
 {
-    struct args args = { 0 };
+    struct args args = { .v = ARENA_ARRAY(&f->arena, struct str, LIMIT_FLAG_ARGUMENTS),
+                         .origins = ARENA_ARRAY(&f->arena, const char *, LIMIT_FLAG_ARGUMENTS) };
     set_defaults(f);
     if (collect(f, &args, argc, argv, read, arg, err_text) != 0) return ERR_INVALID;
     for (uint32_t i = 0; i < args.n && !f->help; i++) f->help = asks_for_help(args.v[i]);
     if (f->help) return 0;
-    for (uint32_t at = 0; at < args.n;)
+    for (uint32_t at = 0; at < args.n;) {
+        size_t before = err_text->len;
+        buf_adds(err_text, args.origins[at]);
         if (read_option(f, &args, &at, err_text) != 0) return ERR_INVALID;
+        err_text->len = before;
+    }
     take_former(f);
     f->command_line = join_args(f, &args);
-    return check_whole(f, err_text);
+    if (check_whole(f, err_text) != 0) return ERR_INVALID;
+    return resolve_master(f, &args, read, arg, err_text);
 }
 
 int flags_parse(struct flags *f, int argc, const char *const *argv, flags_read_file read, void *arg,

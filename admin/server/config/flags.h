@@ -9,7 +9,7 @@
  * A list may be given more than once, which adds to it. Any other flag that is given twice is an error, and so is
  * everything that is not understood.
  *
- * The parser does no I/O (files come through a callback), prints nothing and never exits. */
+ * The parser does no I/O (files come through a callback) and never exits. Warnings go to the process log. */
 #ifndef AURORA_ADMIN_SERVER_CONFIG_FLAGS_H
 #define AURORA_ADMIN_SERVER_CONFIG_FLAGS_H
 
@@ -36,8 +36,8 @@ enum flag_kind {
     KIND_INT,       /* 32 bits */
     KIND_LONG,      /* 64 bits */
     KIND_DOUBLE,    /* finite */
-    KIND_TIME,      /* <digits><ns|us|ms|secs|mins|hrs|days> */
-    KIND_DATA,      /* <digits><BITS|Kb|Mb|Gb|BYTES|KB|MB|GB|TB|PB> */
+    KIND_TIME,      /* a duration with a unit (core/base/quantity.h) */
+    KIND_DATA,      /* a size with a unit; BITS, Kb, Mb and Gb count bits */
     KIND_ENUM,      /* one of the choices, any case */
     KIND_ENUMS,     /* a list of them */
     KIND_LIST,      /* a,b,c */

@@ -1,12 +1,14 @@
 #include "admin/server/config/settings.h"
 
+#include "admin/server/config/credential_file.h"
+#include "admin/server/config/tier_file.h"
 #include "admin/server/config/timezone.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/base/text.h"
 #include "zk/detector.h"
 
-#include <cjson/cJSON.h>
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 
@@ -36,17 +38,17 @@ int settings_read_file(const char *path, struct buf *out, void *arg)
     return rv;
 }
 
-/* Reads the file that a flag names into the arena. *ret is unset if the flag is. */
-static int read_flag_file(struct settings *s, const struct flags *f, enum flag_id id, struct str *ret,
+/* Reads the file that a flag names into the arena. ret->text is unset if the flag is. */
+static int read_flag_file(struct settings *s, const struct flags *f, enum flag_id id, struct json_file *ret,
                           struct buf *err_text)
 {
     const char *path = flag_text(f, id);
-    *ret = (struct str){ 0 };
+    *ret = (struct json_file){ .path = path, .arena = &s->arena, .error = err_text };
     if (!path) return 0;
     struct buf b = { 0 };
     int err = settings_read_file(path, &b, NULL);
     if (!err)
-        *ret = arena_str(&s->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
+        ret->text = arena_str(&s->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     else
         buf_addf(err_text, "flag -%s: can't read %s: %s", flag_name(id), path, err_str(err));
     buf_release(&b);
@@ -95,102 +97,6 @@ static bool environment_ok(struct str env, void *arg)
 {
     struct environment_pattern *e = arg;
     return pcre2_match(e->code, (PCRE2_SPTR)env.p, env.n, 0, 0, e->data, e->context) >= 0;
-}
-
-/* ---------------- tiers ---------------- */
-
-static bool read_tier_flag(const cJSON *tier, const char *name, bool *ret)
-{
-    const cJSON *v = cJSON_GetObjectItemCaseSensitive(tier, name);
-    *ret = cJSON_IsTrue(v);
-    return !v || cJSON_IsBool(v);
-}
-
-static int read_tier(const cJSON *json, struct tier_setting *t, struct arena *a, struct buf *err_text)
-{
-    const cJSON *field;
-    cJSON_ArrayForEach(field, json)
-    {
-        if (strcmp(field->string, "preemptible") != 0 && strcmp(field->string, "revocable") != 0) {
-            buf_addf(err_text, "tier '%s': unknown member '%s'", json->string, field->string);
-            return ERR_INVALID;
-        }
-    }
-    t->name = arena_str(a, str_c(json->string));
-    if (cJSON_IsObject(json) && read_tier_flag(json, "preemptible", &t->preemptible) &&
-        read_tier_flag(json, "revocable", &t->revocable))
-        return 0;
-    buf_addf(err_text, "tier '%s' is not {\"preemptible\": true|false, \"revocable\": true|false}", json->string);
-    return ERR_INVALID;
-}
-
-static int read_tier_list(struct sched_config *c, const cJSON *root, struct arena *a, struct buf *err_text)
-{
-    const cJSON *list = cJSON_GetObjectItemCaseSensitive(root, "tiers");
-    const cJSON *def = cJSON_GetObjectItemCaseSensitive(root, "default");
-    int n = cJSON_GetArraySize(list);
-    if (!cJSON_IsObject(list) || n == 0 || !cJSON_IsString(def) || cJSON_GetArraySize(root) != 2) {
-        buf_adds(err_text, "not of the form {\"default\": NAME, \"tiers\": {NAME: {...}, ...}}");
-        return ERR_INVALID;
-    }
-    struct tier_setting *tiers = ARENA_ARRAY(a, struct tier_setting, (size_t)n);
-    uint32_t i = 0;
-    bool found = false;
-    const cJSON *tier;
-    cJSON_ArrayForEach(tier, list)
-    {
-        if (read_tier(tier, &tiers[i], a, err_text) != 0) return ERR_INVALID;
-        found |= strcmp(tier->string, def->valuestring) == 0;
-        i++;
-    }
-    if (!found) {
-        buf_addf(err_text, "the default '%s' is not one of the tiers", def->valuestring);
-        return ERR_INVALID;
-    }
-    c->tiers = tiers;
-    c->n_tiers = i;
-    c->default_tier = arena_str(a, str_c(def->valuestring));
-    return 0;
-}
-
-int settings_read_tiers(struct sched_config *c, struct str json, struct arena *a, struct buf *err_text)
-{
-    cJSON *root = cJSON_ParseWithLength(json.p, json.n);
-    buf_adds(err_text, "flag -tier_config: ");
-    int err = root ? read_tier_list(c, root, a, err_text) : ERR_INVALID;
-    if (!root) buf_adds(err_text, "not valid JSON");
-    cJSON_Delete(root);
-    if (!err) buf_reset(err_text);
-    return err;
-}
-
-/* ---------------- framework_authentication_file ---------------- */
-
-static void read_property(struct settings *s, struct str line)
-{
-    line = str_trim(line);
-    if (line.n == 0 || line.p[0] == '#' || line.p[0] == '!') return;
-    uint32_t n = 0;
-    while (n < line.n && !strchr("=: \t", line.p[n])) n++;
-    struct str key = { line.p, n };
-    struct str value = str_trim((struct str){ line.p + n, line.n - n });
-    if (value.n && (value.p[0] == '=' || value.p[0] == ':')) value = str_trim((struct str){ value.p + 1, value.n - 1 });
-    if (str_eq(key, STR("aurora_authentication_principal"))) s->principal = arena_str(&s->arena, value);
-    if (str_eq(key, STR("aurora_authentication_secret"))) s->secret = arena_str(&s->arena, value);
-}
-
-int settings_read_credential(struct settings *s, struct str properties, struct buf *err_text)
-{
-    for (const char *p = properties.p, *end = p + properties.n; p < end;) {
-        const char *nl = memchr(p, '\n', (size_t)(end - p));
-        if (!nl) nl = end;
-        read_property(s, (struct str){ p, (uint32_t)(nl - p) });
-        p = nl + 1;
-    }
-    if (s->principal.n && s->secret.n) return 0;
-    buf_adds(err_text, "flag -framework_authentication_file: the file must set aurora_authentication_principal and "
-                       "aurora_authentication_secret");
-    return ERR_INVALID;
 }
 
 /* ---------------- all ---------------- */
@@ -332,6 +238,18 @@ static void set_placement(struct sched_config *c, const struct flags *f)
         if (str_eq(flag_str(f, FLAG_placement_policy), str_c(names[i]))) c->placement_policy = (enum placement_policy)i;
 }
 
+/* executors_new() names a field of the file, as in "custom_executor_config: [0]: executor: name: missing". Adds its line. */
+static int locate_executor_error(const struct json_file *file, const struct node *root)
+{
+    struct str rest = arena_str(file->arena, str_c(buf_cstr(file->error)));
+    if (!str_eq(str_cut(&rest, ':'), STR("custom_executor_config"))) return ERR_INVALID;
+
+    const char *message = str_trim(rest).p;
+    while (memchr(rest.p, ':', rest.n)) root = node_at(root, arena_str(file->arena, str_trim(str_cut(&rest, ':'))));
+    buf_reset(file->error);
+    return json_file_error(file, root, "%s", message);
+}
+
 static int set_executors(struct settings *s, const struct flags *f, struct buf *err_text)
 {
     struct executors_config c = {
@@ -350,8 +268,13 @@ static int set_executors(struct settings *s, const struct flags *f, struct buf *
                            "or another -executor_user");
         return ERR_INVALID;
     }
-    if (read_flag_file(s, f, FLAG_custom_executor_config, &c.custom_executor_config, err_text) != 0) return ERR_INVALID;
-    if (executors_new(&c, &s->executors, err_text) != 0) return ERR_INVALID;
+    struct json_file custom;
+    if (read_flag_file(s, f, FLAG_custom_executor_config, &custom, err_text) != 0) return ERR_INVALID;
+    const struct node *root = custom.path ? json_file_parse(&custom) : NULL;
+    if (custom.path && !root) return ERR_INVALID;
+    c.custom_executor_config = custom.text;
+    if (executors_new(&c, &s->executors, err_text) != 0)
+        return root ? locate_executor_error(&custom, root) : ERR_INVALID;
     s->sched.executors = executors_settings(s->executors, &s->sched.n_executors);
     return 0;
 }
@@ -381,10 +304,12 @@ static int check_master(const struct flags *f, struct buf *err_text)
     struct str address = flag_str(f, FLAG_mesos_master_address);
     const char *colon = memrchr(address.p, ':', address.n);
     struct zk_url url;
+    int64_t port;
     if (strncmp(address.p, "zk://", 5) == 0) {
         if (zk_url_parse(address.p, &url) == 0) return 0;
         buf_adds(err_text, "flag -mesos_master_address: not of the form zk://[user:password@]host:port,.../path");
-    } else if (!colon || colon == address.p || atoi(colon + 1) <= 0 || atoi(colon + 1) > 65535) {
+    } else if (!colon || colon == address.p || !text_parse_i64(str_trim(str_c(colon + 1)), &port) || port <= 0 ||
+               port > 65535) {
         buf_addf(err_text, "flag -mesos_master_address: '%s' is not host:port", address.p);
     } else {
         return 0;
@@ -465,7 +390,7 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
     set_same_named(&s->sched, f);
     set_placement(&s->sched, f);
     set_cron_zone(s, f);
-    struct str tiers, credential, webhook;
+    struct json_file tiers, credential, webhook;
     if (check_master(f, err_text) != 0) return ERR_INVALID;
     if (check_zookeeper(f, err_text) != 0) return ERR_INVALID;
     if (check_log_entry_size(f, err_text) != 0) return ERR_INVALID;
@@ -473,11 +398,11 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
     if (set_environments(s, f, err_text) != 0) return ERR_INVALID;
     if (set_executors(s, f, err_text) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_tier_config, &tiers, err_text) != 0) return ERR_INVALID;
-    if (tiers.p && settings_read_tiers(&s->sched, tiers, &s->arena, err_text) != 0) return ERR_INVALID;
+    if (tiers.path && tier_file_read(&s->sched, &tiers) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_framework_authentication_file, &credential, err_text) != 0) return ERR_INVALID;
-    if (credential.p && settings_read_credential(s, credential, err_text) != 0) return ERR_INVALID;
+    if (credential.path && credential_file_read(s, credential.path, credential.text, err_text) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_webhook_config, &webhook, err_text) != 0) return ERR_INVALID;
-    if (webhook.p && webhook_file_read(&s->webhook, webhook, &s->arena, err_text) != 0) return ERR_INVALID;
+    if (webhook.path && webhook_file_read(&s->webhook, &webhook) != 0) return ERR_INVALID;
     return 0;
 }
 

@@ -26,11 +26,6 @@ void settings_release(struct settings *s);
 /* Whether -zk_endpoints is given, so that this may be one of several schedulers. */
 bool settings_zookeeper(const struct flags *f);
 
-/* {"default": NAME, "tiers": {NAME: {"preemptible": bool, "revocable": bool}}} into c; strings in a. */
-int settings_read_tiers(struct sched_config *c, struct str json, struct arena *a, struct buf *err_text);
-/* Both keys of a Java properties file are needed. */
-int settings_read_credential(struct settings *s, struct str properties, struct buf *err_text);
-
 /* Appends a whole file; ERR_NOT_FOUND, ERR_TOO_BIG (LIMIT_CONFIG_FILE_BYTES), ERR_IO. Fits flags_read_file. */
 int settings_read_file(const char *path, struct buf *out, void *arg);
 

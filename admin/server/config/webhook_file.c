@@ -2,85 +2,68 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/quantity.h"
 #include "core/thrift/thrift.h"
 
 #include "api.gen.h"
 
-#include <cjson/cJSON.h>
-
-static int fail(struct buf *err_text, const char *what, const char *which)
+static int read_headers(struct webhook_settings *s, const struct json_file *f, const struct node *headers)
 {
-    buf_addf(err_text, "flag -webhook_config: %s%s", what, which);
-    return ERR_INVALID;
-}
+    if (!headers) return 0;
+    if (headers->kind != NODE_OBJECT || node_count(headers) > LIMIT_WEBHOOK_HEADERS)
+        return json_file_error(f, headers, "\"headers\" must be an object with at most %d fields",
+                               LIMIT_WEBHOOK_HEADERS);
 
-static int read_headers(struct webhook_settings *s, const cJSON *json, struct arena *a, struct buf *err_text)
-{
-    const cJSON *header;
-    if (!cJSON_IsObject(json)) return fail(err_text, "\"headers\" must be an object", "");
-    if (cJSON_GetArraySize(json) > LIMIT_WEBHOOK_HEADERS) return fail(err_text, "too many headers", "");
-    s->headers = ARENA_ARRAY(a, struct http_header, (size_t)cJSON_GetArraySize(json));
-    cJSON_ArrayForEach(header, json)
-    {
-        if (!cJSON_IsString(header) || strpbrk(header->valuestring, "\r\n") || strpbrk(header->string, "\r\n: "))
-            return fail(err_text, "not a header: ", header->string);
-        s->headers[s->n_headers++] =
-            (struct http_header){ arena_str(a, str_c(header->string)), arena_str(a, str_c(header->valuestring)) };
+    s->headers = ARENA_ARRAY(f->arena, struct http_header, node_count(headers));
+    for (const struct node *n = headers->first; n; n = n->next) {
+        struct str name = arena_str(f->arena, n->name);
+        if (!name.n || strcspn(name.p, "\r\n: ") != name.n)
+            return json_file_error(f, n, "a header name must not be empty or contain a space or a colon");
+        if (n->kind != NODE_STRING || strcspn(n->string.p, "\r\n") != n->string.n)
+            return json_file_error(f, n, "header \"%s\" must be a string of one line", name.p);
+        s->headers[s->n_headers++] = (struct http_header){ name, n->string };
     }
     return 0;
 }
 
-static int read_statuses(struct webhook_settings *s, const cJSON *json, struct buf *err_text)
+static int read_statuses(struct webhook_settings *s, const struct json_file *f, const struct node *list)
 {
-    const struct tenum *e = &api_schedule_status_enum;
-    const cJSON *status;
-    if (!json || cJSON_IsNull(json)) {
+    if (!list || list->kind == NODE_NULL) {
         s->statuses = UINT32_MAX;
         return 0;
     }
-    if (!cJSON_IsArray(json)) return fail(err_text, "\"statuses\" must be an array", "");
-    cJSON_ArrayForEach(status, json)
-    {
-        const char *name = cJSON_IsString(status) ? status->valuestring : "?";
-        uint32_t i = 0;
-        while (i < e->n && strcmp(e->names[i], name) != 0) i++;
-        if (strcmp(name, "*") == 0)
+    if (list->kind != NODE_ARRAY) return json_file_error(f, list, "\"statuses\" must be an array");
+
+    for (const struct node *n = list->first; n; n = n->next) {
+        int32_t status;
+        if (str_eq(n->string, STR("*")))
             s->statuses = UINT32_MAX;
-        else if (i == e->n)
-            return fail(err_text, "there is no status ", name);
+        else if (tenum_value(&api_schedule_status_enum, json_file_scalar(n), &status) < 0)
+            return json_file_error(f, n, "\"%.*s\" is not a task status, such as FAILED", STR_ARG(n->string));
         else
-            s->statuses |= UINT32_C(1) << e->values[i];
+            s->statuses |= UINT32_C(1) << status;
     }
     return 0;
 }
 
-static int read_members(struct webhook_settings *s, const cJSON *root, struct arena *a, struct buf *err_text)
-{
-    static const char *const known[] = { "headers", "targetURL", "timeoutMsec", "statuses" };
-    const cJSON *url = cJSON_GetObjectItemCaseSensitive(root, "targetURL");
-    const cJSON *timeout = cJSON_GetObjectItemCaseSensitive(root, "timeoutMsec"), *member;
-    cJSON_ArrayForEach(member, root)
-    {
-        size_t i = 0;
-        while (i < 4 && strcmp(known[i], member->string) != 0) i++;
-        if (i == 4) return fail(err_text, "unknown member ", member->string);
-    }
-    if (!cJSON_IsString(url) ||
-        (strncasecmp(url->valuestring, "http://", 7) != 0 && strncasecmp(url->valuestring, "https://", 8) != 0))
-        return fail(err_text, "\"targetURL\" must begin with http:// or https://", "");
-    if (!cJSON_IsNumber(timeout) || timeout->valuedouble < 1 || timeout->valuedouble > INT32_MAX)
-        return fail(err_text, "\"timeoutMsec\" must be a positive number", "");
-    s->url = arena_str(a, str_c(url->valuestring));
-    s->timeout_ms = (uint64_t)timeout->valuedouble;
-    int err = read_headers(s, cJSON_GetObjectItemCaseSensitive(root, "headers"), a, err_text);
-    return err ? err : read_statuses(s, cJSON_GetObjectItemCaseSensitive(root, "statuses"), err_text);
-}
-
-int webhook_file_read(struct webhook_settings *s, struct str json, struct arena *a, struct buf *err_text)
+int webhook_file_read(struct webhook_settings *s, struct json_file *f)
 {
     *s = (struct webhook_settings){ 0 };
-    cJSON *root = cJSON_ParseWithLength(json.p, json.n);
-    int err = cJSON_IsObject(root) ? read_members(s, root, a, err_text) : fail(err_text, "not a JSON object", "");
-    cJSON_Delete(root);
-    return err;
+    const struct node *root = json_file_parse(f);
+    if (!root || json_file_check_object(f, root, "the webhook", "targetURL, timeoutMsec, headers, statuses"))
+        return ERR_INVALID;
+
+    const struct node *url = node_member(root, "targetURL"), *timeout = node_member(root, "timeoutMsec");
+    s->url = arena_str(f->arena, str_trim(json_file_scalar(url)));
+    if (strncasecmp(s->url.p, "http://", 7) != 0 && strncasecmp(s->url.p, "https://", 8) != 0)
+        return json_file_error(f, url ? url : root, "\"targetURL\" must begin with http:// or https://");
+
+    double ms;
+    if (!quantity_duration(json_file_scalar(timeout), QUANTITY_MS, QUANTITY_UNIT_OPTIONAL, &ms) || ms < 1 ||
+        ms > INT32_MAX)
+        return json_file_error(f, timeout ? timeout : root, "\"timeoutMsec\" must be a positive number or a duration");
+    s->timeout_ms = (uint64_t)ms;
+
+    int err = read_headers(s, f, node_member(root, "headers"));
+    return err ? err : read_statuses(s, f, node_member(root, "statuses"));
 }

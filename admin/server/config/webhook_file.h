@@ -7,8 +7,7 @@
 #ifndef AURORA_ADMIN_SERVER_CONFIG_WEBHOOK_FILE_H
 #define AURORA_ADMIN_SERVER_CONFIG_WEBHOOK_FILE_H
 
-#include "core/base/arena.h"
-#include "core/base/buf.h"
+#include "core/json/file.h"
 #include "net/http.h"
 
 struct webhook_settings {
@@ -19,7 +18,7 @@ struct webhook_settings {
     uint32_t statuses; /* STATUS_BIT() of those that are sent */
 };
 
-/* Strings are in a. ERR_INVALID with one line in err_text. */
-int webhook_file_read(struct webhook_settings *s, struct str json, struct arena *a, struct buf *err_text);
+/* Strings are in the file's arena. Returns 0 or ERR_INVALID. */
+int webhook_file_read(struct webhook_settings *s, struct json_file *f);
 
 #endif

@@ -110,18 +110,19 @@ static void test_lines(void **state)
         { "[users]\na = , r1", "a", "" },
         { "[users]\nA = x", "a", "(nobody)" },
         { "[roles]\nr=x", "a", "(nobody)" },
-        { "[users]\nonly\n", "", "'only' has no value" },
-        { "[users]\nonly=\n", "", "'only' has no value" },
-        { "[users]\n=x\n", "", "'' has no value" },
-        { "a=b\n[users]\nc=d", "", "'a' is in front of the sections [users] and [roles]" },
-        { "[users] # x\na=1", "", "'[users]' is in front of the sections [users] and [roles]" },
-        { "[main]\na=1", "", "there may be sections [users] and [roles], but not [main]" },
-        { "[Users]\na=1", "", "there may be sections [users] and [roles], but not [Users]" },
-        { "[users]\na=1\n[roles]\nr=a,:", "", "role 'r': ':' is not a permission" },
-        { "", "", "there are no users and no roles" },
-        { "[users]\n[roles]\n", "", "there are no users and no roles" },
+        { "[users]\nonly\n", "", "2: 'only' has no value" },
+        { "[users]\nonly=\n", "", "2: 'only' has no value" },
+        { "[users]\n=x\n", "", "2: '' has no value" },
+        { "a=b\n[users]\nc=d", "", "1: 'a' is in front of the sections [users] and [roles]" },
+        { "[users] # x\na=1", "a", "1" },
+        { "[main]\n# none\n[users]\n[users]\na=1\n[urls]", "a", "1" },
+        { "[main]\na=1", "", "2: there may be sections [users] and [roles], but not [main]" },
+        { "[Users]\na=1", "", "2: there may be sections [users] and [roles], but not [Users]" },
+        { "[users]\na=1\n[roles]\nr=a,:", "", "4: role 'r': ':' is not a permission" },
+        { "", "", "1: there are no users and no roles" },
+        { "[users]\n[roles]\n", "", "1: there are no users and no roles" },
         /* Shiro forgets the users of the first section, and a last line that ends with a backslash. */
-        { "[users]\na=1\n[users]\nb=2", "", "section [users] occurs twice" },
+        { "[users]\na=1\n[users]\nb=2", "", "4: section [users] occurs twice" },
         { "[users]\na=1\\", "a", "1" },
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
@@ -211,7 +212,7 @@ static void test_bad_passwords(void **state)
     struct accounts *a;
     struct buf err = { 0 };
     assert_int_equal(accounts_read(STR("[users]\na=5ebe"), &m, &a, &err), ERR_INVALID);
-    assert_string_equal(buf_cstr(&err), "the password of user 'a' is not of the form that the matcher reads");
+    assert_string_equal(buf_cstr(&err), "2: the password of user 'a' is not of the form that the matcher reads");
     buf_release(&err);
 }
 

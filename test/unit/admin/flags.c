@@ -130,7 +130,8 @@ static void test_units(void **state)
         const char *time;
         int64_t ms;
     } times[] = { { "-max_schedule_penalty=1ns", 1 },        { "-max_schedule_penalty=1500us", 2 },
-                  { "-max_schedule_penalty=7ms", 7 },        { "-max_schedule_penalty=2secs", 2000 },
+                  { "-max_schedule_penalty=7ms", 7 },        { "-max_schedule_penalty=1m30s", 90000 },
+                  { "-max_schedule_penalty=1.1s", 1100 },    { "-max_schedule_penalty=2secs", 2000 },
                   { "-max_schedule_penalty=3mins", 180000 }, { "-max_schedule_penalty=106751days", 9223286400000 } };
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         struct flags f;
@@ -143,6 +144,8 @@ static void test_units(void **state)
         int64_t bytes;
     } data[] = { { "-thermos_executor_ram=9BITS", 2 },
                  { "-thermos_executor_ram=1Kb", 128 },
+                 { "-thermos_executor_ram=1.5k", 1536 },
+                 { "-thermos_executor_ram=1MiB", 1 << 20 },
                  { "-thermos_executor_ram=3BYTES", 3 },
                  { "-thermos_executor_ram=2GB", INT64_C(2) << 30 },
                  { "-thermos_executor_ram=1PB", INT64_C(1) << 50 } };
@@ -173,19 +176,18 @@ static void test_refused(void **state)
     REFUSED("flag -partition_aware: 'yes' is not true or false", "-partition_aware=yes");
     REFUSED("flag -cluster_name: '' must not be empty", "-cluster_name=");
     static const char *const times[] = {
-        "1min", "5s", "1.5secs", "-1secs", "secs", "9999999999999999999days", "1 secs"
+        "5", "1m30", "1,5secs", "-1secs", "secs", "9999999999999999999days", "1month"
     };
     for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
         char word[64];
         char text[160];
         (void)snprintf(word, sizeof(word), "-backup_interval=%s", times[i]);
         (void)snprintf(text, sizeof(text),
-                       "flag -backup_interval: '%s' is not a time like 30secs (units: ns us ms secs mins hrs days)",
-                       times[i]);
+                       "flag -backup_interval: '%s' is not a duration with a unit, such as 30secs or 1m30s", times[i]);
         REFUSED(text, word);
     }
-    REFUSED("flag -dlog_max_entry_size: '1kb' is not an amount like 512KB (units: BITS Kb Mb Gb BYTES KB MB GB TB PB)",
-            "-dlog_max_entry_size=1kb");
+    REFUSED("flag -dlog_max_entry_size: '512' is not a size with a unit, such as 512KB or 1.5G",
+            "-dlog_max_entry_size=512");
     REFUSED("flag -allowed_container_types: 'APPC' is not MESOS|DOCKER", "-allowed_container_types=APPC");
     REFUSED("flag -zk_endpoints: 'host' is not host:port,...", "-zk_endpoints=host");
     REFUSED("flag -global_container_mounts: '/a:/b' is not host:container:rw|ro,...", "-global_container_mounts=/a:/b");

@@ -67,6 +67,7 @@ static int read_with(struct fixture *f, const char *flag, const char *file_conte
 static void assert_error(struct fixture *f, const char *flag, const char *content, const char *expected)
 {
     assert_int_equal(read_with(f, flag, content), ERR_INVALID);
+    if (*expected == ':') expected = arena_strf(&f->flags.arena, "%s%s", f->path, expected).p;
     assert_string_equal(buf_cstr(&f->err), expected);
 }
 
@@ -241,15 +242,15 @@ static void test_tiers(void **state)
     assert_string_equal(f->settings.sched.tiers[1].name.p, "b");
     assert_true(f->settings.sched.tiers[1].revocable);
     assert_false(f->settings.sched.tiers[1].preemptible);
-    assert_error(f, "-tier_config=", "{", "flag -tier_config: not valid JSON");
+    assert_error(f, "-tier_config=", "{", ":1:2: the file ends too early");
     assert_error(f, "-tier_config=", "{\"default\":\"a\",\"tiers\":{}}",
-                 "flag -tier_config: not of the form {\"default\": NAME, \"tiers\": {NAME: {...}, ...}}");
+                 ":1:16: \"tiers\" must be an object with at least one tier");
     assert_error(f, "-tier_config=", "{\"default\":\"x\",\"tiers\":{\"a\":{}}}",
-                 "flag -tier_config: the default 'x' is not one of the tiers");
+                 ":1:2: \"default\" must name one of the tiers");
     assert_error(f, "-tier_config=", "{\"default\":\"a\",\"tiers\":{\"a\":{\"preemptable\":true}}}",
-                 "flag -tier_config: tier 'a': unknown member 'preemptable'");
+                 ":1:30: unknown field \"preemptable\"; a tier has preemptible, revocable");
     assert_error(f, "-tier_config=", "{\"default\":\"a\",\"tiers\":{\"a\":{\"revocable\":1}}}",
-                 "flag -tier_config: tier 'a' is not {\"preemptible\": true|false, \"revocable\": true|false}");
+                 ":1:30: \"revocable\" of tier \"a\" must be true or false");
     assert_error(f, "-tier_config=/nowhere/at/all", NULL, "flag -tier_config: can't read /nowhere/at/all: not found");
 }
 
@@ -261,8 +262,14 @@ static void test_credential(void **state)
                      0);
     assert_string_equal(f->settings.principal.p, "aurora");
     assert_string_equal(f->settings.secret.p, "s=e");
+    assert_int_equal(read_with(f, "-framework_authentication_file=",
+                               "! a comment \\\naurora_authentication_principal \\\n  j\\u00fc\xfc\n"
+                               "aurora_authentication_secret=\\ a\\=\\\\\\t\\\n  b\\ud83d\\ude00\\  \n"),
+                     0);
+    assert_string_equal(f->settings.principal.p, "j\xc3\xbc\xc3\xbc");
+    assert_string_equal(f->settings.secret.p, " a=\\\tb\xf0\x9f\x98\x80 ");
     assert_error(f, "-framework_authentication_file=", "aurora_authentication_principal=aurora\n",
-                 "flag -framework_authentication_file: the file must set aurora_authentication_principal and "
+                 ": the file must set aurora_authentication_principal and "
                  "aurora_authentication_secret");
 }
 

@@ -15,7 +15,7 @@ static void accepts(const char *json, uint32_t n_headers, uint32_t statuses)
     struct webhook_settings s;
     struct arena a = { 0 };
     struct buf why = { 0 };
-    assert_int_equal(webhook_file_read(&s, str_c(json), &a, &why), 0);
+    assert_int_equal(webhook_file_read(&s, &(struct json_file){ "hook", str_c(json), &a, &why, NULL }), 0);
     assert_true(str_eq(s.url, STR("http://h:1/x")));
     assert_int_equal(s.timeout_ms, 50);
     assert_int_equal(s.n_headers, n_headers);
@@ -29,8 +29,9 @@ static void refuses(const char *json, const char *want)
     struct webhook_settings s;
     struct arena a = { 0 };
     struct buf why = { 0 };
-    assert_int_equal(webhook_file_read(&s, str_c(json), &a, &why), ERR_INVALID);
-    assert_string_equal(buf_cstr(&why), want);
+    assert_int_equal(webhook_file_read(&s, &(struct json_file){ "hook", str_c(json), &a, &why, NULL }), ERR_INVALID);
+    assert_memory_equal(buf_cstr(&why), "hook:1:", 7);
+    assert_string_equal(strchr(buf_cstr(&why), ' ') + 1, want);
     arena_release(&a);
     buf_release(&why);
 }
@@ -42,15 +43,16 @@ static void test_file(void **state)
     accepts(FIRST ",\"headers\":{\"A\":\"b\"},\"statuses\":[\"LOST\",\"*\"]}", 1, UINT32_MAX);
     accepts(FIRST ",\"headers\":{},\"statuses\":[\"LOST\",\"FAILED\"]}", 0,
             STATUS_BIT(API_SCHEDULE_STATUS_LOST) | STATUS_BIT(API_SCHEDULE_STATUS_FAILED));
-    refuses("", "flag -webhook_config: not a JSON object");
-    refuses(FIRST "}", "flag -webhook_config: \"headers\" must be an object");
-    refuses(FIRST ",\"headers\":{\"A\":\"b\\nC: d\"}}", "flag -webhook_config: not a header: A");
-    refuses(FIRST ",\"headers\":{},\"status\":[]}", "flag -webhook_config: unknown member status");
-    refuses(FIRST ",\"headers\":{},\"statuses\":[\"GONE\"]}", "flag -webhook_config: there is no status GONE");
+    refuses("", "the file is empty");
+    accepts(FIRST ", /* no headers */ }", 0, UINT32_MAX);
+    refuses(FIRST ",\"headers\":{\"A\":\"b\\nC: d\"}}", "header \"A\" must be a string of one line");
+    refuses(FIRST ",\"headers\":{},\"status\":[]}",
+            "unknown field \"status\"; the webhook has targetURL, timeoutMsec, headers, statuses");
+    refuses(FIRST ",\"headers\":{},\"statuses\":[\"GONE\"]}", "\"GONE\" is not a task status, such as FAILED");
     refuses("{\"targetURL\":\"ftp://h\",\"timeoutMsec\":1,\"headers\":{}}",
-            "flag -webhook_config: \"targetURL\" must begin with http:// or https://");
+            "\"targetURL\" must begin with http:// or https://");
     refuses("{\"targetURL\":\"http://h\",\"timeoutMsec\":0,\"headers\":{}}",
-            "flag -webhook_config: \"timeoutMsec\" must be a positive number");
+            "\"timeoutMsec\" must be a positive number or a duration");
 }
 
 int main(void)

@@ -57,7 +57,7 @@ static void test_durations(void **state)
     assert_int_equal(s, 93784);
     assert_true(duration_read(STR("90m"), &s));
     assert_int_equal(s, 5400);
-    static const char *const wrong[] = { "", "1", "m", "1y", "1s2m", "1m1m", "1m2", "-1m", "99999999999999999999s" };
+    static const char *const wrong[] = { "", "1", "m", "1y", "1.5s", "1m1m", "1m2", "-1m", "99999999999999999999s" };
     for (unsigned i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) assert_false(duration_read(str_c(wrong[i]), &s));
     assert_int_equal(s, 5400);
 }

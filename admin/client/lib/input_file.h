@@ -1,0 +1,12 @@
+/* The client's small input files: clusters.json, lists of hosts, SLA overrides. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_INPUT_FILE_H
+#define AURORA_ADMIN_CLIENT_LIB_INPUT_FILE_H
+
+#include "admin/client/lib/client.h"
+
+/* The content, decoded by textfile_decode(), in client.arena. Fails with STATUS_CRASH. */
+enum status input_file_read(const char *path, struct str *ret);
+/* Removes a line from *rest. Returns it without a # comment and surrounding whitespace, in client.arena. */
+struct str input_file_line(struct str *rest);
+
+#endif
