@@ -58,6 +58,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} answers slowly: its event loop is busy for {{ $value | humanizeDuration }} at a time."
+      - alert: AuroraReplicaFault
+        expr: aurora_log_replica_faults_total{kind!="torn"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found a fault of its log replica ({{ $labels.kind }}); check its disk."
       - alert: AuroraBackupFailed
         expr: increase(aurora_backups_total{result="failure"}[2h]) > 0
         labels: {severity: warning}

@@ -77,3 +77,13 @@ tests:
       - {eval_time: 60m, alertname: AuroraLogErrors}
       - {eval_time: 5m, alertname: AuroraLogLags}
       - {eval_time: 60m, alertname: AuroraBackupFailed}
+  - interval: 1m
+    input_series:
+      - {series: 'aurora_log_replica_faults_total{instance="a",kind="corrupt"}', values: 1x5}
+      - {series: 'aurora_log_replica_faults_total{instance="a",kind="torn"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AuroraReplicaFault
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, kind: corrupt}
+            exp_annotations: {summary: "a has found a fault of its log replica (corrupt); check its disk."}

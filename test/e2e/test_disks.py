@@ -9,7 +9,7 @@ from checker import SEED, Roamer, World, check, check_one_writer
 from cluster import Cluster, wait_until
 
 CLIENTS = 3
-DISK = "48m"
+DISK = "256m"  # the state that exhausts a filled disk, with its reserve, must fit on the others
 BIG = 1 << 20  # bytes of a job, too large for space that was freed earlier
 DEADLINE_S = 60
 FLAGS = ["-history_max_per_job_threshold=100000", "-initial_task_kill_retry_interval=1secs", "-reconciliation_initial_delay=1secs"]
