@@ -12,7 +12,8 @@ struct datanode {
     struct zk_listener *listener;
     uv_timer_t *retry; /* allocated by itself, since closing it takes longer than freeing the node */
     bool known, reading, dirty, writing, over;
-    int32_t version; /* of the data that was reported last */
+    bool parent_missing; /* the last attempt to create the znode found no parent */
+    int32_t version;     /* of the data that was reported last */
     void (*written)(int err, void *arg);
     void *written_arg;
 };
@@ -55,9 +56,12 @@ static void on_made(const struct zk_result *r, void *arg)
 {
     struct datanode *n = arg;
     n->reading = false;
-    if (r->err == 0)
+    /* A parent that is missing once may just have been deleted. If it is missing again, creating it is denied. */
+    bool denied = r->err == ERR_REFUSED || (r->err == ERR_NOT_FOUND && n->parent_missing);
+    n->parent_missing = r->err == ERR_NOT_FOUND;
+    if (r->err == 0 || (n->parent_missing && !denied))
         read_node(n);
-    else if (r->err == ERR_REFUSED)
+    else if (denied)
         refuse(n, "make the group's path");
     else
         retry_later(n);
