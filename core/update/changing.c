@@ -14,6 +14,8 @@
 #include <assert.h>
 
 #define DOUBT_MS 1000
+/* How long a restored instance is pending before a rollback checks whether another one has taken its place. */
+#define DISPLACED_MS 5000
 
 /* ---------------- stopping tasks ---------------- */
 
@@ -157,12 +159,43 @@ static void kill_instance(struct sched *s, struct instance *i, const struct task
         stop_task(s, i, t);
 }
 
+static bool was_pending_at(const struct task *t, int64_t ms)
+{
+    for (uint32_t k = 1; k < t->n_events; k++)
+        if (t->events[k].status == API_SCHEDULE_STATUS_ASSIGNED)
+            return t->events[k - 1].timestamp_ms <= ms && ms < t->events[k].timestamp_ms;
+    return false;
+}
+
+/* In a job that did not fit completely, instances that had been pending take the places that the update frees. If as
+ * many of them are available as restored ones are pending, the job is as it was, and no wait would improve it. */
+static bool is_displaced(struct sched *s, const struct instance *i, const struct job *j)
+{
+    int64_t began_ms = i->updater->details->update->summary->state->created_timestamp_ms, gained = 0, lost = 0;
+    for (const struct task *t = store_job_previous(j, NULL); t; t = store_job_previous(j, t)) {
+        s->step.sla_looks++;
+        gained += task_is_available(s, t) && was_pending_at(t, began_ms);
+        lost += t->status == API_SCHEDULE_STATUS_PENDING && task_last_event_ms(t) > began_ms;
+    }
+    return gained > 0 && gained >= lost;
+}
+
+static void wait_for_restored(struct sched *s, struct instance *i, const struct task *t)
+{
+    int64_t delay_ms = DISPLACED_MS + sla_retry_ms(SLA_WAITS_FOR_REPLACEMENT, i->updater->n_working);
+    if (task_age_ms(s, t) >= DISPLACED_MS && is_displaced(s, i, store_job(s->store, task_job(t))))
+        instance_end(s, i, false);
+    else
+        sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
+}
+
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
     set_gate(i, SLA_ALLOWS);
     if (deferral_postpones(s, i, t, v)) return;
     switch (v) {
     case INSTANCE_WAIT:
+        if (!i->updater->forward && t->status == API_SCHEDULE_STATUS_PENDING) wait_for_restored(s, i, t);
         return;
     case INSTANCE_WATCH:
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, stable_at(s, i, t) - s->mono_ms, on_timer);

@@ -338,6 +338,21 @@ static void a_rollback_does_not_wait_for_what_never_ran(void **state)
     assert_string_equal(web_tasks(r), "777 STARTING 777 STARTING 777 STARTING");
 }
 
+static void a_rollback_completes_when_a_pending_instance_took_the_place(void **state)
+{
+    struct rig *r = *state;
+    web_more = ",\"constraints\":[{\"name\":\"host\",\"constraint\":{\"limit\":{\"limit\":1}}}]";
+    web_create(r, 2, 1);
+    assert_string_equal(web_tasks(r), "1 1 PENDING");
+    web_update(r, 2, 2, GROUPS_OF(1));
+    web_more = "";
+    rig_run(r, SECOND);
+    assert_string_equal(web_call(r, "rollbackJobUpdate"), "OK");
+    web_run_update(r, MINUTE);
+    assert_string_equal(web_tasks(r), "1 PENDING 1");
+    assert_int_equal(web_status(r), API_JOB_UPDATE_STATUS_ROLLED_BACK);
+}
+
 static void a_crash_during_a_pause_counts(void **state)
 {
     struct rig *r = *state;
@@ -372,6 +387,7 @@ int main(void)
         RIG_TEST(a_new_leader_fills_the_gap_of_a_paused_update),
         RIG_TEST(unavailable_instances_are_replaced_out_of_turn),
         RIG_TEST(a_rollback_does_not_wait_for_what_never_ran),
+        RIG_TEST(a_rollback_completes_when_a_pending_instance_took_the_place),
         RIG_TEST(a_crash_during_a_pause_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
