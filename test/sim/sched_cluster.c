@@ -67,6 +67,8 @@ static void choose_faults(struct run *r)
     r->s.c.faults.fail /= 2;
     struct mesos_faults m = { .lose = trouble_some(w, 100),
                               .task_ends = trouble_some(w, 500),
+                              .unhealthy = trouble_some(w, 400),
+                              .slow_kill = trouble_some(w, 500),
                               .late = trouble_some(w, 50),
                               .agent_lost = trouble_some(w, 20),
                               .agent_cut_off = trouble_some(w, 50),

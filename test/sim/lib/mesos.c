@@ -11,6 +11,8 @@
 #define UPDATES_MAX 8
 #define OFFER_TIMEOUT_US (10 * SECOND_US)
 #define TASK_LIFE_MAX_US (120 * SECOND_US)
+#define SLOW_KILL_US (15 * SECOND_US)
+#define UNHEALTHY_MAX_US (20 * SECOND_US)
 #define LATE_MAX_US (5 * SECOND_US)
 
 struct agent {
@@ -22,6 +24,9 @@ struct agent {
     uint64_t back_us; /* lost until then */
     bool cut_off;     /* nobody reaches it, but its tasks go on */
 };
+
+/* A state of the model only: Mesos reports it as running, with a failed health check. */
+enum { RUNNING_UNHEALTHY = 100 };
 
 enum offer_state { OFFER_HELD, OFFER_USED };
 
@@ -146,11 +151,16 @@ static struct mesos_message *status_message(struct mesos *m)
 static void send_status(struct mesos *m, struct str task_id, struct str agent_id, int state, uint64_t number)
 {
     if (!m->current) return;
+    enum task_health health = state == RUNNING_UNHEALTHY ? HEALTH_BAD
+                              : state == MESOS_RUNNING   ? HEALTH_GOOD
+                                                         : HEALTH_UNKNOWN;
+    if (state == RUNNING_UNHEALTHY) state = MESOS_RUNNING;
     struct mesos_message *v = status_message(m);
     struct status_update *u = ARENA_NEW(&v->a, struct status_update);
     *u = (struct status_update){ .task_id = arena_str(&v->a, task_id),
                                  .agent_id = arena_str(&v->a, agent_id),
                                  .state = state,
+                                 .health = health,
                                  .source = number ? 1 : 0, /* an agent, or the master */
                                  .reason = -1,
                                  .timestamp_ms = -1,
@@ -258,6 +268,11 @@ static void launch(struct mesos *m, unsigned agent, struct str id, bool fails)
     uint64_t start = world_between(m->w, 20000, SECOND_US);
     if (world_chance(m->w, 500)) task_later(m, t, start / 2, MESOS_STARTING, on_move);
     task_later(m, t, start, MESOS_RUNNING, on_move);
+    if (world_chance(m->w, m->faults.unhealthy)) {
+        uint64_t from = start + world_between(m->w, 1, UNHEALTHY_MAX_US);
+        task_later(m, t, from, RUNNING_UNHEALTHY, on_move);
+        task_later(m, t, from + world_between(m->w, 1, UNHEALTHY_MAX_US), MESOS_RUNNING, on_move);
+    }
     if (fails)
         task_later(m, t, start + world_between(m->w, 1, SECOND_US / 4), MESOS_FAILED, on_move);
     else if (world_chance(m->w, m->faults.task_ends))
@@ -344,8 +359,9 @@ static void tell_state(struct mesos *m, struct str id, struct str agent_id)
 static void on_kill(struct mesos *m, const struct mesos_message *v)
 {
     struct agent_task *t = *task_at(m, v->id);
+    uint64_t max_us = world_chance(m->w, m->faults.slow_kill) ? SLOW_KILL_US : SECOND_US;
     if (t && !is_over(t->state) && !m->agents[t->agent].cut_off)
-        task_later(m, t, world_between(m->w, 1000, SECOND_US), MESOS_KILLED, on_move);
+        task_later(m, t, world_between(m->w, 1000, max_us), MESOS_KILLED, on_move);
     else
         tell_state(m, v->id, v->agent_id);
 }

@@ -36,6 +36,8 @@ struct mesos_link;
 struct mesos_faults {
     unsigned lose;      /* of messages; per mille */
     unsigned task_ends; /* of tasks that end by themselves; per mille */
+    unsigned unhealthy; /* of tasks that fail their health checks for a while; per mille */
+    unsigned slow_kill; /* of kills; per mille */
     unsigned late;      /* of status updates; per mille */
     /* Per second; per mille. An agent that is lost returns without its tasks, one that is cut off with them. */
     unsigned agent_lost, agent_cut_off;
