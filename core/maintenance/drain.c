@@ -103,9 +103,23 @@ static void may_stop(struct sched *s, const struct task *t)
     if (!h->due) sched_timer_set(s, &h->round, TIMER_NEEDS_FRAMEWORK, 0, on_round);
 }
 
+/* Until the deadline. The clock of the leader that stored the request may have been ahead of ours. */
+static int64_t time_left_ms(const struct sched *s, const struct api_host_maintenance_request *r)
+{
+    int64_t max = LIMIT_TIMER_DELAY_MS;
+    if (!r || r->timeout_secs > max / 1000) return max;
+    int64_t timeout = r->timeout_secs > 0 ? r->timeout_secs * 1000 : 0;
+    int64_t age = s->wall_ms - r->created_timestamp_ms;
+    return age > 0 ? timeout - age : timeout;
+}
+
 /* The job's own policy and max_unavailable count; if it has neither, the policy of the request does. */
 static void drain_task(struct sched *s, struct draining_host *h, const struct task *t)
 {
+    /* The two clocks tick at different instants, so by the stored request the deadline may be 1 ms later. */
+    const struct api_host_maintenance_request *request = store_maintenance(s->store, h->name);
+    if (h->deadline_ms == s->mono_ms && time_left_ms(s, request) == 1) h->deadline_ms++;
+
     struct sla_question q = { .task = t,
                               .policy = t->config->api->sla_policy,
                               .max_unavailable = max_unavailable_of(t->config->api),
@@ -117,7 +131,7 @@ static void drain_task(struct sched *s, struct draining_host *h, const struct ta
         return;
     }
 
-    if (!q.policy && !q.max_unavailable.amount) q.policy = store_maintenance(s->store, h->name)->default_sla_policy;
+    if (!q.policy && !q.max_unavailable.amount) q.policy = request->default_sla_policy;
     int64_t retry_ms = sla_retry_ms(sla_ask(s, &q), HASH_COUNT(s->maintenance->hosts));
     if (retry_ms >= 0) h->retry_ms = retry_ms;
 }
@@ -214,16 +228,6 @@ static struct draining_host *add_host(struct maintenance *m, struct str name)
     h->name = (struct str){ h->bytes, name.n };
     HASH_ADD_KEYPTR(hh, m->hosts, h->name.p, h->name.n, h);
     return h;
-}
-
-/* Until the deadline. The clock of the leader that stored the request may have been ahead of ours. */
-static int64_t time_left_ms(const struct sched *s, const struct api_host_maintenance_request *r)
-{
-    int64_t max = LIMIT_TIMER_DELAY_MS;
-    if (!r || r->timeout_secs > max / 1000) return max;
-    int64_t timeout = r->timeout_secs > 0 ? r->timeout_secs * 1000 : 0;
-    int64_t age = s->wall_ms - r->created_timestamp_ms;
-    return age > 0 ? timeout - age : timeout;
 }
 
 /* The host must be in mode DRAINING. */

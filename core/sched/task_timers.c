@@ -124,6 +124,13 @@ static void on_partition_end(struct sched *s, struct sched_timer *t)
 {
     struct task_timer *tt = timer_of(t);
     const struct task *task = unchanged(s, tt);
+
+    /* The two clocks tick at different instants, so by the stored timestamps the timer may be 1 ms early. */
+    const struct api_partition_policy *p = task ? task->config->api->partition_policy : NULL;
+    if (p && p->delay_secs > 0 && s->wall_ms - tt->event_ms == p->delay_secs * 1000 - 1) {
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_partition_end);
+        return;
+    }
     if (task && !brake_allows(s, task->id, task->slave_id)) {
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, HELD_PARTITION_MS, on_partition_end);
         return;

@@ -65,6 +65,7 @@ struct mesos {
     uint8_t *offers;    /* enum offer_state of each offer there ever was, by number */
     char framework[24]; /* "": none has registered */
     struct mesos_link *current;
+    struct buf reported_lost; /* the ids of these tasks, concatenated */
 };
 
 struct mesos_link {
@@ -151,6 +152,8 @@ static struct mesos_message *status_message(struct mesos *m)
 static void send_status(struct mesos *m, struct str task_id, struct str agent_id, int state, uint64_t number)
 {
     if (!m->current) return;
+    if ((state == MESOS_LOST || state == MESOS_GONE) && !mesos_reported_lost(m, task_id))
+        buf_add_str(&m->reported_lost, task_id);
     enum task_health health = state == RUNNING_UNHEALTHY ? HEALTH_BAD
                               : state == MESOS_RUNNING   ? HEALTH_GOOD
                                                          : HEALTH_UNKNOWN;
@@ -537,6 +540,7 @@ void mesos_stop(struct mesos *m)
 void mesos_free(struct mesos *m)
 {
     while (m->tasks) remove_task(m, &m->tasks);
+    buf_release(&m->reported_lost);
     free(m->offers);
     free(m);
 }
@@ -661,6 +665,11 @@ void mesos_each_task(const struct mesos *m, void (*fn)(struct str task_id, int s
 {
     for (const struct agent_task *t = m->tasks; t; t = t->next)
         if (!is_over(t->state)) fn(str_c(t->id), t->state, arg);
+}
+
+bool mesos_reported_lost(const struct mesos *m, struct str task_id)
+{
+    return m->reported_lost.len && memmem(m->reported_lost.data, m->reported_lost.len, task_id.p, task_id.n);
 }
 
 unsigned mesos_launched(const struct mesos *m)

@@ -67,6 +67,8 @@ void mesos_effect(struct mesos_link *l, const struct effect *e);
 int mesos_state_of(const uint8_t uuid[16]);
 /* Calls fn for each task that is alive on an agent. */
 void mesos_each_task(const struct mesos *m, void (*fn)(struct str task_id, int state, void *arg), void *arg);
+/* Whether the master has ever told a scheduler that the task is lost. */
+bool mesos_reported_lost(const struct mesos *m, struct str task_id);
 unsigned mesos_launched(const struct mesos *m);
 /* How often an agent was cut off. */
 unsigned mesos_partitions(const struct mesos *m);

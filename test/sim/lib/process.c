@@ -336,7 +336,7 @@ void sched_cluster_init(struct sched_cluster *s, uint64_t seed, unsigned n, stru
     cluster_init(&s->c, seed, n, run_scheduler, counts);
     truth_init(&s->truth, &s->c.check);
     s->truth.consents = &s->consents;
-    s->mesos = mesos_new(&s->c.w, &s->c.check);
+    s->consents.mesos = s->mesos = mesos_new(&s->c.w, &s->c.check);
     for (unsigned i = 0; i < n; i++) s->hosts[i] = (struct host){ .s = s, .id = i };
     master_start(s);
 

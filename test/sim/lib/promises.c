@@ -3,6 +3,7 @@
 #include "core/store/task.h"
 #include "core/store/task_status.h"
 #include "core/store/update_status.h"
+#include "test/sim/lib/mesos.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -152,7 +153,7 @@ static void check_sla(struct checker *c, struct consents *k, const struct store 
                       const struct api_scheduled_task *t)
 {
     const struct api_sla_policy *p = policy_for(s, t);
-    if (!p) return;
+    if (!p || mesos_reported_lost(k->mesos, t->assigned_task->task_id)) return;
     if (p->coordinator_sla_policy) {
         check_agreement(c, k, t->assigned_task);
         return;

@@ -14,6 +14,7 @@
 
 /* What the coordinator of the jobs has agreed to, if their SLA policy names one. */
 struct consents {
+    const struct mesos *mesos;                  /* a task that it has reported lost needs no permission to be stopped */
     bool agreed[TRUTH_JOBS_MAX][TRUTH_IDS_MAX]; /* for an instance, and its task has not been stopped yet */
 };
 /* Decides about the task that a request names in its URL. */

@@ -1,0 +1,89 @@
+"""The rules of docs/availability.md through the command line, with real processes and default flags."""
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from cluster import Cluster, wait_until
+
+
+def fewest_running(tasks):
+    """The minimum of concurrently running tasks after any stop, by the tasks' events."""
+    changes = []
+    for task in tasks:
+        events = task["taskEvents"]
+        for before, event in zip(events, events[1:], strict=False):
+            changes.append((event["timestamp"], (event["status"] == "RUNNING") - (before["status"] == "RUNNING")))
+    return min(sum(change for at, change in changes if at <= stop) for stop, step in changes if step < 0)
+
+
+class AvailabilityTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(agents=3, master_flags=["--agent-hostname=host-%d"]))
+        cls.directory = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.directory.chmod(0o755)
+        cls.env = {"AURORA_URL": f"http://127.0.0.1:{cls.cluster.scheduler.http_port}", "PATH": "/usr/bin:/bin",
+                   "AURORA_CONFIG_ROOT": "/nowhere", "AURORA_CLIENT_SPEED": "10"}
+
+    def client(self, line, job=None):
+        program, *words = line.split()
+        if job:
+            path = self.directory / "job.json"
+            path.write_text(json.dumps({"cpus": 0.1, **job}))
+            words.append(str(path))
+        done = subprocess.run([f"{os.environ['BUILD']}/{program}", *words], env=self.env, capture_output=True,
+                              text=True, timeout=120, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def create(self, name, job, until="RUNNING"):
+        self.client(f"aurora job create --wait-until={until} www/prod/{name}", job)
+        self.addCleanup(self.client, f"aurora job killall --no-batching www/prod/{name}")
+
+    def statuses(self, name):
+        return [task["status"] for task in self.cluster.tasks(jobName=name)]
+
+    def test_host_drain_moves_one_instance_at_a_time(self):
+        self.create("moved", {"command": "sleep 999", "instances": 3})
+        hosts = ",".join(sorted({t["assignedTask"]["slaveHost"] for t in self.cluster.tasks(jobName="moved")})[:2])
+        self.addCleanup(self.client, f"aurora_admin host_activate --hosts={hosts}")
+        self.assertEqual(self.client(f"aurora_admin host_drain --grouping=none --hosts={hosts}"), "")
+        self.assertGreaterEqual(self.statuses("moved").count("KILLED"), 2)
+        self.assertEqual(fewest_running(self.cluster.tasks(jobName="moved")), 2)
+
+    def test_max_unavailable_limits_a_large_batch(self):
+        job = {"command": "sleep 999", "instances": 4, "max_unavailable": "50%", "update": {"batch": 4, "watch": "0s"}}
+        self.create("limited", job)
+        self.client("aurora update start --wait www/prod/limited", {**job, "command": "sleep 998"})
+        self.assertEqual(fewest_running(self.cluster.tasks(jobName="limited")), 2)
+
+    def test_a_stuck_update_says_why_and_meets_its_deadline(self):
+        job = {"command": "sleep 999", "update": {"watch": "0s", "progress_deadline": "6s"}}
+        self.create("stuck", job)
+        self.client("aurora update start www/prod/stuck", {**job, "cpus": 500})
+        update = json.loads(self.client("aurora update list --json www/prod/stuck"))[0]["id"]
+        info = f"aurora update info www/prod/stuck {update}"
+        reason = "Instance 0 is pending until an agent can take it."
+        wait_until(lambda: f"Waiting: {reason}" in self.client(info), 30, what="the reason")
+        wait_until(lambda: "ROLLED_BACK," in self.client(info), 60, what="the rollback")
+
+        result = json.loads(self.client(f"{info} --json"))
+        self.assertEqual(result["update_events"][1]["message"], f"No progress within the deadline of 6 s. {reason}")
+        self.assertNotIn("waiting_for", result)
+        self.assertEqual(self.statuses("stuck").count("RUNNING"), 1)
+
+    def test_restart_starts_a_throttled_instance(self):
+        repaired = self.directory / "repaired"
+        self.create("crashing", {"command": f"test -e {repaired} && sleep 999"}, until="PENDING")
+        wait_until(lambda: "THROTTLED" in self.statuses("crashing"), 30, what="the penalty")
+        repaired.touch()
+        self.client("aurora job restart --watch-secs=1 www/prod/crashing")
+        (task,) = self.cluster.tasks(jobName="crashing", statuses=["RUNNING"])
+        self.assertRegex(task["taskEvents"][1]["message"], "^Restarted by")
+
+
+if __name__ == "__main__":
+    unittest.main()
