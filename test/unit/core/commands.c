@@ -96,7 +96,7 @@ static void create_job_refuses_cron_and_half_unions(void **state)
     assert_int_equal(store_task_count(sched_store(r->s)), 0);
 }
 
-static void instances_collide(void **state)
+static void tasks_cannot_join_another_job(void **state)
 {
     struct rig *r = *state;
     rig_create(r, "j", 2, "");
@@ -105,7 +105,7 @@ static void instances_collide(void **state)
                "{\"description\":{\"key\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"other\"},"
                "\"instanceCount\":1,\"taskConfig\":{\"job\":" JOB ",\"executorConfig\":{\"name\":\"shell\"},"
                "\"resources\":[{\"numCpus\":1},{\"ramMb\":1},{\"diskMb\":1}]}}}"),
-        "ERROR: Instance ID collision detected.");
+        "INVALID_REQUEST: taskConfig.job must equal the job's key role/prod/other (got role/prod/j).");
 }
 
 static void updating_jobs_are_left_alone(void **state)
@@ -358,7 +358,7 @@ int main(void)
         RIG_TEST(create_job),
         RIG_TEST(create_job_limits),
         RIG_TEST(create_job_refuses_cron_and_half_unions),
-        RIG_TEST(instances_collide),
+        RIG_TEST(tasks_cannot_join_another_job),
         cmocka_unit_test(updating_jobs_are_left_alone),
         RIG_TEST(kill_tasks),
         RIG_TEST(killing_a_pending_task_deletes_it),
