@@ -12,6 +12,12 @@ void outlook_add(const struct sched *s, milli sum[2][RES_KINDS], const struct re
         for (int k = 0; k < RES_KINDS; k++) sum[revocable][k] += sign * victim_frees(s, r, k, revocable);
 }
 
+void outlook_free(const struct held_offer *o, const struct request *r, milli ret[RES_KINDS])
+{
+    for (int k = 0; k < RES_KINDS; k++)
+        ret[k] = o && o->traits.free[r->revocable][k] > 0 ? o->traits.free[r->revocable][k] : 0;
+}
+
 void outlook_measure(const struct sched *s, struct held_offer *o)
 {
     for (int revocable = 0; revocable < 2; revocable++)

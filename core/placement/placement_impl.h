@@ -401,6 +401,8 @@ const struct api_host_attributes *offer_host(const struct sched *s, struct held_
 /* outlook.c */
 /* Adds the resources of a task to amounts that are indexed like offer_traits.free, or subtracts them (sign -1). */
 void outlook_add(const struct sched *s, milli sum[2][RES_KINDS], const struct request *r, int sign);
+/* What the agent, which may be NULL, has free now or soon for a task like this. */
+void outlook_free(const struct held_offer *o, const struct request *r, milli ret[RES_KINDS]);
 /* Brings o->traits up to date; outlook_update() also tells the indexes. */
 void outlook_measure(const struct sched *s, struct held_offer *o);
 void outlook_update(struct sched *s, struct held_offer *o);

@@ -71,6 +71,15 @@ void bag_init(struct bag *b, const struct offer *o, struct arena *a)
     }
 }
 
+struct bag bag_of_amounts(const milli amounts[RES_KINDS], bool revocable, struct bag_entry entries[RES_KINDS])
+{
+    for (int k = 0; k < RES_KINDS; k++)
+        entries[k] = (struct bag_entry){
+            .res = { .kind = (enum resource_kind)k, .revocable = revocable, .amount = amounts[k] }
+        };
+    return (struct bag){ .v = entries, .n = RES_KINDS };
+}
+
 bool resource_is_revocable(enum resource_kind kind, const struct sched_config *sc)
 {
     return (kind == RES_CPUS && sc->enable_revocable_cpus) || (kind == RES_RAM_MB && sc->enable_revocable_ram);

@@ -36,6 +36,8 @@ struct bag {
     struct arena *arena;
 };
 void bag_init(struct bag *b, const struct offer *o, struct arena *a);
+/* A bag with these amounts, only to ask the filter about. It points into `entries`. */
+struct bag bag_of_amounts(const milli amounts[RES_KINDS], bool revocable, struct bag_entry entries[RES_KINDS]);
 /* What a task may take, depending on whether its tier is revocable. */
 milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable_task, const struct sched_config *sc);
 /* Adds bag_available() of each kind to sum[revocable_task], or subtracts it (sign -1). */

@@ -176,6 +176,7 @@ static void set_same_named(struct sched_config *c, const struct flags *f)
     c->hold_offers_forever = flag_bool(f, FLAG_hold_offers_forever);
     c->enable_update_affinity = flag_bool(f, FLAG_enable_update_affinity);
     MS(update_affinity_reservation_hold_time);
+    MS(max_offer_wait);
     MS(offer_reservation_duration);
     MS(sla_aware_kill_retry_min_delay);
     MS(sla_aware_kill_retry_max_delay);

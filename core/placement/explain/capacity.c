@@ -61,7 +61,7 @@ static uint32_t add_freed_resources(struct sched *s, const struct capacity *x, s
 static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api_host_attributes *host)
 {
     static const struct bag nothing = { 0 };
-    const struct held_offer *offer = offer_of_agent(s, host->slave_id);
+    const struct held_offer *offer = offers_find_agent(s, host->slave_id);
     if (!offer && !store_host_active(s->store, host->host)) return 1;
     if (agent_trust(s, host->slave_id) == AGENT_RESTS) {
         count_obstacle(x, "Agent is quarantined");
@@ -69,8 +69,7 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
     }
 
     milli available[RES_KINDS];
-    for (int k = 0; k < RES_KINDS; k++)
-        available[k] = bag_available(offer ? &offer->bag : &nothing, k, x->request.revocable, &s->config);
+    outlook_free(offer, &x->request, available);
     uint32_t work = 1 + (x->stops_tasks ? add_freed_resources(s, x, host->host, available) : 0);
 
     /* The filter is asked for the shortfall from an empty offer, so that it names the resources that are missing. */

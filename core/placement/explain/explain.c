@@ -55,7 +55,8 @@ static void add_values(struct explanation *e, struct obstacle *o, const struct a
 /* Suits the task apart from that. */
 static bool is_full(const struct candidate *c)
 {
-    return !c->offer && c->vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES;
+    bool has_nothing = !c->offer || (!c->offer->is_held && !c->free[RES_CPUS]);
+    return has_nothing && c->vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES;
 }
 
 static void add_obstacles(struct explanation *e, const struct candidate *c)
@@ -151,7 +152,7 @@ static bool is_held_back(struct sched *s, struct explanation *e, const struct ca
         type = OBSTACLE_RESTS;
     else if (agent_is_reserved(s, id))
         type = OBSTACLE_RESERVED;
-    else if (!c->offer->room)
+    else if (c->offer->is_held && !c->offer->room)
         type = OBSTACLE_STARTING;
     else
         return false;
@@ -161,12 +162,11 @@ static bool is_held_back(struct sched *s, struct explanation *e, const struct ca
 
 static bool candidate_fits(struct sched *s, struct explain_command *x, struct candidate *c)
 {
-    static const struct bag nothing = { 0 };
     const struct request *r = &x->e.request;
-    const struct bag *bag = c->offer ? &c->offer->bag : &nothing;
-    for (int k = 0; k < RES_KINDS; k++)
-        c->free[k] = bag_available(bag, (enum resource_kind)k, r->revocable, &s->config);
-    struct filter_offer f = { bag, c->host, c->offer ? c->offer->offer.unavailable_from_ms : -1 };
+    struct bag_entry entries[RES_KINDS];
+    outlook_free(c->offer, r, c->free);
+    struct bag bag = bag_of_amounts(c->free, r->revocable, entries);
+    struct filter_offer f = { &bag, c->host, c->offer ? c->offer->offer.unavailable_from_ms : -1 };
     return filter_offer(&f, x->e.config->api, r, &x->aggregate, &s->config, s->wall_ms, &c->vetoes);
 }
 
@@ -174,7 +174,7 @@ static bool candidate_fits(struct sched *s, struct explain_command *x, struct ca
 static uint32_t look_at_host(struct sched *s, struct explain_command *x, const struct api_host_attributes *host)
 {
     struct explanation *e = &x->e;
-    struct candidate c = { .host = host, .offer = offer_of_agent(s, host->slave_id) };
+    struct candidate c = { .host = host, .offer = offers_find_agent(s, host->slave_id) };
     if (!c.offer && !store_host_active(s->store, host->host)) return 1;
     e->agents++;
     if (candidate_fits(s, x, &c)) {

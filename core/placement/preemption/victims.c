@@ -160,11 +160,7 @@ bool victims_host_suits(struct sched *s, const struct api_host_attributes *host,
                         struct group *g)
 {
     struct bag_entry entries[RES_KINDS];
-    struct bag enough = { .v = entries, .n = RES_KINDS };
-    for (int k = 0; k < RES_KINDS; k++)
-        entries[k] = (struct bag_entry){
-            .res = { .kind = (enum resource_kind)k, .revocable = g->request.revocable, .amount = g->request.total[k] }
-        };
+    struct bag enough = bag_of_amounts(g->request.total, g->request.revocable, entries);
     struct filter_offer f = { &enough, host, offer ? offer->offer.unavailable_from_ms : -1 };
     struct vetoes v;
     return filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, &v);
