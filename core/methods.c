@@ -34,6 +34,7 @@ const struct method method_table[] = {
     READS(GET_JOB_UPDATE_DIFF, .job = "request.taskConfig.job", .run = cmd_get_job_update_diff),
     READS(GET_TIER_CONFIGS, .run = cmd_get_tier_configs),
     READS(EXPLAIN, .needs_leader = true, .job = "job", .run = cmd_explain),
+    READS(GET_JOB_ENDPOINTS, .needs_leader = true, .job = "job", .run = cmd_get_job_endpoints),
     READS(PLAN_JOB, .needs_leader = true, .job = "request.description.key", .run = cmd_plan_job),
     READS(EXPORT_JOB, .job = "job", .run = cmd_export_job),
     /* AuroraSchedulerManager */

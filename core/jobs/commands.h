@@ -19,6 +19,9 @@ void cmd_get_job_summary(struct command *c);
 void cmd_get_jobs(struct command *c);
 void cmd_get_config_summary(struct command *c);
 void cmd_get_tier_configs(struct command *c);
+/* cmd_endpoints.c */
+void cmd_get_job_endpoints(struct command *c);
+
 /* cmd_explain.c */
 void cmd_explain(struct command *c);
 /* cmd_operator.c */

@@ -2,6 +2,7 @@
 #include "admin/api/events/events.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/thrift/task_messages.h"
 #include "core/thrift/thrift.h"
 
 #include <stdlib.h>
@@ -109,6 +110,26 @@ struct event *event_copy(const struct event *e)
 
 /* ---------------- tasks ---------------- */
 
+/* A change into, within or out of RUNNING may change the endpoints of the job. */
+static void add_endpoint(struct draft *d, const struct api_scheduled_task *t)
+{
+    bool runs = t->status == API_SCHEDULE_STATUS_RUNNING;
+    bool ran = t->n_task_events > 1 && t->task_events[t->n_task_events - 2].status == API_SCHEDULE_STATUS_RUNNING;
+    if (!runs && !ran) return;
+    buf_adds(member(d, "available"), runs && !task_api_unhealthy(t) ? "true" : "false");
+
+    const struct api_assigned_task *a = t->assigned_task;
+    if (!a->n_assigned_ports) return;
+    struct buf *out = member(d, "ports");
+    for (uint32_t i = 0; i < a->n_assigned_ports; i++) {
+        buf_addc(out, i ? ',' : '{');
+        text_json_string(out, a->assigned_ports_keys[i], false);
+        buf_addc(out, ':');
+        text_i64(out, a->assigned_ports[i]);
+    }
+    buf_addc(out, '}');
+}
+
 static struct event *of_task(const struct api_scheduled_task *t, int64_t now_ms)
 {
     const struct api_assigned_task *a = t->assigned_task;
@@ -124,6 +145,7 @@ static struct event *of_task(const struct api_scheduled_task *t, int64_t now_ms)
     if (t->failure_count) add_number(&d, "failures", t->failure_count);
     add_part(&d, "host", a->slave_host, &d.host_at, &d.host_n);
     if (last) add_part(&d, "message", last->message, &d.message_at, &d.message_n);
+    add_endpoint(&d, t);
     return end(&d);
 }
 

@@ -730,6 +730,23 @@ struct GetPendingReasonResult {
   1: set<PendingReason> reasons
 }
 
+/** Where an instance listens. Not in Aurora. */
+struct JobEndpoint {
+  1: i32 instanceId
+  2: string taskId
+  3: string host
+  /** By name. */
+  4: map<string, i32> ports
+}
+
+/** Not in Aurora. */
+struct JobEndpointsResult {
+  /** The available instances, in the order of their ids. */
+  1: list<JobEndpoint> endpoints
+  /** Instances that Mesos reports lost in a suspected mass failure. They may still be running. */
+  2: list<JobEndpoint> reportedLost
+}
+
 /** Not in Aurora. */
 struct ExplainResult {
   /** The answer in a sentence or two. */
@@ -801,6 +818,7 @@ union Result {
   40: PlanJobResult planJobResult
   41: ApplyJobResult applyJobResult
   42: ExportJobResult exportJobResult
+  43: JobEndpointsResult jobEndpointsResult
 }
 
 struct ResponseDetail {
@@ -862,6 +880,8 @@ service ReadOnlyScheduler {
    * its task that has waited longest; or the id of a task.
    */
   Response explain(1: JobConfiguration description, 2: JobKey job, 3: string taskId)
+  /** Hosts and ports of the available instances of a job, for a load balancer. */
+  Response getJobEndpoints(1: JobKey job)
   /** What applyJob would do: the diff, placement and quota. In /api/v1 the body may be the job file itself. */
   Response planJob(1: DeployRequest request)
   /** The job as a job file. */
