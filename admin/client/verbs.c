@@ -6,7 +6,7 @@ const struct noun nouns[] = {
     { "job",
       "Create, watch and change jobs",
       { &job_create, &job_status, &job_list, &job_kill, &job_killall, &job_restart, &job_add, &job_diff, &job_inspect,
-        &job_export, &job_open } },
+        &job_export, &job_endpoints, &job_open } },
     { "update",
       "Change running jobs",
       { &update_start, &update_pause, &update_resume, &update_abort, &update_rollback, &update_list, &update_info,

@@ -18,8 +18,8 @@ const struct verb *noun_verb(const struct noun *n);
 /* `aurora_admin COMMAND`. Ends with NULL. */
 extern const struct verb *const admin_commands[];
 
-extern const struct verb job_add, job_create, job_diff, job_export, job_inspect, job_kill, job_killall, job_list,
-    job_open, job_restart, job_status;
+extern const struct verb job_add, job_create, job_diff, job_endpoints, job_export, job_inspect, job_kill, job_killall,
+    job_list, job_open, job_restart, job_status;
 extern const struct verb update_abort, update_info, update_list, update_pause, update_resume, update_rollback,
     update_start, update_wait;
 extern const struct verb cron_deschedule, cron_schedule, cron_show, cron_start;

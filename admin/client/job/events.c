@@ -1,5 +1,6 @@
 /* aurora events */
 #include "core/json/tree.h"
+#include "admin/client/lib/event_stream.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -82,8 +83,9 @@ static void print_json_event(struct str kind, struct str data)
     printf("{\"kind\":\"%.*s\",%.*s\n", STR_ARG(kind), (int)data.n - 1, data.p + 1);
 }
 
-static void on_event(struct str kind, struct str data)
+static void on_event(struct str kind, struct str data, void *arg)
 {
+    (void)arg;
     struct arena a = { 0 };
     const char *at, *why;
     const struct node *e = node_parse(data, &a, &at, &why);
@@ -101,44 +103,17 @@ static void on_event(struct str kind, struct str data)
 /* ---- the stream of server-sent events ---- */
 
 struct stream {
-    struct buf text; /* what has not been used yet */
-    char last_id[64];
+    struct event_stream events;
     int64_t heard_at;
     bool said_lost;
 };
-
-/* The value if the line is this field. */
-static bool field(struct str line, const char *name, struct str *ret)
-{
-    uint32_t n = (uint32_t)strlen(name);
-    if (line.n < n + 1 || memcmp(line.p, name, n) != 0 || line.p[n] != ':') return false;
-    *ret = str_trim((struct str){ line.p + n + 1, line.n - n - 1 });
-    return true;
-}
-
-static void on_block(struct stream *s, struct str block)
-{
-    struct str kind = STR(""), data = STR(""), id = STR("");
-    for (uint32_t at = 0; at < block.n;) {
-        const char *end = memchr(block.p + at, '\n', block.n - at);
-        struct str line = { block.p + at, end ? (uint32_t)(end - block.p) - at : block.n - at };
-        (void)(field(line, "event", &kind) || field(line, "data", &data) || field(line, "id", &id));
-        at += line.n + 1;
-    }
-    if (id.n && id.n < sizeof(s->last_id)) snprintf(s->last_id, sizeof(s->last_id), "%.*s", STR_ARG(id));
-    if (kind.n) on_event(kind, data);
-}
 
 static bool on_piece(struct str piece, void *arg)
 {
     struct stream *s = arg;
     s->heard_at = client_now_ms();
     s->said_lost = false;
-    buf_add_str(&s->text, piece);
-    size_t used = 0;
-    for (const char *p = buf_cstr(&s->text), *end; (end = strstr(p + used, "\n\n")); used = (size_t)(end - p) + 2)
-        on_block(s, (struct str){ p + used, (uint32_t)((size_t)(end - p) - used) });
-    buf_consume(&s->text, used);
+    event_stream_feed(&s->events, piece);
     return fflush(stdout) == 0;
 }
 
@@ -159,8 +134,8 @@ static const char *path_for(const struct stream *s)
         add_param(&out, "job", arena_strf(&client.arena, "%s/%s/%s", p->role, p->environment, p->name).p);
     else if (!strpbrk(p->role, "*?["))
         add_param(&out, "role", p->role);
-    if (*s->last_id)
-        add_param(&out, "lastEventId", s->last_id);
+    if (*s->events.last_id)
+        add_param(&out, "lastEventId", s->events.last_id);
     else if (o.recent > 0)
         add_param(&out, "recent", arena_strf(&client.arena, "%d", o.recent).p);
     const char *path = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
@@ -171,7 +146,7 @@ static const char *path_for(const struct stream *s)
 static enum status run(void)
 {
     struct cluster *c;
-    struct stream s = { .heard_at = client_now_ms() };
+    struct stream s = { .events.on_event = on_event, .heard_at = client_now_ms() };
     enum status st = pattern_complete(&events, &o.pattern);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
     while (!st && client_now_ms() - s.heard_at < PATIENCE_MS) {
@@ -180,10 +155,10 @@ static enum status run(void)
         if (!s.said_lost) warn("There is no connection to the scheduler of %s. Trying again for 10 minutes.", c->name);
         s.said_lost = true;
         st = STATUS_OK;
-        buf_reset(&s.text);
+        buf_reset(&s.events.text);
         client_sleep_ms(AGAIN_MS);
     }
-    buf_release(&s.text);
+    buf_release(&s.events.text);
     return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
 }
 

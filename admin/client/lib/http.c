@@ -19,11 +19,19 @@ static size_t on_body(char *data, size_t size, size_t n, void *arg)
     return x->on_piece((struct str){ data, (uint32_t)(size * n) }, x->arg) ? size * n : 0;
 }
 
-/* One handle for all requests, so that they share a connection. */
-static CURL *handle(void)
+static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent)
 {
-    static CURL *h;
-    if (!h) h = curl_easy_init();
+    (void)to_receive, (void)received, (void)to_send, (void)sent;
+    struct http_exchange *x = arg;
+    return !x->on_tick(x->arg);
+}
+
+/* One handle for all requests, so that they share a connection, and one for a stream that is open meanwhile. */
+static CURL *handle(bool for_stream)
+{
+    static CURL *handles[2];
+    if (!handles[for_stream]) handles[for_stream] = curl_easy_init();
+    CURL *h = handles[for_stream];
     if (!h) abort();
     curl_easy_reset(h);
     return h;
@@ -66,6 +74,12 @@ static void set_behaviour(CURL *h, struct http_exchange *x, char *error)
     if (!x->on_piece) curl_easy_setopt(h, CURLOPT_TIMEOUT, ANSWER_SECS);
     if (x->on_piece) curl_easy_setopt(h, CURLOPT_LOW_SPEED_LIMIT, 1L);
     if (x->on_piece) curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, SILENCE_SECS);
+    if (x->timeout_ms) curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, x->timeout_ms);
+    if (x->on_tick) {
+        curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
+        curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, on_progress);
+        curl_easy_setopt(h, CURLOPT_XFERINFODATA, x);
+    }
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, error);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, x);
@@ -76,7 +90,7 @@ void http_run(struct http_exchange *x)
     const char *base = cluster_url(x->cluster, &x->error);
     if (!base) return;
     char error[CURL_ERROR_SIZE] = "";
-    CURL *h = handle();
+    CURL *h = handle(x->on_piece != NULL);
     struct buf url = { 0 };
     buf_addf(&url, "%s%s", base, x->path);
     curl_easy_setopt(h, CURLOPT_URL, buf_cstr(&url));

@@ -12,7 +12,11 @@ struct http_exchange {
     const char *content_type;
     /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
     bool (*on_piece)(struct str piece, void *arg);
+    /* With on_piece: called at least once a second, also while nothing arrives; ends the transfer by returning false.
+     * Both may run other exchanges that have no on_piece. May be NULL. */
+    bool (*on_tick)(void *arg);
     void *arg;
+    long timeout_ms; /* for the whole exchange; 0: the default */
 
     /* results */
     long status;       /* 0: there was no answer, and `error` says why */
