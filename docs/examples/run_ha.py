@@ -16,7 +16,7 @@ import sys
 import threading
 import time
 
-from run import Run, get, port_or_free, say
+from run import AGENTS, Run, get, port_or_free, say
 
 SCHEDULERS, QUORUM = 3, 2
 LOADERS, LOAD_S = 4, 3
@@ -81,7 +81,7 @@ class Load(threading.Thread):
 
 
 class RunHa(Run):
-    AGENTS = ["--agents=2"]  # options of mesos-local
+    AGENTS = AGENTS  # options of mesos-local
     FLAGS = []  # more flags of the schedulers
 
     def __init__(self, build, name="run-ha"):

@@ -101,7 +101,7 @@ class AuroraFilesTest(unittest.TestCase):
         self.write("lib/profile.aurora", "include('base.aurora')\r\nclass P(Struct):\r\n  word = String\r\n", "utf-16")
         text = """include('lib/profile.aurora')
 from apache.aurora.config.schema.base import Announcer
-print('not part of the result')
+print 'not part of', 'the result'
 run = task('run', '{{p.word}} {{name}} {{mesos.role}} {{mesos.instance}} {{thermos.ports[admin]}}')
 jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='é')), base(name='x', tier='{{t}}')]
 """

@@ -49,7 +49,7 @@ class Program:
     def describe(self, error: BaseException, path: str) -> str:
         """The error with the innermost line of the user's files, instead of a traceback through pystachio."""
         if isinstance(error, SyntaxError) and error.filename in self.paths:
-            return f"{error.filename}:{error.lineno}: {error.msg} (a job file that is not JSON is read as Python 3)"
+            return f"{error.filename}:{error.lineno}: {error.msg} (a job file that is not JSON is read as Python)"
 
         frames = [f for f in traceback.extract_tb(error.__traceback__) if f.filename in self.paths]
         where = f"{frames[-1].filename}:{frames[-1].lineno}" if frames else path

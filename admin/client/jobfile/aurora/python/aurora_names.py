@@ -61,7 +61,7 @@ def make_sequential(task: Any) -> Any:
 
 
 def fold_resources(fold: Fold, resources: Iterable[Any]) -> Any:
-    given = [{}] + [r.interpolate()[0].get() for r in resources if r is not pystachio.Empty]
+    given: list[dict[str, Any]] = [{}] + [r.interpolate()[0].get() for r in resources if r is not pystachio.Empty]
     return NAMES["Resources"]({name: fold(r.get(name, 0) for r in given) for name in NAMES["Resources"].TYPEMAP})
 
 

@@ -6,6 +6,7 @@ Division matters most: '-Xmx%sm' % (ram / 2) must not silently become -Xmx512.0m
 import ast
 import functools
 import math
+import re
 from types import CodeType
 from typing import Any
 
@@ -41,9 +42,17 @@ def returning_list(function: Any) -> Any:
     return lambda *args: list(function(*args))
 
 
+class Printer:
+    """`print a, b` becomes `_python2_print.line = a, b`, which works without finding the end of the statement."""
+
+    def __setattr__(self, name: str, value: object) -> None:
+        print(*(value if isinstance(value, tuple) else [value]))
+
+
 BUILTINS: dict[str, Any] = {
     "_python2_divide": divide,
     "_python2_method": dict_method,
+    "_python2_print": Printer(),
     "basestring": str,
     "unicode": str,
     "long": int,
@@ -77,7 +86,21 @@ class Python2Semantics(ast.NodeTransformer):
         return node
 
 
+def parse_with_print_statements(source: bytes, path: str) -> ast.Module:
+    lines = source.split(b"\n")
+    while True:
+        try:
+            return ast.parse(b"\n".join(lines), path)
+        except SyntaxError as error:
+            if not error.lineno or "'print'" not in error.msg:
+                raise
+            i = error.lineno - 1
+            lines[i], found = re.subn(rb"^(\s*)print\b", rb"\1_python2_print.line =", lines[i])
+            if not found:
+                raise
+
+
 def compile_file(source: bytes, path: str) -> CodeType:
-    tree = ast.parse(source, path)
+    tree = parse_with_print_statements(source, path)
     Python2Semantics().visit(tree)
     return compile(ast.fix_missing_locations(tree), path, "exec")
