@@ -218,7 +218,7 @@ static void join_group(struct process *m)
                                   .lp = m->lp,
                                   .log = m->log,
                                   .zk = m->zk,
-                                  .group_path = "/aurora/log",
+                                  .group_path = LOG_GROUP_PATH,
                                   .quorum = run.c.quorum,
                                   .on_recorded = on_recorded,
                                   .on_failed = stop_member,

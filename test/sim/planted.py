@@ -44,7 +44,12 @@ LOG_BUGS = {
     "recovery-forgets-promises": ("log/paxos/recover.c", {"VOTING, promised,": "VOTING, r->local->promised,"}),
     "catch-up-fills-write-in-flight": ("log/paxos/catchup.c", {"being_written ? ": "false ? "}),
 }
-SCHEDULER_BUGS = {}
+PIPELINE, LEASE = "admin/server/pipeline.c", "admin/server/cluster/lease.c"
+SCHEDULER_BUGS = {
+    "effects-before-durable": (PIPELINE, {"p->first->after <= p->durable && ": ""}),
+    "effects-without-lease": (PIPELINE, {"!p->c.may_release ||": "true ||"}),
+    "lease-outlasts-grants": (LEASE, {"l->until_ms = h->granted_until_ms;": "l->until_ms = h->granted_until_ms + 999;"}),
+}
 
 
 def build_with_bug(args, simulation, bug, directory):

@@ -46,15 +46,20 @@ struct restart {
     struct node *node;
 };
 
+bool node_holds_log(const struct node *n)
+{
+    char id[20];
+    snprintf(id, sizeof(id), "%016llx", (unsigned long long)n->replica);
+    const char *places = strstr(zookeeper_data(LOG_GROUP_PATH), "seen=");
+    return n->c->check.stored[n->id].status == REPLICA_VOTING && !n->corrupt && !n->replaced &&
+           (!places || strstr(places, id));
+}
+
 static bool others_have_quorum(const struct node *n)
 {
-    const struct cluster *c = n->c;
-    unsigned intact = 0;
-    for (unsigned i = 0; i < c->n; i++) {
-        const struct node *other = &c->nodes[i];
-        intact += other != n && c->check.stored[i].status == REPLICA_VOTING && !other->corrupt && !other->replaced;
-    }
-    return intact >= c->quorum;
+    unsigned holders = 0;
+    for (unsigned i = 0; i < n->c->n; i++) holders += i != n->id && node_holds_log(&n->c->nodes[i]);
+    return holders >= n->c->quorum;
 }
 
 /* Changes the disk between two processes. A group never loses more than it is designed to survive. */
@@ -96,10 +101,11 @@ static void on_restart(struct event *e)
         return;
     }
 
-    if (world_chance(&c->w, c->faults.new_port)) {
+    if (world_chance(&c->w, n->restart_quickly ? 800 : c->faults.new_port)) {
         n->port++;
         c->counts->new_ports++;
     }
+    n->restart_quickly = false;
     node_risk_early_crash(n);
     node_start(n);
 }
@@ -131,7 +137,7 @@ static void end_process(struct node *n)
     struct restart *restart = world_after(&c->w, delay_us, sizeof(*restart), on_restart);
     restart->node = n;
 
-    n->up = n->sigterm = n->restart_quickly = false;
+    n->up = n->sigterm = false;
     n->resume_us = n->ballot = n->crash_in = 0;
     n->log = NULL;
     network_close_all(n);

@@ -17,6 +17,7 @@
 /* The replicas come first. Node i has the address 192.0.2.(i + 1), which exists in the model only. */
 enum { NODE_ZOOKEEPER = SIM_NODES_MAX, NODE_MESOS, NODES };
 #define ZOOKEEPER_ADDRESS "192.0.2.6:2181"
+#define LOG_GROUP_PATH "/aurora/log"
 #define MESOS_ADDRESS "192.0.2.7:5050"
 
 /* Faults of single operations. Probabilities are per mille. */
@@ -28,7 +29,7 @@ struct faults {
     unsigned crash;         /* the process crashes in a file operation */
     unsigned fail;          /* a write or a sync returns EIO */
     unsigned stall;         /* a sync takes up to stall_max_us */
-    unsigned crash_early;   /* a process crashes while it replays its journal, or recovers from its peers */
+    unsigned crash_early;   /* a process crashes while it replays or empties its journal, or recovers from its peers */
     unsigned restart_voter; /* a replica restarts right after a vote */
     unsigned power;         /* a crash is a power loss */
     unsigned new_port;      /* a process starts on another port than its predecessor */
@@ -59,11 +60,12 @@ struct node {
     unsigned rejections;     /* consecutive starts that rejected the directory as corrupt */
     unsigned crash_in;       /* file operations until a crash; 0: none is planned */
     bool restart_after_vote; /* the next vote for a peer is followed by a quick restart */
-    bool restart_quickly;    /* the supervisor does not wait before the next start */
+    bool restart_quickly;    /* the next start is immediate, and mostly on a new port */
 
-    struct log *log; /* of the running process; NULL: not open */
-    uint64_t ballot; /* with which the process last became the writer; 0: never */
-    uint64_t next;   /* the position that its next write must get */
+    struct log *log;  /* of the running process; NULL: not open */
+    uint64_t replica; /* the id that the log had when it was last opened */
+    uint64_t ballot;  /* with which the process last became the writer; 0: never */
+    uint64_t next;    /* the position that its next write must get */
 };
 
 /* What has happened, summed over runs. */
@@ -103,6 +105,8 @@ void node_exit(struct node *n);
 void node_terminate(struct node *n);
 void node_pause(struct node *n, uint64_t us);
 bool node_is_paused(const struct node *n);
+/* Its replica votes, has an intact disk, and has a place in the group's record (log/paxos/quorum.h). */
+bool node_holds_log(const struct node *n);
 /* With the probability faults.crash_early, plans a crash within the next few file operations. */
 void node_risk_early_crash(struct node *n);
 

@@ -28,7 +28,6 @@ static void note_restored(const struct action *a, void *ledger)
 
 static void check_rejected_start(struct node *n, uint64_t changes_before, const char *why)
 {
-    n->rejections++;
     n->c->counts->rejected_starts++;
     if (!n->corrupt) checker_fail(&n->c->check, "node %u rejects an intact directory: %s", n->id, why);
     if (disk_changes(n) != changes_before)
@@ -42,11 +41,13 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
     uint64_t changes = disk_changes(n);
 
     int err = __real_log_open(c, ret, why);
+    if (err && n->corrupt) n->rejections++;
     if (err) node_trace(n, "sim: %s", buf_cstr(why));
     if (err && err != ERR_IO && err != ERR_NOSPACE) check_rejected_start(n, changes, buf_cstr(why));
     if (err) return err;
 
     struct log *l = n->log = *ret;
+    n->replica = l->record.replica;
     struct ledger restored = { 0 };
     err = storage_restore(l->storage, note_restored, &restored, NULL);
     assert(!err);
@@ -212,6 +213,24 @@ int __wrap_message_decode(enum message_kind kind, const void *data, size_t n, st
     int err = __real_message_decode(kind, data, n, a, ret);
     if (err) checker_fail(&this_node()->c->check, "a %s breaks the protocol", message_name(kind));
     return err;
+}
+
+/* A response to a request of an earlier process on the same port must not pass for a response to this one's. That shows
+ * when it comes from another replica than the one that was asked. */
+WRAP(log_answer);
+int __wrap_log_answer(struct log *l, uint64_t request, const char *from, struct str name, const void *body, size_t n)
+{
+    struct cluster *c = this_node()->c;
+    struct arena a = { 0 };
+    struct message m;
+    enum message_kind kind;
+    if (!message_kind_of(name, &kind) && !__real_message_decode(kind, body, n, &a, &m) && m.replica) {
+        for (const struct node *sender = c->nodes; sender < c->nodes + c->n; sender++)
+            if (sender->replica == m.replica && !strstr(from, sender->ip))
+                checker_fail(&c->check, "a response of node %u is taken for one of %s", sender->id, from);
+    }
+    arena_release(&a);
+    return __real_log_answer(l, request, from, name, body, n);
 }
 
 /* TCP loses messages only with their connection, but Paxos must survive any loss and any duplicate. */

@@ -250,7 +250,6 @@ static void parse_flags(const struct host *h, struct flags *flags, struct arena 
         "aurora-scheduler",
         "-cluster_name=test",
         "-serverset_path=/aurora/scheduler",
-        "-native_log_zk_group_path=/aurora/log",
         "-native_log_election_timeout=3secs",
         "-zk_session_timeout=4secs",
         "-dlog_max_entry_size=6KB",     /* so that entries get framed */
@@ -261,6 +260,7 @@ static void parse_flags(const struct host *h, struct flags *flags, struct arena 
         arena_strf(a, "-ip=%s", n->ip).p,
         arena_strf(a, "-hostname=%s", n->ip).p,
         arena_strf(a, "-http_port=%d", HTTP_PORT).p,
+        arena_strf(a, "-native_log_zk_group_path=%s", LOG_GROUP_PATH).p,
         arena_strf(a, "-native_log_file_path=%s", n->directory).p,
         arena_strf(a, "-native_log_quorum_size=%u", n->c->quorum).p,
         arena_strf(a, "-dlog_snapshot_interval=%usecs", h->s->snapshot_secs ? h->s->snapshot_secs : 3600).p,

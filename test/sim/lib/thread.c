@@ -176,12 +176,20 @@ struct joinable {
 static void run_joinable(void *arg)
 {
     struct joinable *j = arg;
+    struct node *n = this_node();
+
+    /* The log starts a POSIX thread to empty half of its journal. A crash before that ends leaves both halves in use. */
+    if (j->posix && n->c->faults.crash_early) {
+        node_risk_early_crash(n);
+        thread_sleep(world_between(&n->c->w, 1, SECOND_US));
+    }
+
     if (j->posix)
         j->result = j->posix(j->arg);
     else
         j->libuv(j->arg);
     j->finished = true;
-    threads_wake(this_node(), j);
+    threads_wake(n, j);
 }
 
 static pthread_t start_joinable(struct joinable job)

@@ -97,7 +97,6 @@ static void disturb_network(const struct trouble *t, const struct node *n)
     if (world_chance(w, t->partition)) partition(c, side, replicas & ~side);
     if (world_chance(w, t->zookeeper_cut)) partition(c, side, 1U << NODE_ZOOKEEPER);
     if (world_chance(w, t->mesos_cut)) partition(c, side, 1U << NODE_MESOS);
-    if (world_chance(w, t->minority) && c->nodes[c->writer].ballot) strand_writer_in_minority(c);
     if (world_chance(w, t->expire)) zookeeper_expire(n);
     if (world_chance(w, t->zookeeper_restart)) zookeeper_restart(some_time(w, 20 * SECOND_US));
 }
@@ -118,9 +117,12 @@ static void disturb_machine(const struct trouble *t, struct node *n)
 
 static void on_tick(struct event *e)
 {
-    const struct trouble *t = ((struct tick *)e)->t;
+    struct trouble *t = ((struct tick *)e)->t;
     struct cluster *c = t->c;
     if (t->healed) return;
+
+    if (c->check.n_acknowledged > t->acknowledged && world_chance(&c->w, t->minority)) strand_writer_in_minority(c);
+    t->acknowledged = c->check.n_acknowledged;
 
     struct node *victim = &c->nodes[world_chance(&c->w, 300) ? c->writer : rng_below(&c->w.rng, c->n)];
     disturb_network(t, victim);
@@ -167,7 +169,7 @@ void trouble_start(struct trouble *t, struct cluster *c)
     t->pause = trouble_some(w, 100);
     t->full = trouble_some(w, 10);
     t->partition = trouble_some(w, 200);
-    t->minority = trouble_some(w, c->n == 5 ? 100 : 20);
+    t->minority = trouble_some(w, c->n == 5 ? 600 : 40);
     t->zookeeper_cut = trouble_some(w, 60);
     t->mesos_cut = trouble_some(w, 30);
     t->expire = trouble_some(w, 40);
@@ -187,8 +189,7 @@ static unsigned choose_survivors(struct cluster *c)
 {
     unsigned all = (1U << c->n) - 1, voters = 0, chosen = 0;
     for (unsigned i = 0; i < c->n; i++)
-        if (c->check.stored[i].status == REPLICA_VOTING && !c->nodes[i].corrupt && !c->nodes[i].replaced)
-            voters |= 1U << i;
+        if (node_holds_log(&c->nodes[i])) voters |= 1U << i;
     if ((unsigned)__builtin_popcount(voters) < c->quorum) return all;
 
     while ((unsigned)__builtin_popcount(chosen) < c->quorum) chosen |= voters & 1U << rng_below(&c->w.rng, c->n);

@@ -14,6 +14,7 @@ struct trouble {
     unsigned partition, minority, zookeeper_cut, mesos_cut;
     unsigned expire, zookeeper_restart;
     unsigned wall_clock, drift;
+    unsigned acknowledged; /* writes, as of the previous tick */
     bool healed;
 };
 

@@ -399,3 +399,9 @@ unsigned zookeeper_count(const char *prefix)
     for (const struct znode *z = server.znodes; z; z = z->next) n += strncmp(z->path.p, prefix, strlen(prefix)) == 0;
     return n;
 }
+
+const char *zookeeper_data(const char *path)
+{
+    const struct znode *z = find_znode(str_c(path));
+    return z ? z->data.p : "";
+}

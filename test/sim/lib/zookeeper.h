@@ -12,5 +12,7 @@ void zookeeper_restart(uint64_t down_us);
 void zookeeper_expire(const struct node *n);
 /* The number of znodes whose path starts with `prefix`. */
 unsigned zookeeper_count(const char *prefix);
+/* "" if there is no such znode. */
+const char *zookeeper_data(const char *path);
 
 #endif
