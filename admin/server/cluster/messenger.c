@@ -2,6 +2,8 @@
 
 #include "core/base/err.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,7 +26,8 @@ struct messenger {
     bool accepting; /* requests of peers */
     struct request *oldest, **newest;
     unsigned n_requests;
-    uv_timer_t expiry; /* of the oldest request */
+    uint64_t request_id; /* the N of the latest "__req_res__(N)" */
+    uv_timer_t expiry;   /* of the oldest request */
     void (*close_cb)(void *arg);
     void *close_arg;
     struct stat *dropped, *expired;
@@ -109,7 +112,9 @@ static void send_request(struct messenger *m, uint64_t number, const struct upid
     r->number = number;
     r->expires_ms = uv_now(m->c.loop) + MESSENGER_TIMEOUT_MS;
     upid_text(to, r->peer);
-    if (lp_spawn_numbered(m->c.lp, REQUEST_PREFIX, &h, &r->process)) {
+    char id[64];
+    (void)snprintf(id, sizeof(id), REQUEST_PREFIX "(%" PRIu64 ")", ++m->request_id);
+    if (lp_spawn(m->c.lp, id, &h, &r->process)) {
         count(m->dropped);
         free(r);
         return;
@@ -222,7 +227,8 @@ int messenger_new(const struct messenger_config *c, struct messenger **ret)
     struct messenger *m = xcalloc(1, sizeof(*m));
     m->c = *c;
     m->newest = &m->oldest;
-    int err = spawn(m);
+    /* A slow peer may still respond to the previous process on this port. That must not match a request of ours. */
+    int err = uv_random(NULL, NULL, &m->request_id, sizeof(m->request_id), 0, NULL) ? ERR_IO : spawn(m);
     if (err) {
         free(m);
         return err;
