@@ -14,6 +14,7 @@
 enum { PAGE_HEADER = 16, NODE_HEADER = 8, DEPTH_MAX = 32, MIN_PAGE = 512, MAX_PAGE = 65536 };
 enum { PAGE_BRANCH = 1, PAGE_LEAF = 2, PAGE_OVERFLOW = 4, PAGE_META = 8 };
 enum { NODE_BIG = 1, NODE_SUBTREE = 2, NODE_DUPLICATES = 4 };
+enum { TREE_INTEGER_KEYS = 8, TREE_LAYOUTS = 0x7e };
 #define META_MAGIC 0xBEEFC0DEu
 #define NO_PAGE UINT64_MAX
 
@@ -95,6 +96,8 @@ static int walk(struct check *c, uint64_t number, unsigned depth, unsigned level
 
 static int check_tree(struct check *c, const struct tree *t, bool is_free_list)
 {
+    unsigned layout = t->flags & TREE_LAYOUTS;
+    if (layout != TREE_INTEGER_KEYS && (layout || is_free_list)) return bad(c, "a tree has a wrong kind");
     if (t->root == NO_PAGE) return t->entries ? bad(c, "a tree has lost its root") : 0;
     if (t->depth == 0 || t->depth > DEPTH_MAX) return bad(c, "a tree has a wrong depth");
     uint64_t outer = c->nodes;

@@ -211,6 +211,12 @@ static int open_tables(struct storage *s, struct meta *meta)
     rc = mdb_dbi_open(txn, "meta", 0, &s->meta);
     if (!rc) rc = meta_load(txn, s->meta, meta);
     if (!rc) rc = mdb_dbi_open(txn, "records", MDB_INTEGERKEY, &s->records);
+
+    /* LMDB orders keys by the stored flags, which have no checksum. */
+    unsigned meta_flags = 0, record_flags = 0;
+    if (!rc) rc = mdb_dbi_flags(txn, s->meta, &meta_flags);
+    if (!rc) rc = mdb_dbi_flags(txn, s->records, &record_flags);
+    if (!rc && (meta_flags || record_flags != MDB_INTEGERKEY)) rc = MDB_CORRUPTED;
     if (!rc) return mdb_txn_commit(txn); /* makes the handles permanent */
     mdb_txn_abort(txn);
     return rc;
@@ -446,6 +452,31 @@ static int open_folder(struct storage *s, struct buf *err_text)
     return err ? err : sync_loaded_files(s, err_text);
 }
 
+/* Fails if the batches name different replicas, as they do after `log new-replica`. */
+static int note_replica_id(const void *data, size_t n, void *arg)
+{
+    uint32_t *id = arg;
+    struct arena a = { 0 };
+    struct storage_batch b;
+    int err = batch_decode(data, n, &a, &b);
+    if (!err && b.metadata && *id && *id != b.metadata->id) err = ERR_CORRUPT;
+    if (!err && b.metadata) *id = b.metadata->id;
+    arena_release(&a);
+    return err;
+}
+
+/* The replica's id according to the metadata that the journal still has. 0: unknown. */
+static uint32_t id_in_journal(const struct storage *s)
+{
+    char name[PATH_BYTES + 32];
+    struct journal *j = NULL;
+    uint32_t id = 0;
+    int err = journal_open(storage_file(s, "journal", name), true, &j);
+    if (!err) err = journal_each_done(j, UINT64_MAX, note_replica_id, &id);
+    journal_close(j);
+    return err ? 0 : id;
+}
+
 /* The id is kept if it can be read: a new one would need a place in the group, perhaps that of a replica that is down. */
 static int open_folder_to_replace(struct storage *s, struct buf *err_text)
 {
@@ -453,6 +484,7 @@ static int open_folder_to_replace(struct storage *s, struct buf *err_text)
     if (err) return err;
     (void)load_files(s, NULL);
     unload_files(s);
+    if (!s->metadata.id) s->metadata.id = id_in_journal(s);
     s->metadata =
         (struct storage_metadata){ .status = REPLICA_RECOVERING, .id = s->metadata.id, .quorum = s->metadata.quorum };
     s->has_metadata = s->replaces = true;

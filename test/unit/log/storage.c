@@ -522,6 +522,46 @@ static void damage_is_found(void **state)
 }
 
 /* Without a checkpoint all is in the journal: two pages for the first batch, then one each. */
+/* The flags of pages and trees decide how LMDB reads them. */
+static void flipped_flags_are_found(void **state)
+{
+    (void)state;
+    enum { PAGE = 4096, PAGE_FLAGS = 10, FREE_TREE_FLAGS = 44, MAIN_TREE_FLAGS = 92 };
+    static struct model m;
+    struct storage *s = must_open(folder);
+    for (uint8_t i = 0; i < 4; i++) put(s, &m, i, i, 10);
+    storage_close(s);
+
+    unsigned found = 0;
+    for (off_t at = 0, size = file_size(); at < size; at++) {
+        off_t field = at % PAGE;
+        if (at < 2 * PAGE ? field != FREE_TREE_FLAGS && field != MAIN_TREE_FLAGS : field != PAGE_FLAGS) continue;
+        for (int bit = 0; bit < 8; bit++) {
+            flip(in_folder("data.mdb"), at, (uint8_t)(1 << bit));
+            found += try_folder(&m) != 0;
+            flip(in_folder("data.mdb"), at, (uint8_t)(1 << bit));
+        }
+    }
+    assert_true(found >= 4 * 8 + 2 * 6); /* four pages are in use; six bits give the layout of each tree */
+}
+
+static void a_replacement_takes_its_id_from_the_journal(void **state)
+{
+    (void)state;
+    static struct model m;
+    struct storage_metadata replaced;
+    struct storage *s = must_open(folder);
+    put(s, &m, 0, 1, 10);
+    storage_close(s);
+    assert_int_equal(truncate(in_folder("data.mdb"), 0), 0);
+
+    assert_int_equal(storage_open_replacement(folder, 0, &s, NULL), 0);
+    assert_true(storage_metadata(s, &replaced));
+    assert_int_equal(replaced.status, REPLICA_RECOVERING);
+    assert_int_equal(replaced.id, m.metadata.id);
+    storage_close(s);
+}
+
 static void a_damaged_journal_is_found(void **state)
 {
     (void)state;
@@ -896,6 +936,8 @@ int main(void)
         WITH_FOLDER(the_journal_goes_round),
         WITH_FOLDER(damage_between_two_generations_is_found),
         WITH_FOLDER(a_journal_of_an_older_version),
+        WITH_FOLDER(flipped_flags_are_found),
+        WITH_FOLDER(a_replacement_takes_its_id_from_the_journal),
         WITH_FOLDER(a_shortened_file_is_found),
         WITH_FOLDER(reading_only_changes_nothing),
         WITH_FOLDER(reading_only_needs_a_log_that_nobody_has_open),
