@@ -121,10 +121,22 @@ const struct quorum_record *log_quorum_record(const struct log *l)
     return &l->record;
 }
 
+void log_see_founders(const struct log *l, struct quorum_record *r)
+{
+    const struct tally *founders = &l->learner.recover.founders;
+    for (unsigned i = 0; i < founders->n; i++) {
+        uint64_t id = founders->replicas[i];
+        if (id) (void)quorum_see(r, &id, 1);
+    }
+}
+
 void log_see_replicas(struct log *l, const uint64_t *replicas, unsigned n)
 {
     /* Recovery waits for the metadata that it stores, and must not take these for its own. */
-    if (!log_votes(l) || l->failure || l->closing || !quorum_see(&l->record, replicas, n)) return;
+    if (!log_votes(l) || l->failure || l->closing) return;
+    bool first = !l->record.n_seen;
+    if (first) log_see_founders(l, &l->record);
+    if (!quorum_see(&l->record, replicas, n) && !first) return;
     local_store_metadata(l->local);
     log_run(l);
 }

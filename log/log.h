@@ -133,6 +133,9 @@ void log_exists_elsewhere(struct log *l, bool exists);
 const struct quorum_record *log_quorum_record(const struct log *l);
 /* Stores which replicas are in the group. Ignored before this replica votes. */
 void log_see_replicas(struct log *l, const uint64_t *replicas, unsigned n);
+/* Enters into r the replicas with which this process began a new log, if it did. They are members of the group even if
+ * they go down before they can announce their vote. */
+void log_see_founders(const struct log *l, struct quorum_record *r);
 /* A new replica joins a group whose quorum size has been changed this many times. Before log_set_peers(). */
 void log_join_group(struct log *l, uint32_t changes);
 

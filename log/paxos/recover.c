@@ -100,6 +100,8 @@ static bool go_on(struct recover *r, bool over, struct recover_output *out)
     } else {
         return false;
     }
+    if (out->status != REPLICA_RECOVERING && r->survey.tally.n == 2 * r->config.quorum - 1)
+        r->founders = r->survey.tally;
     return true;
 }
 

@@ -56,8 +56,9 @@ struct recover {
     enum recover_state state;
     struct survey survey;
     struct filler filler;
-    uint64_t begin, end; /* the range to learn */
-    uint64_t due_ms;     /* the end of the survey or the delay */
+    struct tally founders; /* all replicas, if this process has begun a new log with them */
+    uint64_t begin, end;   /* the range to learn */
+    uint64_t due_ms;       /* the end of the survey or the delay */
 };
 
 /* local must outlive it. */

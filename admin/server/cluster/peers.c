@@ -46,6 +46,7 @@ struct peers {
     struct zk_listener *listener;
     uv_timer_t recheck;
     bool logged_uninitialized;
+    bool had_record; /* the group has had a record, so founders may have been replaced */
     unsigned open_parts;
     void (*close_cb)(void *arg);
     void *close_arg;
@@ -481,6 +482,7 @@ static void record_leader(struct peers *p)
     next.size = own->size;
     next.replica = own->replica;
     next.changes = own->changes;
+    if (!p->had_record && !next.n_seen) log_see_founders(p->c.log, &next);
     (void)quorum_see(&next, v, voters(p, v));
     if (p->role == LEADER && quorum_record_eq(&next, group)) return;
     if (group->size && (group->size != own->size || group->changes != own->changes))
@@ -521,6 +523,7 @@ static void on_record(struct str data, void *arg)
     }
     if (p->highwater) highwater_prune(p->highwater, &p->group, r);
     p->group = *r;
+    p->had_record |= r->size != 0;
     p->unread &= ~(unsigned)UNREAD_RECORD;
     logline(LOG_INFO, "log-quorum-record", "path=%s quorum=%u leader=%016llx seen=%u", p->c.group_path, r->size,
             (unsigned long long)r->replica, r->n_seen);

@@ -534,6 +534,7 @@ struct network {
     struct member v[MEMBERS];
     uint64_t write_timeout_ms; /* 0: long enough for a slow disk */
     unsigned quorum;           /* 0: two */
+    bool empty;                /* the members begin the log together */
 };
 
 /* What libprocess would carry, on its way through one loop iteration. */
@@ -601,6 +602,8 @@ static void start_member(struct network *net, int i)
     c.quorum = net->quorum ? net->quorum : 2;
     c.seed = (uint64_t)i + 1;
     c.write_timeout_ms = net->write_timeout_ms ? net->write_timeout_ms : 20000;
+    c.initialize = !net->empty;
+    c.auto_initialize = net->empty;
     c.map_bytes = m->map_bytes;
     c.send = send_parcel;
     c.arg = m;
@@ -745,6 +748,47 @@ static void a_full_log_is_told_to_the_follower(void **state)
     stop_network(&net);
 }
 
+static void founders_are_remembered_without_an_announcement(void **state)
+{
+    (void)state;
+    struct network net = { .empty = true };
+    start_network(&net);
+    struct log *l = net.v[0].log;
+    while (!log_votes(l)) uv_run(&loop, UV_RUN_ONCE);
+
+    log_see_replicas(l, &log_quorum_record(l)->replica, 1);
+    for (int i = 0; i < MEMBERS; i++)
+        assert_true(quorum_has_seen(log_quorum_record(l), log_quorum_record(net.v[i].log)->replica));
+    stop_network(&net);
+}
+
+/* Recovery has a deadline that nothing advances after the failure. */
+static void a_disk_failure_during_recovery_leaves_the_loop_idle(void **state)
+{
+    (void)state;
+    static char big[2 << 20];
+    struct network net = { .empty = true, .v[0] = { .cut = true, .map_bytes = 1 << 20 } };
+    struct message learned = {
+        .kind = MESSAGE_LEARNED,
+        .action = { .has_learned = true, .learned = true, .type = ACTION_APPEND, .bytes = big, .n = sizeof(big) }
+    };
+    struct buf body = { 0 };
+    start_network(&net);
+    struct log *l = net.v[0].log;
+    net.v[0].log = NULL;
+
+    message_encode(&learned, &body);
+    assert_int_equal(log_request(l, net.v[1].pid, str_c(message_name(MESSAGE_LEARNED)), body.data, body.len), 0);
+    while (!log_failure(l)) uv_run(&loop, UV_RUN_ONCE);
+    assert_int_equal(log_failure(l), ERR_NOSPACE);
+
+    alarm(60);
+    stop_network(&net); /* runs the loop until no timer is left */
+    alarm(0);
+    close_log(l);
+    buf_release(&body);
+}
+
 #define WITH_LOOP(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -768,6 +812,8 @@ int main(void)
         WITH_LOOP(without_a_quorum_a_write_times_out),
         WITH_LOOP(a_write_survives_a_change_of_members),
         WITH_LOOP(a_peer_on_a_new_port_does_not_vote_twice),
+        WITH_LOOP(founders_are_remembered_without_an_announcement),
+        WITH_LOOP(a_disk_failure_during_recovery_leaves_the_loop_idle),
         WITH_LOOP(a_full_log_is_told_to_the_follower),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
