@@ -312,7 +312,6 @@ static void on_tick(struct event *e)
 {
     struct client *k = ((struct client_message *)e)->k;
     struct world *w = &k->all->s->c.w;
-    if (k->all->s->over) return;
     if (k->busy && k->give_up_us && k->give_up_us <= w->now_us)
         forget_answer(k);
     else if (k->busy && !k->give_up_us)

@@ -69,7 +69,6 @@ static void on_attempt(struct event *e)
 {
     struct attempt *a = (struct attempt *)e;
     struct sched_cluster *s = a->s;
-    if (s->over) return;
 
     int64_t now_ms = EPOCH_MS + (int64_t)world_ms(&s->c.w);
     char this_minute[32];

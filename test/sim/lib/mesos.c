@@ -57,7 +57,7 @@ struct mesos {
     struct world *w;
     struct checker *check;
     struct mesos_faults faults;
-    bool stopped, partition_aware;
+    bool partition_aware;
     struct agent agents[MESOS_AGENTS];
     struct agent_task *tasks;
     uint64_t n_lives, n_updates;
@@ -230,7 +230,7 @@ static void on_repeat(struct event *e)
     struct task_event_later *v = (struct task_event_later *)e;
     struct mesos *m = v->m;
     struct agent_task *t = task_of_life(m, v->life);
-    if (!t || !t->n || m->stopped || t->numbers[0] != (uint64_t)v->state) return;
+    if (!t || !t->n || t->numbers[0] != (uint64_t)v->state) return;
     if (!m->agents[t->agent].cut_off)
         send_status(m, str_c(t->id), str_c(m->agents[t->agent].id), t->updates[0], t->numbers[0]);
     e->at_us += world_between(m->w, SECOND_US / 2, 4 * SECOND_US);
@@ -256,7 +256,7 @@ static void on_move(struct event *e)
 {
     const struct task_event_later *v = (struct task_event_later *)e;
     struct agent_task *t = task_of_life(v->m, v->life);
-    if (t && !v->m->stopped) move(v->m, t, v->state);
+    if (t) move(v->m, t, v->state);
 }
 
 static void launch(struct mesos *m, unsigned agent, struct str id, bool fails)
@@ -394,7 +394,7 @@ static void on_ack(struct mesos *m, const struct mesos_message *v)
 static void handle(struct mesos_link *l, const struct mesos_message *v)
 {
     struct mesos *m = l->m;
-    if (m->stopped || (m->current != l && v->type != TO_MASTER_REGISTER)) return;
+    if (m->current != l && v->type != TO_MASTER_REGISTER) return;
     switch (v->type) {
     case TO_MASTER_REGISTER:
         on_register(l, v);
@@ -503,7 +503,6 @@ static void on_second(struct event *e)
 {
     struct task_event_later *v = (struct task_event_later *)e;
     struct mesos *m = v->m;
-    if (m->stopped) return;
     return_agents(m);
     for (unsigned i = 0; i < MESOS_AGENTS && m->current; i++) offer(m, &m->agents[i]);
     unsigned agent = (unsigned)rng_below(&m->w->rng, MESOS_AGENTS);
@@ -530,19 +529,6 @@ struct mesos *mesos_new(struct world *w, struct checker *check)
     struct task_event_later *v = world_after(w, SECOND_US, sizeof(*v), on_second);
     v->m = m;
     return m;
-}
-
-void mesos_stop(struct mesos *m)
-{
-    m->stopped = true;
-}
-
-void mesos_free(struct mesos *m)
-{
-    while (m->tasks) remove_task(m, &m->tasks);
-    buf_release(&m->reported_lost);
-    free(m->offers);
-    free(m);
 }
 
 void mesos_set_faults(struct mesos *m, const struct mesos_faults *f)

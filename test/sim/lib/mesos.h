@@ -45,10 +45,6 @@ struct mesos_faults {
 };
 
 struct mesos *mesos_new(struct world *w, struct checker *check);
-/* From now on no task ends and no agent is lost by itself. */
-void mesos_stop(struct mesos *m);
-/* After the last event. */
-void mesos_free(struct mesos *m);
 void mesos_set_faults(struct mesos *m, const struct mesos_faults *f);
 
 /* on_event: registered, offers, ...; borrowed until it returns. on_fatal: another scheduler has taken over. */

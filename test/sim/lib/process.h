@@ -20,7 +20,6 @@ struct sched_cluster {
     struct consents consents;
     struct mesos *mesos;
     struct host hosts[SIM_NODES_MAX];
-    bool over;              /* no process is started any more */
     bool standalone;        /* a single scheduler without ZooKeeper */
     bool leases;            /* -fast_failover */
     uint64_t acting_ballot; /* of the latest leader that has released anything */

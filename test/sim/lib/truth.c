@@ -29,20 +29,6 @@ void truth_init(struct truth *t, struct checker *check)
     *t = (struct truth){ .check = check, .store = store_new() };
 }
 
-void truth_release(struct truth *t)
-{
-    struct seen_task *s, *next;
-    HASH_ITER(hh, t->tasks, s, next)
-    {
-        HASH_DEL(t->tasks, s);
-        free(s);
-    }
-    for (unsigned i = 0; i < TRUTH_JOBS_MAX; i++) free(t->jobs[i].v);
-    free(t->hashes);
-    entry_reader_release(&t->reader);
-    store_free(t->store);
-}
-
 /* ---- views ---- */
 
 unsigned truth_job(const struct api_job_key *key)

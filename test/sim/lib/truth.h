@@ -56,7 +56,6 @@ struct truth {
 };
 
 void truth_init(struct truth *t, struct checker *check);
-void truth_release(struct truth *t);
 /* Reads the values that have been chosen since the last call. */
 void truth_advance(struct truth *t);
 
