@@ -32,7 +32,7 @@ enum { ELECTION_TIMEOUT_MS = 1000, SESSION_TIMEOUT_MS = 4000, HEALED_APPENDS = 3
 
 /* One process. */
 struct process {
-    struct node *node;
+    struct sim_node *node;
     uv_loop_t loop;
     uv_timer_t tick;
     uv_signal_t sigterm;
@@ -227,7 +227,7 @@ static void join_group(struct process *m)
     assert(!err);
 }
 
-static void run_member(struct node *n)
+static void run_member(struct sim_node *n)
 {
     struct process m = { .node = n, .write = { .data = &m, .cb = on_elected_or_written } };
     struct buf why = { 0 };

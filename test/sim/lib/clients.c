@@ -8,7 +8,7 @@
 #define ANSWER_TIMEOUT_US 3000000
 
 struct client_message {
-    struct event e;
+    struct sim_event e;
     struct client *k;
     uint64_t attempt;
     unsigned host;
@@ -19,7 +19,7 @@ struct client_message {
 
 /* ---- network ---- */
 
-static struct client_message *message(struct client *k, unsigned host, void (*run)(struct event *e))
+static struct client_message *message(struct client *k, unsigned host, void (*run)(struct sim_event *e))
 {
     struct clients *all = k->all;
     struct world *w = &all->s->c.w;
@@ -46,7 +46,7 @@ static void done(struct client *k)
     k->busy = false;
 }
 
-static void on_answer(struct event *e)
+static void on_answer(struct sim_event *e)
 {
     const struct client_message *m = (struct client_message *)e;
     struct client *k = m->k;
@@ -178,7 +178,7 @@ static bool ask(struct client *k, struct host *h)
     return taken;
 }
 
-static void on_question(struct event *e)
+static void on_question(struct sim_event *e)
 {
     const struct client_message *m = (struct client_message *)e;
     struct client *k = m->k;
@@ -308,7 +308,7 @@ static void begin_something(struct client *k)
         begin(k, ASK_READ, job);
 }
 
-static void on_tick(struct event *e)
+static void on_tick(struct sim_event *e)
 {
     struct client *k = ((struct client_message *)e)->k;
     struct world *w = &k->all->s->c.w;

@@ -19,7 +19,7 @@ enum { REJECTIONS_UNTIL_REPAIR = 3, EARLY_OPERATIONS = 12, FIRST_PORT = 8083 };
 
 static bool tracing;
 
-void node_trace(const struct node *n, const char *fmt, ...)
+void node_trace(const struct sim_node *n, const char *fmt, ...)
 {
     if (!tracing) return;
     va_list ap;
@@ -34,7 +34,7 @@ void node_trace(const struct node *n, const char *fmt, ...)
 static void on_log_line(enum log_level level, const char *line, void *arg)
 {
     (void)arg;
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     node_trace(n, "%s", line);
     if (n && level == LOG_ERROR && strstr(line, "has been replaced by others")) n->replaced = true;
 }
@@ -42,11 +42,11 @@ static void on_log_line(enum log_level level, const char *line, void *arg)
 /* ---- the supervisor ---- */
 
 struct restart {
-    struct event e;
-    struct node *node;
+    struct sim_event e;
+    struct sim_node *node;
 };
 
-bool node_holds_log(const struct node *n)
+bool node_holds_log(const struct sim_node *n)
 {
     char id[20];
     snprintf(id, sizeof(id), "%016llx", (unsigned long long)n->replica);
@@ -55,7 +55,7 @@ bool node_holds_log(const struct node *n)
            (!places || strstr(places, id));
 }
 
-static bool others_have_quorum(const struct node *n)
+static bool others_have_quorum(const struct sim_node *n)
 {
     unsigned holders = 0;
     for (unsigned i = 0; i < n->c->n; i++) holders += i != n->id && node_holds_log(&n->c->nodes[i]);
@@ -63,7 +63,7 @@ static bool others_have_quorum(const struct node *n)
 }
 
 /* Changes the disk between two processes. A group never loses more than it is designed to survive. */
-static void tamper_with_disk(struct node *n)
+static void tamper_with_disk(struct sim_node *n)
 {
     struct cluster *c = n->c;
     bool dispensable = others_have_quorum(n);
@@ -85,9 +85,9 @@ static void tamper_with_disk(struct node *n)
     }
 }
 
-static void on_restart(struct event *e)
+static void on_restart(struct sim_event *e)
 {
-    struct node *n = ((struct restart *)e)->node;
+    struct sim_node *n = ((struct restart *)e)->node;
     struct cluster *c = n->c;
     if (n->replaced) c->alive = (1U << c->n) - 1; /* the operator needs the others to recover it */
     if (!(c->alive >> n->id & 1)) {
@@ -114,12 +114,12 @@ static void on_restart(struct event *e)
 
 static void run_process(void *node)
 {
-    struct node *n = node;
+    struct sim_node *n = node;
     n->main(n);
     node_exit(n);
 }
 
-void node_start(struct node *n)
+void node_start(struct sim_node *n)
 {
     assert(!n->up);
     node_trace(n, "sim: start, port %u", n->port);
@@ -129,7 +129,7 @@ void node_start(struct node *n)
     thread_start(n, run_process, n);
 }
 
-static void end_process(struct node *n)
+static void end_process(struct sim_node *n)
 {
     struct cluster *c = n->c;
     assert(n->up);
@@ -145,7 +145,7 @@ static void end_process(struct node *n)
     threads_kill(n);
 }
 
-void node_crash(struct node *n)
+void node_crash(struct sim_node *n)
 {
     struct cluster *c = n->c;
     n->powered_off = world_chance(&c->w, c->faults.power);
@@ -157,33 +157,33 @@ void node_crash(struct node *n)
     end_process(n);
 }
 
-void node_exit(struct node *n)
+void node_exit(struct sim_node *n)
 {
     node_trace(n, "sim: exit");
     n->c->counts->exits++;
     end_process(n);
 }
 
-void node_terminate(struct node *n)
+void node_terminate(struct sim_node *n)
 {
     node_trace(n, "sim: SIGTERM");
     n->sigterm = n->up;
     threads_wake(n, n);
 }
 
-void node_pause(struct node *n, uint64_t us)
+void node_pause(struct sim_node *n, uint64_t us)
 {
     assert(n->up);
     node_trace(n, "sim: pause for %.3f s", (double)us / SECOND_US);
     n->resume_us = n->c->w.now_us + us;
 }
 
-bool node_is_paused(const struct node *n)
+bool node_is_paused(const struct sim_node *n)
 {
     return n->resume_us > n->c->w.now_us;
 }
 
-void node_risk_early_crash(struct node *n)
+void node_risk_early_crash(struct sim_node *n)
 {
     struct world *w = &n->c->w;
     if (world_chance(w, n->c->faults.crash_early)) n->crash_in = (unsigned)world_between(w, 1, EARLY_OPERATIONS);
@@ -191,7 +191,7 @@ void node_risk_early_crash(struct node *n)
 
 /* ---- the whole ---- */
 
-void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(struct node *n),
+void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(struct sim_node *n),
                   struct fault_counts *counts)
 {
     *c = (struct cluster){ .n = n, .quorum = n / 2 + 1, .alive = (1U << n) - 1, .counts = counts };
@@ -204,8 +204,8 @@ void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(
     clearenv(); /* a run depends on its seed alone */
 
     for (unsigned i = 0; i < NODES; i++) {
-        struct node *node = &c->nodes[i];
-        *node = (struct node){ .c = c, .id = i, .port = FIRST_PORT, .main = program, .rate = 1000 };
+        struct sim_node *node = &c->nodes[i];
+        *node = (struct sim_node){ .c = c, .id = i, .port = FIRST_PORT, .main = program, .rate = 1000 };
         node->mono_us = world_between(&c->w, 10 * SECOND_US, 100000 * SECOND_US);
         snprintf(node->ip, sizeof(node->ip), "192.0.2.%u", i + 1);
         snprintf(node->directory, sizeof(node->directory), "%s/%u", isolation_directory(), i);

@@ -38,12 +38,12 @@ struct faults {
     uint64_t delay_max_us, late_max_us, disk_max_us, stall_max_us, work_max_us, restart_max_us;
 };
 
-struct node {
+struct sim_node {
     struct cluster *c;
     unsigned id;
     char ip[16], directory[256]; /* directory: of the replicated log */
     uint16_t port;               /* of libprocess */
-    void (*main)(struct node *n);
+    void (*main)(struct sim_node *n);
     bool up, powered_off;
     uint64_t life;          /* counts the processes that have started here */
     uint64_t resume_us;     /* the process is paused until then, as by SIGSTOP */
@@ -84,33 +84,33 @@ struct cluster {
     unsigned anonymous; /* nodes whose messages have no replica id, like those of older releases */
     unsigned foreign;   /* of those, nodes without binding writes, like Mesos's replicas */
     unsigned writer;    /* the node that last won an election of the log */
-    struct node nodes[NODES];
+    struct sim_node nodes[NODES];
     bool cut[NODES][NODES]; /* from, to */
 };
 
 /* Sets up n replicas that will run `program`, and starts ZooKeeper. A cluster is never released, because each run has
  * an operating-system process of its own (isolation.h). */
-void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(struct node *n),
+void cluster_init(struct cluster *c, uint64_t seed, unsigned n, void (*program)(struct sim_node *n),
                   struct fault_counts *counts);
 /* Returns false as soon as a check has failed, or the invariants need not hold any more. */
 bool cluster_run(struct cluster *c, uint64_t us);
 void fault_counts_print(const struct fault_counts *t);
 
-void node_start(struct node *n);
+void node_start(struct sim_node *n);
 /* Kills the process or cuts the power. Does not return if the caller is a thread of that process. */
-void node_crash(struct node *n);
+void node_crash(struct sim_node *n);
 /* The process exits by itself. Does not return. */
-void node_exit(struct node *n);
+void node_exit(struct sim_node *n);
 /* Sends SIGTERM. */
-void node_terminate(struct node *n);
-void node_pause(struct node *n, uint64_t us);
-bool node_is_paused(const struct node *n);
+void node_terminate(struct sim_node *n);
+void node_pause(struct sim_node *n, uint64_t us);
+bool node_is_paused(const struct sim_node *n);
 /* Its replica votes, has an intact disk, and has a place in the group's record (log/paxos/quorum.h). */
-bool node_holds_log(const struct node *n);
+bool node_holds_log(const struct sim_node *n);
 /* With the probability faults.crash_early, plans a crash within the next few file operations. */
-void node_risk_early_crash(struct node *n);
+void node_risk_early_crash(struct sim_node *n);
 
 /* With TRACE=1, prints a line with the virtual time and the node, which may be NULL. */
-void node_trace(const struct node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void node_trace(const struct sim_node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

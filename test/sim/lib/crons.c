@@ -13,7 +13,7 @@ static const struct zone_period periods[] = { { INT64_MIN, 0 }, { FORWARD_MS / 1
 const struct zone crons_zone = { periods, 3 };
 
 struct attempt {
-    struct event e;
+    struct sim_event e;
     struct sched_cluster *s;
     /* The leader that had both jobs before the clock went forward, and the number of takeovers until then. */
     const struct host *responsible;
@@ -65,7 +65,7 @@ static void check_clock_change(struct attempt *a, const struct host *h, int64_t 
     a->has_stepped = true;
 }
 
-static void on_attempt(struct event *e)
+static void on_attempt(struct sim_event *e)
 {
     struct attempt *a = (struct attempt *)e;
     struct sched_cluster *s = a->s;

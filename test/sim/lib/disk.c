@@ -63,8 +63,8 @@ static struct disk {
 } disks[NODES];
 
 static struct descriptor {
-    struct node *node; /* NULL: not on a simulated disk */
-    struct file *file; /* NULL: a directory */
+    struct sim_node *node; /* NULL: not on a simulated disk */
+    struct file *file;     /* NULL: a directory */
     ino_t inode;
     bool synchronous;
 } descriptors[DESCRIPTORS_MAX];
@@ -76,7 +76,7 @@ static struct descriptor *descriptor_of(int fd)
 
 /* ---- faults ---- */
 
-static void risk_crash(struct node *n)
+static void risk_crash(struct sim_node *n)
 {
     bool early = n->crash_in && --n->crash_in == 0;
     n->c->counts->early_crashes += early;
@@ -84,7 +84,7 @@ static void risk_crash(struct node *n)
 }
 
 /* The time between a write and its durability. Returns false, with errno, if the device fails. */
-static bool wait_for_device(struct node *n)
+static bool wait_for_device(struct sim_node *n)
 {
     struct world *w = &n->c->w;
     const struct faults *f = &n->c->faults;
@@ -127,7 +127,7 @@ static void remove_name(struct unsynced_name **at)
     free(name);
 }
 
-void disk_lose_power(struct node *n)
+void disk_lose_power(struct sim_node *n)
 {
     static const unsigned losses[] = { 0, 100, 500, 1000 };
     struct disk *d = &disks[n->id];
@@ -161,7 +161,7 @@ static void flip_bit(const struct disk *d)
     write_exactly(d->flipped.fd, &byte, 1, d->flipped.at);
 }
 
-bool disk_corrupt(struct node *n)
+bool disk_corrupt(struct sim_node *n)
 {
     struct disk *d = &disks[n->id];
     struct rng *rng = &n->c->w.rng;
@@ -187,7 +187,7 @@ bool disk_corrupt(struct node *n)
     return true;
 }
 
-void disk_repair(struct node *n)
+void disk_repair(struct sim_node *n)
 {
     node_trace(n, "sim: corruption undone");
     flip_bit(&disks[n->id]);
@@ -204,14 +204,14 @@ void remove_tree(const char *path)
     (void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
-void disk_erase(struct node *n)
+void disk_erase(struct sim_node *n)
 {
     node_trace(n, "sim: disk replaced");
     while (disks[n->id].names) remove_name(&disks[n->id].names);
     remove_tree(n->directory);
 }
 
-uint64_t disk_changes(const struct node *n)
+uint64_t disk_changes(const struct sim_node *n)
 {
     return disks[n->id].changes;
 }
@@ -243,7 +243,7 @@ int __wrap_open(const char *path, int flags, ...)
     int mode = flags & O_CREAT ? va_arg(ap, int) : 0;
     va_end(ap);
 
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     struct stat status;
     int fd = __real_open(path, flags & ~O_SYNC, mode);
     if (fd < 0 || !n || strstr(path, isolation_directory()) != path || fstat(fd, &status) < 0) return fd;
@@ -259,7 +259,7 @@ void disk_forget_descriptor(int fd)
     if (descriptor_of(fd)) descriptors[fd].node = NULL;
 }
 
-void disk_close_all(struct node *n)
+void disk_close_all(struct sim_node *n)
 {
     for (int fd = 0; fd < DESCRIPTORS_MAX; fd++)
         if (descriptors[fd].node == n) close(fd);

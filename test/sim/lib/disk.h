@@ -7,18 +7,18 @@
 #include "test/sim/lib/cluster.h"
 
 /* Undoes a random part of what is not synced: sectors of writes in any order, renames and new directories. */
-void disk_lose_power(struct node *n);
+void disk_lose_power(struct sim_node *n);
 /* Flips a bit that was recently written and synced. Returns false if there is none. The newest write of a file is
  * spared, because no journal can tell its corruption from a torn write. */
-bool disk_corrupt(struct node *n);
+bool disk_corrupt(struct sim_node *n);
 /* Flips that bit back. */
-void disk_repair(struct node *n);
-void disk_erase(struct node *n);
+void disk_repair(struct sim_node *n);
+void disk_erase(struct sim_node *n);
 /* The number of writes and renames so far. */
-uint64_t disk_changes(const struct node *n);
+uint64_t disk_changes(const struct sim_node *n);
 
 /* The node's process is gone, and with it its descriptors and locks. */
-void disk_close_all(struct node *n);
+void disk_close_all(struct sim_node *n);
 /* The descriptor is about to be closed. */
 void disk_forget_descriptor(int fd);
 

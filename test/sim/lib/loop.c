@@ -27,7 +27,7 @@ struct job {
 };
 
 struct loop {
-    struct node *node;
+    struct sim_node *node;
     struct handles active[PHASES];
     unsigned open_handles, jobs;
     struct job *finished;
@@ -38,7 +38,7 @@ static struct loop *loop_of(const uv_loop_t *loop)
     return loop->internal_fields;
 }
 
-struct node *loop_node(const uv_loop_t *loop)
+struct sim_node *loop_node(const uv_loop_t *loop)
 {
     return loop_of(loop)->node;
 }
@@ -205,7 +205,7 @@ int uv_poll_stop(uv_poll_t *p)
 static void run_job(void *arg)
 {
     struct job *job = arg;
-    struct node *n = job->loop->node;
+    struct sim_node *n = job->loop->node;
     thread_sleep(world_between(&n->c->w, 20, n->c->faults.work_max_us));
     if (job->work) job->work->work_cb(job->work);
 

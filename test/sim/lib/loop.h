@@ -8,7 +8,7 @@
 
 #include <uv.h>
 
-struct node *loop_node(const uv_loop_t *loop);
+struct sim_node *loop_node(const uv_loop_t *loop);
 int handle_init(uv_loop_t *loop, void *handle, uv_handle_type type);
 /* The loop visits active handles only. Returns 0. */
 int handle_set_active(void *handle, bool active);

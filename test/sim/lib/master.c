@@ -323,7 +323,7 @@ static void on_coordinator_abandoned(struct http_request *r, void *arg)
 
 /* ---- the process ---- */
 
-static void run_master(struct node *n)
+static void run_master(struct sim_node *n)
 {
     struct libprocess *lp;
     struct lp_handlers handlers = { .on_message = on_message, .on_exited = on_exited };

@@ -79,7 +79,7 @@ struct mesos_link {
 };
 
 struct mesos_message {
-    struct event e;
+    struct sim_event e;
     struct mesos_link *l;
     uint64_t epoch;
     enum message_type type;
@@ -103,7 +103,7 @@ static void unref(struct mesos_link *l)
 
 static void handle(struct mesos_link *l, const struct mesos_message *v);
 
-static void on_message(struct event *e)
+static void on_message(struct sim_event *e)
 {
     struct mesos_message *v = (struct mesos_message *)e;
     struct mesos_link *l = v->l;
@@ -202,7 +202,7 @@ static void remove_task(struct mesos *m, struct agent_task **at)
 }
 
 struct task_event_later {
-    struct event e;
+    struct sim_event e;
     struct mesos *m;
     uint64_t life;
     int state;
@@ -216,7 +216,7 @@ static struct agent_task *task_of_life(struct mesos *m, uint64_t life)
 }
 
 static void task_later(struct mesos *m, const struct agent_task *t, uint64_t us, int state,
-                       void (*run)(struct event *e))
+                       void (*run)(struct sim_event *e))
 {
     struct task_event_later *v = world_after(m->w, us, sizeof(*v), run);
     v->m = m;
@@ -225,7 +225,7 @@ static void task_later(struct mesos *m, const struct agent_task *t, uint64_t us,
 }
 
 /* Repeats the oldest update until it is acknowledged. */
-static void on_repeat(struct event *e)
+static void on_repeat(struct sim_event *e)
 {
     struct task_event_later *v = (struct task_event_later *)e;
     struct mesos *m = v->m;
@@ -252,7 +252,7 @@ static void move(struct mesos *m, struct agent_task *t, int state)
     if (t->n == 1) report(m, t);
 }
 
-static void on_move(struct event *e)
+static void on_move(struct sim_event *e)
 {
     const struct task_event_later *v = (struct task_event_later *)e;
     struct agent_task *t = task_of_life(v->m, v->life);
@@ -499,7 +499,7 @@ static void return_agents(struct mesos *m)
     }
 }
 
-static void on_second(struct event *e)
+static void on_second(struct sim_event *e)
 {
     struct task_event_later *v = (struct task_event_later *)e;
     struct mesos *m = v->m;

@@ -20,7 +20,7 @@ struct segment {
 };
 
 struct transmission {
-    struct event e;
+    struct sim_event e;
     struct socket *from;
 };
 
@@ -29,7 +29,7 @@ static size_t n_sockets, cap_sockets;
 
 static void send_segment(struct socket *s, enum segment_type type, const void *data, size_t n);
 
-struct socket *socket_new(struct node *n)
+struct socket *socket_new(struct sim_node *n)
 {
     struct socket *s = xcalloc(1, sizeof(*s));
     *s = (struct socket){ .node = n, .fd = FIRST_FD + (int)n_sockets, .references = 1, .port = CLIENT_PORT };
@@ -48,7 +48,7 @@ struct socket *socket_of(int fd)
     return fd >= FIRST_FD ? by_fd[fd - FIRST_FD] : NULL;
 }
 
-struct sockaddr_in node_address(const struct node *n, uint16_t port)
+struct sockaddr_in node_address(const struct sim_node *n, uint16_t port)
 {
     return (struct sockaddr_in){ .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = { inet_addr(n->ip) } };
 }
@@ -113,7 +113,7 @@ static void receive_segment(struct socket *from, enum segment_type type, const v
 }
 
 /* Delivers the segments that are due, and postpones itself while more are in flight. */
-static void on_transmission(struct event *e)
+static void on_transmission(struct sim_event *e)
 {
     struct socket *s = ((struct transmission *)e)->from;
     struct cluster *c = s->node->c;
@@ -165,7 +165,7 @@ static void send_segment(struct socket *s, enum segment_type type, const void *d
 
 void socket_connect(struct socket *s, const struct sockaddr_in *to)
 {
-    struct node *nodes = s->node->c->nodes;
+    struct sim_node *nodes = s->node->c->nodes;
     uint32_t id = ntohl(to->sin_addr.s_addr) - ntohl(inet_addr(nodes[0].ip));
     if (id >= NODES) {
         s->error = EHOSTUNREACH;
@@ -176,7 +176,7 @@ void socket_connect(struct socket *s, const struct sockaddr_in *to)
     send_segment(s, SYN, NULL, 0);
 }
 
-struct socket *socket_attach(struct node *n, uint16_t port, void (*on_data)(struct socket *s), void *arg)
+struct socket *socket_attach(struct sim_node *n, uint16_t port, void (*on_data)(struct socket *s), void *arg)
 {
     struct socket *s = socket_new(n);
     struct sockaddr_in to = node_address(n, port);
@@ -239,7 +239,7 @@ void socket_close(struct socket *s)
         drop_in_flight(s);
 }
 
-void network_close_all(struct node *n)
+void network_close_all(struct sim_node *n)
 {
     while (open_sockets[n->id]) socket_close(open_sockets[n->id]);
 }

@@ -13,7 +13,7 @@
 
 /* Stays allocated until the run ends. */
 struct socket {
-    struct node *node, *remote;
+    struct sim_node *node, *remote;
     struct socket *peer;
     struct socket *prev, *next; /* the open sockets of the node */
     struct socket *backlog;     /* of a listener: the first connection to accept; of that connection: the next */
@@ -31,7 +31,7 @@ struct socket {
     void *arg;
 };
 
-struct socket *socket_new(struct node *n);
+struct socket *socket_new(struct sim_node *n);
 /* NULL: the descriptor is not a simulated socket. */
 struct socket *socket_of(int fd);
 void socket_connect(struct socket *s, const struct sockaddr_in *to);
@@ -44,13 +44,13 @@ bool socket_is_readable(const struct socket *s);
 bool socket_is_writable(const struct socket *s);
 void socket_shutdown(struct socket *s);
 void socket_close(struct socket *s);
-struct sockaddr_in node_address(const struct node *n, uint16_t port);
+struct sockaddr_in node_address(const struct sim_node *n, uint16_t port);
 
 /* Connects to a port without delays or faults, for a checker that must see a response at the moment it leaves. on_data
  * runs within the server's write. NULL: nothing listens there. */
-struct socket *socket_attach(struct node *n, uint16_t port, void (*on_data)(struct socket *s), void *arg);
+struct socket *socket_attach(struct sim_node *n, uint16_t port, void (*on_data)(struct socket *s), void *arg);
 
 /* The node's process is gone. */
-void network_close_all(struct node *n);
+void network_close_all(struct sim_node *n);
 
 #endif

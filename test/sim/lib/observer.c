@@ -26,7 +26,7 @@ static void note_restored(const struct action *a, void *ledger)
     ledger_put(ledger, a);
 }
 
-static void check_rejected_start(struct node *n, uint64_t changes_before, const char *why)
+static void check_rejected_start(struct sim_node *n, uint64_t changes_before, const char *why)
 {
     n->c->counts->rejected_starts++;
     if (!n->corrupt) checker_fail(&n->c->check, "node %u rejects an intact directory: %s", n->id, why);
@@ -37,7 +37,7 @@ static void check_rejected_start(struct node *n, uint64_t changes_before, const 
 WRAP(log_open);
 int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *why)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     uint64_t changes = disk_changes(n);
 
     int err = __real_log_open(c, ret, why);
@@ -64,7 +64,7 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
 WRAP(storage_write);
 int __wrap_storage_write(struct storage *s, const struct storage_batch *b)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     struct checker *check = &n->c->check;
     int err = __real_storage_write(s, b);
     if (err || !n->log) return err; /* what log_open() writes is checked when it returns */
@@ -82,7 +82,7 @@ WRAP(replica_step);
 void __wrap_replica_step(struct replica *r, const struct message *request, const struct action *record,
                          struct replica_output *out)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     struct replica before = { .status = r->status, .promised = r->promised, .begin = r->begin, .end = r->end };
     struct message m = *request;
     if (n->c->foreign >> n->id & 1) m.binding = false;
@@ -103,7 +103,7 @@ WRAP(replica_set_metadata);
 void __wrap_replica_set_metadata(struct replica *r, enum replica_status status, uint64_t promised,
                                  struct replica_output *out)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     const struct recover *recover = &n->log->learner.recover;
     checker_status(&n->c->check, n->id, r, status, promised, recover->begin, recover->end);
     if (status == REPLICA_RECOVERING) node_risk_early_crash(n);
@@ -113,7 +113,7 @@ void __wrap_replica_set_metadata(struct replica *r, enum replica_status status, 
 /* Runs in a thread of the voter, while the round may still wait for other votes. */
 static void restart_voter(void *node)
 {
-    struct node *n = node;
+    struct sim_node *n = node;
     thread_sleep(VOTE_LEAVES_US);
     n->c->counts->voter_restarts++;
     n->restart_quickly = true;
@@ -126,7 +126,7 @@ static void restart_voter(void *node)
 WRAP(log_peers_own_answer);
 void __wrap_log_peers_own_answer(const struct local_origin *origin, const struct message *response, void *log)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     checker_answered(&n->c->check, n->id, response, response->end == UINT64_MAX ? NULL : &response->end);
 
     bool votes = origin->peer && response->answer == ANSWER_ACCEPT;
@@ -141,7 +141,7 @@ void __wrap_log_peers_own_answer(const struct local_origin *origin, const struct
 
 static void on_request_done(struct log_req *r, int err)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     struct observed *o = &observed[n->id];
     struct checker *check = &n->c->check;
     node_trace(n, "paxos: %s position=%" PRIu64 ": %s", o->value.type ? "write" : "election", r->position,
@@ -163,7 +163,7 @@ static void on_request_done(struct log_req *r, int err)
 
 static void observe_request(struct log_req *r, struct action value)
 {
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
     struct observed *o = &observed[n->id];
     o->submission = checker_submitted(&n->c->check, value.type == ACTION_NONE ? UINT64_MAX : n->ballot);
     o->value = value;
@@ -197,7 +197,7 @@ void __wrap_log_truncate(struct log *l, struct log_req *r, uint64_t to)
 WRAP(message_encode);
 void __wrap_message_encode(const struct message *m, struct buf *out)
 {
-    const struct node *n = this_node();
+    const struct sim_node *n = this_node();
     struct message sent = *m;
     if (n->c->foreign >> n->id & 1) sent.binding = false;
     if (n->c->anonymous >> n->id & 1) {
@@ -225,7 +225,7 @@ int __wrap_log_answer(struct log *l, uint64_t request, const char *from, struct 
     struct message m;
     enum message_kind kind;
     if (!message_kind_of(name, &kind) && !__real_message_decode(kind, body, n, &a, &m) && m.replica) {
-        for (const struct node *sender = c->nodes; sender < c->nodes + c->n; sender++)
+        for (const struct sim_node *sender = c->nodes; sender < c->nodes + c->n; sender++)
             if (sender->replica == m.replica && !strstr(from, sender->ip))
                 checker_fail(&c->check, "a response of node %u is taken for one of %s", sender->id, from);
     }

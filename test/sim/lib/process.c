@@ -1,8 +1,6 @@
 #include "test/sim/lib/process.h"
 
-#define event api_change /* world.h has another struct of this name */
 #include "admin/server/app.h"
-#undef event
 #include "core/sched/task_fsm.h"
 #include "core/store/store.h"
 #include "core/thrift/thrift.h"
@@ -18,12 +16,12 @@
 
 enum { HTTP_PORT = 8081, WATCH_MAX_US = 1000000 };
 
-static struct host *host_of(const struct node *n)
+static struct host *host_of(const struct sim_node *n)
 {
     return &((struct sched_cluster *)n->c)->hosts[n->id];
 }
 
-static struct node *node_of(const struct host *h)
+static struct sim_node *node_of(const struct host *h)
 {
     return &h->s->c.nodes[h->id];
 }
@@ -165,7 +163,7 @@ bool process_call(struct host *h, uint64_t cookie, const char *method, const cha
 /* ---- memory must equal the log ---- */
 
 struct watch_event {
-    struct event e;
+    struct sim_event e;
     struct sched_cluster *s;
 };
 
@@ -173,7 +171,7 @@ struct watch_event {
 static uint64_t applied_below(const struct host *h)
 {
     const struct app *app = h->app;
-    const struct node *n = node_of(h);
+    const struct sim_node *n = node_of(h);
     if (n->ballot) {
         /* A leader that was deposed while it took over may have heard of its successor's entries, too. */
         bool current = process_is_active(h) && n->ballot == h->s->c.check.elected;
@@ -188,7 +186,7 @@ static uint64_t applied_below(const struct host *h)
     return next == 1 ? 0 : next; /* position 0 has no data, and in a new log not even a record */
 }
 
-static void on_watch(struct event *e)
+static void on_watch(struct sim_event *e)
 {
     struct sched_cluster *s = ((struct watch_event *)e)->s;
     const struct host *h = &s->hosts[world_chance(&s->c.w, 500) ? s->c.writer : rng_below(&s->c.w.rng, s->c.n)];
@@ -245,7 +243,7 @@ static void configure(struct sched_cluster *s, struct sched_config *c)
 
 static void parse_flags(const struct host *h, struct flags *flags, struct arena *a, struct buf *why)
 {
-    const struct node *n = node_of(h);
+    const struct sim_node *n = node_of(h);
     const char *const argv[] = {
         "aurora-scheduler",
         "-cluster_name=test",
@@ -274,7 +272,7 @@ static void parse_flags(const struct host *h, struct flags *flags, struct arena 
 }
 
 /* What main() of aurora-scheduler does. */
-static void run_scheduler(struct node *n)
+static void run_scheduler(struct sim_node *n)
 {
     struct host *h = host_of(n);
     struct arena strings = { 0 };

@@ -87,7 +87,7 @@ WRAP(poll);
 int __wrap_poll(struct pollfd *p, nfds_t n, int timeout_ms)
 {
     assert(n == 1 && timeout_ms >= 0);
-    struct node *node = this_node();
+    struct sim_node *node = this_node();
     const struct socket *s = socket_of(p->fd);
     uint64_t until_us = node->c->w.now_us + (uint64_t)timeout_ms * 1000;
 

@@ -7,18 +7,18 @@
 #include <unistd.h>
 #include <uv.h>
 
-uint64_t clock_monotonic_us(const struct node *n)
+uint64_t clock_monotonic_us(const struct sim_node *n)
 {
     return n->mono_us + (n->c->w.now_us - n->since_us) * n->rate / 1000;
 }
 
-uint64_t clock_world_us(const struct node *n, uint64_t mono_us)
+uint64_t clock_world_us(const struct sim_node *n, uint64_t mono_us)
 {
     if (mono_us <= n->mono_us) return n->since_us;
     return n->since_us + ((mono_us - n->mono_us) * 1000 + n->rate - 1) / n->rate;
 }
 
-void clock_set_rate(struct node *n, uint64_t rate)
+void clock_set_rate(struct sim_node *n, uint64_t rate)
 {
     node_trace(n, "sim: clock rate %.3f", (double)rate / 1000);
     n->mono_us = clock_monotonic_us(n);
@@ -30,7 +30,7 @@ void clock_set_rate(struct node *n, uint64_t rate)
 /* Events of the world belong to no machine, and read a clock that stands still. */
 static uint64_t read_clock_us(clockid_t clock)
 {
-    const struct node *n = this_node();
+    const struct sim_node *n = this_node();
     if (!n) return 0;
     if (clock == CLOCK_REALTIME) return (uint64_t)(EPOCH_MS + n->wall_ahead_ms) * 1000 + n->c->w.now_us;
     return clock_monotonic_us(n);

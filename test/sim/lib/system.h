@@ -4,10 +4,10 @@
 
 #include "test/sim/lib/cluster.h"
 
-uint64_t clock_monotonic_us(const struct node *n);
+uint64_t clock_monotonic_us(const struct sim_node *n);
 /* The world's time at which the node's monotonic clock will show mono_us, if its rate stays the same. */
-uint64_t clock_world_us(const struct node *n, uint64_t mono_us);
+uint64_t clock_world_us(const struct sim_node *n, uint64_t mono_us);
 /* From now on the monotonic clock runs at `rate` per mille of the true speed. */
-void clock_set_rate(struct node *n, uint64_t rate);
+void clock_set_rate(struct sim_node *n, uint64_t rate);
 
 #endif

@@ -23,7 +23,7 @@ enum { STACK_BYTES = 512 << 10 };
 
 struct thread {
     struct thread *next;
-    struct node *node;
+    struct sim_node *node;
     void (*run)(void *arg);
     void *arg, *stack;
     jmp_buf context;
@@ -33,7 +33,7 @@ struct thread {
 };
 
 struct wakeup {
-    struct event e;
+    struct sim_event e;
     struct thread *thread;
     uint64_t turn;
 };
@@ -44,7 +44,7 @@ static jmp_buf world_context;
 static const void *world_stack;
 static size_t world_stack_bytes;
 
-struct node *this_node(void)
+struct sim_node *this_node(void)
 {
     return running ? running->node : NULL;
 }
@@ -91,7 +91,7 @@ static void switch_to_running(void)
     __sanitizer_finish_switch_fiber(sanitizer, NULL, NULL);
 }
 
-static void on_wakeup(struct event *e)
+static void on_wakeup(struct sim_event *e)
 {
     const struct wakeup *wakeup = (struct wakeup *)e;
     struct thread *t = wakeup->thread;
@@ -115,7 +115,7 @@ static void schedule_wakeup(struct thread *t, uint64_t delay_us)
     wakeup->turn = t->turn;
 }
 
-void thread_start(struct node *n, void (*run)(void *arg), void *arg)
+void thread_start(struct sim_node *n, void (*run)(void *arg), void *arg)
 {
     struct thread *t = spare;
     if (t) {
@@ -146,7 +146,7 @@ void thread_wait(const void *channel, uint64_t until_us)
     switch_to_world();
 }
 
-void threads_wake(struct node *n, const void *channel)
+void threads_wake(struct sim_node *n, const void *channel)
 {
     for (struct thread *t = living[n->id]; t; t = t->next) {
         if (t->channel != channel) continue;
@@ -155,7 +155,7 @@ void threads_wake(struct node *n, const void *channel)
     }
 }
 
-void threads_kill(struct node *n)
+void threads_kill(struct sim_node *n)
 {
     for (struct thread *t = living[n->id]; t; t = t->next) t->turn++;
     LL_CONCAT(killed, living[n->id]);
@@ -176,7 +176,7 @@ struct joinable {
 static void run_joinable(void *arg)
 {
     struct joinable *j = arg;
-    struct node *n = this_node();
+    struct sim_node *n = this_node();
 
     /* The log starts a POSIX thread to empty half of its journal. A crash before that ends leaves both halves in use. */
     if (j->posix && n->c->faults.crash_early) {

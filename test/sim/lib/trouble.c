@@ -11,7 +11,7 @@ enum { WALL_BACK_MS = 60000, WALL_AHEAD_MS = 7200000 };
 #define MINORITY_US (6 * SECOND_US)
 
 struct tick {
-    struct event e;
+    struct sim_event e;
     struct trouble *t;
 };
 
@@ -29,12 +29,12 @@ static uint64_t some_time(struct world *w, uint64_t max_us)
 /* ---- the network ---- */
 
 struct reconnection {
-    struct event e;
+    struct sim_event e;
     struct cluster *c;
     unsigned from, to;
 };
 
-static void on_reconnection(struct event *e)
+static void on_reconnection(struct sim_event *e)
 {
     const struct reconnection *r = (struct reconnection *)e;
     r->c->cut[r->from][r->to] = false;
@@ -71,7 +71,7 @@ static void strand_writer_in_minority(struct cluster *c)
 {
     unsigned peers = 0, first = (unsigned)rng_below(&c->w.rng, c->n);
     for (unsigned i = 0; i < c->n; i++) {
-        struct node *n = &c->nodes[(first + i) % c->n];
+        struct sim_node *n = &c->nodes[(first + i) % c->n];
         if (n->id == c->writer || !n->up) continue;
 
         if (++peers < c->quorum - 1) {
@@ -87,7 +87,7 @@ static void strand_writer_in_minority(struct cluster *c)
 
 /* ---- ticks ---- */
 
-static void disturb_network(const struct trouble *t, const struct node *n)
+static void disturb_network(const struct trouble *t, const struct sim_node *n)
 {
     struct cluster *c = t->c;
     struct world *w = &c->w;
@@ -101,7 +101,7 @@ static void disturb_network(const struct trouble *t, const struct node *n)
     if (world_chance(w, t->zookeeper_restart)) zookeeper_restart(some_time(w, 20 * SECOND_US));
 }
 
-static void disturb_machine(const struct trouble *t, struct node *n)
+static void disturb_machine(const struct trouble *t, struct sim_node *n)
 {
     struct world *w = &t->c->w;
     n->full = world_chance(w, t->full);
@@ -115,7 +115,7 @@ static void disturb_machine(const struct trouble *t, struct node *n)
     if (world_chance(w, t->crash)) node_crash(n);
 }
 
-static void on_tick(struct event *e)
+static void on_tick(struct sim_event *e)
 {
     struct trouble *t = ((struct tick *)e)->t;
     struct cluster *c = t->c;
@@ -124,7 +124,7 @@ static void on_tick(struct event *e)
     if (c->check.n_acknowledged > t->acknowledged && world_chance(&c->w, t->minority)) strand_writer_in_minority(c);
     t->acknowledged = c->check.n_acknowledged;
 
-    struct node *victim = &c->nodes[world_chance(&c->w, 300) ? c->writer : rng_below(&c->w.rng, c->n)];
+    struct sim_node *victim = &c->nodes[world_chance(&c->w, 300) ? c->writer : rng_below(&c->w.rng, c->n)];
     disturb_network(t, victim);
     disturb_machine(t, victim);
     if (world_chance(&c->w, t->blackout))
@@ -208,7 +208,7 @@ void trouble_heal(struct trouble *t)
     memset(c->cut, 0, sizeof(c->cut));
 
     for (unsigned i = 0; i < c->n; i++) {
-        struct node *n = &c->nodes[i];
+        struct sim_node *n = &c->nodes[i];
         n->full = n->restart_after_vote = false;
         n->crash_in = 0;
         if (n->up && !(c->alive >> i & 1)) node_crash(n);

@@ -10,32 +10,32 @@ void world_init(struct world *w, uint64_t seed)
     *w = (struct world){ .rng = { seed } };
 }
 
-static bool before(const struct event *a, const struct event *b)
+static bool before(const struct sim_event *a, const struct sim_event *b)
 {
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->order < b->order;
 }
 
 static void swap(struct world *w, size_t i, size_t j)
 {
-    struct event *e = w->heap[i];
+    struct sim_event *e = w->heap[i];
     w->heap[i] = w->heap[j];
     w->heap[j] = e;
 }
 
-static void push(struct world *w, struct event *e)
+static void push(struct world *w, struct sim_event *e)
 {
     if (w->n == w->cap) {
         w->cap = w->cap ? w->cap * 2 : 256;
-        w->heap = xrealloc(w->heap, w->cap * sizeof(struct event *));
+        w->heap = xrealloc(w->heap, w->cap * sizeof(struct sim_event *));
     }
     size_t i = w->n++;
     w->heap[i] = e;
     for (; i && before(w->heap[i], w->heap[(i - 1) / 2]); i = (i - 1) / 2) swap(w, i, (i - 1) / 2);
 }
 
-static struct event *pop(struct world *w)
+static struct sim_event *pop(struct world *w)
 {
-    struct event *e = w->heap[0];
+    struct sim_event *e = w->heap[0];
     w->heap[0] = w->heap[--w->n];
     for (size_t i = 0;;) {
         size_t least = i;
@@ -47,11 +47,11 @@ static struct event *pop(struct world *w)
     }
 }
 
-void *world_after(struct world *w, uint64_t delay_us, size_t size, void (*run)(struct event *e))
+void *world_after(struct world *w, uint64_t delay_us, size_t size, void (*run)(struct sim_event *e))
 {
-    assert(size >= sizeof(struct event));
-    struct event *e = xcalloc(1, size);
-    *e = (struct event){ w->now_us + delay_us, w->made++, run };
+    assert(size >= sizeof(struct sim_event));
+    struct sim_event *e = xcalloc(1, size);
+    *e = (struct sim_event){ w->now_us + delay_us, w->made++, run };
     push(w, e);
     return e;
 }
@@ -62,7 +62,7 @@ bool world_step(struct world *w, uint64_t until_us)
         w->now_us = until_us;
         return false;
     }
-    struct event *e = pop(w);
+    struct sim_event *e = pop(w);
     assert(e->at_us >= w->now_us);
     w->now_us = e->at_us;
     w->ran++;

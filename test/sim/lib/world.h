@@ -9,15 +9,15 @@
 
 /* The first member of a malloc'ed block, which is freed after run().
  * run() may postpone the event by raising at_us. */
-struct event {
+struct sim_event {
     uint64_t at_us, order; /* order: events of the same time run in the order in which they were made */
-    void (*run)(struct event *e);
+    void (*run)(struct sim_event *e);
 };
 
 struct world {
     uint64_t now_us;
     struct rng rng;
-    struct event **heap;
+    struct sim_event **heap;
     size_t n, cap;
     uint64_t made, ran;
 };
@@ -28,7 +28,7 @@ static inline uint64_t world_ms(const struct world *w)
     return w->now_us / 1000;
 }
 /* Returns a zeroed block of `size` bytes that begins with an event, which runs after `delay_us`. */
-void *world_after(struct world *w, uint64_t delay_us, size_t size, void (*run)(struct event *e));
+void *world_after(struct world *w, uint64_t delay_us, size_t size, void (*run)(struct sim_event *e));
 /* Runs the next event. Returns false if there is none before `until_us`, and sets the time to that. */
 bool world_step(struct world *w, uint64_t until_us);
 /* True in per_mille of 1000 cases. */

@@ -15,7 +15,7 @@ enum { PORT = 2181, TICK_US = 200000, NOTIFICATION_XID = -1 };
 struct session {
     struct session *next;
     int64_t id, timeout_ms;
-    const struct node *client;
+    const struct sim_node *client;
     uint64_t heard_us;
     bool ended;
 };
@@ -40,7 +40,7 @@ struct znode {
 };
 
 static struct {
-    struct node *node;
+    struct sim_node *node;
     struct arena memory; /* of everything, until the run ends */
     struct znode *znodes;
     struct session *sessions;
@@ -340,7 +340,7 @@ static void serve_connection(struct connection *c)
     if (c->socket->eof || c->socket->error) socket_close(c->socket);
 }
 
-static void run_server(struct node *n)
+static void run_server(struct sim_node *n)
 {
     const struct world *w = &n->c->w;
     struct socket *listener = socket_new(n);
@@ -386,7 +386,7 @@ void zookeeper_restart(uint64_t down_us)
     threads_wake(server.node, server.node);
 }
 
-void zookeeper_expire(const struct node *n)
+void zookeeper_expire(const struct sim_node *n)
 {
     node_trace(n, "sim: session expired");
     for (struct session *s = server.sessions; s; s = s->next)

@@ -9,7 +9,7 @@ void zookeeper_start(struct cluster *c);
 /* Closes all connections and serves nobody for this long. Sessions survive, and their timeouts start again. */
 void zookeeper_restart(uint64_t down_us);
 /* Expires the node's sessions without notice. The client finds out when its pings get no response. */
-void zookeeper_expire(const struct node *n);
+void zookeeper_expire(const struct sim_node *n);
 /* The number of znodes whose path starts with `prefix`. */
 unsigned zookeeper_count(const char *prefix);
 /* "" if there is no such znode. */
