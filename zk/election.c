@@ -7,7 +7,7 @@
 #include <cjson/cJSON.h>
 #include <stdlib.h>
 
-enum { RETRY_MS = 1000 };
+enum { RETRY_MS = 1000, EVICTION_RESPONSE_MS = 250 };
 
 enum role {
     WATCHING, /* only follows the advertised leader */
@@ -486,7 +486,12 @@ const struct zk_line *zk_election_line(const struct zk_election *e)
 
 void zk_election_evict(struct zk_election *e)
 {
-    if (!zk_connected(e->cfg.session)) return;
+    if (!zk_connected(e->cfg.session) || !e->ahead.len) return;
+
+    /* Our server may have shared a machine with the leader. A live one responds to a read without waiting for a disk. */
+    zk_get(e->cfg.session, e->path, ignore_result, NULL);
+    zk_expect_response(e->cfg.session, EVICTION_RESPONSE_MS);
+
     for (size_t at = 0; at < e->ahead.len;) {
         const char *name = (const char *)e->ahead.data + at;
         logline(LOG_INFO, "evicting", "znode=%s", log_value(str_c(name)).text);

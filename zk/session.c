@@ -23,6 +23,7 @@ struct zk_listener {
 };
 
 static void pump(struct zk_session *z);
+static void on_disconnected(struct zk_session *z);
 
 /* ---- states and listeners ---- */
 
@@ -140,6 +141,7 @@ static void process(struct zk_session *z, int events)
 {
     if (z->state == ZK_STATE_CLOSING || !z->zh) return;
     if (events & ZOOKEEPER_READ) z->heard_ms = uv_now(z->loop);
+    if ((events & ZOOKEEPER_READ) && zk_connected(z)) uv_timer_stop(&z->expiry);
     zk_enter_client(z);
     zookeeper_process(z->zh, events);
     z->in_client--;
@@ -222,6 +224,8 @@ static void pump(struct zk_session *z)
     z->in_client++;
     int rc = zookeeper_interest(z->zh, &fd, &interest, &tv);
     z->in_client--;
+    /* If a request cannot be sent, the client closes its socket without an event. */
+    if (zk_connected(z) && zoo_state(z->zh) != ZOO_CONNECTED_STATE) on_disconnected(z);
     if (z->state == ZK_STATE_CLOSING) return;
     if (rc != ZOK) {
         drop_poll(z);
@@ -257,6 +261,19 @@ static void arm_expiry(struct zk_session *z)
     uv_timer_start(&z->expiry, on_expiry, zk_session_left_ms(z), 0);
 }
 
+/* The client reads the end of the connection, and tries the next server. */
+static void on_server_silent(uv_timer_t *t)
+{
+    struct zk_session *z = t->data;
+    if (z->poll) (void)shutdown(z->poll_fd, SHUT_RD);
+}
+
+void zk_expect_response(struct zk_session *z, uint64_t ms)
+{
+    bool has_choice = zk_connected(z) && strchr(buf_cstr(&z->resolver.servers), ',');
+    if (has_choice) uv_timer_start(&z->expiry, on_server_silent, ms, 0);
+}
+
 static void on_auth(int rc, const void *data)
 {
     (void)rc;
@@ -275,6 +292,13 @@ static void on_connected(struct zk_session *z)
     tell(z, again ? ZK_RECONNECTED : ZK_CONNECTED);
 }
 
+static void on_disconnected(struct zk_session *z)
+{
+    z->state = ZK_STATE_DISCONNECTED;
+    arm_expiry(z);
+    tell(z, ZK_SUSPENDED);
+}
+
 static void on_session_event(zhandle_t *zh, int type, int state, const char *path, void *ctx)
 {
     struct zk_session *z = ctx;
@@ -283,9 +307,7 @@ static void on_session_event(zhandle_t *zh, int type, int state, const char *pat
     if (state == ZOO_CONNECTED_STATE) {
         on_connected(z);
     } else if (state == ZOO_CONNECTING_STATE && z->state == ZK_STATE_CONNECTED) {
-        z->state = ZK_STATE_DISCONNECTED;
-        arm_expiry(z);
-        tell(z, ZK_SUSPENDED);
+        on_disconnected(z);
     } else if (state == ZOO_EXPIRED_SESSION_STATE) {
         give_up(z);
     } else if (state == ZOO_AUTH_FAILED_STATE) {

@@ -55,6 +55,10 @@ uint32_t zk_session_timeout_ms(const struct zk_session *z); /* as negotiated, or
  * answer, by the loop's time. */
 uint64_t zk_session_left_ms(const struct zk_session *z);
 
+/* An urgent request has just been sent. If the server stays silent for `ms`, the session moves to another server of the
+ * ensemble. By itself, the client waits for two thirds of the session timeout. */
+void zk_expect_response(struct zk_session *z, uint64_t ms);
+
 struct zk_result {
     /* 0, ERR_NOT_FOUND, ERR_EXISTS, ERR_REJECTED (set: the data have another version), ERR_REFUSED (no permission),
      * ERR_IO, or ERR_CLOSED (connection or session lost; the outcome is unknown). */

@@ -76,7 +76,7 @@ struct zk_session {
     uv_poll_t *poll; /* allocated by itself: it outlives its file descriptor while it is being closed */
     int poll_fd;
     uv_timer_t timer;  /* the client's next deadline, or when to connect again */
-    uv_timer_t expiry; /* when the session must be taken for lost */
+    uv_timer_t expiry; /* when the session must be taken for lost; while connected, see zk_expect_response() */
 
     struct zk_listener *listeners;
     int telling; /* depth of calls to listeners */

@@ -575,6 +575,22 @@ static void data_are_replaced_by_version(void **state)
     close_session(rival);
 }
 
+static void a_failed_send_suspends_the_session(void **state)
+{
+    (void)state;
+    struct zk_session *z = connected_session();
+    struct events e = { 0 };
+    struct answer a = { 0 };
+    zk_listen(z, on_event, &e);
+    zk_server_kill(&server);
+    for (int i = 0; i < 3; i++) (void)zk_get(z, "/", on_answer, &a); /* before the loop reads the end of the stream */
+
+    run_until(&e.suspended, 1);
+    run_until(&e.lost, 1);
+    close_session(z);
+    zk_server_restart(&server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -594,6 +610,7 @@ int main(void)
         cmocka_unit_test(the_smallest_number_leads),
         cmocka_unit_test(masters_of_every_version_are_read),
         cmocka_unit_test(urls_are_taken_apart),
+        cmocka_unit_test(a_failed_send_suspends_the_session),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }
