@@ -134,7 +134,7 @@ bool contact_responds(const struct contact *p, uint64_t now_ms)
 
 bool contact_is_mute(const struct contact *p)
 {
-    return p->mute_responses == MUTE_RESPONSES;
+    return p->mute_responses == MUTE_RESPONSES && !contact_says(p, HEARTBEAT_STOPPED);
 }
 
 bool contact_redial(const struct contacts *c, struct contact *p)

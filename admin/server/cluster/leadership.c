@@ -329,7 +329,7 @@ static void check_tenure(struct leadership *l)
         leadership_stop(l, 0, "the Mesos master responds to another scheduler, but not to this one");
     else if (l->state == LEADERSHIP_LEADING && !f->registered && led_ms >= l->c.max_registration_ms)
         leadership_stop(l, 1, "Mesos has not registered the framework within max_registration_delay");
-    else if (led_ms >= l->c.max_leading_ms)
+    else if (led_ms >= l->c.max_leading_ms && (f->connected || !l->fast)) /* a successor needs ZooKeeper */
         leadership_stop(l, 0, "max_leading_duration has passed");
 }
 
