@@ -6,6 +6,7 @@
 
 #include <stddef.h>
 
+#define FIRST_AGAIN_MS 250
 #define AGAIN_MS 5000
 #define PATIENCE_MS (10 * 60 * 1000)
 
@@ -70,6 +71,13 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
     return NOT_READY;
 }
 
+/* A failover takes a fraction of a second, so the first retries come soon. Each doubles the time since the start. */
+static void wait_before_retry(int64_t start_ms)
+{
+    int64_t ms = FIRST_AGAIN_MS + client_now_ms() - start_ms;
+    client_sleep_ms(ms < AGAIN_MS ? ms : AGAIN_MS);
+}
+
 /* STATUS_OK: try again. */
 static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char *why, bool is_first)
 {
@@ -121,7 +129,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .path = "/api",
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json" };
-        if (!first) client_sleep_ms(AGAIN_MS);
+        if (!first) wait_before_retry(start);
         note("%s: %s", c->name, m->name);
         o = attempt(&x, a, ret);
         if (o != ANSWERED) st = status_of(o, repeat, buf_cstr(&x.error), first);
@@ -185,7 +193,7 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
     int64_t start = client_now_ms();
     for (bool first = true; client_now_ms() - start < PATIENCE_MS; first = false) {
         struct http_exchange x = { .cluster = c, .path = path };
-        if (!first) client_sleep_ms(AGAIN_MS);
+        if (!first) wait_before_retry(start);
         http_run(&x);
         *ret_http = x.status;
         bool answered = x.status && x.status != 503;

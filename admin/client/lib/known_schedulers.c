@@ -1,0 +1,64 @@
+#include "admin/client/lib/known_schedulers.h"
+
+#include "admin/client/lib/http.h"
+#include "core/base/hash.h"
+#include "core/base/limits.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { URL_BYTES = 512, PROBE_MS = 2000 };
+
+/* NULL: the user has no home directory. */
+static const char *cache_file(const char *endpoints, const char *path, bool make_directories)
+{
+    const char *root = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
+    if (!root || !*root) root = home ? arena_strf(&client.arena, "%s/.cache", home).p : NULL;
+    if (!root) return NULL;
+
+    const char *directory = arena_strf(&client.arena, "%s/aurora", root).p;
+    if (make_directories) {
+        (void)mkdir(root, 0700);
+        (void)mkdir(directory, 0700);
+    }
+    uint32_t ensemble = hash_key(endpoints, strlen(endpoints)), election = hash_key(path, strlen(path));
+    return arena_strf(&client.arena, "%s/schedulers-%08x%08x", directory, ensemble, election).p;
+}
+
+/* The file is replaced atomically, because clients run concurrently. */
+void known_schedulers_save(const char *endpoints, const char *path, const char *urls)
+{
+    const char *file = cache_file(endpoints, path, true);
+    if (!file) return;
+    const char *draft = arena_strf(&client.arena, "%s.%d", file, (int)getpid()).p;
+    FILE *f = fopen(draft, "wx");
+    if (!f) return;
+
+    bool written = fputs(urls, f) >= 0;
+    if (fclose(f) != 0 || !written || rename(draft, file) != 0) (void)unlink(draft);
+}
+
+bool known_schedulers_find_leader(const char *endpoints, const char *path, struct buf *ret_url)
+{
+    const char *file = cache_file(endpoints, path, false);
+    FILE *f = file ? fopen(file, "r") : NULL;
+    if (!f) return false;
+
+    char url[URL_BYTES];
+    bool found = false;
+    for (int i = 0; !found && i < LIMIT_SCHEDULERS && fgets(url, sizeof(url), f); i++) {
+        url[strcspn(url, "\n")] = 0;
+        if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) continue;
+        struct cluster scheduler = { .url = url };
+        struct http_exchange x = { .cluster = &scheduler, .path = "/leaderhealth", .timeout_ms = PROBE_MS };
+        http_run(&x);
+        found = x.status == 200;
+        http_release(&x);
+    }
+    (void)fclose(f);
+
+    if (found) buf_adds(ret_url, url);
+    return found;
+}
