@@ -14,6 +14,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No scheduler leads. Tasks keep running, but none is started or replaced.
+      - alert: AuroraSchedulerCutOff
+        expr: aurora_log_quorum_reachable == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach a quorum of schedulers, and cannot lead."
+      - alert: AuroraMesosUnreachable
+        expr: aurora_framework_registered == 0 and on (instance) aurora_lifecycle_state{state="ACTIVE"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader {{ $labels.instance }} is not registered with Mesos, and starts no tasks."
+      - alert: AuroraZooKeeperUnreachable
+        expr: sum by (instance) (aurora_zookeeper_state{state=~"CONNECTED|RECONNECTED"}) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach ZooKeeper, and cannot be elected."
       - alert: AuroraMassFailure
         expr: aurora_mass_failure_waiting_tasks > 0
         labels: {severity: critical}

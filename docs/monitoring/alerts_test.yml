@@ -23,6 +23,36 @@ tests:
           - exp_labels: {severity: warning, job: aurora, instance: a}
             exp_annotations: {summary: "The scheduler a does not answer."}
 
+  - name: the leader loses Mesos, and a standby loses its peers and ZooKeeper
+    interval: 1m
+    input_series:
+      - {series: 'aurora_lifecycle_state{state="ACTIVE",instance="a"}', values: '1x9'}
+      - {series: 'aurora_lifecycle_state{state="ACTIVE",instance="b"}', values: '0x9'}
+      - {series: 'aurora_framework_registered{instance="a"}', values: '1x3 0x5'}
+      - {series: 'aurora_framework_registered{instance="b"}', values: '0x9'}
+      - {series: 'aurora_log_quorum_reachable{instance="b"}', values: '1x3 0x5'}
+      - {series: 'aurora_zookeeper_state{state="CONNECTED",instance="b"}', values: '0x9'}
+      - {series: 'aurora_zookeeper_state{state="RECONNECTED",instance="b"}', values: '1x3 0x5'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: AuroraMesosUnreachable}
+      - {eval_time: 3m, alertname: AuroraSchedulerCutOff}
+      - {eval_time: 3m, alertname: AuroraZooKeeperUnreachable}
+      - eval_time: 7m
+        alertname: AuroraMesosUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "The leader a is not registered with Mesos, and starts no tasks."}
+      - eval_time: 7m
+        alertname: AuroraSchedulerCutOff
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: "b does not reach a quorum of schedulers, and cannot lead."}
+      - eval_time: 7m
+        alertname: AuroraZooKeeperUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: "b does not reach ZooKeeper, and cannot be elected."}
+
   - name: the last scheduler ends
     interval: 1m
     input_series:

@@ -201,6 +201,11 @@ export function Quotas({ roles }) {
     );
 }
 
+function replicaIcon(r) {
+    if (r.reachable === false || r.behind > FAR_BEHIND) return "stopping";
+    return r.position === null ? "waiting" : "running";
+}
+
 export const Replicas = ({ replicas }) => (
     <Panel title="Replicated log" id="log">
         <table>
@@ -217,13 +222,12 @@ export const Replicas = ({ replicas }) => (
                         <td>
                             <span className="flex">
                                 <Icon
-                                    name={
-                                        r.behind > FAR_BEHIND ? "stopping" : r.position === null ? "waiting" : "running"
-                                    }
+                                    name={replicaIcon(r)}
                                     label={r.position === null ? "not known" : undefined}
                                 />
                                 <Name text={r.address || location.host} />
                                 {r.self && <span className="tag">leads</span>}
+                                {r.reachable === false && <span className="tag">unreachable</span>}
                             </span>
                         </td>
                         <td className="num">{r.position === null ? "–" : number(r.position)}</td>

@@ -69,12 +69,15 @@ export function findTroubles(c, updates, failures, onConfirm) {
         open: ["Review update", updateUrl(u.key.job, u.key.id)],
     }));
     const replicas = c.replicas
-        .filter((r) => r.behind > FAR_BEHIND)
+        .filter((r) => r.reachable === false || r.behind > FAR_BEHIND)
         .map((r) => ({
             key: "r" + r.address,
             icon: "stopping",
             host: r.address,
-            what: `Its copy of the log is ${number(r.behind)} entries behind`,
+            what:
+                r.reachable === false
+                    ? "The leader cannot reach this scheduler"
+                    : `Its copy of the log is ${number(r.behind)} entries behind`,
             why: "Until it has caught up, all others are needed",
             open: ["See the log", "#log"],
         }));

@@ -86,7 +86,7 @@ const free = (a) => `${number(a.total.cpus - a.used.cpus)} CPUs, ${megabytes(a.t
 
 function WhatYouHave({ cluster }) {
     const agents = cluster.agents.filter((a) => a.total);
-    const current = cluster.replicas.filter((r) => r.behind !== null && r.behind < 1000).length;
+    const current = cluster.replicas.filter((r) => r.reachable !== false && r.behind !== null && r.behind < 1000).length;
     return (
         <Panel title="What you have">
             <div className="pb">
