@@ -398,6 +398,14 @@ static int post_disconnect(struct control *c)
     return 200;
 }
 
+static int post_teardown(struct control *c)
+{
+    const char *id = text_of(c, "framework");
+    if (!id || master_teardown(c->w->m, id, wire_now(c->w))) return refuse(c, 404, "no such framework");
+    buf_adds(&c->out, "{}\n");
+    return 200;
+}
+
 /* ---------------- routing ---------------- */
 
 static const struct {
@@ -422,6 +430,7 @@ static const struct {
     { "POST", "/control/agents/lose", post_lose },
     { "POST", "/control/agents/return", post_return },
     { "POST", "/control/frameworks/disconnect", post_disconnect },
+    { "POST", "/control/frameworks/teardown", post_teardown },
     { "POST", "/control/master/failover", post_failover },
     { "POST", "/control/offers/rescind", post_rescind },
     { "POST", "/control/tasks/script", post_script },

@@ -464,6 +464,15 @@ int master_disconnect(struct master *m, const char *framework_id, int64_t now_ms
     return 0;
 }
 
+int master_teardown(struct master *m, const char *framework_id, int64_t now_ms)
+{
+    struct framework *f = framework_find(m, framework_id);
+    if (!f) return ERR_NOT_FOUND;
+    m->now_ms = now_ms;
+    framework_teardown(m, f);
+    return 0;
+}
+
 void framework_teardown(struct master *m, struct framework *f)
 {
     struct task *t, *next;

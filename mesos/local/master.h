@@ -70,6 +70,8 @@ void master_exited(struct master *m, const struct upid *peer, int64_t now_ms);
 /* Acts as if the connection to the framework's scheduler had broken. ERR_NOT_FOUND if there is no such connected
  * framework. */
 int master_disconnect(struct master *m, const char *framework_id, int64_t now_ms);
+/* Removes the framework without telling its scheduler. ERR_NOT_FOUND. */
+int master_teardown(struct master *m, const char *framework_id, int64_t now_ms);
 /* The authentication of a process begins. Its older authentication is void, and its SUBSCRIBE waits for the end. If the
  * authentication fails, the principal is NULL and the SUBSCRIBE is lost. */
 void master_authenticating(struct master *m, const struct upid *peer, int64_t now_ms);
