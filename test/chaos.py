@@ -39,17 +39,6 @@ FAULTS = {
 }
 
 
-def repair(lab):
-    lab.heal()
-    for s in lab.schedulers:
-        s.delay_syncs(0)
-    for h in lab.hosts:
-        h.thaw()
-    for h in lab.hosts:
-        if not h.wanted:
-            h.restart()
-
-
 def run_faults(args):
     rng, counts = random.Random(args.seed), collections.Counter()
     print(f"make chaos SEED={args.seed} FAULTS={args.faults} SCHEDULERS={args.schedulers}", flush=True)
@@ -69,7 +58,7 @@ def run_faults(args):
                 time.sleep(20)  # ZooKeeper sessions expire
             print(f"{time.strftime('%T')} {counts.total()}: {', '.join(story)}", end="", flush=True)
 
-            repair(lab)
+            lab.repair()
             repaired = time.monotonic()
             lab.progress()
             print(f"; writes {time.monotonic() - repaired:.1f} s after the repair", flush=True)

@@ -13,6 +13,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -132,6 +133,13 @@ class Host(Process):
 
     def thaw(self):
         self.popen.send_signal(signal.SIGCONT)
+
+    def unplug(self):
+        """Drops all packets in both directions, with one command."""
+        self.filters = True
+        self.net.nft("add table ip faults" + "".join(
+            f"; add chain ip faults no_{hook} {{ type filter hook {hook} priority 0; policy drop; }}"
+            for hook in ("input", "output")))
 
     def ignore(self, *senders, action="drop"):
         """Drops the packets that arrive from these hosts."""
@@ -285,38 +293,53 @@ class Lab:
         wait_until(lambda: all(settled(s.page("/replica")) for s in self.schedulers), DEADLINE_S, what="all is well")
         return self.leader()
 
-    @contextlib.contextmanager
-    def zookeeper_client(self):
-        client = KazooClient(self.zk_endpoints)
-        client.start(DEADLINE_S)
+    def znodes(self, prefix):
+        """Data and session of the election's znodes that begin with the prefix, oldest first."""
+        zk, found = KazooClient(self.zk_endpoints), []
+        zk.start(DEADLINE_S)
         try:
-            yield client
+            for name in sorted((n for n in zk.get_children(ELECTION) if n.startswith(prefix)), key=lambda n: n[-10:]):
+                with contextlib.suppress(NoNodeError):
+                    data, stat = zk.get(f"{ELECTION}/{name}")
+                    found.append((data.decode(), stat.ephemeralOwner))
         finally:
-            client.stop()
-            client.close()
+            zk.stop()
+            zk.close()
+        return found
 
     def line(self):
         """The schedulers in the order of their candidates."""
-        with self.zookeeper_client() as zk:
-            names = sorted((n for n in zk.get_children(ELECTION) if "-lock-" in n), key=lambda n: n[-10:])
-            addresses = []
-            for name in names:
-                with contextlib.suppress(NoNodeError):
-                    addresses.append(zk.get(f"{ELECTION}/{name}")[0].decode())
-        return [s for ip in addresses for s in self.schedulers if s.ip == ip]
+        return [s for ip, _ in self.znodes("_c_") for s in self.schedulers if s.ip == ip]
 
-    # ---- faults of the network
+    # ---- faults
 
     def cut(self, host, *others, action="drop"):
         host.ignore(*others, action=action)
         for other in others:
             other.ignore(host, action=action)
 
-    def heal(self):
-        for h in self.hosts:
+    def heal(self, *hosts):
+        """These hosts receive all packets again."""
+        for h in hosts:
             if h.filters:
                 h.net.nft("delete table ip faults")
                 h.filters = False
+
+    def tear_down_framework(self):
+        framework = re.findall(r"mesos-registered framework=(\S+)", self.leader().log)[-1]
+        assert self.master.request("/control/frameworks/teardown", json.dumps({"framework": framework}))[0] == 200
+
+    def repair(self):
+        """Ends all faults."""
+        self.heal(*self.hosts)
+        for s in self.schedulers:
+            s.delay_syncs(0)
+        started = [h for h in self.hosts if h.popen]
+        for h in started:
+            h.thaw()
+        for h in started:
+            if not h.wanted:
+                h.restart()
 
     # ---- in the background
 
