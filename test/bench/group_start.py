@@ -6,16 +6,17 @@ import os
 import time
 
 from cluster import Cluster, wait_until
-from group_job import run_job
+from group_job import job
 from table import row
 
 TASKS = int(os.environ.get("START_TASKS", "1000000"))
-JOBS = 10
-AGENTS = max(TASKS // 100, 1)
+JOBS = 1000
+AGENTS = max(TASKS // 200, 1)
 
 
 def cluster(build, *flags):
     return Cluster(build=build, agents=AGENTS, simulate=True, flags=[f"-max_tasks_per_job={TASKS}", *flags],
+                   master_flags=["--agent-hostname=h%d"],
                    agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]")
 
 
@@ -24,7 +25,8 @@ def launch(c):
     wait_until(lambda: c.scheduler.var("outstanding_offers") >= AGENTS, 60)
     began = time.perf_counter()
     for i in range(JOBS):
-        run_job(c, f"job{i}", TASKS // JOBS, TASKS // JOBS * (i + 1))
+        assert c.rpc("createJob", description=job(f"job{i}", TASKS // JOBS))["responseCode"] == "OK"
+    wait_until(lambda: c.scheduler.var("task_store_RUNNING") == TASKS // JOBS * JOBS, 600, pause=0.2)
     assert c.rpc("getQuota", ownerRole="nobody")["responseCode"] == "OK"  # waits for the writes before it
     return time.perf_counter() - began
 
