@@ -1,5 +1,6 @@
 #include "mesos/proto_json.h"
 
+#include "core/base/text.h"
 #include "mesos/proto.h"
 
 #include "core/base/err.h"
@@ -180,11 +181,20 @@ static int read_bool(struct reader *r, const cJSON *j, protobuf_c_boolean *p)
     return 0;
 }
 
+/* Protobuf's JSON mapping allows numbers in quotes. */
+static int read_double(struct reader *r, const cJSON *j, double *ret)
+{
+    *ret = j->valuedouble;
+    if (cJSON_IsNumber(j) || (cJSON_IsString(j) && text_parse_double(str_c(j->valuestring), ret))) return 0;
+    return fail(r, "not a number");
+}
+
 /* Accepts integers up to 2^53. Larger numbers are not exact in JSON. */
 static int read_integer(struct reader *r, const cJSON *j, double min, double max, int64_t *ret)
 {
-    if (!cJSON_IsNumber(j)) return fail(r, "not a number");
-    double v = j->valuedouble;
+    double v;
+    int err = read_double(r, j, &v);
+    if (err) return err;
     if (v < min || v > max || v != floor(v)) return fail(r, "not an integer of the right range");
     *ret = (int64_t)v;
     return 0;
@@ -197,9 +207,7 @@ static int read_number(struct reader *r, const cJSON *j, ProtobufCType type, voi
     int err;
     switch (type) {
     case PROTOBUF_C_TYPE_DOUBLE:
-        if (!cJSON_IsNumber(j)) return fail(r, "not a number");
-        *(double *)p = j->valuedouble;
-        return 0;
+        return read_double(r, j, p);
     case PROTOBUF_C_TYPE_UINT32:
         err = read_integer(r, j, 0, UINT32_MAX, &v);
         if (!err) *(uint32_t *)p = (uint32_t)v;

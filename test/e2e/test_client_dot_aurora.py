@@ -21,7 +21,10 @@ def task(name, cmdline='true'): return Task(processes=[Process(name=name, cmdlin
 base = Service(cluster='test', role='www', environment='prod', name='web', task=task('main'))
 """
 JOB = {
-    "cluster": "test", "role": "www", "environment": "prod", "name": "web",
+    "cluster": "test",
+    "role": "www",
+    "environment": "prod",
+    "name": "web",
     "task": {
         "processes": [{"name": "a", "cmdline": "true"}, {"name": "b", "cmdline": "true"}],
         "constraints": [{"order": ["a", "b"]}],
@@ -87,7 +90,9 @@ class AuroraFilesTest(unittest.TestCase):
         env = {"PATH": os.environ["PATH"], "AURORA_CONFIG_ROOT": self.c.dir, "AURORA_CLIENT_SPEED": "10"}
         env["AURORA_PYTHON"] = python or os.environ.get("AURORA_PYTHON", sys.executable)
         env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "")
-        done = subprocess.run([program, *args], env=env, cwd=self.dir, capture_output=True, text=True, timeout=90, check=False)
+        done = subprocess.run(
+            [program, *args], env=env, cwd=self.dir, capture_output=True, text=True, timeout=90, check=False
+        )
         self.assertEqual(done.returncode, status, done.stdout + done.stderr)
         return done
 
@@ -107,7 +112,9 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='Ã
 """
         file = self.write("any-name", text, "utf-8-sig")
         job, data = self.inspect(file, "--bind", "n=2", "--bind", "n=3")
-        self.assertEqual(data["task"]["processes"][0]["cmdline"], "Ã© run www {{mesos.instance}} {{thermos.ports[admin]}}")
+        self.assertEqual(
+            data["task"]["processes"][0]["cmdline"], "Ã© run www {{mesos.instance}} {{thermos.ports[admin]}}"
+        )
         self.assertEqual(job["instanceCount"], 3)
         self.assertEqual({r.get("namedPort") for r in job["taskConfig"]["resources"]}, {None, "admin", "http"})
 
@@ -124,7 +131,9 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='Ã
 
     def test_combined_tasks(self):
         last = "task('c', python_options('v', port=1))"
-        _, data = self.inspect(self.program(f"jobs = [base(task=Tasks.concat(combine_tasks(*map(task, 'ab')), {last}))]"))
+        _, data = self.inspect(
+            self.program(f"jobs = [base(task=Tasks.concat(combine_tasks(*map(task, 'ab')), {last}))]")
+        )
         self.assertEqual(data["task"]["constraints"], [{"order": ["a", "c"]}, {"order": ["b", "c"]}])
         self.assertEqual((data["task"]["resources"]["cpu"], data["task"]["finalization_wait"]), (0.2, 60))
         self.assertEqual(data["task"]["processes"][2]["cmdline"], "-v --port 1")
@@ -157,7 +166,10 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='Ã
     def test_templates_in_json_equal_those_of_pystachio(self):
         command = "{{name}} {{super.name}} {{task.resources.cpu}} {{daemon}} {{processes[{{i}}].name}} {{thermos.user}}"
         text, binds = changed("task.processes.1.cmdline", command), ["--bind", "i=0", "--bind", "daemon=hidden"]
-        for args in (["--read-json", self.write("a.json", f'{{"jobs": [{text}]}}')], [self.program(f"jobs = [Job({text})]")]):
+        for args in (
+            ["--read-json", self.write("a.json", f'{{"jobs": [{text}]}}')],
+            [self.program(f"jobs = [Job({text})]")],
+        ):
             self.assertEqual(self.inspect(*args, *binds)[1]["task"]["processes"][1]["cmdline"], "b web 1.0 False a www")
 
     def test_json_is_sent_as_written(self):
@@ -184,7 +196,9 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='Ã
             ("announce.portmap", {"a": "b", "b": "a"}, "cycle"),
         ):
             with self.subTest(path=path, value=value):
-                done = self.aurora("job", "inspect", "--read-json", self.write("a.json", changed(path, value)), status=3)
+                done = self.aurora(
+                    "job", "inspect", "--read-json", self.write("a.json", changed(path, value)), status=3
+                )
                 self.assertRegex(done.stderr, r"^a\.json:\d+:\d+: ")
                 self.assertIn(message, done.stderr)
 
@@ -204,7 +218,9 @@ jobs = [base(task=run, instances='{{n}}', announce=Announcer()).bind(p=P(word='Ã
             self.assertEqual(len(result["getJobUpdateSummariesResult"]["updateSummaries"]), updates)
 
     def test_image_is_resolved_to_its_digest(self):
-        file = self.program("jobs = [base(name='image', container=Docker(image='{{docker.image[team/app][{{tag}}]}}'))]")
+        file = self.program(
+            "jobs = [base(name='image', container=Docker(image='{{docker.image[team/app][{{tag}}]}}'))]"
+        )
         self.assertIn("HTTP status 404", self.aurora("job", "create", file, "--bind", "tag=v2", status=3).stderr)
         self.aurora("job", "create", file, "--bind", "tag=v1")
         task = self.c.tasks(jobName="image")[0]["assignedTask"]["task"]

@@ -34,7 +34,8 @@ class FetcherTest(unittest.TestCase):
     def create(self, name, command, *uris):
         key = {"role": ROLE, "environment": "prod", "name": name}
         task = {
-            "job": key, "maxTaskFailures": 1,
+            "job": key,
+            "maxTaskFailures": 1,
             "resources": [{"numCpus": 0.1}, {"ramMb": 32}, {"diskMb": 32}],
             "executorConfig": {"name": "CommandExecutor", "data": command},
             "mesosFetcherUris": [{"extract": True, **uri} for uri in uris],

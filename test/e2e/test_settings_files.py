@@ -51,11 +51,15 @@ class SettingsTest(unittest.TestCase):
     def test_files_from_a_windows_editor(self):
         self.encoding = "utf-16"
         self.c.master.argv += ["--authenticate", "--credentials=" + str(self.write("known", "# who\naurora YQ==\n"))]
-        master = self.s.argv.pop(next(i for i, flag in enumerate(self.s.argv) if "master_address" in flag)).split("=")[1]
+        master = self.s.argv.pop(next(i for i, flag in enumerate(self.s.argv) if "master_address" in flag)).split("=")[
+            1
+        ]
         files = {
             "tier_config": '// ours\n{"default": "a", "tiers": {"a": {"preemptible": "true",},},}',
-            "custom_executor_config": '[{"task_prefix": "x", "executor": {"name": "x", "command": {}}}, /* more */]',
-            "framework_authentication_file": "aurora_authentication_principal aurora\naurora_authentication_secret=YQ\\=\\=",
+            "custom_executor_config": '[{"task_prefix": "x", "executor": {"name": "x", "command": {},'
+            '"shutdown_grace_period": {"nanoseconds": "3"}}}, /* more */]',
+            "framework_authentication_file": "aurora_authentication_principal aurora\n"
+            "aurora_authentication_secret=YQ\\=\\=",
             "shiro_ini_path": "[main]\n[users] # us\nann = pear, admin, # on call\nbob = fig, dev #, admin\n"
             "[roles]\nadmin = * ; all\ndev = none",
         }
@@ -79,9 +83,16 @@ class SettingsTest(unittest.TestCase):
 
     def test_doubtful_settings_cause_warnings(self):
         tiers = self.write("tiers", '{"default": "a", "tiers": {"a": {},\n"a": {}}}\n}')
-        users = self.write("users", "[users]\nann = a\nann = b, admn\nbob = top,hidden\ncy = hidden # old\n")
-        flags = self.write("flags", "\n-framework_name=a # b\n-thermos_executor_ram=128Mb\n-cron_timezone=America/NewYork")
-        self.start(BASIC, f"-tier_config={tiers}", f"-shiro_ini_path={users}", f"@{flags}", "-http_offer_set_timeout=1secs")
+        users = self.write(
+            "users",
+            '[users]\nann = a\nann = b, admn\nbob = top,hidden\ncy = hidden # old\ndi\xa0= x\ned = "hidden, admin"',
+        )
+        flags = self.write(
+            "flags", "\n-framework_name=a # b\n-thermos_executor_ram=128Mb\n-cron_timezone=America/NewYork"
+        )
+        self.start(
+            BASIC, f"-tier_config={tiers}", f"-shiro_ini_path={users}", f"@{flags}", "-http_offer_set_timeout=1secs"
+        )
         for warning in (
             "tiers:2:1: field .* is repeated",
             "tiers:3:1: text after the end",
@@ -89,6 +100,8 @@ class SettingsTest(unittest.TestCase):
             "users:3: role 'admn' of user 'ann' is not defined",
             "users:4: role number 1 of user 'bob'",
             "users:5: the comment is part of the password",
+            "users:6: a non-breaking space",
+            "users:7: user 'ed' has no role",
             "flags:2: flag -framework_name: the comment",
             "'128Mb' counts bits",
             "time-zone-unknown",
@@ -119,7 +132,9 @@ class SettingsTest(unittest.TestCase):
         self.start()
         self.encoding = "utf-16"
         west = '{"name": "west", "zk": "127.0.0.1", "zk_port": "22999", "proxy_url": 1}'
-        self.write("clusters.json", f'[{{"name": "a", "scheduler_uri": "http://127.0.0.1:{self.s.http_port}"}},\n{west},]')
+        self.write(
+            "clusters.json", f'[{{"name": "a", "scheduler_uri": "http://127.0.0.1:{self.s.http_port}"}},\n{west},]'
+        )
         admin, env = f"{self.c.build}/aurora_admin", dict(self.s.env, AURORA_CONFIG_ROOT=self.c.dir, HOME=self.c.dir)
         done = run(admin, "get_cluster_config", "west", env=env)
         self.assertEqual(json.loads(done.stdout)["zk_port"], 22999)
@@ -128,7 +143,13 @@ class SettingsTest(unittest.TestCase):
         hosts = self.write("hosts", "# rack 1\nlocalhost # old disk\n")
         self.assertEqual(run(admin, "host_deactivate", f"--filename={hosts}", "a", env=env).returncode, 0)
         self.write("hosts", "a\nb c\n")
-        self.assertIn("hosts:2: 'b c' is not", run(admin, "host_deactivate", f"--filename={hosts}", "a", env=env).stderr)
+        self.assertIn(
+            "hosts:2: 'b c' is not", run(admin, "host_deactivate", f"--filename={hosts}", "a", env=env).stderr
+        )
+
+        self.write("clusters.json", '[\n{"name" "a"}]')
+        done = run(admin, "get_cluster_config", "a", env=env)
+        self.assertEqual((done.returncode, "clusters.json:2:" in done.stderr), (1, True))
 
     def test_arrays_in_etc_default(self):
         text = """JAVA_OPTS=(-server)
@@ -144,7 +165,10 @@ EXTRA_SCHEDULER_ARGS="-x -y"
         for self.encoding in "utf-8-sig", "utf-16":
             self.write("aurora-scheduler", text)
             done = run("bash", "-c", script)
-            self.assertEqual(done.stdout + done.stderr, "-zk_endpoints=a:1,b:2|-thermos_executor_flags=--a --b|-cluster_name=a b|-x|-y|")
+            self.assertEqual(
+                done.stdout + done.stderr,
+                "-zk_endpoints=a:1,b:2|-thermos_executor_flags=--a --b|-cluster_name=a b|-x|-y|",
+            )
 
     def test_ip_addr_in_a_backup_is_kept(self):
         self.start("-allow_gpu_resource")

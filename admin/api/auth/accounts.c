@@ -148,6 +148,8 @@ static int take_entry(struct reader *r, struct str line)
     if (bad) return ERR_INVALID;
     if (find(r->section == USERS ? r->a->users : r->a->roles, name))
         buf_addf(&r->a->warnings, "%u: '%s' is repeated; the last line is used\n", e->line, e->name.p);
+    if (memmem(line.p, line.n, "\xc2\xa0", 2))
+        buf_addf(&r->a->warnings, "%u: a non-breaking space is part of a name or a value\n", e->line);
     put(r->section == USERS ? &r->a->users : &r->a->roles, e);
     return 0;
 }
@@ -208,6 +210,9 @@ static void check_user(struct accounts *a, const struct entry *user)
 {
     if (strstr(user->values[0].p, " #") && *user->text.p != '"')
         buf_addf(&a->warnings, "%u: the comment is part of the password of user '%s'\n", user->line, user->name.p);
+    if (user->n == 1 && strstr(user->values[0].p, ", "))
+        buf_addf(&a->warnings, "%u: user '%s' has no role; all that is in quotes is the password\n", user->line,
+                 user->name.p);
 
     const char *comma = strchr(user->text.p, ',');
     for (uint32_t i = 1; comma && i < user->n; i++) {
