@@ -3,6 +3,7 @@
 #include "core/base/text.h"
 #include "core/json/jsonin.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 struct parser {
@@ -120,6 +121,9 @@ static const char *describe_syntax_error(struct str text, const char *at, int er
         return "strings must be in straight double quotes, not typographic ones";
     if (left >= 2 && memcmp(at, "\xc2\xa0", 2) == 0) return "replace this non-breaking space with an ordinary one";
     if (left >= 2 && memcmp(at, "/*", 2) == 0) return "this comment is not closed";
+    if (left >= 3 && memcmp(at, "```", 3) == 0) return "remove this Markdown code fence";
+    if (isalpha((unsigned char)*at) && before.n && strchr("{[:,", before.p[before.n - 1]))
+        return "a word other than true, false and null must be in double quotes";
     return err ? "this is not JSON; is a comma or a quote missing?" : "unexpected text after the end of the value";
 }
 

@@ -36,6 +36,8 @@ static void test_errors_name_place_and_cause(void **state)
         { "[\"a\\d\"]", "1:6: invalid escape in a string; write a backslash as \\\\" },
         { "[\"a\xfc\"]", "1:4: this is not valid UTF-8" },
         { "{} {}", "1:4: unexpected text after the end of the value" },
+        { "```json\n{}", "1:1: remove this Markdown code fence" },
+        { "[1, NaN]", "1:5: a word other than true, false and null must be in double quotes" },
         { "[1 2]", "1:4: this is not JSON; is a comma or a quote missing?" },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
