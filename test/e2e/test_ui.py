@@ -264,6 +264,7 @@ class UserActions(Case):
         browser.wait("sleep 2000")
         browser.press("Update 3 instances")
         browser.wait("It is done", 60)
+        self.assertEqual([], [e for e in browser.errors() if "planJob" not in e or "status of 400" not in e])
 
     def test_submit_keeps_another_deploy(self):
         job = {"job": "ads/devel/shared", "command": "echo v1", "cron": "0 3 29 2 *"}
@@ -274,10 +275,11 @@ class UserActions(Case):
         scene.scheduler.rpc("applyJob", **job | {"command": "echo v2"})
         browser.press("Change the cron job")
         browser.wait("The job has changed since you opened this form")
+        browser.screenshot(os.path.join(PICTURES, "ui-submit-conflict.png"))
         browser.press("Load the current job")
         browser.wait("Nothing differs")
         self.assertIn("echo v2", browser.js("return document.querySelector('textarea').value"))
-        browser.errors()  # the browser itself notes the rejected call
+        self.assertEqual([], [e for e in browser.errors() if "status of 4" not in e])
 
 
 class WithoutScheduler(Case):

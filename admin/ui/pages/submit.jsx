@@ -162,7 +162,7 @@ function Form({ exported, reload }) {
                     ) : (
                         <Panel title="What would change">
                             <p className="pb dim">
-                                {isInvalid ? "Fix the errors in the job file to see a preview." : "Asking the scheduler…"}
+                                {isInvalid ? "Fix the errors in the job file to see a preview." : "Planning…"}
                             </p>
                         </Panel>
                     )}

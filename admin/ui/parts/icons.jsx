@@ -43,7 +43,7 @@ export const Shapes = () => (
 );
 
 /** Without a label the words beside it must say the state. */
-export const Icon = ({ name, label }) => (
+export const Icon = ({ name, label = "" }) => (
     <>
         <svg className={`g c-${COLOUR[name] ?? name}`} aria-hidden="true">
             <use href={`#g-${name}`} />
