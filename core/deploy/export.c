@@ -77,7 +77,8 @@ static struct api_job_configuration describe_terminated_job(struct command *c, c
 
     command_warn(c, STR("the job has no active tasks; applying this file starts it again"));
     if (!last->config->api->is_service) return job_like(last, batch_instance_count(c->s, last));
-    int64_t stopping_ms = last->n_events > 1 ? last->events[last->n_events - 2].timestamp_ms : 0;
+    bool has_stopped = status_in(last->status, TASKS_TERMINAL) && last->n_events > 1;
+    int64_t stopping_ms = has_stopped ? last->events[last->n_events - 2].timestamp_ms : task_last_event_ms(last);
     return job_like(last, instance_count_since(c->s, last, stopping_ms));
 }
 

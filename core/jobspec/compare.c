@@ -48,6 +48,12 @@ static bool same_executor(const struct api_executor_config *x, const struct api_
     return same;
 }
 
+bool jobspec_may_differ_in_form(const struct api_task_config *running, const struct api_task_config *wanted)
+{
+    struct str data = wanted->executor_config ? str_trim(wanted->executor_config->data) : STR("");
+    return (!running->owner && wanted->owner) || (data.n && data.p[0] == '{');
+}
+
 bool jobspec_task_equivalent(const struct api_task_config *running, const struct api_task_config *wanted)
 {
     struct api_task_config x = *running, y = *wanted;

@@ -32,8 +32,8 @@ struct scalar {
 
 struct field;
 
-/* A scalar type has parse() and format(), and the row says where the value is stored. Any other type has from_json() and
- * to_json(), which access the draft themselves. */
+/* A scalar type has parse() and format(), and the row says where the value is stored. Any other type has from_json()
+ * and to_json(), which access the draft themselves. */
 struct field_type {
     const char *expected; /* completes "must be ..." */
     const char *unit;     /* of the limits, for messages */

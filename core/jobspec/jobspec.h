@@ -54,7 +54,8 @@ void jobspec_default_links(struct api_task_config *task, struct arena *a);
 /* ---- validation ---- */
 
 /* Checks what the RPC's types leave open: options in the metadata, the data of CommandExecutor, port names and
- * constraints. Returns false after an error. Rules that depend on the cluster are in core/jobs/validate.h. */
+ * constraints. The task must be normalized. Returns false after an error. Rules that depend on the cluster are in
+ * core/jobs/validate.h. */
 bool jobspec_check_task(const struct api_task_config *task, struct jobspec_report *report);
 
 /* ---- writing and comparing ---- */
@@ -74,6 +75,8 @@ void jobspec_write(struct buf *out, const struct api_job_configuration *job, enu
 bool jobspec_task_equivalent(const struct api_task_config *running, const struct api_task_config *wanted);
 /* The same for whole jobs, which need not be normalized or have the scheduler's default links. */
 bool jobspec_job_equivalent(const struct api_job_configuration *running, const struct api_job_configuration *wanted);
+/* A quick test: if it is false, the tasks are equivalent only if they are identical. */
+bool jobspec_may_differ_in_form(const struct api_task_config *running, const struct api_task_config *wanted);
 
 /* Lists the fields of both jobs' files side by side, equal ones included. `before` is NULL for a new job. */
 struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,

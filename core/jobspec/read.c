@@ -138,6 +138,8 @@ static bool read_only_job(struct str text, struct jobspec *ret, struct jobspec_r
         return false;
     }
 
+    const struct node *list = node_member(root, "jobs");
+    if (list && list->kind == NODE_ARRAY) root = list;
     if (root->kind == NODE_ARRAY && node_count(root) != 1)
         return report_error(report, root, "the file must have exactly one job (got %u)", node_count(root));
     root = first_item(root);

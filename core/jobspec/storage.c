@@ -32,6 +32,7 @@ static const struct tfield *idl_field(const struct tdesc *desc, struct str name)
 /* Resources are a set of unions, so the last part of the path selects the element. */
 static struct slot_ref locate_resource(const struct draft *d, struct str kind, bool create)
 {
+    assert(d->task);
     struct slot_ref slot = { .field = idl_field(&api_resource_desc, kind) };
     for (uint32_t i = 0; i < d->task->n_resources && !slot.owner; i++)
         if (tfield_is_set(slot.field, &d->task->resources[i])) slot.owner = &d->task->resources[i];

@@ -164,11 +164,13 @@ static void read_volumes(struct draft *d, const struct field *f, const struct no
         }
 
         bool read_only = strcasecmp(mode.p, "ro") == 0;
-        bool mode_is_known = !mode.n || read_only || strcasecmp(mode.p, "rw") == 0;
+        if (mode.n && !read_only && strcasecmp(mode.p, "rw") != 0)
+            report_error(d->report, item, "the mode of a volume must be \"rw\" or \"ro\" (got %s)",
+                         report_quote(d->report, mode));
         /* "/data:ro" would otherwise be mounted writable, at "ro". */
         bool has_paths = volume->host_path.n && volume->container_path.n &&
                          (mode.n || strcasecmp(volume->container_path.p, "ro") != 0);
-        if (!mode_is_known || !has_paths) report_mismatch(d, f, item, f->type->expected);
+        if (!has_paths) report_mismatch(d, f, item, f->type->expected);
         volume->has_mode = true;
         volume->mode = read_only ? API_MODE_RO : API_MODE_RW;
     }

@@ -65,6 +65,7 @@ static bool in_scope(struct walk *w, int32_t id)
 static bool has_requested_config(struct walk *w, const struct task *t)
 {
     if (t->config == w->request->config) return true;
+    if (!jobspec_may_differ_in_form(t->config->api, w->request->config->api)) return false;
 
     uintptr_t key = (uintptr_t)t->config;
     struct verdict *v = (struct verdict *)map_find(&w->verdicts, (struct str){ (const char *)&key, sizeof(key) });

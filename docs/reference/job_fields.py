@@ -38,7 +38,7 @@ For completion and checks in an editor, set `"$schema"` to the path of [job-file
 | lists | A single value needs no brackets. |
 | `null` | The field has its default. |
 | `{{name}}` | `--bind name=value` replaces it. An unbound name is kept and causes a warning. |
-| key order | It never restarts a task. |
+| key order | It restarts no task, unless the data of the executor exceeds 256 KiB. |
 
 An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.
 `a.b` below is the field `b` of the object `a`.

@@ -120,6 +120,13 @@ class Deployments(Case):
         self.assert_rejected(WEB | {"job": "www/prod/new"}, "-enable_job_creation")
         self.assert_rejected(WEB | {"command": "v3"}, "-enable_job_updates")
 
+    def test_a_cron_schedule_is_compared_as_it_is_stored(self):
+        self.start()
+        job = WEB | {"cron": "@yearly"}
+        self.apply(job)
+        self.assertEqual("", run_client(os.environ["BUILD"], self.url, job, "job", "diff").stdout)
+        self.assertEqual({"cron": ("0 0 1 1 *", "0 0 * * *")}, changes(self.plan(job | {"cron": "@daily"})))
+
     def test_quota(self):
         self.start()
         self.set_quota(3)
@@ -163,7 +170,7 @@ class Deployments(Case):
         text, limit = "// é\r\n" + json.dumps(WEB), 4 << 20
         expected = self.plan(WEB)["description"]
         for body in (text.encode("utf-16"), text.encode("utf-8-sig"), text.encode().ljust(limit), [WEB], expected,
-                     {"request": {"file": text}}, {"request": {"description": expected}}):
+                     {"jobs": [WEB]}, {"request": {"file": text}}, {"request": {"description": expected}}):
             self.assertEqual(expected, self.plan(body)["description"])
 
         other_task = expected | {"taskConfig": expected["taskConfig"] | {"job": key_of("other/prod/web")}}
@@ -212,8 +219,9 @@ class Validation(Case):
                 response = self.post(f"{method}?dryRun", args)
                 self.assertEqual((code, 1), (response["responseCode"], messages(response).count(text)), response)
 
-        printed = run_client(os.environ["BUILD"], self.url, WEB | {"metadata": {"aurora.x": 1}}, "job", "create").stderr
-        self.assertIn('warning: metadata "aurora.x" is not an option', printed)
+        for verb in ("inspect", "create"):
+            printed = run_client(os.environ["BUILD"], self.url, WEB | {"metadata": {"aurora.x": 1}}, "job", verb).stderr
+            self.assertRegex(printed, 'warning: .*metadata "aurora.x" is not an option')
 
     def test_a_job_that_is_no_longer_valid_loads_but_does_not_grow(self):
         self.start()
@@ -243,6 +251,17 @@ class Properties(Case):
                 self.schema.validate(same)
                 self.assertEqual("NONE", self.apply(same)["action"], (job, same))
             self.assertEqual({"contact"}, set(changes(self.plan(exported | {"contact": "other"}))))
+
+    def test_the_last_release_loads_every_field(self):
+        self.start(*random_jobs.FLAGS)
+        self.set_quota(1000)
+        for i in range(40):
+            self.apply(random_jobs.any_job(self.rng, f"www/prod/j{i}"))
+        stored = result(self.c.rpc("getJobs"))["configs"]
+        self.c.scheduler.argv[0] = f"{build_release('d9c16ad')}/aurora-scheduler"
+        self.restart_with()
+        self.assertCountEqual(stored, result(self.c.rpc("getJobs"))["configs"])
+        self.assertNotIn("cron-schedule-invalid", self.c.scheduler.log)
 
     def test_scaling_with_reordered_executor_data_restarts_nothing(self):
         self.start()

@@ -2,6 +2,7 @@
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/verbs.h"
+#include "core/cron/schedule.h"
 
 #include <stdio.h>
 
@@ -32,6 +33,7 @@ static enum status compare_cron(struct cluster *c, const struct job *job)
     struct api_job_configuration none = { .task_config = ARENA_NEW(&client.arena, struct api_task_config) }, *now;
     enum status st = job_description(c, &o.key, &now);
     if (st && st != STATUS_PARAMETER) return st;
+    job->description->cron_schedule = schedule_portable(job->description->cron_schedule, &client.arena);
     return print_diff(st ? &none : now, job->description);
 }
 

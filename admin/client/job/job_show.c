@@ -23,6 +23,18 @@ static const struct option inspect_options[] = {
     OPTIONS_END,
 };
 
+/* The scheduler's checks that do not depend on the cluster. */
+static enum status check_task(const struct api_task_config *written)
+{
+    struct api_task_config *task = thrift_clone(&api_task_config_desc, written, &client.arena);
+    thrift_normalize(&api_task_config_desc, task, &client.arena);
+
+    struct jobspec_report report = { .arena = &client.arena };
+    bool valid = jobspec_check_task(task, &report);
+    for (uint32_t i = 0; i < report.n_warnings; i++) warn("%s: %s", o.file, report.warnings[i].text.p);
+    return valid ? STATUS_OK : fail(STATUS_CONFIG, "%s: %s", o.file, report.error.text.p);
+}
+
 static enum status run_inspect(void)
 {
     struct job job;
@@ -30,6 +42,7 @@ static enum status run_inspect(void)
     struct buf out = { 0 };
     enum status st = jobfile_find(o.file, &o.key, &job);
     if (!st) st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
+    if (!st) st = check_task(job.description->task_config);
     if (st) return st;
     jobspec_write(&out, job.description, o.raw || client.json ? JOBSPEC_LONG : jobspec_best_format(job.description));
     print_buf(&out);

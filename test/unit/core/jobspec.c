@@ -119,6 +119,7 @@ static void test_errors_name_line_field_rule_and_value(void **state)
         { "'health':'/'", "field 'health' must be an object such as {'path': ...} (got '/')" },
         { "'overlap':'run'", "must be 'kill' or 'skip' (got 'run')" },
         { "'volumes':'/data:ro'", "field 'volumes' must be" },
+        { "'volumes':'/a:b:r'", "the mode of a volume must be 'rw' or 'ro' (got 'r')" },
         { "'where':{'rack':null}", "field 'where' must be" },
         { "'prefer':{'rack':'a,b'}", "field 'prefer' must be" },
         { "'sla':{'count':1,'percentage':1}", "exactly one of" },
