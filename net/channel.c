@@ -244,6 +244,12 @@ uint64_t channel_acknowledged(const struct channel *ch)
     return ch->written_bytes - socket_waiting(ch) - (size_t)in_kernel;
 }
 
+uint32_t channel_descriptor(const struct channel *ch)
+{
+    uv_os_fd_t fd;
+    return uv_fileno((const uv_handle_t *)&ch->tcp, &fd) ? 0 : (uint32_t)fd;
+}
+
 /* ---- ending ---- */
 
 /* If the connection is broken, reading tells so. */

@@ -82,6 +82,9 @@ size_t channel_waiting(const struct channel *ch);
  * slowly. */
 uint64_t channel_acknowledged(const struct channel *ch);
 
+/* The number of the socket's descriptor, for net/descriptors.h. */
+uint32_t channel_descriptor(const struct channel *ch);
+
 /* Closes our side after the write under way. The peer gets everything, sees the end, and may still send. */
 void channel_end(struct channel *ch);
 /* Closes the connection and drops what was not written. Calls after the first have no effect. */

@@ -57,6 +57,11 @@ struct str http_request_header(const struct http_request *r, const char *name);
 /* 0, or the status for a request that would lead to a long answer: 429 if the client has not read enough of its
  * answers, 503 if that is true of all clients together. */
 int http_answers_waiting(const struct http_request *r);
+/* The same for a request whose response may be small: 503 only for a client that itself has unread responses. */
+int http_client_overdrawn(const struct http_request *r);
+/* Charges the client for memory that the handler holds, or is about to take, for this request. It counts as unread
+ * response bytes until the response is complete, and replaces the request's previous charge. */
+void http_charge(struct http_request *r, size_t bytes);
 
 /* Moves the request's body to *ret, for work that may outlast the request. */
 void http_request_take_body(struct http_request *r, struct buf *ret);
@@ -86,6 +91,9 @@ struct http_server_config {
      * of a request with this method, path and headers. The client gets only the body of the answer. If its status is
      * not 200, the connection is closed instead. NULL: off. */
     const struct http_request *thrift_as;
+    /* Whether the request is served even if the client gets no regular connection. NULL: none is, and such a client is
+     * rejected without reading its request. */
+    bool (*is_health_check)(const struct http_request *r);
     /* Called for every complete request. Exactly one answer must follow, now or later. */
     void (*on_request)(struct http_request *r, void *arg);
     /* The connection was lost before the answer: the request must not be used any more. May be NULL if on_request
@@ -123,11 +131,18 @@ void http_respond_nothing(struct http_request *r);
  * http_stream_end() or on_abandoned. */
 void http_stream_begin(struct http_request *r, int status, const char *content_type, const struct http_header *headers,
                        uint32_t n_headers);
+/* The same for a body whose length is known. Exactly that many bytes must follow. Also for Thrift without HTTP. */
+void http_stream_begin_sized(struct http_request *r, int status, const char *content_type,
+                             const struct http_header *headers, uint32_t n_headers, size_t length);
+/* Whether the client needs the length in advance: for a Thrift frame, or to detect a truncated body in HTTP/1.0. */
+bool http_needs_length(const struct http_request *r);
 /* Sends the bytes of part, which becomes empty. All that is written in one pass of the loop is sent together, so events
  * can be written one by one. Returns false when LIMIT_HTTP_STREAM_BYTES or more wait for the
  * client: the caller should then pause until on_drain. */
 bool http_stream_write(struct http_request *r, struct buf *part);
 void http_stream_end(struct http_request *r);
+/* Ends a response that cannot be completed. The connection is closed, so the client sees that the body is truncated. */
+void http_stream_abort(struct http_request *r);
 /* The client has closed its side of the connection. It may still read, or be gone, which only a write would show. */
 bool http_client_ended(const struct http_request *r);
 

@@ -191,6 +191,7 @@ static void complete(struct request *r, struct buf *body)
         *body = (struct buf){ 0 };
     }
     account(r);
+    http_charge(&r->pub, 0);
     if (!is_turn(r)) return;
     conn_advance(c);
     conn_flush(c);
@@ -277,7 +278,11 @@ void http_stream_begin(struct http_request *pub, int status, const char *content
 {
     struct request *r = open_request(pub);
     struct http_conn *c = pub->conn;
-    assert(!pub->is_thrift);
+    if (pub->is_thrift) {
+        assert(!http_needs_length(pub));
+        http_stream_begin_sized(pub, status, content_type, headers, n_headers, 0);
+        return;
+    }
     r->is_chunked = pub->version_minor >= 1 && status_has_body(status);
     if (!r->is_chunked && status_has_body(status)) r->close_after = c->no_more_requests = true;
     r->state = REQUEST_STREAMING;
@@ -288,6 +293,21 @@ void http_stream_begin(struct http_request *pub, int status, const char *content
     buf_add(b, "\r\n", 2);
     account(r);
     server_defer(c->server, c);
+}
+
+void http_stream_begin_sized(struct http_request *pub, int status, const char *content_type,
+                             const struct http_header *headers, uint32_t n_headers, size_t length)
+{
+    struct request *r = open_request(pub);
+    r->state = REQUEST_STREAMING;
+    add_whole_head(r, status, content_type, headers, n_headers, length);
+    account(r);
+    server_defer(pub->conn->server, pub->conn);
+}
+
+bool http_needs_length(const struct http_request *r)
+{
+    return r->is_thrift ? r->conn->thrift->kind == THRIFT_FRAMED : r->version_minor == 0;
 }
 
 bool http_stream_write(struct http_request *pub, struct buf *part)
@@ -314,6 +334,28 @@ void http_stream_end(struct http_request *pub)
     assert(r->state == REQUEST_STREAMING);
     if (r->is_chunked && !r->is_head) buf_adds(out_of(r), "0\r\n\r\n");
     complete(r, NULL);
+}
+
+void http_stream_abort(struct http_request *pub)
+{
+    struct request *r = (struct request *)pub;
+    assert(r->state == REQUEST_STREAMING);
+    r->close_after = pub->conn->no_more_requests = true;
+    complete(r, NULL);
+}
+
+void http_charge(struct http_request *pub, size_t bytes)
+{
+    struct request *r = (struct request *)pub;
+    pub->conn->charged_bytes += bytes - r->charged;
+    r->charged = bytes;
+    conn_report_use(pub->conn);
+}
+
+int http_client_overdrawn(const struct http_request *r)
+{
+    int status = http_answers_waiting(r);
+    return status == 503 && http_host_answer_bytes(r->conn->host) <= LIMIT_HTTP_SMALL_BYTES ? 0 : status;
 }
 
 int http_answers_waiting(const struct http_request *r)

@@ -15,12 +15,12 @@ size_t conn_out_bytes(const struct http_conn *c)
     return c->out.len + c->held_bytes + channel_waiting(&c->ch);
 }
 
-/* Tells the table of hosts what the connection uses now. */
-static void report_use(struct http_conn *c)
+void conn_report_use(struct http_conn *c)
 {
-    if (!c->host) return;
+    if (!c->host || c->ch.is_closing) return;
     size_t receiving = c->unparsed.len + (c->current ? c->current->msg.body.len : 0);
-    struct http_use now = { .request_bytes = c->request_bytes + receiving, .answer_bytes = conn_out_bytes(c) };
+    struct http_use now = { .request_bytes = c->request_bytes + receiving,
+                            .answer_bytes = conn_out_bytes(c) + c->charged_bytes };
     http_host_update(c->server->cfg.hosts, c->host, &c->used, now);
 }
 
@@ -73,7 +73,7 @@ static void on_closed(struct channel *ch)
 {
     struct http_conn *c = ch->data;
     struct http_server *s = c->server;
-    if (s->cfg.on_close) s->cfg.on_close(c, s->cfg.arg);
+    if (s->cfg.on_close && c->is_admitted) s->cfg.on_close(c, s->cfg.arg);
     DL_DELETE(s->conns, c);
     s->n_conns--;
     if (c->host) http_host_leave(s->cfg.hosts, c->host);
@@ -92,6 +92,7 @@ static void abandon_requests(struct http_conn *c)
         DL_DELETE(c->requests, r);
         c->n_requests--;
         c->request_bytes -= r->body_bytes;
+        c->charged_bytes -= r->charged;
         if (c->dispatching == r) c->dispatching = NULL;
         if (r->state != REQUEST_ANSWERED && s->cfg.on_abandoned) s->cfg.on_abandoned(&r->pub, s->cfg.arg);
         server_request_free(s, r);
@@ -122,7 +123,7 @@ static void finish(struct http_conn *c)
     c->lingering = true;
     channel_end(&c->ch);
     channel_read(&c->ch, true);
-    server_wait(c, WAIT_LINGER);
+    if (!c->rejection) server_wait(c, WAIT_LINGER);
 }
 
 /* ---- requests ---- */
@@ -160,10 +161,15 @@ static void dispatch(struct http_conn *c)
         .is_encrypted = c->ch.is_encrypted,
         .peer = c->ch.peer,
     };
+    if (c->rejection && (c->thrift || !s->cfg.is_health_check(&r->pub))) {
+        server_request_free(s, r);
+        conn_refuse(c, c->rejection, NULL);
+        return;
+    }
     r->body_bytes = m->body.len;
     c->request_bytes += r->body_bytes;
     if (c->thrift) borrow_head(&r->pub, s->cfg.thrift_as);
-    r->close_after = !r->pub.keep_alive;
+    r->close_after = !r->pub.keep_alive || c->rejection;
     if (r->close_after) c->no_more_requests = true;
     DL_APPEND(c->requests, r);
     c->n_requests++;
@@ -242,7 +248,7 @@ static void take_bytes(struct http_conn *c, const char *data, size_t n)
 static void refuse_too_much(struct http_conn *c)
 {
     if (!c->host || c->ch.is_closing || !c->current || c->current->msg.body.len <= LIMIT_HTTP_SMALL_BYTES) return;
-    report_use(c);
+    conn_report_use(c);
     int status = http_host_refuses_request(c->server->cfg.hosts, c->host);
     if (status) refuse_current(c, status);
 }
@@ -299,6 +305,8 @@ static void on_read(struct channel *ch, const char *data, size_t n)
     if (!c->no_more_requests && must_be_encrypted(c)) conn_refuse(c, 400, "This port speaks HTTPS");
     if (!c->no_more_requests) {
         take_bytes(c, data, n);
+        /* A connection from the reserve has no time to wait for the blank line. */
+        if (c->rejection && c->current && http_parser_is_bare(&c->parser)) take_bytes(c, "\r\n", 2);
         refuse_too_much(c);
         if (turn_is_over(c) && !ch->is_closing) {
             c->yielded = true;
@@ -318,6 +326,7 @@ static void answer_expect(struct http_conn *c)
 
 static enum http_wait waits_for(const struct http_conn *c)
 {
+    if (c->rejection) return WAIT_RESERVE;
     if (c->ch.is_writing) return WAIT_WRITE;
     bool reading = c->ch.is_reading || c->yielded;
     if (reading && c->current)
@@ -373,7 +382,7 @@ void conn_update(struct http_conn *c)
     if (is_abandoned(c)) conn_close(c);
     report_drain(c);
     if (c->ch.is_closing) return;
-    report_use(c);
+    conn_report_use(c);
     if (is_finished(c)) {
         finish(c);
         return;
@@ -391,6 +400,9 @@ void conn_expired(struct http_conn *c)
         if (c->wait_mark - before < LIMIT_HTTP_READ_BYTES) break;
         server_wait(c, WAIT_WRITE);
         return;
+    case WAIT_RESERVE:
+        if (!c->no_more_requests && !c->server->cfg.tls) conn_refuse(c, c->rejection, NULL);
+        break;
     case WAIT_BARE:
         server_wait(c, WAIT_NONE);
         complete_bare(c);
@@ -415,24 +427,7 @@ static const struct channel_handlers handlers = {
     .on_closed = on_closed,
 };
 
-static void on_refused_closed(struct channel *ch)
-{
-    struct http_server *s = ch->data;
-    free(ch);
-    server_handle_closed(s);
-}
-
-static void close_at_once(struct http_server *s)
-{
-    static const struct channel_handlers refused = { .on_closed = on_refused_closed };
-    struct channel *ch = xcalloc(1, sizeof(*ch));
-    ch->data = s;
-    s->n_handles++;
-    channel_accept(ch, &s->listener, &refused);
-    channel_close(ch);
-}
-
-static struct http_conn *conn_new(struct http_server *s)
+struct http_conn *conn_open(struct http_server *s)
 {
     struct http_conn *c = xcalloc(1, sizeof(*c));
     c->ch.data = c;
@@ -442,45 +437,7 @@ static struct http_conn *conn_new(struct http_server *s)
     s->n_conns++;
     s->n_handles++;
     http_parser_init(&c->parser, HTTP_REQUEST, s->cfg.max_body_bytes);
-    return c;
-}
-
-/* Closes the connection that has waited longest for a request, unless it was used just now. */
-static bool make_room(struct http_server *s)
-{
-    struct http_conn *c = s->waiting[WAIT_IDLE];
-    if (!c || uv_now(s->loop) - c->wait_since < LIMIT_HTTP_SPARED_MS) return false;
+    if (channel_accept(&c->ch, &s->listener, &handlers) == 0) return c;
     conn_close(c);
-    return true;
-}
-
-/* Returns 0, or the status that the client gets instead of a connection. */
-static int join_host(struct http_conn *c)
-{
-    struct http_hosts *hosts = c->server->cfg.hosts;
-    if (!hosts) return 0;
-    c->host = http_host_join(hosts, addr_ip(&c->ch.peer));
-    return http_host_refuses_connection(hosts, c->host);
-}
-
-/* A client that is refused is told so, unless that needs a handshake: too much work for a server that has too much. */
-void conn_accept(struct http_server *s)
-{
-    bool full = s->n_conns >= s->cfg.max_connections && !make_room(s);
-    if (full && (s->cfg.tls || s->n_conns - s->cfg.max_connections >= LIMIT_HTTP_REFUSED_CONNECTIONS)) {
-        close_at_once(s);
-        return;
-    }
-    struct http_conn *c = conn_new(s);
-    if (channel_accept(&c->ch, &s->listener, &handlers)) {
-        conn_close(c);
-        return;
-    }
-    int status = join_host(c);
-    if (status < 0 || (status && s->cfg.tls)) {
-        conn_close(c);
-        return;
-    }
-    if (full || status) conn_refuse(c, status ? status : 503, NULL);
-    conn_update(c);
+    return NULL;
 }

@@ -70,3 +70,8 @@ int http_host_refuses_answer(const struct http_hosts *t, const struct http_host 
 {
     return judge(h, h->used.answer_bytes > t->share.answer_bytes, t->used.answer_bytes > t->limit.answer_bytes);
 }
+
+size_t http_host_answer_bytes(const struct http_host *h)
+{
+    return h->used.answer_bytes;
+}

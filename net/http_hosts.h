@@ -36,5 +36,6 @@ void http_host_update(struct http_hosts *t, struct http_host *h, struct http_use
 int http_host_refuses_connection(const struct http_hosts *t, const struct http_host *h);
 int http_host_refuses_request(const struct http_hosts *t, const struct http_host *h);
 int http_host_refuses_answer(const struct http_hosts *t, const struct http_host *h);
+size_t http_host_answer_bytes(const struct http_host *h);
 
 #endif

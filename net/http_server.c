@@ -21,6 +21,7 @@ static uint64_t wait_ms(const struct http_server *s, enum http_wait wait)
     case WAIT_BARE:
         return s->cfg.bare_request_ms;
     case WAIT_LINGER:
+    case WAIT_RESERVE:
         return LIMIT_HTTP_LINGER_MS;
     default:
         return UINT64_MAX;

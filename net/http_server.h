@@ -1,6 +1,7 @@
 /* Shared by the files of the HTTP server; not for other files.
  *
  *   http_server.c  listening, time-outs, closing
+ *   http_admit.c   which new connections are served
  *   http_conn.c    one connection: reads requests, calls the handler, writes answers
  *   http_answer.c  the functions that handlers call to answer
  *
@@ -28,6 +29,7 @@ enum http_wait {
     WAIT_BARE,    /* the blank line after a request line, which may never come */
     WAIT_WRITE,   /* the client, which reads slowly */
     WAIT_LINGER,  /* the client's end of the connection after ours */
+    WAIT_RESERVE, /* the only request of a connection above a limit, and the end of that connection */
     WAIT_KINDS
 };
 
@@ -52,6 +54,7 @@ struct request {
     struct buf held, held_body; /* the answer, while earlier ones are not complete */
     size_t body_bytes;          /* the part of http_conn.request_bytes that is due to this request */
     size_t accounted;           /* the part of http_conn.held_bytes that is due to this request */
+    size_t charged;             /* http_charge() */
 };
 
 struct http_conn {
@@ -70,6 +73,8 @@ struct http_conn {
     struct buf out;         /* output that is collected during a pass of the loop or a write */
     size_t held_bytes;      /* of answers that wait for earlier ones */
     size_t request_bytes;   /* bodies of unanswered requests */
+    size_t charged_bytes;   /* the sum of request.charged */
+    int rejection;          /* the connection is above a limit: the status for all but health checks; otherwise 0 */
     struct http_host *host; /* NULL: without limits of its own */
     struct http_use used;
     enum http_wait wait;
@@ -77,6 +82,7 @@ struct http_conn {
     uint64_t wait_mark; /* WAIT_WRITE: bytes that the client had acknowledged when the wait began */
     bool has_begun;     /* its first byte has arrived */
     unsigned corked;    /* while > 0, output is collected and not written */
+    bool is_admitted;   /* it was not closed on arrival */
     bool is_deferred;
     uint32_t full_buffers; /* read in a row in this turn */
     bool yielded;          /* its turn is over, and continues in the next pass of the loop */
@@ -129,8 +135,14 @@ void server_handle_closed(struct http_server *s);
 void server_count(struct http_server *s, int status, uint64_t start_ns);
 const char *server_date(struct http_server *s);
 
-/* ---- http_conn.c ---- */
+/* ---- http_admit.c ---- */
 void conn_accept(struct http_server *s);
+
+/* ---- http_conn.c ---- */
+/* Takes the connection that waits at the listener. Returns NULL if that fails. */
+struct http_conn *conn_open(struct http_server *s);
+/* Tells the table of hosts what the connection uses now. */
+void conn_report_use(struct http_conn *c);
 /* Closes the connection, drops its output and calls on_abandoned for its unanswered requests. Idempotent. */
 void conn_close(struct http_conn *c);
 /* Does whatever the state of the connection allows now: parse, write, read or stop reading, close. Calls handlers. */
