@@ -104,7 +104,7 @@ $(GEN)/libraries-found:
 	@CC="$(CC) $(CPPFLAGS)" PKG_CONFIG="$(PKG_CONFIG)" sh admin/packaging/check-libraries $(sort $(PC_SERVER) $(PC_CLIENT))
 	@mkdir -p $(@D) && touch $@
 $(GEN_H) $(GEN)/ui/index.html: | $(GEN)/libraries-found
-$(GEN)/api.gen.h: $(IDL) core/thrift/idl/gen.py
+$(GEN)/api.gen.h: $(IDL) core/thrift/idl/gen.py core/thrift/idl/limits.ini
 	@mkdir -p $(GEN)
 	@thrift --gen xml:merge -out $(GEN) core/thrift/idl/storage.thrift
 	@$(PYTHON) core/thrift/idl/gen.py $(GEN)/storage.xml $(GEN)
@@ -294,7 +294,7 @@ PKGS_TEST := $(PKGS_BUILD) git libcmocka-dev python3-thrift python3-kazoo clang 
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
     unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
 PKGS_DEB := $(PKGS_BUILD) debhelper dpkg-dev lintian mmdebstrap unzip
-PKGS_BENCH := $(PKGS_TEST) etcd-server
+PKGS_BENCH := $(PKGS_TEST) etcd-server strace
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
 install_missing = sh admin/packaging/install-packages $(1)
 deps: ## install missing Debian packages (build)
@@ -344,55 +344,6 @@ dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid ou
 	@$(DIST_LINK) $(OBJ)/mesos/local/main.o $(LIBS_local) $(LDLIBS) -o $(B)/dist/usr/bin/mesos-local
 	@$(DIST_LINK) $(OBJ)/admin/client/main.o $(LIBS_client) $(LDLIBS_client) -o $(B)/dist/usr/bin/aurora
 	@$(PYTHON) admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
-DEB := $(PKGS_BUILD) debhelper dpkg-dev lintian mmdebstrap unzip
-PKGS_BENCH := $(PKGS_TEST) etcd-server
-PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
-install_missing = sh admin/packaging/install-packages $(1)
-deps: ## install missing Debian packages (build)
-	@$(call install_missing,$(PKGS_BUILD))
-deps-ha: ## install missing Debian packages (run-ha)
-	@$(call install_missing,$(PKGS_HA))
-deps-test: ## install missing Debian packages (tests)
-	@$(call install_missing,$(PKGS_TEST))
-deps-deb: ## install missing Debian packages (deb)
-	@$(call install_missing,$(PKGS_DEB))
-deps-bench: ## install missing Debian packages (benchmarks)
-	@$(call install_missing,$(PKGS_BENCH))
-
-# ---- installation ----
-DESTDIR ?=
-PREFIX ?= /usr/local
-install: all ## install programs, service, settings, man pages, completion and examples below $(DESTDIR)$(PREFIX)
-	@$(PYTHON) admin/packaging/man.py $(B) $(B)/man $(word 2,$(BUILD_INFO))
-	install -Dm755 $(B)/aurora-scheduler $(DESTDIR)$(PREFIX)/sbin/aurora-scheduler
-	ln -sf aurora-scheduler $(DESTDIR)$(PREFIX)/sbin/recovery-tool
-	install -Dm755 $(B)/mesos-local $(DESTDIR)$(PREFIX)/bin/mesos-local
-	install -Dm755 $(B)/aurora $(DESTDIR)$(PREFIX)/bin/aurora
-	ln -sf aurora $(DESTDIR)$(PREFIX)/bin/aurora_admin
-	cd $(B) && find python '(' -name '*.py' -o -name METADATA ')' -exec install -Dm644 {} $(abspath $(DESTDIR)$(PREFIX))/share/aurora/{} ';'
-	install -Dm644 admin/packaging/completion.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora
-	ln -sf aurora $(DESTDIR)$(PREFIX)/share/bash-completion/completions/aurora_admin
-	install -Dm755 -t $(DESTDIR)$(PREFIX)/bin admin/packaging/aurora-trial
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man1 admin/packaging/aurora-trial.1
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/aurora-scheduler/trial docs/examples/run.py docs/examples/hello.json
-	install -Dm755 admin/packaging/start $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start
-	install -Dm644 admin/packaging/aurora-scheduler.service $(DESTDIR)/lib/systemd/system/aurora-scheduler.service
-	sed -i 's|/usr/local|$(PREFIX)|' $(DESTDIR)$(PREFIX)/share/aurora-scheduler/start $(DESTDIR)/lib/systemd/system/aurora-scheduler.service
-	install -Dm644 admin/packaging/aurora-scheduler.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/aurora-scheduler.conf
-	install -Dm644 admin/packaging/aurora-scheduler.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/aurora-scheduler.conf
-	[ -e $(DESTDIR)/etc/default/aurora-scheduler ] || \
-	    install -Dm644 admin/packaging/aurora-scheduler.default $(DESTDIR)/etc/default/aurora-scheduler
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man8 $(B)/man/aurora-scheduler.8 $(B)/man/recovery-tool.8
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man1 $(addprefix $(B)/man/,aurora.1 aurora_admin.1 mesos-local.1)
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler README.md CHANGELOG.md CONTRIBUTING.md NOTICE
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/examples $(filter-out %.py,$(wildcard docs/examples/*))
-	find docs -name examples -prune -o -type f ! -name '*.py' -exec install -Dm644 {} $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/{} ';'
-	ln -sfn ../examples $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/docs/examples
-dist: all ## build/aurora-scheduler.zip: the program with its libraries, laid out as Aurora's distribution
-	@mkdir -p $(B)/dist
-	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--strip-debug,--disable-new-dtags,-rpath,'$$ORIGIN/../lib' $(OBJ)/admin/server/main.o $(LIBS_admin) \
-	    $(LDLIBS) -o $(B)/dist/aurora-scheduler
-	@$(PYTHON) admin/packaging/dist.py $(B)/dist/aurora-scheduler $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
 deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb

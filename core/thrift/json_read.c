@@ -5,6 +5,7 @@
 #include "core/json/jsonin.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/thrift/field_limits.h"
 
 #include <math.h>
 
@@ -247,8 +248,25 @@ static int read_element(struct reader *r, const struct place *up, const struct t
     return err;
 }
 
-static int read_elements(struct reader *r, const struct place *p, const struct ttypedesc *t, struct elements *e)
+/* The field has reached its limit, and more elements follow. They are counted for the message, but not decoded. */
+static int reject_elements(struct reader *r, const struct place *p, const struct tfield *f, char close)
 {
+    uint32_t n = f->max_elements;
+    for (bool more = true; more; n++) {
+        int err = jsonin_skip(&r->in);
+        if (!err && f->type.key && jsonin_accept(&r->in, ':')) err = jsonin_skip(&r->in);
+        if (!err) err = jsonin_more(&r->in, close, &more);
+        if (err) return check(r, p, err);
+    }
+
+    struct request_check limit = { 0 };
+    (void)request_check_count(&limit, f, n);
+    return fail(r, p, ERR_TOO_BIG, limit.rule);
+}
+
+static int read_elements(struct reader *r, const struct place *p, const struct tfield *f, struct elements *e)
+{
+    const struct ttypedesc *t = &f->type;
     char open = t->key ? '{' : '[', close = t->key ? '}' : ']';
     if (jsonin_peek(&r->in) != open) return wrong_kind(r, p, t->key ? "not an object" : "not an array");
     int err = check(r, p, jsonin_enter(&r->in));
@@ -256,7 +274,8 @@ static int read_elements(struct reader *r, const struct place *p, const struct t
     r->in.p++;
     err = check(r, p, make_room(r, t, e)); /* an empty container has an array, too */
     for (bool more = err == 0 && !jsonin_accept(&r->in, close); more && err == 0;) {
-        err = read_element(r, p, t, e);
+        bool is_full = r->flags & JSON_REQUEST && e->n == f->max_elements;
+        err = is_full ? reject_elements(r, p, f, close) : read_element(r, p, t, e);
         if (err == 0) err = check(r, p, jsonin_more(&r->in, close, &more));
     }
     jsonin_leave(&r->in);
@@ -266,7 +285,7 @@ static int read_elements(struct reader *r, const struct place *p, const struct t
 static int read_container(struct reader *r, const struct place *p, const struct tfield *f, void *obj)
 {
     struct elements e = { 0 };
-    int err = read_elements(r, p, &f->type, &e);
+    int err = read_elements(r, p, f, &e);
     if (err) return err;
     if (!e.n && r->flags & JSON_EXPLICIT) return fail(r, p, ERR_INVALID, "empty; leave it out instead");
     tfield_set_container(f, obj, e.n, e.keys, e.v);

@@ -4,6 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/thrift/encoder.h"
 
 void json_write_string(struct buf *out, struct str s, int flags)
 {
@@ -83,6 +84,20 @@ static int write_value(struct buf *out, const struct ttypedesc *t, const void *v
     return ERR_UNSUPPORTED; /* unreachable: the generator refuses containers of containers */
 }
 
+static void begin_field(struct buf *out, const struct tfield *f, bool is_first)
+{
+    if (!is_first) buf_addc(out, ',');
+    buf_addc(out, '"');
+    buf_adds(out, f->name);
+    buf_add(out, "\":", 2);
+}
+
+static void begin_container(struct buf *out, const struct ttypedesc *t, uint32_t n)
+{
+    (void)n;
+    buf_addc(out, t->key ? '{' : '[');
+}
+
 static int write_container(struct buf *out, const struct tfield *f, const void *obj, int flags)
 {
     const struct ttypedesc *t = &f->type;
@@ -91,7 +106,7 @@ static int write_container(struct buf *out, const struct tfield *f, const void *
     size_t size = ttype_size(t->elem);
     uint32_t n = *tfield_count(f, obj);
     if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
-    buf_addc(out, t->key ? '{' : '[');
+    begin_container(out, t, n);
     for (uint32_t i = 0; i < n; i++) {
         if (i) buf_addc(out, ',');
         int err = keys ? write_string(out, keys[i], false, flags) : 0;
@@ -143,10 +158,7 @@ static int write_struct(struct buf *out, const struct tdesc *d, const void *obj,
     for (uint32_t i = 0; i < d->n_fields; i++) {
         const struct tfield *f = &d->fields[i];
         if (!tfield_is_set(f, obj) && !is_shown_unset(d, f, flags)) continue;
-        if (written++) buf_addc(out, ',');
-        buf_addc(out, '"');
-        buf_adds(out, f->name);
-        buf_add(out, "\":", 2);
+        begin_field(out, f, written++ == 0);
         const void *v = tfield_value(f, obj);
         int err = ttype_is_container(f->type.type) ? write_container(out, f, obj, flags)
                                                    : write_value(out, &f->type, v, flags);
@@ -163,3 +175,16 @@ int json_write(struct buf *out, const struct tdesc *d, const void *obj, int flag
     if (err < 0) out->len = start;
     return err;
 }
+
+const struct tsyntax json_syntax = {
+    .struct_begin = { "{", 1 },
+    .struct_end = { "}", 1 },
+    .list_end = { "]", 1 },
+    .map_end = { "}", 1 },
+    .next_element = { ",", 1 },
+    .after_key = { ":", 1 },
+    .shows_unset = is_shown_unset,
+    .begin_field = begin_field,
+    .begin_container = begin_container,
+    .write_value = write_value,
+};

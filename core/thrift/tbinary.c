@@ -4,6 +4,8 @@
 #include "core/base/endian.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/thrift/encoder.h"
+#include "core/thrift/field_limits.h"
 
 #include <assert.h>
 
@@ -106,14 +108,19 @@ static int out_value(struct out *o, const struct ttypedesc *t, const void *v)
     return ERR_UNSUPPORTED; /* unreachable: the generator refuses containers of containers */
 }
 
+static void out_container_head(struct out *o, const struct ttypedesc *t, uint32_t n)
+{
+    if (t->key) out_byte(o, t->key->type);
+    out_byte(o, t->elem->type);
+    out_i32(o, (int32_t)n);
+}
+
 static int out_container(struct out *o, const struct tfield *f, const void *obj)
 {
     const struct ttypedesc *t = &f->type;
     uint32_t n = *tfield_count(f, obj);
     if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
-    if (t->key) out_byte(o, t->key->type);
-    out_byte(o, t->elem->type);
-    out_i32(o, (int32_t)n);
+    out_container_head(o, t, n);
     size_t key_size = t->key ? ttype_size(t->key) : 0, size = ttype_size(t->elem);
     const char *keys = t->key ? *tfield_keys(f, obj) : NULL, *v = *tfield_array(f, obj);
     for (uint32_t i = 0; i < n; i++) {
@@ -158,13 +165,20 @@ static void out_message(struct out *o, struct str name, enum tmessage_type type,
     out_i32(o, seqid);
 }
 
+static void begin_reply(struct buf *b, struct str name, int32_t seqid)
+{
+    struct out o = out_begin(b);
+    out_message(&o, name, TMSG_REPLY, seqid);
+    out_field(&o, TT_STRUCT, 0);
+    out_end(&o);
+}
+
 int tbinary_reply_write(struct buf *b, struct str name, int32_t seqid, const struct tdesc *result_desc,
                         const void *result)
 {
     size_t start = b->len;
+    begin_reply(b, name, seqid);
     struct out o = out_begin(b);
-    out_message(&o, name, TMSG_REPLY, seqid);
-    out_field(&o, TT_STRUCT, 0);
     int err = out_struct(&o, result_desc, result);
     out_byte(&o, TT_STOP);
     out_end(&o);
@@ -184,12 +198,46 @@ void tbinary_exception_write(struct buf *b, struct str name, int32_t seqid, cons
     out_end(&o);
 }
 
+static void begin_field(struct buf *b, const struct tfield *f, bool is_first)
+{
+    (void)is_first;
+    struct out o = out_begin(b);
+    out_field(&o, f->type.type, f->id);
+    out_end(&o);
+}
+
+static void begin_container(struct buf *b, const struct ttypedesc *t, uint32_t n)
+{
+    struct out o = out_begin(b);
+    out_container_head(&o, t, n);
+    out_end(&o);
+}
+
+static int write_value(struct buf *b, const struct ttypedesc *t, const void *v, int flags)
+{
+    (void)flags;
+    struct out o = out_begin(b);
+    int err = out_value(&o, t, v);
+    out_end(&o);
+    return err;
+}
+
+const struct tsyntax tbinary_syntax = {
+    .struct_end = { "\0", 1 },
+    .begin_field = begin_field,
+    .begin_container = begin_container,
+    .write_value = write_value,
+    .begin_reply = begin_reply,
+    .reply_end = { "\0", 1 },
+};
+
 /* ---------------- reading ---------------- */
 
 struct in {
     const uint8_t *p, *end;
     struct arena *a;
     unsigned depth;
+    struct request_check *check; /* NULL: the input is not a request */
 };
 
 static size_t in_left(const struct in *in)
@@ -387,6 +435,11 @@ static int in_container_field(struct in *in, const struct tfield *f, void *obj)
     const struct ttypedesc *t = &f->type;
     unsigned key, elem;
     uint32_t n;
+    size_t count_at = t->key ? 2 : 1;
+    if (in->check && in_left(in) >= count_at + 4) {
+        n = get_be32(in->p + count_at);
+        if (n <= in_left(in) && !request_check_count(in->check, f, n)) return ERR_TOO_BIG;
+    }
     int err = in_container(in, t->key != NULL, &key, &elem, &n);
     if (err) return err;
     if (n && (elem != t->elem->type || (t->key && key != t->key->type))) return ERR_MALFORMED;
@@ -429,7 +482,8 @@ static int in_struct(struct in *in, const struct tdesc *d, void *obj)
         if (!id) return ERR_TRUNCATED;
         const struct tfield *f = tdesc_field_by_id(d, (int16_t)get_be16(id), &at);
         int err = f && f->type.type == *p ? in_field(in, f, obj) : in_skip(in, *p);
-        if (err) return err;
+        if (!err && f && f->type.type != *p) err = request_check_wrong_type(in->check, f, *p);
+        if (err) return request_check_locate(in->check, f, err);
     }
     in->depth--;
     return decode_finish(d, obj, in->a);
@@ -437,7 +491,13 @@ static int in_struct(struct in *in, const struct tdesc *d, void *obj)
 
 int tbinary_read(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a, size_t *ret_used)
 {
-    struct in in = { data, (const uint8_t *)data + n, a, 0 };
+    return tbinary_read_request(data, n, d, obj, a, ret_used, NULL);
+}
+
+int tbinary_read_request(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a,
+                         size_t *ret_used, struct request_check *check)
+{
+    struct in in = { data, (const uint8_t *)data + n, a, 0, check };
     if (!data) return ERR_TRUNCATED;
     int err = in_struct(&in, d, obj);
     if (err) return err;
@@ -448,7 +508,7 @@ int tbinary_read(const void *data, size_t n, const struct tdesc *d, void *obj, s
 
 int tbinary_skip(const void *data, size_t n, unsigned type, size_t *ret_used)
 {
-    struct in in = { data, (const uint8_t *)data + n, NULL, 0 };
+    struct in in = { data, (const uint8_t *)data + n, NULL, 0, NULL };
     if (!data) return ERR_TRUNCATED;
     int err = in_skip(&in, type);
     if (err) return err;
@@ -458,7 +518,7 @@ int tbinary_skip(const void *data, size_t n, unsigned type, size_t *ret_used)
 
 int tbinary_message_read(const void *data, size_t n, struct tmessage *ret, struct arena *a)
 {
-    struct in in = { data, (const uint8_t *)data + n, a, 0 };
+    struct in in = { data, (const uint8_t *)data + n, a, 0, NULL };
     if (n < 4) return ERR_TRUNCATED;
     struct tmessage m = { 0 };
     uint32_t head = get_be32(data);

@@ -68,6 +68,7 @@ struct tfield {
     uint16_t has_off; /* of has_x, where the kind has one */
     uint16_t n_off;   /* of n_x */
     uint16_t keys_off;
+    uint32_t max_bytes, max_elements; /* in a request: core/thrift/field_limits.h */
     /* Sets the field of obj to the default that the IDL declares; returns false if the arena is full. NULL if the IDL
      * declares none. */
     bool (*set_default)(void *obj, struct arena *a);
@@ -79,7 +80,8 @@ struct tdesc {
     bool is_union;
     uint32_t size; /* sizeof(the) C struct */
     uint16_t n_fields;
-    const struct tfield *fields; /* ascending by id */
+    const struct tfield *fields;                  /* ascending by id */
+    uint32_t max_total_bytes, max_total_elements; /* in a request, with all that it contains; 0: no limit of its own */
 };
 
 struct tmethod {
@@ -178,6 +180,8 @@ enum json_flags {
      */
     JSON_UNION_KEY = 16,
     JSON_UNION_SET_FIELD = 32,
+    /* Read a list, set or map with more than tfield.max_elements as ERR_TOO_BIG. */
+    JSON_REQUEST = 64,
 };
 int json_write(struct buf *out, const struct tdesc *d, const void *obj, int flags);
 /* Fails as the other readers do, and with ERR_INVALID for JSON that does not fit the type. On failure err_text, an

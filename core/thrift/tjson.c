@@ -4,6 +4,8 @@
 #include "core/base/err.h"
 #include "core/json/jsonin.h"
 #include "core/base/limits.h"
+#include "core/thrift/encoder.h"
+#include "core/thrift/field_limits.h"
 #include "core/base/text.h"
 
 #include <assert.h>
@@ -14,11 +16,12 @@ static const struct str tags[] = {
     [TT_MAP] = { "map", 3 }, [TT_SET] = { "set", 3 },    [TT_LIST] = { "lst", 3 },
 };
 
-static bool is_tag(struct str s)
+/* TT_STOP for an unknown tag. */
+static unsigned type_of_tag(struct str s)
 {
-    for (size_t i = 0; i < sizeof(tags) / sizeof(*tags); i++)
-        if (tags[i].p && str_eq(tags[i], s)) return true;
-    return false;
+    for (unsigned i = 0; i < sizeof(tags) / sizeof(*tags); i++)
+        if (tags[i].p && str_eq(tags[i], s)) return i;
+    return TT_STOP;
 }
 
 /* ---------------- writing ---------------- */
@@ -128,11 +131,8 @@ static int write_elements(struct buf *out, const struct tfield *f, const void *o
     return 0;
 }
 
-static int write_container(struct buf *out, const struct tfield *f, const void *obj)
+static void begin_container(struct buf *out, const struct ttypedesc *t, uint32_t n)
 {
-    const struct ttypedesc *t = &f->type;
-    uint32_t n = *tfield_count(f, obj);
-    if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
     buf_addc(out, '[');
     if (t->key) {
         write_tag(out, t->key->type);
@@ -142,6 +142,14 @@ static int write_container(struct buf *out, const struct tfield *f, const void *
     buf_addc(out, ',');
     text_i64(out, n);
     if (t->key) buf_add(out, ",{", 2);
+}
+
+static int write_container(struct buf *out, const struct tfield *f, const void *obj)
+{
+    const struct ttypedesc *t = &f->type;
+    uint32_t n = *tfield_count(f, obj);
+    if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
+    begin_container(out, t, n);
     int err = write_elements(out, f, obj);
     buf_adds(out, t->key ? "}]" : "]");
     return err;
@@ -179,12 +187,17 @@ static void write_message_head(struct buf *out, struct str name, enum tmessage_t
     buf_addf(out, ",%d,%d,{", type, seqid);
 }
 
+static void begin_reply(struct buf *out, struct str name, int32_t seqid)
+{
+    write_message_head(out, name, TMSG_REPLY, seqid);
+    write_field_head(out, true, 0, TT_STRUCT);
+}
+
 int tjson_reply_write(struct buf *out, struct str name, int32_t seqid, const struct tdesc *result_desc,
                       const void *result)
 {
     size_t start = out->len;
-    write_message_head(out, name, TMSG_REPLY, seqid);
-    write_field_head(out, true, 0, TT_STRUCT);
+    begin_reply(out, name, seqid);
     int err = write_struct(out, result_desc, result);
     buf_adds(out, "}}]");
     if (err < 0) out->len = start;
@@ -201,7 +214,44 @@ void tjson_exception_write(struct buf *out, struct str name, int32_t seqid, cons
     buf_addf(out, "%d}}]", type);
 }
 
+static void begin_field(struct buf *out, const struct tfield *f, bool is_first)
+{
+    write_field_head(out, is_first, f->id, f->type.type);
+}
+
+static int write_whole_value(struct buf *out, const struct ttypedesc *t, const void *v, int flags)
+{
+    (void)flags;
+    return write_value(out, t, v);
+}
+
+const struct tsyntax tjson_syntax = {
+    .struct_begin = { "{", 1 },
+    .struct_end = { "}", 1 },
+    .field_end = { "}", 1 },
+    .list_end = { "]", 1 },
+    .map_end = { "}]", 2 },
+    .first_element = { ",", 1 },
+    .next_element = { ",", 1 },
+    .after_key = { ":", 1 },
+    .begin_field = begin_field,
+    .begin_container = begin_container,
+    .write_value = write_whole_value,
+    .begin_reply = begin_reply,
+    .reply_end = { "}}]", 3 },
+};
+
 /* ---------------- reading ---------------- */
+
+struct reader {
+    struct jsonin in;            /* first */
+    struct request_check *check; /* NULL: the input is not a request */
+};
+
+static struct request_check *check_of(const struct jsonin *in)
+{
+    return ((const struct reader *)in)->check;
+}
 
 static int read_integer(struct jsonin *in, int64_t min, int64_t max, int64_t *ret)
 {
@@ -290,8 +340,9 @@ static int read_value(struct jsonin *in, const struct ttypedesc *t, void *v)
 }
 
 /* Reads the types and the size of a container, and checks that the input can hold as many elements. */
-static int read_container_head(struct jsonin *in, const struct ttypedesc *t, uint32_t *ret_n)
+static int read_container_head(struct jsonin *in, const struct tfield *f, uint32_t *ret_n)
 {
+    const struct ttypedesc *t = &f->type;
     struct str key = STR(""), elem;
     int64_t n = 0;
     int err = jsonin_expect(in, '[');
@@ -301,6 +352,7 @@ static int read_container_head(struct jsonin *in, const struct ttypedesc *t, uin
     if (err == 0) err = jsonin_expect(in, ',');
     if (err == 0) err = read_integer(in, 0, INT32_MAX, &n);
     if (err) return err;
+    if (n <= in->end - in->p && !request_check_count(check_of(in), f, (uint32_t)n)) return ERR_TOO_BIG;
     if (n > LIMIT_CODEC_ELEMENTS) return ERR_TOO_BIG;
     if (n > (in->end - in->p) / 2) return ERR_TRUNCATED; /* an element takes at least two characters */
     if (n && !str_eq(elem, tags[t->elem->type])) return ERR_MALFORMED;
@@ -339,7 +391,7 @@ static int read_container(struct jsonin *in, const struct tfield *f, void *obj)
     const struct ttypedesc *t = &f->type;
     assert(!t->key || t->key->type == TT_STRING); /* the generator refuses other maps */
     uint32_t n;
-    int err = read_container_head(in, t, &n);
+    int err = read_container_head(in, f, &n);
     if (err) return err;
     struct str *keys = t->key ? decode_alloc(in->a, n, sizeof(*keys)) : NULL;
     void *v = decode_alloc(in->a, n, ttype_size(t->elem));
@@ -382,11 +434,13 @@ static int read_member(struct jsonin *in, const struct tdesc *d, void *obj, uint
     if (err == 0) err = jsonin_expect(in, ':');
     if (err) return err;
     const struct tfield *f = tdesc_field_by_id(d, (int32_t)id, at);
-    if (f && str_eq(tag, tags[f->type.type]))
+    bool is_declared = f && str_eq(tag, tags[f->type.type]);
+    if (is_declared)
         err = read_field(in, f, obj);
     else /* An unknown tag is an error, as in libthrift: a misspelt one must not turn a filter into "all". */
-        err = is_tag(tag) ? jsonin_skip(in) : ERR_MALFORMED;
-    return err ? err : jsonin_expect(in, '}');
+        err = type_of_tag(tag) ? jsonin_skip(in) : ERR_MALFORMED;
+    if (!err && f && !is_declared) err = request_check_wrong_type(check_of(in), f, type_of_tag(tag));
+    return err ? request_check_locate(check_of(in), f, err) : jsonin_expect(in, '}');
 }
 
 static int read_struct(struct jsonin *in, const struct tdesc *d, void *obj)
@@ -406,12 +460,18 @@ static int read_struct(struct jsonin *in, const struct tdesc *d, void *obj)
 
 int tjson_read(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a, size_t *ret_used)
 {
+    return tjson_read_request(data, n, d, obj, a, ret_used, NULL);
+}
+
+int tjson_read_request(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a, size_t *ret_used,
+                       struct request_check *check)
+{
     if (!data) return ERR_TRUNCATED;
-    struct jsonin in = { data, (const uint8_t *)data + n, a, 0, true, false };
-    int err = read_struct(&in, d, obj);
+    struct reader r = { { data, (const uint8_t *)data + n, a, 0, true, false }, check };
+    int err = read_struct(&r.in, d, obj);
     if (err) return err;
-    if (!ret_used) return jsonin_end(&in);
-    *ret_used = (size_t)(in.p - (const uint8_t *)data);
+    if (!ret_used) return jsonin_end(&r.in);
+    *ret_used = (size_t)(r.in.p - (const uint8_t *)data);
     return 0;
 }
 

@@ -5,6 +5,8 @@ usage: gen.py IDL.xml OUT_DIR
 IDL.xml is the output of `thrift --gen xml:merge core/thrift/idl/storage.thrift`. The compiler's JSON output would lack the
 names of enums.
 """
+import configparser
+import os
 import re
 import sys
 import xml.etree.ElementTree as ET
@@ -14,6 +16,9 @@ NS = "{http://thrift.apache.org/xml/idl}"
 SCALARS = {"bool": ("TT_BOOL", "bool"), "i8": ("TT_I8", "int8_t"), "byte": ("TT_I8", "int8_t"), "i16": ("TT_I16", "int16_t"),
            "i32": ("TT_I32", "int32_t"), "i64": ("TT_I64", "int64_t"), "double": ("TT_DOUBLE", "double")}
 CONTAINERS = {"list": "TT_LIST", "set": "TT_SET", "map": "TT_MAP"}
+LIMITS = configparser.ConfigParser()
+LIMITS.optionxform = str
+LIMITS.read(os.path.join(os.path.dirname(__file__), "limits.ini"))
 
 
 def snake(name):
@@ -94,6 +99,8 @@ class Field:
     def initializer(self, struct):
         parts = [f".name = {c_string(self.name)}, .name_len = {len(self.name)}, .doc = {c_string(self.doc)}, .id = {self.id}",
                  f".type = {self.type.initializer()}", f".off = offsetof({struct.c_type}, {self.c_name})"]
+        for unit in ("bytes", "elements"):
+            parts.append(f".max_{unit} = {LIMITS[unit].get(struct.limit_name(self), LIMITS[unit]['default'])}")
         if self.optional:
             parts.append(".optional = true")
         for member, prefix, suffix in (("has_off", "has_", ""), ("n_off", "n_", ""), ("keys_off", "", "_keys")):
@@ -110,6 +117,12 @@ class Struct:
         self.c_type = f"struct {stem}"
         self.fields = sorted(fields, key=lambda f: f.id)
 
+    def limit_name(self, field):
+        return f"{self.name.removesuffix('_args')}.{field.name}"
+
+    def total_limit(self, unit):
+        return LIMITS[f"total {unit}"].get("request" if self.name.endswith("_args") else self.name, 0)
+
     def declaration(self):
         members = [m for f in self.fields for m in f.members()] or ["char unused_;"]
         return "\n".join([f"{self.c_type} {{"] + ["    " + m for m in members] + ["};"])
@@ -122,6 +135,7 @@ class Struct:
         fields = f"{self.stem}_fields" if self.fields else "NULL"
         out.append(f"const struct tdesc {self.stem}_desc = {{ .name = {c_string(self.name)}, .doc = {c_string(self.doc)}, "
                    f".is_union = {str(self.is_union).lower()}, .size = sizeof({self.c_type}), "
+                   f".max_total_bytes = {self.total_limit('bytes')}, .max_total_elements = {self.total_limit('elements')}, "
                    f".n_fields = {len(self.fields)}, .fields = {fields} }};")
         return "\n".join(out)
 
@@ -208,6 +222,9 @@ def write_source(idl, out):
 
 def main():
     idl = Idl(ET.parse(sys.argv[1]).getroot())
+    known = {"default", "request", *idl.structs, *(s.limit_name(f) for s in idl.all_structs() for f in s.fields)}
+    unknown = {name for section in LIMITS.values() for name in section} - known
+    assert not unknown, f"limits.ini names what the IDL does not have: {unknown}"
     for suffix, write in ((".c", write_source), (".h", write_header)):  # the header last: make looks at its time
         lines = []
         write(idl, lambda *more: lines.extend(more))
