@@ -166,6 +166,8 @@ int ports_open_http(struct app *a, struct buf *err_text);
 int ports_open_libprocess(struct app *a, struct buf *err_text);
 /* After the HTTP servers. Calls cb(a) for each of three parts. */
 void ports_close_site(struct app *a, void (*cb)(void *app));
+/* See pipeline_config.charge. */
+void ports_on_charge(uint64_t cookie, size_t bytes);
 /* See pipeline_config.reply. */
 void ports_on_reply(uint64_t cookie, const struct api_response *response, struct held *h, void *app);
 

@@ -58,19 +58,9 @@ void held_unpin(struct held *h)
     free(h);
 }
 
-void held_complete(struct held *h)
+const struct sched_update *held_update(const struct held *h)
 {
-    sched_update_complete(&h->update);
-}
-
-bool held_is_large(const struct held *h)
-{
-    return h->update.answer_is_large || h->update.n_pins + h->update.answer.n > LIMIT_INLINE_ANSWER_TASKS;
-}
-
-bool held_is_long(const struct held *h)
-{
-    return h->update.answer_is_large || h->update.n_pins + h->update.answer.n > LIMIT_SHORT_ANSWER_TASKS;
+    return &h->update;
 }
 
 static void count(struct pipeline *p, const struct held *h, int sign)
@@ -159,6 +149,9 @@ uint64_t pipeline_step(struct pipeline *p, struct sched_event *ev)
         ev->status.v += h->update.statuses_taken;
         ev->status.n -= h->update.statuses_taken;
     }
+    for (uint32_t i = 0; p->c.charge && i < h->update.n_effects; i++)
+        if (h->update.effects[i].type == EFFECT_REPLY)
+            p->c.charge(h->update.effects[i].reply.cookie, sched_update_bytes(&h->update));
     enqueue(p, h);
     p->stepping = false;
     pipeline_durable(p, p->c.durable(p->c.arg));

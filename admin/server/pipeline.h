@@ -36,9 +36,11 @@ struct pipeline_config {
     bool (*may_release)(void *arg);
     /* Carry out the effects of each type, except EFFECT_REPLY. Must not call pipeline_step(). */
     void (*carry_out[EFFECT_TYPES])(const struct effect *e, void *arg);
-    /* Sends the response to a command, after completing it with held_complete(). The response is valid until this
+    /* Sends the response to a command, whose tasks are listed in held_update(). The response is valid until this
      * function returns or, if it pins `h`, until `h` is unpinned. */
     void (*reply)(uint64_t cookie, const struct api_response *response, struct held *h, void *arg);
+    /* Reports the memory that a response holds from now until it is sent. May be NULL. */
+    void (*charge)(uint64_t cookie, size_t bytes);
     /* Called after each step, since sched_timeout() may have changed. */
     void (*stepped)(void *arg);
     void *arg;
@@ -71,11 +73,6 @@ size_t pipeline_held_commands(const struct pipeline *p);
 
 void held_pin(struct held *h);
 void held_unpin(struct held *h);
-/* Completes the response, which must not be read before. May be called on another thread while the result is pinned. */
-void held_complete(struct held *h);
-/* Whether the response, which need not be complete, is so large that another thread should encode it. */
-bool held_is_large(const struct held *h);
-/* Whether that takes so long that others must not wait for it. */
-bool held_is_long(const struct held *h);
+const struct sched_update *held_update(const struct held *h);
 
 #endif

@@ -9,6 +9,7 @@
 #include "core/base/logline.h"
 #include "core/base/origin.h"
 #include "core/base/text.h"
+#include "net/descriptors.h"
 #include "net/tls.h"
 
 #include <stdio.h>
@@ -78,9 +79,9 @@ static void run_call(struct rpc_call *call, void *app)
     pipeline_step(a->pipeline, &ev);
 }
 
-static void complete(void *held)
+void ports_on_charge(uint64_t cookie, size_t bytes)
 {
-    held_complete(held);
+    rpc_call_charge((struct rpc_call *)(uintptr_t)cookie, bytes);
 }
 
 static void unpin(void *held)
@@ -92,13 +93,8 @@ void ports_on_reply(uint64_t cookie, const struct api_response *response, struct
 {
     (void)app;
     struct rpc_call *call = (struct rpc_call *)(uintptr_t)cookie;
-    if (held_is_large(h)) {
-        held_pin(h);
-        rpc_call_answer_large(call, response, held_is_long(h), complete, unpin, h);
-    } else {
-        held_complete(h);
-        rpc_call_answer(call, response);
-    }
+    held_pin(h);
+    rpc_call_respond(call, &(struct rpc_result){ response, held_update(h)->answer, unpin, h });
 }
 
 /* ---------------- pages ---------------- */
@@ -247,6 +243,7 @@ static int new_server(struct app *a, enum flag_id flag, struct tls *tls, struct 
         .stats = a->stats,
         .bare_request_ms = BARE_REQUEST_MS,
         .thrift_as = flag == FLAG_thrift_port ? &thrift_call : NULL,
+        .is_health_check = site_is_health_check,
         .on_request = site_on_request,
         .on_abandoned = site_on_abandoned,
         .on_drain = site_on_drain,
@@ -293,6 +290,19 @@ static bool is_loopback(const char *ip)
     return ip && (strncmp(ip, "127.", 4) == 0 || strcmp(ip, "::1") == 0);
 }
 
+/* Raises the limit of open files. If it stays low, one address still gets only half of the connections. */
+static uint32_t connections_per_address(void)
+{
+    descriptors_raise_limit();
+    uint32_t budget = descriptors_budget(DESCRIPTOR_CLIENT);
+    if (budget >= LIMIT_HTTP_CONNECTIONS) return LIMIT_HOST_CONNECTIONS;
+    logline(LOG_WARN, "low_file_limit",
+            "connections=%u wanted=%u reason=\"the hard limit of open files is low; raise it with ulimit -n or "
+            "LimitNOFILE\"",
+            budget, LIMIT_HTTP_CONNECTIONS);
+    return budget / 2;
+}
+
 int ports_open_http(struct app *a, struct buf *err_text)
 {
     int err = auth_new(a->loop, a->flags, a->stats, &a->auth, err_text);
@@ -300,7 +310,7 @@ int ports_open_http(struct app *a, struct buf *err_text)
     if (err) return err;
     a->hosts = (struct http_hosts){
         .limit = { LIMIT_HTTP_CONNECTIONS, LIMIT_HTTP_REQUEST_BYTES, LIMIT_HTTP_ANSWER_BYTES },
-        .share = { LIMIT_HOST_CONNECTIONS, LIMIT_HOST_REQUEST_BYTES, LIMIT_HOST_ANSWER_BYTES },
+        .share = { connections_per_address(), LIMIT_HOST_REQUEST_BYTES, LIMIT_HOST_ANSWER_BYTES },
         .is_common = auth_is_proxy,
         .arg = a->auth,
     };

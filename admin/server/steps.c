@@ -243,7 +243,9 @@ static void on_end_of_pass(uv_prepare_t *p)
     if (a->phase != PHASE_STOPPING && pipeline_releasable(a->pipeline))
         pipeline_durable(a->pipeline, stream_durable(a->stream));
     bool calls_wait = a->calls && calls_continue(a->calls);
-    if (calls_wait || (a->phase != PHASE_STOPPING && (pipeline_releasable(a->pipeline) || statuses_due(a))))
+    bool pages_wait = a->site && site_continue(a->site);
+    if (calls_wait || pages_wait ||
+        (a->phase != PHASE_STOPPING && (pipeline_releasable(a->pipeline) || statuses_due(a))))
         uv_idle_start(&a->more_to_release, on_more_to_release);
     else
         uv_idle_stop(&a->more_to_release);
@@ -273,6 +275,7 @@ void steps_open(struct app *a)
                        [EFFECT_ACK] = to_driver,
                        [EFFECT_COORDINATOR] = to_coordinator },
         .reply = ports_on_reply,
+        .charge = ports_on_charge,
         .stepped = arm_sched_timer,
         .arg = a,
     };

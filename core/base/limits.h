@@ -33,7 +33,7 @@
 /* Connections whose output or unread input is handled in one pass of the loop, so that an event for a thousand streams
  * does not hold up everything else. */
 #define LIMIT_HTTP_UPDATES_PER_PASS 100
-/* Connections to one HTTP server. A few more are refused with 503; all others are closed without an answer. */
+/* Connections to one HTTP server. A few more are held in reserve for health checks, or to be told 503. */
 #define LIMIT_HTTP_CONNECTIONS 4096
 #define LIMIT_HOST_CONNECTIONS 2048
 #define LIMIT_HTTP_REFUSED_CONNECTIONS 64
@@ -80,18 +80,31 @@
 #define LIMIT_PASS_CALLS_NS 2000000
 #define LIMIT_WAITING_CALLS 10000
 #define LIMIT_CLIENT_CALLS 500
-/* Answers with more tasks are long. So many of them are encoded at a time, which leaves a thread of the pool, which has
- * 4, for shorter work. */
-#define LIMIT_SHORT_ANSWER_TASKS 1000
+/* The same for pages. */
+#define LIMIT_PASS_PAGES_NS 2000000
+/* Large responses are produced in parts of this size, so many at a time. That leaves one of the pool's 4 threads for
+ * other work. */
+#define LIMIT_RESPONSE_PART_BYTES (256u << 10)
 #define LIMIT_ENCODING_CALLS 3
+/* The time in which a client must read a large response. Until then its image keeps every replaced task alive. */
+#define LIMIT_RESPONSE_MS 900000
+/* The limits of single fields are in core/thrift/idl/limits.ini. These are the memory of a decoded request, in total and
+ * per byte of a large body, and the head of a Thrift message. */
+#define LIMIT_REQUEST_MEMORY (64u << 20)
+#define LIMIT_REQUEST_EXPANSION 64
+#define LIMIT_REQUEST_ENVELOPE_BYTES 4096u
+/* The message of killTasks times the number of tasks, each of which stores it. */
+#define LIMIT_KILL_MESSAGES_BYTES (64u << 20)
 /* Parameters of a call that is sent as a GET. */
 #define LIMIT_QUERY_PARAMETERS 500
 /* Larger requests are decoded on the thread pool. */
 #define LIMIT_INLINE_DECODE_BYTES (32u << 10)
 /* Requests that wait for the thread pool. Above it, calls with a large body get ERROR_TRANSIENT. */
 #define LIMIT_DECODING_CALLS 64
-/* Responses with more tasks are encoded, and responses with more bytes compressed, on the thread pool. */
-#define LIMIT_INLINE_ANSWER_TASKS 200
+/* Larger responses are encoded, or compressed, on the thread pool. The second limit applies once the calls of an
+ * event-loop iteration have used their time. */
+#define LIMIT_INLINE_RESPONSE_BYTES (128u << 10)
+#define LIMIT_BUSY_RESPONSE_BYTES (4u << 10)
 #define LIMIT_INLINE_GZIP_BYTES (32u << 10)
 /* The message that a user gives for a change of a job update, in UTF-16 units, as Java counts. */
 #define LIMIT_AUDIT_MESSAGE 1024
@@ -164,8 +177,12 @@
 
 /* The master's list of its agents, at about 3 KB each. */
 #define LIMIT_AGENT_LIST_BYTES (256u << 20)
-/* Clients that read files of tasks at a time, and the time that an agent has for an answer. */
-#define LIMIT_SANDBOX_READERS 64
+/* Concurrent requests for files of tasks, and the downloads among them: in total, and of one client. */
+#define LIMIT_SANDBOX_READERS 128
+#define LIMIT_CLIENT_SANDBOX_READERS 64
+#define LIMIT_DOWNLOADS 64
+#define LIMIT_CLIENT_DOWNLOADS 16
+/* The time that an agent has for a response. */
 #define LIMIT_SANDBOX_MS 10000
 /* One piece of a file: what Mesos returns at most. A download, and the path of a file. */
 #define LIMIT_SANDBOX_PIECE_BYTES (64u << 10)

@@ -5,8 +5,6 @@
 
 #include <stdlib.h>
 
-enum { LARGE_RESPONSE = 500 }; /* endpoints; more are encoded outside the loop */
-
 static int by_instance(const void *a, const void *b)
 {
     const struct task *x = *(const struct task *const *)a, *y = *(const struct task *const *)b;
@@ -55,5 +53,4 @@ void cmd_get_job_endpoints(struct command *c)
             r->reported_lost[r->n_reported_lost++] = endpoint_of(c, tasks.v[i]);
     }
     command_result(c)->job_endpoints_result = r;
-    c->s->step.update->answer_is_large |= n > LARGE_RESPONSE;
 }

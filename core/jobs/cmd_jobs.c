@@ -195,6 +195,12 @@ void cmd_kill_tasks(struct command *c)
     const struct job *job = store_job(c->s->store, args->job);
     size_t n = job ? job->n_tasks - job->n_terminal : 0;
     if (args->n_instances && args->n_instances < n) n = args->n_instances;
+    if (args->message.n > LIMIT_AUDIT_MESSAGE && n * args->message.n > LIMIT_KILL_MESSAGES_BYTES) {
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                     "message: must have at most %u bytes for all tasks together (got %u for each of %zu)",
+                     LIMIT_KILL_MESSAGES_BYTES, args->message.n, n);
+        return;
+    }
     if (!long_command_fits(c, n * args->message.n)) return; /* each task stores the message */
     if (is_dry_kill(c, args)) return;
     struct str user = command_user(c);

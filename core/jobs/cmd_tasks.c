@@ -28,7 +28,7 @@ static void answer_tasks(struct command *c, const struct api_task_query *sent, b
     struct task_list l = find_tasks(c, q);
     struct api_schedule_status_result *r = ARENA_NEW(c->a, struct api_schedule_status_result);
     r->has_tasks = true;
-    c->s->step.update->answer = (struct answer_tasks){ l.v, l.n, without_data, r };
+    c->s->step.update->answer = (struct answer_tasks){ l.v, l.n, without_data, &r->tasks, &r->n_tasks };
     command_result(c)->schedule_status_result = r;
     command_workload(c, "scheduler_thrift_workload", l.n);
 }
@@ -43,40 +43,4 @@ void cmd_get_tasks_without_configs(struct command *c)
 {
     const struct api_get_tasks_without_configs_args *args = c->args;
     answer_tasks(c, args->query, true);
-}
-
-/* ---------------- after the step ---------------- */
-
-/* The config without the executor's data, which may be large. */
-static struct api_task_config *without_data(struct arena *a, const struct api_task_config *config)
-{
-    struct api_task_config *copy = ARENA_NEW(a, struct api_task_config);
-    *copy = *config;
-    if (!config->executor_config) return copy;
-    copy->executor_config = ARENA_NEW(a, struct api_executor_config);
-    copy->executor_config->name = config->executor_config->name;
-    return copy;
-}
-
-/* Tasks of the same config in a row share a copy of it. */
-static void remove_data(struct arena *a, const struct answer_tasks *l)
-{
-    const struct config *last = NULL;
-    struct api_task_config *stripped = NULL;
-    for (uint32_t i = 0; i < l->n; i++) {
-        if (l->v[i]->config != last) stripped = without_data(a, l->v[i]->config->api);
-        last = l->v[i]->config;
-        l->result->tasks[i].assigned_task->task = stripped;
-    }
-}
-
-void sched_update_complete(struct sched_update *u)
-{
-    struct answer_tasks *l = &u->answer;
-    if (!l->n) return;
-    l->result->tasks = ARENA_ARRAY(&u->arena, struct api_scheduled_task, l->n);
-    for (uint32_t i = 0; i < l->n; i++) task_to_api(l->v[i], &l->result->tasks[i], &u->arena);
-    l->result->n_tasks = l->n;
-    if (l->without_data) remove_data(&u->arena, l);
-    l->n = 0;
 }

@@ -17,6 +17,7 @@
 #include "core/base/stats.h"
 #include "core/base/str.h"
 #include "core/sched/offer.h"
+#include "core/store/answer_tasks.h"
 
 #include "api.gen.h"
 
@@ -294,14 +295,6 @@ struct effect {
     };
 };
 
-/* The tasks of a large answer. The step only lists them; sched_update_complete() puts them into the response. */
-struct answer_tasks {
-    const struct task *const *v;
-    uint32_t n;        /* 0: the answer is complete */
-    bool without_data; /* leaves out the data of executors */
-    struct api_schedule_status_result *result;
-};
-
 struct sched_update {
     struct arena arena;
     struct api_op *ops; /* in the order in which they were applied */
@@ -312,7 +305,6 @@ struct sched_update {
     uint32_t n_pins, cap_pins;
     struct image *image; /* keeps all tasks alive, instead of very many pins; may be NULL */
     struct answer_tasks answer;
-    bool answer_is_large; /* apart from its tasks */
     /* EV_STATUS: how many of the updates, from the first, the step has taken. The caller steps again with the others.
      */
     uint32_t statuses_taken;
@@ -343,6 +335,8 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
 /* Completes the answer of an EFFECT_REPLY, which must not be read before. Takes longer the more tasks it has, and may
  * run on another thread while nobody else uses the update. */
 void sched_update_complete(struct sched_update *u);
+/* Roughly the memory that is freed with the update. */
+size_t sched_update_bytes(const struct sched_update *u);
 void sched_update_release(struct sched_update *u);
 
 /* When EV_TIMER is due, on the monotonic clock; INT64_MAX if nothing is scheduled. */

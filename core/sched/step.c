@@ -183,6 +183,16 @@ void step_end(struct step *st)
     st->update = NULL;
 }
 
+void sched_update_complete(struct sched_update *u)
+{
+    answer_tasks_complete(&u->answer, &u->arena);
+}
+
+size_t sched_update_bytes(const struct sched_update *u)
+{
+    return u->arena.used + u->cap_pins * sizeof(const struct task *) + image_bytes(u->image);
+}
+
 void sched_update_release(struct sched_update *u)
 {
     for (uint32_t i = 0; i < u->n_pins; i++) task_unref(u->pins[i]);

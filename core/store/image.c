@@ -106,6 +106,11 @@ struct image *image_take(const struct store *s, int64_t timestamp_ms)
     return &e->pub;
 }
 
+size_t image_bytes(const struct image *i)
+{
+    return i ? i->n * sizeof(struct task *) + ((const struct image_entry *)i)->arena.used : 0;
+}
+
 /* ---------------- returning ---------------- */
 
 struct image *image_ref(struct image *i)

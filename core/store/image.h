@@ -23,6 +23,8 @@ struct image {
 
 /* The image has one reference. */
 struct image *image_take(const struct store *s, int64_t timestamp_ms);
+/* The memory of the image itself, without what it shares with the store. i may be NULL. */
+size_t image_bytes(const struct image *i);
 /* Takes one more reference and returns i. */
 struct image *image_ref(struct image *i);
 /* Returns a reference. i may be NULL. */

@@ -31,7 +31,6 @@ static struct api_job_update_details *keep(struct command *c, struct update_list
     struct api_job_update_details *v = ARENA_ARRAY(c->a, struct api_job_update_details, l.n);
     bool large = is_large(l);
     if (large) step_pin_all(&c->s->step);
-    c->s->step.update->answer_is_large |= large;
     for (uint32_t i = 0; i < l.n; i++)
         v[i] = large ? *l.v[i]
                      : *(struct api_job_update_details *)thrift_clone(&api_job_update_details_desc, l.v[i], c->a);

@@ -12,7 +12,7 @@ CLIENTS = 200
 SHOTS, ROUNDS = 10, 5
 QUICK_S = 0.5
 GREEDY = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "lib", "greedy.py")
-SIZES = {"huge": 10000, "medium": 190, "other": 300}  # the loop itself encodes answers with up to 200 tasks
+SIZES = {"huge": 10000, "medium": 190, "other": 300}  # the loop itself encodes responses of up to 128 KB
 
 
 def key(name):

@@ -6,6 +6,7 @@ import socket
 import sys
 
 PIECE = 1 << 20
+LAST_CHUNK = b"\r\n0\r\n\r\n"
 
 
 class Client:
@@ -18,7 +19,9 @@ class Client:
         data = self.sock.recv(PIECE)
         if not data:
             raise ConnectionError
-        if self.left:
+        if self.left < 0:  # a chunked body
+            self.head = (self.head + data[-len(LAST_CHUNK):])[-len(LAST_CHUNK):]
+        elif self.left:
             self.left -= len(data)
         else:
             self.head += data
@@ -27,8 +30,10 @@ class Client:
                 return
             fields = head.lower().split(b"\r\n")
             counts[fields[0].decode()] += 1
-            self.left = next(int(f[16:]) for f in fields if f.startswith(b"content-length: ")) - len(body)
-            self.head = b""
+            self.left = next((int(f[16:]) - len(body) for f in fields if f.startswith(b"content-length: ")), -1)
+            self.head = body[-len(LAST_CHUNK):] if self.left < 0 else b""
+        if self.left < 0 and self.head == LAST_CHUNK:
+            self.left, self.head = 0, b""
         if self.left == 0:
             self.sock.sendall(self.request)
 

@@ -78,11 +78,15 @@ void sandbox_refuse(struct http_request *r, int status, const char *why)
     http_respond_buf(r, status, TYPE_JSON, NULL, 0, &body);
 }
 
+/* A download that ends before its announced length closes the connection, which the client sees as an error. */
 static void end_stream(struct reader *r)
 {
     if (r->x.request) {
         r->x.request->user = NULL;
-        http_stream_end(r->x.request);
+        if (r->at == r->size)
+            http_stream_end(r->x.request);
+        else
+            http_stream_abort(r->x.request);
     }
     buf_release(&r->x.answer.body);
     free_reader(&r->x);
@@ -188,7 +192,7 @@ static void begin_download(struct reader *r)
                                                   { STR("X-Content-Type-Options"), STR("nosniff") } };
     r->at = r->size > LIMIT_SANDBOX_DOWNLOAD_BYTES ? r->size - LIMIT_SANDBOX_DOWNLOAD_BYTES : 0;
     r->streaming = true;
-    http_stream_begin(r->x.request, 200, "application/octet-stream", headers, 2);
+    http_stream_begin_sized(r->x.request, 200, "application/octet-stream", headers, 2, (size_t)(r->size - r->at));
     ask(r);
 }
 
@@ -209,6 +213,7 @@ static void on_size(struct reader *r, int64_t size)
 
 static void on_download(struct reader *r, struct buf *data)
 {
+    if ((int64_t)data->len > r->size - r->at) data->len = (size_t)(r->size - r->at); /* the file has grown */
     r->at += (int64_t)data->len;
     bool over = !data->len || r->at >= r->size;
     r->paused = !http_stream_write(r->x.request, data);
@@ -252,7 +257,7 @@ static void on_success(struct reader *r, struct str body)
         on_usage(r, body);
     else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
         reply(r);
-    else if (r->q.want == SANDBOX_LIST || !sandbox_read_piece(body, &data, &offset))
+    else if (r->q.want == SANDBOX_LIST || !sandbox_read_piece(body, &data, &offset) || offset < 0)
         fail(r, 502, "The agent's answer cannot be read");
     else if (r->asked_size)
         on_size(r, offset);
@@ -281,10 +286,31 @@ static void on_answer(struct http_call *c, int err)
 
 /* ---------------- for others ---------------- */
 
+/* 0, or 429 if the client has its share of readers, or 503 if all are taken. Downloads last as long as their clients
+ * like, so they may take only some of them. */
+static int admit_reader(const struct sandbox *s, const struct sandbox_query *q)
+{
+    struct ip client = ip_client(q->client);
+    unsigned own = 0, downloads = 0, own_downloads = 0;
+    for (const struct reader *r = s->readers; r; r = r->next) {
+        struct ip other = ip_client(r->q.client);
+        bool is_own = memcmp(&client, &other, sizeof(client)) == 0, is_download = r->q.want == SANDBOX_DOWNLOAD;
+        own += is_own;
+        downloads += is_download;
+        own_downloads += is_own && is_download;
+    }
+
+    bool wants_download = q->want == SANDBOX_DOWNLOAD;
+    if (s->n_readers >= LIMIT_SANDBOX_READERS) return 503;
+    if (own >= LIMIT_CLIENT_SANDBOX_READERS || (wants_download && own_downloads >= LIMIT_CLIENT_DOWNLOADS)) return 429;
+    return wants_download && downloads >= LIMIT_DOWNLOADS ? 503 : 0;
+}
+
 void sandbox_serve(struct sandbox *s, struct http_request *request, const struct sandbox_query *q)
 {
-    if (s->n_readers == LIMIT_SANDBOX_READERS) {
-        sandbox_refuse(request, 503, "Too many files are being read. Try again");
+    int status = admit_reader(s, q);
+    if (status) {
+        sandbox_refuse(request, status, "Too many files are being read. Try again");
         return;
     }
     struct reader *r = xcalloc(1, sizeof(*r));

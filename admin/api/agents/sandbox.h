@@ -18,6 +18,7 @@ enum sandbox_want {
 
 struct sandbox_query {
     enum sandbox_want want;
+    struct ip client; /* is charged for the request */
     struct str agent_id;
     struct str path; /* on the agent; for SANDBOX_USAGE, the id of the executor */
     int64_t offset;  /* of the piece; -1: the last one, from the start of a line */

@@ -5,12 +5,14 @@
 #define AURORA_ADMIN_API_HTTP_ENDPOINTS_H
 
 #include "admin/api/http/gate.h"
+#include "admin/api/http/page_queue.h"
 #include "admin/api/http/site.h"
 #include "admin/api/rpc/exchange.h"
 
 struct site {
     struct site_config c;
     struct gate *gate;
+    struct page_queue queue;
     size_t vars_bytes; /* length of the last /vars */
 };
 
@@ -54,6 +56,10 @@ void page_record(struct site *s, const struct http_request *r, struct str user, 
 
 /* Sends the page once everything that it may show is durable. */
 void page_send_durable(struct site *s, struct exchange *x);
+/* Calls then(x) at that time. If the process stops first, the client gets 503 instead. */
+void page_when_durable(struct site *s, struct exchange *x, void (*then)(void *x));
+/* Charges the client for the memory of a large page. Returns false, and ends the exchange, if none is left. */
+bool page_charge(struct exchange *x, size_t bytes);
 
 /* Cuts off and returns the part of a path up to the next slash. */
 struct str next_part(struct str *path);

@@ -3,6 +3,7 @@
 
 #include "admin/server/process/metrics.h"
 #include "core/base/limits.h"
+#include "core/base/map.h"
 #include "core/store/image.h"
 #include "core/store/task.h"
 
@@ -20,26 +21,24 @@ static char label_character(char c)
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ? c : '_';
 }
 
-static bool same_label(struct str a, struct str b)
-{
-    if (a.n != b.n) return false;
-    for (uint32_t i = 0; i < a.n; i++)
-        if (label_character(a.p[i]) != label_character(b.p[i])) return false;
-    return true;
-}
-
 /* A label has one value: the first one, if keys are equal. */
 static void write_metadata(const struct api_task_config *c, struct buf *out)
 {
+    struct arena scratch = { 0 };
+    struct map seen = { 0 };
     for (uint32_t i = 0; i < c->n_metadata; i++) {
-        uint32_t first = 0;
-        while (!same_label(c->metadata[first].key, c->metadata[i].key)) first++;
-        if (first < i) continue;
-        buf_adds(out, ",\"__meta_aurora_metadata_");
-        for (uint32_t k = 0; k < c->metadata[i].key.n; k++) buf_addc(out, label_character(c->metadata[i].key.p[k]));
-        buf_adds(out, "\":");
+        struct str key = c->metadata[i].key;
+        char *name = arena_alloc(&scratch, key.n);
+        for (uint32_t k = 0; k < key.n; k++) name[k] = label_character(key.p[k]);
+        struct str label = { name, key.n };
+        if (map_find(&seen, label)) continue;
+        map_add(&seen, ARENA_NEW(&scratch, struct map_link), label);
+
+        buf_addf(out, ",\"__meta_aurora_metadata_%.*s\":", STR_ARG(label));
         json_write_string(out, c->metadata[i].value, JSON_PLAIN);
     }
+    table_release(&seen.table);
+    arena_release(&scratch);
 }
 
 static void write_label(const char *name, struct str value, struct buf *out)
@@ -69,17 +68,17 @@ static void write_target(const struct task *t, const struct assigned_port *port,
 
 static int write_targets(struct pool_page *p, struct buf *out)
 {
-    char separator = '[';
-    for (uint32_t i = 0; i < p->image->n; i++) {
-        const struct task *t = p->image->tasks[i];
-        for (uint32_t k = 0; t->status == API_SCHEDULE_STATUS_RUNNING && k < t->n_ports; k++) {
-            buf_addc(out, separator);
-            write_target(t, &t->ports[k], out);
-            separator = ',';
-        }
+    struct page_cursor *at = &p->at; /* item: the task; inner: its port */
+    for (; at->item < p->image->n; at->item++, at->inner = 0) {
+        const struct task *t = p->image->tasks[at->item];
+        if (t->status != API_SCHEDULE_STATUS_RUNNING || at->inner == t->n_ports) continue;
+        buf_addc(out, at->needs_comma ? ',' : '[');
+        at->needs_comma = true;
+        write_target(t, &t->ports[at->inner++], out);
+        return 1;
     }
-    buf_adds(out, separator == '[' ? "[]" : "]");
-    return 200;
+    buf_adds(out, at->needs_comma ? "]" : "[]");
+    return 0;
 }
 
 void page_targets(struct page *p)

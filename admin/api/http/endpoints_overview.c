@@ -18,6 +18,8 @@
 /* How old the list of agents may be. */
 #define AGENTS_MS 10000
 #define DAY_MS (INT64_C(24) * 3600 * 1000)
+/* What the client is charged for each agent on the page. */
+#define AGENT_BYTES 512
 #define POINTS 360
 
 static void add_string(struct buf *out, const char *name, struct str s)
@@ -254,6 +256,7 @@ static void write_replicas(const struct view *v, struct buf *out)
 struct overview {
     struct exchange x; /* first */
     struct site *site;
+    struct ip client;
     struct agents_waiter waiter;
     struct image *image;
     struct agent_list *agents; /* NULL: the master could not be asked */
@@ -277,9 +280,31 @@ static int by_agent(const void *a, const void *b)
     return str_cmp(((const struct load *)a)->id, ((const struct load *)b)->id);
 }
 
+/* Leaves one load for each agent, sorted by id. */
+static void merge_loads(struct loads *l)
+{
+    if (l->n) qsort(l->v, l->n, sizeof(*l->v), by_agent);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < l->n; i++) {
+        struct load *to = n ? &l->v[n - 1] : NULL, from = l->v[i];
+        if (!to || !str_eq(to->id, from.id)) {
+            l->v[n++] = from;
+            continue;
+        }
+        if (from.agent) to->agent = from.agent;
+        usage_add(&to->used, from.used, 1);
+        to->tasks += from.tasks;
+    }
+    l->n = n;
+}
+
+/* Merges before the array grows, so that its size follows the number of agents and not that of tasks. */
 static void add_load(struct loads *l, struct load load)
 {
-    ARRAY_GROW(l->v, l->n + 1, l->cap);
+    if (l->n == l->cap) {
+        merge_loads(l);
+        ARRAY_GROW(l->v, 2 * l->n + 1, l->cap);
+    }
     l->v[l->n++] = load;
 }
 
@@ -296,19 +321,7 @@ static void sum_up(const struct overview *o, struct loads *l)
             add_load(l,
                      (struct load){ .id = t->slave_id, .host = t->slave_host, .used = t->config->usage, .tasks = 1 });
     }
-    if (l->n) qsort(l->v, l->n, sizeof(*l->v), by_agent);
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < l->n; i++) {
-        struct load *to = n ? &l->v[n - 1] : NULL, from = l->v[i];
-        if (!to || !str_eq(to->id, from.id)) {
-            l->v[n++] = from;
-            continue;
-        }
-        if (from.agent) to->agent = from.agent;
-        usage_add(&to->used, from.used, 1);
-        to->tasks += from.tasks;
-    }
-    l->n = n;
+    merge_loads(l);
 }
 
 static int by_host(const void *a, const void *b)
@@ -387,7 +400,10 @@ static void free_overview(struct exchange *x)
 
 static void on_written(struct exchange *x)
 {
-    page_send_durable(((struct overview *)x)->site, x);
+    struct overview *o = (struct overview *)x;
+    image_unref(o->image);
+    o->image = NULL;
+    page_send_durable(o->site, x);
 }
 
 static void write_state(struct overview *o, const struct view *v, struct buf *out)
@@ -412,10 +428,9 @@ static void write_state(struct overview *o, const struct view *v, struct buf *ou
     digest_write_changes(digest, out);
 }
 
-/* The agents are known, or will not be. */
-static void on_agents(void *overview)
+static void write_overview(struct exchange *x)
 {
-    struct overview *o = overview;
+    struct overview *o = (struct overview *)x;
     struct view view;
     o->site->c.look(&view, o->site->c.arg);
     if (!o->site->c.leads(o->site->c.arg)) {
@@ -427,13 +442,23 @@ static void on_agents(void *overview)
     write_state(o, &view, &o->x.answer.body);
     o->image = image_take(sched_store(view.sched), 0);
     o->agents = agents_hold(o->site->c.agents);
-    exchange_offload(&o->x, write_agents, on_written);
+    size_t agents_bytes = (size_t)o->image->rest.n_host_attributes * AGENT_BYTES;
+    if (page_charge(x, image_bytes(o->image) + x->answer.body.cap + agents_bytes))
+        exchange_offload(x, write_agents, on_written);
+}
+
+/* The agents are known, or will not be. Many requests may have waited for that. */
+static void on_agents(void *overview)
+{
+    struct overview *o = overview;
+    page_queue_submit(&o->site->queue, &o->x, o->client, write_overview);
 }
 
 void page_cluster(struct page *p)
 {
     struct overview *o = xcalloc(1, sizeof(*o));
     o->site = p->site;
+    o->client = auth_client(p->site->c.auth, p->request);
     o->x.free = free_overview;
     o->x.answer.content_type = p->content_type;
     o->waiter = (struct agents_waiter){ on_agents, o, NULL };

@@ -71,6 +71,7 @@ static void serve(struct page *p, struct sandbox_query q, const char *file_param
         else
             write_folder(p, t, &path);
         buf_add_str(&path, name);
+        q.client = auth_client(p->site->c.auth, p->request);
         q.agent_id = t->slave_id;
         q.path = (struct str){ buf_cstr(&path), (uint32_t)path.len };
         sandbox_serve(p->site->c.sandbox, p->request, &q);

@@ -66,11 +66,13 @@ static void write_agent(const struct api_host_attributes *h, struct buf *out)
 static int write_hosts(struct pool_page *p, struct buf *out)
 {
     const struct api_snapshot *state = &p->image->rest;
-    buf_adds(out, "<table>\n<tr><th>Host</th><th>Agent ID</th><th>Maintenance mode</th><th>Attributes</th></tr>\n");
-    for (uint32_t i = 0; i < state->n_host_attributes; i++) write_agent(&state->host_attributes[i], out);
+    if (p->at.item < state->n_host_attributes) {
+        write_agent(&state->host_attributes[p->at.item++], out);
+        return 1;
+    }
     buf_adds(out, "</table>\n");
     html_end(out);
-    return 200;
+    return 0;
 }
 
 enum { MAX_DOUBTFUL = 100 }; /* agents in the list */
@@ -103,6 +105,7 @@ void page_agents(struct page *p)
 {
     html_page(p, "agents", "Agent Hosts");
     write_black_holes(p->view->sched, p->out);
+    buf_adds(p->out, "<table>\n<tr><th>Host</th><th>Agent ID</th><th>Maintenance mode</th><th>Attributes</th></tr>\n");
     page_from_image(p, write_hosts);
 }
 
@@ -126,14 +129,16 @@ static void copy_offer(const struct offer *o, void *arg)
 
 static int write_offers(struct pool_page *p, struct buf *out)
 {
-    buf_addc(out, '[');
-    for (size_t at = 0, n; at < p->data.len; at += sizeof(n) + n) {
-        memcpy(&n, p->data.data + at, sizeof(n));
-        if (at) buf_addc(out, ',');
-        driver_write_offer(p->data.data + at + sizeof(n), n, out);
+    size_t at = p->at.item, n;
+    if (at == p->data.len) {
+        buf_adds(out, at ? "]" : "[]");
+        return 0;
     }
-    buf_addc(out, ']');
-    return 200;
+    memcpy(&n, p->data.data + at, sizeof(n));
+    buf_addc(out, at ? ',' : '[');
+    driver_write_offer(p->data.data + at + sizeof(n), n, out);
+    p->at.item += sizeof(n) + n;
+    return 1;
 }
 
 void page_offers(struct page *p)
@@ -171,7 +176,8 @@ static void copy_group(const struct pending_group *g, void *arg)
     for (uint32_t i = 0; i < g->n_task_ids; i++) copy_str(to, g->task_ids[i]);
 }
 
-static void write_group(const struct buf *from, size_t *at, struct buf *out)
+/* Writes a group up to its task ids, and returns their number. */
+static uint32_t begin_group(const struct buf *from, size_t *at, struct buf *out)
 {
     int64_t penalty_ms;
     uint32_t n;
@@ -183,22 +189,25 @@ static void write_group(const struct buf *from, size_t *at, struct buf *out)
     buf_adds(out, ",\"reason\":");
     json_str(out, next_str(from, at));
     buf_adds(out, ",\"taskIds\":[");
-    for (uint32_t i = 0; i < n; i++) {
-        if (i) buf_addc(out, ',');
-        json_str(out, next_str(from, at));
-    }
-    buf_adds(out, "]}");
+    return n;
 }
 
 static int write_groups(struct pool_page *p, struct buf *out)
 {
-    buf_addc(out, '[');
-    for (size_t at = 0; at < p->data.len;) {
-        if (at) buf_addc(out, ',');
-        write_group(&p->data, &at, out);
+    struct page_cursor *at = &p->at; /* item: the offset in the data; inner: the ids that the group has left */
+    if (at->item == p->data.len) {
+        buf_adds(out, at->item ? "]" : "[]");
+        return 0;
     }
-    buf_addc(out, ']');
-    return 200;
+    if (at->inner) {
+        json_str(out, next_str(&p->data, &at->item));
+        if (--at->inner) buf_addc(out, ',');
+    } else {
+        buf_addc(out, at->item ? ',' : '[');
+        at->inner = begin_group(&p->data, &at->item, out);
+    }
+    if (!at->inner) buf_adds(out, "]}");
+    return 1;
 }
 
 void page_pendingtasks(struct page *p)
@@ -285,52 +294,63 @@ static void write_config_key(const struct config *c, struct buf *out)
     buf_release(&key);
 }
 
-static int write_configs(const struct task **tasks, uint32_t n, struct buf *out)
+/* The config of task i, unless the task before it has the same. */
+static int write_config_of(const struct task **tasks, size_t i, struct buf *out)
 {
-    const struct config *last = NULL;
-    int err = 0;
-    qsort(tasks, n, sizeof(const struct task *), by_config);
-    for (uint32_t i = 0; i < n && !err; i++) {
-        if (tasks[i]->config == last) continue;
-        if (last) buf_addc(out, ',');
-        last = tasks[i]->config;
-        write_config_key(last, out);
-        buf_addc(out, ':');
-        err = json_write(out, &api_task_config_desc, last->api, JSON_GSON | JSON_UNION_SET_FIELD);
-    }
-    return err;
+    const struct config *config = tasks[i]->config;
+    if (i && tasks[i - 1]->config == config) return 0;
+    if (i) buf_addc(out, ',');
+    write_config_key(config, out);
+    buf_addc(out, ':');
+    return json_write(out, &api_task_config_desc, config->api, JSON_GSON | JSON_UNION_SET_FIELD);
 }
 
-static void write_agents(const struct task **tasks, uint32_t n, struct buf *out)
+static void write_task_of_agent(const struct task **tasks, size_t i, struct buf *out)
 {
-    qsort(tasks, n, sizeof(const struct task *), by_agent);
-    for (uint32_t i = 0; i < n; i++) {
-        bool first = i == 0 || !str_eq(tasks[i]->slave_id, tasks[i - 1]->slave_id);
-        if (first) {
-            buf_adds(out, i ? "]," : "");
-            json_str(out, tasks[i]->slave_id);
-            buf_adds(out, ":[");
-        } else {
-            buf_addc(out, ',');
-        }
-        write_config_key(tasks[i]->config, out);
+    if (i == 0 || !str_eq(tasks[i]->slave_id, tasks[i - 1]->slave_id)) {
+        buf_adds(out, i ? "]," : "");
+        json_str(out, tasks[i]->slave_id);
+        buf_adds(out, ":[");
+    } else {
+        buf_addc(out, ',');
     }
-    if (n) buf_addc(out, ']');
+    write_config_key(tasks[i]->config, out);
 }
 
+static struct task_list *list_active_tasks(const struct image *image, struct arena *a)
+{
+    struct task_list *active = ARENA_NEW(a, struct task_list);
+    active->v = ARENA_ARRAY(a, const struct task *, image->n);
+    for (uint32_t i = 0; i < image->n; i++)
+        if (is_active(image->tasks[i])) active->v[active->n++] = image->tasks[i];
+    return active;
+}
+
+/* Goes through the active tasks twice: sorted by config, then sorted by agent. */
 static int write_state(struct pool_page *p, struct buf *out)
 {
-    const struct image *image = p->image;
-    const struct task **active = ARENA_ARRAY(&p->arena, const struct task *, image->n);
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < image->n; i++)
-        if (is_active(image->tasks[i])) active[n++] = image->tasks[i];
-    buf_adds(out, "{\"taskConfigs\":{");
-    int rv = write_configs(active, n, out);
-    buf_adds(out, "},\"agents\":{");
-    write_agents(active, n, out);
-    buf_adds(out, "}}");
-    return rv == 0 ? 200 : 500;
+    enum { CONFIGS, AGENTS };
+    struct page_cursor *at = &p->at;
+    if (!at->state) at->state = list_active_tasks(p->image, &p->arena);
+    struct task_list *active = at->state;
+    if (!at->item) {
+        buf_adds(out, at->section == CONFIGS ? "{\"taskConfigs\":{" : "},\"agents\":{");
+        qsort(active->v, active->n, sizeof(const struct task *), at->section == CONFIGS ? by_config : by_agent);
+    }
+
+    if (at->item < active->n && at->section == CONFIGS) {
+        int err = write_config_of(active->v, at->item++, out);
+        if (err) return err;
+    } else if (at->item < active->n) {
+        write_task_of_agent(active->v, at->item++, out);
+    } else if (at->section == CONFIGS) {
+        at->section = AGENTS;
+        at->item = 0;
+    } else {
+        buf_adds(out, active->n ? "]}}" : "}}");
+        return 0;
+    }
+    return 1;
 }
 
 void page_state(struct page *p)

@@ -1,5 +1,5 @@
 /* /structdump: a task or a cron job as it is stored. */
-#include "admin/api/http/endpoints.h"
+#include "admin/api/http/pool_page.h"
 
 #include "core/sched/sched.h"
 #include "core/store/store.h"
@@ -45,21 +45,40 @@ static void write_pretty(struct str json, struct buf *out)
     }
 }
 
+/* The data of the page is the descriptor's address, followed by the value in TBinary, which is quick to copy. */
+static int write_dump(struct pool_page *p, struct buf *out)
+{
+    const struct tdesc *d;
+    const size_t head = sizeof(const struct tdesc *);
+    memcpy(&d, p->data.data, head);
+    void *obj = arena_alloc(&p->arena, d->size);
+    struct buf json = { 0 };
+    if (tbinary_read(p->data.data + head, p->data.len - head, d, obj, &p->arena, NULL) == 0 &&
+        json_write(&json, d, obj, JSON_GSON | JSON_UNION_KEY) == 0) {
+        buf_adds(out, "<pre>");
+        write_pretty((struct str){ buf_cstr(&json), (uint32_t)json.len }, out);
+        buf_adds(out, "</pre>\n");
+    }
+    html_end(out);
+    buf_release(&json);
+    return 0;
+}
+
 /* obj: NULL if there is no such thing. */
 static void write_page(struct page *p, const char *kind, struct str id, const struct tdesc *d, const void *obj)
 {
-    struct buf heading = { 0 }, json = { 0 };
+    struct buf heading = { 0 }, data = { 0 };
     buf_addf(&heading, "%s %.*s", kind, STR_ARG(id));
     html_begin(p->out, "Aurora Struct Dump", buf_cstr(&heading));
-    if (!obj) buf_adds(p->out, "<p>Exception: Entity not found</p>\n");
-    if (obj && json_write(&json, d, obj, JSON_GSON | JSON_UNION_KEY) == 0) {
-        buf_adds(p->out, "<pre>");
-        write_pretty((struct str){ buf_cstr(&json), (uint32_t)json.len }, p->out);
-        buf_adds(p->out, "</pre>\n");
-    }
-    html_end(p->out);
     buf_release(&heading);
-    buf_release(&json);
+    if (!obj) {
+        buf_adds(p->out, "<p>Exception: Entity not found</p>\n");
+        html_end(p->out);
+        return;
+    }
+    buf_add(&data, &d, sizeof(const struct tdesc *));
+    (void)tbinary_write(&data, d, obj); /* it was written to the log in the same way */
+    page_from_data(p, &data, write_dump);
 }
 
 void page_dump_task(struct page *p)

@@ -1,5 +1,6 @@
 #include "admin/api/http/pool_page.h"
 
+#include "admin/api/rpc/body_stream.h"
 #include "core/sched/sched.h"
 #include "core/store/image.h"
 
@@ -10,19 +11,36 @@ static void free_page(struct exchange *x)
     struct pool_page *p = (struct pool_page *)x;
     image_unref(p->image);
     buf_release(&p->data);
+    buf_release(&p->head);
     arena_release(&p->arena);
     free(p);
 }
 
-static void work(struct exchange *x)
+static int produce_page(struct exchange *x, bool restart, struct buf *out, size_t until)
 {
     struct pool_page *p = (struct pool_page *)x;
-    x->answer.status = p->write(p, &x->answer.body);
+    if (restart) {
+        p->at = (struct page_cursor){ 0 };
+        arena_release(&p->arena);
+        buf_add(out, p->head.data, p->head.len);
+    }
+    int more = 1;
+    while (more > 0 && out->len < until) more = p->write(p, out);
+    return more;
 }
 
-static void on_written(struct exchange *x)
+static size_t held_bytes(const struct pool_page *p)
 {
-    page_send_durable(((struct pool_page *)x)->site, x);
+    size_t working = p->image ? 2 * sizeof(void *) * p->image->n : 0;
+    return image_bytes(p->image) + working + p->data.cap + p->head.cap;
+}
+
+static void stream_page(void *page)
+{
+    struct pool_page *p = page;
+    struct body_source source = { .produce = produce_page, .held_bytes = held_bytes(p) };
+    if (p->x.request) source.client = auth_client(p->site->c.auth, p->x.request);
+    body_stream_send(calls_body_streams(p->site->c.calls), &p->x, source);
 }
 
 static void begin(struct page *page, struct pool_page filled)
@@ -32,11 +50,12 @@ static void begin(struct page *page, struct pool_page filled)
     p->site = page->site;
     p->x.free = free_page;
     p->x.answer.content_type = page->content_type;
-    p->x.answer.body = *page->out;
+    p->x.answer.status = 200;
+    p->head = *page->out;
     *page->out = (struct buf){ 0 };
     page->taken = true;
     exchange_begin(&p->x, page->request, page->site->c.loop);
-    exchange_offload(&p->x, work, on_written);
+    if (page_charge(&p->x, held_bytes(p) + body_stream_bytes())) page_when_durable(p->site, &p->x, stream_page);
 }
 
 void page_from_image(struct page *p, int (*write)(struct pool_page *p, struct buf *out))

@@ -1,11 +1,13 @@
 #include "admin/api/http/endpoints.h"
 #include "admin/api/http/redirect.h"
+#include "admin/api/rpc/dry_run.h"
 #include "core/base/logline.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 #define NOT_READY "Storage is not READY\n"
+#define UNREAD "Too many answers wait to be read.\n"
 
 static void on_let_in(struct http_request *r, struct str user, void *site);
 
@@ -20,6 +22,7 @@ struct site *site_new(const struct site_config *c)
 void site_free(struct site *s)
 {
     if (!s) return;
+    page_queue_release(&s->queue);
     gate_free(s->gate);
     free(s);
 }
@@ -79,13 +82,25 @@ static void send_page(void *exchange)
     exchange_send(exchange);
 }
 
+void page_when_durable(struct site *s, struct exchange *x, void (*then)(void *x))
+{
+    if (!s->c.when_durable(then, x, s->c.arg)) exchange_send_text(x, 503, NOT_READY);
+}
+
 void page_send_durable(struct site *s, struct exchange *x)
 {
-    if (s->c.when_durable(send_page, x, s->c.arg)) return;
-    buf_release(&x->answer.body);
-    x->answer = (struct rpc_answer){ .status = 503, .content_type = TYPE_TEXT };
-    buf_adds(&x->answer.body, NOT_READY);
-    exchange_send(x);
+    if (x->request) http_charge(x->request, x->answer.body.cap);
+    page_when_durable(s, x, send_page);
+}
+
+bool page_charge(struct exchange *x, size_t bytes)
+{
+    int status = http_answers_waiting(x->request);
+    if (status)
+        exchange_send_text(x, status, UNREAD);
+    else
+        http_charge(x->request, bytes);
+    return !status;
 }
 
 /* An answer with a Location, which must live until it is sent. */
@@ -167,8 +182,9 @@ static void make_page(struct site *s, const struct visit *v, const struct view *
                          .status = 200,
                          .content_type = route->content_type,
                          .out = &body };
+    bool changes = is_change(v->request, route); /* a handler that responds by itself ends the request */
     route->handler(&page);
-    record(s, v, page.status);
+    if (changes) record(s, v, page.status);
     if (page.taken) return;
     struct exchange *x = page.location.len ? new_redirection(&page)
                                            : exchange_new(v->request, page.status, page.content_type, &body, s->c.loop);
@@ -218,8 +234,17 @@ static bool refuse_user(struct site *s, const struct visit *v)
 static bool refuse_greedy(const struct visit *v)
 {
     struct http_request *r = v->request;
-    if (is_change(r, v->route) || v->route->handler == page_health || http_answers_waiting(r) != 429) return false;
-    exchange_reply_text(r, 429, "Too many answers wait to be read.\n");
+    int status = is_change(r, v->route) || site_is_health_check(r) ? 0 : http_client_overdrawn(r);
+    if (status) exchange_reply_text(r, status, UNREAD);
+    return status != 0;
+}
+
+/* True: the caller wants a dry run, which only the RPC has. */
+static bool refuse_dry_run(struct site *s, const struct visit *v)
+{
+    if (!is_change(v->request, v->route) || dry_run_of_query(v->request->query) == DRY_RUN_OFF) return false;
+    record(s, v, 400);
+    exchange_reply_text(v->request, 400, "This endpoint does not support dryRun. Nothing was changed.\n");
     return true;
 }
 
@@ -229,12 +254,58 @@ static void serve_page(struct site *s, const struct visit *v, const struct view 
     const struct route *route = v->route;
     if (!allows(route, r->method))
         answer_methods(s, r, route->methods);
-    else if (refuse_origin(s, v) || refuse_user(s, v) || refuse_greedy(v))
+    else if (refuse_origin(s, v) || refuse_user(s, v) || refuse_dry_run(s, v) || refuse_greedy(v))
         return;
     else if ((route->traits & STORAGE) && !s->c.leads(s->c.arg))
         answer_idle(s, v);
     else
         make_page(s, v, view);
+}
+
+/* A visit that may have to wait for its turn. */
+struct queued_visit {
+    struct exchange x; /* first */
+    struct site *site;
+    struct visit visit;
+    struct arena arena; /* the strings of the visit */
+};
+
+static void free_visit(struct exchange *x)
+{
+    arena_release(&((struct queued_visit *)x)->arena);
+    free(x);
+}
+
+static void serve_visit(struct exchange *x)
+{
+    struct queued_visit *q = (struct queued_visit *)x;
+    struct view view;
+    q->site->c.look(&view, q->site->c.arg);
+    x->request->user = NULL;
+    serve_page(q->site, &q->visit, &view);
+    free_visit(x);
+}
+
+static void queue_visit(struct site *s, const struct visit *v)
+{
+    struct queued_visit *q = xcalloc(1, sizeof(*q));
+    q->x.free = free_visit;
+    q->site = s;
+    q->visit = *v;
+    q->visit.rest = arena_str(&q->arena, v->rest);
+    q->visit.user = arena_str(&q->arena, v->user);
+    exchange_begin(&q->x, v->request, s->c.loop);
+    page_queue_submit(&s->queue, &q->x, auth_client(s->c.auth, v->request), serve_visit);
+}
+
+bool site_continue(struct site *s)
+{
+    return page_queue_continue(&s->queue);
+}
+
+bool site_is_health_check(const struct http_request *r)
+{
+    return is(r->path, "/health") || is(r->path, "/healthz") || is(r->path, "/leaderhealth");
 }
 
 static void serve(struct site *s, struct http_request *r, struct str path, struct str user)
@@ -244,8 +315,10 @@ static void serve(struct site *s, struct http_request *r, struct str path, struc
     s->c.look(&view, s->c.arg);
     if (view.lead && !calls_accept_stale(r, path) && redirect_request(view.lead, s->c.loop, r, path)) return;
     v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
-    if (v.route)
+    if (v.route && (site_is_health_check(r) || is_change(r, v.route)))
         serve_page(s, &v, &view);
+    else if (v.route)
+        queue_visit(s, &v);
     else if (!serve_rpc(s, r, path, user))
         exchange_reply_text(r, 404, "Not Found\n");
 }
@@ -282,6 +355,7 @@ void site_on_abandoned(struct http_request *r, void *site)
 void site_on_drain(struct http_request *r, void *site)
 {
     struct site *s = site;
+    exchange_drained(r, NULL); /* first: the others may end the request */
     streams_drained(s->c.streams, r);
     sandbox_drained(s->c.sandbox, r);
 }

@@ -50,7 +50,10 @@ struct site_config {
 
 struct site *site_new(const struct site_config *c);
 void site_free(struct site *s);
+/* As calls_continue(), for pages. */
+bool site_continue(struct site *s);
 /* For http_server_config. */
+bool site_is_health_check(const struct http_request *r);
 void site_on_request(struct http_request *r, void *site);
 void site_on_abandoned(struct http_request *r, void *site);
 void site_on_drain(struct http_request *r, void *site);

@@ -1,11 +1,13 @@
 #include "admin/api/rpc/calls.h"
 
-#include "admin/api/rpc/exchange.h"
+#include "admin/api/rpc/body_stream.h"
+#include "admin/api/rpc/dry_run.h"
 #include "admin/api/rpc/origin.h"
 #include "admin/api/rpc/turns.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/sched/repeat.h"
+#include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -30,7 +32,7 @@ struct rpc_call {
     struct calls *calls;
     struct rpc_request request;
     enum call_state state;
-    struct turn turn; /* while it is ready, and again while a long answer waits to be encoded */
+    struct turn turn; /* while it is ready */
     bool is_valid;    /* the arguments could be read */
     bool may_write;   /* not sent by a page of another origin */
     struct str user;  /* unset: nobody has logged in */
@@ -42,21 +44,18 @@ struct rpc_call {
     struct buf body;                              /* while it is decoded in the pool */
     struct http_header headers[CORS_HEADERS + 1]; /* of the answer */
     uint64_t began;                               /* uv_hrtime() */
-    /* While the answer is encoded in the pool: */
-    const struct api_response *response;
-    bool is_long;
-    void (*complete)(void *arg);
-    void (*release)(void *arg);
-    void *response_arg;
+    size_t held_bytes;                            /* rpc_call_charge() */
+    struct rpc_result result;                     /* while it is streamed */
+    struct tencoder *encoder;
     struct rpc_call *prev, *next;
 };
 
 struct calls {
     struct calls_config c;
     struct rpc_call *running, *ready;
-    struct turns starting, encoding;
-    uint32_t n_encoding; /* long answers in the pool */
-    uint64_t pass;       /* uv_now() of the pass of the loop, and the time that calls have taken in it */
+    struct turns starting;
+    struct body_streams streams;
+    uint64_t pass; /* uv_now() of the pass of the loop, and the time that calls have taken in it */
     uint64_t pass_ns;
     struct rpc_call *decoding; /* and waiting, in order of arrival */
     uint32_t n_decoding;
@@ -84,7 +83,8 @@ static void free_call(struct exchange *x)
 {
     struct rpc_call *call = (struct rpc_call *)x;
     DL_DELETE(*list_of(call), call);
-    turns_remove(call->state == CALL_READY ? &call->calls->starting : &call->calls->encoding, &call->turn);
+    turns_remove(&call->calls->starting, &call->turn);
+    if (call->result.release) call->result.release(call->result.arg);
     rpc_request_release(&call->request);
     buf_release(&call->body);
     free(call);
@@ -98,6 +98,11 @@ void calls_free(struct calls *s)
     DL_FOREACH_SAFE(s->ready, call, next) free_call(&call->x);
     DL_FOREACH_SAFE(s->decoding, call, next) free_call(&call->x);
     free(s);
+}
+
+struct body_streams *calls_body_streams(struct calls *s)
+{
+    return &s->streams;
 }
 
 uint32_t calls_cors_headers(const struct calls *s, struct http_header out[CORS_HEADERS])
@@ -181,19 +186,18 @@ static void note_answer(const struct rpc_call *call, const struct api_response *
     if (m->writes) record(call, str_c(code), detail);
 }
 
-static void write_response(struct rpc_call *call, const struct api_response *response)
+static void apply_errors_as_200(struct rpc_call *call, const struct api_response *response)
 {
-    rpc_write(&call->request, response, &call->x.answer);
     if (call->calls->c.errors_as_200 && response->response_code != API_RESPONSE_CODE_OK) call->x.answer.status = 200;
 }
 
-void rpc_call_encode(struct rpc_call *call, const struct api_response *response)
+static void write_response(struct rpc_call *call, const struct api_response *response)
 {
-    write_response(call, response);
-    exchange_compress(&call->x);
+    rpc_write(&call->request, response, &call->x.answer);
+    apply_errors_as_200(call, response);
 }
 
-void rpc_call_send(struct rpc_call *call, const struct api_response *response)
+static void send_response(struct rpc_call *call, const struct api_response *response)
 {
     note_answer(call, response);
     if (call->x.answer.status == 503)
@@ -204,69 +208,67 @@ void rpc_call_send(struct rpc_call *call, const struct api_response *response)
 void rpc_call_answer(struct rpc_call *call, const struct api_response *response)
 {
     if (call->x.request) write_response(call, response);
-    rpc_call_send(call, response);
+    send_response(call, response);
 }
 
-/* As http_answers_waiting(). A change is made and confirmed all the same. */
-static int unread(const struct rpc_call *call)
+/* Time that the loop has for calls in this pass. */
+static bool has_time(struct calls *s)
 {
-    return call->x.request && !call->request.method->writes ? http_answers_waiting(call->x.request) : 0;
+    uint64_t now = uv_now(s->c.loop);
+    if (s->pass != now) s->pass_ns = 0;
+    s->pass = now;
+    return s->pass_ns < LIMIT_PASS_CALLS_NS;
 }
 
-static void encode_in_pool(struct exchange *x)
+static bool is_overdrawn(const struct rpc_call *call)
+{
+    return call->x.request && http_client_overdrawn(call->x.request);
+}
+
+void rpc_call_charge(struct rpc_call *call, size_t bytes)
+{
+    call->held_bytes = call->request.arena.used + bytes;
+    if (call->x.request) http_charge(call->x.request, call->held_bytes);
+}
+
+static int produce_response(struct exchange *x, bool restart, struct buf *out, size_t until)
 {
     struct rpc_call *call = (struct rpc_call *)x;
-    call->complete(call->response_arg);
-    rpc_call_encode(call, call->response);
+    return rpc_write_part(&call->request, call->result.response, call->encoder, restart, out, until);
 }
 
-static void encode_next(struct calls *s);
-
-static void on_encoded(struct exchange *x)
+static void stream_response(struct rpc_call *call)
 {
-    struct rpc_call *call = (struct rpc_call *)x;
-    struct calls *s = call->calls;
-    s->n_encoding -= call->is_long;
-    call->release(call->response_arg);
-    exchange_send(x);
-    encode_next(s);
+    const struct api_response *response = call->result.response;
+    note_answer(call, response);
+    rpc_write_head(&call->request, response, &call->x.answer);
+    apply_errors_as_200(call, response);
+
+    call->encoder = ARENA_NEW(&call->request.arena, struct tencoder);
+    call->encoder->lazy = answer_tasks_lazy(&call->result.tasks);
+    body_stream_send(&call->calls->streams, &call->x,
+                     (struct body_source){ produce_response, call->client, call->held_bytes });
 }
 
-static void encode(struct rpc_call *call)
-{
-    if (call->x.request && !unread(call)) {
-        note_answer(call, call->response);
-        call->calls->n_encoding += call->is_long;
-        exchange_offload(&call->x, encode_in_pool, on_encoded);
-        return;
-    }
-    call->release(call->response_arg);
-    if (call->x.request)
-        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD);
-    else
-        exchange_send(&call->x);
-}
-
-static void encode_next(struct calls *s)
-{
-    while (s->encoding.n && s->n_encoding < LIMIT_ENCODING_CALLS) encode(call_of(turns_take(&s->encoding)));
-}
-
-void rpc_call_answer_large(struct rpc_call *call, const struct api_response *response, bool is_long,
-                           void (*complete)(void *arg), void (*release)(void *arg), void *arg)
+/* Many responses may become durable together, so the time that they take counts like that of the calls. */
+void rpc_call_respond(struct rpc_call *call, const struct rpc_result *result)
 {
     struct calls *s = call->calls;
-    call->response = response;
-    call->is_long = is_long;
-    call->complete = complete;
-    call->release = release;
-    call->response_arg = arg;
-    if (!is_long) {
-        encode(call);
-        return;
+    size_t small = has_time(s) ? LIMIT_INLINE_RESPONSE_BYTES : LIMIT_BUSY_RESPONSE_BYTES;
+    size_t size = thrift_estimate_size(&api_response_desc, result->response, small) +
+                  answer_tasks_estimate_size(&result->tasks, small);
+    call->result = *result;
+
+    if (size <= small) {
+        uint64_t begin = uv_hrtime();
+        answer_tasks_complete(&call->result.tasks, &call->request.arena);
+        rpc_call_answer(call, result->response);
+        if (size > LIMIT_BUSY_RESPONSE_BYTES) s->pass_ns += uv_hrtime() - begin;
+    } else if (call->x.request && !call->request.method->writes && http_answers_waiting(call->x.request)) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD); /* a change is confirmed in any case */
+    } else {
+        stream_response(call);
     }
-    turns_add(&s->encoding, &call->turn, call->client);
-    encode_next(s);
 }
 
 /* http_status: 0 = that of the code. */
@@ -280,7 +282,7 @@ static void refuse(struct rpc_call *call, int http_status, enum api_response_cod
     r->details->message = str_c(why);
     write_response(call, r);
     if (http_status) call->x.answer.status = http_status;
-    rpc_call_send(call, r);
+    send_response(call, r);
     arena_release(&arena);
 }
 
@@ -317,7 +319,7 @@ static struct str read_parameter(struct http_request *r, const char *name, struc
     return copy;
 }
 
-/* ?dryRun and ?dryRun=true, but not ?dryRun=false */
+/* ?stale and ?stale=true, but not ?stale=false */
 static bool read_switch(const struct http_request *r, const char *name)
 {
     struct buf value = { 0 };
@@ -343,7 +345,7 @@ bool calls_accept_stale(const struct http_request *r, struct str path)
 static void read_options(struct rpc_call *call, struct http_request *r)
 {
     struct arena *a = &call->request.arena;
-    call->options = (struct call_options){ .dry_run = read_switch(r, "dryRun"),
+    call->options = (struct call_options){ .dry_run = dry_run_of_query(r->query) == DRY_RUN_ON,
                                            .key = arena_str(a, http_request_header(r, "Idempotency-Key")),
                                            .revision = read_parameter(r, "revision", a),
                                            .wants_revision = call->request.form == RPC_V1 };
@@ -375,7 +377,7 @@ static void refuse_user(struct rpc_call *call, enum auth_verdict verdict, const 
             (struct http_header){ STR("WWW-Authenticate"), auth_challenge(call->calls->c.auth) };
         if (form == RPC_TJSON || form == RPC_TBINARY) buf_reset(&call->x.answer.body);
     }
-    rpc_call_send(call, &r);
+    send_response(call, &r);
 }
 
 /* Every call passes here, whatever its encoding. */
@@ -406,28 +408,20 @@ static void run(struct rpc_call *call)
         refuse_invalid(call);
     else if (call->request.method->writes && !call->may_write)
         refuse(call, 403, API_RESPONSE_CODE_AUTH_FAILED, ORIGIN_REFUSED);
-    else if (unread(call) == 429)
+    else if (!call->request.method->writes && is_overdrawn(call))
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD);
     else if (may_run(call))
         call->calls->c.run(call, call->calls->c.arg);
 }
 
-/* Time that the loop has for calls in this pass. */
-static bool has_time(struct calls *s)
-{
-    uint64_t now = uv_now(s->c.loop);
-    if (s->pass != now) s->pass_ns = 0;
-    s->pass = now;
-    return s->pass_ns < LIMIT_PASS_CALLS_NS;
-}
-
 static void run_timed(struct rpc_call *call)
 {
     struct calls *s = call->calls;
-    uint64_t begin = uv_hrtime();
+    (void)has_time(s);
+    uint64_t begin = uv_hrtime(), before = s->pass_ns;
     set_state(call, CALL_RUNNING);
     run(call);
-    s->pass_ns += uv_hrtime() - begin;
+    s->pass_ns = before + uv_hrtime() - begin;
 }
 
 /* Whether the call may run before all those that wait: only calls of its own connection hold it up. */
@@ -493,6 +487,19 @@ static void decode_in_pool(struct exchange *x)
     read_args((struct rpc_call *)x);
 }
 
+/* Decoded arguments may be many times as large as the body. Returns false, and ends the call, if the client has no
+ * memory left for them. */
+static bool charge_arguments(struct rpc_call *call)
+{
+    if (call->request.arena.used <= LIMIT_HTTP_SMALL_BYTES) return true;
+    if (is_overdrawn(call)) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD);
+        return false;
+    }
+    rpc_call_charge(call, 0);
+    return true;
+}
+
 /* Runs what has waited for this call, too. */
 static void on_decoded(struct exchange *x)
 {
@@ -502,6 +509,7 @@ static void on_decoded(struct exchange *x)
     s->n_decoding--;
     call->state = CALL_WAITING; /* in the same list */
     buf_release(&call->body);
+    (void)charge_arguments(call);
     while ((call = first_of(s, conn)) && call->state == CALL_WAITING) start(call);
 }
 
@@ -510,6 +518,7 @@ static void decode(struct rpc_call *call, struct http_request *r)
     struct calls *s = call->calls;
     if (r->body.n <= LIMIT_INLINE_DECODE_BYTES) {
         read_args(call);
+        if (!charge_arguments(call)) return;
         if (first_of(s, call->conn))
             set_state(call, CALL_WAITING);
         else
@@ -537,6 +546,8 @@ void calls_serve(struct calls *s, struct http_request *r, enum rpc_form form, st
     read_options(call, r);
     if (known && form == RPC_V1)
         known = rpc_use_query(q, !str_eq(r->method, STR("POST")), r->query, &s->c.server, &call->x.answer);
+    if (known && q->method->writes && dry_run_of_query(r->query) == DRY_RUN_MISSPELT)
+        known = rpc_reject(q, &s->c.server, STR("A parameter is unknown. Did you mean dryRun?"), &call->x.answer);
     if (known)
         decode(call, r);
     else

@@ -2,8 +2,8 @@
  * serves its method, and answered once, or never if the process ends.
  *
  * One pass of the event loop starts calls for a few milliseconds; further ones wait, and clients take turns. A call
- * that stops something (method.urgent) does not wait for those of others. Long answers are encoded a few at a time, in
- * turns, too. A client that does not read them gets no more.
+ * that stops something (method.urgent) does not wait for those of others. Large responses are streamed
+ * (body_stream.h). A client that does not read them gets no more.
  *
  * Calls of one connection start in the order in which they came. A body above LIMIT_INLINE_DECODE_BYTES is decoded in
  * libuv's pool, so that it does not hold up the loop; later calls of the same connection then wait for it. */
@@ -18,6 +18,7 @@
 
 #include <uv.h>
 
+struct body_streams;
 struct calls;
 struct rpc_call;
 
@@ -39,6 +40,9 @@ void calls_free(struct calls *s);
 
 /* Starts calls that wait, once per pass of the loop. True: more of them do, so the loop must not wait for events. */
 bool calls_continue(struct calls *s);
+
+/* The queue of streamed responses, which pages share. */
+struct body_streams *calls_body_streams(struct calls *s);
 
 /* Takes a request to /api (RPC_TJSON), /api/v1/<method> (RPC_V1) or /apibeta/<method> (RPC_BETA). With RPC_V1, GET and
  * HEAD are for methods that only read. user is unset if nobody has logged in. */
@@ -64,17 +68,21 @@ bool calls_accept_stale(const struct http_request *r, struct str path);
 /* A response to fill in, in a: OK, without details. */
 struct api_response *rpc_call_response(const struct rpc_call *call, struct arena *a);
 
+/* Charges the client for the memory of a response that exists, but cannot be sent yet. */
+void rpc_call_charge(struct rpc_call *call, size_t bytes);
+
 /* ---- answers; each ends the call ---- */
-/* Encodes the response and sends it. */
+/* Encodes a small response and sends it. */
 void rpc_call_answer(struct rpc_call *call, const struct api_response *response);
-/* The same for a large response; a long one waits for its turn. complete(arg) finishes it, and then it is encoded, both
- * in the pool; release(arg) is called on the loop once it is not needed any more. */
-void rpc_call_answer_large(struct rpc_call *call, const struct api_response *response, bool is_long,
-                           void (*complete)(void *arg), void (*release)(void *arg), void *arg);
+/* A response of any size. Nothing in it may change until release(arg) is called, on the loop. */
+struct rpc_result {
+    const struct api_response *response;
+    struct answer_tasks tasks;
+    void (*release)(void *arg);
+    void *arg;
+};
+void rpc_call_respond(struct rpc_call *call, const struct rpc_result *result);
 /* Answers without a result. With RPC_V1, ERROR_TRANSIENT tells the client when to try again. */
 void rpc_call_refuse(struct rpc_call *call, enum api_response_code code, const char *why);
-/* The two halves of rpc_call_answer(), for responses that are made in the pool: encoding may run there. */
-void rpc_call_encode(struct rpc_call *call, const struct api_response *response);
-void rpc_call_send(struct rpc_call *call, const struct api_response *response);
 
 #endif

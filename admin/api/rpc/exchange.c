@@ -1,5 +1,6 @@
 #include "admin/api/rpc/exchange.h"
 
+#include "admin/api/rpc/body_stream.h"
 #include "core/base/limits.h"
 
 #include <assert.h>
@@ -7,8 +8,6 @@
 #include <zlib.h>
 
 #define MAX_HEADERS 8
-/* Aurora's limit. Below it gzip's own framing is longer than the body. */
-#define GZIP_MIN_BYTES 16
 #define SMALL_BODY_BYTES 4096
 
 bool accepts_gzip(struct str accept_encoding)
@@ -58,15 +57,24 @@ static bool varies(const struct http_request *r, int status)
     return status == 200 && (str_eq(r->method, STR("GET")) || str_eq(r->method, STR("POST")));
 }
 
-static void respond(struct http_request *r, int status, const char *type, const struct http_header *headers,
-                    uint32_t n_headers, struct buf *body, bool compressed)
+static uint32_t collect_headers(const struct exchange *x, struct http_header all[MAX_HEADERS])
 {
-    struct http_header all[MAX_HEADERS];
-    assert(n_headers + 2 <= MAX_HEADERS);
-    if (n_headers) memcpy(all, headers, n_headers * sizeof(*headers));
-    if (varies(r, status)) all[n_headers++] = (struct http_header){ STR("Vary"), STR("Accept-Encoding") };
-    if (compressed) all[n_headers++] = (struct http_header){ STR("Content-Encoding"), STR("gzip") };
-    http_respond_buf(r, status, type, all, n_headers, body);
+    uint32_t n = x->n_headers;
+    assert(n + 2 <= MAX_HEADERS);
+    if (n) memcpy(all, x->headers, n * sizeof(*all));
+    if (varies(x->request, x->answer.status)) all[n++] = (struct http_header){ STR("Vary"), STR("Accept-Encoding") };
+    if (x->compressed) all[n++] = (struct http_header){ STR("Content-Encoding"), STR("gzip") };
+    return n;
+}
+
+void exchange_send_head(struct exchange *x, size_t length)
+{
+    struct http_header headers[MAX_HEADERS];
+    uint32_t n = collect_headers(x, headers);
+    if (length)
+        http_stream_begin_sized(x->request, x->answer.status, x->answer.content_type, headers, n, length);
+    else
+        http_stream_begin(x->request, x->answer.status, x->answer.content_type, headers, n);
 }
 
 void exchange_begin(struct exchange *x, struct http_request *r, uv_loop_t *loop)
@@ -82,7 +90,16 @@ void exchange_abandoned(struct http_request *r, void *arg)
 {
     (void)arg;
     struct exchange *x = r->user;
-    if (x) x->request = NULL;
+    if (!x) return;
+    x->request = NULL;
+    if (x->stream) body_stream_wake(x->stream);
+}
+
+void exchange_drained(struct http_request *r, void *arg)
+{
+    (void)arg;
+    struct exchange *x = r->user;
+    if (x && x->stream) body_stream_wake(x->stream);
 }
 
 static void finish(struct exchange *x)
@@ -90,7 +107,9 @@ static void finish(struct exchange *x)
     struct http_request *r = x->request;
     if (r) {
         r->user = NULL;
-        respond(r, x->answer.status, x->answer.content_type, x->headers, x->n_headers, &x->answer.body, x->compressed);
+        struct http_header headers[MAX_HEADERS];
+        uint32_t n = collect_headers(x, headers);
+        http_respond_buf(r, x->answer.status, x->answer.content_type, headers, n, &x->answer.body);
     }
     buf_release(&x->answer.body);
     x->free(x);
@@ -112,11 +131,21 @@ void exchange_compress(struct exchange *x)
 void exchange_send(struct exchange *x)
 {
     if (x->request && should_compress(x) && x->answer.body.len > LIMIT_INLINE_GZIP_BYTES) {
+        http_charge(x->request, x->answer.body.cap);
         exchange_offload(x, exchange_compress, finish);
         return;
     }
     if (x->request) exchange_compress(x);
     finish(x);
+}
+
+void exchange_send_text(struct exchange *x, int status, const char *text)
+{
+    buf_release(&x->answer.body);
+    x->compressed = false;
+    x->answer = (struct rpc_answer){ .status = status, .content_type = TYPE_TEXT };
+    buf_adds(&x->answer.body, text);
+    exchange_send(x);
 }
 
 static void on_work(uv_work_t *req)

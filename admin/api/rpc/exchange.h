@@ -8,6 +8,11 @@
 
 #include <uv.h>
 
+/* Aurora's limit. Below it gzip's own framing is longer than the body. */
+#define GZIP_MIN_BYTES 16
+
+struct body_stream;
+
 struct exchange {
     struct http_request *request; /* NULL: the client has gone */
     struct rpc_answer answer;
@@ -22,14 +27,21 @@ struct exchange {
     void (*work)(struct exchange *x);
     void (*done)(struct exchange *x);
     uv_work_t req;
+    struct body_stream *stream; /* NULL: the body is in `answer` */
 };
 
 /* From here on the request is answered by exchange_send(), exactly once. x: zeroed, with free and headers set. */
 void exchange_begin(struct exchange *x, struct http_request *r, uv_loop_t *loop);
 /* For http_server_config.on_abandoned. */
 void exchange_abandoned(struct http_request *r, void *arg);
+/* For http_server_config.on_drain. */
+void exchange_drained(struct http_request *r, void *arg);
+/* For body_stream.c: begins a streamed response. length is 0 if it is not known. */
+void exchange_send_head(struct exchange *x, size_t length);
 /* Sends x->answer, perhaps later. Then x->free. */
 void exchange_send(struct exchange *x);
+/* The same with a plain text in the place of x->answer. */
+void exchange_send_text(struct exchange *x, int status, const char *text);
 /* Runs work in the pool, where it must touch only what nobody changes, then done on the loop. */
 void exchange_offload(struct exchange *x, void (*work)(struct exchange *x), void (*done)(struct exchange *x));
 /* Compresses x->answer if the client accepts that; for work that runs in the pool anyway. */

@@ -63,18 +63,9 @@ bool rpc_parse_job_file(struct rpc_request *q, const struct api_server_info *ser
     struct arena memory = { 0 }; /* the request's arena has a limit, which core/jobspec does not allow */
     struct jobspec_report report = { .arena = &memory };
     struct api_server_info info = server ? *server : (struct api_server_info){ 0 };
-    struct api_response_detail error = { expand_file(request, info.cluster_name, &report) };
+    struct str error = expand_file(request, info.cluster_name, &report);
     q->warnings = ARENA_ARRAY(&memory, struct str, report.n_warnings);
     for (uint32_t i = 0; i < report.n_warnings; i++) q->warnings[q->n_warnings++] = report.warnings[i].text;
     arena_join(&q->arena, &memory);
-    if (!error.message.p) return true;
-
-    struct api_response response = { .has_response_code = true,
-                                     .response_code = API_RESPONSE_CODE_INVALID_REQUEST,
-                                     .server_info = &info,
-                                     .has_details = true,
-                                     .n_details = 1,
-                                     .details = &error };
-    rpc_write(q, &response, a);
-    return false;
+    return !error.p || rpc_reject(q, server, error, a);
 }

@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/store/store.h"
 #include "core/json/jsonin.h"
+#include "core/thrift/field_limits.h"
 
 #include <assert.h>
 
@@ -79,6 +80,7 @@ static bool answer_exception(const struct rpc_request *q, const char *message, e
 
 static int read_envelope(enum rpc_form form, struct str body, struct tmessage *m, struct arena *a)
 {
+    if (body.n > LIMIT_REQUEST_ENVELOPE_BYTES) body.n = LIMIT_REQUEST_ENVELOPE_BYTES;
     return form == RPC_TBINARY ? tbinary_message_read(body.p, body.n, m, a) : tjson_message_read(body.p, body.n, m, a);
 }
 
@@ -86,7 +88,6 @@ bool rpc_begin_thrift(struct str content_type, struct str accept, struct str bod
                       struct rpc_answer *a)
 {
     q->form = same_word(str_trim(accept), TYPE_TBINARY) ? RPC_TBINARY : RPC_TJSON;
-    q->arena.max_bytes = LIMIT_CODEC_ARENA_BYTES;
     if (content_type.p && !has_slash(content_type)) return answer_text(a, 500, "Could not parse '%.*s'", content_type);
     if (!form_of(content_type, &q->sent_form)) {
         answer_text(a, 415, "Unsupported Content-Type: %.*s", content_type);
@@ -107,22 +108,49 @@ bool rpc_begin_thrift(struct str content_type, struct str accept, struct str bod
     return answer_exception(q, text.p, RPC_UNKNOWN_METHOD, a);
 }
 
-static int decode_thrift(struct rpc_request *q)
+bool rpc_reject(const struct rpc_request *q, const struct api_server_info *server, struct str message,
+                struct rpc_answer *a)
+{
+    struct api_server_info info = server ? *server : (struct api_server_info){ 0 };
+    struct api_response_detail detail = { message };
+    struct api_response response = { .has_response_code = true,
+                                     .response_code = API_RESPONSE_CODE_INVALID_REQUEST,
+                                     .server_info = &info,
+                                     .has_details = true,
+                                     .n_details = 1,
+                                     .details = &detail };
+    rpc_write(q, &response, a);
+    return false;
+}
+
+static bool reject_field(const struct rpc_request *q, const struct api_server_info *server,
+                         const struct request_check *check, struct rpc_answer *a)
+{
+    struct buf text = { 0 };
+    buf_addf(&text, "%s: %s", *check->path ? check->path : "request", check->rule);
+    rpc_reject(q, server, str_c(buf_cstr(&text)), a);
+    buf_release(&text);
+    return false;
+}
+
+static int decode_thrift(struct rpc_request *q, struct request_check *check)
 {
     const struct tdesc *d = q->method->idl->args;
     const char *at = q->body.p + q->args_at;
     size_t n = q->body.n - q->args_at, used = 0;
     q->args = arena_alloc(&q->arena, d->size);
     if (!q->args) return ERR_TOO_BIG;
-    if (q->sent_form == RPC_TBINARY) return tbinary_read(at, n, d, q->args, &q->arena, &used);
-    int err = tjson_read(at, n, d, q->args, &q->arena, &used);
+    if (q->sent_form == RPC_TBINARY) return tbinary_read_request(at, n, d, q->args, &q->arena, &used, check);
+    int err = tjson_read_request(at, n, d, q->args, &q->arena, &used, check);
     return err ? err : tjson_message_end(q->body.p, q->body.n, q->args_at + used);
 }
 
-static bool read_thrift_args(struct rpc_request *q, struct rpc_answer *a)
+static bool read_thrift_args(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
 {
-    int err = decode_thrift(q);
+    struct request_check check = { .exact_types = q->method->writes };
+    int err = decode_thrift(q, &check);
     if (!err) return true;
+    if (*check.rule) return reject_field(q, server, &check, a);
     struct buf text = { 0 };
     buf_addf(&text, "Arguments of %s: %s", q->method->idl->name, err_str(err));
     /* As Aurora: a message that ends too early, and any damage to TJSON, is no message. */
@@ -176,7 +204,6 @@ bool rpc_begin_json(enum rpc_form form, struct str method, struct str body, cons
 {
     assert(form == RPC_V1 || form == RPC_BETA);
     q->form = q->sent_form = form;
-    q->arena.max_bytes = LIMIT_CODEC_ARENA_BYTES;
     q->body = body;
     q->method = method_find(method);
     if (q->method) {
@@ -231,7 +258,12 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
     struct buf detail = { 0 }, text = { 0 };
     q->args = arena_alloc(&q->arena, d->size);
     assert(q->args);
-    int err = json_read(body.p, body.n, d, q->args, &q->arena, json_flags(q), &detail);
+    int err = json_read(body.p, body.n, d, q->args, &q->arena, json_flags(q) | JSON_REQUEST, &detail);
+    if (err == ERR_TOO_BIG) {
+        rpc_reject(q, server, str_c(buf_cstr(&detail)), a);
+        buf_release(&detail);
+        return false;
+    }
     if (!err && q->form == RPC_V1) complete_job(q);
     if (!err && !selects_nothing(q, &detail)) return true;
     explain_json(q->form, body, detail.len ? buf_cstr(&detail) : err_str(err), &text);
@@ -239,14 +271,40 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
     return answer_error(q->form, 400, server, &text, a);
 }
 
+/* A few bytes can describe a large value, so the memory for the arguments depends on the size of the body. */
+static size_t memory_for_arguments(struct str body)
+{
+    size_t bytes = ((size_t)body.n + LIMIT_INLINE_DECODE_BYTES) * LIMIT_REQUEST_EXPANSION;
+    return bytes < LIMIT_REQUEST_MEMORY ? bytes : LIMIT_REQUEST_MEMORY;
+}
+
+static bool is_within_limits(const struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
+{
+    struct request_check check = { 0 };
+    return request_check_limits(&check, q->method->idl->args, q->args) || reject_field(q, server, &check, a);
+}
+
 bool rpc_read_args(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
 {
+    struct arena head = q->arena;
+    q->arena = (struct arena){ .max_bytes = memory_for_arguments(q->body) };
+
     bool is_thrift = q->sent_form == RPC_TJSON || q->sent_form == RPC_TBINARY;
-    bool ok = is_thrift ? read_thrift_args(q, a) : rpc_take_body_as_job_file(q) || read_json_args(q, server, a);
-    ok = ok && rpc_parse_job_file(q, server, a);
+    bool ok = is_thrift ? read_thrift_args(q, server, a) : rpc_take_body_as_job_file(q) || read_json_args(q, server, a);
+    ok = ok && rpc_parse_job_file(q, server, a) && is_within_limits(q, server, a);
     q->body = (struct str){ 0 };
-    /* The commands need sorted sets. Large requests are read on another thread, so sort them there. */
-    if (ok) thrift_sort(q->method->idl->args, q->args);
+
+    if (ok) {
+        /* The commands need sorted sets. Large requests are read on another thread, so sort them there. */
+        thrift_sort(q->method->idl->args, q->args);
+        arena_join(&head, &q->arena);
+    } else {
+        /* A rejected call may still wait for its turn, and must not hold its arguments meanwhile. */
+        arena_release(&q->arena);
+        q->args = NULL;
+        q->n_warnings = 0;
+    }
+    q->arena = head;
     return ok;
 }
 
@@ -298,10 +356,32 @@ static int status_of(enum api_response_code code)
     return statuses[code];
 }
 
-void rpc_write(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a)
+void rpc_write_head(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a)
 {
     a->status = q->form == RPC_V1 ? status_of(response->response_code) : 200;
     a->content_type = type_of(q->form);
+}
+
+int rpc_write_part(const struct rpc_request *q, const struct api_response *response, struct tencoder *e, bool restart,
+                   struct buf *out, size_t until)
+{
+    static const struct tsyntax *const syntaxes[] = {
+        [RPC_V1] = &json_syntax, [RPC_BETA] = &json_syntax, [RPC_TJSON] = &tjson_syntax, [RPC_TBINARY] = &tbinary_syntax
+    };
+    if (restart) {
+        e->syntax = syntaxes[q->form];
+        e->flags = q->form == RPC_BETA ? JSON_GSON : JSON_PLAIN;
+        if (e->syntax->begin_reply) e->syntax->begin_reply(out, q->name, q->seqid);
+        tencoder_begin(e, &api_response_desc, response, out);
+    }
+    int more = tencoder_continue(e, out, until);
+    if (!more) buf_add_str(out, e->syntax->reply_end);
+    return more;
+}
+
+void rpc_write(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a)
+{
+    rpc_write_head(q, response, a);
     int rv = write_body(q, response, &a->body);
     if (rv != 0) write_unwritable(q, response, rv, a);
 }

@@ -10,6 +10,7 @@
 #define AURORA_ADMIN_API_RPC_RPC_H
 
 #include "core/methods.h"
+#include "core/thrift/encoder.h"
 
 enum rpc_form { RPC_V1, RPC_BETA, RPC_TJSON, RPC_TBINARY };
 
@@ -60,13 +61,23 @@ bool rpc_use_query(struct rpc_request *q, bool has_args, struct str query, const
  *
  * In calls that kill tasks or delete records (method.removes) nothing is skipped that may have been meant to limit
  * them: plain JSON refuses unknown members there, and /api/v1 also null, empty arrays and a query that selects
- * everything. */
+ * everything. No call that writes skips a known field of the wrong type.
+ *
+ * Arguments above a limit (core/thrift/field_limits.h) get INVALID_REQUEST in every encoding. */
 bool rpc_read_args(struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a);
 void rpc_request_release(struct rpc_request *q);
 
 /* The answer to q. The status is 200, except in RPC_V1, where it follows from the response code. Uses only what it is
  * given, so it may run on another thread. */
 void rpc_write(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a);
+/* The same in parts: first the status and the type, then the body as body_source.produce() describes it. The caller
+ * sets e->lazy. */
+void rpc_write_head(const struct rpc_request *q, const struct api_response *response, struct rpc_answer *a);
+int rpc_write_part(const struct rpc_request *q, const struct api_response *response, struct tencoder *e, bool restart,
+                   struct buf *out, size_t until);
+/* Makes *a an INVALID_REQUEST in the encoding of q. Returns false. */
+bool rpc_reject(const struct rpc_request *q, const struct api_server_info *server, struct str message,
+                struct rpc_answer *a);
 /* A JSON answer (RPC_V1, RPC_BETA) that is an error with one message. */
 void rpc_write_error(enum rpc_form form, int status, enum api_response_code code, const struct api_server_info *server,
                      struct str message, struct rpc_answer *a);

@@ -15,6 +15,7 @@ struct turn {
     enum kind kind;
     struct rpc_call *call;
     struct api_response *response; /* in arena */
+    struct answer_tasks tasks;     /* of the response, in the staged store */
     struct arena arena;
 };
 
@@ -80,24 +81,23 @@ static void turn_free(struct turn *t)
     free(t);
 }
 
-/* Sends the answer to the first turn, which is encoded, and begins the next. */
-static void done(struct recovery *r)
+/* The response to the first turn no longer needs the staged store, so the next turn may change it. */
+static void done(void *recovery)
 {
+    struct recovery *r = recovery;
     struct turn *t = r->head;
     r->head = t->next;
     if (!r->head) r->tail = NULL;
     r->n--;
     image_unref(r->image);
     r->image = NULL;
-    rpc_call_send(t->call, t->response);
     turn_free(t);
     begin(r);
 }
 
 static void answer(struct recovery *r)
 {
-    rpc_call_encode(r->head->call, r->head->response);
-    done(r);
+    rpc_call_respond(r->head->call, &(struct rpc_result){ r->head->response, r->head->tasks, done, r });
 }
 
 static void answer_failure(struct recovery *r, enum api_response_code code, const char *why)
@@ -152,14 +152,13 @@ static void in_pool(uv_work_t *w)
     struct recovery *r = w->data;
     struct turn *t = r->head;
     const struct rpc_request *q = rpc_call_request(t->call);
-    staged_run(&r->staged, r->c.dir, q->method, q->args, t->response, &t->arena);
-    rpc_call_encode(t->call, t->response);
+    staged_run(&r->staged, r->c.dir, q->method, q->args, t->response, &t->tasks, &t->arena);
 }
 
 static void after_pool(uv_work_t *w, int status)
 {
     assert(status == 0);
-    done(w->data);
+    answer(w->data);
 }
 
 static void run_staged(struct recovery *r)
@@ -236,8 +235,7 @@ void recovery_call(struct recovery *r, struct rpc_call *call)
     t->response = rpc_call_response(call, &t->arena);
     if (r->n == LIMIT_RECOVERY_CALLS) {
         response_fail(t->response, &t->arena, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many calls wait for a backup");
-        rpc_call_encode(call, t->response);
-        rpc_call_send(call, t->response);
+        rpc_call_answer(call, t->response);
         turn_free(t);
         return;
     }

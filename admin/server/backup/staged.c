@@ -11,6 +11,7 @@ struct query {
     const char *dir;
     const void *args;
     struct api_response *r;
+    struct answer_tasks *tasks;
     struct arena *a;
 };
 
@@ -127,9 +128,8 @@ static void query_tasks(struct query *q)
     struct task_list l;
     if (!find(q, args->query, &l)) return;
     struct api_query_recovery_result *found = ARENA_NEW(q->a, struct api_query_recovery_result);
-    *found = (struct api_query_recovery_result){ .has_tasks = true, .n_tasks = l.n };
-    found->tasks = ARENA_ARRAY(q->a, struct api_scheduled_task, l.n);
-    for (uint32_t i = 0; i < l.n; i++) task_to_api(l.v[i], &found->tasks[i], q->a);
+    found->has_tasks = true;
+    *q->tasks = (struct answer_tasks){ .v = l.v, .n = l.n, .array = &found->tasks, .count = &found->n_tasks };
     result(q)->query_recovery_result = found;
 }
 
@@ -163,9 +163,9 @@ bool staged_serves(const struct method *m)
 }
 
 void staged_run(struct staged *g, const char *dir, const struct method *m, const void *args, struct api_response *r,
-                struct arena *a)
+                struct answer_tasks *ret_tasks, struct arena *a)
 {
-    struct query q = { .g = g, .dir = dir, .args = args, .r = r, .a = a };
+    struct query q = { .g = g, .dir = dir, .args = args, .r = r, .tasks = ret_tasks, .a = a };
     assert(staged_serves(m));
     handlers[method_id(m)](&q);
 }

@@ -5,6 +5,7 @@
 #define AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 
 #include "core/methods.h"
+#include "core/store/answer_tasks.h"
 #include "core/store/store.h"
 
 /* Zero-initialised: no backup is loaded. */
@@ -15,9 +16,9 @@ struct staged {
 
 bool staged_serves(const struct method *m);
 /* Runs the method on the backups in dir (NULL: -backup_dir is unset). *r is OK and without details. Its new parts are
- * in a, except for tasks, which are valid until the next call. */
+ * in a, except for tasks, which are listed in *ret_tasks and valid until the next call. */
 void staged_run(struct staged *g, const char *dir, const struct method *m, const void *args, struct api_response *r,
-                struct arena *a);
+                struct answer_tasks *ret_tasks, struct arena *a);
 void staged_release(struct staged *g);
 
 /* Sets the response code and adds a message, which may be NULL. */

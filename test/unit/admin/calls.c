@@ -16,9 +16,6 @@ struct fixture {
     uv_loop_t loop;
     uv_work_t holding[THREADS]; /* hold_pool() */
     uv_sem_t released;
-    bool has_answers;    /* of which some are long */
-    uv_sem_t completes;  /* one long answer each */
-    unsigned n_released; /* long answers */
     struct http_server *server;
     struct calls *calls;
     struct stats *stats;
@@ -34,24 +31,6 @@ static void on_request(struct http_request *r, void *arg)
     calls_serve(f->calls, r, RPC_V1, (struct str){ r->path.p + 1, r->path.n - 1 }, (struct str){ 0 });
 }
 
-/* getTasksStatus has a long answer, and getPendingReason one that is shorter, but also encoded in the pool. */
-static const struct api_response plain = { .has_response_code = true, .response_code = API_RESPONSE_CODE_OK };
-
-static void complete(void *arg)
-{
-    uv_sem_wait(&((struct fixture *)arg)->completes);
-}
-
-static void complete_at_once(void *arg)
-{
-    (void)arg;
-}
-
-static void let_go(void *arg)
-{
-    ((struct fixture *)arg)->n_released++;
-}
-
 /* Takes all the time that calls have in one pass of the loop. */
 static void spend_pass(void)
 {
@@ -65,11 +44,6 @@ static void run(struct rpc_call *call, void *arg)
     const struct api_kill_tasks_args *args = q->args;
     bool kills = method_id(q->method) == API_METHOD_KILL_TASKS;
     buf_addf(&f->ran, "%.*s:%u ", STR_ARG(q->name), kills ? args->n_instances : 0);
-    bool is_long = method_id(q->method) == API_METHOD_GET_TASKS_STATUS;
-    if (f->has_answers && (is_long || method_id(q->method) == API_METHOD_GET_PENDING_REASON)) {
-        rpc_call_answer_large(call, &plain, is_long, is_long ? complete : complete_at_once, let_go, f);
-        return;
-    }
     if (f->stands) spend_pass();
     struct arena a = { 0 };
     rpc_call_answer(call, rpc_call_response(call, &a));
@@ -91,7 +65,6 @@ static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
     uv_loop_init(&f->loop);
-    assert_int_equal(uv_sem_init(&f->completes, 0), 0);
     uv_prepare_init(&f->loop, &f->end_of_pass);
     f->end_of_pass.data = f;
     uv_prepare_start(&f->end_of_pass, on_end_of_pass);
@@ -115,7 +88,6 @@ static int tear_down(void **state)
     assert_true(f->closed);
     assert_int_equal(uv_loop_close(&f->loop), 0);
     uv_sem_destroy(&f->released);
-    uv_sem_destroy(&f->completes);
     calls_free(f->calls);
     stats_free(f->stats);
     buf_release(&f->ran);
@@ -334,29 +306,6 @@ static void waiting_calls_are_limited(void **state)
     peer_close(&second);
 }
 
-/* Long answers wait for each other, and shorter ones pass them. Those that nobody waits for are not encoded. */
-static void long_answers_leave_a_thread(void **state)
-{
-    struct fixture *f = *state;
-    struct peer greedy[LIMIT_ENCODING_CALLS + 2];
-    f->has_answers = true;
-    for (int i = 0; i < LIMIT_ENCODING_CALLS + 2; i++) {
-        greedy[i] = ask(f, 1, "getTasksStatus", 1);
-        let_arrive(f);
-    }
-    struct peer other = ask(f, 2, "getPendingReason", 1);
-    assert_true(peer_expect(&other, "OK"));
-    assert_int_equal(f->n_released, 1);
-    peer_reset(&greedy[LIMIT_ENCODING_CALLS]);
-    let_arrive(f);
-    for (int i = 0; i < LIMIT_ENCODING_CALLS + 1; i++) uv_sem_post(&f->completes);
-    assert_true(peer_expect(&greedy[LIMIT_ENCODING_CALLS + 1], "OK"));
-    assert_true(RUN_UNTIL(&f->loop, f->n_released == LIMIT_ENCODING_CALLS + 3));
-    for (int i = 0; i < LIMIT_ENCODING_CALLS + 2; i++)
-        if (i != LIMIT_ENCODING_CALLS) peer_close(&greedy[i]);
-    peer_close(&other);
-}
-
 static void keep_line(enum log_level level, const char *line, void *arg)
 {
     (void)level;
@@ -416,7 +365,6 @@ int main(void)
         CALLS_TEST(too_many_large_bodies_are_refused),
         CALLS_TEST(clients_take_turns),
         CALLS_TEST(waiting_calls_are_limited),
-        CALLS_TEST(long_answers_leave_a_thread),
         CALLS_TEST(the_log_names_the_job),
         CALLS_TEST(pages_of_other_origins_may_only_read),
     };

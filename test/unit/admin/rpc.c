@@ -313,7 +313,7 @@ static void test_methods(void **state)
     write_methods(&b);
     assert_non_null(strstr(buf_cstr(&b),
                            "{\"name\":\"createJob\",\"service\":\"AuroraSchedulerManager\",\"writes\":true,"
-                           "\"permission\":\"thrift.AuroraSchedulerManager:createJob\""));
+                           "\"implemented\":true,\"permission\":\"thrift.AuroraSchedulerManager:createJob\""));
     buf_release(&b);
 }
 

@@ -121,6 +121,7 @@ static void on_client(struct http_request *r, void *arg)
     struct sandbox_query q = { .agent_id = STR("S1"), .path = STR("/a b"), .offset = 0, .length = 10 };
     if (str_eq(r->path, STR("/download"))) q.want = SANDBOX_DOWNLOAD;
     if (str_eq(r->path, STR("/list"))) q.want = SANDBOX_LIST;
+    q.client = addr_ip(&r->peer);
     sandbox_serve(f->sandbox, r, &q);
 }
 
@@ -214,14 +215,19 @@ static void stop(struct fixture *f)
     free(f);
 }
 
-static struct peer get(struct fixture *f, const char *path)
+static struct peer get_from(struct fixture *f, uint8_t host, const char *path)
 {
-    struct peer p = peer_open(&f->loop, http_server_port(f->server));
+    struct peer p = peer_open_from(&f->loop, host, http_server_port(f->server));
     struct buf request = { 0 };
     buf_addf(&request, "GET %s HTTP/1.0\r\n\r\n", path);
     assert_true(peer_send(&p, buf_cstr(&request)));
     buf_release(&request);
     return p;
+}
+
+static struct peer get(struct fixture *f, const char *path)
+{
+    return get_from(f, 1, path);
 }
 
 static void assert_answer(struct fixture *f, const char *path, const char *text)
@@ -265,16 +271,35 @@ static void test_agent_that_is_away(void **state)
     stop(f);
 }
 
-static void test_too_many_readers(void **state)
+static void assert_rejected(struct fixture *f, uint8_t host, const char *path, const char *status)
 {
-    (void)state;
+    struct peer p = get_from(f, host, path);
+    assert_true(peer_expect(&p, status));
+    peer_close(&p);
+}
+
+static void assert_limits(const char *path, int of_client, int total)
+{
     struct fixture *f = start();
     struct peer peers[LIMIT_SANDBOX_READERS];
     f->silent = true;
-    for (int i = 0; i < LIMIT_SANDBOX_READERS; i++) peers[i] = get(f, "/piece");
-    assert_answer(f, "/piece", " 503 ");
-    for (int i = 0; i < LIMIT_SANDBOX_READERS; i++) peer_close(&peers[i]);
+    for (int i = 0; i < total; i++) {
+        if (i == of_client) assert_rejected(f, 1, path, " 429 ");
+        peers[i] = get_from(f, (uint8_t)(1 + i / of_client), path);
+    }
+    assert_rejected(f, 100, path, " 503 ");
+    for (int i = 0; i < total; i++) {
+        assert_int_equal(peer_count(&peers[i], "HTTP"), 0);
+        peer_close(&peers[i]);
+    }
     stop(f); /* in the middle of it */
+}
+
+static void test_too_many_readers(void **state)
+{
+    (void)state;
+    assert_limits("/piece", LIMIT_CLIENT_SANDBOX_READERS, LIMIT_SANDBOX_READERS);
+    assert_limits("/download", LIMIT_CLIENT_DOWNLOADS, LIMIT_DOWNLOADS);
 }
 
 /* The file is not read faster than the client takes it. */

@@ -27,7 +27,9 @@ static void run(struct fixture *f, const char *dir, const char *method, const vo
     f->r = ARENA_NEW(&f->a, struct api_response);
     f->r->response_code = API_RESPONSE_CODE_OK;
     assert_true(staged_serves(method_find(str_c(method))));
-    staged_run(&f->staged, dir, method_find(str_c(method)), args, f->r, &f->a);
+    struct answer_tasks tasks = { 0 };
+    staged_run(&f->staged, dir, method_find(str_c(method)), args, f->r, &tasks, &f->a);
+    answer_tasks_complete(&tasks, &f->a);
 }
 
 static void assert_ok(struct fixture *f)

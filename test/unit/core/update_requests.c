@@ -341,7 +341,7 @@ static void a_large_answer_stays_as_it_is(void **state)
     ev.command.args = &args;
     struct sched_update u = { 0 };
     sched_step(r->s, &ev, &u);
-    assert_true(u.answer_is_large);
+    assert_non_null(u.image);
     const struct api_response *resp = u.effects[0].reply.response;
     struct buf before = { 0 }, after = { 0 };
     assert_int_equal(tbinary_write(&before, &api_response_desc, resp), 0);

@@ -1,0 +1,56 @@
+#include "admin/api/rpc/dry_run.h"
+
+#include "net/url.h"
+
+#include <ctype.h>
+
+enum { MAX_TYPOS = 2 };
+
+/* Whether so many insertions, deletions and substitutions turn one word into the other. */
+static bool is_within_edits(const char *a, const char *b, int edits)
+{
+    while (*a && *a == *b) a++, b++;
+    if (!*a && !*b) return true;
+    if (!edits) return false;
+    return (*a && is_within_edits(a + 1, b, edits - 1)) || (*b && is_within_edits(a, b + 1, edits - 1)) ||
+           (*a && *b && is_within_edits(a + 1, b + 1, edits - 1));
+}
+
+/* The letters of the string, in lower case, in `out`. */
+static const char *letters_of(struct str text, struct buf *out)
+{
+    buf_reset(out);
+    for (uint32_t i = 0; i < text.n; i++)
+        if (isalpha((unsigned char)text.p[i])) buf_addc(out, (char)tolower((unsigned char)text.p[i]));
+    return buf_cstr(out);
+}
+
+/* A wrong separator puts the word into a value: ?a=1?dryRun. */
+static bool resembles_dry_run(struct str name, struct str value)
+{
+    struct buf scratch = { 0 };
+    const char *letters = letters_of(name, &scratch);
+    bool resembles = strncmp(letters, "dry", 3) == 0 || strstr(letters, "dryrun") ||
+                     is_within_edits(letters, "dryrun", MAX_TYPOS) || strstr(letters_of(value, &scratch), "dryrun");
+    buf_release(&scratch);
+    return resembles;
+}
+
+enum dry_run dry_run_of_query(struct str query)
+{
+    enum dry_run result = DRY_RUN_OFF;
+    struct buf decoded = { 0 };
+    while (query.n && result != DRY_RUN_MISSPELT) {
+        struct str value = str_cut(&query, '&'), name = str_cut(&value, '=');
+        buf_reset(&decoded);
+        if (url_decode(name, &decoded, true) == 0) name = (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len };
+
+        if (str_eq(name, STR("dryRun"))) {
+            if (!str_eq(value, STR("false"))) result = DRY_RUN_ON;
+        } else if (resembles_dry_run(name, value)) {
+            result = DRY_RUN_MISSPELT;
+        }
+    }
+    buf_release(&decoded);
+    return result;
+}
