@@ -204,6 +204,9 @@ $(B)/test/tool_%: $(OBJ)/test/lib/tool_%.o $(LIBS_admin) $(call lib,mesos/local)
 $(B)/test/bench_%: $(OBJ)/test/bench/%.o $(BENCHLIB_OBJ) $(LIBS_admin)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(LIBS_admin) $(LDLIBS) -o $@
+$(B)/test/fuzz_client_%: $(OBJ)/test/fuzz/client_%.o $(LIBS_client)
+	@mkdir -p $(@D)
+	@$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer $^ $(LDLIBS_client) -o $@
 $(B)/test/fuzz_%: $(OBJ)/test/fuzz/%.o $(LIBS_admin)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer $(filter %.o,$^) $(LIBS_admin) $(LDLIBS) -o $@
