@@ -47,6 +47,8 @@ class ApiTest(unittest.TestCase):
     def test_status_follows_from_the_response_code(self):
         for method, args, want in (("createJob", self.hello, (400, "INVALID_REQUEST")), ("getTierConfigs", {}, (200, "OK")),
                                    ("descheduleCronJob", {"job": {"role": "a", "environment": "prod", "name": "b"}}, (200, "OK")),
+                                   ("createJob", {}, (400, "INVALID_REQUEST")),
+                                   ("startJobUpdate", {}, (400, "INVALID_REQUEST")),
                                    ("getQuota", {"ownerRole": " "}, (500, "ERROR"))):
             status, _, answer = self.ask("POST", method, json.dumps(args))
             self.assertEqual((status, answer["responseCode"]), want, answer)
