@@ -247,7 +247,7 @@ static void test_short_jobs(void **state)
     }
     assert_true(read_json(RPC_V1, "createJob", STR("{\"description\":{}}"), &q, &a));
     rpc_request_release(&q);
-    assert_true(read_json(RPC_V1, "createJob", STR("{}"), &q, &a));
+    assert_true(read_json(RPC_V1, "explain", STR("{}"), &q, &a));
     rpc_request_release(&q);
 }
 
