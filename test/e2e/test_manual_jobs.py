@@ -57,6 +57,7 @@ class ManualJobs(unittest.TestCase):
 
         run = self.enterContext(subprocess.Popen([sys.executable, "docs/examples/run.py", "--build", self.directory],
                                                  cwd=ROOT, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(run.communicate, timeout=60)  # it prints while it stops the cluster
         self.addCleanup(run.terminate)
         self.url = next(found[1] for line in run.stdout if (found := re.search(r"(http://\S+)/scheduler$", line)))
         self.remove({"role": "www-data", "environment": "prod", "name": "hello"})

@@ -245,6 +245,8 @@ class UserActions(Case):
         browser.open("/scheduler?view=agents&host=b9.example.com", "in use")
         browser.press("Drain…")
         self.confirm("Drain")
+        browser.wait("It is drain")
+        scene.ok("drainHosts", hosts={"hostNames": ["b9.example.com"]})  # the button waits for SLAs
         browser.wait("It is drained", 60)
         browser.press("Put back…")
         self.confirm("Put it back")
