@@ -52,9 +52,16 @@ static struct job_hosts *job_hosts_of(struct sched *s, struct group *g)
     return g->job_hosts;
 }
 
+static void set_stale(struct sched *s, struct job_hosts *j, bool stale)
+{
+    s->placement->jobs_by_attribute += j->is_stale - stale;
+    j->is_stale = stale;
+}
+
 static void drop_if_unused(struct sched *s, struct job_hosts *j)
 {
     if (j->groups || j->is_large || (j->n_tasks && !j->is_stale)) return;
+    set_stale(s, j, true);
     HASH_DEL(s->placement->job_hosts, j);
     aggregate_release(&j->tasks);
     agent_counts_release(&j->per_agent);
@@ -71,7 +78,7 @@ static void count_all(struct sched *s, struct job_hosts *j, const struct api_job
 {
     aggregate_release(&j->tasks);
     j->n_tasks = 0;
-    j->is_stale = false;
+    set_stale(s, j, false);
     struct task_list l = store_job_current_tasks(s->store, job, &s->step.scratch);
     for (uint32_t i = 0; i < l.n; i++)
         if (status_in(l.v[i]->status, TASKS_SLAVE_ASSIGNED)) add(j, store_host(s->store, l.v[i]->slave_host), 1);
@@ -119,7 +126,7 @@ void job_hosts_release(struct sched *s)
 {
     for (struct job_hosts *j = s->placement->job_hosts, *next; j; j = next) {
         next = j->hh.next;
-        j->is_stale = true; /* it does not matter any more what runs */
+        set_stale(s, j, true); /* it does not matter any more what runs */
         j->is_large = false;
         drop_if_unused(s, j);
     }
@@ -153,7 +160,7 @@ static void revive_host(struct sched *s, const struct job_hosts *j, const struct
 
 void job_hosts_recount(struct sched *s, struct job_hosts *j)
 {
-    j->is_stale = true;
+    set_stale(s, j, true);
     for (struct group *g = j->groups; g; g = g->next_of_job) {
         memset(&g->revived, 0xff, sizeof(g->revived));
         group_look_again(s, g);
@@ -184,7 +191,7 @@ void job_hosts_on_gone(struct sched *s, const struct task *t)
 /* The tasks on the host were counted by its old attributes. */
 void job_hosts_on_host_changed(struct sched *s, struct str hostname)
 {
-    if (!s->placement->job_hosts) return;
+    if (!s->placement->jobs_by_attribute) return;
     struct task_list l = store_host_current_tasks(s->store, hostname, UINT32_MAX, &s->step.scratch);
     for (uint32_t i = 0; i < l.n; i++) {
         struct job_hosts *j = find(s, job_key_text(task_job(l.v[i]), &s->step.scratch));

@@ -351,6 +351,7 @@ struct placement {
     struct pending pending;
     struct turns turns;
     struct job_hosts *job_hosts;
+    int32_t jobs_by_attribute; /* job_hosts that are not stale */
     struct victim_index victim_index;
     const struct task *last_gone; /* in this step; a counted reference, or NULL */
     struct placement_counters count;
