@@ -302,7 +302,7 @@ static void templates_and_updates_count(void **state)
     struct api_task_config cron_task = stored_config(&cron_key, &cpus[0], 3), task = stored_config(&key, &cpus[1], 10);
     struct api_job_configuration cron = { .key = &cron_key, .has_instance_count = true, .instance_count = 2 };
     cron.task_config = &cron_task;
-    struct api_save_cron_job save_cron = { &cron };
+    struct api_save_cron_job save_cron = { .job_config = &cron };
     rig_replay(&r, &(struct api_op){ .save_cron_job = &save_cron });
     struct api_job_update_key ukey = { &key, STR("1") };
     struct api_range range = { .has_first = true, .first = 3, .has_last = true, .last = 5 };
