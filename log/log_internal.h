@@ -44,6 +44,7 @@ struct log_writer {
     struct log_req *req;
     struct log_timing *timing; /* of this kind of request; NULL: an election */
     uint64_t started_ns;
+    bool leased;                   /* log_extend_write() has been called */
     uint64_t vote_by_ms;           /* WAITING ends then */
     uint64_t late_ms, extended_ms; /* a deadline that passed while the loop was blocked, and its replacement */
     int result;                    /* FINISHED */

@@ -54,11 +54,19 @@ static uint64_t lesser(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* A writer with a lease may count responses that it reads late, because the lease decides what it may acknowledge. */
+static void extend_after_pause(struct log *l)
+{
+    uint64_t at = coordinator_deadline(&l->writer.coordinator), now = uv_now(l->c.loop);
+    if (l->writer.leased && now >= at && now - at >= LOG_LATE_MS) log_extend_write(l);
+}
+
 /* The time that the coordinator sees. If a deadline passed while the loop was blocked, it stands still just before the
  * deadline for as long as the loop was late, so that answers that have arrived can be read. */
 static uint64_t coordinator_now(struct log *l)
 {
     struct log_writer *w = &l->writer;
+    extend_after_pause(l);
     uint64_t at = coordinator_deadline(&w->coordinator), now = uv_now(l->c.loop);
     if (at == UINT64_MAX || now < at) return now;
     if (at != w->late_ms && now - at < LOG_LATE_MS) return now;
@@ -88,6 +96,7 @@ void log_writer_advance(struct log *l)
 void log_writer_answer(struct log *l, uint64_t request, unsigned member, const struct message *m)
 {
     struct coordinator_output out;
+    if (l->writer.leased && member != 0) log_extend_write(l);
     /* Only an answer of the own replica may be late because of this process; a peer's is too old by now. */
     uint64_t now = member == 0 ? coordinator_now(l) : uv_now(l->c.loop);
     coordinator_answer(&l->writer.coordinator, request, member, m, now, &out);
@@ -161,6 +170,7 @@ void log_truncate(struct log *l, struct log_req *r, uint64_t to)
 void log_extend_write(struct log *l)
 {
     struct coordinator *c = &l->writer.coordinator;
+    l->writer.leased = true;
     if (c->state != COORDINATOR_WRITE && c->state != COORDINATOR_WRITE_LEARN) return;
 
     uint64_t timeouts = c->state == COORDINATOR_WRITE ? SLOW_QUORUM_TIMEOUTS : SLOW_OWN_DISK_TIMEOUTS;

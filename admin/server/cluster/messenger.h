@@ -10,7 +10,7 @@
 #include "net/libprocess.h"
 
 #define MESSENGER_REPLICA_ID "log-replica(1)"
-#define MESSENGER_TIMEOUT_MS 10000
+#define MESSENGER_TIMEOUT_MS 15000 /* as long as an extended write takes with default flags */
 #define MESSENGER_REQUESTS_MAX 256
 
 struct messenger;
