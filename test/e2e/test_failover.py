@@ -130,6 +130,20 @@ class SlowDiskTest(InLab):
             s.delay_syncs(1100)
         self.assert_undisturbed(5)
 
+    def test_a_pause_of_all_in_the_middle_of_a_write(self):
+        for s in self.lab.schedulers:
+            s.delay_syncs(200)
+        for _ in range(2):
+            until(lambda: self.leader.var("pipeline_held_commands"), "a write is under way")
+            self.leader.freeze()
+            time.sleep(0.5)  # the responses arrive
+            for s in self.standbys:
+                s.freeze()
+            time.sleep(1.5)
+            for s in self.leader, *self.standbys:
+                s.thaw()
+            self.assert_undisturbed()
+
 
 class ZooKeeperTest(InLab):
     FLAGS = ("-zk_session_timeout=4secs",)
@@ -188,6 +202,15 @@ class MesosTest(InLab):
         self.assertEqual(self.lab.exits[self.exits:], [(self.leader.name, 0)])
         self.assertEqual(last.rpc("createJob", description=service("web", 1))["responseCode"], "OK")
         until(lambda: last.var("task_store_RUNNING") == 1, "the job runs")
+
+    def test_a_slow_master_is_not_flooded(self):
+        self.lab.master.freeze()
+        self.leader.end()
+        successor = until(lambda: next((s for s in self.standbys if s.var("mesos_scheduler_subscription_attempts")), 0),
+                          "a successor subscribes")
+        mark = len(successor.log)
+        until(lambda: successor.var("mesos_scheduler_subscription_attempts") >= 3, "it retries")
+        self.assertNotIn("to=DETACHED", successor.log[mark:])
 
     def test_a_rebooted_master(self):
         before = self.leader.log.count("mesos-registered")

@@ -63,7 +63,7 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         char pid[64];
         uv_ip4_name((struct sockaddr_in *)list->ai_addr, ip, sizeof(ip));
         (void)snprintf(pid, sizeof(pid), "master@%s:%s", ip, strrchr(m->address, ':') + 1);
-        report_master(m, pid);
+        if (!m->pid || strcmp(pid, m->pid) != 0) report_master(m, pid); /* the driver retries the same one itself */
     } else {
         logline(LOG_WARN, "master-unresolved", "address=%s reason=\"%s\"", m->address, uv_strerror(status));
         uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
