@@ -73,6 +73,5 @@ void conn_accept(struct http_server *s)
     } else if (status) {
         conn_close(c);
     }
-    c->is_admitted = !c->ch.is_closing;
     conn_update(c);
 }

@@ -73,7 +73,7 @@ static void on_closed(struct channel *ch)
 {
     struct http_conn *c = ch->data;
     struct http_server *s = c->server;
-    if (s->cfg.on_close && c->is_admitted) s->cfg.on_close(c, s->cfg.arg);
+    if (s->cfg.on_close) s->cfg.on_close(c, s->cfg.arg);
     DL_DELETE(s->conns, c);
     s->n_conns--;
     if (c->host) http_host_leave(s->cfg.hosts, c->host);

@@ -82,7 +82,6 @@ struct http_conn {
     uint64_t wait_mark; /* WAIT_WRITE: bytes that the client had acknowledged when the wait began */
     bool has_begun;     /* its first byte has arrived */
     unsigned corked;    /* while > 0, output is collected and not written */
-    bool is_admitted;   /* it was not closed on arrival */
     bool is_deferred;
     uint32_t full_buffers; /* read in a row in this turn */
     bool yielded;          /* its turn is over, and continues in the next pass of the loop */

@@ -93,7 +93,7 @@ static void connection_cap(void **state)
     assert_int_equal(over[LIMIT_HTTP_REFUSED_CONNECTIONS].in.len, 0);
     for (unsigned i = 0; i <= LIMIT_HTTP_REFUSED_CONNECTIONS; i++) peer_close(&over[i]);
     peer_close(&b);
-    assert_true(RUN_UNTIL(&f->loop, f->n_closed == LIMIT_HTTP_REFUSED_CONNECTIONS + 1));
+    assert_true(RUN_UNTIL(&f->loop, f->n_closed == LIMIT_HTTP_REFUSED_CONNECTIONS + 2));
     b = join(f);
     assert_true(peer_send(&b, "GET / HTTP/1.1\r\nHost: x\r\n\r\n") && peer_expect(&b, "OK\n"));
     peer_close(&a);
