@@ -201,6 +201,9 @@ sim-planted: $(B)/test/sim_log_cluster $(B)/test/sim_sched_cluster ## check that
 $(B)/test/tool_%: $(OBJ)/test/lib/tool_%.o $(LIBS_admin) $(call lib,mesos/local)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(call lib,mesos/local) $(LIBS_admin) $(LDLIBS) -o $@
+$(B)/test/tool_metered: $(addprefix $(OBJ)/,test/lib/tool_metered.o test/lib/work.o admin/server/main.o) $(LIBS_admin)
+	@mkdir -p $(@D)
+	@$(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=looplag_start,--wrap=looplag_stop,--wrap=uv_queue_work $^ $(LDLIBS) -o $@
 $(B)/test/bench_%: $(OBJ)/test/bench/%.o $(BENCHLIB_OBJ) $(LIBS_admin)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(LIBS_admin) $(LDLIBS) -o $@
@@ -247,7 +250,7 @@ fuzz-build:
 fuzz-programs: $(FUZZ)
 fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20
 	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20)
-bench-programs: $(BENCH)
+bench-programs: $(BENCH) $(B)/test/tool_metered
 .PHONY: bench-programs
 bench: deps-bench ## measure, side by side with the disk, nginx and etcd: make bench ONLY=log,http
 	+@$(SUBMAKE) all bench-programs

@@ -214,6 +214,14 @@
 #define LIMIT_STEP_CRON_JOBS 100
 /* How often a step checks whether a pending task fits an offer. */
 #define LIMIT_STEP_OFFER_LOOKS 500
+/* The preferences of a task, and their values together. A new job with more is rejected; in a stored one, the rest is
+ * ignored. */
+#define LIMIT_PREFERENCES 100
+#define LIMIT_PREFERRED_VALUES 10000
+/* What the reason of a pending task shows of a constraint's name. Only stored jobs have longer ones. */
+#define LIMIT_VETO_NAME_BYTES 1024
+/* Cron jobs that a response copies. For more it takes an image of the store. */
+#define LIMIT_COPIED_CRON_BYTES (256u << 10)
 /* Pending tasks that wait for the next offer of one agent. */
 #define LIMIT_AGENT_BOOKINGS 100
 /* The largest job whose tasks are counted per agent in one step. */

@@ -575,21 +575,45 @@ static int parse_columns(struct stats *s, struct str metrics, struct column *col
     return 0;
 }
 
-static void write_row(const struct stats *s, uint64_t tick, struct column *columns, uint32_t n, struct buf *out)
+/* What precedes the rows in the copy of a graph. */
+struct graph_shape {
+    uint32_t n_columns; /* apart from the time */
+    enum kind kinds[LIMIT_GRAPH_METRICS];
+};
+
+static void copy_row(const struct stats *s, uint64_t tick, struct column *columns, uint32_t n, struct buf *rows)
 {
-    buf_addc(out, '[');
-    text_i64(out, s->times[tick % s->retain]);
+    buf_add(rows, &s->times[tick % s->retain], sizeof(union number));
     for (uint32_t i = 0; i < n; i++) {
         struct column *c = &columns[i];
         const struct point *points = c->st->points + c->st->first_point;
         while (c->next < c->st->n_points && points[c->next].tick <= tick) c->value = points[c->next++].value;
-        buf_addc(out, ',');
-        add_number(out, c->st->kind, c->value);
+        buf_add(rows, &c->value, sizeof(c->value));
     }
-    buf_addc(out, ']');
 }
 
-int stats_write_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct str *ret_unknown)
+bool stats_write_graph_row(const struct buf *rows, size_t row, struct buf *out)
+{
+    const struct graph_shape *shape = (const void *)rows->data;
+    union number value;
+    size_t at = sizeof(*shape) + row * (1 + shape->n_columns) * sizeof(value);
+    if (at == rows->len) {
+        buf_adds(out, "]}");
+        return false;
+    }
+
+    if (row) buf_addc(out, ',');
+    for (uint32_t i = 0; i <= shape->n_columns; i++) {
+        memcpy(&value, rows->data + at + i * sizeof(value), sizeof(value));
+        buf_addc(out, i ? ',' : '[');
+        add_number(out, i ? shape->kinds[i - 1] : KIND_INT, value);
+    }
+    buf_addc(out, ']');
+    return true;
+}
+
+int stats_begin_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct buf *rows,
+                      struct str *ret_unknown)
 {
     struct column columns[LIMIT_GRAPH_METRICS] = { 0 };
     uint32_t n;
@@ -601,13 +625,11 @@ int stats_write_graph(struct stats *s, struct str metrics, int64_t since_ms, str
         text_json_string(out, str_c(columns[i].st->name), true);
     }
     buf_adds(out, "],\"data\":[");
-    bool any = false;
-    for (uint64_t tick = oldest_tick(s); tick < s->ticks; tick++) {
-        if (s->times[tick % s->retain] <= since_ms) continue;
-        if (any) buf_addc(out, ',');
-        any = true;
-        write_row(s, tick, columns, n, out);
-    }
-    buf_adds(out, "]}");
+
+    struct graph_shape shape = { .n_columns = n };
+    for (uint32_t i = 0; i < n; i++) shape.kinds[i] = columns[i].st->kind;
+    buf_add(rows, &shape, sizeof(shape));
+    for (uint64_t tick = oldest_tick(s); tick < s->ticks; tick++)
+        if (s->times[tick % s->retain] > since_ms) copy_row(s, tick, columns, n, rows);
     return 0;
 }

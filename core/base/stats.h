@@ -101,6 +101,10 @@ void stats_write_series_names(struct stats *s, struct buf *out);
 /* The body of /graphdata: the points after since_ms of the comma-separated metrics. Returns 0, ERR_NOT_FOUND with the
  * unknown name (a part of `metrics`) in *ret_unknown, or ERR_TOO_BIG for more than LIMIT_GRAPH_METRICS. On failure,
  * nothing is written. */
-int stats_write_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct str *ret_unknown);
+int stats_begin_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct buf *rows,
+                      struct str *ret_unknown);
+/* stats_begin_graph() only copies the rows, into the empty buffer `rows`, because formatting them takes long. This
+ * writes one of them, on any thread. After the last row it writes the end of the graph and returns false. */
+bool stats_write_graph_row(const struct buf *rows, size_t row, struct buf *out);
 
 #endif

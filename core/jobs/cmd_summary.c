@@ -1,8 +1,10 @@
 /* getRoleSummary, getJobSummary, getJobs, getConfigSummary, getTierConfigs. */
+#include "core/base/limits.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/ranges.h"
 #include "core/sched/command.h"
+#include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -58,6 +60,7 @@ struct job_walk {
     bool active_only; /* getJobs; else history counts too */
     struct str role;  /* unset: all */
     bool no_cron;
+    size_t cron_bytes; /* of the cron jobs so far, up to LIMIT_COPIED_CRON_BYTES */
     struct job_view *v;
     uint32_t n, cap;
 };
@@ -105,6 +108,16 @@ static void describe_tasks(struct command *c, const struct job *j, struct api_jo
     out->task_config = (struct api_task_config *)latest->config->api;
 }
 
+/* A few cron jobs are copied. An image keeps the others alive for the response. */
+static const struct api_job_configuration *keep_cron_job(struct job_walk *w, const struct api_job_configuration *job)
+{
+    if (w->cron_bytes <= LIMIT_COPIED_CRON_BYTES)
+        w->cron_bytes += thrift_estimate_size(&api_job_configuration_desc, job, LIMIT_COPIED_CRON_BYTES);
+    if (w->cron_bytes <= LIMIT_COPIED_CRON_BYTES) return thrift_clone(&api_job_configuration_desc, job, w->c->a);
+    step_pin_all(&w->c->s->step);
+    return job;
+}
+
 static bool on_job(const struct job *j, void *arg)
 {
     struct job_walk *w = arg;
@@ -116,7 +129,7 @@ static bool on_job(const struct job *j, void *arg)
     view->stats = stats_of(j);
     view->next_run_ms = cron ? cron_next_run(c->s, j->text) : -1;
     if (cron) {
-        view->config = *(struct api_job_configuration *)thrift_clone(&api_job_configuration_desc, j->cron, c->a);
+        view->config = *keep_cron_job(w, j->cron);
         return true;
     }
     view->config.has_instance_count = true;

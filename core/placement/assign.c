@@ -114,7 +114,7 @@ static bool fits(struct assignment *as, struct held_offer *o)
 {
     struct vetoes v;
     if (!(o->traits.takes & TAKES_LAUNCHES)) return false;
-    as->looks++;
+    as->looks += as->group->filter_cost;
     stat_add(as->s->placement->count.veto_evaluated, 1);
     if (group_fits_offer(as->s, as->group, o, &v)) return !o->bookings || traits_may_fit(&o->traits, &as->group->need);
     record_vetoes(as, &v);
@@ -126,7 +126,7 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
     struct vetoes v;
     if (o == as->match) return FITS_NOW;
     if (!traits_may_fit_soon(&o->traits, &as->group->need)) return FITS_NOT;
-    as->looks++;
+    as->looks += as->group->filter_cost;
     bool passes = group_fits_offer(as->s, as->group, o, &v);
     if (passes && (o->traits.takes & TAKES_LAUNCHES)) return FITS_NOW;
 
@@ -168,7 +168,7 @@ static void find_nearest(struct assignment *as)
     struct offers *o = &as->s->placement->offers;
     struct group *g = as->group;
     uint32_t at = offers_after(o, g->nearest.upto);
-    for (int i = 0; i < LIMIT_NEAREST_LOOKS; i++, at++) {
+    for (uint32_t i = 0; i < LIMIT_NEAREST_LOOKS; i += g->filter_cost, at++) {
         at = offer_index_next(&o->index, at, o->plain.n, may_be_nearer, g, &as->tests);
         if (at >= o->plain.n) break;
         const struct held_offer *h = offers_at(o, at);

@@ -19,6 +19,10 @@ bool host_name_is_attribute(const struct api_host_attributes *host);
 /* Mesos turns every value that looks like a number into a scalar, so `rack:1` and `rack:01` both arrive as "1.0".
  * Numbers are therefore compared by value, and everything else byte by byte. */
 bool attribute_value_eq(struct str a, struct str b);
+/* Whether one of the values, which are sorted as in a stored config, is equal to `value`. */
+bool attribute_value_in(struct str value, const struct str *values, uint32_t n);
+/* The most that attribute_value_in() costs for these values, in comparisons. */
+size_t attribute_search_cost(const struct str *values, uint32_t n);
 /* Equal values have equal hashes. */
 uint64_t attribute_hash(struct str name, struct str value);
 

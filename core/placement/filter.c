@@ -1,5 +1,6 @@
 #include "core/placement/filter.h"
 
+#include "core/base/limits.h"
 #include "core/store/store.h"
 
 #include <assert.h>
@@ -76,6 +77,7 @@ void aggregate_release(struct aggregate *a)
 static void add_veto(struct vetoes *out, enum veto_type type, struct str what, int32_t score)
 {
     assert(out->n < RES_KINDS);
+    if (what.n > LIMIT_VETO_NAME_BYTES) what.n = LIMIT_VETO_NAME_BYTES;
     out->v[out->n++] = (struct veto){ type, what, score };
 }
 
@@ -99,8 +101,8 @@ static void check_maintenance(const struct filter_offer *o, int64_t threshold_ms
 static bool value_matches(const struct api_value_constraint *c, struct attribute_values attribute)
 {
     bool found = false;
-    for (uint32_t i = 0; i < attribute.n; i++)
-        for (uint32_t j = 0; j < c->n_values && !found; j++) found = attribute_value_eq(attribute.v[i], c->values[j]);
+    for (uint32_t i = 0; i < attribute.n && !found; i++)
+        found = attribute_value_in(attribute.v[i], c->values, c->n_values);
     return found != c->negated;
 }
 
@@ -176,6 +178,19 @@ bool filter_offer(const struct filter_offer *offer, const struct api_task_config
     if (!ret_vetoes->n) check_constraints(offer->host, config, aggregate, ret_vetoes);
     if (!ret_vetoes->n) check_resources(offer->bag, request, sc, ret_vetoes);
     return ret_vetoes->n == 0;
+}
+
+uint32_t filter_cost(const struct api_task_config *config)
+{
+    /* With the highest cost, a step can still find an agent and compare it with a few others. */
+    enum { COMPARISONS_PER_LOOK = 64, HIGHEST_COST = LIMIT_STEP_OFFER_LOOKS / 5 };
+    size_t comparisons = 2 * (size_t)config->n_constraints;
+    for (uint32_t i = 0; i < config->n_constraints; i++) {
+        const struct api_task_constraint *c = config->constraints[i].constraint;
+        if (c && c->value) comparisons += attribute_search_cost(c->value->values, c->value->n_values);
+    }
+    size_t cost = 1 + comparisons / COMPARISONS_PER_LOOK;
+    return cost < HIGHEST_COST ? (uint32_t)cost : HIGHEST_COST;
 }
 
 bool vetoes_static(const struct vetoes *v)

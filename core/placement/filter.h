@@ -63,5 +63,7 @@ void veto_text(const struct veto *v, struct buf *out);
 const char *veto_type_name(enum veto_type t); /* as in the names of statistics */
 
 bool config_has_limit_constraint(const struct api_task_config *config);
+/* What one filter_offer() counts in the budget of a step: 1, or more for a config with very many constraints. */
+uint32_t filter_cost(const struct api_task_config *config);
 
 #endif

@@ -95,6 +95,7 @@ static struct group *group_new(struct sched *s, struct config *config, struct re
     g->name = job_key_text(config->api->job, &g->arena);
     request_init(&g->request, config->api, &s->config);
     offer_need_init(&g->need, &g->request, config->api);
+    g->filter_cost = filter_cost(config->api);
     policy_init(&g->policy, config->api, &s->config, &g->arena);
     g->counts_hosts = config_has_limit_constraint(config->api) || policy_counts(&g->policy);
     g->penalty_ms = delay_ms;

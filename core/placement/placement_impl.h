@@ -273,6 +273,7 @@ struct group {
     struct reservation *reservation; /* NULL: none */
     struct str name;                 /* job key; in `arena` */
     struct request request;
+    uint32_t filter_cost;
     struct policy policy;
     bool counts_hosts;             /* limit constraints or the policy need group_aggregate() */
     struct pending_task *head;     /* those with a booking come first */

@@ -1,5 +1,9 @@
 #include "core/placement/policy.h"
 
+#include "core/base/limits.h"
+
+#include <stdlib.h>
+
 #define POLICY_KEY STR("aurora.placement")
 #define PREFERENCE_KEY "aurora.prefer."
 
@@ -17,45 +21,76 @@ static void choose(struct policy *p, struct str name)
         if (str_eq(names[i], name)) p->kind = (enum placement_policy)i;
 }
 
-static void prefer(struct policy *p, const struct api_metadata *m)
+static int by_hash(const void *a, const void *b)
+{
+    uint64_t x = ((const struct preferred_value *)a)->hash, y = ((const struct preferred_value *)b)->hash;
+    return (x > y) - (x < y);
+}
+
+/* The values in the list "a,b,c". Stops counting at most + 1. */
+static uint32_t count_values(struct str list, uint32_t most)
+{
+    uint32_t n = 1;
+    for (const char *at = list.p, *end = list.p + list.n; n <= most && (at = memchr(at, ',', (size_t)(end - at))); at++)
+        n++;
+    return n;
+}
+
+/* Splits the list once, so that its length hardly matters when agents are compared. */
+static void index_values(struct policy *p, struct preference *to, struct str list, struct arena *a)
+{
+    uint32_t left = LIMIT_PREFERRED_VALUES - p->n_values, n = count_values(list, left);
+    p->exceeds_limits |= n > left;
+    if (n > left) n = left;
+    p->n_values += n;
+
+    to->values = ARENA_ARRAY(a, struct preferred_value, n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct str value = str_cut(&list, ',');
+        if (value.n <= LIMIT_AGENT_TEXT_BYTES) /* no agent has a longer one */
+            to->values[to->n_values++] = (struct preferred_value){ attribute_hash(STR(""), value), value };
+    }
+    qsort(to->values, to->n_values, sizeof(*to->values), by_hash);
+}
+
+static void prefer(struct policy *p, const struct api_metadata *m, struct arena *a)
 {
     const uint32_t n = sizeof(PREFERENCE_KEY) - 1;
     if (m->key.n <= n || memcmp(m->key.p, PREFERENCE_KEY, n) != 0 || !m->value.n) return;
-    bool avoid = m->value.p[0] == '!';
-    p->preferences[p->n_preferences++] = (struct preference){ .attribute = { m->key.p + n, m->key.n - n },
-                                                              .values = { m->value.p + avoid, m->value.n - avoid },
-                                                              .avoid = avoid };
+    if (p->n_preferences == LIMIT_PREFERENCES) {
+        p->exceeds_limits = true;
+        return;
+    }
+    struct preference *added = &p->preferences[p->n_preferences++];
+    *added = (struct preference){ .attribute = { m->key.p + n, m->key.n - n }, .avoid = m->value.p[0] == '!' };
+    index_values(p, added, (struct str){ m->value.p + added->avoid, m->value.n - added->avoid }, a);
 }
 
 void policy_init(struct policy *p, const struct api_task_config *config, const struct sched_config *sc, struct arena *a)
 {
     *p = (struct policy){ .kind = sc->placement_policy };
-    if (config->n_metadata) p->preferences = ARENA_ARRAY(a, struct preference, config->n_metadata);
+    uint32_t most = config->n_metadata < LIMIT_PREFERENCES ? config->n_metadata : LIMIT_PREFERENCES;
+    if (most) p->preferences = ARENA_ARRAY(a, struct preference, most);
     for (uint32_t i = 0; i < config->n_metadata; i++) {
         if (str_eq(config->metadata[i].key, POLICY_KEY)) choose(p, config->metadata[i].value);
-        prefer(p, &config->metadata[i]);
+        prefer(p, &config->metadata[i], a);
     }
 }
 
 /* ---------------- points ---------------- */
 
-/* Whether the list "a,b,c" has the value. */
-static bool lists(struct str list, struct str value)
+static bool lists(const struct preference *p, struct str value)
 {
-    for (const char *at = list.p, *end = list.p + list.n; at <= end;) {
-        const char *comma = memchr(at, ',', (size_t)(end - at));
-        const char *stop = comma ? comma : end;
-        if (attribute_value_eq((struct str){ at, (uint32_t)(stop - at) }, value)) return true;
-        at = stop + 1;
-    }
-    return false;
+    struct preferred_value wanted = { .hash = attribute_hash(STR(""), value) };
+    const struct preferred_value *found = bsearch(&wanted, p->values, p->n_values, sizeof(wanted), by_hash);
+    return found && attribute_value_eq(found->value, value);
 }
 
 static bool is_met(const struct preference *p, const struct api_host_attributes *host)
 {
     struct attribute_values a = host_attribute(host, p->attribute);
     for (uint32_t i = 0; i < a.n; i++)
-        if (lists(p->values, a.v[i])) return !p->avoid;
+        if (lists(p, a.v[i])) return !p->avoid;
     return p->avoid;
 }
 

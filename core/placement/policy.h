@@ -6,16 +6,23 @@
 
 #include "core/placement/offer_index.h"
 
+struct preferred_value {
+    uint64_t hash; /* attribute_hash() */
+    struct str value;
+};
+
 struct preference {
     struct str attribute;
-    struct str values; /* a,b,c */
-    bool avoid;        /* the host should have none of them */
+    struct preferred_value *values; /* sorted by hash */
+    uint32_t n_values;
+    bool avoid; /* the host should have none of them */
 };
 
 struct policy {
     enum placement_policy kind;
     struct preference *preferences;
-    uint32_t n_preferences;
+    uint32_t n_preferences, n_values;
+    bool exceeds_limits; /* LIMIT_PREFERENCES or LIMIT_PREFERRED_VALUES */
 };
 /* The preferences are in `a` and point into the config. */
 void policy_init(struct policy *p, const struct api_task_config *config, const struct sched_config *sc,

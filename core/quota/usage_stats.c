@@ -30,13 +30,14 @@ struct role_stats {
     struct role_stats *next_changed;
     bool changed;
     UT_hash_handle hh;
+    UT_hash_handle by_stat; /* by v[0].stat[0], which several roles may have */
     uint32_t n;
     char name[];
 };
 
 struct usage_stats {
     struct usage_stat total[METRICS];
-    struct role_stats *roles, *changed;
+    struct role_stats *roles, *by_stat, *changed;
 };
 
 /* ---------------- names ---------------- */
@@ -66,13 +67,14 @@ static void create_stats(struct sched *s, struct usage_stat v[METRICS], const st
 /* Roles whose names differ only in case have the same statistics, as in Aurora. */
 static struct role_stats *namesake(const struct usage_stats *u, const struct role_stats *role)
 {
-    struct role_stats *r = u->roles;
-    while (r && (r == role || r->v[0].stat[0] != role->v[0].stat[0])) r = r->hh.next;
+    struct role_stats *r;
+    HASH_FIND(by_stat, u->by_stat, &role->v[0].stat[0], sizeof(struct stat *), r);
     return r;
 }
 
 static void remove_role(struct sched *s, struct role_stats *role)
 {
+    HASH_DELETE(by_stat, s->usage_stats->by_stat, role);
     struct role_stats *other = namesake(s->usage_stats, role);
     for (int m = 0; m < METRICS && !other; m++)
         for (int r = 0; r < RESOURCES; r++) stats_remove(s->stats, stat_name(s, m, role, r).p);
@@ -127,6 +129,7 @@ void usage_stats_role_changed(struct sched *s, struct str role)
         r->n = role.n;
         create_stats(s, r->v, r);
         HASH_ADD_KEYPTR(hh, u->roles, r->name, r->n, r);
+        HASH_ADD_KEYPTR(by_stat, u->by_stat, &r->v[0].stat[0], sizeof(struct stat *), r);
     }
     if (r->changed) return;
     r->changed = true;
@@ -145,6 +148,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     struct role_stats *r, *next;
+    HASH_CLEAR(by_stat, s->usage_stats->by_stat);
     HASH_ITER(hh, s->usage_stats->roles, r, next)
     {
         HASH_DEL(s->usage_stats->roles, r);

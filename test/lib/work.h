@@ -1,11 +1,11 @@
 /* Counts work instead of time, so that a test notices a loop over all tasks on any machine. In the sanitizer build,
- * core/ is compiled to count each basic block that it executes; in other builds the count stays 0. */
+ * core/ and admin/api/ count each basic block that they execute; in other builds the count stays 0. */
 #ifndef AURORA_TEST_WORK_H
 #define AURORA_TEST_WORK_H
 
 #include <stdint.h>
 
-/* Basic blocks of core/ that this thread has executed. */
+/* Basic blocks that this thread has executed. */
 uint64_t work_done(void);
 
 /* The compiler calls this at each basic block. */

@@ -6,6 +6,7 @@
 #include "admin/server/config/settings.h"
 #include "admin/api/http/assets.h"
 #include "admin/api/http/elsewhere.h"
+#include "admin/api/http/pool_page.h"
 #include "admin/server/process/metrics.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
@@ -335,6 +336,11 @@ static bool read_since(struct page *p, int64_t *ret)
     return ok;
 }
 
+static int write_graph_row(struct pool_page *p, struct buf *out)
+{
+    return stats_write_graph_row(&p->data, p->at.item++, out);
+}
+
 void page_graphdata(struct page *p)
 {
     struct buf metrics = { 0 };
@@ -344,11 +350,14 @@ void page_graphdata(struct page *p)
     } else if (read_since(p, &since)) {
         struct str unknown = { 0 };
         struct str names = { buf_cstr(&metrics), (uint32_t)metrics.len };
-        int err = stats_write_graph(p->site->c.stats, names, since, p->out, &unknown);
+        struct buf rows = { 0 };
+        int err = stats_begin_graph(p->site->c.stats, names, since, p->out, &rows, &unknown);
         if (err == ERR_NOT_FOUND)
             bad_graph(p, "Unknown metric", unknown);
         else if (err)
             bad_graph(p, "Too many metrics:", names);
+        else
+            page_from_data(p, &rows, write_graph_row);
     }
     buf_release(&metrics);
 }

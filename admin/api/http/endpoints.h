@@ -27,6 +27,7 @@ struct page {
     const char *content_type;
     struct buf *out;
     struct buf location; /* of a redirect */
+    bool shows_storage;  /* the route has the trait STORAGE */
     bool taken;          /* the handler will answer by itself */
 };
 

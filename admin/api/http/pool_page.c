@@ -55,7 +55,11 @@ static void begin(struct page *page, struct pool_page filled)
     *page->out = (struct buf){ 0 };
     page->taken = true;
     exchange_begin(&p->x, page->request, page->site->c.loop);
-    if (page_charge(&p->x, held_bytes(p) + body_stream_bytes())) page_when_durable(p->site, &p->x, stream_page);
+    if (!page_charge(&p->x, held_bytes(p) + body_stream_bytes())) return;
+    if (page->shows_storage)
+        page_when_durable(p->site, &p->x, stream_page);
+    else
+        stream_page(p);
 }
 
 void page_from_image(struct page *p, int (*write)(struct pool_page *p, struct buf *out))

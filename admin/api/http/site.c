@@ -181,6 +181,7 @@ static void make_page(struct site *s, const struct visit *v, const struct view *
                          .rest = v->rest,
                          .status = 200,
                          .content_type = route->content_type,
+                         .shows_storage = route->traits & STORAGE,
                          .out = &body };
     bool changes = is_change(v->request, route); /* a handler that responds by itself ends the request */
     route->handler(&page);

@@ -57,6 +57,21 @@ static uint32_t add_freed_resources(struct sched *s, const struct capacity *x, s
     return tasks.n;
 }
 
+/* An agent that meets the value constraints for one task meets them for the next. "dedicated" also admits the task. */
+static const struct api_task_config *without_value_constraints(const struct api_task_config *config, struct arena *a)
+{
+    struct api_task_config *copy = ARENA_NEW(a, struct api_task_config);
+    *copy = *config;
+    copy->constraints = ARENA_ARRAY(a, struct api_constraint, config->n_constraints);
+    copy->n_constraints = 0;
+    for (uint32_t i = 0; i < config->n_constraints; i++) {
+        const struct api_constraint *c = &config->constraints[i];
+        if ((c->constraint && c->constraint->limit) || str_eq(c->name, STR("dedicated")))
+            copy->constraints[copy->n_constraints++] = *c;
+    }
+    return copy;
+}
+
 /* Places instances on the agent until something prevents the next one. Returns the work done. */
 static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api_host_attributes *host)
 {
@@ -76,13 +91,15 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
     struct filter_offer empty = { &nothing, host, offer ? offer->offer.unavailable_from_ms : -1 };
     struct request shortfall = x->request;
     struct vetoes vetoes = { 0 };
+    const struct api_task_config *config = x->config->api;
     for (; x->result.placeable < x->result.needed; x->result.placeable++, work++) {
         for (int k = 0; k < RES_KINDS; k++) {
             available[k] -= x->request.total[k];
             shortfall.total[k] = available[k] < 0 ? -available[k] : 0;
         }
-        if (!filter_offer(&empty, x->config->api, &shortfall, &x->aggregate, &s->config, s->wall_ms, &vetoes)) break;
-        if (config_has_limit_constraint(x->config->api)) aggregate_add(&x->aggregate, host, 1);
+        if (!filter_offer(&empty, config, &shortfall, &x->aggregate, &s->config, s->wall_ms, &vetoes)) break;
+        if (config == x->config->api) config = without_value_constraints(config, &s->step.scratch);
+        if (config_has_limit_constraint(config)) aggregate_add(&x->aggregate, host, 1);
     }
 
     for (uint32_t i = 0; i < vetoes.n; i++) {
@@ -97,6 +114,7 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
 static enum slice fill_next_agents(struct sched *s, struct long_command *l)
 {
     struct capacity *x = container_of(l, struct capacity, command);
+    uint32_t extra_cost = filter_cost(x->config->api) - 1;
     for (uint32_t work = 0; work < LIMIT_STEP_EXPLAIN_LOOKS;) {
         struct str after = { x->last_host.len ? buf_cstr(&x->last_host) : NULL, (uint32_t)x->last_host.len };
         const struct api_host_attributes *host = store_next_host(s->store, after);
@@ -104,7 +122,7 @@ static enum slice fill_next_agents(struct sched *s, struct long_command *l)
 
         buf_reset(&x->last_host);
         buf_add_str(&x->last_host, host->host);
-        work += fill_agent(s, x, host);
+        work += fill_agent(s, x, host) + extra_cost;
     }
     return SLICE_MORE;
 }

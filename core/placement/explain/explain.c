@@ -189,13 +189,14 @@ static uint32_t look_at_host(struct sched *s, struct explain_command *x, const s
 static enum slice next_slice(struct sched *s, struct long_command *l)
 {
     struct explain_command *x = container_of(l, struct explain_command, command);
+    uint32_t extra_cost = filter_cost(x->e.config->api) - 1;
     for (uint32_t looks = 0; looks < LIMIT_STEP_EXPLAIN_LOOKS;) {
         struct str at = { x->at.len ? buf_cstr(&x->at) : NULL, (uint32_t)x->at.len };
         const struct api_host_attributes *host = store_next_host(s->store, at);
         if (!host) return SLICE_LAST;
         buf_reset(&x->at);
         buf_add_str(&x->at, host->host);
-        looks += look_at_host(s, x, host);
+        looks += look_at_host(s, x, host) + extra_cost;
     }
     return SLICE_MORE;
 }

@@ -254,7 +254,7 @@ static bool has_victims(struct sched *s, struct agent_victims *a, struct group *
 static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint64_t role,
                  const struct preemption_cost *below, uint32_t *looks)
 {
-    ++*looks;
+    *looks += g->filter_cost;
     if (a->is_stale) *looks += refresh(s, a);
     if (!a->n_classes) {
         drop(index_of(s), a);

@@ -10,6 +10,15 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+static int write_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct str *ret_unknown)
+{
+    struct buf rows = { 0 };
+    int err = stats_begin_graph(s, metrics, since_ms, out, &rows, ret_unknown);
+    for (size_t row = 0; !err && stats_write_graph_row(&rows, row, out);) row++;
+    buf_release(&rows);
+    return err;
+}
+
 static void assert_vars(struct stats *s, const char *want)
 {
     struct buf b = { 0 };
@@ -191,7 +200,7 @@ static void assert_graph(struct stats *s, struct str metrics, int64_t since, con
 {
     struct buf b = { 0 };
     struct str unknown;
-    assert_int_equal(stats_write_graph(s, metrics, since, &b, &unknown), 0);
+    assert_int_equal(write_graph(s, metrics, since, &b, &unknown), 0);
     assert_string_equal(buf_cstr(&b), want);
     buf_release(&b);
 }
@@ -239,14 +248,14 @@ static void test_graph_errors(void **state)
     stats_int(s, "a");
     stats_int_untracked(s, "hidden");
     stats_tick(s, 1000);
-    assert_int_equal(stats_write_graph(s, STR("a,nope,b"), 0, &b, &unknown), ERR_NOT_FOUND);
+    assert_int_equal(write_graph(s, STR("a,nope,b"), 0, &b, &unknown), ERR_NOT_FOUND);
     assert_true(str_eq(unknown, STR("nope")));
-    assert_int_equal(stats_write_graph(s, STR("hidden"), 0, &b, &unknown), ERR_NOT_FOUND);
+    assert_int_equal(write_graph(s, STR("hidden"), 0, &b, &unknown), ERR_NOT_FOUND);
     for (unsigned i = 0; i < LIMIT_GRAPH_METRICS; i++) buf_adds(&list, "a,");
-    assert_int_equal(stats_write_graph(s, str_c(buf_cstr(&list)), 0, &b, &unknown), 0);
+    assert_int_equal(write_graph(s, str_c(buf_cstr(&list)), 0, &b, &unknown), 0);
     buf_adds(&list, "a");
     buf_reset(&b);
-    assert_int_equal(stats_write_graph(s, str_c(buf_cstr(&list)), 0, &b, &unknown), ERR_TOO_BIG);
+    assert_int_equal(write_graph(s, str_c(buf_cstr(&list)), 0, &b, &unknown), ERR_TOO_BIG);
     assert_int_equal(b.len, 0);
     buf_release(&b);
     buf_release(&list);
