@@ -149,7 +149,7 @@ endef
 $(foreach r,$(MODULES),$(eval $(call module_rules,$(r))))
 ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
-$(OBJ)/core/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
+$(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
 $(call lib,core): $(OBJ)/test/lib/work.o
 endif
 

@@ -1,4 +1,5 @@
 """Writes the reference pages from the tables in the sources: generate.py OUT_FOLDER."""
+import configparser
 import os
 import re
 import sys
@@ -176,9 +177,49 @@ def endpoints():
     return text
 
 
+LIMITS = """# Request limits
+
+Every string and list of a call has a limit. Above it, the response is INVALID_REQUEST in every encoding, and nothing
+changes. The message names the field, the limit and the size:
+`description.taskConfig.constraints: must have at most 100 elements (got 101)`. The limits also apply to a job file, after
+it has been translated, and to the JSON data of `CommandExecutor` (`CommandTask`).
+
+A job that is already stored above a limit keeps running, and can be scaled, restarted and killed. A new config for it must
+be within the limits.
+
+"""
+LIMIT_SECTIONS = {"bytes": "Bytes of one string", "elements": "Elements of one list, set or map",
+                  "total bytes": "Bytes of all strings in a struct", "total elements": "Elements of all lists in a struct"}
+OTHER_LIMITS = {"HTTP_BODY_BYTES": "bytes of the body of a request", "HTTP_URL_BYTES": "bytes of a URL, with all parameters",
+                "REQUEST_MEMORY": "bytes of memory for the decoded arguments",
+                "IDENTIFIER_BYTES": "bytes of a role, environment, job name, tier, owner or `Idempotency-Key`",
+                "AUDIT_MESSAGE": "characters of the message for a job update",
+                "KILL_MESSAGES_BYTES": "bytes of a `killTasks` message above 1 KiB, times the number of tasks",
+                "PREFERENCES": "[preferences](../placement.md) of a task; in a stored job, further ones are ignored",
+                "PREFERRED_VALUES": "values of all preferences of a task; in a stored job, further ones are ignored"}
+
+
+def limits():
+    ini = configparser.ConfigParser()
+    ini.optionxform = str
+    ini.read_string(source("core/thrift/idl/limits.ini"))
+    names = {"default": "every field that is not listed", "request": "the arguments of one call"}
+    text = NOTE.format("core/thrift/idl/limits.ini and core/base/limits.h") + LIMITS
+    for section, title in LIMIT_SECTIONS.items():
+        rows = [[names.get(name, code(name)), f"{int(value):,}"] for name, value in ini[section].items()]
+        text += f"## {title}\n\n" + table(["where", "limit"], rows)
+
+    rows = []
+    for name, meaning in OTHER_LIMITS.items():
+        value, shift = re.search(rf"#define LIMIT_{name} \(?(\d+)(?:u << (\d+))?", source("core/base/limits.h")).groups("0")
+        rows.append([meaning, f"{int(value) << int(shift):,}"])
+    return text + "## Other limits\n\n" + table(["what", "limit"], rows)
+
+
 def main():
     fields = job_fields.parse_table(source("core/jobspec/fields.def"))
     for name, text in (("flags.md", flags()), ("statistics.md", statistics()), ("endpoints.md", endpoints()),
+                       ("limits.md", limits()),
                        ("job-file.md", NOTE.format("core/jobspec/fields.def") + job_fields.reference_page(fields)),
                        ("job-file.schema.json", job_fields.json_schema(fields))):
         with open(os.path.join(sys.argv[1], name), "w", encoding="utf-8") as f:
