@@ -23,7 +23,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "failover": group_failover.run, "aurora": group_aurora.run, "placement": group_placement.run,
           "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run,
           "spread": group_placement.run_spread}
-GROUP_S = 420 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
+GROUP_S = 720 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
 
 
 def on_alarm(*_):

@@ -1,149 +1,51 @@
-"""Three schedulers with 100,000 running tasks: snapshots of them, the leader killed again and again, and the replay of the same log.
-
-When a fail-over begins is told by an independent ZooKeeper client (kazoo), which watches the leader's candidate znode: it sees the
-deletion when ZooKeeper ends the session of the killed leader, as the standbys do. It is over when the first write (createJob) sent
-since to the others is answered with OK. etcd with three members loses its leader in between, in turns with ours; it has no such
-witness, so what is compared is the time from the kill, of which most is either one's time-out.
+"""Failover with default flags: the table of faults (failover_faults.py), then the leader killed with 100,000 and with a
+million running tasks, in turns with etcd's. The smaller cluster also shows snapshots, handovers and replays.
 """
-import datetime
+import contextlib
 import json
 import os
-import re
 import shutil
-import socket
+import signal
 import subprocess
 import tempfile
-import threading
 import time
-
-from kazoo.client import KazooClient
 
 from cluster import Cluster, wait_until
 from etcd import Etcd
+from failover_faults import fault_rows
+from first_write import ETCD_PUT, SET_QUOTA, first_write
 from group_job import job
 from table import median, row, spread
 from tool import Tool
 
-TASKS, JOBS, AGENTS = 100000, 10, 1000
-SESSION_MS = 2000
-ELECTION_PATH = "/aurora/scheduler"
-KILLS_PER_ROUND = 4
-SNAPSHOTS = 3
-HAND_OVERS = 10
+TASKS, MANY_TASKS = 100000, 1000000
+TASKS_PER_JOB, TASKS_PER_AGENT = 10000, 100
+SESSION_MS = 15000  # the default
+MANY_TASKS_KILLS = 3
+SNAPSHOTS = 2
 PROBE_S = 4
-POLL_S = 0.004  # between two attempts to write at the same place
-ATTEMPT_S = 0.2  # an attempt without an answer is given up: it may have gone to somebody who is dead
-DEADLINE_S = 60
-
-
-class FirstWrite(threading.Thread):
-    """Writes at some ports, at each a new attempt every POLL_S over a connection of its own, until one is answered with success."""
-
-    def __init__(self, ports, request, succeeded):
-        super().__init__(daemon=True)
-        self.ports, self.request, self.succeeded = ports, request, succeeded
-        self.answered = None  # time.time()
-        self.attempts, self.give_up = [], threading.Event()
-
-    def begin_attempts(self):
-        for port in self.ports:
-            s = socket.socket()
-            try:
-                s.connect(("127.0.0.1", port))
-                s.sendall(self.request())
-                s.setblocking(False)
-                self.attempts.append((s, time.monotonic(), bytearray()))
-            except OSError:
-                s.close()
-
-    def look(self, attempt):
-        """True: it is over. Closed by the other side behind the answer, as asked for."""
-        s, began, got = attempt
-        try:
-            data = s.recv(65536)
-        except BlockingIOError:
-            return time.monotonic() - began > ATTEMPT_S
-        except OSError:
-            return True
-        got += data
-        if self.succeeded(bytes(got)):
-            self.answered = time.time()
-        return not data
-
-    def run(self):
-        while not self.answered and not self.give_up.is_set():
-            self.begin_attempts()
-            left = []
-            for a in self.attempts:
-                if not self.answered and not self.look(a):
-                    left.append(a)
-                else:
-                    a[0].close()
-            self.attempts = left
-            time.sleep(POLL_S)
-        for a in self.attempts:
-            a[0].close()
-
-    def wait(self):
-        self.join(DEADLINE_S)
-        self.give_up.set()
-        if not self.answered:
-            raise TimeoutError("no write is answered")
-        return self.answered
-
-
-def post(path, body):
-    data = json.dumps(body).encode()
-    return (f"POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n"
-            f"Content-Length: {len(data)}\r\n\r\n").encode() + data
-
-
-class Names:
-    n = 0
-
-    @classmethod
-    def create_job(cls):
-        cls.n += 1
-        return post("/api/v1/createJob", {"description": job(f"first-{cls.n}", 1)})
-
-
-def created(got):
-    return b" 200 OK" in got and json.loads(got.split(b"\r\n\r\n", 1)[1] or b"{}").get("responseCode") == "OK"
-
-
-def put_key():
-    return post("/v3/kv/put", {"key": "Zmlyc3Q=", "value": "d3JpdGU="})
+REST_S = 1.2  # a restarted scheduler grants no lease in its first second
+DEADLINE_S = 120
 
 
 # ---------------- ours ----------------
 
 class Ours:
-    def __init__(self, build):
-        self.c = Cluster(build=build, agents=AGENTS, simulate=True, schedulers=3, session_ms=SESSION_MS,
+    def __init__(self, build, tasks):
+        self.tasks = tasks
+        self.c = Cluster(build=build, agents=tasks // TASKS_PER_AGENT, simulate=True, schedulers=3, session_ms=SESSION_MS,
                          agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
-                         flags=["-max_tasks_per_job=100000"])
-        self.zk = None
-
-    def start(self):
-        self.c.start()
-        self.zk = KazooClient(hosts=self.c.zk.address, timeout=20)
-        self.zk.start(timeout=DEADLINE_S)
-
-    def close(self):
-        if self.zk:
-            self.zk.stop()
-            self.zk.close()
-        self.c.close()
+                         flags=[f"-max_tasks_per_job={TASKS_PER_JOB}"])
 
     def fill(self):
         began = time.monotonic()
-        for i in range(JOBS):
-            answer = self.c.rpc("createJob", description=job(f"fill-{i}", TASKS // JOBS))
+        for i in range(self.tasks // TASKS_PER_JOB):
+            answer = self.c.rpc("createJob", description=job(f"fill-{i}", TASKS_PER_JOB))
             if answer["responseCode"] != "OK":
                 raise RuntimeError(f"createJob: {answer}")
-        wait_until(lambda: self.c.scheduler.var("task_store_RUNNING") >= TASKS, 240, pause=0.2, what="all are running")
+        wait_until(lambda: self.c.scheduler.var("task_store_RUNNING") >= self.tasks, 300, pause=0.2, what="all are running")
         self.wait_calm()
-        return time.monotonic() - began
+        row(f"createJob of {self.tasks} tasks with 3 members, until all RUNNING", f"{time.monotonic() - began:.1f} s")
 
     def wait_calm(self):
         """The leader has nothing left to write, and all standbys have applied it."""
@@ -151,45 +53,15 @@ class Ours:
         for s in self.c.followers():
             wait_until(lambda s=s: s.replica()["votes"] and s.replica()["lag"] <= 1, DEADLINE_S, what=f"{s.name} has caught up")
 
-    def watch_candidate(self):
-        """An event with .at, time.time(), for the end of the leader's znode: the lowest number is the leader's."""
-        gone = threading.Event()
-
-        def on_event(_):
-            gone.at = time.time()
-            gone.set()
-        names = [n for n in self.zk.get_children(ELECTION_PATH) if "-lock-" in n]
-        leader = min(names, key=lambda n: n.rsplit("-", 1)[1])
-        if not self.zk.exists(f"{ELECTION_PATH}/{leader}", watch=on_event):
-            raise RuntimeError("the leader's znode is gone already")
-        return gone
-
-    def kill(self):
-        """Kills the leader; when that was, when ZooKeeper told, when the first write was answered: all time.time()."""
-        dead = self.c.scheduler
-        gone = self.watch_candidate()
-        first = FirstWrite([s.http_port for s in self.c.followers()], Names.create_job,
-                           created)
-        first.start()
-        killed = time.time()
-        dead.kill9()
-        if not gone.wait(DEADLINE_S):
-            raise TimeoutError("ZooKeeper does not tell of the leader's death")
-        answered = first.wait()
-        self.c.leader()
-        return dead, killed, gone.at, answered
-
-    def hand_over(self):
-        """Stops the leader with SIGTERM. Returns it, and how many seconds later the first write was answered."""
-        old = self.c.scheduler
-        first = FirstWrite([s.http_port for s in self.c.followers()], Names.create_job, created)
-        first.start()
-        began = time.time()
-        old.popen.terminate()
-        took = first.wait() - began
+    def end_leader(self, how):
+        """Sends the leader a signal. Returns it, and how many milliseconds later another one acknowledged a write."""
+        time.sleep(REST_S)
+        old, began = self.c.scheduler, time.monotonic()
+        old.popen.send_signal(how)
+        took = first_write([("127.0.0.1", s.http_port) for s in self.c.followers()], SET_QUOTA) - began
         old.popen.wait(DEADLINE_S)
         self.c.leader()
-        return old, took
+        return old, took * 1e3
 
     def restart(self, dead):
         """How long until it was level with the others again."""
@@ -197,16 +69,6 @@ class Ours:
         dead.start(active=False)
         self.wait_calm()
         return time.monotonic() - began
-
-    def stages(self, since):
-        """Seconds from `since` to the lines of the new leader's log that tell how it took over."""
-        found = {}
-        for line in self.c.scheduler.log.splitlines():
-            for event in ("state=LEADER_AWAITING_REGISTRATION", " replayed ", "state=ACTIVE"):
-                if event in line:
-                    stamp = datetime.datetime.fromisoformat(line.split("Z ")[0] + "+00:00").timestamp()
-                    found[event.strip()] = stamp - since
-        return found
 
 
 # ---------------- snapshots ----------------
@@ -276,7 +138,6 @@ def replay_row(what, results):
     ms = median([x["ms"] for x in results])
     row(f"cold replay of {what}", f"{median([x['tasks'] / x['ms'] * 1e3 for x in results]):.0f} tasks/s: {ms:.0f} ms",
         f"{r['tasks']} tasks, {r['bytes'] / 1e6:.1f} MB; {median([x['open_ms'] for x in results]):.0f} ms of it to open the folder")
-    return ms
 
 
 def folder_of(scheduler):
@@ -287,11 +148,9 @@ def folder_of(scheduler):
 
 def kill_etcd(etcd):
     leader = etcd.leader()
-    first = FirstWrite([m.client for m in etcd.members if m is not leader], put_key, lambda got: b"HTTP/1.1 200 OK" in got)
-    first_known = time.time()
+    began = time.monotonic()
     leader.kill9()
-    first.start()
-    took = first.wait() - first_known
+    took = first_write([("127.0.0.1", m.client) for m in etcd.members if m is not leader], ETCD_PUT) - began
     leader.spawn()
     etcd.wait_healthy()
     return took
@@ -299,71 +158,47 @@ def kill_etcd(etcd):
 
 # ---------------- the whole ----------------
 
-class Figures:
-    def __init__(self):
-        self.from_zk, self.from_kill, self.etcd, self.rejoin, self.stages, self.replays = [], [], [], [], [], []
+def kill_rows(ours, etcd, kills, goal):
+    took, rejoin, etcd_took = [], [], []
+    for _ in range(kills):
+        dead, ms = ours.end_leader(signal.SIGKILL)
+        took.append(ms)
+        rejoin.append(ours.restart(dead) * 1e3)
+        etcd_took.append(kill_etcd(etcd) * 1e3)
+    row(f"leader process killed with {ours.tasks} tasks, {kills} times: p50 / p90 / max", spread(took),
+        f"etcd, empty {spread(etcd_took)}", f"{median(took) / median(etcd_took):.2f}", goal)
+    row("the killed one started again, until it has caught up", spread(rejoin))
 
 
-def one_kill(ours, etcd, f):
-    dead, killed, told, answered = ours.kill()
-    f.from_zk.append((answered - told) * 1e3)
-    f.from_kill.append((answered - killed) * 1e3)
-    f.stages.append(ours.stages(told))
-    folder = folder_of(dead)
-    if len(f.from_zk) % KILLS_PER_ROUND == 1:
-        f.replays.append(replay(ours, folder))
-    f.rejoin.append(ours.restart(dead) * 1e3)
-    f.etcd.append(kill_etcd(etcd) * 1e3)
-
-
-def print_failover(f):
-    n = len(f.from_zk)
-    print("  stages of each, ms since ZooKeeper told: " + "; ".join(
-        " ".join(f"{k.split('=')[-1]}={v * 1e3:.0f}" for k, v in s.items()) for s in f.stages), flush=True)
-    cold = replay_row("the same log with a snapshot in it", f.replays)
-    row(f"fail-over with {TASKS} tasks, {n} kills: p50 / p90 / max, from ZooKeeper's report to the first write answered",
-        spread(f.from_zk), f"cold replay of the same log {cold:.0f} ms", f"{median(f.from_zk) / cold:.2f}", "< 300 ms")
-    row(f"the same from the kill -9 (session of {SESSION_MS} ms)", spread(f.from_kill), f"etcd, 3 members {spread(f.etcd)}",
-        f"{median(f.from_kill) / median(f.etcd):.2f}")
-    row("the killed one started again, until it has caught up", spread(f.rejoin))
-
-
-def hand_over_row(ours):
+def hand_over_row(ours, times):
     took = []
-    for _ in range(HAND_OVERS):
-        old, seconds = ours.hand_over()
-        took.append(seconds * 1e3)
+    for _ in range(times):
+        old, ms = ours.end_leader(signal.SIGTERM)
+        took.append(ms)
         ours.restart(old)
-    row(f"SIGTERM to the leader with {TASKS} tasks, {HAND_OVERS} times: p50 / p90 / max, until another one has answered the first write",
-        spread(took), "", "", "< 100 ms")
+    row(f"SIGTERM to the leader with {TASKS} tasks, {times} times: p50 / p90 / max", spread(took), "", "", "< 100 ms")
 
 
-def kill_often(ours, etcd, n):
-    """If one of them goes wrong, those before it still count."""
-    f = Figures()
-    try:
-        for _ in range(n):
-            one_kill(ours, etcd, f)
-    finally:
-        if f.etcd:
-            print_failover(f)
+def killed_replay_row(ours, what):
+    dead, _ = ours.end_leader(signal.SIGKILL)
+    replay_row(what, [replay(ours, folder_of(dead)) for _ in range(2)])
+    ours.restart(dead)
 
 
 def run(build, rounds):
-    ours = Ours(build)
-    with tempfile.TemporaryDirectory(dir=build) as d:
-        etcd = Etcd(os.path.join(d, "etcd"), 3)
-        try:
-            ours.start()
-            etcd.start()
-            row(f"createJob of {TASKS} tasks in {JOBS} jobs on {AGENTS} agents with 3 members, until all RUNNING", f"{ours.fill():.1f} s")
-            dead, killed, told, answered = ours.kill()
-            print(f"  first fail-over, before any snapshot: {(answered - told) * 1e3:.0f} ms", flush=True)
-            replay_row("that log as it was written, without a snapshot", [replay(ours, folder_of(dead)) for _ in range(2)])
-            ours.restart(dead)
+    fault_rows(build, rounds)
+    with tempfile.TemporaryDirectory(dir=build) as d, contextlib.closing(Etcd(os.path.join(d, "etcd"), 3)) as etcd:
+        etcd.start()
+        ours = Ours(build, TASKS)
+        with ours.c:
+            ours.fill()
+            kill_rows(ours, etcd, rounds, "300 ms, ratio 0.33")
+            killed_replay_row(ours, "that log as it was written")
             snapshot_rows(ours)
-            hand_over_row(ours)
-            kill_often(ours, etcd, rounds * KILLS_PER_ROUND)
-        finally:
-            ours.close()
-            etcd.close()
+            killed_replay_row(ours, "the same log after a snapshot")
+            hand_over_row(ours, rounds)
+
+        ours = Ours(build, MANY_TASKS)
+        with ours.c:
+            ours.fill()
+            kill_rows(ours, etcd, MANY_TASKS_KILLS, "1000 ms")
