@@ -5,8 +5,7 @@
 #include "core/base/logline.h"
 #include "core/base/text.h"
 #include "core/thrift/command_task.h"
-
-#include <ctype.h>
+#include "core/thrift/job_key.h"
 
 /* ---------------- environment ---------------- */
 
@@ -33,13 +32,23 @@ static void add_ports(Mesos__Environment *e, const struct task *t, struct arena 
     buf_release(&all);
 }
 
+enum { IDENTITY_VARIABLES = 3 };
+
+static void add_identity(Mesos__Environment *e, const struct task *t, struct arena *a)
+{
+    add_variable(e, STR("AURORA_JOB_KEY"), job_key_text(t->config->api->job, a), a);
+    add_variable(e, STR("AURORA_INSTANCE"), arena_strf(a, "%d", t->instance_id), a);
+    add_variable(e, STR("AURORA_HOST"), t->slave_host.p ? t->slave_host : STR(""), a);
+}
+
 Mesos__Environment *command_environment(const struct task *t, const struct api_command_task *c, struct arena *a)
 {
     uint32_t n = c ? c->n_environment : 0;
-    if (t->n_ports + n == 0) return NULL;
+    if (!t->n_ports && !c) return NULL;
     Mesos__Environment *m = proto_new(&mesos__environment__descriptor, a);
-    m->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, 2 * (size_t)t->n_ports + 1 + n);
+    m->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, 2 * (size_t)t->n_ports + 1 + IDENTITY_VARIABLES + n);
     add_ports(m, t, a);
+    if (c) add_identity(m, t, a);
     for (uint32_t i = 0; i < n; i++) add_variable(m, c->environment_keys[i], c->environment[i], a);
     return m;
 }
@@ -56,19 +65,12 @@ static void add_shell_word(struct buf *out, struct str word)
     buf_addc(out, '\'');
 }
 
-static bool is_shell_name(struct str name)
-{
-    for (uint32_t i = 0; i < name.n; i++)
-        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_') return false;
-    return name.n && !isdigit((unsigned char)name.p[0]);
-}
-
 /* An image need not have env(1), so it is used only for names that a shell cannot export. `command` keeps a read-only
  * variable, such as bash's UID, from ending the shell. */
 static struct str command_with_variables(const struct api_command_task *c, struct arena *a)
 {
     bool needs_env = false;
-    for (uint32_t i = 0; i < c->n_environment; i++) needs_env |= !is_shell_name(c->environment_keys[i]);
+    for (uint32_t i = 0; i < c->n_environment; i++) needs_env |= !variable_name_valid(c->environment_keys[i]);
 
     struct buf script = { 0 };
     buf_adds(&script, needs_env ? "exec env --" : "command export");
@@ -96,6 +98,42 @@ void command_keep_from_root(const struct task *t, struct api_command_task *c, st
     /* Without any check, the scheduler would wait forever for the task to become healthy. */
     c->health_check->command = STR("exit 0");
     logline(LOG_WARN, "health-check-disabled", "task=%s reason=command-check-with-image", log_value(t->id).text);
+}
+
+/* ---------------- secrets ---------------- */
+
+static Mesos__Environment__Variable *secret_variable(struct str name, struct str value, struct arena *a)
+{
+    Mesos__Environment__Variable *v = proto_new(&mesos__environment__variable__descriptor, a);
+    v->name = proto_str(name, a);
+    v->has_type = true;
+    v->type = MESOS__ENVIRONMENT__VARIABLE__TYPE__SECRET;
+    v->secret = proto_new(&mesos__secret__descriptor, a);
+    v->secret->has_type = true;
+    v->secret->type = MESOS__SECRET__TYPE__VALUE;
+    v->secret->value = proto_new(&mesos__secret__value__descriptor, a);
+    v->secret->value->data = (ProtobufCBinaryData){ value.n, (uint8_t *)proto_str(value, a) };
+    return v;
+}
+
+void command_add_secrets(Mesos__CommandInfo *m, struct secret_list secrets, bool keep_from_root, struct arena *a)
+{
+    if (!secrets.n) return;
+
+    /* A new list, because the health check shares the old one, and the master publishes health checks in /state. */
+    const Mesos__Environment *plain = m->environment;
+    Mesos__Environment *e = m->environment = proto_new(&mesos__environment__descriptor, a);
+    e->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, plain->n_variables + secrets.n);
+    for (size_t i = 0; i < plain->n_variables; i++) e->variables[e->n_variables++] = plain->variables[i];
+
+    struct buf renames = { 0 };
+    for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++) {
+        struct str name = keep_from_root ? arena_strf(a, "AURORA_SECRET_%s", s->variable.p) : s->variable;
+        e->variables[e->n_variables++] = secret_variable(name, s->value, a);
+        if (keep_from_root) buf_addf(&renames, "command export \"%s=$%s\"; unset %s; ", s->variable.p, name.p, name.p);
+    }
+    if (renames.len) m->value = proto_str(arena_strf(a, "%s%s", buf_cstr(&renames), m->value), a);
+    buf_release(&renames);
 }
 
 /* ---------------- kill policy and health check ---------------- */

@@ -184,14 +184,15 @@ static void set_executor(struct builder *b, const struct executor *x, Mesos__Res
 
 /* Mesos's command executor runs the command as the user that has the name of the role. If the command named no user, it
  * would run as the user of the framework, which is root. */
-static void set_shell_command(struct builder *b, const struct executor *x)
+static void set_shell_command(struct builder *b, const struct executor *x, struct secret_list secrets)
 {
     struct api_command_task t;
     Mesos__CommandInfo *m = command_with_uris(NULL, b);
     /* The task was accepted with this data, or is from a time when all data was a command. */
     if (command_task_read(b->config->executor_config->data, b->a, &t, NULL))
         t = (struct api_command_task){ .command = b->config->executor_config->data };
-    if (!x->allow_root && command_task_has_root_executor(b->config)) command_keep_from_root(b->task, &t, b->a);
+    bool keep_from_root = !x->allow_root && command_task_has_root_executor(b->config);
+    if (keep_from_root) command_keep_from_root(b->task, &t, b->a);
     m->value = proto_str(t.command, b->a);
     m->has_shell = m->shell = true;
     if (!x->as_executor_user) m->user = proto_str(b->config->job->role, b->a);
@@ -200,6 +201,7 @@ static void set_shell_command(struct builder *b, const struct executor *x)
     b->info->container = container_for_command(b->config->container, b->a);
     b->info->kill_policy = command_kill_policy(&t, b->a);
     b->info->health_check = command_health_check(b->task, &t, m, b->a);
+    command_add_secrets(m, secrets, keep_from_root, b->a);
 }
 
 /* The Docker image defines what to run. */
@@ -225,7 +227,7 @@ static int set_what_runs(struct builder *b, const struct launch_task *lt, const 
     *ret_why = "the executor of the task is not configured";
     if (!x) return ERR_INVALID;
     if (!x->info) {
-        set_shell_command(b, x);
+        set_shell_command(b, x, lt->secrets);
         return 0;
     }
     Mesos__Resource **resources;

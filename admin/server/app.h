@@ -30,6 +30,7 @@
 #include "admin/server/pipeline.h"
 #include "admin/server/process/looplag.h"
 #include "admin/server/process/slastats.h"
+#include "admin/server/secret_files.h"
 #include "admin/server/statuses.h"
 #include "mesos/driver.h"
 #include "net/http_post.h"
@@ -88,7 +89,8 @@ struct app {
     struct tls *mesos_tls;      /* of libprocess; NULL: off */
     struct tls *trusted;        /* the authorities of the system, for SLA coordinators and the webhook */
     struct http_poster *poster; /* to SLA coordinators */
-    struct webhook *webhook;    /* NULL: none is configured */
+    struct secret_files secrets;
+    struct webhook *webhook; /* NULL: none is configured */
     struct looplag lag;
 
     /* reload.c */

@@ -169,6 +169,19 @@ static void to_coordinator(const struct effect *e, void *arg)
     if (a->phase != PHASE_STOPPING) http_post(a->poster, &post);
 }
 
+static void on_secrets(const struct secret_read *result, void *arg)
+{
+    struct app *a = arg;
+    struct sched_event ev = { .type = EV_SECRETS, .secrets = result };
+    if (steps_run(a)) pipeline_step(a->pipeline, &ev);
+}
+
+static void to_secret_files(const struct effect *e, void *arg)
+{
+    struct app *a = arg;
+    if (a->phase != PHASE_STOPPING) secret_files_read(&a->secrets, e->secrets);
+}
+
 /* Nobody is told that this process is active before the framework's id is durable. */
 static void check_registered(struct app *a)
 {
@@ -273,13 +286,17 @@ void steps_open(struct app *a)
                        [EFFECT_DECLINE] = to_driver,
                        [EFFECT_RECONCILE] = to_driver,
                        [EFFECT_ACK] = to_driver,
-                       [EFFECT_COORDINATOR] = to_coordinator },
+                       [EFFECT_COORDINATOR] = to_coordinator,
+                       [EFFECT_SECRETS] = to_secret_files },
         .reply = ports_on_reply,
         .charge = ports_on_charge,
         .stepped = arm_sched_timer,
         .arg = a,
     };
     a->pipeline = pipeline_new(&c);
+    a->secrets = (struct secret_files){
+        .loop = a->loop, .directory = flag_text(a->flags, FLAG_secrets_dir), .on_read = on_secrets, .arg = a
+    };
     a->poster = http_poster_new(a->loop, a->trusted);
     a->registered_after = UINT64_MAX;
     a->queue_stat = stats_int(a->stats, "log_queued_bytes");

@@ -16,6 +16,12 @@
 /* Memory of one decoded message: a small input may describe a large value. */
 #define LIMIT_CODEC_ARENA_BYTES (1u << 30)
 
+/* ---- secrets ---- */
+
+/* Secrets of one task, and the size of all their files together. */
+#define LIMIT_TASK_SECRETS 64
+#define LIMIT_TASK_SECRET_BYTES (64u << 10)
+
 /* ---- HTTP and libprocess ---- */
 
 /* One HTTP request. The header limit is that of Mesos, whose libprocess sends HTTP requests too. */

@@ -165,6 +165,9 @@ static inline struct str move_to_arena(struct buf *b, struct arena *a)
 struct str read_word(struct draft *d, const struct field *f, const struct node *n);
 /* type_placement.c: whether `prefer` exports this entry. */
 bool metadata_is_preference(const struct api_metadata *m);
+/* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its secrets. */
+bool metadata_is_secret(const struct api_metadata *m);
+bool check_secrets(const struct api_task_config *task, struct jobspec_report *r);
 
 /* short_format.c */
 void short_format_read(struct draft *d, const struct node *object);

@@ -251,6 +251,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
     offer_use(s, o,
               &(struct launch_task){ .task = now,
                                      .tier = r->tier,
+                                     .secrets = secret_list_copy(g->secrets.list, &o->arena),
                                      .task_resources = task.v,
                                      .n_task_resources = task.n,
                                      .executor_resources = executor.v,

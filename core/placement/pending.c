@@ -49,6 +49,11 @@ static void on_due(struct sched *s, struct sched_timer *t)
     start_round(s, 0);
 }
 
+void pending_try_after(struct sched *s, struct group *g, int64_t delay_ms)
+{
+    sched_timer_set(s, &g->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_due);
+}
+
 void pending_wake_group(struct sched *s, struct group *g)
 {
     if (g->state != GROUP_WAITING) return;
@@ -98,11 +103,12 @@ static struct group *group_new(struct sched *s, struct config *config, struct re
     g->filter_cost = filter_cost(config->api);
     policy_init(&g->policy, config->api, &s->config, &g->arena);
     g->counts_hosts = config_has_limit_constraint(config->api) || policy_counts(&g->policy);
+    g->secrets.list = task_secrets(config->api, &g->secrets.arena);
     g->penalty_ms = delay_ms;
     turns_join(s, g);
     DL_APPEND(s->placement->pending.lists[GROUP_DELAYED], g);
     HASH_ADD_KEYPTR(hh, s->placement->pending.groups, &g->key, sizeof(void *), g);
-    sched_timer_set(s, &g->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_due);
+    pending_try_after(s, g, delay_ms);
     return g;
 }
 
@@ -123,6 +129,7 @@ static void group_free(struct sched *s, struct group *g)
     reservation_drop_group(s, g);
     preemption_forget_group(s, g);
     job_hosts_forget_group(s, g);
+    secrets_forget_group(s, g);
     turns_leave(s, g);
     DL_DELETE(s->placement->pending.lists[g->state], g);
     HASH_DEL(s->placement->pending.groups, g);
@@ -191,6 +198,7 @@ void pending_clear(struct sched *s)
     assert(!s->placement->pending.by_id.n);
     table_release(&s->placement->pending.by_id);
     sched_timer_cancel(s, &s->placement->pending.round);
+    sched_timer_cancel(s, &s->placement->pending.secrets.timeout);
 }
 
 const struct group *pending_group_of(const struct sched *s, struct str task_id)
@@ -201,6 +209,10 @@ const struct group *pending_group_of(const struct sched *s, struct str task_id)
 
 void group_reason(const struct group *g, const char *separator, struct buf *out)
 {
+    if (g->secrets.error.p) {
+        buf_add_str(out, g->secrets.error);
+        return;
+    }
     if (!g->unbooked) {
         buf_adds(out, "Waiting for the next offer of the chosen agent");
         return;
@@ -291,13 +303,17 @@ static void wait_for_offers(struct sched *s, struct group *g, bool placed)
     g->penalty_ms = truncated_backoff(s, last, c->initial_schedule_penalty, c->max_schedule_penalty);
     stat_timer_add(s->placement->count.penalty, g->penalty_ms);
     set_state(s, g, GROUP_WAITING);
-    sched_timer_set(s, &g->timer, TIMER_NEEDS_FRAMEWORK, g->penalty_ms, on_due);
+    pending_try_after(s, g, g->penalty_ms);
 }
 
 static void evaluate(struct sched *s, struct group *g)
 {
     struct pending *p = &s->placement->pending;
     assert(g->n_tasks > 0);
+    if (!secrets_ready(s, g)) {
+        set_state(s, g, GROUP_WAITING);
+        return;
+    }
     g->evaluating = true;
     forget_old_reason(s, g);
     struct evaluation e = attempt_all(s, g);

@@ -70,6 +70,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_OFFERS) offers_add(s, ev->offers.v, ev->offers.n);
     if (ev->type == EV_RESCIND) offers_rescind(s, ev->rescind.offer_id);
     if (ev->type == EV_AGENT_LOST) on_agent_lost(s, ev->agent_lost.agent_id);
+    if (ev->type == EV_SECRETS) secrets_on_read(s, ev->secrets);
     if (ev->type == EV_TIERS) {
         pending_new_tiers(s);
         victim_index_restart(s);

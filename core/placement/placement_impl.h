@@ -9,6 +9,7 @@
 #include "core/placement/placement.h"
 #include "core/placement/policy.h"
 #include "core/placement/resources.h"
+#include "core/placement/secrets.h"
 #include "core/placement/preemption/victim_index.h"
 #include "core/sched/sched_impl.h"
 
@@ -297,6 +298,7 @@ struct group {
     struct group *prev_of_job, *next_of_job;
     struct nearest_fit nearest;
     struct group_search search;
+    struct group_secrets secrets;
     struct arena arena;
     UT_hash_handle hh; /* by key */
 };
@@ -314,6 +316,7 @@ struct pending {
     struct group *lists[GROUP_STATES];
     struct sched_timer round; /* evaluates the next group; set while there is one */
     struct limiter limiter;
+    struct secret_reads secrets;
     uint32_t looks_in_step;
 };
 
@@ -463,6 +466,7 @@ void pending_wake_group(struct sched *s, struct group *g);
 void pending_new_tiers(struct sched *s);
 /* Hosts with the values in g->revived may suit now. */
 void group_look_again(struct sched *s, struct group *g);
+void pending_try_after(struct sched *s, struct group *g, int64_t delay_ms);
 void pending_clear(struct sched *s);
 /* The reservation that the group has been waiting for is gone: its tasks may go to any agent. */
 void pending_release_tasks(struct sched *s, struct group *g);

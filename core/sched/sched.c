@@ -270,6 +270,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_RESCIND:
     case EV_INVERSE_OFFERS:
     case EV_COORDINATOR:
+    case EV_SECRETS:
     case EV_TIERS:
         return; /* features handle them */
     case EV_STATUS:

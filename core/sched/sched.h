@@ -18,6 +18,7 @@
 #include "core/base/str.h"
 #include "core/sched/offer.h"
 #include "core/store/answer_tasks.h"
+#include "core/thrift/task_secrets.h"
 
 #include "api.gen.h"
 
@@ -132,7 +133,15 @@ enum sched_event_type {
     EV_COMMAND,         /* an RPC, reads included */
     EV_PREPARED,        /* what sched_update.prepare asked for */
     EV_COORDINATOR,     /* the answer to an EFFECT_COORDINATOR */
+    EV_SECRETS,         /* the response to an EFFECT_SECRETS */
     EV_TIERS,           /* sched_set_tiers() was called */
+};
+
+struct secret_read {
+    uint64_t id;
+    struct str role;
+    struct secret_list secrets; /* with values in a response without an error */
+    struct str error;           /* for the job's users; unset: none */
 };
 
 enum task_health { HEALTH_UNKNOWN, HEALTH_GOOD, HEALTH_BAD }; /* result of the task's health checks */
@@ -217,6 +226,7 @@ struct sched_event {
             int err;           /* why not */
             struct str body;
         } coordinator;
+        const struct secret_read *secrets;
     };
 };
 
@@ -230,6 +240,7 @@ enum effect_type {
     EFFECT_RECONCILE,
     EFFECT_ACK,
     EFFECT_COORDINATOR,
+    EFFECT_SECRETS,
     EFFECT_REPLY,
     EFFECT_TYPES
 };
@@ -256,6 +267,7 @@ struct launch_task {
     uint32_t n_task_resources;
     const struct carve *executor_resources; /* none if the executor has no overhead */
     uint32_t n_executor_resources;
+    struct secret_list secrets; /* with their values */
 };
 
 struct effect {
@@ -292,6 +304,7 @@ struct effect {
             uint64_t cookie;
             const struct api_response *response; /* complete; the update keeps references to its tasks */
         } reply;
+        const struct secret_read *secrets;
     };
 };
 

@@ -83,6 +83,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     **dict.fromkeys(["map", "metadata"], ("object", MAP)),
     **dict.fromkeys(["constraints", "preferences"], ("object", ATTRIBUTES)),
     **dict.fromkeys(["ports", "parameters"], ("list", one_or_list(STRING))),
+    "secrets": ("object", {"type": "object", "additionalProperties": STRING}),
     "group": ("object", {}),
     "integer": ("integer", INTEGER),
     "cpus": ("CPUs", or_quoted("number", r"[\d.]+\s*m?")),

@@ -30,6 +30,19 @@ static void set_all(struct environment *e, const Mesos__Environment *own)
         if (own->variables[i]->value) set(e, own->variables[i]->name, own->variables[i]->value);
 }
 
+/* As Mesos's default resolver, which knows only secrets that carry their value. */
+static void set_secrets(struct environment *e, const Mesos__Environment *own)
+{
+    for (size_t i = 0; own && i < own->n_variables; i++) {
+        const Mesos__Secret *secret = own->variables[i]->secret;
+        if (!secret || !secret->value) continue;
+        struct buf value = { 0 };
+        buf_add(&value, secret->value->data.data, secret->value->data.len);
+        set(e, own->variables[i]->name, buf_cstr(&value));
+        buf_release(&value);
+    }
+}
+
 char **environment_new(const struct task *t, const Mesos__TaskInfo *info, const char *sandbox)
 {
     struct environment e = { 0 };
@@ -51,6 +64,7 @@ char **environment_new(const struct task *t, const Mesos__TaskInfo *info, const 
         set(&e, "MESOS_RECOVERY_TIMEOUT", "15mins");
         set(&e, "MESOS_SUBSCRIPTION_BACKOFF_MAX", "2secs");
     }
+    set_secrets(&e, info->command->environment);
     set_all(&e, info->command->environment);
     set(&e, "MESOS_ALLOCATION_ROLE", task_role(t));
     return e.words;

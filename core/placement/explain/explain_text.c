@@ -318,7 +318,9 @@ struct api_explain_result *explain_result(struct sched *s, const struct explanat
                                       .has_nearest = true,
                                       .n_nearest = e->n_nearest,
                                       .has_remedies = true };
-    r->summary = summary(s, e, &l, a);
+    const struct group *waiting = pending_group_of(s, e->task_id);
+    r->summary =
+        waiting && waiting->secrets.error.p ? arena_strf(a, "%s.", waiting->secrets.error.p) : summary(s, e, &l, a);
     r->obstacles = ARENA_ARRAY(a, struct api_obstacle, l.n);
     for (uint32_t i = 0; i < l.n; i++) r->obstacles[i] = api_obstacle(l.v[i], a);
     r->nearest = ARENA_ARRAY(a, struct api_near_miss, e->n_nearest);

@@ -240,7 +240,7 @@ static void test_a_command_learns_its_ports(void **state)
     f->task.ports = odd;
     build(f);
     const Mesos__Environment *e = f->info->command->environment;
-    assert_int_equal(e->n_variables, 5);
+    assert_int_equal(e->n_variables, 8);
     assert_variable(e, 0, "PORT0", "31005");
     assert_variable(e, 1, "PORT_http", "31005");
     assert_variable(e, 2, "PORT1", "65535");
@@ -248,7 +248,11 @@ static void test_a_command_learns_its_ports(void **state)
     assert_variable(e, 4, "PORTS", "31005,65535");
     f->task.n_ports = 0;
     build(f);
-    assert_null(f->info->command->environment);
+    e = f->info->command->environment;
+    assert_int_equal(e->n_variables, 3);
+    assert_variable(e, 0, "AURORA_JOB_KEY", "www/prod/hello");
+    assert_variable(e, 1, "AURORA_INSTANCE", "7");
+    assert_variable(e, 2, "AURORA_HOST", "host-1");
 }
 
 static void test_options_of_a_command(void **state)
@@ -385,6 +389,7 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
     struct api_container containers[] = { { .mesos = &(struct api_mesos_container){ .image = &image } },
                                           { .docker = &(struct api_docker_container){ .image = STR("nginx") } } };
     f->executor.name = STR("CommandExecutor");
+    f->lt.secrets = (struct secret_list){ &(struct secret){ STR("TOKEN"), STR("name"), STR("hidden") }, 1 };
     for (int i = 0; i < 4; i++) {
         f->config.container = &containers[i % 2];
         f->executor.data = arena_strf(&f->a,
@@ -393,8 +398,13 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
                                       i < 2 ? "LD_LIBRARY_PATH" : "-a'.b");
         build(f);
         const Mesos__CommandInfo *command = f->info->command;
-        for (size_t k = 0; k < command->environment->n_variables; k++)
-            assert_int_equal(strncmp(command->environment->variables[k]->name, "PORT", 4), 0);
+        for (size_t k = 0; k < command->environment->n_variables; k++) {
+            const char *name = command->environment->variables[k]->name;
+            assert_true(strncmp(name, "PORT", 4) == 0 || strncmp(name, "AURORA_", 7) == 0);
+        }
+        assert_null(strstr(command->value, "hidden"));
+        assert_int_equal(f->info->health_check->command->environment->n_variables + 1,
+                         command->environment->n_variables);
         assert_string_equal(f->info->health_check->command->value, "exit 0");
 
         char output[100] = "";

@@ -1,0 +1,91 @@
+#include "admin/server/secret_files.h"
+
+#include "core/base/limits.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+/* systemd's credentials have no subdirectories, so ROLE@NAME is accepted too. Neither part can contain '@'. */
+static int open_secret(struct secret_files *f, const struct secret *secret)
+{
+    int fd = -1;
+    for (const char *separator = "/@"; *separator; separator++) {
+        struct str path = arena_strf(&f->arena, "%s/%s%c%s", f->directory, f->read.role.p, *separator, secret->name.p);
+        fd = open(path.p, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        if (fd >= 0 || errno != ENOENT) break;
+    }
+    return fd;
+}
+
+/* Sets secret->value and subtracts its file's size from *budget. Returns NULL, or the end of an error message. */
+static const char *read_value(struct secret_files *f, int fd, struct secret *secret, size_t *budget)
+{
+    struct stat st;
+    if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) return "is not a regular file";
+    size_t n = (size_t)st.st_size;
+    if (n > *budget)
+        return arena_strf(&f->arena, "is too large: the secrets of a task may have %u bytes", LIMIT_TASK_SECRET_BYTES)
+            .p;
+    *budget -= n;
+
+    /* An empty file is usually one that is being written. */
+    if (!n) return "is empty";
+    char *value = ARENA_ARRAY(&f->arena, char, n + 1);
+    if (read(fd, value, n + 1) != st.st_size) return "could not be read completely";
+    if (memchr(value, 0, n)) return "contains a NUL byte, which a variable cannot hold";
+
+    if (value[n - 1] == '\n') n -= n > 1 && value[n - 2] == '\r' ? 2 : 1;
+    secret->value = (struct str){ value, (uint32_t)n };
+    return NULL;
+}
+
+static const char *read_secret(struct secret_files *f, struct secret *secret, size_t *budget)
+{
+    if (!f->directory) return "is missing: the scheduler has no -secrets_dir";
+    if (!secret_name_valid(f->read.role)) return "is not allowed: the role starts with a dot";
+
+    int fd = open_secret(f, secret);
+    if (fd < 0 && errno == ENOENT) return "is missing";
+    if (fd < 0) return arena_strf(&f->arena, "cannot be read: %s", strerror(errno)).p;
+    const char *error = read_value(f, fd, secret, budget);
+    close(fd);
+    return error;
+}
+
+static void read_in_pool(uv_work_t *work)
+{
+    struct secret_files *f = work->data;
+    size_t budget = LIMIT_TASK_SECRET_BYTES;
+    for (uint32_t i = 0; i < f->read.secrets.n && !f->read.error.p; i++) {
+        struct secret *secret = &f->read.secrets.v[i];
+        const char *error = read_secret(f, secret, &budget);
+        if (error) f->read.error = arena_strf(&f->arena, "Secret %s/%s %s", f->read.role.p, secret->name.p, error);
+    }
+}
+
+/* The callback may start the next read. */
+static void after_read(uv_work_t *work, int status)
+{
+    (void)status;
+    struct secret_files *f = work->data;
+    struct secret_read result = f->read;
+    struct arena arena = f->arena;
+    f->arena = (struct arena){ 0 };
+    f->busy = false;
+    f->on_read(&result, f->arg);
+    arena_release(&arena);
+}
+
+void secret_files_read(struct secret_files *f, const struct secret_read *request)
+{
+    if (f->busy) return;
+    f->busy = true;
+    f->read = (struct secret_read){ .id = request->id,
+                                    .role = arena_str(&f->arena, request->role),
+                                    .secrets = secret_list_copy(request->secrets, &f->arena) };
+    f->work.data = f;
+    int err = uv_queue_work(f->loop, &f->work, read_in_pool, after_read);
+    assert(!err);
+}

@@ -1,0 +1,26 @@
+/* Reads the secrets of a task from -secrets_dir, in libuv's pool. See docs/secrets.md. */
+#ifndef AURORA_ADMIN_SERVER_SECRET_FILES_H
+#define AURORA_ADMIN_SERVER_SECRET_FILES_H
+
+#include "core/sched/sched.h"
+
+#include <uv.h>
+
+/* Must stay valid until the loop has ended. */
+struct secret_files {
+    uv_loop_t *loop;
+    const char *directory; /* NULL: the flag is not set */
+    void (*on_read)(const struct secret_read *result, void *arg);
+    void *arg;
+
+    /* The read in flight */
+    bool busy;
+    uv_work_t work;
+    struct secret_read read;
+    struct arena arena;
+};
+
+/* Copies the request and calls on_read() later. While an earlier read hangs, it drops the request, which times out. */
+void secret_files_read(struct secret_files *f, const struct secret_read *request);
+
+#endif

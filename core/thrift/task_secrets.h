@@ -1,0 +1,32 @@
+/* The secrets that a task names. The metadata entry "aurora.secret.VARIABLE" holds the name of a secret of the job's
+ * role. Values are never part of a config: core/placement/secrets.c obtains them for each launch. */
+#ifndef AURORA_CORE_THRIFT_TASK_SECRETS_H
+#define AURORA_CORE_THRIFT_TASK_SECRETS_H
+
+#include "core/base/arena.h"
+
+#include "api.gen.h"
+
+#define SECRET_OPTION_PREFIX "aurora.secret."
+
+struct secret {
+    struct str variable, name;
+    struct str value; /* unset until it has been read */
+};
+
+struct secret_list {
+    struct secret *v;
+    uint32_t n;
+};
+
+/* Whether a shell accepts it as the name of a variable. */
+bool variable_name_valid(struct str name);
+/* Whether a role or the name of a secret is safe as one component of a path. */
+bool secret_name_valid(struct str name);
+/* False if the entry is no secret, or an invalid one. *ret points into the entry. */
+bool secret_from_metadata(const struct api_metadata *m, struct secret *ret);
+/* At most LIMIT_TASK_SECRETS, without values. */
+struct secret_list task_secrets(const struct api_task_config *task, struct arena *a);
+struct secret_list secret_list_copy(struct secret_list from, struct arena *a);
+
+#endif

@@ -1,0 +1,97 @@
+"""A command receives its identity and its role's secrets, and the values appear nowhere else."""
+import hashlib
+import json
+import os
+import pathlib
+import subprocess
+import unittest
+
+from cluster import Cluster, wait_until
+
+VALUE = "correct-horse 'battery' $staple\né"
+DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
+
+
+class SecretsTest(unittest.TestCase):
+    def setUp(self):
+        self.c = self.enterContext(Cluster(start=False, flags=["-vlog=FINEST"]))
+        self.dir = pathlib.Path(self.c.dir, "secrets")
+        (self.dir / "www-data").mkdir(parents=True)
+        self.c.scheduler.argv.append(f"-secrets_dir={self.dir}")
+        self.c.start()
+
+    def apply(self, name, role="www-data", expect=200, **fields):
+        body = json.dumps({"job": f"{role}/prod/{name}", "command": DIGEST, **fields})
+        status, _, response = self.c.scheduler.request("POST", "/api/v1/applyJob", body)
+        self.assertEqual(status, expect, response)
+
+    def wait_output(self, name, text):
+        def outputs():
+            ids = [t["assignedTask"]["taskId"] for t in self.c.tasks(jobName=name, statuses=["RUNNING"])]
+            return "".join(json.loads(self.c.scheduler.get(f"/api/v1/output?taskId={i}"))["data"] for i in ids)
+        wait_until(lambda: text in outputs(), 30, pause=0.2, what=text)
+
+    def wait_value(self, name, value):
+        self.wait_output(name, hashlib.sha256(value.encode()).hexdigest())
+
+    def wait_reason(self, name, text):
+        wait_until(lambda: text in str(self.c.rpc("getPendingReason", query={"jobName": name})), 30, what=text)
+
+    def test_identity(self):
+        self.apply("who", instances=2, command='echo "$AURORA_JOB_KEY $AURORA_INSTANCE $AURORA_HOST"; exec sleep 999')
+        self.c.wait_statuses(["RUNNING"] * 2)
+        for t in (t["assignedTask"] for t in self.c.tasks()):
+            self.wait_output("who", f"www-data/prod/who {t['instanceId']} {t['slaveHost']}\n")
+
+    def test_missing_then_provided_then_replaced(self):
+        s, key = self.c.scheduler, {"role": "www-data", "environment": "prod", "name": "web"}
+        self.apply("web", secrets={"TOKEN": "db"}, health={"command": 'test -n "$TOKEN"', "delay": "0s"})
+        self.wait_reason("web", "Secret www-data/db is missing")
+        self.assertIn("Secret www-data/db is missing", str(self.c.rpc("explain", job=key)))
+        s.kill9()
+        s.start()
+        (self.dir / "www-data/db").write_text(VALUE + "\n")
+        self.wait_value("web", VALUE)
+
+        (self.dir / "www-data/db").write_bytes(b"correct-horse 2\r\n")
+        self.c.rpc("restartShards", job=key, shardIds=[0])
+        self.wait_value("web", "correct-horse 2")
+
+        self.c.rpc("performBackup")
+        seen = [str(self.c.tasks()), str(self.c.rpc("exportJob", job=key)), str(self.c.master.get("/state")),
+                *(str(s.get(path)) for path in ("/vars", "/state", "/api/v1/cluster"))]
+        s.stop()
+        stored = [subprocess.check_output([s.argv[0], "log", "dump", f"--path={self.c.dir}/log"], text=True),
+                  str(max(pathlib.Path(self.c.dir, "backups").glob("scheduler-backup-*")).read_bytes())]
+        for text in stored:
+            self.assertIn("aurora.secret.TOKEN", text)
+        for text in [*seen, *stored, s.log]:
+            self.assertNotIn("correct-horse", text)
+
+    def test_only_secrets_of_the_own_role(self):
+        for path in ("www-data@db", "db"):
+            (self.dir / path).write_text(VALUE)
+        self.apply("own", secrets={"TOKEN": "db"})
+        self.apply("other", role="nobody", secrets={"TOKEN": "db"})
+        self.apply("dot", role=".", secrets={"TOKEN": "db"})
+        self.wait_value("own", VALUE)
+        self.wait_reason("other", "Secret nobody/db is missing")
+        self.wait_reason("dot", "is not allowed")
+        for secrets in ({"TOKEN": "../db"}, {"TOKEN": ".."}, {"TOKEN": ""}, {"A;B": "db"}, ["db"]):
+            self.apply("bad", secrets=secrets, expect=400)
+
+    def test_limits_and_unusable_files(self):
+        for name, text in {"full": "x" * 65536, "large": "x" * 65537, "empty": "", "nul": "a\0b"}.items():
+            (self.dir / "www-data" / name).write_text(text)
+        os.mkfifo(self.dir / "www-data/pipe")
+        for name, reason in {"large": "too large", "empty": "is empty", "nul": "NUL", "pipe": "regular file"}.items():
+            self.apply(name, secrets={"TOKEN": name})
+            self.wait_reason(name, reason)
+        self.apply("full", secrets={"TOKEN": "full"})
+        self.wait_value("full", "x" * 65536)
+        self.apply("many", secrets={f"V{i}": "db" for i in range(65)}, expect=400)
+        self.apply("many", secrets={f"V{i}": "db" for i in range(64)})
+
+
+if __name__ == "__main__":
+    unittest.main()
