@@ -28,7 +28,8 @@ class SecretsTest(unittest.TestCase):
     def wait_output(self, name, text):
         def outputs():
             ids = [t["assignedTask"]["taskId"] for t in self.c.tasks(jobName=name, statuses=["RUNNING"])]
-            return "".join(json.loads(self.c.scheduler.get(f"/api/v1/output?taskId={i}"))["data"] for i in ids)
+            pieces = [self.c.scheduler.get(f"/api/v1/output?task={i}&file=stdout") for i in ids]
+            return "".join(json.loads(piece)["data"] for piece in pieces)
         wait_until(lambda: text in outputs(), 30, pause=0.2, what=text)
 
     def wait_value(self, name, value):
