@@ -276,6 +276,13 @@ class Scheduler(Process):
             return json.loads(e.read())
 
 
+def master_class():
+    if not os.environ.get("TEST_MESOS_BIN"):
+        return Master
+    from real_mesos import RealMesos  # which imports this module
+    return RealMesos
+
+
 class Cluster:
     def __init__(self, build=None, agents=1, simulate=False, agent_resources=None, flags=(), master_flags=(), env=None,
                  start=True, schedulers=1, quorum=None, session_ms=2000, net=None, zk=None,
@@ -283,7 +290,7 @@ class Cluster:
         self.build = os.path.abspath(build or os.environ["BUILD"])
         self.dir = tempfile.mkdtemp(prefix="aurora-test-")
         port = free_port()
-        self.master = Master(self.build, self.dir, port, agents, simulate, agent_resources, list(master_flags))
+        self.master = master_class()(self.build, self.dir, port, agents, simulate, agent_resources, list(master_flags))
         zk = schedulers > 1 if zk is None else zk
         self.zk = None if not zk else ZooKeeper(self.dir) if zk is True else Ensemble(self.dir, zk)
         master = f"zk://{self.zk.address}{master_path}" if master_path else f"127.0.0.1:{port}"

@@ -1,0 +1,74 @@
+"""An installed Mesos in place of mesos-local. Cluster uses it when $TEST_MESOS_BIN is set (`make test-mesos`)."""
+import contextlib
+import json
+import os
+import signal
+from pathlib import Path
+
+from cluster import Master, Process, free_port
+
+RESOURCES = "cpus:4;mem:4096;disk:10000"
+PORTS_PER_AGENT = 100
+ROLES = ("root", "www", "www-data", "nobody")
+
+
+def launcher_directory(programs):
+    """Where the agent's helper programs are: beside it in a build tree, in libexec after an installation."""
+    for directory in (programs, programs.parent / "libexec/mesos"):
+        if (directory / "mesos-executor").exists():
+            return directory
+    raise FileNotFoundError(f"mesos-executor is neither in {programs} nor in ../libexec/mesos")
+
+
+def role_accounts(directory):
+    """An environment in which the tests' roles are names of the current user: an agent rejects an unknown user."""
+    passwd = Path(directory, "passwd")
+    passwd.write_text("".join(f"{role}:x:{os.getuid()}:{os.getgid()}::/:/bin/sh\n" for role in ROLES))
+    return {"LD_PRELOAD": "libnss_wrapper.so", "NSS_WRAPPER_PASSWD": str(passwd), "NSS_WRAPPER_GROUP": "/etc/group"}
+
+
+class RealMesos(Master):
+    """A master and its agents. Takes the arguments of Master, and rejects flags that have no equivalent."""
+
+    def __init__(self, _build, directory, port, agents, _simulate, resources, flags):
+        programs = Path(os.environ["TEST_MESOS_BIN"]).resolve()
+        options = dict(flag.partition("=")[::2] for flag in flags)
+        hostname, attributes = options.pop("--agent-hostname", "localhost"), options.pop("--attributes", "")
+        if options:
+            raise ValueError(f"only mesos-local has the flags {sorted(options)}")
+
+        self.port, self.tls, self.agents = port, None, []
+        Process.__init__(self, "mesos-master", [f"{programs}/mesos-master", "--ip=127.0.0.1", "--hostname=127.0.0.1",
+                                                f"--port={port}", "--registry=in_memory"], directory)
+        env = role_accounts(directory)
+        for i in range(agents):
+            home, first_port = f"{directory}/agent{i}", 32000 + i * PORTS_PER_AGENT
+            own = resources or f"{RESOURCES};ports:[{first_port}-{first_port + PORTS_PER_AGENT - 1}]"
+            argv = [f"{programs}/mesos-agent", "--ip=127.0.0.1", f"--port={free_port()}", f"--master=127.0.0.1:{port}",
+                    f"--hostname={hostname.replace('%d', str(i))}", f"--attributes={attributes.replace('%d', str(i))}",
+                    f"--resources={own}", f"--work_dir={home}/work", f"--runtime_dir={home}/run",
+                    f"--fetcher_cache_dir={home}/cache", f"--launcher_dir={launcher_directory(programs)}",
+                    "--launcher=posix", "--no-systemd_enable_support", "--no-switch_user",
+                    f"--executor_environment_variables={json.dumps(env)}"]
+            self.agents.append(Process(f"mesos-agent{i}", argv, directory, env))
+
+    def start(self):
+        super().start()
+        for agent in self.agents:
+            agent.spawn()
+        for agent in self.agents:
+            agent.wait_ready(lambda: len(json.loads(self.get("/slaves"))["slaves"]) == len(self.agents))
+
+    def kill9(self):
+        """Executors and tasks outlive their agent. They are the processes that work in this cluster's sandboxes."""
+        for agent in self.agents:
+            if agent.popen:
+                agent.kill9()
+        super().kill9()
+        for link in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):
+                if os.readlink(link / "cwd").startswith(f"{self.dir}/agent"):
+                    os.kill(int(link.name), signal.SIGKILL)
+
+    def stop(self, _seconds=30):
+        self.kill9()
