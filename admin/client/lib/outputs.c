@@ -100,6 +100,7 @@ enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *re
     const char *path, *why;
     if (!o->path) o->path = path_of("output", o->task_id, "file", o->file);
     path = o->next < 0 ? o->path : arena_strf(&a, "%s&offset=%lld", o->path, (long long)o->next).p;
+    if (!o->raw) path = arena_strf(&a, "%s&own=1", path).p;
     enum status st = ask(o->cluster, path, &a, &piece, &why);
     const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next"),
                       *size = node_member(piece, "size");
@@ -107,8 +108,8 @@ enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *re
     if (!why || !o->error || strcmp(why, o->error) != 0) o->error = why ? arena_str(&client.arena, str_c(why)).p : NULL;
     if (!st && data && data->kind == NODE_STRING && next) {
         pass_lines(o, data->string, fn, arg);
+        *ret_more = size && next->number < size->number && (int64_t)next->number != o->next;
         o->next = (int64_t)next->number;
-        *ret_more = size && next->number < size->number && data->string.n;
     }
     arena_release(&a);
     return st;
@@ -118,4 +119,45 @@ void output_end(struct output *o, output_line_cb fn, void *arg)
 {
     if (o->line.len) fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
     buf_release(&o->line);
+}
+
+/* ---- the last lines ---- */
+
+struct tail {
+    struct cluster *cluster;
+    struct str task_id;
+    unsigned n_lines;
+    struct buf *out;
+    const char *error;
+};
+
+static void collect_line(const struct output *o, struct str line, void *text)
+{
+    if (*o->name) buf_addf(text, "%s: ", o->name);
+    buf_add_str(text, line);
+    buf_addc(text, '\n');
+}
+
+static void add_file_tail(const char *process, const char *file, void *tail)
+{
+    struct tail *t = tail;
+    struct output o = { .cluster = t->cluster, .task_id = t->task_id, .file = file, .name = process, .next = -1 };
+    struct buf text = { 0 };
+    bool more;
+    if (output_read(&o, collect_line, &text, &more)) o.error = "the request failed";
+    if (o.error) t->error = o.error;
+    output_end(&o, collect_line, &text);
+
+    size_t from = text.len;
+    for (unsigned lines = 0; from; from--)
+        if (text.data[from - 1] == '\n' && lines++ == t->n_lines) break;
+    buf_add(t->out, buf_cstr(&text) + from, text.len - from);
+    buf_release(&text);
+}
+
+void output_tail(struct cluster *c, struct str task_id, unsigned n_lines, struct buf *out)
+{
+    struct tail t = { c, task_id, n_lines, out, NULL };
+    if (outputs_find(c, task_id, add_file_tail, &t)) t.error = "the request failed";
+    if (t.error) buf_addf(out, "(cannot read the output: %s)\n", t.error);
 }

@@ -15,6 +15,8 @@ struct output {
     struct buf line;   /* the beginning of one */
     const char *error; /* why it cannot be read at the moment, or NULL */
     const char *path;  /* of the request; output_read() sets it */
+    bool raw;          /* with the log of the Mesos executor */
+    bool optional;     /* of a removed instance: a read error is only a warning */
     bool ending;       /* another task has taken the place of this one */
 };
 
@@ -29,5 +31,7 @@ enum status outputs_find(struct cluster *c, struct str task_id,
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more);
 /* Passes on a last line without an end, and frees what the output holds. */
 void output_end(struct output *o, output_line_cb fn, void *arg);
+/* Appends the last lines of each output file of a task, or one line that says why they cannot be read. */
+void output_tail(struct cluster *c, struct str task_id, unsigned n_lines, struct buf *out);
 
 #endif
