@@ -20,7 +20,7 @@
 
 enum { MAX_MEMBERS = 5, MAX_ENTRY = 2000, DEADLINE_MS = 30000 };
 
-struct member {
+struct process {
     struct cluster *cluster;
     char path[64], pid[UPID_TEXT_MAX];
     uint16_t port; /* kept over a restart */
@@ -44,7 +44,7 @@ struct cluster {
     unsigned n, quorum;
     const char *zookeeper; /* NULL: members are introduced */
     uint64_t write_timeout_ms;
-    struct member v[MAX_MEMBERS];
+    struct process v[MAX_MEMBERS];
 };
 
 static char folder[40];
@@ -74,14 +74,14 @@ static int64_t now_ms(void *arg)
 
 static int on_op(const struct api_op *op, void *arg)
 {
-    struct member *m = arg;
+    struct process *m = arg;
     m->ops++;
     return store_apply(m->store, op);
 }
 
 static struct store *on_snapshot(struct store *state, void *arg)
 {
-    struct member *m = arg;
+    struct process *m = arg;
     m->snapshots++;
     struct store *old = m->store;
     store_inherit(state, old);
@@ -91,31 +91,31 @@ static struct store *on_snapshot(struct store *state, void *arg)
 
 static void on_ready(void *arg)
 {
-    ((struct member *)arg)->ready = true;
+    ((struct process *)arg)->ready = true;
 }
 
 static void on_durable(uint64_t durable, void *arg)
 {
-    ((struct member *)arg)->durable = durable;
+    ((struct process *)arg)->durable = durable;
 }
 
 static void on_failed(const char *why, void *arg)
 {
     (void)why;
-    ((struct member *)arg)->failed = true;
+    ((struct process *)arg)->failed = true;
 }
 
 static void on_part_closed(void *arg)
 {
-    ((struct member *)arg)->closed++;
+    ((struct process *)arg)->closed++;
 }
 
 static void on_snapshot_done(int err, void *arg)
 {
-    ((struct member *)arg)->snapshot_result = err;
+    ((struct process *)arg)->snapshot_result = err;
 }
 
-static void open_log(struct member *m)
+static void open_log(struct process *m)
 {
     struct buf why = { 0 };
     struct log_config c = { .loop = &m->cluster->loop,
@@ -132,7 +132,7 @@ static void open_log(struct member *m)
     buf_release(&why);
 }
 
-static void open_stream(struct member *m)
+static void open_stream(struct process *m)
 {
     struct stream_config c = { .loop = &m->cluster->loop,
                                .log = m->log,
@@ -149,7 +149,7 @@ static void open_stream(struct member *m)
     stream_follow(m->stream);
 }
 
-static void start(struct member *m)
+static void start(struct process *m)
 {
     char text[UPID_TEXT_MAX];
     m->stats = stats_new();
@@ -180,7 +180,7 @@ static void start(struct member *m)
     m->up = true;
 }
 
-static void stop(struct member *m)
+static void stop(struct process *m)
 {
     m->up = false;
     peers_close(m->peers, on_part_closed, m);
@@ -249,7 +249,7 @@ static void cluster_stop(struct cluster *c)
         assert_true(condition);                                                                                        \
     } while (0)
 
-static void lead(struct member *m)
+static void lead(struct process *m)
 {
     stream_start(m->stream);
     WAIT(m->cluster, m->ready || m->failed);
@@ -259,7 +259,7 @@ static void lead(struct member *m)
 }
 
 /* Applies and appends, as the scheduler does. */
-static uint64_t save(struct member *m, struct rng *r)
+static uint64_t save(struct process *m, struct rng *r)
 {
     struct arena a = { 0 };
     struct api_save_quota *quota = ARENA_NEW(&a, struct api_save_quota);
@@ -277,7 +277,7 @@ static uint64_t save(struct member *m, struct rng *r)
     return index;
 }
 
-static void write_some(struct member *m, struct rng *r, unsigned n)
+static void write_some(struct process *m, struct rng *r, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         uint64_t index = save(m, r);
@@ -286,7 +286,7 @@ static void write_some(struct member *m, struct rng *r, unsigned n)
     WAIT(m->cluster, m->durable == stream_append(m->stream, NULL, 0));
 }
 
-static void snapshot(struct member *m)
+static void snapshot(struct process *m)
 {
     m->snapshot_result = 1;
     assert_int_equal(stream_snapshot(m->stream, m->store, on_snapshot_done, m), 0);
@@ -294,7 +294,7 @@ static void snapshot(struct member *m)
     assert_int_equal(m->snapshot_result, 0);
 }
 
-static bool equal(struct cluster *c, const struct member *leader)
+static bool equal(struct cluster *c, const struct process *leader)
 {
     for (unsigned i = 0; i < c->n; i++)
         if (c->v[i].up && store_hash(c->v[i].store) != store_hash(leader->store)) return false;
@@ -303,7 +303,7 @@ static bool equal(struct cluster *c, const struct member *leader)
 
 /* All that are up come to have what the leader has. Who was away when the last entry was written learns it with the
  * next one, so there are some more. */
-static void must_converge(struct cluster *c, struct member *leader)
+static void must_converge(struct cluster *c, struct process *leader)
 {
     struct rng r = { 99 };
     for (int i = 0; i < 100 && !equal(c, leader); i++) {
@@ -314,7 +314,7 @@ static void must_converge(struct cluster *c, struct member *leader)
     assert_true(equal(c, leader));
 }
 
-static void remove_disk(struct member *m)
+static void remove_disk(struct process *m)
 {
     char command[80];
     snprintf(command, sizeof(command), "rm -rf %s", m->path);
@@ -447,8 +447,8 @@ static void a_follower_misses_a_truncation(void **state)
 
 static void step(struct cluster *c, unsigned *leader, struct rng *r)
 {
-    struct member *m = &c->v[*leader];
-    struct member *other = &c->v[(*leader + 1 + rng_below(r, c->n - 1)) % c->n];
+    struct process *m = &c->v[*leader];
+    struct process *other = &c->v[(*leader + 1 + rng_below(r, c->n - 1)) % c->n];
     switch (rng_below(r, 5)) {
     case 0:
         snapshot(m);
@@ -495,7 +495,7 @@ static void malformed_members_are_left_out(void **state)
     struct cluster c;
     struct rng r = { 7 };
     cluster_start(&c, 3);
-    struct member *m = &c.v[0];
+    struct process *m = &c.v[0];
     char newline[UPID_TEXT_MAX + 1];
     snprintf(newline, sizeof(newline), "%s\n", c.v[1].pid);
     const char *pids[] = { "",     "log-replica(1)", "{\"a\":1}", "x@1.2.3.4:0", "x@0.0.0.0:1", "@1.2.3.4:5",

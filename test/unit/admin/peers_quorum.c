@@ -21,7 +21,7 @@ enum { MEMBERS = 5, SIZES = 3, SAMPLES = 12, GROUPS_MAX = 100, DEADLINE_MS = 120
 
 struct group;
 
-struct member {
+struct process {
     struct group *group;
     unsigned size;
     struct libprocess *lp;
@@ -39,7 +39,7 @@ struct group {
     char path[32];
     unsigned n, started;
     bool staggered;
-    struct member v[MEMBERS];
+    struct process v[MEMBERS];
     uint64_t decided_ms; /* when all had been decided */
     unsigned acknowledged, found, leaders;
     bool over;
@@ -68,12 +68,12 @@ static bool must_lead(const struct group *g)
 
 static void on_part_closed(void *arg)
 {
-    struct member *m = arg;
+    struct process *m = arg;
     if (++m->closed == 4) m->down = true;
 }
 
 /* As a process that ends. */
-static void close_member(struct member *m)
+static void close_member(struct process *m)
 {
     m->elected = false;
     peers_close(m->peers, on_part_closed, m);
@@ -83,7 +83,7 @@ static void close_member(struct member *m)
     m->peers = NULL;
 }
 
-static void look(struct member *m)
+static void look(struct process *m)
 {
     struct buf why = { 0 };
     m->verdict = peers_judge(m->peers, &why);
@@ -103,12 +103,12 @@ static void on_changed(void *arg)
 static void on_failed(const char *why, void *arg)
 {
     (void)why;
-    ((struct member *)arg)->failed = true;
+    ((struct process *)arg)->failed = true;
 }
 
 static void on_recorded(void *arg)
 {
-    struct member *m = arg;
+    struct process *m = arg;
     m->recorded = true;
     m->busy = false;
 }
@@ -116,7 +116,7 @@ static void on_recorded(void *arg)
 static void start(struct group *g)
 {
     unsigned i = g->started++;
-    struct member *m = &g->v[i];
+    struct process *m = &g->v[i];
     char path[80];
     struct buf why = { 0 };
     struct libprocess_config lc = { .loop = &loop, .ip = "127.0.0.1" };
@@ -161,14 +161,14 @@ static int on_entry(uint64_t position, const void *bytes, size_t n, void *arg)
 
 static void on_deposed(struct log_req *r, int err)
 {
-    struct member *m = r->data;
+    struct process *m = r->data;
     m->busy = false;
     assert_int_not_equal(err, 0); /* another one has been elected */
 }
 
 static void on_appended(struct log_req *r, int err)
 {
-    struct member *m = r->data;
+    struct process *m = r->data;
     m->busy = false;
     if (err) {
         m->elected = false;
@@ -178,7 +178,7 @@ static void on_appended(struct log_req *r, int err)
     m->group->acknowledged++;
     m->group->leaders++;
     for (unsigned i = 0; i < m->group->started; i++) {
-        struct member *o = &m->group->v[i];
+        struct process *o = &m->group->v[i];
         if (o == m || !o->elected || o->busy) continue;
         o->elected = false;
         o->busy = true;
@@ -188,7 +188,7 @@ static void on_appended(struct log_req *r, int err)
 
 static void on_read(struct log_req *r, int err)
 {
-    struct member *m = r->data;
+    struct process *m = r->data;
     assert_int_equal(err, 0);
     assert_true(m->group->found >= m->group->acknowledged);
     m->elected = true;
@@ -197,7 +197,7 @@ static void on_read(struct log_req *r, int err)
 
 static void on_elected(struct log_req *r, int err)
 {
-    struct member *m = r->data;
+    struct process *m = r->data;
     if (err) {
         m->busy = false;
         m->tried = !must_lead(m->group); /* a slow machine */
@@ -208,14 +208,14 @@ static void on_elected(struct log_req *r, int err)
     log_read(m->log, r, r->begin, r->position, on_entry, m->group);
 }
 
-static void try_to_lead(struct member *m)
+static void try_to_lead(struct process *m)
 {
     m->tried = m->busy = true;
     m->req = (struct log_req){ .data = m, .cb = on_elected };
     log_elect(m->log, &m->req);
 }
 
-static void try_to_write(struct member *m)
+static void try_to_write(struct process *m)
 {
     m->recorded = false;
     m->busy = true;
@@ -230,7 +230,7 @@ static bool decided(struct group *g)
 {
     bool all = true;
     for (unsigned i = 0; i < g->started; i++) {
-        struct member *m = &g->v[i];
+        struct process *m = &g->v[i];
         if (!m->peers) continue;
         look(m);
         if (m->verdict == QUORUM_REFUSED || m->failed)
@@ -247,7 +247,7 @@ static bool decided(struct group *g)
 static bool is_busy(struct group *g)
 {
     for (unsigned i = 0; i < g->started; i++) {
-        struct member *m = &g->v[i];
+        struct process *m = &g->v[i];
         if (!m->peers) continue;
         if (m->busy) return true;
         if (!m->recorded || !m->elected) continue;
@@ -262,7 +262,7 @@ static void step(struct group *g)
 {
     if (is_busy(g) || !decided(g)) return;
     for (unsigned i = 0; i < g->started; i++) {
-        struct member *m = &g->v[i];
+        struct process *m = &g->v[i];
         if (!m->peers || m->tried || m->verdict != QUORUM_SAFE || !log_votes(m->log)) continue;
         try_to_lead(m);
         return;
