@@ -222,6 +222,7 @@ void checker_status(struct checker *c, unsigned node, const struct replica *r, e
     for (unsigned i = 0; i < c->nodes; i++) voting += c->stored[i].status == REPLICA_VOTING;
     if (to == REPLICA_STARTING && (from != REPLICA_EMPTY || voting))
         checker_fail(c, "node %u initialises beside %u voters", node, voting);
+    if (to == REPLICA_VOTING) c->at_loss[node].must_recover = false;
     if (to == REPLICA_VOTING && from == REPLICA_EMPTY) checker_fail(c, "node %u votes from nothing", node);
     if (to == REPLICA_VOTING && from == REPLICA_RECOVERING) {
         c->n_recoveries++;
@@ -292,6 +293,8 @@ void checker_restarted(struct checker *c, unsigned node, const struct replica *r
     const struct ledger *stored = &c->stored[node];
     if (stored->status == REPLICA_VOTING && r->status != REPLICA_VOTING)
         checker_fail(c, "node %u restarts without its vote although its disk is intact", node);
+    if (c->at_loss[node].must_recover && r->status == REPLICA_VOTING)
+        checker_fail(c, "node %u lost data, and restarts with a vote without having recovered", node);
     if (r->promised < stored->promised)
         checker_fail(c, "node %u restarts without its durable promise %llu", node, LL(stored->promised));
     for (uint64_t p = r->begin; p < stored->n; p++)
@@ -315,6 +318,7 @@ void checker_restarted(struct checker *c, unsigned node, const struct replica *r
 void checker_disk_lost(struct checker *c, unsigned node)
 {
     c->promised[node] = 0;
+    c->at_loss[node].must_recover = true;
     c->at_loss[node].floor = c->floor;
     c->at_loss[node].elected = c->elected;
     ledger_clear(&c->stored[node]);

@@ -41,6 +41,7 @@ struct checker {
     struct ledger stepped[SIM_NODES_MAX]; /* the records after the latest step */
     struct {
         uint64_t floor, elected;
+        bool must_recover;
     } at_loss[SIM_NODES_MAX]; /* when the node last lost its data */
     char text[256];           /* the first violation; empty: none */
 };

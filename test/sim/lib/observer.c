@@ -52,6 +52,8 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
     err = storage_restore(l->storage, note_restored, &restored, NULL);
     assert(!err);
 
+    if (l->integrity.corrupt) check_rejected_start(n, changes, "it is replaced");
+
     /* A corrupt replica may forget anything, provided that it gives up its vote. */
     n->rejections = 0;
     if (log_votes(l)) n->corrupt = false;
