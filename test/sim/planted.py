@@ -48,7 +48,7 @@ PIPELINE, LEASE = "admin/server/pipeline.c", "admin/server/cluster/lease.c"
 SCHEDULER_BUGS = {
     "effects-before-durable": (PIPELINE, {"p->first->after <= p->durable && ": ""}),
     "effects-without-lease": (PIPELINE, {"!p->c.may_release ||": "true ||"}),
-    "lease-outlasts-grants": (LEASE, {"l->until_ms = h->granted_until_ms;": "l->until_ms = h->granted_until_ms + 2000;"}),
+    "lease-outlasts-grants": (LEASE, {"l->until_ms = h->": "l->until_ms = 2000 + h->"}),
 }
 
 
