@@ -197,11 +197,16 @@ static int replay_generation(struct journal *j, size_t *n, int (*fn)(const void 
     return 0;
 }
 
+/* Counts the intact records after `done`. The successor of the record at which the replay stopped counts even if it is
+ * torn: its header proves that the broken record had been durable. */
 static size_t count_later(struct journal *j, uint64_t done)
 {
-    struct record r;
     size_t n = 0;
-    for (size_t at = 0; at < j->bytes; at += PAGE) n += later_record_at(j, at, done, &r);
+    for (size_t at = 0; at < j->bytes; at += PAGE) {
+        struct record r = { 0 };
+        bool intact = later_record_at(j, at, done, &r);
+        n += intact || (r.magic == MAGIC && r.generation == j->generation && r.number == j->number + 1);
+    }
     return n;
 }
 

@@ -521,7 +521,6 @@ static void damage_is_found(void **state)
     assert_int_equal(try_folder(&m), 0);
 }
 
-/* Without a checkpoint all is in the journal: two pages for the first batch, then one each. */
 /* The flags of pages and trees decide how LMDB reads them. */
 static void flipped_flags_are_found(void **state)
 {
@@ -545,6 +544,27 @@ static void flipped_flags_are_found(void **state)
     assert_true(found >= 4 * 8 + 2 * 6); /* four pages are in use; six bits give the layout of each tree */
 }
 
+static void corruption_before_a_torn_write_is_found(void **state)
+{
+    (void)state;
+    static struct model m;
+    char copy[80], journal[96];
+    snprintf(copy, sizeof(copy), "%s.copy", folder);
+    snprintf(journal, sizeof(journal), "%s/journal", copy);
+    struct storage *s = must_open(folder);
+    for (uint8_t i = 0; i < 3; i++) put(s, &m, i, i, 10); /* a page each */
+    copy_folder();
+    storage_close(s);
+
+    flip(journal, 2 * 4096 + 30, 1);
+    s = must_open(copy);
+    assert_true(storage_is_torn(s));
+    storage_close(s);
+
+    flip(journal, 4096 + 30, 1);
+    assert_int_equal(storage_open(copy, 0, &s, NULL), ERR_CORRUPT);
+}
+
 static void a_replacement_takes_its_id_from_the_journal(void **state)
 {
     (void)state;
@@ -562,6 +582,7 @@ static void a_replacement_takes_its_id_from_the_journal(void **state)
     storage_close(s);
 }
 
+/* Without a checkpoint all is in the journal: two pages for the first batch, then one each. */
 static void a_damaged_journal_is_found(void **state)
 {
     (void)state;
@@ -937,6 +958,7 @@ int main(void)
         WITH_FOLDER(damage_between_two_generations_is_found),
         WITH_FOLDER(a_journal_of_an_older_version),
         WITH_FOLDER(flipped_flags_are_found),
+        WITH_FOLDER(corruption_before_a_torn_write_is_found),
         WITH_FOLDER(a_replacement_takes_its_id_from_the_journal),
         WITH_FOLDER(a_shortened_file_is_found),
         WITH_FOLDER(reading_only_changes_nothing),
