@@ -31,6 +31,7 @@ struct extent {
 struct unsynced_write {
     struct unsynced_write *next;
     uint64_t number;
+    bool is_short;
     struct extent extent;
     uint8_t before[]; /* zeros beyond the former end of the file */
 };
@@ -286,6 +287,7 @@ static void settle_writes(struct file *f, struct unsynced_write **at, uint64_t f
 
     for (struct unsynced_write *older = u->next; older; older = older->next) settle_overlap(older, f, u->extent);
     f->synced[f->n_synced++ % RECENT_WRITES] = u->extent;
+    if (u->is_short) f->n_synced = 0; /* it may be part of the newest record, so it protects no earlier write */
     *at = u->next;
     free(u);
 }
@@ -296,6 +298,7 @@ ssize_t __wrap_pwrite(int fd, const void *data, size_t n, off_t at)
     if (!d || !n) return __real_pwrite(fd, data, n, at);
     struct cluster *c = d->node->c;
 
+    size_t wanted = n;
     risk_crash(d->node);
     if (d->node->full || world_chance(&c->w, c->faults.fail)) {
         errno = d->node->full ? ENOSPC : EIO;
@@ -305,7 +308,7 @@ ssize_t __wrap_pwrite(int fd, const void *data, size_t n, off_t at)
 
     uint64_t number = ++disks[d->node->id].changes;
     struct unsynced_write *u = xcalloc(1, sizeof(*u) + n);
-    *u = (struct unsynced_write){ .number = number, .extent = { at, n } };
+    *u = (struct unsynced_write){ .number = number, .is_short = n < wanted, .extent = { at, n } };
     if (pread(d->file->fd, u->before, n, at) < 0) abort();
     LL_PREPEND(d->file->unsynced, u);
     write_exactly(fd, data, n, at);
