@@ -90,6 +90,7 @@ static void decide(struct channel *ch)
 
 static bool wants_input(const struct channel *ch)
 {
+    if (ch->secure && ch->secure->lookup) return false;
     return !ch->has_ended && (ch->is_reading || secure_is_shaking(ch));
 }
 

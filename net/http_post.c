@@ -4,6 +4,8 @@
 #include "core/base/arena.h"
 #include "core/base/err.h"
 #include "net/http_client.h"
+#include "net/http_parser.h"
+#include "net/url.h"
 
 #include <assert.h>
 #include <netdb.h>
@@ -63,14 +65,28 @@ static bool read_authority(struct post *p, struct str text)
     p->host = arena_str(&p->arena, (struct str){ host, (uint32_t)(host_end - host) });
     if (host_end < end && *host_end == ']') host_end++;
     if (host_end < end && *host_end++ != ':') return false;
-    return p->host.n && !memchr(text.p, '@', text.n) &&
-           read_port((struct str){ host_end, (uint32_t)(end - host_end) }, &p->port);
+    return p->host.n && read_port((struct str){ host_end, (uint32_t)(end - host_end) }, &p->port);
 }
 
-static void set_headers(struct post *p, struct str host)
+/* Removes "user:password@" from the authority. Returns the Authorization header for it, or unset. */
+static struct str cut_login(struct str *authority, struct arena *a)
+{
+    const char *at = memrchr(authority->p, '@', authority->n);
+    if (!at) return (struct str){ 0 };
+    struct str login = { authority->p, (uint32_t)(at - authority->p) };
+    *authority = (struct str){ at + 1, authority->n - login.n - 1 };
+
+    struct buf decoded = { 0 };
+    if (url_decode(login, &decoded, false) == 0) login = str_c(buf_cstr(&decoded)); /* otherwise % is literal */
+    struct str user = str_cut(&login, ':'), header = basic_authorization(user, login, a);
+    buf_release(&decoded);
+    return header;
+}
+
+static void set_headers(struct post *p, struct str host, struct str login)
 {
     const struct http_post *w = &p->wanted;
-    struct http_header *h = ARENA_ARRAY(&p->arena, struct http_header, w->n_headers + 2);
+    struct http_header *h = ARENA_ARRAY(&p->arena, struct http_header, w->n_headers + 3);
     bool typed = false;
     uint32_t n = 0;
     h[n++] = (struct http_header){ STR("Host"), host };
@@ -80,6 +96,8 @@ static void set_headers(struct post *p, struct str host)
         typed = typed || strcasecmp(h[n - 1].name.p, "Content-Type") == 0;
     }
     if (!typed) h[n++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
+    if (login.p && !http_header_find(h, n, "Authorization").p)
+        h[n++] = (struct http_header){ STR("Authorization"), login };
     p->call.headers = h;
     p->call.n_headers = n;
 }
@@ -104,7 +122,8 @@ static bool read_url(struct post *p)
     if (!host) return false;
     const char *path = host + strcspn(host, "/?#");
     struct str authority = { host, (uint32_t)(path - host) };
-    set_headers(p, authority);
+    struct str login = cut_login(&authority, &p->arena);
+    set_headers(p, authority, login);
     p->call.target = arena_strf(&p->arena, "%s%.*s", *path == '/' ? "" : "/", (int)strcspn(path, "#"), path).p;
     return read_authority(p, authority);
 }

@@ -1,4 +1,4 @@
-/* Posts JSON to http:// and https:// URLs, whose hosts may be names. */
+/* Posts JSON to http:// and https:// URLs, whose hosts may be names. A login in the URL is sent with HTTP Basic. */
 #ifndef AURORA_NET_HTTP_POST_H
 #define AURORA_NET_HTTP_POST_H
 

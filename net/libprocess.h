@@ -54,6 +54,8 @@ struct libprocess_config {
 /* The settings of TLS that Mesos has, from the environment: LIBPROCESS_SSL_ENABLED and others; see docs/security.md.
  * *ret is NULL if TLS is off. ERR_INVALID with one line in err_text. */
 int libprocess_tls(struct tls **ret, struct buf *err_text);
+/* Reads LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH, with errors as above. */
+int libprocess_ip_match(bool *ret, struct buf *err_text);
 
 /* Starts to listen. ERR_BUSY: the address is in use; ERR_INVALID: it is not an IPv4 literal, or not an address of
  * this host; ERR_IO. */

@@ -153,6 +153,47 @@ static void fail(struct secure *s, int err, const char *why)
     channel_ended(ch, err, connecting ? ch->handlers->on_connected : ch->handlers->on_end);
 }
 
+static void deliver(struct secure *s);
+
+static void open_channel(struct secure *s)
+{
+    s->is_open = true;
+    uv_timer_stop(&s->timer);
+    secure_sent(s->ch, 0);
+    if (!s->accepted) s->ch->handlers->on_connected(s->ch, 0);
+}
+
+static void on_peer_name(uv_getnameinfo_t *lookup, int status, const char *name, const char *service)
+{
+    (void)service;
+    struct secure *s = lookup->data; /* NULL: the channel has been freed */
+    bool is_waiting = s && !s->ch->is_closing && !s->ch->has_ended;
+    bool matches = is_waiting && tls_accepts_name(s->ch->tls, s->session, status ? NULL : name);
+    free(lookup);
+    if (s) s->lookup = NULL;
+    if (!is_waiting) return;
+
+    if (!matches) {
+        fail(s, ERR_REFUSED, status ? "reverse DNS lookup failed" : "hostname or IP address mismatch");
+        return;
+    }
+    open_channel(s);
+    if (s->ch->is_closing) return;
+    socket_read(s->ch);
+    deliver(s);
+}
+
+/* Only peers with a valid certificate get this far. The handshake's timeout includes the lookup. */
+static void look_up_peer_name(struct secure *s)
+{
+    struct channel *ch = s->ch;
+    s->lookup = xcalloc(1, sizeof(*s->lookup));
+    s->lookup->data = s;
+    socket_read(ch);
+    int err = uv_getnameinfo(ch->tcp.loop, s->lookup, on_peer_name, (const struct sockaddr *)&ch->peer, 0);
+    if (err) on_peer_name(s->lookup, err, NULL, NULL);
+}
+
 static void shake(struct secure *s)
 {
     struct channel *ch = s->ch;
@@ -165,10 +206,13 @@ static void shake(struct secure *s)
         fail(s, ERR_REFUSED, s->session->error);
         return;
     }
-    s->is_open = s->session->state != TLS_SHAKING;
-    if (s->is_open) uv_timer_stop(&s->timer);
+    bool is_over = s->session->state != TLS_SHAKING;
+    if (is_over && !tls_needs_name(ch->tls, s->session, &ch->peer)) {
+        open_channel(s);
+        return;
+    }
     secure_sent(ch, 0);
-    if (s->is_open && !s->accepted) ch->handlers->on_connected(ch, 0);
+    if (is_over) look_up_peer_name(s);
 }
 
 static void on_timeout(uv_timer_t *t)
@@ -277,5 +321,10 @@ static void on_timer_closed(uv_handle_t *h)
 
 void secure_free(struct channel *ch)
 {
+    uv_getnameinfo_t *lookup = ch->secure->lookup;
+    if (lookup) {
+        lookup->data = NULL;
+        (void)uv_cancel((uv_req_t *)lookup);
+    }
     uv_close((uv_handle_t *)&ch->secure->timer, on_timer_closed);
 }

@@ -48,6 +48,20 @@ static int load_own(SSL_CTX *ctx, const struct tls_config *c, struct buf *err_te
         return bad_file(err_text, "certificate", c->cert_file);
     if (SSL_CTX_use_PrivateKey_file(ctx, c->key_file, SSL_FILETYPE_PEM) != 1)
         return bad_file(err_text, "key", c->key_file);
+    /* OpenSSL keeps one pair per key type, so loading a key of another type than the certificate's succeeds. */
+    if (SSL_CTX_check_private_key(ctx) == 1) return 0;
+    ERR_clear_error();
+    buf_addf(err_text, "can't use the key %s: it does not match the certificate %s", c->key_file, c->cert_file);
+    return ERR_INVALID;
+}
+
+static int restrict_handshake(SSL_CTX *ctx, const struct tls_config *c, struct buf *err_text)
+{
+    SSL_CTX_set_min_proto_version(ctx, c->no_tls_1_2 ? TLS1_3_VERSION : TLS1_2_VERSION);
+    if (c->no_tls_1_3) SSL_CTX_set_max_proto_version(ctx, TLS1_2_VERSION);
+    if (c->max_chain) SSL_CTX_set_verify_depth(ctx, c->max_chain - 1);
+    if (c->ciphers && SSL_CTX_set_cipher_list(ctx, c->ciphers) != 1) return bad_file(err_text, "ciphers", c->ciphers);
+    if (c->curves && SSL_CTX_set1_curves_list(ctx, c->curves) != 1) return bad_file(err_text, "curves", c->curves);
     return 0;
 }
 
@@ -67,12 +81,12 @@ static int load(const struct tls_config *c, SSL_CTX **ret, struct buf *err_text)
     ERR_clear_error();
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
     if (!ctx) abort();
-    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_session_id_context(ctx, (const unsigned char *)"aurora", 6);
     int err = load_own(ctx, c, err_text);
+    if (!err) err = restrict_handshake(ctx, c, err_text);
     if (!err) err = load_authorities(ctx, c, err_text);
     if (err)
         SSL_CTX_free(ctx);
@@ -99,6 +113,8 @@ int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
     t->cfg.key_file = copy(c->key_file);
     t->cfg.ca_file = copy(c->ca_file);
     t->cfg.ca_dir = copy(c->ca_dir);
+    t->cfg.ciphers = copy(c->ciphers);
+    t->cfg.curves = copy(c->curves);
     *ret = t;
     return 0;
 }
@@ -127,12 +143,19 @@ void tls_free(struct tls *t)
     free((char *)t->cfg.key_file);
     free((char *)t->cfg.ca_file);
     free((char *)t->cfg.ca_dir);
+    free((char *)t->cfg.ciphers);
+    free((char *)t->cfg.curves);
     free(t);
 }
 
 bool tls_allows_plain(const struct tls *t)
 {
     return t->cfg.allow_plain;
+}
+
+bool tls_authenticates_clients(const struct tls *t)
+{
+    return t && t->cfg.require_client_cert && !t->cfg.allow_plain;
 }
 
 const char *tls_cert_file(const struct tls *t)
@@ -214,7 +237,7 @@ struct tls_session *tls_connect(struct tls *t, const struct sockaddr_storage *pe
     struct tls_session *s = session_new(t);
     X509_VERIFY_PARAM *rules = SSL_get0_param(s->ssl);
     char ip[INET6_ADDRSTRLEN];
-    bool by_ip = !host && t->cfg.verify_ip;
+    bool by_ip = !host && t->cfg.verify_ip && t->cfg.reverse_name == TLS_REVERSE_OFF;
     SSL_set_connect_state(s->ssl);
     if (t->cfg.verify_server || host) SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
     /* The host of a URL may be an IP address, which a certificate names differently, and SNI not at all. */
@@ -270,6 +293,28 @@ void tls_shake(struct tls_session *s)
     if (s->state != TLS_ENDED) return;
     s->state = TLS_FAILED;
     s->error = "closed in the handshake";
+}
+
+bool tls_needs_name(const struct tls *t, const struct tls_session *s, const struct sockaddr_storage *peer)
+{
+    if (t->cfg.reverse_name == TLS_REVERSE_OFF || SSL_get_verify_mode(s->ssl) == SSL_VERIFY_NONE) return false;
+    if (t->cfg.reverse_name == TLS_REVERSE_SERVERS && SSL_is_server(s->ssl)) return false;
+
+    char ip[INET6_ADDRSTRLEN];
+    X509 *cert = SSL_get0_peer_certificate(s->ssl);
+    if (!cert || !t->cfg.verify_ip || uv_ip_name((const struct sockaddr *)peer, ip, sizeof(ip)) != 0) return true;
+    return X509_check_ip_asc(cert, ip, 0) != 1;
+}
+
+bool tls_accepts_name(const struct tls *t, const struct tls_session *s, const char *name)
+{
+    bool legacy = t->cfg.reverse_name == TLS_REVERSE_LEGACY;
+    X509 *cert = SSL_get0_peer_certificate(s->ssl);
+    if (!cert) return false;
+    if (!name) return legacy && !t->cfg.verify_ip && !t->cfg.require_client_cert; /* as in Mesos */
+
+    unsigned rules = legacy ? X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT : 0;
+    return X509_check_host(cert, name, 0, rules, NULL) == 1;
 }
 
 size_t tls_read(struct tls_session *s, char *ret, size_t n)

@@ -12,6 +12,14 @@
 /* Certificates and whom to trust. One serves many connections. */
 struct tls;
 
+/* Whether a verified certificate must also contain the name that reverse DNS gives for the peer's address. */
+enum tls_reverse_name {
+    TLS_REVERSE_OFF,
+    /* Mesos's "legacy" scheme: clients and servers, without wildcards. With verify_ip the address is sufficient. */
+    TLS_REVERSE_LEGACY,
+    TLS_REVERSE_SERVERS /* servers only, with wildcards */
+};
+
 struct tls_config {
     /* PEM files. The certificates of intermediate authorities follow our own. Only who connects may have none. */
     const char *cert_file, *key_file;
@@ -23,6 +31,10 @@ struct tls_config {
     /* Peers may do without encryption, for a transition: those that connect, and those that we connect to if they do
      * not speak TLS. An attacker on the way can then read everything. */
     bool allow_plain;
+    enum tls_reverse_name reverse_name;
+    bool no_tls_1_2, no_tls_1_3;
+    const char *ciphers, *curves; /* in OpenSSL's syntax; NULL: its defaults */
+    int max_chain;                /* certificates below the CA, including the peer's; 0: OpenSSL's default */
 };
 
 /* Reads the files. Strings are copied. ERR_INVALID with one line in err_text. */
@@ -34,6 +46,8 @@ void tls_renew(struct tls *t);
 /* Connections go on. NULL is allowed. */
 void tls_free(struct tls *t);
 bool tls_allows_plain(const struct tls *t);
+/* Whether only peers with a valid certificate can connect. NULL is allowed. */
+bool tls_authenticates_clients(const struct tls *t);
 const char *tls_cert_file(const struct tls *t);
 
 enum tls_state {
@@ -64,6 +78,10 @@ void tls_session_free(struct tls_session *s);
 void tls_receive(struct tls_session *s, const void *data, size_t n);
 /* Continues the handshake, or begins it if we connect. */
 void tls_shake(struct tls_session *s);
+/* After the handshake: whether the peer must still pass tls_accepts_name(). */
+bool tls_needs_name(const struct tls *t, const struct tls_session *s, const struct sockaddr_storage *peer);
+/* name: from reverse DNS; NULL if the lookup failed. */
+bool tls_accepts_name(const struct tls *t, const struct tls_session *s, const char *name);
 /* Decrypts up to n bytes. 0: more must be received first, or `state` tells why there is nothing. */
 size_t tls_read(struct tls_session *s, char *ret, size_t n);
 /* Encrypts all n bytes, in TLS_OPEN or TLS_ENDED. */

@@ -1,6 +1,7 @@
 #include "net/url.h"
 
 #include "core/base/err.h"
+#include "core/base/text.h"
 
 static int hex(char c)
 {
@@ -55,4 +56,14 @@ void url_encode(struct str in, struct buf *out)
         else
             buf_addf(out, "%%%02X", c);
     }
+}
+
+struct str basic_authorization(struct str user, struct str password, struct arena *a)
+{
+    struct buf value = { 0 };
+    buf_adds(&value, "Basic ");
+    text_base64(&value, arena_strf(a, "%.*s:%.*s", STR_ARG(user), STR_ARG(password)), true);
+    struct str copy = arena_str(a, str_c(buf_cstr(&value)));
+    buf_release(&value);
+    return copy;
 }

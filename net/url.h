@@ -1,7 +1,8 @@
-/* Percent-encoding and query strings. */
+/* Percent-encoding, query strings and logins. */
 #ifndef AURORA_NET_URL_H
 #define AURORA_NET_URL_H
 
+#include "core/base/arena.h"
 #include "core/base/buf.h"
 
 /* Appends the percent-decoded text to out. plus: '+' stands for a blank, as in query strings. ERR_MALFORMED for an
@@ -11,5 +12,8 @@ int url_decode(struct str in, struct buf *out, bool plus);
 void url_encode(struct str in, struct buf *out);
 /* Appends the decoded value of the first query parameter with that name to out. ERR_NOT_FOUND, ERR_MALFORMED. */
 int query_param(struct str query, const char *name, struct buf *out);
+
+/* The value of an Authorization header for HTTP Basic, in the arena. */
+struct str basic_authorization(struct str user, struct str password, struct arena *a);
 
 #endif

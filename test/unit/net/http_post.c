@@ -123,7 +123,7 @@ static void bad_urls(void **state)
         "http://127.0.0.1:0/",
         "http://h:65536/",
         "http://h:4294967376/",
-        "http://u@127.0.0.1:%u/",
+        "http://u@:%u/",
         "http://127.0.0.1:%u/a b",
     };
     for (size_t i = 0; i < sizeof(urls) / sizeof(*urls); i++)
