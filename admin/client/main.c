@@ -2,6 +2,7 @@
 #include "admin/client/lib/clusters.h"
 #include "admin/client/complete.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
 #include "admin/client/verbs.h"
 
 #include "build_info.h"
@@ -155,6 +156,7 @@ int main(int argc, char **argv)
     const char *slash = strrchr(argv[0], '/'), *name = slash ? slash + 1 : argv[0];
     client.is_admin = strcmp(name, "aurora_admin") == 0 || strcmp(name, "aurora-admin") == 0;
     client.program = client.is_admin ? "aurora_admin" : "aurora";
+    terminal_protect();
     signal(SIGINT, on_interrupt);
     signal(SIGPIPE, SIG_DFL);
     enum status st = run_program(argc, argv);

@@ -163,7 +163,9 @@ static bool refresh_if_due(void *arg)
 
     bool failed = st == STATUS_NETWORK;
     if (failed && x.status) buf_addf(&x.error, "HTTP status %ld", x.status);
-    if (failed && !w->is_disconnected)
+    if ((x.is_untrusted || x.status == 401) && !w->has_published)
+        w->fatal = fail(STATUS_AUTH, "Cannot read the endpoints: %s", buf_cstr(&x.error));
+    else if (failed && !w->is_disconnected)
         warn("Cannot read the endpoints (%s). Keeping the last list and retrying.", buf_cstr(&x.error));
     if (!failed && w->is_disconnected) say("Connected to the scheduler again.");
     w->is_disconnected = failed;

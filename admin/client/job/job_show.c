@@ -64,6 +64,16 @@ static const struct option export_options[] = {
     OPTIONS_END,
 };
 
+/* A config without executor data may have been filtered by -private_reads. exportJob then names the permission. */
+static enum status check_not_filtered(struct cluster *c, const struct api_job_configuration *job)
+{
+    const struct api_executor_config *executor = job->task_config->executor_config;
+    if (!executor || executor->data.p) return STATUS_OK;
+    struct api_export_job_args args = { .job = job->key };
+    struct api_response *r;
+    return rpc_ask(c, API_METHOD_EXPORT_JOB, &args, RPC_REPEAT, &client.arena, &r);
+}
+
 static enum status run_export(void)
 {
     struct cluster *c;
@@ -71,6 +81,7 @@ static enum status run_export(void)
     struct buf out = { 0 };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = job_description(c, &o.key, &job);
+    if (!st) st = check_not_filtered(c, job);
     if (st) return st;
     jobspec_write(&out, job, client.json ? JOBSPEC_LONG : jobspec_best_format(job));
     print_buf(&out);

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/browser.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
 #include "core/base/err.h"
 
 #include <errno.h>
@@ -92,6 +93,7 @@ static bool write_temporary(char *path, const struct api_job_configuration *job,
     strcpy(path, "/tmp/aurora-XXXXXX");
     int fd = mkstemp(path);
     jobspec_write(&text, job, format);
+    terminal_escape(&text);
     bool ok = fd >= 0 && write(fd, text.data, text.len) == (ssize_t)text.len;
     if (fd >= 0) close(fd);
     buf_release(&text);

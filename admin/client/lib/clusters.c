@@ -145,7 +145,7 @@ const char *cluster_url(struct cluster *c, struct buf *why)
     if (c->url) return c->url;
     struct buf url = { 0 };
     if (c->zk && c->scheduler_zk_path)
-        leader_find(zk_endpoints(c), c->scheduler_zk_path, &url, why);
+        leader_find(zk_endpoints(c), c->scheduler_zk_path, c->ca_file, &url, why);
     else if (c->scheduler_uri)
         buf_adds(&url, c->scheduler_uri);
     while (url.len && url.data[url.len - 1] == '/') url.len--;

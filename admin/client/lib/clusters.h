@@ -22,6 +22,7 @@ struct cluster {
     int zk_port;
     const char *scheduler_zk_path;
     const char *auth_mechanism; /* "KERBEROS", or NULL for a password from ~/.netrc */
+    const char *ca_file;        /* the CAs to trust for HTTPS; NULL: those of the environment or the system */
     const char *slave_root;     /* for `task ssh`: the work_dir of agents */
     const char *slave_run_directory;
     const char *docker_registry; /* resolves {{docker.image[..][..]}}; NULL: Docker Hub */

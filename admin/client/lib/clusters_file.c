@@ -41,6 +41,7 @@ int clusters_file_read(struct json_file *f, struct clusters *ret)
             .zk_port = read_zk_port(f, n),
             .scheduler_zk_path = read_string(f, n, "scheduler_zk_path"),
             .auth_mechanism = read_string(f, n, "auth_mechanism"),
+            .ca_file = read_string(f, n, "ca_file"),
             .slave_root = read_string(f, n, "slave_root"),
             .slave_run_directory = read_string(f, n, "slave_run_directory"),
             .docker_registry = read_string(f, n, "docker_registry"),

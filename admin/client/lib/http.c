@@ -1,7 +1,10 @@
 #include "admin/client/lib/http.h"
 
+#include "core/base/alloc.h"
+
 #include <curl/curl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define CONNECT_SECS 10L
 /* A scheduler answers within seconds, except a command on a very large job. */
@@ -85,25 +88,91 @@ static void set_behaviour(CURL *h, struct http_exchange *x, char *error)
     curl_easy_setopt(h, CURLOPT_WRITEDATA, x);
 }
 
-void http_run(struct http_exchange *x)
+/* The variables are those that Aurora's Python client and curl read. */
+static void set_trusted_cas(CURL *h, const struct cluster *c)
 {
-    const char *base = cluster_url(x->cluster, &x->error);
-    if (!base) return;
-    char error[CURL_ERROR_SIZE] = "";
-    CURL *h = handle(x->on_piece != NULL);
-    struct buf url = { 0 };
-    buf_addf(&url, "%s%s", base, x->path);
-    curl_easy_setopt(h, CURLOPT_URL, buf_cstr(&url));
-    set_credentials(h, x->cluster);
-    set_behaviour(h, x, error);
+    const char *const paths[] = { c->ca_file, getenv("REQUESTS_CA_BUNDLE"), getenv("CURL_CA_BUNDLE"),
+                                  getenv("SSL_CERT_FILE"), getenv("SSL_CERT_DIR") };
+    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
+        if (!paths[i] || !*paths[i]) continue;
+        struct stat info;
+        if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
+            curl_easy_setopt(h, CURLOPT_CAPATH, paths[i]);
+        else
+            curl_easy_setopt(h, CURLOPT_CAINFO, paths[i]);
+        return;
+    }
+}
+
+struct transfer {
+    CURL *handle;
+    char *downgrade; /* the http:// URL to which an https:// URL redirects; NULL: none */
+    char error[CURL_ERROR_SIZE];
+};
+
+/* Stops at a redirect from HTTPS to HTTP, where libcurl would send the password of ~/.netrc. */
+static size_t stop_at_downgrade(char *data, size_t size, size_t n, void *arg)
+{
+    struct transfer *t = arg;
+    struct str value = { data, (uint32_t)(size * n) }, name = str_cut(&value, ':');
+    if (name.n != 8 || strncasecmp(name.p, "Location", name.n) != 0) return size * n;
+
+    long status = 0;
+    char *scheme = NULL;
+    curl_easy_getinfo(t->handle, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(t->handle, CURLINFO_SCHEME, &scheme);
+    if (status / 100 != 3 || !scheme || strcasecmp(scheme, "https") != 0) return size * n;
+
+    while (value.n && (unsigned char)*value.p <= ' ') value.p++, value.n--;
+    if (value.n < 5 || strncasecmp(value.p, "http:", 5) != 0) return size * n;
+    t->downgrade = xstrndup(value.p, value.n);
+    t->downgrade[strcspn(t->downgrade, "\r\n")] = 0;
+    return 0;
+}
+
+static CURLcode perform(struct transfer *t, struct http_exchange *x, const char *url)
+{
+    CURL *h = t->handle = handle(x->on_piece != NULL);
+    curl_easy_setopt(h, CURLOPT_URL, url);
+    if (!t->downgrade) {
+        set_credentials(h, x->cluster);
+        curl_easy_setopt(h, CURLOPT_HEADERFUNCTION, stop_at_downgrade);
+        curl_easy_setopt(h, CURLOPT_HEADERDATA, t);
+    }
+    set_trusted_cas(h, x->cluster);
+    set_behaviour(h, x, t->error);
+
     struct curl_slist *headers = set_request(h, x);
     CURLcode code = curl_easy_perform(h);
     curl_slist_free_all(headers);
+    return code;
+}
+
+void http_run(struct http_exchange *x)
+{
+    static bool warned;
+    const char *base = cluster_url(x->cluster, &x->error);
+    if (!base) return;
+
+    struct transfer t = { 0 };
+    struct buf url = { 0 };
+    buf_addf(&url, "%s%s", base, x->path);
+    CURLcode code = perform(&t, x, buf_cstr(&url));
     buf_release(&url);
+    if (t.downgrade) {
+        if (!warned) warn("%s redirects from HTTPS to %s. No credentials are sent there.", base, t.downgrade);
+        warned = true;
+        code = perform(&t, x, t.downgrade);
+        free(t.downgrade);
+    }
+
     if (code == CURLE_OK || (code == CURLE_WRITE_ERROR && x->on_piece))
-        curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &x->status);
+        curl_easy_getinfo(t.handle, CURLINFO_RESPONSE_CODE, &x->status);
     else
-        buf_addf(&x->error, "%s: %s", base, *error ? error : curl_easy_strerror(code));
+        buf_addf(&x->error, "%s: %s", base, *t.error ? t.error : curl_easy_strerror(code));
+    x->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+    if (x->is_untrusted)
+        buf_adds(&x->error, ". To trust a private CA, set \"ca_file\" in clusters.json or SSL_CERT_FILE");
 }
 
 void http_release(struct http_exchange *x)

@@ -22,6 +22,7 @@ struct http_exchange {
     long status;       /* 0: there was no answer, and `error` says why */
     struct buf answer; /* the caller releases it */
     struct buf error;
+    bool is_untrusted; /* the server's certificate cannot be verified, so a retry is useless */
 };
 
 void http_run(struct http_exchange *x);

@@ -40,7 +40,7 @@ void known_schedulers_save(const char *endpoints, const char *path, const char *
     if (fclose(f) != 0 || !written || rename(draft, file) != 0) (void)unlink(draft);
 }
 
-bool known_schedulers_find_leader(const char *endpoints, const char *path, struct buf *ret_url)
+bool known_schedulers_find_leader(const char *endpoints, const char *path, const char *ca_file, struct buf *ret_url)
 {
     const char *file = cache_file(endpoints, path, false);
     FILE *f = file ? fopen(file, "r") : NULL;
@@ -51,7 +51,7 @@ bool known_schedulers_find_leader(const char *endpoints, const char *path, struc
     for (int i = 0; !found && i < LIMIT_SCHEDULERS && fgets(url, sizeof(url), f); i++) {
         url[strcspn(url, "\n")] = 0;
         if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) continue;
-        struct cluster scheduler = { .url = url };
+        struct cluster scheduler = { .url = url, .ca_file = ca_file };
         struct http_exchange x = { .cluster = &scheduler, .path = "/leaderhealth", .timeout_ms = PROBE_MS };
         http_run(&x);
         found = x.status == 200;

@@ -8,6 +8,6 @@
 
 void known_schedulers_save(const char *endpoints, const char *path, const char *urls);
 /* Appends the URL of the cached scheduler that says that it leads. False: none does. */
-bool known_schedulers_find_leader(const char *endpoints, const char *path, struct buf *ret_url);
+bool known_schedulers_find_leader(const char *endpoints, const char *path, const char *ca_file, struct buf *ret_url);
 
 #endif

@@ -15,7 +15,7 @@ struct search {
     uv_loop_t loop;
     uv_timer_t patience;
     struct zk_session *session;
-    const char *endpoints, *path;
+    const char *endpoints, *path, *ca_file;
     struct buf *url, *why;
     struct buf urls;    /* of all schedulers, a line each */
     const char *scheme; /* of the leader; NULL: it has not been read */
@@ -32,7 +32,7 @@ static bool fall_back(struct search *s)
 {
     if (s->fell_back) return false;
     s->fell_back = true;
-    return known_schedulers_find_leader(s->endpoints, s->path, s->url);
+    return known_schedulers_find_leader(s->endpoints, s->path, s->ca_file, s->url);
 }
 
 static void end(struct search *s, const char *why)
@@ -126,9 +126,9 @@ static void on_session(enum zk_event ev, void *arg)
         end(s, "The connection to ZooKeeper was lost.");
 }
 
-bool leader_find(const char *endpoints, const char *path, struct buf *ret_url, struct buf *why)
+bool leader_find(const char *endpoints, const char *path, const char *ca_file, struct buf *ret_url, struct buf *why)
 {
-    struct search s = { .endpoints = endpoints, .path = path, .url = ret_url, .why = why };
+    struct search s = { .endpoints = endpoints, .path = path, .ca_file = ca_file, .url = ret_url, .why = why };
     size_t before = ret_url->len;
     uv_loop_init(&s.loop);
     struct zk_session_config c = { .loop = &s.loop, .endpoints = endpoints, .session_timeout_ms = SESSION_TIMEOUT_MS };

@@ -1,5 +1,6 @@
 #include "admin/client/lib/output.h"
 
+#include "admin/client/lib/terminal.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
 
@@ -39,10 +40,13 @@ void add_coloured(struct buf *out, enum colour c, const char *text)
     static const char *const codes[] = {
         [BOLD] = "1", [DIM] = "2", [RED] = "31", [GREEN] = "32", [YELLOW] = "33", [BLUE] = "34",
     };
-    if (c == PLAIN || !output_has_colours())
+    if (c == PLAIN || !output_has_colours()) {
         buf_adds(out, text);
-    else
-        buf_addf(out, "\033[%sm%s\033[0m", codes[c], text);
+        return;
+    }
+    terminal_add_control(out, "\033[");
+    buf_addf(out, "%sm%s", codes[c], text);
+    terminal_add_control(out, "\033[0m");
 }
 
 enum colour status_colour(int status)
@@ -65,6 +69,17 @@ enum colour status_colour(int status)
 
 #define MIN_COLUMN 8 /* the least that is worth showing */
 
+/* A cell is escaped before it is measured, and a line end in it must not look like another row. */
+static const char *printable_cell(const char *cell)
+{
+    struct buf text = { 0 };
+    for (; *cell; cell++) buf_add(&text, strchr("\t\r\n", *cell) ? " " : cell, 1);
+    terminal_escape(&text);
+    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&text))).p;
+    buf_release(&text);
+    return copy;
+}
+
 void table_row(struct table_out *t, const char *first, ...)
 {
     va_list ap;
@@ -72,7 +87,7 @@ void table_row(struct table_out *t, const char *first, ...)
     uint32_t n = 0;
     for (const char *cell = first; cell; cell = va_arg(ap, const char *)) {
         ARRAY_GROW(t->cells, t->n_cells + 1, t->cap);
-        t->cells[t->n_cells++] = arena_str(&client.arena, str_c(cell)).p;
+        t->cells[t->n_cells++] = printable_cell(cell);
         n++;
     }
     va_end(ap);

@@ -3,6 +3,7 @@
 #include "admin/client/lib/http.h"
 #include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
+#include "core/json/tree.h"
 
 #include <stddef.h>
 
@@ -50,7 +51,7 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
 {
     http_run(x);
     if (!x->cluster->url) return NOT_READY; /* nothing was sent */
-    if (!x->status) return AWAY;
+    if (!x->status) return x->is_untrusted ? FORBIDDEN : AWAY;
     if (x->status == 401 || x->status == 403) {
         buf_addf(&x->error, "%s refuses you: HTTP status %ld. Is there a password for it in ~/.netrc?", x->cluster->url,
                  x->status);
@@ -180,11 +181,16 @@ enum status rpc_wait_ready(struct cluster *c)
 
 static bool is_forbidden(const struct http_exchange *x)
 {
-    return x->status == 401 || x->status == 403;
+    return x->is_untrusted || x->status == 401 || x->status == 403;
 }
 
-static enum status forbidden(const struct http_exchange *x)
+static enum status forbidden(struct http_exchange *x)
 {
+    if (x->is_untrusted) return fail(STATUS_AUTH, "%s", buf_cstr(&x->error));
+    const char *at, *why;
+    const struct node *body = node_parse(str_c(buf_cstr(&x->answer)), &client.arena, &at, &why);
+    const struct node *reason = node_member(body, "error");
+    if (reason && reason->kind == NODE_STRING) return fail(STATUS_AUTH, "%.*s", STR_ARG(reason->string));
     return fail(STATUS_AUTH, "%s refuses you: HTTP status %ld", x->cluster->url, x->status);
 }
 
@@ -196,7 +202,7 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
         if (!first) wait_before_retry(start);
         http_run(&x);
         *ret_http = x.status;
-        bool answered = x.status && x.status != 503;
+        bool answered = x.is_untrusted || (x.status && x.status != 503);
         if (answered) buf_add(out, x.answer.data, x.answer.len);
         if (!answered && first)
             warn("%s. Trying again for 10 minutes.", x.status ? "No scheduler leads" : buf_cstr(&x.error));

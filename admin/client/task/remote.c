@@ -1,5 +1,6 @@
 #include "admin/client/task/remote.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,12 +30,25 @@ bool parse_words(const char *text, void *to, struct buf *why)
     return true;
 }
 
+/* Other users choose roles, and agents their host names. ssh must not read either as an option, nor pass shell syntax to
+ * a ProxyCommand. */
+static enum status check_address(const struct api_scheduled_task *t)
+{
+    const char *address = remote_address(t);
+    struct str host = t->assigned_task->slave_host;
+    bool ok = *address != '-' && *host.p != '-';
+    for (uint32_t i = 0; i < host.n; i++) ok = ok && (isalnum((unsigned char)host.p[i]) || strchr("._-:[]", host.p[i]));
+    if (ok) return STATUS_OK;
+    return fail(STATUS_PARAMETER, "'%s' is not a valid user and host for ssh.", address);
+}
+
 enum status remote_tasks(struct cluster *c, const struct job_key *key, struct tasks *ret)
 {
     enum status st = tasks_of_job(c, key, true, true, &client.arena, ret);
     uint32_t n = 0;
     for (uint32_t i = 0; !st && i < ret->n; i++)
         if (ret->v[i].assigned_task->slave_host.n) ret->v[n++] = ret->v[i];
+    for (uint32_t i = 0; !st && i < n; i++) st = check_address(&ret->v[i]);
     if (!st) ret->n = n;
     return st;
 }

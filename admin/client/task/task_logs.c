@@ -2,6 +2,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/terminal.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
 
@@ -158,6 +159,7 @@ static enum status run(void)
     struct cluster *c;
     bool active = false;
     int64_t looked_at = client_now_ms();
+    terminal_allow_raw_pipes();
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = find_tasks(c, &active);
     if (!st) st = read_files();

@@ -1,5 +1,6 @@
 /* aurora task run */
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
 #include "admin/client/task/remote.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
@@ -109,6 +110,7 @@ static enum status run(void)
 {
     struct cluster *c;
     struct tasks tasks;
+    terminal_allow_raw_pipes();
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = remote_tasks(c, &o.key, &tasks);
     if (st) return st;

@@ -2,6 +2,7 @@
 #include "admin/client/update/updates.h"
 
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
 
@@ -89,7 +90,7 @@ static void draw_bar(const struct update_progress *p, enum api_job_update_status
     unsigned width = room > MAX_BAR ? MAX_BAR : room > 0 ? (unsigned)room : 0;
     uint32_t total = p->total ? p->total : 1;
     unsigned done = p->done * width / total, failed = (p->failed * width + total - 1) / total;
-    buf_adds(&out, "\r\033[K[");
+    terminal_add_control(&out, "\r\033[K[");
     memset(bar, '#', done);
     add_coloured(&out, GREEN, bar);
     memset(bar, 'x', failed);
