@@ -192,6 +192,7 @@ static void open_site(struct app *a)
 {
     open_streams(a);
     a->agents = agents_new(a->loop, a->mesos_tls);
+    agents_set_logins(a->agents, a->settings->master_authorization, a->settings->agent_authorization);
     a->sandbox = sandbox_new(a->loop, a->agents);
     struct str origin = flag_str(a->flags, FLAG_enable_cors_for);
     if (!origin.p && flag_bool(a->flags, FLAG_enable_cors_support)) origin = STR("*");
@@ -303,6 +304,26 @@ static uint32_t connections_per_address(void)
     return budget / 2;
 }
 
+/* These flags suggest a protection that only another flag turns on. */
+static void warn_of_idle_flags(const struct app *a)
+{
+    bool kerberos = str_eq(flag_str(a->flags, FLAG_http_authentication_mechanism), STR("NEGOTIATE"));
+    const struct {
+        enum flag_id flag;
+        bool acts;
+        const char *needs;
+    } flags[] = {
+        { FLAG_tls_cert, a->tls != NULL, "https_port" },
+        { FLAG_tls_key, a->tls != NULL, "https_port" },
+        { FLAG_shiro_ini_path, auth_is_on(a->auth), "http_authentication_mechanism" },
+        { FLAG_kerberos_server_keytab, kerberos, "http_authentication_mechanism=NEGOTIATE" },
+        { FLAG_kerberos_server_principal, kerberos, "http_authentication_mechanism=NEGOTIATE" },
+    };
+    for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++)
+        if (!flags[i].acts && flag_text(a->flags, flags[i].flag))
+            logline(LOG_WARN, "no-effect", "flag=%s reason=\"it needs -%s\"", flag_name(flags[i].flag), flags[i].needs);
+}
+
 int ports_open_http(struct app *a, struct buf *err_text)
 {
     int err = auth_new(a->loop, a->flags, a->stats, &a->auth, err_text);
@@ -323,6 +344,11 @@ int ports_open_http(struct app *a, struct buf *err_text)
     const char *ip = flag_text(a->flags, FLAG_ip);
     a->http_port = http_server_port(a->http);
     (void)snprintf(a->http_address, sizeof(a->http_address), "%s:%u", ip ? ip : "0.0.0.0", a->http_port);
+    warn_of_idle_flags(a);
+    if (auth_is_on(a->auth) && !auth_reads_are_private(a->auth))
+        logline(
+            LOG_WARN, "public-reads",
+            "flag=private_reads reason=\"the files, output and environment of every job can be read without a login\"");
     if (!auth_is_on(a->auth) && !is_loopback(ip))
         logline(
             LOG_WARN, "unprotected",
@@ -396,6 +422,7 @@ int ports_open_libprocess(struct app *a, struct buf *err_text)
                                    .tls = a->mesos_tls };
     int err = env_port("LIBPROCESS_PORT", &c.port, err_text);
     if (!err) err = env_port("LIBPROCESS_ADVERTISE_PORT", &c.advertise_port, err_text);
+    if (!err) err = libprocess_ip_match(&c.require_peer_address_ip_match, err_text);
     if (err) return err;
     err = libprocess_new(&c, &a->lp);
     if (err) {
@@ -406,5 +433,10 @@ int ports_open_libprocess(struct app *a, struct buf *err_text)
     libprocess_on_http(a->lp, on_libprocess_request, a);
     libprocess_on_http_abandoned(a->lp, exchange_abandoned);
     (void)snprintf(a->libprocess_address, sizeof(a->libprocess_address), "%s:%u", c.ip, libprocess_port(a->lp));
+    if (!is_loopback(c.ip) && !tls_authenticates_clients(c.tls))
+        logline(LOG_WARN, "unprotected",
+                "address=%s variable=LIBPROCESS_SSL_REQUIRE_CLIENT_CERT reason=\"any host that reaches this libprocess "
+                "port can write to the replicated log and act as the Mesos master\"",
+                a->libprocess_address);
     return 0;
 }

@@ -12,6 +12,7 @@ struct agents {
     uv_loop_t *loop;
     struct http_client *client;
     struct tls *tls;
+    struct http_header master_login, agent_login;
     char *ip; /* of the master; NULL: there is none */
     uint16_t port;
     struct agent_list *list; /* NULL: none yet */
@@ -95,6 +96,8 @@ static void on_answer(struct http_call *c, int err)
 {
     struct agents *a = c->data;
     if (a->closing) return;
+    if (!err && (c->status == 401 || c->status == 403))
+        logline(LOG_WARN, "master-denied", "status=%d flag=mesos_master_http_authentication_file", c->status);
     if (!err && c->status != 200) err = ERR_REFUSED;
     if (err) {
         buf_release(&a->answer);
@@ -118,6 +121,8 @@ static void ask(struct agents *a)
                                   .tls = a->tls,
                                   .method = "GET",
                                   .target = "/master/slaves",
+                                  .headers = &a->master_login,
+                                  .n_headers = a->master_login.value.p != NULL,
                                   .take_body = &a->answer,
                                   .max_body_bytes = LIMIT_AGENT_LIST_BYTES };
     a->busy = true;
@@ -131,6 +136,17 @@ static void ask(struct agents *a)
 struct tls *agents_tls(const struct agents *a)
 {
     return a->tls;
+}
+
+void agents_set_logins(struct agents *a, struct str master, struct str agent)
+{
+    a->master_login = (struct http_header){ STR("Authorization"), master };
+    a->agent_login = (struct http_header){ STR("Authorization"), agent };
+}
+
+const struct http_header *agents_login(const struct agents *a)
+{
+    return a->agent_login.value.p ? &a->agent_login : NULL;
 }
 
 uint64_t agents_age_ms(const struct agents *a)

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 struct agents;
+struct http_header;
 struct tls;
 
 struct agent_attribute {
@@ -43,6 +44,9 @@ struct agents *agents_new(uv_loop_t *loop, struct tls *tls);
 /* Before it returns, all waiters are called, and find nothing. */
 void agents_close(struct agents *a, void (*cb)(void *arg), void *arg);
 
+/* Values of the Authorization header for masters and for agents; unset: none. They are not copied. */
+void agents_set_logins(struct agents *a, struct str master, struct str agent);
+
 /* The process id of the leading master, "master@ip:port"; NULL: there is none. */
 void agents_set_master(struct agents *a, const char *pid);
 
@@ -61,6 +65,7 @@ struct agent_list *agents_hold(struct agents *a);
 void agents_return(struct agent_list *l);
 /* For connections to agents. */
 struct tls *agents_tls(const struct agents *a);
+const struct http_header *agents_login(const struct agents *a); /* NULL: none */
 /* How old the list is, on the loop's clock; UINT64_MAX: there is none. */
 uint64_t agents_age_ms(const struct agents *a);
 

@@ -164,6 +164,7 @@ static void write_target(struct reader *r)
 
 static void ask(struct reader *r)
 {
+    const struct http_header *login = agents_login(r->s->agents);
     write_target(r);
     r->call = (struct http_call){ .data = r,
                                   .cb = on_answer,
@@ -172,6 +173,8 @@ static void ask(struct reader *r)
                                   .tls = agents_tls(r->s->agents),
                                   .method = "GET",
                                   .target = buf_cstr(&r->target),
+                                  .headers = login,
+                                  .n_headers = login != NULL,
                                   .timeout_ms = LIMIT_SANDBOX_MS,
                                   .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
     int err = r->s->closing ? ERR_CLOSED : http_client_call(r->s->client, &r->call);
@@ -277,6 +280,8 @@ static void on_answer(struct http_call *c, int err)
         fail(r, 502, err == ERR_TIMEOUT ? "The agent does not answer in time" : "The agent does not answer");
     } else if (c->status == 200) {
         on_success(r, c->ret_body);
+    } else if (c->status == 401) {
+        fail(r, 502, "The agent requires a valid login (flag -mesos_agent_http_authentication_file)");
     } else if (c->status == 404) {
         fail(r, 404, "There is no such file. Agents remove the files of tasks some time after they have ended");
     } else {

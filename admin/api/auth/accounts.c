@@ -20,6 +20,7 @@ struct entry {
 
 struct accounts {
     struct entry *users, *roles;
+    unsigned holds; /* references besides the first */
     struct buf warnings;
     struct arena arena;
 };
@@ -244,9 +245,15 @@ int accounts_read(struct str ini, const struct matcher *passwords, struct accoun
     return err;
 }
 
+struct accounts *accounts_hold(struct accounts *a)
+{
+    a->holds++;
+    return a;
+}
+
 void accounts_free(struct accounts *a)
 {
-    if (!a) return;
+    if (!a || a->holds--) return;
     HASH_CLEAR(hh, a->users);
     HASH_CLEAR(hh, a->roles);
     buf_release(&a->warnings);

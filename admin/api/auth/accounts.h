@@ -15,6 +15,8 @@ struct accounts;
 
 /* Reads the text of a file. `passwords` is how they will be compared; NULL: they will not be used. ERR_INVALID with "LINE: cause" in err_text. */
 int accounts_read(struct str ini, const struct matcher *passwords, struct accounts **ret, struct buf *err_text);
+/* Adds a reference, which accounts_free() drops. Both run on the loop; any thread may read in between. */
+struct accounts *accounts_hold(struct accounts *a);
 void accounts_free(struct accounts *a);
 /* Lines of the form "LINE: cause". */
 struct str accounts_warnings(const struct accounts *a);

@@ -166,6 +166,7 @@ static void describe(const struct audit_entry *e, struct buf *b)
     if (e->dry_run) buf_adds(b, " dry_run=true");
     add_field(b, "outcome", e->outcome);
     add_field(b, "detail", e->detail);
+    if (e->target.n) buf_add_str(b, e->target);
 }
 
 static void add_time(struct buf *b)

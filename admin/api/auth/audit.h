@@ -20,6 +20,7 @@ struct audit_entry {
     struct str job;    /* role/environment/name, or unset */
     struct str outcome;
     struct str detail; /* the text of the answer, or unset */
+    struct str target; /* from audit_target(), or unset */
     bool dry_run;      /* the client only asked what would happen */
 };
 

@@ -154,6 +154,8 @@ int auth_new(uv_loop_t *loop, const struct flags *flags, struct stats *stats, st
     a->on = !str_eq(flag_str(flags, FLAG_http_authentication_mechanism), STR("NONE"));
     a->failures = stats_int(stats, "shiro_authorization_failures");
     a->bad_requests = stats_int(stats, "shiro_bad_requests");
+    a->private_reads = flag_bool(flags, FLAG_private_reads);
+    if (a->private_reads && !a->on) return refuse(FLAG_private_reads, "needs -http_authentication_mechanism", err_text);
     int err = open_audit(a, flags, stats, err_text);
     if (err || !a->on) return err;
     int rv = uv_random(NULL, NULL, a->secret, sizeof(a->secret), 0, NULL);
@@ -194,6 +196,11 @@ struct audit *auth_audit(const struct auth *a)
 bool auth_is_on(const struct auth *a)
 {
     return a && a->on;
+}
+
+bool auth_reads_are_private(const struct auth *a)
+{
+    return a && a->private_reads;
 }
 
 /* ---------------- decisions ---------------- */
@@ -248,9 +255,27 @@ static bool is_implied_drain(struct auth *a, struct str user, const struct metho
     return policy && !policy->coordinator_sla_policy && accounts_allow(a->accounts, user, wanted, 2);
 }
 
+enum auth_verdict auth_read(const struct auth *a, struct str user, struct buf *why)
+{
+    return auth_reads_are_private(a) && !user.p ? need_login(a, why) : AUTH_ALLOWED;
+}
+
+enum auth_verdict auth_read_job(struct auth *a, struct str user, const struct api_job_key *job, struct buf *why)
+{
+    if (!auth_reads_are_private(a) || !user.p) return auth_read(a, user, why);
+    if (reads_allow_job(a->accounts, user, job)) return AUTH_ALLOWED;
+
+    buf_addf(why, "Subject %.*s lacks permission thrift.AuroraSchedulerManager:readJob", STR_ARG(user));
+    if (job_key_valid(job))
+        buf_addf(why, ":%.*s:%.*s:%.*s", STR_ARG(job->role), STR_ARG(job->environment), STR_ARG(job->name));
+    return deny(a);
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args, struct buf *why)
 {
-    if (!auth_is_on(a) || strcmp(m->idl->service, "ReadOnlyScheduler") == 0) return AUTH_ALLOWED;
+    if (!auth_is_on(a)) return AUTH_ALLOWED;
+    if (strcmp(m->idl->service, "ReadOnlyScheduler") == 0)
+        return reads_need_only_login(m) ? auth_read(a, user, why) : auth_read_job(a, user, method_job(m, args), why);
     if (!user.p) return need_login(a, why);
     if (is_implied_drain(a, user, m, args)) return AUTH_ALLOWED;
     bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0;

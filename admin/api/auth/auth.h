@@ -5,7 +5,8 @@
  *   3. audit_write() records what came of it.
  *
  * Flags decide on the way of authentication, and a shiro.ini says who has which permission. As in Aurora, whoever
- * reaches the scheduler may read. Without authentication everybody may do everything. */
+ * reaches the scheduler may read, unless -private_reads is set (reads.h). Without authentication everybody may do
+ * everything. */
 #ifndef AURORA_ADMIN_API_AUTH_AUTH_H
 #define AURORA_ADMIN_API_AUTH_AUTH_H
 
@@ -30,6 +31,7 @@ void auth_free(struct auth *a);
 
 /* Users must log in to change something. As for auth_call() and auth_page(), NULL stands for no authentication. */
 bool auth_is_on(const struct auth *a);
+bool auth_reads_are_private(const struct auth *a);
 /* Reads the file of users again, in the pool. What it says replaces the old users and roles at once, or, if it cannot
  * be read or has an error, not at all. Either way there is a line in the log. The audit log is opened again. */
 void auth_reload(struct auth *a);
@@ -87,5 +89,9 @@ enum auth_verdict {
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args, struct buf *why);
 /* Whether the user may do what is not part of the RPC: "quitquitquit" needs the permission http:quitquitquit. */
 enum auth_verdict auth_page(struct auth *a, struct str user, const char *name, struct buf *why);
+/* Whether the user may read what is not private to a job. */
+enum auth_verdict auth_read(const struct auth *a, struct str user, struct buf *why);
+/* Whether the user may read the files, output and executor data of the job; with NULL, of all jobs. */
+enum auth_verdict auth_read_job(struct auth *a, struct str user, const struct api_job_key *job, struct buf *why);
 
 #endif

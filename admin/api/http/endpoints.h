@@ -1,6 +1,6 @@
 /* The pages: everything that is served over HTTP except the RPC. One table says path, methods and handler; routing,
- * 405, OPTIONS and the index page follow from it. A POST to /name needs the permission http:name. Only for
- * admin/api/http. */
+ * 405, OPTIONS and the index page follow from it. A POST to /name needs the permission http:name; for reads see
+ * access.h. Only for admin/api/http. */
 #ifndef AURORA_ADMIN_API_HTTP_ENDPOINTS_H
 #define AURORA_ADMIN_API_HTTP_ENDPOINTS_H
 

@@ -1,6 +1,7 @@
 /* What the RPC offers, for programs (/api/v1) and for people (/apihelp). */
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/http/endpoints.h"
+#include "admin/api/http/redirect.h"
 #include "admin/api/rpc/openapi.h"
 
 static void write_method(const struct method *m, struct buf *out)
@@ -61,7 +62,7 @@ void page_apihelp(struct page *p)
 void page_apibeta(struct page *p)
 {
     struct str host = http_request_header(p->request, "Host");
-    if (host.n) buf_addf(&p->location, "http://%.*s", STR_ARG(host));
+    if (host.n) buf_addf(&p->location, "%s://%.*s", redirect_needs_https(p->request) ? "https" : "http", STR_ARG(host));
     buf_adds(&p->location, "/apihelp/index.html");
     p->status = 303;
 }

@@ -1,6 +1,7 @@
 /* Files of tasks and what tasks use: /api/v1/output, /files, /download and /usage. */
 #include "admin/api/http/endpoints.h"
 
+#include "admin/api/http/access.h"
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
@@ -65,7 +66,7 @@ static void serve(struct page *p, struct sandbox_query q, const char *file_param
         refuse(p, 409, "The task has no agent yet");
     } else if ((needs_file && !name.n) || !is_inside(name)) {
         refuse(p, 400, "This is not the name of a file in the sandbox");
-    } else {
+    } else if (q.want == SANDBOX_USAGE || access_allows_job(p, t->config->api->job)) {
         if (q.want == SANDBOX_USAGE)
             write_executor_id(p, t, &path);
         else

@@ -1,6 +1,7 @@
 /* /structdump: a task or a cron job as it is stored. */
 #include "admin/api/http/pool_page.h"
 
+#include "admin/api/http/access.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
@@ -84,6 +85,7 @@ static void write_page(struct page *p, const char *kind, struct str id, const st
 void page_dump_task(struct page *p)
 {
     const struct task *t = store_task(sched_store(p->view->sched), p->rest);
+    if (t && !access_allows_job(p, t->config->api->job)) return;
     struct arena arena = { 0 };
     struct api_scheduled_task api = { 0 };
     if (t) task_to_api(t, &api, &arena);
@@ -103,6 +105,7 @@ void page_dump_cron(struct page *p)
         buf_adds(p->out, "Invalid job key\n");
         return;
     }
+    if (!access_allows_job(p, &key)) return;
     write_page(p, "Cron job", p->rest, &api_job_configuration_desc, store_cron_job(sched_store(p->view->sched), &key));
 }
 

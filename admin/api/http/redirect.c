@@ -3,6 +3,7 @@
 #include "admin/api/http/endpoints.h"
 #include "admin/api/rpc/exchange.h"
 #include "core/base/origin.h"
+#include "core/base/text.h"
 
 /* Beginnings of paths, not folders: "/api" includes /apibeta and /api/v1. The last row are pages of the UI. */
 static const char *const prefixes[] = { "/agents", "/api",    "/cron",         "/maintenance",      "/massfailure",
@@ -31,12 +32,37 @@ static void answer_no_leader(uv_loop_t *loop, struct http_request *r)
     exchange_reply(r, 503, TYPE_HTML, &page, loop);
 }
 
+/* The header needs no trust: it affects only the response to its sender. */
+static bool is_forwarded_https(const struct http_request *r)
+{
+    struct str list = http_request_header(r, "X-Forwarded-Proto");
+    struct str first = list.n ? str_trim(str_cut(&list, ',')) : list;
+    return first.n == 5 && strncasecmp(first.p, "https", 5) == 0;
+}
+
+bool redirect_needs_https(const struct http_request *r)
+{
+    return r->is_encrypted || is_forwarded_https(r);
+}
+
+/* 0: none. A leader without HTTPS of its own is expected to have a proxy on the same port as this scheduler's. */
+static unsigned leader_https_port(const struct http_request *r, const struct zk_endpoint *leader)
+{
+    if (leader->https_port || !is_forwarded_https(r)) return leader->https_port;
+
+    struct str host = http_request_header(r, "Host");
+    const char *colon = host.n ? memrchr(host.p, ':', host.n) : NULL;
+    int64_t port;
+    bool has_port = colon && text_parse_i64((struct str){ colon + 1, (uint32_t)(host.p + host.n - colon - 1) }, &port);
+    return has_port && port > 0 && port <= UINT16_MAX ? (unsigned)port : 443;
+}
+
 /* The path is passed on as it came, with its escapes. Who came with encryption keeps it, if the leader has it, too. */
 static void answer_redirect(struct http_request *r, const struct zk_endpoint *leader)
 {
     struct buf location = { 0 };
-    bool https = r->is_encrypted && leader->https_port;
-    origin_write(&location, https ? "https" : "http", leader->host, https ? leader->https_port : leader->port);
+    unsigned https_port = redirect_needs_https(r) ? leader_https_port(r, leader) : 0;
+    origin_write(&location, https_port ? "https" : "http", leader->host, https_port ? https_port : leader->port);
     buf_add_str(&location, r->path);
     if (r->query.p) buf_addf(&location, "?%.*s", STR_ARG(r->query));
     struct http_header header = { STR("Location"), str_c(buf_cstr(&location)) };

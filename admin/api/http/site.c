@@ -1,3 +1,4 @@
+#include "admin/api/http/access.h"
 #include "admin/api/http/endpoints.h"
 #include "admin/api/http/redirect.h"
 #include "admin/api/rpc/dry_run.h"
@@ -219,16 +220,17 @@ static bool refuse_user(struct site *s, const struct visit *v)
 {
     struct http_request *r = v->request;
     struct buf why = { 0 };
-    if (!is_change(r, v->route)) return false;
-    enum auth_verdict verdict = auth_page(s->c.auth, v->user, v->route->path + 1, &why);
+    enum auth_verdict verdict = is_change(r, v->route) ? auth_page(s->c.auth, v->user, v->route->path + 1, &why)
+                                                       : access_check_read(s->c.auth, v->user, v->route, &why);
+    if (verdict == AUTH_ALLOWED) return false;
     buf_addc(&why, '\n');
-    if (verdict != AUTH_ALLOWED) record(s, v, verdict == AUTH_LOGIN ? 401 : 403);
+    record(s, v, verdict == AUTH_LOGIN ? 401 : 403);
     if (verdict == AUTH_LOGIN)
         gate_ask_login(s->gate, r, buf_cstr(&why));
-    else if (verdict != AUTH_ALLOWED)
+    else
         exchange_reply_text(r, 403, buf_cstr(&why));
     buf_release(&why);
-    return verdict != AUTH_ALLOWED;
+    return true;
 }
 
 /* True: the client has yet to read so much that it gets no more. */
@@ -329,6 +331,7 @@ static bool is_guarded(const struct site *s, const struct http_request *r, struc
 {
     struct str rest;
     const struct route *route = endpoint_find(path, &rest);
+    if (route && auth_reads_are_private(s->c.auth)) return !access_is_public(route);
     return auth_is_on(s->c.auth) && (!route || is_change(r, route) || route->handler == page_login);
 }
 

@@ -1,5 +1,7 @@
 #include "admin/api/rpc/calls.h"
 
+#include "admin/api/auth/audit_target.h"
+#include "admin/api/auth/reads.h"
 #include "admin/api/rpc/body_stream.h"
 #include "admin/api/rpc/dry_run.h"
 #include "admin/api/rpc/origin.h"
@@ -47,6 +49,8 @@ struct rpc_call {
     size_t held_bytes;                            /* rpc_call_charge() */
     struct rpc_result result;                     /* while it is streamed */
     struct tencoder *encoder;
+    struct read_filter *filter; /* NULL: the user sees everything */
+    struct arena filtered;      /* the parts of the response that the filter has copied */
     struct rpc_call *prev, *next;
 };
 
@@ -85,6 +89,8 @@ static void free_call(struct exchange *x)
     DL_DELETE(*list_of(call), call);
     turns_remove(&call->calls->starting, &call->turn);
     if (call->result.release) call->result.release(call->result.arg);
+    read_filter_free(call->filter);
+    arena_release(&call->filtered);
     rpc_request_release(&call->request);
     buf_release(&call->body);
     free(call);
@@ -110,8 +116,8 @@ uint32_t calls_cors_headers(const struct calls *s, struct http_header out[CORS_H
     if (!s->c.cors_origin.p) return 0;
     out[0] = (struct http_header){ STR("Access-Control-Allow-Origin"), s->c.cors_origin };
     out[1] = (struct http_header){ STR("Access-Control-Allow-Methods"), STR("DELETE,GET,HEAD,OPTIONS,POST,PUT") };
-    out[2] =
-        (struct http_header){ STR("Access-Control-Allow-Headers"), STR("Accept,Content-Type,Origin,X-Requested-With") };
+    out[2] = (struct http_header){ STR("Access-Control-Allow-Headers"),
+                                   STR("Accept,Content-Type,Origin,X-Requested-With,Authorization,Idempotency-Key") };
     return CORS_HEADERS;
 }
 
@@ -162,6 +168,7 @@ static void record(const struct rpc_call *call, struct str outcome, struct str d
                              .detail = detail,
                              .dry_run = call->options.dry_run };
     if (call->is_valid) e.job = job_key_text(method_job(m, call->request.args), &arena);
+    if (call->is_valid) e.target = audit_target(m->idl->args, call->request.args, str_eq(outcome, STR("OK")), &arena);
     audit_write(auth_audit(call->calls->c.auth), &e);
     arena_release(&arena);
 }
@@ -193,6 +200,7 @@ static void apply_errors_as_200(struct rpc_call *call, const struct api_response
 
 static void write_response(struct rpc_call *call, const struct api_response *response)
 {
+    response = read_filter_apply(call->filter, &api_response_desc, response, &call->filtered);
     rpc_write(&call->request, response, &call->x.answer);
     apply_errors_as_200(call, response);
 }
@@ -234,7 +242,19 @@ void rpc_call_charge(struct rpc_call *call, size_t bytes)
 static int produce_response(struct exchange *x, bool restart, struct buf *out, size_t until)
 {
     struct rpc_call *call = (struct rpc_call *)x;
-    return rpc_write_part(&call->request, call->result.response, call->encoder, restart, out, until);
+    const struct api_response *response = call->result.response;
+    if (restart) {
+        arena_release(&call->filtered);
+        response = read_filter_apply(call->filter, &api_response_desc, response, &call->filtered);
+    }
+    return rpc_write_part(&call->request, response, call->encoder, restart, out, until);
+}
+
+static const void *visible_task(const void *source, uint32_t i, struct arena *a)
+{
+    const struct rpc_call *call = source;
+    struct tlazy_list tasks = answer_tasks_lazy(&call->result.tasks);
+    return read_filter_apply(call->filter, &api_scheduled_task_desc, tasks.element(tasks.source, i, a), a);
 }
 
 static void stream_response(struct rpc_call *call)
@@ -246,6 +266,8 @@ static void stream_response(struct rpc_call *call)
 
     call->encoder = ARENA_NEW(&call->request.arena, struct tencoder);
     call->encoder->lazy = answer_tasks_lazy(&call->result.tasks);
+    call->encoder->lazy.element = visible_task;
+    call->encoder->lazy.source = call;
     body_stream_send(&call->calls->streams, &call->x,
                      (struct body_source){ produce_response, call->client, call->held_bytes });
 }
@@ -386,7 +408,10 @@ static bool may_run(struct rpc_call *call)
     struct buf why = { 0 };
     const struct rpc_request *q = &call->request;
     enum auth_verdict verdict = auth_call(call->calls->c.auth, call->user, q->method, q->args, &why);
-    if (verdict != AUTH_ALLOWED) refuse_user(call, verdict, buf_cstr(&why));
+    if (verdict == AUTH_ALLOWED)
+        call->filter = read_filter_new(call->calls->c.auth, call->user, q->method);
+    else
+        refuse_user(call, verdict, buf_cstr(&why));
     buf_release(&why);
     return verdict == AUTH_ALLOWED;
 }

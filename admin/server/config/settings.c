@@ -7,6 +7,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "net/url.h"
 #include "zk/detector.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -376,6 +377,20 @@ static int check_tls(const struct flags *f, struct buf *err_text)
     return ERR_INVALID;
 }
 
+static int read_http_login(struct settings *s, const struct flags *f, enum flag_id id, struct str *ret,
+                           struct buf *err_text)
+{
+    struct json_file file;
+    int err = read_flag_file(s, f, id, &file, err_text);
+    if (err || !file.path) return err;
+
+    struct settings login = { 0 };
+    err = credential_file_read(&login, file.path, file.text, err_text);
+    if (!err) *ret = basic_authorization(login.principal, login.secret, &s->arena);
+    arena_release(&login.arena);
+    return err;
+}
+
 bool settings_zookeeper(const struct flags *f)
 {
     const char *endpoints = flag_text(f, FLAG_zk_endpoints);
@@ -402,6 +417,9 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
     if (tiers.path && tier_file_read(&s->sched, &tiers) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_framework_authentication_file, &credential, err_text) != 0) return ERR_INVALID;
     if (credential.path && credential_file_read(s, credential.path, credential.text, err_text) != 0) return ERR_INVALID;
+    if (read_http_login(s, f, FLAG_mesos_master_http_authentication_file, &s->master_authorization, err_text) != 0 ||
+        read_http_login(s, f, FLAG_mesos_agent_http_authentication_file, &s->agent_authorization, err_text) != 0)
+        return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_webhook_config, &webhook, err_text) != 0) return ERR_INVALID;
     if (webhook.path && webhook_file_read(&s->webhook, &webhook) != 0) return ERR_INVALID;
     return 0;

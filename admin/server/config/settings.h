@@ -13,8 +13,9 @@ struct environment_pattern;
 struct settings {
     struct sched_config sched; /* the caller sets the seed */
     struct executors *executors;
-    struct str principal, secret; /* of framework_authentication_file; unset: none */
-    struct str hostname;          /* advertised */
+    struct str master_authorization, agent_authorization; /* HTTP header values; unset: none */
+    struct str principal, secret;                         /* of framework_authentication_file; unset: none */
+    struct str hostname;                                  /* advertised */
     struct webhook_settings webhook;
     struct environment_pattern *environment;
     struct arena arena;

@@ -43,6 +43,7 @@ function leaves(value, path = "") {
 /** What runs: the command, or for other executors their own description. */
 function whatRuns(executor) {
     if (!executor) return [];
+    if (executor.data === undefined) return [["Command", "Hidden: needs the readJob permission"]];
     const data = parse(executor.data);
     if (!data) return [["Command", executor.data]];
     if (executor.name === "CommandExecutor") {

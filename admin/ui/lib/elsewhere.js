@@ -3,7 +3,11 @@ const PATIENCE_MS = 5000; // a restart is shorter
 const PAUSE_MS = 2000;
 
 /** The leader's address for this page: a page that came over TLS stays there. */
-export const leaderOf = (hello) => (location.protocol === "https:" && hello?.leaderHttps) || hello?.leader;
+export function leaderOf(hello) {
+    if (location.protocol !== "https:" || !hello?.leader) return hello?.leader;
+    // A leader without HTTPS of its own has a proxy on the same port as this page.
+    return hello.leaderHttps ?? new URL(`https://${new URL(hello.leader).hostname}:${location.port}`).origin;
+}
 
 /** What another scheduler says of the cluster; null if it does not answer. */
 const hello = (scheduler) =>

@@ -111,6 +111,7 @@ struct fixture {
     struct http_server *server, *mesos;
     uint16_t agent_port; /* that the master names */
     bool silent;         /* the agent does not answer */
+    bool needs_login;
     unsigned lists, closed;
     int64_t size; /* of the file */
 };
@@ -156,7 +157,12 @@ static void on_mesos(struct http_request *r, void *arg)
 {
     struct fixture *f = arg;
     struct buf out = { 0 };
-    if (str_eq(r->path, STR("/master/slaves"))) {
+    bool is_master = str_eq(r->path, STR("/master/slaves"));
+    if (f->needs_login && !str_eq(http_request_header(r, "Authorization"), str_c(is_master ? "Basic m" : "Basic a"))) {
+        http_respond_buf(r, 401, NULL, NULL, 0, &out);
+        return;
+    }
+    if (is_master) {
         answer_list(f, &out);
     } else if (f->silent) {
         return;
@@ -251,6 +257,20 @@ static void test_reading(void **state)
     stop(f);
 }
 
+static void test_logins(void **state)
+{
+    (void)state;
+    struct fixture *f = start();
+    f->needs_login = true;
+    f->size = 1;
+    assert_answer(f, "/piece", "The Mesos master");
+    agents_set_logins(f->agents, STR("Basic m"), (struct str){ 0 });
+    assert_answer(f, "/piece", "-mesos_agent_http_authentication_file");
+    agents_set_logins(f->agents, STR("Basic m"), STR("Basic a"));
+    assert_answer(f, "/piece", "\"data\":\"x\"");
+    stop(f);
+}
+
 /* The list is read anew once it is a few seconds old, but not for every reader. */
 static void test_agent_that_is_away(void **state)
 {
@@ -332,6 +352,7 @@ int main(void)
         cmocka_unit_test(test_usage),
         cmocka_unit_test(test_reading),
         cmocka_unit_test(test_agent_that_is_away),
+        cmocka_unit_test(test_logins),
         cmocka_unit_test(test_download),
         cmocka_unit_test(test_too_many_readers),
     };

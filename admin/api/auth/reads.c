@@ -1,0 +1,126 @@
+#include "admin/api/auth/reads.h"
+
+#include "admin/api/auth/auth_impl.h"
+#include "core/thrift/value.h"
+
+#include <stdlib.h>
+
+struct read_filter {
+    struct accounts *accounts;
+    struct str user;
+};
+
+/* A method belongs here only if its response has no private data outside a TaskConfig, and does not tell whether a
+ * guess of that data is right. Any other method, including a new one, needs the permission for its job. */
+bool reads_need_only_login(const struct method *m)
+{
+    switch (method_id(m)) {
+    case API_METHOD_GET_ROLE_SUMMARY:
+    case API_METHOD_GET_JOB_SUMMARY:
+    case API_METHOD_GET_TASKS_STATUS:
+    case API_METHOD_GET_TASKS_WITHOUT_CONFIGS:
+    case API_METHOD_GET_PENDING_REASON:
+    case API_METHOD_GET_CONFIG_SUMMARY:
+    case API_METHOD_GET_JOBS:
+    case API_METHOD_GET_QUOTA:
+    case API_METHOD_POPULATE_JOB_CONFIG:
+    case API_METHOD_GET_JOB_UPDATE_SUMMARIES:
+    case API_METHOD_GET_JOB_UPDATE_DETAILS:
+    case API_METHOD_GET_TIER_CONFIGS:
+    case API_METHOD_EXPLAIN:
+    case API_METHOD_GET_JOB_ENDPOINTS:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* A user who may deploy a job can already run commands in its name. Hiding its data from that user would also let a
+ * client write back an incomplete config. */
+bool reads_allow_job(const struct accounts *accounts, struct str user, const struct api_job_key *job)
+{
+    static const char *const actions[] = { "readJob",        "applyJob",        "createJob",
+                                           "startJobUpdate", "scheduleCronJob", "replaceCronTemplate" };
+    struct api_job_key key = job ? *job : (struct api_job_key){ 0 }; /* only "*" grants an unset part */
+    for (size_t i = 0; i < sizeof(actions) / sizeof(*actions); i++) {
+        struct str wanted[] = { STR("thrift.AuroraSchedulerManager"), str_c(actions[i]), key.role, key.environment,
+                                key.name };
+        if (accounts_allow(accounts, user, wanted, 5)) return true;
+    }
+    return false;
+}
+
+struct read_filter *read_filter_new(const struct auth *a, struct str user, const struct method *m)
+{
+    if (!auth_reads_are_private(a) || reads_allow_job(a->accounts, user, NULL)) return NULL;
+    if (method_id(m) == API_METHOD_POPULATE_JOB_CONFIG) return NULL; /* it returns what the caller sent */
+
+    struct read_filter *f = xcalloc(1, sizeof(*f));
+    *f = (struct read_filter){ accounts_hold(a->accounts), user };
+    return f;
+}
+
+void read_filter_free(struct read_filter *f)
+{
+    if (f) accounts_free(f->accounts);
+    free(f);
+}
+
+static void *shallow_copy(const void *from, size_t bytes, struct arena *a)
+{
+    return memcpy(arena_alloc(a, bytes), from, bytes);
+}
+
+static const struct api_task_config *without_private_data(const struct api_task_config *config, struct arena *a)
+{
+    struct api_task_config *c = shallow_copy(config, sizeof(*c), a);
+    c->n_mesos_fetcher_uris = 0;
+    if (c->executor_config) {
+        c->executor_config = shallow_copy(c->executor_config, sizeof(*c->executor_config), a);
+        c->executor_config->data = (struct str){ 0 };
+    }
+    if (c->container && c->container->docker) {
+        c->container = shallow_copy(c->container, sizeof(*c->container), a);
+        c->container->docker = shallow_copy(c->container->docker, sizeof(*c->container->docker), a);
+        c->container->docker->n_parameters = 0;
+    }
+    return c;
+}
+
+static const void *filter_array(const struct read_filter *f, const struct tdesc *d, const char *array, size_t n,
+                                struct arena *a)
+{
+    char *copy = NULL;
+    for (size_t i = 0; i < n; i++) {
+        const void *element = array + i * d->size, *visible = read_filter_apply(f, d, element, a);
+        if (visible == element) continue;
+        if (!copy) copy = shallow_copy(array, n * d->size, a);
+        memcpy(copy + i * d->size, visible, d->size);
+    }
+    return copy ? copy : array;
+}
+
+/* Responses point into the store, so the path to each hidden value is copied. */
+const void *read_filter_apply(const struct read_filter *f, const struct tdesc *d, const void *obj, struct arena *a)
+{
+    if (!f) return obj;
+    if (d == &api_task_config_desc) {
+        const struct api_task_config *config = obj;
+        return reads_allow_job(f->accounts, f->user, config->job) ? config : without_private_data(config, a);
+    }
+
+    void *copy = NULL;
+    for (const struct tfield *field = d->fields; field < d->fields + d->n_fields; field++) {
+        const struct ttypedesc *element = field->type.elem;
+        const struct tdesc *inner = element ? element->st : field->type.st;
+        if (!inner || !tfield_is_set(field, obj)) continue;
+
+        const void *value = *tfield_array(field, obj);
+        const void *visible = element ? filter_array(f, inner, value, *tfield_count(field, obj), a)
+                                      : read_filter_apply(f, inner, value, a);
+        if (visible == value) continue;
+        if (!copy) copy = shallow_copy(obj, d->size, a);
+        *(const void **)tfield_at(field, copy) = visible;
+    }
+    return copy ? copy : obj;
+}
