@@ -126,7 +126,8 @@ ENDPOINTS = """# Endpoints
 They are on `-http_port` and `-https_port` of every scheduler. Those marked *leader* need the state of the cluster, which
 only the leader shows.
 
-Reading needs no permission. With [authentication](../security.md), a POST needs the permission in the table.
+Reading needs no permission, unless [reads are private](../security.md#private-reads). With
+[authentication](../security.md), a POST needs the permission in the table.
 
 ## Pages
 
@@ -137,7 +138,7 @@ METHODS = """## Methods of the RPC
 [RPC](../rpc.md) for the other encodings.
 
 """
-SERVICES = [("ReadOnlyScheduler", "Methods that only read", "They need no permission."),
+SERVICES = [("ReadOnlyScheduler", "Methods that only read", "They need no permission without `-private_reads`."),
             ("AuroraSchedulerManager", "Methods that change jobs",
              "They need the permission `thrift.AuroraSchedulerManager:METHOD:ROLE:ENVIRONMENT:JOB`."),
             ("AuroraAdmin", "Methods for operators", "They need the permission `thrift.AuroraAdmin:METHOD`.")]

@@ -1,0 +1,99 @@
+"""The client with private CAs and redirects, and with text that other users wrote."""
+import contextlib
+import json
+import os
+import pty
+import unittest
+
+from certs import Authority
+from cluster import Cluster, free_port, wait_until
+from secured import DEADLINE_S, aurora, job, login, recording_server, run_job, succeed, update_request, write
+
+CONTROLS = "\x1b]0;title\x07\x9b2J\x1b[8m\x08\x01\r\x7f§"
+ESCAPED = r"\u001b]0;title\u0007\u009b2J\u001b[8m\u0008\u0001"
+
+
+class ClientSecurityTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = Cluster(start=False)
+        cls.addClassCleanup(cls.c.close)
+        cls.ca, port = Authority(cls.c.dir), free_port()
+        cls.pair, cls.url = cls.ca.issue("scheduler"), f"https://127.0.0.1:{port}"
+        cls.c.scheduler.argv += [f"-https_port={port}", f"-tls_cert={cls.pair[0]}", f"-tls_key={cls.pair[1]}"]
+        cls.c.start()
+
+    def test_private_ca(self):
+        for variable in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"):
+            self.assertEqual(aurora(self.c, "job list local/www", self.url, **{variable: self.ca.cert}).returncode, 0)
+        clusters = [{"name": "west", "scheduler_uri": self.url, "ca_file": self.ca.cert}]
+        self.addCleanup(os.unlink, write(self.c.dir, "clusters.json", json.dumps(clusters)))
+        self.assertEqual(aurora(self.c, "job list west/www", SSL_CERT_FILE="/nonexistent").returncode, 0)
+
+    def test_https_through_zookeeper(self):
+        port = free_port()
+        flags = [f"-https_port={port}", f"-tls_cert={self.pair[0]}", f"-tls_key={self.pair[1]}"]
+        with Cluster(simulate=True, zk=True, session_ms=20000, flags=[*flags, "-serverset_endpoint_name=https"]) as c:
+            west = {"name": "west", "zk": c.zk.address, "scheduler_zk_path": "/aurora/scheduler"}
+            for trust, status in (({}, 30), ({"ca_file": self.ca.cert}, 0)):
+                write(c.dir, "clusters.json", json.dumps([west | trust]))
+                self.assertEqual(aurora(c, "job list west/www").returncode, status)
+
+    def test_certificate_errors_are_not_retried(self):
+        for line in ("job list local/www", "events", "job endpoints --watch www/prod/a", "job killall www/prod/a"):
+            for env in ({}, {"SSL_CERT_FILE": "/nonexistent"}):
+                done = aurora(self.c, line, self.url, **env)
+                self.assertEqual(done.returncode, 30, line)
+                self.assertIn("ca_file", done.stdout)
+
+    def test_no_password_after_a_downgrade(self):
+        password = login("root")["Authorization"]
+        for hops, expected in (("https http", None), ("http https http", None), ("https http http", None),
+                               ("https https", password), ("http http", password)):
+            with self.subTest(hops):
+                *redirects, last = [self.pair if hop == "https" else None for hop in hops.split()]
+                url, logins = recording_server(self, 401, certificate=last)
+                for pair in reversed(redirects):
+                    url, first = recording_server(self, 307, url, pair)
+                done = aurora(self.c, "job list local/www", url, "root", SSL_CERT_FILE=self.ca.cert)
+                self.assertEqual((done.returncode, first, logins), (30, [password], [expected]))
+                self.assertEqual("No credentials are sent" in done.stdout, not expected)
+
+    def on_terminal(self, line):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        aurora(self.c, line, output=theirs, TERM="xterm", COLUMNS="300")
+        os.close(theirs)
+        data = b""
+        with contextlib.suppress(OSError):  # the end of a terminal's output
+            while piece := os.read(ours, 65536):
+                data += piece
+        return data.decode()
+
+    def test_control_characters(self):
+        succeed(self.c, "startJobUpdate", request=update_request(job("text")), message=CONTROLS)
+        line = "update info www/prod/text"
+        self.assertIn("\x1b[1m", self.on_terminal(line), "the client's own colours")
+        for text in (self.on_terminal(line), aurora(self.c, line).stdout):
+            self.assertIn(ESCAPED, text)
+            self.assertIn(r"\u007f§", text)
+        self.assertIn(json.dumps(CONTROLS), json.dumps(json.loads(aurora(self.c, line + " --json").stdout)))
+
+    def test_task_output_is_unchanged_only_in_pipes(self):
+        run_job(self.c, job("loud", command=r"printf '\033[2J\n'; exec sleep 1000"))
+        wait_until(lambda: "\x1b[2J" in aurora(self.c, "task logs www/prod/loud").stdout, DEADLINE_S)
+        self.assertIn(r"\u001b[2J", self.on_terminal("task logs www/prod/loud"))
+
+    def test_a_role_is_no_option_of_ssh(self):
+        run_job(self.c, job("a", "-Efile"))
+        for program in ("ssh", "scp"):
+            os.chmod(write(self.c.dir, program, "#!/bin/sh\necho started\n"), 0o755)
+        for line in ("task run {} true", "task ssh {}", "task scp {}:file ."):
+            done = aurora(self.c, line.format("local/-Efile/prod/a/0"))
+            self.assertEqual(done.returncode, 6)
+            self.assertIn("is not a valid user and host", done.stdout)
+        self.assertIn("started", aurora(self.c, "task ssh --ssh-user=www local/-Efile/prod/a/0").stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()

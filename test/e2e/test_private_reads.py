@@ -1,0 +1,133 @@
+"""-private_reads: every route and method needs a login, and none shows a job's private data to other users."""
+import json
+import re
+import socket
+import unittest
+
+from browser import Browser
+from cluster import Cluster, free_port, wait_until
+from secured import DEADLINE_S, ROOT, aurora, job, login, require_logins, run_job, succeed, update_request
+
+SECRET = "open-sesame"
+WEB = job("web", command=f"echo {SECRET}; exec sleep 1000", isService=True)
+TBINARY = "application/vnd.apache.thrift.binary"
+ALL_TASKS = b"\x80\x01\x00\x01\0\0\0\x0egetTasksStatus\0\0\0\1\x0c\0\1\0\0"
+PUBLIC = {"/health", "/healthz", "/leaderhealth", "/assets/"}
+PERMITTED = ["root", "owner", "reader", "deployer"]
+
+
+class PrivateReadsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.thrift_port = free_port()
+        c = cls.c = Cluster(start=False, flags=[f"-thrift_port={cls.thrift_port}", "-enable_mesos_fetcher=true",
+                                                "-allowed_container_types=MESOS,DOCKER",
+                                                "-allow_docker_parameters=true"])
+        cls.addClassCleanup(c.close)
+        require_logins(c, "-private_reads=true")
+        c.start()
+        cls.task = run_job(c, WEB)
+        docker = {"docker": {"image": "box", "parameters": [{"name": "env", "value": SECRET}]}}
+        for never_runs in (job("box", cpus=999, container=docker, mesosFetcherUris=[{"value": f"/{SECRET}"}]),
+                           job("large", cpus=999, instances=2000, command=SECRET),
+                           job("own", "ads", "own-command", cpus=999)):
+            succeed(c, "createJob", description=never_runs)
+        for i in range(12):  # large enough for getJobs to be streamed
+            cron = job(f"cron{i}", command=SECRET + "x" * 100000) | {"cronSchedule": "0 0 29 2 *"}
+            succeed(c, "scheduleCronJob", description=cron)
+        started = succeed(c, "startJobUpdate", request=update_request(job("next", command=SECRET)))
+        cls.update = started["result"]["startJobUpdateResult"]["key"]
+        wait_until(lambda: SECRET in cls.ask("root", f"/api/v1/output?file=stdout&task={cls.task}")[1], DEADLINE_S)
+
+    @classmethod
+    def ask(cls, user, path, body=None, **headers):
+        status, _, data = cls.c.scheduler.request("POST" if body else "GET", path, body, login(user) | headers)
+        return status, data.decode("latin-1")
+
+    def test_every_route(self):
+        routes = re.findall(r'^    \{ "(/[^"]*)",\s+(?!POST)', (ROOT / "admin/api/http/endpoints.c").read_text(), re.M)
+        rest = {"/structdump/task/": self.task, "/structdump/cron/": "www/prod/cron0"}
+        revealing = set()
+        for route in routes:
+            path = f"{route}{rest.get(route, '')}?task={self.task}&file=stdout"
+            with self.subTest(route):
+                self.assertEqual(self.ask(None, path)[0] == 401, route not in PUBLIC)
+                if route == "/api/v1/events":
+                    continue
+                status, body = self.ask("stranger", path)
+                self.assertFalse(SECRET in body)
+                if SECRET in self.ask("root", path)[1] or route == "/api/v1/files":
+                    revealing.add(route)
+                    self.assertEqual(status, 403)
+                    self.assertEqual(self.ask("reader", path)[0], 403 if route == "/state" else 200)
+                else:
+                    self.assertNotEqual(status, 403, "a page without private data belongs in access.c")
+        self.assertLessEqual({"/state", "/api/v1/output", "/api/v1/download", *rest}, revealing)
+
+    def test_every_method(self):
+        usual = {"job": WEB["key"], "role": "www", "ownerRole": "www", "query": {"role": "www"}, "key": self.update,
+                 "jobUpdateQuery": {"role": "www"}, "description": job("web"), "request": update_request(job("web"))}
+        special = {"planJob": {"request": {"description": job("web", isService=True)}}, "explain": {"job": WEB["key"]}}
+        revealing = set()
+        for method in json.loads(self.ask("stranger", "/api/v1")[1]):
+            if method["service"] != "ReadOnlyScheduler":
+                continue
+            name = method["name"]
+            args = json.dumps(special.get(name) or {a: usual[a] for a in method["arguments"] if a in usual})
+            for path in (f"/api/v1/{name}", f"/api/v1/{name}?stale", f"/apibeta/{name}"):
+                with self.subTest(path):
+                    self.assertEqual(self.ask(None, path, args)[0], 401)
+                    self.assertFalse(SECRET in self.ask("stranger", path, args)[1])
+            if all(SECRET in self.ask(user, f"/api/v1/{name}", args)[1] for user in PERMITTED):
+                revealing.add(name)
+        self.assertLessEqual({"getTasksStatus", "getJobs", "getJobSummary", "getConfigSummary", "getJobUpdateDetails",
+                              "getJobUpdateDiff", "planJob", "exportJob"}, revealing)
+
+    def test_each_job_of_a_response_is_decided_separately(self):
+        for path, body, kind in (("/api", ALL_TASKS, TBINARY),
+                                 ("/api", '[1,"getTasksStatus",1,1,{"1":{"rec":{}}}]', "application/json"),
+                                 ("/api/v1/getJobs", "{}", "application/json")):
+            for user in ("stranger", "owner"):
+                text = self.ask(user, path, body, **{"Content-Type": kind, "Accept": kind})[1]
+                self.assertEqual(["large" in text, SECRET in text, "own-command" in text],
+                                 [True, user == "owner", user == "stranger"])
+
+    def exchange(self, port, request, until):
+        with socket.create_connection(("127.0.0.1", port), timeout=DEADLINE_S) as s:
+            s.sendall(request)
+            data = b""
+            while until not in data and (piece := s.recv(65536)):
+                data += piece
+        self.assertIn(until, data)
+        self.assertNotIn(SECRET.encode(), data)
+
+    def test_thrift_without_http(self):
+        self.exchange(self.thrift_port, len(ALL_TASKS).to_bytes(4, "big") + ALL_TASKS, b"Log in first")
+
+    def test_events(self):
+        request = f"GET /api/v1/events?recent=20 HTTP/1.0\r\nAuthorization: {login('stranger')['Authorization']}\r\n\r\n"
+        self.exchange(self.c.scheduler.http_port, request.encode(), self.update["id"].encode())
+
+    def test_command_line(self):
+        for command, denied in (("task logs", 30), ("job export", 10), ("job status", 0)):
+            for user, status in ((None, 30), ("stranger", denied), ("reader", 0)):
+                with self.subTest(command=command, user=user):
+                    done = aurora(self.c, f"{command} local/www/prod/web", user=user)
+                    self.assertEqual(done.returncode, status, done.stdout)
+                    if denied or user != "reader":
+                        self.assertEqual(SECRET in done.stdout, user == "reader")
+                    if denied and user == "stranger":
+                        self.assertIn("readJob:www:prod:web", done.stdout)
+
+    def test_browser(self):
+        address = f"127.0.0.1:{self.c.scheduler.http_port}"
+        browser = Browser(f"http://{address}")
+        self.addCleanup(browser.close)
+        browser.driver.get(f"http://stranger:pw-stranger@{address}/login")
+        browser.open("/scheduler/www/prod/web", "Its instance runs")
+        browser.wait("Hidden: needs the readJob permission")
+        browser.open("/scheduler/ads/prod/own", "own-command")
+
+
+if __name__ == "__main__":
+    unittest.main()
