@@ -16,12 +16,12 @@ ORIGIN = "https://dashboard.example"
 class NginxTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        c = cls.c = Cluster(schedulers=2, simulate=True, start=False, session_ms=20000)
+        c = cls.c = Cluster(schedulers=3, simulate=True, start=False, session_ms=20000)
         cls.addClassCleanup(c.close)
         require_logins(c, "-private_reads=true", "-trusted_proxies=127.0.0.1", f"-enable_cors_for={ORIGIN}")
         cls.ca, cls.port = Authority(c.dir), free_port()
-        cls.ca.issue("scheduler1", "IP:127.0.0.1,IP:127.0.0.2")
-        hosts = dict(zip(c.schedulers, ("127.0.0.1", "127.0.0.2"), strict=True))
+        cls.ca.issue("scheduler1", "IP:127.0.0.1,IP:127.0.0.2,IP:127.0.0.3")
+        hosts = dict(zip(c.schedulers, ("127.0.0.1", "127.0.0.2", "127.0.0.3"), strict=True))
         servers = ""
         for s, host in hosts.items():
             s.argv[s.argv.index("-hostname=127.0.0.1")] = f"-hostname={host}"

@@ -79,7 +79,7 @@ def run_job(cluster, description):
 
 
 def aurora(cluster, line, url=None, user=None, output=subprocess.PIPE, **env):
-    hosts = ["127.0.0.1", "127.0.0.2"] if user else []
+    hosts = ["127.0.0.1", "127.0.0.2", "127.0.0.3"] if user else []
     write(cluster.dir, ".netrc", "".join(f"machine {host} login {user} password pw-{user}\n" for host in hosts))
     env |= {"HOME": cluster.dir, "AURORA_CONFIG_ROOT": cluster.dir, "PATH": f"{cluster.dir}:{os.environ['PATH']}",
             "AURORA_URL": url or f"http://127.0.0.1:{cluster.scheduler.http_port}", "ASAN_OPTIONS": "detect_leaks=0"}

@@ -325,7 +325,8 @@ static void the_log_names_the_job(void **state)
     assert_true(send_buf(&p, &b));
     assert_true(RUN_UNTIL(&f->loop, peer_count(&p, "HTTP/1.1 ") == 4));
     logline_set_sink(NULL, NULL);
-    assert_non_null(strstr(buf_cstr(&lines), "audit user=- address=127.0.0.1 method=killTasks job=a/b/c outcome=OK\n"));
+    assert_non_null(
+        strstr(buf_cstr(&lines), "audit user=- address=127.0.0.1 method=killTasks job=a/b/c outcome=OK instances=0\n"));
     assert_non_null(strstr(buf_cstr(&lines), "audit user=- address=127.0.0.1 method=snapshot outcome=OK\n"));
     assert_non_null(strstr(buf_cstr(&lines), "method=snapshot dry_run=true outcome=OK\n"));
     assert_null(strstr(buf_cstr(&lines), "getJobs"));
