@@ -108,6 +108,14 @@ static uint32_t whole_characters(struct str data)
     return data.n;
 }
 
+static void write_range(struct str data, int64_t offset, int64_t next, int64_t size, struct buf *out)
+{
+    buf_addf(out, "{\"offset\":%lld,\"next\":%lld,\"size\":%lld,\"data\":", (long long)offset, (long long)next,
+             (long long)(size > next ? size : next));
+    text_json_string(out, data.p ? data : STR(""), false);
+    buf_addc(out, '}');
+}
+
 void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out)
 {
     const char *line = tail && offset > 0 && data.n ? memchr(data.p, '\n', data.n) : NULL;
@@ -115,11 +123,24 @@ void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tai
     data = (struct str){ data.p + skip, data.n - skip };
     data.n = whole_characters(data);
     offset += skip;
-    int64_t next = offset + data.n;
-    buf_addf(out, "{\"offset\":%lld,\"next\":%lld,\"size\":%lld,\"data\":", (long long)offset, (long long)next,
-             (long long)(size > next ? size : next));
-    text_json_string(out, data.p ? data : STR(""), false);
-    buf_addc(out, '}');
+    write_range(data, offset, offset + data.n, size, out);
+}
+
+void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out)
+{
+    /* A record must not be split between two pieces. */
+    const char *line_end = offset + data.n < size ? memrchr(data.p, '\n', data.n) : NULL;
+    data.n = line_end ? (uint32_t)(line_end + 1 - data.p) : whole_characters(data);
+
+    struct buf own = { 0 };
+    own_output_filter(data, &own);
+    write_range((struct str){ buf_cstr(&own), (uint32_t)own.len }, offset, offset + data.n, size, out);
+    buf_release(&own);
+}
+
+void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out)
+{
+    write_range((struct str){ buf_cstr(&tail->text), (uint32_t)tail->text.len }, tail->from, size, size, out);
 }
 
 /* ---------------- a folder ---------------- */

@@ -12,6 +12,8 @@
 
 /* An agent's address is looked up again if it does not answer and the list is older than this. */
 #define FRESH_MS 2000
+/* How many pieces are searched for the end of a task's own output. */
+#define OWN_TAIL_PIECES 32
 
 struct sandbox {
     uv_loop_t *loop;
@@ -34,6 +36,8 @@ struct reader {
     bool asked_size, tail; /* the question under way is about the size; the piece begins with a line */
     bool looked_twice;     /* for the agent */
     bool streaming, paused;
+    struct own_tail own_tail;
+    unsigned n_tail_pieces;
     struct agents_waiter waiter;
     struct http_call call;
     struct buf target, ip;
@@ -59,6 +63,7 @@ static void free_reader(struct exchange *x)
     s->n_readers--;
     buf_release(&r->target);
     buf_release(&r->ip);
+    buf_release(&r->own_tail.text);
     arena_release(&r->arena);
     free(r);
     free_if_over(s);
@@ -142,7 +147,7 @@ static void look_for_agent(struct reader *r, uint64_t max_age_ms)
 
 static uint32_t piece_bytes(const struct reader *r)
 {
-    return r->q.want == SANDBOX_DOWNLOAD ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
+    return r->q.want == SANDBOX_DOWNLOAD || (r->tail && r->q.own) ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
 }
 
 static void write_target(struct reader *r)
@@ -199,6 +204,22 @@ static void begin_download(struct reader *r)
     ask(r);
 }
 
+static void ask_for_piece_before(struct reader *r, int64_t end)
+{
+    r->at = end > piece_bytes(r) ? end - piece_bytes(r) : 0;
+    ask(r);
+}
+
+static void on_own_tail(struct reader *r, struct str piece)
+{
+    if (own_tail_prepend(&r->own_tail, piece, r->at, r->q.length) || ++r->n_tail_pieces == OWN_TAIL_PIECES) {
+        sandbox_write_own_tail(&r->own_tail, r->size, &r->x.answer.body);
+        reply(r);
+    } else {
+        ask_for_piece_before(r, r->own_tail.from);
+    }
+}
+
 static void on_size(struct reader *r, int64_t size)
 {
     r->asked_size = false;
@@ -206,8 +227,8 @@ static void on_size(struct reader *r, int64_t size)
     if (r->q.want == SANDBOX_DOWNLOAD) {
         begin_download(r);
     } else if (r->tail) {
-        r->at = size > r->q.length ? size - r->q.length : 0;
-        ask(r);
+        r->own_tail.from = size;
+        ask_for_piece_before(r, size);
     } else { /* nothing new; or the file was emptied, and begins anew */
         sandbox_write_piece(STR(""), size < r->at ? 0 : r->at, size, false, &r->x.answer.body);
         reply(r);
@@ -228,16 +249,21 @@ static void on_download(struct reader *r, struct buf *data)
 
 static void on_piece(struct reader *r, struct buf *data)
 {
+    struct str piece = { (const char *)data->data, (uint32_t)data->len };
     if (r->q.want == SANDBOX_DOWNLOAD) {
         on_download(r, data);
+    } else if (r->tail && r->q.own) {
+        on_own_tail(r, piece);
     } else if (!data->len && !r->tail) {
         r->asked_size = true;
         ask(r);
     } else {
         /* A full piece is hardly ever the last one. */
         int64_t size = r->size >= 0 ? r->size : r->at + (int64_t)data->len + (data->len >= r->q.length);
-        sandbox_write_piece((struct str){ (const char *)data->data, (uint32_t)data->len }, r->at, size, r->tail,
-                            &r->x.answer.body);
+        if (r->q.own)
+            sandbox_write_own_piece(piece, r->at, size, &r->x.answer.body);
+        else
+            sandbox_write_piece(piece, r->at, size, r->tail, &r->x.answer.body);
         reply(r);
     }
 }
@@ -274,6 +300,10 @@ static void on_answer(struct http_call *c, int err)
     struct reader *r = c->data;
     if (!r->x.request || r->s->closing) {
         fail(r, 503, "The scheduler is ending");
+    } else if (err == ERR_TOO_BIG) {
+        fail(r, 502,
+             r->q.want == SANDBOX_LIST ? "The directory has too many files to list. They can be read by name"
+                                       : "The agent's response is too large");
     } else if (err && look_again(r)) {
         /* it may have another address now */
     } else if (err) {

@@ -5,6 +5,7 @@
 #define AURORA_ADMIN_API_AGENTS_SANDBOX_H
 
 #include "admin/api/agents/agents.h"
+#include "admin/api/agents/own_output.h"
 #include "admin/api/rpc/exchange.h"
 
 struct sandbox;
@@ -22,6 +23,7 @@ struct sandbox_query {
     struct str agent_id;
     struct str path; /* on the agent; for SANDBOX_USAGE, the id of the executor */
     int64_t offset;  /* of the piece; -1: the last one, from the start of a line */
+    bool own;        /* omit the records of Mesos from the piece (own_output.h) */
     uint32_t length; /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
 };
 
@@ -43,6 +45,9 @@ bool sandbox_read_piece(struct str json, struct buf *data, int64_t *ret_offset);
 /* Writes a piece as an answer to our client. Leaves out a character that is not complete. tail: leaves out the
  * beginning up to the first line that is complete. size: of the file; -1: not known. */
 void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out);
+/* Like sandbox_write_piece(), without the records of Mesos. */
+void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
+void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out);
 /* Writes what an executor uses, as far as the agent measures it. ERR_NOT_FOUND, ERR_MALFORMED, ... */
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 /* Turns the list of a folder into ours. */

@@ -30,8 +30,12 @@ struct usage_search {
 static int on_measure(struct jsonin *in, struct str name, void *search)
 {
     struct usage_search *s = search;
+
+    /* Without CFS quotas an agent reports only the soft limit. */
+    bool is_fallback = str_eq(name, STR("cpus_soft_limit"));
+    if (is_fallback) name = STR("cpus_limit");
     for (int i = 0; i < MEASURES; i++) {
-        if (!str_eq(name, str_c(measures[i].member))) continue;
+        if (!str_eq(name, str_c(measures[i].member)) || (is_fallback && s->has[i])) continue;
         s->has[i] = true;
         return json_number(in, &s->v[i]);
     }

@@ -73,6 +73,7 @@ static void serve(struct page *p, struct sandbox_query q, const char *file_param
             write_folder(p, t, &path);
         buf_add_str(&path, name);
         q.client = auth_client(p->site->c.auth, p->request);
+        q.own = number(p, "own", 0, 1) && str_eq(name, STR("stderr"));
         q.agent_id = t->slave_id;
         q.path = (struct str){ buf_cstr(&path), (uint32_t)path.len };
         sandbox_serve(p->site->c.sandbox, p->request, &q);

@@ -16,14 +16,15 @@
 static struct {
     struct job_key key;
     const char *file;
-    bool follow, all;
+    bool follow, all, previous;
 } o;
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
     FLAG("follow", 'f', &o.follow, "go on with what is written from now on, also by instances that replace these"),
     FLAG("all", 'a', &o.all, "from the beginning; without it, about the last 64 KiB"),
-    VALUE("file", 0, "NAME", parse_text, &o.file, "another file in the sandbox"),
+    FLAG("previous", 'p', &o.previous, "the run before the current one, for example after a crash"),
+    VALUE("file", 0, "NAME", parse_text, &o.file, "a file in the sandbox, unfiltered: stderr has the executor's log"),
     OPTIONS_END,
 };
 
@@ -32,6 +33,7 @@ static struct {
     struct output *v;
     uint32_t n, cap;
     bool several; /* lines name the instance */
+    uint32_t n_unreadable;
 } files;
 
 /* ---- lines ---- */
@@ -69,6 +71,7 @@ struct find {
     struct cluster *cluster;
     struct str task_id;
     int32_t instance;
+    bool optional;
 };
 
 static void add_file(const char *process, const char *file, void *arg)
@@ -80,6 +83,8 @@ static void add_file(const char *process, const char *file, void *arg)
                                           .instance = f->instance,
                                           .file = file,
                                           .name = process,
+                                          .raw = o.file != NULL,
+                                          .optional = f->optional,
                                           .next = o.all ? 0 : -1 };
 }
 
@@ -95,31 +100,43 @@ static bool keep(struct str task_id)
     return found;
 }
 
-static enum status add_task(struct cluster *c, const struct api_assigned_task *t)
+static enum status add_task(struct cluster *c, const struct api_assigned_task *t, bool optional)
 {
-    struct find f = { c, arena_str(&client.arena, t->task_id), t->instance_id };
+    struct find f = { c, arena_str(&client.arena, t->task_id), t->instance_id, optional };
     if (!o.file) return outputs_find(c, f.task_id, add_file, &f);
     add_file("", o.file, &f);
     return STATUS_OK;
 }
 
-/* Adds the current task of each instance, or the last one if none is active. *ret_active: one of them is. */
+/* Of the tasks of one instance, newest first, adds the first one that has a sandbox. */
+static enum status add_instance(struct cluster *c, const struct api_scheduled_task *runs, uint32_t n, bool job_active)
+{
+    uint32_t i = o.previous ? 1 : 0;
+    while (i < n && (!runs[i].assigned_task->slave_host.n || runs[i].status == API_SCHEDULE_STATUS_ASSIGNED)) i++;
+    if (i == n || keep(runs[i].assigned_task->task_id)) return STATUS_OK;
+
+    if (i && !o.previous)
+        warn("instance %d is %s; showing its last run", runs->assigned_task->instance_id,
+             tenum_name(&api_schedule_status_enum, (int32_t)runs->status));
+    bool was_removed = job_active && runs->status == API_SCHEDULE_STATUS_KILLED && !o.key.has_instances;
+    return add_task(c, runs[i].assigned_task, was_removed);
+}
+
+/* Adds one task of each instance. *ret_active: an instance is active. */
 static enum status find_tasks(struct cluster *c, bool *ret_active)
 {
     struct arena a = { 0 };
     struct tasks tasks;
     enum status st = tasks_of_job(c, &o.key, false, false, &a, &tasks);
-    int32_t last = -1;
     *ret_active = false;
     for (uint32_t i = 0; !st && i < files.n; i++) files.v[i].ending = true;
-    for (uint32_t i = 0; !st && i < tasks.n; i++) {
-        const struct api_assigned_task *t = tasks.v[i].assigned_task;
-        *ret_active = *ret_active || status_is_active(tasks.v[i].status);
-        if (t->instance_id == last) continue;
-        files.several = files.several || last >= 0;
-        last = t->instance_id;
-        if (t->slave_host.n && !keep(t->task_id)) st = add_task(c, t);
+    for (uint32_t i = 0; !st && i < tasks.n; i++) *ret_active |= status_is_active(tasks.v[i].status);
+    for (uint32_t i = 0, end = 0; !st && i < tasks.n; i = end) {
+        while (end < tasks.n && tasks.v[end].assigned_task->instance_id == tasks.v[i].assigned_task->instance_id) end++;
+        files.several |= i > 0;
+        st = add_instance(c, tasks.v + i, end - i, *ret_active);
     }
+
     if (!st && !tasks.n && !files.n)
         st = fail(STATUS_PARAMETER, "%s was not found, or has no such instances.", o.key.text);
     arena_release(&a);
@@ -137,6 +154,12 @@ static enum status read_file(struct output *f)
     return st;
 }
 
+static void close_file(struct output *f)
+{
+    files.n_unreadable += f->error && !f->optional;
+    output_end(f, print_line, NULL);
+}
+
 /* Reads all files to their present end, and forgets those of tasks that were replaced. */
 static enum status read_files(void)
 {
@@ -145,7 +168,7 @@ static enum status read_files(void)
     for (uint32_t i = 0; i < files.n; i++) {
         if (!st) st = read_file(&files.v[i]);
         if (files.v[i].ending)
-            output_end(&files.v[i], print_line, NULL);
+            close_file(&files.v[i]);
         else
             files.v[n++] = files.v[i];
     }
@@ -160,9 +183,11 @@ static enum status run(void)
     bool active = false;
     int64_t looked_at = client_now_ms();
     terminal_allow_raw_pipes();
+    if (o.previous && o.follow) return usage_error(&task_logs, "--previous cannot be combined with --follow");
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = find_tasks(c, &active);
     if (!st) st = read_files();
+    if (!st && !files.n && o.follow && active) warn("%s has not run yet; waiting for an instance to start", o.key.text);
     while (!st && o.follow && active) {
         client_sleep_ms(LOOK_MS);
         if (client_now_ms() - looked_at >= TASKS_MS) {
@@ -171,7 +196,10 @@ static enum status run(void)
         }
         if (!st) st = read_files();
     }
-    for (uint32_t i = 0; i < files.n; i++) output_end(&files.v[i], print_line, NULL);
+    for (uint32_t i = 0; i < files.n; i++) close_file(&files.v[i]);
+    if (!st && !files.v)
+        st = fail(STATUS_FAILED, "%s has %s.", o.key.text, o.previous ? "no previous run" : "not run yet");
+    if (!st && files.n_unreadable) st = fail(STATUS_FAILED, "Could not read %s.", plural(files.n_unreadable, "file"));
     free(files.v);
     return st;
 }
@@ -181,7 +209,8 @@ const struct verb task_logs = {
     .summary = "Show what instances write",
     .description = "Standard output and standard error of the instances go to those of this command. With several "
                    "instances, each line begins with the number of the instance. The scheduler passes the files on, so "
-                   "that the agents need not be reachable.",
+                   "that the agents need not be reachable. An instance that waits to restart shows its last run. The "
+                   "exit status is 4 if output cannot be read.",
     .options = options,
     .run = run,
 };

@@ -52,7 +52,7 @@ export function useTroubles(instances, reasons) {
 function LastLines({ task }) {
     const output = useRead(async () => {
         for (const file of ["stderr", "stdout"]) {
-            const { data } = await get(outputUrl("output", { task: task.id, file, length: 3000 }));
+            const { data } = await get(outputUrl("output", { task: task.id, file, length: 3000, own: 1 }));
             if (data.trim()) return data;
         }
         return "";

@@ -1,0 +1,75 @@
+#include "admin/api/agents/own_output.h"
+
+/* Tasks may use glog too, so a record is recognized by its source file and not only by its format. */
+static const char *const mesos_sources[] = { "exec.cpp:",           "executor.cpp:",        "process.cpp:",
+                                             "fetcher.cpp:",        "logging.cpp:",         "openssl.cpp:",
+                                             "health_checker.cpp:", "checker_process.cpp:", "checker.cpp:" };
+
+static bool starts_with(struct str s, const char *prefix)
+{
+    return s.n >= strlen(prefix) && memcmp(s.p, prefix, strlen(prefix)) == 0;
+}
+
+/* Matches "I20240131 10:00:00.000000  4242 executor.cpp:". Older versions of glog omit the year. */
+static bool starts_record(struct str s)
+{
+    if (*s.p != 'I' && *s.p != 'W') return false;
+    uint32_t at = 1;
+    for (const char *run = "9 9:9:9.9 9 "; *run; run++) {
+        uint32_t from = at;
+        while (at < s.n && (*run == '9' ? s.p[at] >= '0' && s.p[at] <= '9' : s.p[at] == *run)) at++;
+        if (at == from) return false;
+    }
+
+    for (size_t i = 0; i < sizeof(mesos_sources) / sizeof(*mesos_sources); i++)
+        if (starts_with((struct str){ s.p + at, s.n - at }, mesos_sources[i])) return true;
+    return false;
+}
+
+/* The record of a kill continues with the process tree, from a line "[ " to a line "]". */
+static void skip_record(struct str *text)
+{
+    static const char kill_record[] = "the following process trees:";
+    struct str line = str_cut(text, '\n');
+    if (!memmem(line.p, line.n, kill_record, strlen(kill_record)) || !starts_with(*text, "[ ")) return;
+    while (text->n && !str_eq(line, STR("]")) && !str_eq(line, STR("[  ]"))) line = str_cut(text, '\n');
+}
+
+/* A record may start in the middle of a line that the task has not finished. */
+void own_output_filter(struct str text, struct buf *out)
+{
+    while (text.n) {
+        uint32_t n = 0;
+        while (n < text.n && !starts_record((struct str){ text.p + n, text.n - n })) n++;
+        buf_add(out, text.p, n);
+        text = (struct str){ text.p + n, text.n - n };
+        if (text.n) skip_record(&text);
+    }
+}
+
+/* Drops the first line, which may be incomplete, unless it is the only one. */
+static struct str from_second_line(struct str text)
+{
+    struct str rest = text;
+    if (rest.n) str_cut(&rest, '\n');
+    return rest.n ? rest : text;
+}
+
+bool own_tail_prepend(struct own_tail *t, struct str piece, int64_t offset, uint32_t max_bytes)
+{
+    if (piece.n > t->from - offset) piece.n = (uint32_t)(t->from - offset);
+    struct str lines = offset ? from_second_line(piece) : piece;
+    t->from = offset + (piece.n - lines.n);
+
+    struct buf joined = { 0 };
+    own_output_filter(lines, &joined);
+    buf_add(&joined, buf_cstr(&t->text), t->text.len);
+
+    struct str kept = { buf_cstr(&joined), (uint32_t)joined.len };
+    bool is_full = kept.n >= max_bytes;
+    if (kept.n > max_bytes) kept = from_second_line((struct str){ kept.p + kept.n - max_bytes, max_bytes });
+    buf_reset(&t->text);
+    buf_add_str(&t->text, kept);
+    buf_release(&joined);
+    return is_full || offset == 0;
+}
