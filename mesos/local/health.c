@@ -2,6 +2,7 @@
 
 #include "core/base/alloc.h"
 #include "core/base/buf.h"
+#include "mesos/local/executor_log.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -11,6 +12,7 @@
 struct health {
     struct health_config config;
     char *program, *script, *argument; /* program -c script argument */
+    bool is_command;
     uint64_t delay_ms, interval_ms, timeout_ms, grace_ms;
     uint32_t tolerated; /* failures in a row before the task is killed */
 
@@ -65,6 +67,7 @@ struct health *health_new(const struct health_config *c)
     } else if (m->tcp) {
         set_tcp(h, m->tcp);
     } else {
+        h->is_command = true;
         set_script(h, "/bin/sh", m->command && m->command->value ? m->command->value : "false", "sh");
     }
     h->delay_ms = ms(m->delay_seconds);
@@ -132,6 +135,7 @@ static void on_exit_of(uv_process_t *p, int64_t status, int term_signal)
     session_signal(p->pid, SIGKILL);
     guard_remove(h->config.guard, p->pid);
     uv_timer_stop(&h->timer);
+    executor_log(h->config.sandbox, "checker_process.cpp:985", "Health check returned: %d", (int)status);
     h->passed = status == 0 && term_signal == 0 && !h->timed_out;
     uv_close((uv_handle_t *)p, on_process_closed);
 }
@@ -153,7 +157,15 @@ static void begin_check(struct health *h)
     }
     h->checking = true;
     h->timed_out = h->passed = false;
-    if (uv_spawn(h->config.loop, &h->process, &o)) {
+
+    /* The output of a check command goes to the task's stderr. */
+    int fd = h->is_command ? executor_log_open(box) : -1;
+    uv_stdio_container_t output = { .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
+    o.stdio = (uv_stdio_container_t[]){ { .flags = UV_IGNORE }, output, output };
+    o.stdio_count = 3;
+    int err = uv_spawn(h->config.loop, &h->process, &o);
+    if (fd >= 0) close(fd);
+    if (err) {
         uv_close((uv_handle_t *)&h->process, on_process_closed);
         return;
     }

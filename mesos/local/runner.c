@@ -1,6 +1,7 @@
 #include "mesos/local/runner.h"
 
 #include "mesos/local/environment.h"
+#include "mesos/local/executor_log.h"
 #include "mesos/local/fetcher.h"
 #include "mesos/local/health.h"
 #include "mesos/local/sandbox.h"
@@ -15,6 +16,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include <utlist.h>
+
+/* What an agent adds to the limits of a task for its command executor. */
+#define EXECUTOR_CPUS 0.1
+#define EXECUTOR_RAM_MB 32
 
 /* Why a command does not start, as the agent or the executor reports it. */
 struct refusal {
@@ -137,6 +142,8 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
     guard_remove(run->r->config.guard, p->pid);
     buf_adds(&text, "Command ");
     exit_text(exit_status, term_signal, &text);
+    executor_log(&run->sandbox, "executor.cpp:1041", "%s (pid: %d)", buf_cstr(&text), p->pid);
+    executor_log(&run->sandbox, "process.cpp:935", "Stopped the socket accept loop");
     bool ok = exit_status == 0 && term_signal == 0;
     report(run,
            run->killed ? MESOS__TASK_STATE__TASK_KILLED
@@ -253,12 +260,14 @@ static void spawn_failed(struct run *run, const char *why)
 static void start(struct run *run)
 {
     uv_process_options_t o = { .exit_cb = on_exit_of, .file = run->program, .args = run->argv, .env = run->env };
+    if (run->task) executor_log_launch(&run->sandbox, run->task);
     int err = spawn(run, &run->process, o, &run->spawned);
     if (err) {
         spawn_failed(run, uv_strerror(err));
         return;
     }
     run->running = true;
+    executor_log(&run->sandbox, "executor.cpp:740", "Forked command at %d", run->process.pid);
     guard_add(run->r->config.guard, run->process.pid);
     report(run, MESOS__TASK_STATE__TASK_RUNNING, -1, NULL);
     if (run->health) health_begin(run->health);
@@ -360,7 +369,11 @@ void runner_kill(void *handle, int64_t grace_ms)
     stop_checks(run);
     if (run->fetching) session_signal(run->fetcher.pid, SIGKILL);
     if (!run->running) return; /* it will not start */
-    if (first) kill(-run->process.pid, SIGTERM);
+    if (first) {
+        kill(-run->process.pid, SIGTERM);
+        executor_log(&run->sandbox, "executor.cpp:969", "Sent SIGTERM to the following process trees:\n[ \n--- %d\n]",
+                     run->process.pid);
+    }
     uv_timer_start(&run->timer, on_grace_over, grace, 0);
 }
 
@@ -412,14 +425,15 @@ static void add_process(const struct session_process *p, void *runner)
 static void write_run(const struct run *run, double now_secs, struct buf *out)
 {
     const struct task *t = run->task;
-    long long memory = task_resource(t, "mem") / 1000 * (1 << 20);
+    long long memory = (task_resource(t, "mem") / 1000 + EXECUTOR_RAM_MB) * (1 << 20);
     buf_addf(out, "%s{\"framework_id\":\"%s\",\"executor_id\":", out->len > 1 ? "," : "", task_framework_id(t));
     text_json_string(out, str_c(task_executor_id(t)), false);
     buf_addf(out,
              ",\"statistics\":{\"timestamp\":%.3f,\"cpus_user_time_secs\":%.2f,\"cpus_system_time_secs\":%.2f,"
-             "\"cpus_limit\":%g,\"mem_rss_bytes\":%llu,\"mem_limit_bytes\":%lld}}",
-             now_secs, run->used.user_secs, run->used.system_secs, (double)task_resource(t, "cpus") / 1000,
-             (unsigned long long)run->used.memory_bytes, memory);
+             "\"cpus_soft_limit\":%g,\"mem_rss_bytes\":%llu,\"mem_limit_bytes\":%lld}}",
+             now_secs, run->used.user_secs, run->used.system_secs,
+             (double)task_resource(t, "cpus") / 1000 + EXECUTOR_CPUS, (unsigned long long)run->used.memory_bytes,
+             memory);
 }
 
 void runner_write_statistics(struct runner *r, double now_secs, struct buf *out)

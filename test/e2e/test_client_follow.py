@@ -52,16 +52,16 @@ class FollowTest(unittest.TestCase):
     def follow(self, *args):
         return self.enterContext(Following(self.c.dir, self.env, *args))
 
-    def start(self, name, text="", instances=3, command=SCRIPT, **options):
+    def start(self, name, text="", instances=3, command=SCRIPT, watch="100ms", **options):
         job = {"job": f"www/prod/{name}", "command": command, "env": {"TEXT": text}, "instances": instances, "cpus": 0.01, "ram": 16, "disk": 16,
-               "update": {"watch": "100ms", "batch": 2}}
+               "update": {"watch": watch, "batch": 2}}
         return self.aurora("update", "start", "--wait", "-", file=job, **options)
 
     def test_progress(self):
         lines = self.start("progress").stdout.splitlines()
         self.assertEqual([line for line in lines if "state" in line][-1], "Current state ROLLED_FORWARD")
         self.assertEqual(lines[-1], "3 of 3 instances done, 0 failed, 0 remaining")
-        done = self.start("progress", command="exit 7", status=4)
+        done = self.start("progress", command="exit 7", watch="2s", status=4)  # a real executor polls for the exit
         self.assertEqual(done.stdout.splitlines()[-2:], ["Current state ROLLED_BACK", "2 of 2 instances rolled back, 0 failed, 0 remaining"])
         self.assertIn("Latest failure: instance", done.stderr)
         ended = json.loads(self.aurora("update", "list", "--json", "--status=failed", "www/prod/progress").stdout)

@@ -124,7 +124,7 @@ class Commands(Local):
         self.run_task(self.s, "echo hello; echo oh >&2; exit 3")
         self.assertEqual(self.end(), ("TASK_FAILED", "Command exited with status 3"))
         self.assertEqual(self.output(), "hello\n")
-        self.assertEqual(self.output(name="stderr"), "oh\n")
+        self.assertRegex(self.output(name="stderr"), r"(?s)Starting task t.*\noh\n.*Command exited with status 3")
 
     def test_success_and_environment(self):
         offer = self.s.offer()

@@ -52,7 +52,7 @@ class OutputTest(unittest.TestCase):
 
     def test_usage(self):
         first = self.get("usage")
-        self.assertEqual((first["cpuLimit"], first["ramLimitMb"]), (0.1, 16))
+        self.assertEqual((first["cpuLimit"], first["ramLimitMb"]), (0.2, 48))
         self.assertGreater(first["ramMb"], 0.1)
         wait_until(lambda: self.get("usage")["cpuSecs"] > first["cpuSecs"], DEADLINE_S, what="it uses processors")
         self.assertEqual(self.ask("usage", task="x")[0], 404)

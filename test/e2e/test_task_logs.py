@@ -1,0 +1,94 @@
+"""`aurora task logs` and a task's own output, on mesos-local and on a real Mesos."""
+import json
+import os
+import subprocess
+import unittest
+
+from cluster import Cluster, wait_until
+
+RECORD = "I0101 10:00:00.000000  4242 checker_process.cpp:985] HTTP health check returned: 200"
+
+
+class TaskLogsTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster())
+
+    def start(self, name, command, until="FINISHED", **fields):
+        job = {"job": f"www/prod/{name}", "command": command, "cpus": 0.1, "ram": 16, "service": False, **fields}
+        response = self.c.rpc("applyJob", **job)
+        self.assertEqual(response["responseCode"], "OK", response)
+        return self.task(name, until)
+
+    def task(self, name, status):
+        return wait_until(lambda: self.c.tasks(jobName=name, statuses=[status]), 60)[0]["assignedTask"]["taskId"]
+
+    def logs(self, name, *options, status=0):
+        env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere"}
+        done = subprocess.run([f"{self.c.build}/aurora", "task", "logs", *options, f"www/prod/{name}"], env=env,
+                              capture_output=True, text=True, timeout=60, check=False)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done
+
+    def get(self, path):
+        return json.loads(self.c.scheduler.request("GET", f"/api/v1/{path}")[2])
+
+    def test_the_executors_log_is_omitted(self):
+        own = "I0101 10:00:00.000000  4242 server.cpp:7] the task uses glog too"
+        self.start("own", f"echo '{own}' >&2; printf unfinished >&2")
+        self.assertEqual(self.logs("own").stderr, f"{own}\nunfinished\n")
+        self.assertRegex(self.logs("own", "--file=stderr").stderr, r"executor.cpp:\d+\] Command exited with status 0")
+
+    def test_health_checks_and_a_kill(self):
+        self.start("killed", "sleep 999\ntrue", "RUNNING", health={"command": "echo checked", "every": "1s"})
+        self.c.rpc("killTasks", job={"role": "www", "environment": "prod", "name": "killed"})
+        self.task("killed", "KILLED")
+        self.assertEqual(set(self.logs("killed").stderr.splitlines()) - {"Terminated"}, {"checked"})
+        self.assertRegex(self.logs("killed", "--file=stderr").stderr, r"(?s)checker_process.cpp.*process trees:\n\[")
+
+    def test_output_under_many_records(self):
+        records = f"awk 'BEGIN {{ while (n++ < 3000) print \"{RECORD}\" }}' >records"
+        task = self.start("buried", f"{records}; for w in first second; do echo $w; cat records; done >>stderr")
+        for options in ([], ["--all"]):
+            self.assertEqual(self.logs("buried", *options).stderr, "first\nsecond\n")
+        self.assertEqual(self.get(f"output?task={task}&file=stderr&own=1&length=9")["data"], "second\n")
+
+    def test_long_output_is_whole(self):
+        self.start("long", "seq 40000 >&2")
+        numbers = [str(n + 1) for n in range(40000)]
+        self.assertEqual(self.logs("long", "--all").stderr.split(), numbers)
+        self.assertEqual(self.logs("long").stderr.split(), numbers[-(65536 // 6):])
+
+    def test_last_and_previous_run(self):
+        mark = f"{self.c.dir}/repaired"
+        self.start("crash", f"test -e {mark} || {{ echo first; exit 3; }}; echo second; sleep 999", "THROTTLED",
+                   service=True)
+        done = self.logs("crash")
+        self.assertEqual(done.stdout, "first\n")
+        self.assertIn("showing its last run", done.stderr)
+
+        os.mkdir(mark)
+        self.c.rpc("restartShards", job={"role": "www", "environment": "prod", "name": "crash"}, shardIds=[0])
+        wait_until(lambda: self.logs("crash").stdout == "second\n", 60, pause=0.3)
+        self.assertEqual(self.logs("crash/0", "--previous").stdout, "first\n")
+
+    def test_nothing_to_read_is_a_failure(self):
+        self.start("pending", "true", "PENDING", cpus=500)
+        self.assertIn("has not run yet", self.logs("pending", status=4).stderr)
+        self.start("removed", "rm stdout")
+        self.assertIn("no such file", self.logs("removed", status=4).stderr)
+        self.assertIn("no previous run", self.logs("removed", "--previous", status=4).stderr)
+        self.logs("removed", "--previous", "--follow", status=2)
+
+    def test_large_directory(self):
+        task = self.start("many", "seq -f %0200g 3500 | xargs touch")
+        self.assertIn("too many files", self.get(f"files?task={task}")["error"])
+
+    def test_limits_include_the_executor(self):
+        task = self.start("usage", "sleep 999", "RUNNING")
+        usage = self.get(f"usage?task={task}")
+        self.assertEqual((usage["cpuLimit"], usage["ramLimitMb"]), (0.2, 48))
+
+
+if __name__ == "__main__":
+    unittest.main()
