@@ -94,7 +94,7 @@ TESTLIB_SRC := $(filter-out $(TOOL_SRC),$(wildcard test/lib/*.c))
 # An archive, so that a test takes only what it uses and needs only the modules that it may use.
 TESTLIB := $(B)/libtest.a
 
-.PHONY: all reference run run-ha demo test stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-test deps-deb deps-bench unit check
+.PHONY: all reference run run-ha demo test test-mesos stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-test deps-deb deps-bench unit check
 .DEFAULT_GOAL := all
 
 all: $(PROGRAMS) ## build the programs into build/
@@ -225,6 +225,11 @@ test: deps-test ## run all tests on the release and the sanitizer build; ends wi
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan
+MESOS_TESTS := test_availability,test_client_follow,test_daily_work,test_secrets,test_task_logs,test_updates
+test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin
+	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
+	+@$(SUBMAKE) all
+	@TEST_MESOS_BIN="$(MESOS_BIN)" $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS))"
 tsan: deps-test ## run the whole program under ThreadSanitizer
 	+@$(SUBMAKE) MODE=tsan all
 	@$(PYTHON) test/run.py --build build/tsan --only e2e --match test_threads
@@ -295,7 +300,7 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-dev protobuf-c-compiler $(PKG_ZOOKEEPER) \
     liblmdb-dev libcjson-dev libpcre2-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
     $(PKG_CURL) libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
-PKGS_TEST := $(PKGS_BUILD) git libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
+PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
     libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
     unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
