@@ -5,7 +5,7 @@ import os
 import pty
 import unittest
 
-from certs import Authority
+from certs import Authority, openssl
 from cluster import Cluster, free_port, wait_until
 from secured import DEADLINE_S, aurora, job, login, recording_server, run_job, succeed, update_request, write
 
@@ -26,6 +26,8 @@ class ClientSecurityTest(unittest.TestCase):
     def test_private_ca(self):
         for variable in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"):
             self.assertEqual(aurora(self.c, "job list local/www", self.url, **{variable: self.ca.cert}).returncode, 0)
+        openssl("rehash", self.c.dir)
+        self.assertEqual(aurora(self.c, "job list local/www", self.url, SSL_CERT_DIR=self.c.dir).returncode, 0)
         clusters = [{"name": "west", "scheduler_uri": self.url, "ca_file": self.ca.cert}]
         self.addCleanup(os.unlink, write(self.c.dir, "clusters.json", json.dumps(clusters)))
         self.assertEqual(aurora(self.c, "job list west/www", SSL_CERT_FILE="/nonexistent").returncode, 0)

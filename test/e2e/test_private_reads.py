@@ -1,12 +1,15 @@
 """-private_reads: every route and method needs a login, and none shows a job's private data to other users."""
+import http.client
 import json
+import os
 import re
+import signal
 import socket
 import unittest
 
 from browser import Browser
 from cluster import Cluster, free_port, wait_until
-from secured import DEADLINE_S, ROOT, aurora, job, login, require_logins, run_job, succeed, update_request
+from secured import DEADLINE_S, ROOT, USERS, aurora, job, login, require_logins, run_job, succeed, update_request, write
 
 SECRET = "open-sesame"
 WEB = job("web", command=f"echo {SECRET}; exec sleep 1000", isService=True)
@@ -105,8 +108,27 @@ class PrivateReadsTest(unittest.TestCase):
         self.exchange(self.thrift_port, len(ALL_TASKS).to_bytes(4, "big") + ALL_TASKS, b"Log in first")
 
     def test_events(self):
-        request = f"GET /api/v1/events?recent=20 HTTP/1.0\r\nAuthorization: {login('stranger')['Authorization']}\r\n\r\n"
+        password = login("stranger")["Authorization"]
+        request = f"GET /api/v1/events?recent=20 HTTP/1.0\r\nAuthorization: {password}\r\n\r\n"
         self.exchange(self.c.scheduler.http_port, request.encode(), self.update["id"].encode())
+
+    def reload_users(self, text):
+        s = self.c.scheduler
+        seen = s.log.count("users-read")
+        write(self.c.dir, "shiro.ini", text)
+        os.kill(s.pid, signal.SIGHUP)
+        wait_until(lambda: s.log.count("users-read") > seen, DEADLINE_S)
+
+    def test_user_is_removed_during_a_response(self):
+        connection = http.client.HTTPConnection("127.0.0.1", self.c.scheduler.http_port, timeout=DEADLINE_S)
+        self.addCleanup(connection.close)
+        connection.request("GET", "/api/v1/events", headers=login("stranger"))
+        events = connection.getresponse()
+        self.addCleanup(self.reload_users, USERS)
+        self.reload_users(USERS.replace("stranger", "newcomer"))
+        self.assertEqual(self.ask("stranger", "/api/v1/getJobs")[0], 401)
+        succeed(self.c, "createJob", description=job("afterwards", cpus=999))
+        self.assertTrue(any(b"afterwards" in line for line in events))
 
     def test_command_line(self):
         for command, denied in (("task logs", 30), ("job export", 10), ("job status", 0)):

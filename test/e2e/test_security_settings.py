@@ -105,6 +105,9 @@ class SecuritySettingsTest(unittest.TestCase):
             self.restart(**variables)
             self.assertEqual([self.is_served(version=v) for v in (V1_2, V1_3)], served)
             self.assertEqual(self.is_served(version=V1_2, ciphers="AES128"), served[0] and "CIPHERS" not in variables)
+        self.restart(CIPHERS=cipher)
+        self.assertFalse(self.is_served(version=V1_2, ciphers="AES128"))
+        self.expect_log('reason="no shared cipher"')
         self.restart(ECDH_CURVES="P-256")
         self.assertEqual([self.is_served(curve=c) for c in ("prime256v1", "secp384r1")], [True, False])
 

@@ -51,6 +51,8 @@ class FailOver(unittest.TestCase):
         self.goes_on_at(self.c.leader())
 
     def test_over_tls(self):
+        moved = self.c.followers()[0].request("GET", PAGE, headers={"X-Forwarded-Proto": "https"})[1]["Location"]
+        self.assertEqual(moved, f"https://127.0.0.1:{self.old.https_port}{PAGE}")
         self.lose_scheduler(lambda s: f"https://127.0.0.1:{s.https_port}")
         self.goes_on_at(self.c.leader())
 

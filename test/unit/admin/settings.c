@@ -58,7 +58,7 @@ static int read_with(struct fixture *f, const char *flag, const char *file_conte
         (void)fclose(file);
     }
     tear_down_settings(f);
-    bool master = strncmp(flag, "-mesos_master", 13) == 0;
+    bool master = strncmp(flag, "-mesos_master_address", 21) == 0;
     if (master) argv[3] = word;
     int rv = flags_parse(&f->flags, master ? 4 : 5, argv, NULL, NULL, &f->err);
     return rv != 0 ? rv : settings_from_flags(&f->settings, &f->flags, &f->err);
@@ -262,6 +262,13 @@ static void test_credential(void **state)
                      0);
     assert_string_equal(f->settings.principal.p, "aurora");
     assert_string_equal(f->settings.secret.p, "s=e");
+    static const char login[] = "aurora_authentication_principal=a\naurora_authentication_secret=bc\n";
+    assert_int_equal(read_with(f, "-mesos_master_http_authentication_file=", login), 0);
+    assert_string_equal(f->settings.master_authorization.p, "Basic YTpiYw==");
+    assert_null(f->settings.agent_authorization.p);
+    assert_int_equal(read_with(f, "-mesos_agent_http_authentication_file=", login), 0);
+    assert_string_equal(f->settings.agent_authorization.p, "Basic YTpiYw==");
+    assert_null(f->settings.secret.p);
     assert_int_equal(read_with(f, "-framework_authentication_file=",
                                "! a comment \\\naurora_authentication_principal \\\n  j\\u00fc\xfc\n"
                                "aurora_authentication_secret=\\ a\\=\\\\\\t\\\n  b\\ud83d\\ude00\\  \n"),
