@@ -302,6 +302,7 @@ static void refuse(struct rpc_call *call, int http_status, enum api_response_cod
     r->n_details = 1;
     r->details = ARENA_NEW(&arena, struct api_response_detail);
     r->details->message = str_c(why);
+    buf_reset(&call->x.answer.body); /* invalid arguments have left their response there */
     write_response(call, r);
     if (http_status) call->x.answer.status = http_status;
     send_response(call, r);
@@ -429,10 +430,10 @@ static void refuse_invalid(struct rpc_call *call)
 
 static void run(struct rpc_call *call)
 {
-    if (!call->is_valid)
-        refuse_invalid(call);
-    else if (call->request.method->writes && !call->may_write)
+    if (call->request.method->writes && !call->may_write)
         refuse(call, 403, API_RESPONSE_CODE_AUTH_FAILED, ORIGIN_REFUSED);
+    else if (!call->is_valid)
+        refuse_invalid(call);
     else if (!call->request.method->writes && is_overdrawn(call))
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD);
     else if (may_run(call))
