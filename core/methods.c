@@ -7,6 +7,7 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/sched/command.h"
+#include "core/status/status.h"
 #include "core/thrift/value.h"
 #include "core/update/update.h"
 
@@ -37,8 +38,14 @@ const struct method method_table[] = {
     READS(GET_JOB_ENDPOINTS, .needs_leader = true, .job = "job", .run = cmd_get_job_endpoints),
     READS(PLAN_JOB, .needs_leader = true, .job = "request.description.key", .run = cmd_plan_job),
     READS(EXPORT_JOB, .job = "job", .run = cmd_export_job),
+    READS(GET_JOB_STATUS, .needs_leader = true, .job = "job", .run = cmd_get_job_status),
+    READS(GET_JOB_HISTORY, .job = "job", .run = cmd_get_job_history),
+    READS(GET_CLUSTER_STATUS, .needs_leader = true, .role = "role", .run = cmd_get_cluster_status),
     /* AuroraSchedulerManager */
     WRITES(APPLY_JOB, .job = "request.description.key", .run = cmd_apply_job),
+    REMOVES(REVERT_JOB, .job = "job", .run = cmd_revert_job),
+    REMOVES(SCALE_JOB, .job = "job", .run = cmd_scale_job),
+    WRITES(PROMOTE_JOB_UPDATE, .job = "key.job", .run = cmd_promote_job_update),
     WRITES(CREATE_JOB, .job = "description.key", .run = cmd_create_job),
     WRITES(SCHEDULE_CRON_JOB, .job = "description.key", .run = cmd_schedule_cron_job),
     REMOVES(DESCHEDULE_CRON_JOB, .job = "job", .run = cmd_deschedule_cron_job),

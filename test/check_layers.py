@@ -22,7 +22,7 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "jobspec", "store", "sched", "placement", "quota", "jobs", "sla", "cron", "update",
-             "maintenance", "deploy"],
+             "maintenance", "deploy", "status"],
     "log": ["paxos", "disk", "entry"],
     "admin": ["client/lib", "client/jobfile", "client/update", "client/job", "client/task", "client/operator", "client",
               "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",

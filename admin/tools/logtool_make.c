@@ -193,6 +193,10 @@ static void add_rest(struct importing *m, const struct api_snapshot *s)
         struct api_save_host_maintenance_request r = { &s->host_maintenance_requests[i] };
         add_op(m, (struct api_op){ .save_host_maintenance_request = &r });
     }
+    for (uint32_t i = 0; i < s->n_job_versions; i++) {
+        struct api_remove_tasks carrier = { .has_task_ids = true, .job_version = &s->job_versions[i] };
+        add_op(m, (struct api_op){ .remove_tasks = &carrier });
+    }
 }
 
 /* The replica gets its vote last. After a crash, a log that is half written has none, and a second import refuses

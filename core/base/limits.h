@@ -260,6 +260,13 @@
 /* The pruning of job updates: how many a step removes, and how many it looks at. */
 #define LIMIT_STEP_PRUNED_UPDATES 20
 #define LIMIT_STEP_UPDATES_SEEN 250
+/* Stored versions of one job. */
+#define LIMIT_JOB_VERSIONS 20
+/* Instances or jobs that a status response lists, and old tasks that it examines for one purpose. */
+#define LIMIT_STATUS_ROWS 1000
+#define LIMIT_STATUS_LOOKS 20000
+/* Tasks among which a new leader looks for time limits in one step. */
+#define LIMIT_STEP_TIME_LIMIT_LOOKS 1000
 /* Job updates that an answer copies, and that the loop encodes. For more it takes an image of the store, and another
  * thread encodes them. */
 #define LIMIT_COPIED_UPDATE_BYTES (256u << 10)

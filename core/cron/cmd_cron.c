@@ -3,7 +3,9 @@
 #include "core/jobs/checks.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
+#include "core/sched/versioning.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
 
 static bool no_cron_job(struct command *c, const struct api_job_key *key, const char *prefix)
 {
@@ -22,6 +24,11 @@ static bool schedule_ok(struct command *c, const struct api_job_configuration *j
         command_note(c, schedule_problem(text));
         return false;
     }
+    if (!cron_zone_of(c->s, job))
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                            "time_zone must be a name from the scheduler's time zone database, such as Europe/Berlin "
+                            "(got \"%s\").",
+                            task_option(job->task_config, OPTION_TIME_ZONE).p);
     if (!schedule_has_days(&schedule))
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The cron schedule will never fire: %.*s",
                             STR_ARG(text));
@@ -72,7 +79,9 @@ static void put_template(struct command *c, const struct api_job_configuration *
         return;
     }
     if (!fits(c, job) || command_is_dry(c, "%s the cron job.", exists ? "replace" : "create")) return;
+    version_record_baseline(c->s, job->key);
     save(c->s, job);
+    version_record(c->s, version_draft(c, *job));
     stat_add(stats_int(c->s->stats, "thrift_workload_createOrUpdateCronTemplate"), job->instance_count);
 }
 

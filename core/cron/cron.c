@@ -45,7 +45,8 @@ static void show_state(struct sched *s, int64_t value)
 
 static int64_t next_after(const struct sched *s, const struct cron_job *j, int64_t after_ms)
 {
-    return schedule_next(&j->schedule, s->config.cron_zone ? s->config.cron_zone : &zone_gmt, after_ms);
+    const struct zone *zone = j->zone ? j->zone : s->config.cron_zone;
+    return schedule_next(&j->schedule, zone ? zone : &zone_gmt, after_ms);
 }
 
 static void set_next(struct sched *s, struct cron_job *j, int64_t after_ms)
@@ -122,6 +123,8 @@ static struct cron_job *put(struct sched *s, const struct job *job)
     struct cron_job *j = cron_job_find(s, job->text);
     if (!j) j = add_job(s, job->text);
     j->job = job;
+    j->zone = cron_zone_of(s, job->cron);
+    if (!j->zone) logline(LOG_WARN, "time-zone-unknown", "job=%s used=cron_timezone", j->text);
     j->schedule = (struct schedule){ 0 };
     if (schedule_parse(job->cron->cron_schedule, &j->schedule) == 0) return j;
     cron_count(s, CRON_LAUNCH_FAILURES);
@@ -147,6 +150,14 @@ int64_t cron_next_run(const struct sched *s, struct str job)
 {
     const struct cron_job *j = cron_job_find(s, job);
     return j && timer_is_set(&j->next) ? j->next.due_ms : -1;
+}
+
+uint32_t cron_next_runs(const struct sched *s, struct str job, int64_t *times, uint32_t max)
+{
+    uint32_t n = 0;
+    for (int64_t ms = cron_next_run(s, job); ms >= 0 && n < max; ms = next_after(s, cron_job_find(s, job), ms))
+        times[n++] = ms;
+    return n;
 }
 
 void cron_each_schedule(const struct sched *s, void (*fn)(struct str job, const struct schedule *schedule, void *arg),
@@ -212,6 +223,7 @@ static void release(struct sched *s)
     while (s->cron->jobs) cron_job_remove(s, s->cron->jobs);
     timers_release(&s->cron->times);
     sched_timer_cancel(s, &s->cron->tick);
+    arena_release(&s->cron->zone_arena);
     free(s->cron);
 }
 

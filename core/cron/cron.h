@@ -11,6 +11,9 @@ extern const struct sched_feature cron_feature;
 void cron_each_schedule(const struct sched *s, void (*fn)(struct str job, const struct schedule *schedule, void *arg),
                         void *arg);
 
+/* Fills in the times of the next runs, in ms since the epoch, and returns their number. */
+uint32_t cron_next_runs(const struct sched *s, struct str job, int64_t *times, uint32_t max);
+
 void cmd_schedule_cron_job(struct command *c);
 void cmd_deschedule_cron_job(struct command *c);
 void cmd_replace_cron_template(struct command *c);

@@ -9,6 +9,7 @@
 struct cron_job {
     const struct job *job; /* in the store, as long as the template is */
     struct schedule schedule;
+    const struct zone *zone;
     struct timer next; /* in cron.times; not set if the schedule never comes */
     /* Set while a run waits for the tasks of an earlier one to end, which it has killed. */
     struct sched_timer waiting;
@@ -35,6 +36,8 @@ struct cron {
     bool loaded;
     int64_t newest_event_ms; /* of the tasks that were announced to a new leader */
     struct stat *counters[CRON_COUNTERS];
+    struct zone *zones; /* by index in the zone database; n is 0 until a zone is parsed */
+    struct arena zone_arena;
 };
 
 /* cron.c */
@@ -44,6 +47,10 @@ void cron_job_put(struct sched *s, const struct api_job_key *key);
 void cron_job_remove(struct sched *s, struct cron_job *j);
 struct cron_job *cron_job_find(const struct sched *s, struct str job);
 void cron_count(struct sched *s, enum cron_counter c);
+
+/* job_zone.c */
+/* The zone of the job's schedule; NULL if the job names one that this scheduler does not have. */
+const struct zone *cron_zone_of(struct sched *s, const struct api_job_configuration *job);
 
 /* run.c */
 /* False if the template's tasks belong to another job. Aurora and earlier releases stored such templates. They do not

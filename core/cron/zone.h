@@ -19,6 +19,16 @@ struct zone {
 
 extern const struct zone zone_gmt;
 
+struct zone_file {
+    struct str name; /* "Europe/Berlin" */
+    struct str tzif;
+};
+
+struct zone_database {
+    struct zone_file *files;
+    uint32_t n;
+};
+
 /* Returns ERR_INVALID if the bytes are not a TZif file, or if it counts leap seconds. The periods are in a. */
 int zone_read(struct str tzif, struct zone *ret, struct arena *a);
 /* A zone without daylight-saving time. */

@@ -81,15 +81,23 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
     if (obstacle)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(d->job->key, c->a).p,
                             obstacle);
-    /* During an update or a kill, instances that match the file now may be replaced in a moment. */
-    return job_not_updating(c, d->job->key) && (was_cron || job_is_settled(c, d->job->key));
+    return audit_message_ok(c, d->request->message) && deployment_may_begin(c, d->job->key);
 }
 
-static void run_handler(struct command *c, void (*handler)(struct command *c), const void *args)
+/* During an update or a kill, instances that match the file now may be replaced in a moment. */
+bool deployment_may_begin(struct command *c, const struct api_job_key *key)
+{
+    return job_not_updating(c, key) && (store_cron_job(c->s->store, key) || job_is_settled(c, key));
+}
+
+void deployment_delegate(struct command *c, const struct api_deploy_request *request,
+                         void (*handler)(struct command *c), const void *args)
 {
     const void *own = c->args;
     c->args = args;
+    c->deployment = request;
     handler(c);
+    c->deployment = NULL;
     c->args = own;
 }
 
@@ -106,17 +114,18 @@ void deployment_execute(const struct deployment *d, struct command *c)
                                              .n_metadata = d->request->n_metadata,
                                              .metadata = d->request->metadata };
     if (d->action == API_DEPLOY_ACTION_CREATE)
-        run_handler(c, cmd_create_job, &(struct api_create_job_args){ sent });
+        deployment_delegate(c, d->request, cmd_create_job, &(struct api_create_job_args){ sent });
     else if (d->action == API_DEPLOY_ACTION_SCHEDULE)
-        run_handler(c, cmd_schedule_cron_job, &(struct api_schedule_cron_job_args){ sent });
+        deployment_delegate(c, d->request, cmd_schedule_cron_job, &(struct api_schedule_cron_job_args){ sent });
     else if (d->action == API_DEPLOY_ACTION_UPDATE)
-        run_handler(c, cmd_start_job_update, &(struct api_start_job_update_args){ &update, d->request->message });
+        deployment_delegate(c, d->request, cmd_start_job_update,
+                            &(struct api_start_job_update_args){ &update, d->request->message });
 }
 
-void cmd_apply_job(struct command *c)
+void deployment_apply(struct command *c, const struct api_deploy_request *request)
 {
     struct deployment d;
-    if (!deployment_init(&d, c, ((const struct api_apply_job_args *)c->args)->request)) return;
+    if (!deployment_init(&d, c, request)) return;
 
     /* The result is set first, because a large creation responds in a later step. */
     struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
@@ -130,4 +139,9 @@ void cmd_apply_job(struct command *c)
     if (c->response->response_code != API_RESPONSE_CODE_OK) return;
     if (of_handler->start_job_update_result) result->update = of_handler->start_job_update_result->key;
     command_result(c)->apply_job_result = result;
+}
+
+void cmd_apply_job(struct command *c)
+{
+    deployment_apply(c, ((const struct api_apply_job_args *)c->args)->request);
 }

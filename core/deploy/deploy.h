@@ -8,5 +8,8 @@
 void cmd_plan_job(struct command *c);
 void cmd_apply_job(struct command *c);
 void cmd_export_job(struct command *c);
+void cmd_get_job_history(struct command *c);
+void cmd_revert_job(struct command *c);
+void cmd_scale_job(struct command *c);
 
 #endif

@@ -20,6 +20,13 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
 /* Executes the action as a part of the command, which may be a dry run. */
 void deployment_execute(const struct deployment *d, struct command *c);
 void deployment_release(struct deployment *d);
+/* All three, with the result of applyJob. */
+void deployment_apply(struct command *c, const struct api_deploy_request *request);
+/* Returns false, with an error in the response, during an update or another change of the job. */
+bool deployment_may_begin(struct command *c, const struct api_job_key *key);
+/* Runs the handler of another method. The version that it records gets the message and settings of the request. */
+void deployment_delegate(struct command *c, const struct api_deploy_request *request,
+                         void (*handler)(struct command *c), const void *args);
 
 /* export.c: the instance count of the batch job to which the task belongs, completed instances included. */
 int32_t batch_instance_count(struct sched *s, const struct task *t);

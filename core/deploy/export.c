@@ -1,7 +1,9 @@
 /* exportJob: a cron template, the active tasks of a job, or else its last tasks, as a job file. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
+#include "core/sched/versioning.h"
 #include "core/thrift/job_key.h"
 #include "core/update/request.h"
 
@@ -30,16 +32,6 @@ int32_t batch_instance_count(struct sched *s, const struct task *t)
     return instance_count_since(s, t, first->n_events ? first->events[0].timestamp_ms : 0);
 }
 
-static struct api_job_configuration job_like(const struct task *t, int32_t instances)
-{
-    struct api_task_config *task = (struct api_task_config *)t->config->api;
-    return (struct api_job_configuration){ .key = task->job,
-                                           .owner = task->owner,
-                                           .task_config = task,
-                                           .has_instance_count = true,
-                                           .instance_count = instances };
-}
-
 /* A file has one config and consecutive instances. For any other job, a warning says what applying it would change. */
 static struct api_job_configuration describe_active_job(struct command *c, struct task_list active)
 {
@@ -58,13 +50,14 @@ static struct api_job_configuration describe_active_job(struct command *c, struc
                                    "and applying it updates the others",
                                    groups.n, typical->instance_id));
 
-    if (!typical->config->api->is_service) return job_like(typical, batch_instance_count(c->s, typical));
+    if (!typical->config->api->is_service)
+        return job_of_tasks(typical->config->api, batch_instance_count(c->s, typical));
     if (active.v[active.n - 1]->instance_id != (int32_t)active.n - 1)
         command_warn(c, arena_strf(c->a,
                                    "the instance numbers have gaps; applying this file replaces the instances "
                                    "above %u with the missing ones",
                                    active.n - 1));
-    return job_like(typical, (int32_t)active.n);
+    return job_of_tasks(typical->config->api, (int32_t)active.n);
 }
 
 /* The job as it was when its last task began to stop. */
@@ -76,20 +69,16 @@ static struct api_job_configuration describe_terminated_job(struct command *c, c
         if (task_last_event_ms(all.v[i]) > task_last_event_ms(last)) last = all.v[i];
 
     command_warn(c, STR("the job has no active tasks; applying this file starts it again"));
-    if (!last->config->api->is_service) return job_like(last, batch_instance_count(c->s, last));
+    if (!last->config->api->is_service) return job_of_tasks(last->config->api, batch_instance_count(c->s, last));
     bool has_stopped = status_in(last->status, TASKS_TERMINAL) && last->n_events > 1;
     int64_t stopping_ms = has_stopped ? last->events[last->n_events - 2].timestamp_ms : task_last_event_ms(last);
-    return job_like(last, instance_count_since(c->s, last, stopping_ms));
+    return job_of_tasks(last->config->api, instance_count_since(c->s, last, stopping_ms));
 }
 
 void cmd_export_job(struct command *c)
 {
     const struct api_job_key *key = ((const struct api_export_job_args *)c->args)->job;
-    if (!job_key_valid(key)) {
-        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "job must be a job key: role/environment/name.");
-        return;
-    }
-    if (!command_ready(c)) return;
+    if (!job_is_known(c, key)) return;
 
     const struct api_job_configuration *template = store_cron_job(c->s->store, key);
     if (!template && !store_job_has_tasks(c->s->store, key)) {

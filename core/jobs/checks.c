@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/sched/long_command.h"
+#include "core/store/job_versions.h"
 #include "core/thrift/job_key.h"
 
 struct str command_user(const struct command *c)
@@ -51,6 +52,15 @@ struct config *config_accept(struct command *c, const struct api_task_config *ta
     if (!config)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The task configuration contains a union without a value.");
     return config;
+}
+
+bool job_is_known(struct command *c, const struct api_job_key *key)
+{
+    if (!job_key_valid(key))
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "job must be a job key: role/environment/name.");
+    if (!command_ready(c)) return false;
+    return store_job(c->s->store, key) || store_job_versions(c->s->store, key).n ||
+           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s does not exist.", job_key_text(key, c->a).p);
 }
 
 bool job_not_updating(struct command *c, const struct api_job_key *key)

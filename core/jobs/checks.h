@@ -27,6 +27,8 @@ bool job_is_settled(struct command *c, const struct api_job_key *key);
 /* -max_tasks_per_job */
 bool job_size_ok(struct command *c, int64_t instances);
 
+/* The key is valid, the store is ready, and it has something of the job, if only a version. */
+bool job_is_known(struct command *c, const struct api_job_key *key);
 /* A cron job exists until it is descheduled, any other job while one of its tasks is active. */
 bool job_exists(const struct sched *s, const struct api_job_key *key);
 /* The same, with the answer that it exists. */

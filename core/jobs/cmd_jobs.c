@@ -6,6 +6,7 @@
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
 #include "core/sched/tasks.h"
+#include "core/sched/versioning.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -24,7 +25,8 @@ static void insert_instances(struct command *c, const struct api_job_configurati
 {
     struct config *config = config_accept(c, job->task_config);
     if (!config) return;
-    creation_start(c, config, 0, (uint32_t)job->instance_count);
+    creation_start(c, config, 0, (uint32_t)job->instance_count,
+                   version_draft(c, job_of_tasks(config->api, job->instance_count)));
     config_unref(config);
 }
 
@@ -84,7 +86,8 @@ void cmd_add_instances(struct command *c)
     if (last > INT32_MAX - args->count)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no more instance IDs.");
     else
-        creation_start(c, (*like)->config, last + 1, (uint32_t)args->count);
+        creation_start(c, (*like)->config, last + 1, (uint32_t)args->count,
+                       c->deployment ? version_draft(c, *c->deployment->description) : NULL);
 }
 
 /* ---------------- killTasks ---------------- */

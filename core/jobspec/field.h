@@ -6,7 +6,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
-#include "core/thrift/availability_options.h"
+#include "core/thrift/job_options.h"
 
 #define COMMAND_EXECUTOR STR("CommandExecutor")
 #define OPTION_PREFIX "aurora."

@@ -121,6 +121,11 @@ static void complete_lifecycle(struct draft *d, const struct node *object)
         report_warning(d->report, node_member(object, "retries"),
                        "field \"retries\" has no effect on a service, which is always restarted");
 
+    if (task->is_service && task_option(task, OPTION_TIME_LIMIT).p)
+        report_warning(d->report, node_member(object, "time_limit"), "field \"time_limit\" has no effect on a service");
+    if (!is_cron && task_option(task, OPTION_TIME_ZONE).p)
+        report_warning(d->report, node_member(object, "time_zone"),
+                       "field \"time_zone\" has no effect without \"cron\"");
     if (!is_cron && d->job->has_cron_collision_policy) {
         report_warning(d->report, node_member(object, "overlap"), "field \"overlap\" has no effect without \"cron\"");
         d->job->cron_collision_policy = API_CRON_COLLISION_POLICY_KILL_EXISTING;

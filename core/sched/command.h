@@ -22,7 +22,8 @@ struct command {
     struct api_response *response; /* with serverInfo and an empty list of details */
     bool deferred;                 /* answered by a later step: core/sched/long_command.h */
     struct call_id call;
-    const struct api_job_key *revised; /* the job whose revision is in the answer; NULL: none */
+    const struct api_job_key *revised;           /* the job whose revision is in the answer; NULL: none */
+    const struct api_deploy_request *deployment; /* set while core/deploy runs the handler of another method */
 };
 
 /* Returns false unless this is a dry run. Then the answer says what the command would do. To be called after the last

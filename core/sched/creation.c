@@ -10,6 +10,7 @@
 #include "core/sched/long_command.h"
 #include "core/sched/repeat.h"
 #include "core/sched/tasks.h"
+#include "core/sched/versioning.h"
 #include "core/store/new_tasks.h"
 #include "core/thrift/job_key.h"
 
@@ -20,7 +21,8 @@ struct creation {
     struct config *config; /* counted reference */
     int32_t first;         /* instance id; the others follow */
     uint32_t n;
-    size_t promised_bytes; /* 0 once the tasks are stored */
+    size_t promised_bytes;                  /* 0 once the tasks are stored */
+    struct api_stored_job_version *version; /* in arena; NULL: none */
 
     /* Only for a large job. */
     int64_t created_ms;     /* the same for all tasks */
@@ -176,6 +178,7 @@ static void finish(struct command *c, struct long_command *l)
                      k->config->n_bytes);
     else
         command_workload(c, "thrift_workload", k->n);
+    if (!k->err && k->version) version_record(c->s, k->version);
 }
 
 static void release(struct sched *s, struct long_command *l)
@@ -210,10 +213,16 @@ static struct creation *creation_new(struct sched *s, struct config *config, int
     return k;
 }
 
-void creation_start(struct command *c, struct config *config, int32_t first, uint32_t n)
+void creation_start(struct command *c, struct config *config, int32_t first, uint32_t n,
+                    const struct api_stored_job_version *version)
 {
     if (!long_command_fits(c, bytes_of(n)) || command_is_dry(c, "create %s.", command_count(c, n, "instance"))) return;
-    long_command_start(c, &creation_new(c->s, config, first, n)->l, &creation_kind);
+    struct creation *k = creation_new(c->s, config, first, n);
+    if (version) {
+        k->version = thrift_clone(&api_stored_job_version_desc, version, &k->arena);
+        version_record_baseline(c->s, version->job->key);
+    }
+    long_command_start(c, &k->l, &creation_kind);
 }
 
 bool creation_queue(struct sched *s, struct config *config, int32_t first, uint32_t n)

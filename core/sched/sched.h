@@ -108,7 +108,8 @@ struct sched_config {
     int64_t max_update_instance_failures;
     int64_t job_update_history_per_job_threshold, job_update_history_pruning_interval,
         job_update_history_pruning_threshold;
-    const struct zone *cron_zone; /* of the schedules; NULL: GMT */
+    const struct zone *cron_zone;              /* of the schedules; NULL: GMT */
+    const struct zone_database *zone_database; /* the zones that jobs may name; NULL: none */
     int64_t cron_start_initial_backoff, cron_start_max_backoff;
     int64_t cron_catch_up; /* a new leader makes up for a run that was due within this time; 0: it does not */
 };

@@ -146,6 +146,9 @@ struct sched {
     struct preemption *preemption;
     struct black_holes *black_holes;
     struct brake *brake;
+    struct versioning *versioning;
+    struct time_limits *time_limits;
+    struct maintenance_calendar *maintenance_calendar;
 };
 
 /* Truncated binary back-off: the first delay is in [initial, 2 initial], each later one 1 to 2 times the last. */

@@ -7,6 +7,7 @@
 #include "core/base/uuid.h"
 #include "core/sched/kills.h"
 #include "core/sched/stop_cause.h"
+#include "core/sched/time_limit.h"
 #include "core/thrift/task_messages.h"
 
 #include <assert.h>
@@ -244,6 +245,18 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
         actions = TASK_SAVE;
     }
     if (change == TASK_NOOP) return TASK_RESULT_NOOP;
+
+    /* However a task exits after its time limit, it has failed, and is retried only as often as any failed task. */
+    struct task_order failure;
+    if (t && change == TASK_CHANGED && status_in(o->to, TASKS_TERMINAL) && task_exceeded_time_limit(t)) {
+        unsigned kill = actions & TASK_KILL;
+        failure = *o;
+        failure.to = API_SCHEDULE_STATUS_FAILED;
+        failure.message = t->events[t->n_events - 1].message;
+        o = &failure;
+        change = task_fsm(API_SCHEDULE_STATUS_RUNNING, o->to, &facts, &actions);
+        actions |= kill;
+    }
 
     if (t) step_pin(&s->step, t); /* the store replaces it by the new version */
     carry_out(s, t, t ? t->id : task_id, o, actions);

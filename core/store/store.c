@@ -1,6 +1,7 @@
 /* Durable state changes only here: by ops and by snapshots. */
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/store/job_versions.h"
 #include "core/thrift/job_key.h"
 #include "core/store/store_impl.h"
 
@@ -53,6 +54,7 @@ void store_reset(struct store *s)
     record_clear(s, &s->quotas);
     record_clear(s, &s->maintenance);
     record_clear(s, &s->answers);
+    record_clear(s, &s->job_versions);
     assert(!s->jobs.first && !s->roles);
 }
 
@@ -151,6 +153,7 @@ static int keep_answer(struct store *s, const struct api_kept_answer *a)
 static int remove_tasks(struct store *s, const struct api_remove_tasks *op)
 {
     if (op->answer) return keep_answer(s, op->answer);
+    if (op->job_version) return store_apply_job_version(s, op->job_version);
     store_remove_tasks(s, op->task_ids, op->n_task_ids);
     return 0;
 }
@@ -270,6 +273,8 @@ int store_apply_snapshot(struct store *s, const struct api_snapshot *snap)
     for (uint32_t i = 0; i < snap->n_host_maintenance_requests && !err; i++)
         err = save_maintenance(s, &snap->host_maintenance_requests[i]);
     for (uint32_t i = 0; i < snap->n_answers && !err; i++) err = keep_answer(s, &snap->answers[i]);
+    for (uint32_t i = 0; i < snap->n_job_versions && !err; i++)
+        err = store_apply_job_version(s, &snap->job_versions[i]);
     return err;
 }
 
@@ -340,6 +345,8 @@ void store_snapshot_rest(const struct store *s, struct api_snapshot *out, struct
         list_records(&s->maintenance, &api_host_maintenance_request_desc, &out->n_host_maintenance_requests, a);
     out->has_answers = s->answers.first != NULL;
     out->answers = list_records(&s->answers, &api_kept_answer_desc, &out->n_answers, a);
+    out->has_job_versions = s->job_versions.first != NULL;
+    out->job_versions = list_records(&s->job_versions, &api_stored_job_version_desc, &out->n_job_versions, a);
 }
 
 /* ---------------- reading ---------------- */

@@ -197,6 +197,8 @@ int64_t store_job_created_ms(const struct job *j, int64_t max_ms);
 const struct task *store_job_instance(const struct job *j, int32_t instance_id);
 /* Walks through the job's active tasks, the most recently changed first. t is NULL, or the previous result. */
 const struct task *store_job_previous(const struct job *j, const struct task *t);
+/* The task that terminated last. From it, store_job_previous() walks through the terminal tasks. */
+const struct task *store_job_last_terminal(const struct job *j);
 /* Changes with what users have asked for: the instances with their configurations, the cron template, and the active
  * update; not when a task fails, moves or is replaced. Every scheduler computes the same one. 0: there is nothing. */
 uint64_t store_job_revision(const struct store *s, const struct api_job_key *key);

@@ -105,6 +105,7 @@ struct store {
     struct map hosts, cron_jobs, quotas, maintenance; /* struct record */
     struct map answers;                               /* struct record: to calls that may be repeated; oldest first */
     size_t answer_bytes;
+    struct map job_versions; /* struct record */
     struct update_entry *updates;
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */

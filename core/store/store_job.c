@@ -223,6 +223,12 @@ const struct task *store_job_previous(const struct job *j, const struct task *t)
     return slot ? slot->task : NULL;
 }
 
+const struct task *store_job_last_terminal(const struct job *j)
+{
+    const struct slot *slot = ((const struct job_entry *)j)->ended.tail;
+    return slot ? slot->task : NULL;
+}
+
 void store_each_job(const struct store *s, struct str role, bool (*fn)(const struct job *j, void *arg), void *arg)
 {
     if (!role.p) {

@@ -12,6 +12,8 @@
 #define MESSAGE_UPDATE_KILL "Killed for job update "
 /* Prefix of a LOST event that the task caused, not the platform. */
 #define MESSAGE_OWN_FAILURE "Task failure: "
+/* Prefix of a RESTARTING event, and of the FAILED event that follows it. */
+#define MESSAGE_TIME_LIMIT "Exceeded its time limit of "
 
 /* Whether an event reports the result of a health check, and not a new state. */
 bool is_health_event(enum api_schedule_status status, struct str message);

@@ -93,6 +93,9 @@ struct tmethod {
 
 /* ---- operations on values ---- */
 
+/* Sets a field that has a presence flag. */
+#define THRIFT_SET(obj, field, value) ((obj)->has_##field = true, (obj)->field = (value))
+
 /* Brings obj, in place, to the form in which Aurora stores and compares values:
  *   - defaults of the IDL are filled in
  *   - unset numbers and booleans become 0 and false, unset lists, sets and maps become empty, even if they are optional

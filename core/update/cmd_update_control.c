@@ -1,7 +1,8 @@
-/* pauseJobUpdate, resumeJobUpdate, abortJobUpdate, rollbackJobUpdate, pulseJobUpdate. */
+/* pauseJobUpdate, resumeJobUpdate, promoteJobUpdate, abortJobUpdate, rollbackJobUpdate, pulseJobUpdate. */
 #include "core/jobs/checks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
+#include "core/update/canary.h"
 #include "core/update/engine.h"
 #include "core/update/fsm.h"
 #include "core/update/update.h"
@@ -46,13 +47,28 @@ void cmd_pause_job_update(struct command *c)
     if (d) change(c, d, update_target(UPDATE_PAUSE, d->update->summary->state->status), args->message);
 }
 
+static void resume(struct command *c, const struct api_job_update_details *d, struct str message)
+{
+    enum update_request r = update_misses_pulse(c->s, d) ? UPDATE_AWAIT_PULSE : UPDATE_RESUME;
+    change(c, d, update_target(r, d->update->summary->state->status), message);
+}
+
 void cmd_resume_job_update(struct command *c)
 {
     const struct api_resume_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN ":");
-    if (!d) return;
-    enum update_request r = update_misses_pulse(c->s, d) ? UPDATE_AWAIT_PULSE : UPDATE_RESUME;
-    change(c, d, update_target(r, d->update->summary->state->status), args->message);
+    if (d) resume(c, d, args->message);
+}
+
+void cmd_promote_job_update(struct command *c)
+{
+    const struct api_promote_job_update_args *args = c->args;
+    const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN);
+    if (d && canary_awaits_promotion(d))
+        resume(c, d, args->message.n ? args->message : STR("Promoted"));
+    else if (d)
+        command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The update is not waiting for a promotion: it is %s.",
+                     name_of((int)d->update->summary->state->status));
 }
 
 void cmd_abort_job_update(struct command *c)

@@ -4,6 +4,7 @@
 #include "core/jobs/checks.h"
 #include "core/quota/quota.h"
 #include "core/sched/long_command.h"
+#include "core/sched/versioning.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
 
@@ -150,6 +151,14 @@ static void start(struct command *c, const struct update_request *r, struct str 
     if (command_is_dry(c, "change %s and remove %u.",
                        command_count(c, (uint32_t)ranges_count(&r->diff.replacements), "instance"), r->diff.removed.n))
         return;
+
+    struct api_stored_job_version *version = version_draft(c, job_of_tasks(r->config->api, r->api->instance_count));
+    version->info->message = message;
+    version->info->update_id = update.summary->key->id;
+    version->settings = r->api->settings;
+    version_record_baseline(c->s, job);
+    version_record(c->s, version);
+
     update_begin(c->s, &update, update.summary->user, message);
     command_workload(c, "thrift_workload", r->api->instance_count);
     show_started(c, update.summary);

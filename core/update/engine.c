@@ -5,11 +5,13 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/sched/versioning.h"
 #include "core/sla/sla.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
+#include "core/update/canary.h"
 #include "core/update/events.h"
 #include "core/update/fsm.h"
 #include "core/update/plan.h"
@@ -161,6 +163,8 @@ void update_set_status(struct sched *s, const struct api_job_update_details *d, 
 {
     assert(!d->n_update_events || update_may_become(status_of(d), status));
     update_event(s, d, status, user, message);
+    if (!update_in(status, UPDATES_ACTIVE | UPDATE_BIT(ROLLED_FORWARD)))
+        version_record_failure(s, d->update->summary->key, status);
     struct active_update *a = find(s, d->update->summary->key->job);
     if (!a || a->details != d) return;
     a->planned_size = -1;
@@ -203,6 +207,7 @@ struct str update_waiting_for(const struct sched *s, const struct api_job_update
 {
     const struct active_update *active = update_is_active(d) ? find(s, d->update->summary->key->job) : NULL;
     if (!active || active->details != d) return (struct str){ 0 };
+    if (canary_awaits_promotion(d)) return STR(MESSAGE_CANARY_PAUSE);
     if (update_in(status_of(d), UPDATES_PAUSED)) return STR("The update is paused until a user resumes it.");
     if (!active->updater) return STR("The update needs a pulse (pulseJobUpdate).");
     if (!s->connected) return STR("The scheduler is not connected to Mesos.");
@@ -243,6 +248,9 @@ static void work_on(struct sched *s, struct active_update *a)
         return;
     case UPDATER_PAUSES:
         change(s, a, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR("Update auto paused"));
+        return;
+    case UPDATER_CANARIES_DONE:
+        change(s, a, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR(MESSAGE_CANARY_PAUSE));
         return;
     case UPDATER_DONE:
         change(s, a, forward ? API_JOB_UPDATE_STATUS_ROLLED_FORWARD : API_JOB_UPDATE_STATUS_ROLLED_BACK,

@@ -1,7 +1,7 @@
 #include "core/update/request.h"
 
 #include "core/jobs/checks.h"
-#include "core/thrift/availability_options.h"
+#include "core/thrift/job_options.h"
 #include "core/update/replacement.h"
 
 /* ---------------- settings, in Aurora's order ---------------- */
@@ -55,11 +55,15 @@ bool update_settings_ok(struct command *c, const struct update_request *r)
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
         if (!rules[i].ok) return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%s", rules[i].why_not);
 
-    struct str deadline = metadata_value(r->api->metadata, r->api->n_metadata, STR(OPTION_PROGRESS_DEADLINE));
-    if (!deadline.p || option_positive(deadline)) return true;
-    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "Metadata " OPTION_PROGRESS_DEADLINE " must be an integer from 1 to %d (got \"%.*s\").",
-                        INT32_MAX, STR_ARG(deadline));
+    static const char *const options[] = { OPTION_PROGRESS_DEADLINE, OPTION_CANARY };
+    for (size_t i = 0; i < sizeof(options) / sizeof(*options); i++) {
+        struct str value = metadata_value(r->api->metadata, r->api->n_metadata, str_c(options[i]));
+        if (value.p && !option_positive(value))
+            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                                "Metadata %s must be an integer from 1 to %d (got \"%.*s\").", options[i], INT32_MAX,
+                                STR_ARG(value));
+    }
+    return true;
 }
 
 /* ---------------- the task, and what is to change ---------------- */

@@ -16,6 +16,7 @@ void cmd_get_job_update_diff(struct command *c);
 /* cmd_update_control.c */
 void cmd_pause_job_update(struct command *c);
 void cmd_resume_job_update(struct command *c);
+void cmd_promote_job_update(struct command *c);
 void cmd_abort_job_update(struct command *c);
 void cmd_rollback_job_update(struct command *c);
 void cmd_pulse_job_update(struct command *c);

@@ -4,6 +4,7 @@
 #include "core/sched/availability.h"
 #include "core/store/update_status.h"
 #include "core/thrift/thrift.h"
+#include "core/update/canary.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
 
@@ -89,6 +90,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     u->actions = forward ? &forward_actions : &back_actions;
     u->n_events = d->n_instance_events;
     u->resumed_ms = last_resume(d);
+    u->canaries = forward ? canary_limit(d) : 0;
     plan_init(&u->plan, in, &u->arena);
     progress_made(s, u);
     if (strategy_init(&u->strategy, in->settings->update_strategy, forward, u->plan.total)) return u;
@@ -113,6 +115,7 @@ static void set_ended(struct updater *u, struct instance *i, bool failed)
 {
     u->n_failed += failed - i->failed;
     i->failed = failed;
+    u->n_ended += !i->ended;
     i->ended = true;
     if (failed) u->last_failed = i->id;
 }
@@ -279,6 +282,7 @@ static enum updater_progress start_next(struct sched *s, struct updater *u)
  * position of the plan; returns false if there is none to examine. */
 static bool start_unavailable(struct sched *s, struct updater *u)
 {
+    if (u->canaries) return false;
     if (u->scan_at < u->at) u->scan_at = u->at;
     if (!u->n_gated || u->n_gated < u->n_working || u->strategy.pauses || u->scan_at == u->plan.total) return false;
 
@@ -308,6 +312,13 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         go_on(s, u->changed);
         return UPDATER_BUSY;
     }
+
+    /* A failed canary that the update tolerates is replaced by the next instance. */
+    if (u->canaries && u->n_ended - u->n_failed + u->n_working >= u->canaries && u->n_ended < u->plan.total) {
+        if (!u->n_working) return UPDATER_CANARIES_DONE;
+        return u->deadline_passed ? UPDATER_FAILED : UPDATER_WAITS;
+    }
+
     enum updater_progress resumed = deferral_resume(s, u);
     if (resumed != UPDATER_WAITS) return resumed;
     if (u->at < u->plan.total && strategy_may_start(&u->strategy, u->at, u->group_end, u->n_working))

@@ -16,9 +16,10 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
 void updater_free(struct sched *s, struct updater *u);
 
 enum updater_progress {
-    UPDATER_BUSY,   /* there is more to do at once */
-    UPDATER_WAITS,  /* until it calls update_wake() */
-    UPDATER_PAUSES, /* the next group must wait until somebody resumes the update */
+    UPDATER_BUSY,          /* there is more to do at once */
+    UPDATER_WAITS,         /* until it calls update_wake() */
+    UPDATER_PAUSES,        /* the next group must wait until somebody resumes the update */
+    UPDATER_CANARIES_DONE, /* the other instances must wait for the promotion */
     UPDATER_DONE,
     UPDATER_FAILED, /* too many instances have failed, or the progress deadline has passed */
 };

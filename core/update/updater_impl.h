@@ -57,7 +57,8 @@ struct updater {
     struct plan_group group;   /* the rest of the present one */
     bool group_began;          /* an instance of this group has been changed */
     bool any_began;            /* an instance has been changed since the last resume */
-    int64_t n_working, n_failed;
+    int64_t n_working, n_ended, n_failed;
+    int32_t canaries; /* canary_limit(); 0 in a rollback */
     int32_t last_failed;
     int64_t n_gated;             /* working instances that the gate holds back */
     int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */

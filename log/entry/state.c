@@ -16,6 +16,7 @@ enum {
     JOB_UPDATE_DETAILS = 10,
     HOST_MAINTENANCE_REQUESTS = 13,
     ANSWERS = 20,
+    JOB_VERSIONS = 21,
 };
 /* The fields of DeduplicatedSnapshot. */
 enum { PARTIAL_SNAPSHOT = 1, PARTIAL_TASKS = 2, TASK_CONFIGS = 3 };
@@ -65,6 +66,11 @@ static int apply_answer(struct store *s, void *obj)
     return store_apply(s, &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .answer = obj } });
 }
 
+static int apply_job_version(struct store *s, void *obj)
+{
+    return store_apply(s, &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .job_version = obj } });
+}
+
 static int apply_update_events(struct store *s, struct api_job_update_details *d)
 {
     struct api_job_update_key *key = d->update->summary->key;
@@ -103,6 +109,7 @@ static const struct part {
     { JOB_UPDATE_DETAILS, TT_SET, &api_stored_job_update_details_desc, apply_update },
     { HOST_MAINTENANCE_REQUESTS, TT_SET, &api_host_maintenance_request_desc, apply_maintenance },
     { ANSWERS, TT_LIST, &api_kept_answer_desc, apply_answer },
+    { JOB_VERSIONS, TT_LIST, &api_stored_job_version_desc, apply_job_version },
 };
 
 static const struct part *part_of(uint16_t id)

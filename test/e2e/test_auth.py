@@ -74,6 +74,16 @@ class AuthTest(unittest.TestCase):
         for user, role, code in [(None, "www", "AUTH_FAILED"), ("bob:builder", "ads", "AUTH_FAILED"), ("bob:builder", "www", "OK")]:
             self.assertEqual(code, self.call("applyJob?dryRun", user, job=f"{role}/devel/file", command="true")["responseCode"])
 
+    def test_versions_name_their_user_and_need_permission(self):
+        key = {"role": "www", "environment": "devel", "name": "versions"}
+        self.call("applyJob", "bob:builder", job="www/devel/versions", command="true", cron="0 0 29 2 *")
+        self.addCleanup(self.call, "descheduleCronJob", "bob:builder", job=key)
+        for method, args in (("scaleJob", {"instances": 2}), ("revertJob", {})):
+            self.assertEqual("AUTH_FAILED", self.call(method, "bob:builder", job=key | {"role": "ads"}, **args)["responseCode"])
+            self.assertEqual("OK", self.call(method, "bob:builder", job=key, **args)["responseCode"])
+        versions = self.call("getJobHistory", None, job=key)["result"]["jobHistoryResult"]["versions"]
+        self.assertEqual(["bob"] * 3, [v["user"] for v in versions])
+
     def test_every_encoding_and_port(self):
         own = self.c.scheduler.http_port
         self.addCleanup(setattr, self.c.scheduler, "http_port", own)

@@ -29,6 +29,8 @@ bool reads_need_only_login(const struct method *m)
     case API_METHOD_GET_TIER_CONFIGS:
     case API_METHOD_EXPLAIN:
     case API_METHOD_GET_JOB_ENDPOINTS:
+    case API_METHOD_GET_JOB_STATUS:
+    case API_METHOD_GET_CLUSTER_STATUS:
         return true;
     default:
         return false;

@@ -295,6 +295,7 @@ static void set_cron_zone(struct settings *s, const struct flags *f)
 {
     struct str name = flag_str(f, FLAG_cron_timezone);
     struct zone *zone = ARENA_NEW(&s->arena, struct zone);
+    s->sched.zone_database = timezone_database();
     if (timezone_read(name, zone, &s->arena) == 0)
         s->sched.cron_zone = zone;
     else

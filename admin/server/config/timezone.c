@@ -3,6 +3,7 @@
 #include "admin/server/config/settings.h"
 #include "core/base/err.h"
 
+#include <glob.h>
 #include <stdlib.h>
 
 #define DATABASE "/usr/share/zoneinfo/"
@@ -83,4 +84,27 @@ int timezone_read(struct str name, struct zone *ret, struct arena *a)
     for (size_t i = 0; i < sizeof(old_names) / sizeof(old_names[0]); i++)
         if (strcmp(known, old_names[i].old) == 0) known = old_names[i].name;
     return read_offset(known, ret, a) == 0 ? 0 : read_from_database(known, ret, a);
+}
+
+const struct zone_database *timezone_database(void)
+{
+    static struct zone_database database;
+    static struct arena arena;
+    glob_t found;
+    /* Names of zones start with a capital letter, unlike the directories "posix" and "right". */
+    if (database.files || glob(DATABASE "[A-Z]*{,/*,/*/*}", GLOB_BRACE | GLOB_MARK, NULL, &found) != 0)
+        return &database;
+
+    database.files = ARENA_ARRAY(&arena, struct zone_file, found.gl_pathc);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct str name = str_c(found.gl_pathv[i] + strlen(DATABASE));
+        struct buf b = { 0 };
+        if (name.p[name.n - 1] != '/' && settings_read_file(found.gl_pathv[i], &b, NULL) == 0) {
+            struct str tzif = { buf_cstr(&b), (uint32_t)b.len };
+            database.files[database.n++] = (struct zone_file){ arena_str(&arena, name), arena_str(&arena, tzif) };
+        }
+        buf_release(&b);
+    }
+    globfree(&found);
+    return &database;
 }

@@ -569,7 +569,7 @@ struct DeployRequest {
   3: optional JobUpdateSettings settings
   /** For an update. */
   4: optional set<Metadata> metadata
-  /** For the first event of an update. */
+  /** For the job's history, and the first event of an update. */
   5: optional string message
 }
 
@@ -642,6 +642,138 @@ struct ApplyJobResult {
 struct ExportJobResult {
   /** The text of the job file. */
   1: string file
+}
+
+// ---------------------------------------------------------------- history and status (not in Aurora)
+
+/** One deployment of a job. */
+struct JobVersion {
+  /** Counts from 1. */
+  1: i32 number
+  2: i64 timestampMs
+  /** Unset without authentication. */
+  3: optional string user
+  4: optional string message
+  5: optional string updateId
+  /** The final state of the update, if it did not succeed. */
+  6: optional JobUpdateStatus failure
+  /** The fields that differ from the previous version. Unset for the oldest one, and if the jobs are too large. */
+  7: optional list<FieldDiff> changes
+}
+
+struct JobHistoryResult {
+  /** Newest first. */
+  1: list<JobVersion> versions
+  /** The newest version that was not rolled back. */
+  2: optional i32 current
+  /** The version that revertJob chooses by default. */
+  3: optional i32 previous
+}
+
+enum JobState {
+  /** All instances of a service are available, or a run is in progress. */
+  RUNNING = 0,
+  /** An instance is pending, starting, stopping or unreachable. */
+  WAITING = 1,
+  /** An instance of a service is unhealthy, or has crashed and not yet recovered. */
+  FAILING = 2,
+  SUCCEEDED = 3,
+  FAILED = 4,
+  /** The tasks were killed. */
+  STOPPED = 5,
+  /** A cron job without a stored run. */
+  SCHEDULED = 6
+}
+
+/** How a task terminated. */
+struct TaskExit {
+  1: string taskId
+  2: i32 instanceId
+  3: ScheduleStatus status
+  4: i64 timestampMs
+  5: string message
+  /** Of the command, if it exited by itself and the executor reported it. */
+  6: optional i32 exitStatus
+}
+
+struct InstanceStatus {
+  1: i32 instanceId
+  2: string taskId
+  3: ScheduleStatus status
+  4: i64 sinceMs
+  5: optional string host
+  6: map<string, i32> ports
+  /** Unset unless the task is RUNNING and has a health check. */
+  7: optional bool healthy
+  /** Since the instance was last deployed. */
+  8: i32 restarts
+  /** The newest version with this task's configuration. */
+  9: optional i32 version
+  /** Why it is not available. Completes "Instance 3 ...". */
+  10: optional string problem
+  /** Of the task that this one replaced. */
+  11: optional TaskExit lastExit
+}
+
+/** One run of a batch or cron job, with its retries. */
+struct JobRun {
+  /** RUNNING, SUCCEEDED, FAILED or STOPPED. */
+  1: JobState state
+  2: i64 startedMs
+  3: optional i64 finishedMs
+  /** Of the task that decided the state. */
+  4: optional TaskExit lastExit
+}
+
+struct JobStatusResult {
+  1: JobState state
+  /** The state in a sentence or two. */
+  2: string summary
+  3: bool isService
+  /** Numbers of instances. */
+  4: i32 active
+  5: i32 available
+  /** For how long all available instances have been available. */
+  6: i64 steadyMs
+  /** Active instances by id; at most 1,000. */
+  7: list<InstanceStatus> instances
+  /** The latest task that failed by its own fault. */
+  8: optional TaskExit lastFailure
+  /** A task to pass to explain. */
+  9: optional string pendingTaskId
+  10: optional i32 version
+  /** The active update. */
+  11: optional string updateId
+  12: optional string updateWaitingFor
+  13: bool awaitsPromotion
+  /** Newest first; at most 10. Empty for a service. */
+  14: list<JobRun> runs
+  15: optional string cronSchedule
+  /** Unset if the job uses -cron_timezone. */
+  16: optional string timeZone
+  17: list<i64> nextRunsMs
+}
+
+struct JobAttention {
+  1: JobKey job
+  /** WAITING, FAILING or FAILED. */
+  2: JobState state
+  3: string reason
+}
+
+struct ScheduledMaintenance {
+  1: string host
+  2: i64 startMs
+}
+
+struct ClusterStatusResult {
+  1: bool connectedToMesos
+  /** At most 1,000 jobs. */
+  2: list<JobAttention> attention
+  /** Further jobs that need attention. */
+  3: i32 omitted
+  /** What Mesos has announced. */
+  4: list<ScheduledMaintenance> maintenance
 }
 
 // ---------------------------------------------------------------- administration
@@ -819,6 +951,9 @@ union Result {
   41: ApplyJobResult applyJobResult
   42: ExportJobResult exportJobResult
   43: JobEndpointsResult jobEndpointsResult
+  44: JobStatusResult jobStatusResult
+  45: JobHistoryResult jobHistoryResult
+  46: ClusterStatusResult clusterStatusResult
 }
 
 struct ResponseDetail {
@@ -886,11 +1021,23 @@ service ReadOnlyScheduler {
   Response planJob(1: DeployRequest request)
   /** The job as a job file. */
   Response exportJob(1: JobKey job)
+  /** The state of a job and its cause, its instances (all, or the given ones), and its last and next runs. */
+  Response getJobStatus(1: JobKey job, 2: set<i32> instances)
+  /** The last versions of a job, with their changes. */
+  Response getJobHistory(1: JobKey job)
+  /** The jobs of a role, or of all roles, that need attention, and the maintenance that is scheduled in Mesos. */
+  Response getClusterStatus(1: string role)
 }
 
 service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Creates, updates or schedules a job, as needed. In /api/v1 the body may be the job file itself. */
   Response applyJob(1: DeployRequest request)
+  /** Deploys an earlier version again; by default the last good one that differs from the job. Responds like applyJob. */
+  Response revertJob(1: JobKey job, 2: i32 version, 3: string message)
+  /** Sets the number of instances of a service or a cron job. No instance is restarted. */
+  Response scaleJob(1: JobKey job, 2: i32 instances)
+  /** Continues an update that has paused after its canaries. */
+  Response promoteJobUpdate(1: JobUpdateKey key, 3: string message)
   /** Creates a job and starts its instances. */
   Response createJob(1: JobConfiguration description)
   /** Creates or replaces a cron job. */

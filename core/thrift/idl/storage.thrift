@@ -35,10 +35,19 @@ struct KeptAnswer {
   4: binary response
 }
 
+/** See core/store/job_versions.h. */
+struct StoredJobVersion {
+  1: api.JobVersion info
+  2: api.JobConfiguration job
+  3: optional api.JobUpdateSettings settings
+}
+
 struct RemoveTasks {
   1: set<string> taskIds
   /** Not in Aurora, which skips it. An operation that carries an answer removes no tasks. */
   2: optional KeptAnswer answer
+  /** Carried in the same way as an answer. */
+  3: optional StoredJobVersion jobVersion
 }
 
 struct SaveQuota {
@@ -164,6 +173,8 @@ struct Snapshot {
   13: set<api.HostMaintenanceRequest> hostMaintenanceRequests
   /** Oldest first. Not in Aurora, whose snapshots drop them. */
   20: optional list<KeptAnswer> answers
+  /** Not in Aurora, whose snapshots drop them. */
+  21: optional list<StoredJobVersion> jobVersions
 }
 
 /** Announces an entry that is cut into chunks, one log record each. */

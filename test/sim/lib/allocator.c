@@ -70,7 +70,7 @@ static void on_step(struct rig *r)
             m->agents[number_in(e->decline.offer_ids[k])].refused_until_ms = r->now_ms + e->decline.refuse_ms;
     }
     for (uint32_t i = 0; i < r->update.n_ops; i++)
-        if (r->update.ops[i].remove_tasks) note_upset(m);
+        if (r->update.ops[i].remove_tasks && r->update.ops[i].remove_tasks->n_task_ids) note_upset(m);
     rig_clear(r);
 }
 

@@ -1,6 +1,7 @@
 /* Cron jobs: their commands, their runs at the right time, collisions, and fail-overs. */
 #include "core/base/limits.h"
 #include "core/cron/cron.h"
+#include "core/store/job_versions.h"
 #include "core/store/task.h"
 #include "test/lib/sched_rig.h"
 
@@ -96,9 +97,10 @@ static void a_template_takes_the_key_of_a_job(void **state)
     struct rig *r = *state;
     assert_string_equal(SCHEDULE(r, "c", WITH("0 5 * * *", "2")), "OK");
     assert_string_equal(SCHEDULE(r, "c", WITH("0 6 * * *", "2")), "OK");
-    assert_int_equal(r->update.n_ops, 2);
+    assert_int_equal(r->update.n_ops, 3);
     assert_non_null(r->update.ops[0].remove_job);
     assert_non_null(r->update.ops[1].save_cron_job);
+    assert_non_null(r->update.ops[2].remove_tasks->job_version);
     assert_string_equal(REPLACE(r, "c", WITH("0 7 * * *", "2")), "OK");
     assert_int_equal(stat_of(r, "thrift_workload_createOrUpdateCronTemplate"), 6);
     assert_string_equal(rig_create(r, "c", 1, ""), "INVALID_REQUEST: Job role/prod/c already exists");
@@ -128,15 +130,25 @@ static void the_next_run_is_shown(void **state)
     buf_release(&b);
 }
 
+static size_t bytes_without_versions(struct rig *r)
+{
+    const struct store *store = sched_store(r->s);
+    struct job_versions all = store_job_versions(store, &(struct api_job_key){ STR("role"), STR("prod"), STR("c") });
+    size_t bytes = store_bytes(store);
+    for (uint32_t i = 0; i < all.n; i++) bytes -= store_job_version_bytes(store, all.v[i]);
+    return bytes;
+}
+
 static void the_state_has_room_for_some_templates_only(void **state)
 {
     struct rig *r = *state;
     size_t before = store_bytes(sched_store(r->s));
     assert_string_equal(SCHEDULE(r, "c", WITH("0 5 * * *", "2")), "OK");
-    assert_in_range(store_bytes(sched_store(r->s)) - before, 200, 400);
+    assert_in_range(bytes_without_versions(r) - before, 200, 400);
     assert_string_equal(REPLACE(r, "c", WITH("0 5 * * *", "3")), "OK");
-    assert_in_range(store_bytes(sched_store(r->s)) - before, 200, 400);
+    assert_in_range(bytes_without_versions(r) - before, 200, 400);
     assert_string_equal(put(r, "descheduleCronJob", "job", KEY("c")), "OK");
+    rig_run(r, r->config.job_update_history_pruning_interval);
     assert_int_equal(store_bytes(sched_store(r->s)), before);
 }
 

@@ -1,0 +1,87 @@
+#include "core/maintenance/calendar.h"
+
+#include "core/base/alloc.h"
+#include "core/base/map.h"
+#include "core/placement/placement.h"
+#include "core/thrift/thrift.h"
+
+/* Mesos does not report a cancellation; the announcements stop. */
+enum { ANNOUNCEMENT_VALID_MS = 60000 };
+
+struct announcement {
+    struct map_link by_host; /* first member */
+    int64_t start_ms;
+    int64_t heard_ms; /* monotonic clock */
+    char host[];
+};
+
+struct maintenance_calendar {
+    struct map hosts; /* least recently announced first */
+};
+
+static void forget_host(struct map *hosts, struct map_link *entry)
+{
+    map_remove(hosts, entry);
+    free(entry);
+}
+
+static void expire_before(struct map *hosts, int64_t mono_ms)
+{
+    while (hosts->first && ((struct announcement *)hosts->first)->heard_ms < mono_ms) forget_host(hosts, hosts->first);
+}
+
+/* A negative start means that the host has no maintenance. */
+static void note_host(struct sched *s, struct str host, int64_t start_ms)
+{
+    struct map *hosts = &s->maintenance_calendar->hosts;
+    struct map_link *known = hosts->first ? map_find(hosts, host) : NULL;
+    if (known) forget_host(hosts, known);
+    if (start_ms < 0 || !host.p) return;
+
+    struct announcement *entry = xcalloc(1, sizeof(*entry) + host.n);
+    memcpy(entry->host, host.p, host.n);
+    entry->start_ms = start_ms;
+    entry->heard_ms = s->mono_ms;
+    map_add(hosts, &entry->by_host, (struct str){ entry->host, host.n });
+}
+
+static void note_offer(const struct offer *o, void *sched)
+{
+    note_host(sched, o->hostname, o->unavailable_from_ms);
+}
+
+struct api_scheduled_maintenance *calendar_list(struct sched *s, uint32_t *ret_n, struct arena *a)
+{
+    struct map *hosts = &s->maintenance_calendar->hosts;
+    expire_before(hosts, s->mono_ms - ANNOUNCEMENT_VALID_MS);
+    placement_each_offer(s, note_offer, s);
+
+    *ret_n = map_count(hosts);
+    struct api_scheduled_maintenance *list = ARENA_ARRAY(a, struct api_scheduled_maintenance, *ret_n), *next = list;
+    for (const struct map_link *l = hosts->first; l; l = l->next, next++) {
+        next->host = arena_str(a, l->key);
+        THRIFT_SET(next, start_ms, ((const struct announcement *)l)->start_ms);
+    }
+    return list;
+}
+
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    if (ev->type != EV_INVERSE_OFFERS) return;
+    expire_before(&s->maintenance_calendar->hosts, s->mono_ms - ANNOUNCEMENT_VALID_MS);
+    for (uint32_t i = 0; i < ev->inverse_offers.n; i++)
+        note_host(s, ev->inverse_offers.v[i].hostname, ev->inverse_offers.v[i].unavailable_from_ms);
+}
+
+static void init(struct sched *s)
+{
+    s->maintenance_calendar = xcalloc(1, sizeof(*s->maintenance_calendar));
+}
+
+static void release(struct sched *s)
+{
+    expire_before(&s->maintenance_calendar->hosts, INT64_MAX);
+    free(s->maintenance_calendar);
+}
+
+const struct sched_feature maintenance_calendar_feature = { .init = init, .release = release, .on_event = on_event };

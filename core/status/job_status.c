@@ -1,0 +1,236 @@
+/* getJobStatus. */
+#include "core/cron/cron.h"
+#include "core/jobs/checks.h"
+#include "core/sched/availability.h"
+#include "core/sched/versioning.h"
+#include "core/status/status.h"
+#include "core/thrift/command_task.h"
+#include "core/thrift/job_options.h"
+#include "core/update/canary.h"
+#include "core/update/engine.h"
+
+enum {
+    LAST_RUNS = 10,
+    NEXT_RUNS = 3,
+    RECOVERY_MS = 5000, /* a crashed instance has recovered when it has been available for this long */
+    MAX_CONFIGS = 32,   /* instances with further configs are shown without version and health */
+};
+
+struct config_facts {
+    const struct config *config;
+    int32_t version; /* 0: unknown */
+    bool has_health_check;
+};
+
+struct inquiry {
+    struct sched *s;
+    struct arena *a;
+    struct api_job_status_result *result;
+    struct job_versions versions;
+    struct config_facts configs[MAX_CONFIGS];
+    uint32_t n_configs;
+    size_t config_bytes;     /* examined so far */
+    int64_t ancestor_budget; /* lookups that are left for counting restarts */
+};
+
+/* ---------------- instances ---------------- */
+
+static struct config_facts facts_of_config(struct inquiry *q, const struct config *config)
+{
+    for (uint32_t i = 0; i < q->n_configs; i++)
+        if (q->configs[i].config == config) return q->configs[i];
+    struct config_facts facts = { .config = config };
+    if (q->n_configs == MAX_CONFIGS || q->config_bytes > LIMIT_JOB_COMPARED_BYTES) return facts;
+
+    for (uint32_t i = 0; i < q->versions.n; i++) {
+        const struct api_stored_job_version *v = q->versions.v[i];
+        if (thrift_compare(&api_task_config_desc, v->job->task_config, config->api) != 0) continue;
+        facts.version = v->info->number;
+        if (v->info->failure != API_JOB_UPDATE_STATUS_ROLLED_BACK) break;
+    }
+    const struct api_executor_config *executor = config->api->executor_config;
+    struct api_command_task command;
+    facts.has_health_check = executor && str_eq(executor->name, STR("CommandExecutor")) &&
+                             command_task_read(executor->data, &q->s->step.scratch, &command, NULL) == 0 &&
+                             command.health_check;
+    q->config_bytes += config->n_bytes;
+    return q->configs[q->n_configs++] = facts;
+}
+
+static const struct task *ancestor_of(const struct sched *s, const struct task *t)
+{
+    return t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
+}
+
+/* Of pruned ancestors only the failures are known. */
+static int32_t count_restarts(struct inquiry *q, const struct task *t)
+{
+    int32_t n = 0;
+    for (const struct task *at = t; at && at->ancestor_id.p; n++)
+        at = q->ancestor_budget-- > 0 ? ancestor_of(q->s, at) : NULL;
+    return n > t->failure_count ? n : t->failure_count;
+}
+
+static void describe_instance(struct inquiry *q, const struct task *t, struct api_instance_status *out)
+{
+    THRIFT_SET(out, instance_id, t->instance_id);
+    THRIFT_SET(out, status, t->status);
+    THRIFT_SET(out, since_ms, task_last_event_ms(t));
+    THRIFT_SET(out, restarts, count_restarts(q, t));
+    out->task_id = step_pin(&q->s->step, t)->id;
+    out->host = t->slave_host;
+    out->problem = str_c(task_why_unavailable(q->s, t));
+
+    THRIFT_SET(out, ports, ARENA_ARRAY(q->a, int32_t, t->n_ports));
+    out->ports_keys = ARENA_ARRAY(q->a, struct str, t->n_ports);
+    for (; out->n_ports < t->n_ports; out->n_ports++) {
+        out->ports_keys[out->n_ports] = t->ports[out->n_ports].name;
+        out->ports[out->n_ports] = t->ports[out->n_ports].port;
+    }
+
+    struct config_facts facts = facts_of_config(q, t->config);
+    if (facts.version) THRIFT_SET(out, version, facts.version);
+    if (t->status == API_SCHEDULE_STATUS_RUNNING && (facts.has_health_check || t->unhealthy))
+        THRIFT_SET(out, healthy, !t->unhealthy);
+    const struct task *ancestor = ancestor_of(q->s, t);
+    if (ancestor) out->last_exit = task_exit(ancestor, q->a);
+}
+
+/* ---------------- the verdict ---------------- */
+
+static enum api_job_state instance_state(const struct sched *s, const struct task *t)
+{
+    bool is_available = task_is_available(s, t);
+    if (is_available && task_age_ms(s, t) >= RECOVERY_MS) return API_JOB_STATE_RUNNING;
+    if (t->config->api->is_service && !status_in(t->status, TASKS_STOPPING)) {
+        const struct task *ancestor = ancestor_of(s, t);
+        if (t->unhealthy || (ancestor && task_has_failed(ancestor))) return API_JOB_STATE_FAILING;
+    }
+    return is_available ? API_JOB_STATE_RUNNING : API_JOB_STATE_WAITING;
+}
+
+/* The job has the state of its worst instance. */
+static void judge_active(struct inquiry *q, struct task_list active)
+{
+    struct api_job_status_result *r = q->result;
+    const struct task *worst = NULL;
+    for (uint32_t i = 0; i < active.n; i++) {
+        const struct task *t = active.v[i];
+        if (task_is_available(q->s, t) && (!r->available++ || task_age_ms(q->s, t) < r->steady_ms))
+            r->steady_ms = task_age_ms(q->s, t);
+        if (t->status == API_SCHEDULE_STATUS_PENDING && !r->pending_task_id.p)
+            r->pending_task_id = arena_str(q->a, t->id);
+
+        enum api_job_state state = instance_state(q->s, t);
+        if (state <= r->state) continue;
+        r->state = state;
+        worst = t;
+    }
+
+    r->summary = arena_strf(q->a, "%d of %d instance%s %s.", r->available, r->active, r->active == 1 ? "" : "s",
+                            r->is_service ? "available" : "running");
+    if (!worst) return;
+    const char *problem = task_why_unavailable(q->s, worst);
+    r->summary = arena_strf(q->a, "%s Instance %d %s.", r->summary.p, worst->instance_id,
+                            problem ? problem : "has just restarted");
+    const struct task *ancestor = ancestor_of(q->s, worst);
+    if (ancestor && task_has_failed(ancestor))
+        r->summary = arena_strf(q->a, "%s Last exit: %s", r->summary.p, task_exit(ancestor, q->a)->message.p);
+}
+
+/* Tasks that are killed while pending leave no trace, so a batch job's last stored run may be an earlier version's. */
+static void judge_inactive(struct inquiry *q)
+{
+    struct api_job_status_result *r = q->result;
+    const struct api_job_run *run = r->n_runs ? r->runs : NULL;
+    if (run && !r->cron_schedule.p && q->versions.n && run->finished_ms < q->versions.v[0]->info->timestamp_ms)
+        run = NULL;
+
+    if (!run || !run->last_exit) {
+        r->state = r->cron_schedule.p ? API_JOB_STATE_SCHEDULED : API_JOB_STATE_STOPPED;
+        r->summary = r->cron_schedule.p ? STR("Waiting for the next run.") : STR("No instance is active.");
+        return;
+    }
+    r->state = run->state;
+    const char *outcome = run->state == API_JOB_STATE_SUCCEEDED ? "succeeded"
+                          : run->state == API_JOB_STATE_FAILED  ? "failed"
+                                                                : "was stopped";
+    r->summary = arena_strf(q->a, "The last run %s. Instance %d: %s", outcome, run->last_exit->instance_id,
+                            run->last_exit->message.p);
+}
+
+/* ---------------- the job ---------------- */
+
+static int compare_ids(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+static struct api_task_exit *find_last_failure(const struct job *j, const struct api_get_job_status_args *args,
+                                               struct arena *a)
+{
+    const struct task *t = store_job_last_terminal(j);
+    for (int i = 0; t && i < LIMIT_STATUS_LOOKS; i++, t = store_job_previous(j, t)) {
+        if (!task_has_failed(t)) continue;
+        if (!args->n_instances ||
+            bsearch(&t->instance_id, args->instances, args->n_instances, sizeof(int32_t), compare_ids))
+            return task_exit(t, a);
+    }
+    return NULL;
+}
+
+static void describe_job(struct inquiry *q, const struct job *j)
+{
+    struct api_job_status_result *r = q->result;
+    int64_t budget = LIMIT_STATUS_LOOKS;
+    r->is_service = !j->cron && (!j->n_tasks || store_job_latest_task(j)->config->api->is_service);
+    r->runs = ARENA_ARRAY(q->a, struct api_job_run, LAST_RUNS);
+    r->n_runs = job_runs(j, r->runs, LAST_RUNS, &budget, q->a);
+
+    if (j->active_update) {
+        r->update_id = arena_str(q->a, j->active_update->update->summary->key->id);
+        r->update_waiting_for = update_waiting_for(q->s, j->active_update, q->a);
+        r->awaits_promotion = canary_awaits_promotion(j->active_update);
+    }
+    if (j->cron) {
+        r->cron_schedule = arena_str(q->a, j->cron->cron_schedule);
+        r->time_zone = arena_str(q->a, task_option(j->cron->task_config, OPTION_TIME_ZONE));
+        r->next_runs_ms = ARENA_ARRAY(q->a, int64_t, NEXT_RUNS);
+        r->n_next_runs_ms = cron_next_runs(q->s, j->text, r->next_runs_ms, NEXT_RUNS);
+    }
+}
+
+void cmd_get_job_status(struct command *c)
+{
+    const struct api_get_job_status_args *args = command_normal(c, &api_get_job_status_args_desc, c->args);
+    if (!job_is_known(c, args->job)) return;
+
+    struct api_job_status_result *r = ARENA_NEW(c->a, struct api_job_status_result);
+    r->has_state = r->has_is_service = r->has_available = r->has_steady_ms = true;
+    r->has_awaits_promotion = r->has_runs = r->has_next_runs_ms = true;
+    struct inquiry q = { .s = c->s,
+                         .a = c->a,
+                         .result = r,
+                         .versions = store_job_versions(c->s->store, args->job),
+                         .ancestor_budget = LIMIT_STATUS_LOOKS };
+    const struct api_stored_job_version *current = version_current(&q.versions);
+    if (current) THRIFT_SET(r, version, current->info->number);
+    const struct job *j = store_job(c->s->store, args->job);
+    if (j) {
+        describe_job(&q, j);
+        r->last_failure = find_last_failure(j, args, c->a);
+    }
+
+    struct task_list active = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
+    THRIFT_SET(r, active, (int32_t)active.n);
+    r->n_instances = active.n < LIMIT_STATUS_ROWS ? active.n : LIMIT_STATUS_ROWS;
+    THRIFT_SET(r, instances, ARENA_ARRAY(c->a, struct api_instance_status, r->n_instances));
+    for (uint32_t i = 0; i < r->n_instances; i++) describe_instance(&q, active.v[i], &r->instances[i]);
+
+    if (active.n)
+        judge_active(&q, active);
+    else
+        judge_inactive(&q);
+    command_result(c)->job_status_result = r;
+}

@@ -1,0 +1,63 @@
+/* Each job has a ring of records, so a new version replaces the oldest one. */
+#include "core/store/job_versions.h"
+
+#include "core/base/err.h"
+#include "core/store/store_impl.h"
+#include "core/thrift/job_key.h"
+
+static struct str ring_key(const struct api_job_key *key, int32_t number, struct arena *a)
+{
+    return arena_strf(a, "%s/%d", job_key_text(key, a).p, number % LIMIT_JOB_VERSIONS);
+}
+
+static const struct record *find_record(const struct store *s, const struct api_job_key *key, int32_t number)
+{
+    struct arena a = { 0 };
+    const struct record *r = record_of(map_find(&s->job_versions, ring_key(key, number, &a)));
+    arena_release(&a);
+    return r;
+}
+
+int store_apply_job_version(struct store *s, const struct api_stored_job_version *v)
+{
+    if (!v->info || v->info->number < 1 || !v->job || !job_key_valid(v->job->key)) return ERR_INVALID;
+
+    struct arena a = { 0 };
+    struct str key = ring_key(v->job->key, v->info->number, &a);
+    int err = 0;
+    if (v->job->task_config)
+        err = record_put(s, &s->job_versions, key, &api_stored_job_version_desc, v);
+    else
+        record_remove(s, &s->job_versions, key);
+    arena_release(&a);
+    return err;
+}
+
+struct job_versions store_job_versions(const struct store *s, const struct api_job_key *key)
+{
+    struct job_versions all = { 0 };
+    for (int32_t slot = 0; slot < LIMIT_JOB_VERSIONS; slot++) {
+        const struct record *r = find_record(s, key, slot);
+        if (!r) continue;
+
+        const struct api_stored_job_version *v = r->obj;
+        uint32_t at = all.n++;
+        for (; at && all.v[at - 1]->info->number < v->info->number; at--) all.v[at] = all.v[at - 1];
+        all.v[at] = v;
+    }
+    return all;
+}
+
+size_t store_job_version_bytes(const struct store *s, const struct api_stored_job_version *v)
+{
+    const struct record *r = find_record(s, v->job->key, v->info->number);
+    return r ? r->bytes : 0;
+}
+
+const struct api_stored_job_version *store_next_job_version(const struct store *s, const struct api_job_key *key,
+                                                            int32_t number)
+{
+    const struct record *known = key ? find_record(s, key, number) : NULL;
+    const struct record *next = record_of(known ? known->by_key.next : s->job_versions.first);
+    return next ? next->obj : NULL;
+}

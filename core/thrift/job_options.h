@@ -1,0 +1,19 @@
+/* Options of batch jobs, cron jobs and updates. They travel as metadata, like those of availability_options.h. */
+#ifndef AURORA_CORE_THRIFT_JOB_OPTIONS_H
+#define AURORA_CORE_THRIFT_JOB_OPTIONS_H
+
+#include "core/thrift/availability_options.h"
+
+/* In TaskConfig.metadata: milliseconds for which one attempt of a batch task may run. */
+#define OPTION_TIME_LIMIT "aurora.time_limit_ms"
+/* In TaskConfig.metadata: the IANA time zone of the cron schedule. */
+#define OPTION_TIME_ZONE "aurora.time_zone"
+/* In JobUpdateRequest.metadata: the number of updated instances after which the update waits for its promotion. */
+#define OPTION_CANARY "aurora.canary"
+
+static inline struct str task_option(const struct api_task_config *task, const char *key)
+{
+    return task ? metadata_value(task->metadata, task->n_metadata, str_c(key)) : (struct str){ 0 };
+}
+
+#endif

@@ -1,0 +1,15 @@
+/* An update with canaries pauses once, when that many instances have passed their watch. The pause is an ordinary one,
+ * recognized by its message, so Aurora's clients and older leaders can resume it. */
+#ifndef AURORA_CORE_UPDATE_CANARY_H
+#define AURORA_CORE_UPDATE_CANARY_H
+
+#include "api.gen.h"
+
+/* Stored, so it must never change. */
+#define MESSAGE_CANARY_PAUSE "The canaries have passed their watch. Promote the update or roll it back."
+
+/* How many instances may be updated before the promotion; 0 if there is no such limit, or no longer. */
+int32_t canary_limit(const struct api_job_update_details *d);
+bool canary_awaits_promotion(const struct api_job_update_details *d);
+
+#endif
