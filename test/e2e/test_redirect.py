@@ -104,6 +104,12 @@ class RedirectTest(unittest.TestCase):
 
     def test_between_two_leaders(self):
         """A dead leader stays announced until its session expires. A process that gets its address meanwhile must not believe that it leads."""
+        odd = self.followers[0]  # with heartbeats, the next leader would come too soon
+        odd.stop()
+        odd.argv.append("-fast_failover=false")
+        odd.start(active=False)
+        wait_until(lambda: odd.replica()["leader"] and not any(s.replica()["fastFailover"] for s in self.c.schedulers),
+                   DEADLINE_S, what="leadership follows sessions")
         dead = self.leader
         dead.kill9()
         for s in self.followers:
