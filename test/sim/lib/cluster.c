@@ -46,20 +46,28 @@ struct restart {
     struct sim_node *node;
 };
 
-bool node_holds_log(const struct sim_node *n)
+static bool has_place(const struct sim_node *n)
 {
     char id[20];
     snprintf(id, sizeof(id), "%016llx", (unsigned long long)n->replica);
     const char *places = strstr(zookeeper_data(LOG_GROUP_PATH), "seen=");
-    return n->c->check.stored[n->id].status == REPLICA_VOTING && !n->corrupt && !n->replaced &&
-           (!places || strstr(places, id));
+    return !places || strstr(places, id);
 }
 
+bool node_holds_log(const struct sim_node *n)
+{
+    return n->c->check.stored[n->id].status == REPLICA_VOTING && !n->corrupt && !n->replaced && has_place(n);
+}
+
+/* A new replica without a place counts against the group twice: it may take the place of a holder that is down. */
 static bool others_have_quorum(const struct sim_node *n)
 {
-    unsigned holders = 0;
-    for (unsigned i = 0; i < n->c->n; i++) holders += i != n->id && node_holds_log(&n->c->nodes[i]);
-    return holders >= n->c->quorum;
+    unsigned holders = 0, claims = 0;
+    for (const struct sim_node *other = n->c->nodes; other < n->c->nodes + n->c->n; other++) {
+        holders += other != n && node_holds_log(other);
+        claims += other != n && !n->replaced && !has_place(other);
+    }
+    return holders >= n->c->quorum + claims;
 }
 
 /* Changes the disk between two processes. A group never loses more than it is designed to survive. */
@@ -74,6 +82,7 @@ static void tamper_with_disk(struct sim_node *n)
         n->rejections = 0;
     } else if (dispensable && (n->replaced || world_chance(&c->w, c->faults.lose_disk))) {
         disk_erase(n);
+        n->replica = 0;
         checker_disk_lost(&c->check, n->id);
         n->corrupt = n->replaced = false;
         n->rejections = 0;
