@@ -1,9 +1,7 @@
 #include "core/jobs/validate.h"
 
 #include "core/base/buf.h"
-#include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/placement/policy.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 
@@ -100,15 +98,6 @@ static bool check_constraints(struct validation *v, const struct api_task_config
         if (str_eq(t->constraints[i].name, STR("dedicated")) && !check_dedicated(v, t, &t->constraints[i]))
             return false;
     return true;
-}
-
-static bool check_preferences(struct validation *v, const struct api_task_config *t)
-{
-    struct policy policy;
-    policy_init(&policy, t, v->config, v->arena);
-    return !policy.exceeds_limits ||
-           FAIL(v, "metadata: must have at most %d aurora.prefer entries, with at most %d values in total",
-                LIMIT_PREFERENCES, LIMIT_PREFERRED_VALUES);
 }
 
 static void default_parameters(struct validation *v, struct api_docker_container *d)
@@ -256,8 +245,8 @@ static bool check_sla(struct validation *v, const struct api_task_config *t, int
 bool validate_task(struct validation *v, struct api_task_config *t, int32_t instance_count)
 {
     if (!check_tier(v, t) || !check_key(v, t->job) || !check_executor(v, t) || !check_constraints(v, t) ||
-        !check_preferences(v, t) || !check_docker(v, t) || !check_container_type(v, t) || !check_resources(v, t) ||
-        !check_features(v, t) || !check_sla(v, t, instance_count))
+        !check_docker(v, t) || !check_container_type(v, t) || !check_resources(v, t) || !check_features(v, t) ||
+        !check_sla(v, t, instance_count))
         return false;
 
     v->report = (struct jobspec_report){ .arena = v->arena };

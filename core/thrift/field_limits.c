@@ -114,6 +114,10 @@ static bool check_struct(struct request_check *check, const struct tdesc *d, con
         return false;
     }
     if (d == &api_executor_config_desc && !check_command_task(check, obj)) return false;
+    if (d == &api_task_config_desc && check->check_metadata && !check->check_metadata(check, obj)) {
+        prepend_to_path(check, "metadata");
+        return false;
+    }
 
     sum->bytes += own.bytes;
     sum->elements += own.elements;

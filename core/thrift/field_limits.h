@@ -5,11 +5,15 @@
 
 #include "core/thrift/thrift.h"
 
+struct api_task_config;
+
 /* Why a request is rejected. Zeroed at first. */
 struct request_check {
     bool exact_types; /* set by the caller: a known field of another type is an error, where Thrift would skip it */
-    char path[200];   /* "description.taskConfig.constraints"; empty for the request as a whole */
-    char rule[100];   /* "must have at most 100 elements (got 101)"; empty if no rule is broken */
+    /* Set by the caller, or NULL: limits of what a config's metadata means. Writes `rule` if it returns false. */
+    bool (*check_metadata)(struct request_check *check, const struct api_task_config *config);
+    char path[200]; /* "description.taskConfig.constraints"; empty for the request as a whole */
+    char rule[100]; /* "must have at most 100 elements (got 101)"; empty if no rule is broken */
 };
 
 /* Returns whether a decoded value is within all limits. */

@@ -53,7 +53,7 @@ class RequestGuardsTest(unittest.TestCase):
         calls = [("/api/v1/killTasks", json.dumps({"job": KEY})), ("/apibeta/killTasks", json.dumps({"job": KEY})),
                  ("/api", tjson("killTasks", {"4": TJSON_KEY})), ("/api", binary_kill(SET, 1))]
         for path, body in calls:
-            for query in ("dryrun", "DRY_RUN=1", "dry-run", "dyrRun=true", "dry", "isDryRun", "a=1?dryRun", "dryRun%20"):
+            for query in ("dryrun", "DRY_RUN=1", "dry-run", "dyrRun=1", "dry", "isDryRun", "a=1?dryRun", "dryRun%20"):
                 self.assertIn("is unknown", self.post(f"{path}?{query}", body), (path, query))
             for query in ("dryRun", "dry%52un=1", "dryRun=false&dryRun"):
                 self.assertIn("Dry run", self.post(f"{path}?{query}", body), (path, query))
@@ -83,8 +83,8 @@ class RequestGuardsTest(unittest.TestCase):
                 self.assertIn(f"instances: must have at most 100000 elements (got {n})", self.post(path, body))
         for content_type in thrift_api.PROTOCOLS:
             response = thrift_api.client(service, self.cluster.scheduler.http_port, content_type)[0].getJobs("x" * 4097)
-            self.assertEqual((response.responseCode, response.details[0].message),
-                             (ttypes.ResponseCode.INVALID_REQUEST, "ownerRole: must have at most 4096 bytes (got 4097)"))
+            self.assertEqual(response.responseCode, ttypes.ResponseCode.INVALID_REQUEST)
+            self.assertEqual(response.details[0].message, "ownerRole: must have at most 4096 bytes (got 4097)")
 
     def test_limits_of_fields_do_not_multiply(self):
         metadata = [{"key": str(i), "value": "x" * 65536} for i in range(48)]
@@ -96,6 +96,13 @@ class RequestGuardsTest(unittest.TestCase):
         self.assert_rejected("request: must have at most 8388608 bytes in total", "getTasksStatus",
                              query={"taskIds": ["x" * 4096] * 2049})
         self.assert_rejected("for all tasks together", "killTasks", job=KEY, message="x" * (1 << 20))
+
+    def test_preferences_are_limited(self):
+        def preferring(keys, values):
+            return job(metadata=[{"key": f"aurora.prefer.{i}", "value": ",".join("v" * values)} for i in range(keys)])
+        self.assertEqual(self.cluster.rpc("explain", description=preferring(100, 100))["responseCode"], "OK")
+        for description in (preferring(101, 1), preferring(1, 10001)):
+            self.assert_rejected("metadata: must have at most 100 aurora.prefer", "explain", description=description)
 
     def test_limits_apply_inside_executor_data_and_job_files(self):
         data = json.dumps({"command": "true", "environment": {f"V{i}": "" for i in range(5001)}})

@@ -65,7 +65,7 @@ class StreamingTest(HttpTest):
                 return json.loads(body)["result"]["scheduleStatusResult"]["tasks"]
             self.assertEqual(read({"role": "medium"}, True), [t for page in pages for t in read(page, False)])
 
-        clients = [thrift_api.client(service, s.http_port, t)[0] for t in (thrift_api.BINARY_TYPE, thrift_api.JSON_TYPE)]
+        clients = [thrift_api.client(service, s.http_port, t)[0] for t in thrift_api.PROTOCOLS]
         for kind in (TTransport.TFramedTransport, TTransport.TBufferedTransport):
             sock = TSocket.TSocket("127.0.0.1", self.thrift_port)
             sock.setTimeout(60000)
@@ -89,7 +89,7 @@ class StreamingTest(HttpTest):
         self.assertEqual(self.get(path, version="1.0").length, len(expected))
 
         sock = self.connect()
-        sock.sendall("".join(f"{method} {path} HTTP/1.1\r\nHost: x\r\n\r\n" for method in ("GET", "HEAD", "GET")).encode()
+        sock.sendall("".join(f"{verb} {path} HTTP/1.1\r\nHost: x\r\n\r\n" for verb in ("GET", "HEAD", "GET")).encode()
                      + b"GET /health HTTP/1.0\r\n\r\n")
         responses = b"".join(iter(lambda: sock.recv(MB), b"")).split(b"HTTP/1.1 200")[1:]
         bodies = [re.sub(rb"(?:^|\r\n)[0-9a-f]+\r\n", b"", r.split(b"\r\n\r\n", 1)[1]).strip() for r in responses]
@@ -135,7 +135,8 @@ class BrokenBodyTest(HttpTest):
         self.cluster.rpc("performBackup")
         backup, = self.cluster.rpc("listBackups")["result"]["listBackupsResult"]["backups"]
         self.cluster.rpc("stageRecovery", backupId=backup)
-        self.assertEqual(len(self.cluster.rpc("queryRecovery", query={})["result"]["queryRecoveryResult"]["tasks"]), 300)
+        staged = self.cluster.rpc("queryRecovery", query={})["result"]["queryRecoveryResult"]
+        self.assertEqual(len(staged["tasks"]), 300)
 
         responses = [self.get("/api/v1/getTasksStatus", version="1.0"), self.get("/api/v1/queryRecovery")]
         self.assertEqual(self.cluster.scheduler.stop(), 0)

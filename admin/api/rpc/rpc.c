@@ -4,12 +4,14 @@
 #include "admin/api/rpc/query.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/placement/policy.h"
 #include "core/store/store.h"
 #include "core/json/jsonin.h"
 #include "core/thrift/field_limits.h"
 #include "core/thrift/value.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 /* ---------------- requests ---------------- */
 
@@ -295,9 +297,22 @@ static size_t memory_for_arguments(struct str body)
     return bytes < LIMIT_REQUEST_MEMORY ? bytes : LIMIT_REQUEST_MEMORY;
 }
 
+static bool check_preferences(struct request_check *check, const struct api_task_config *config)
+{
+    struct arena scratch = { 0 };
+    struct policy policy;
+    policy_init(&policy, config, &(struct sched_config){ 0 }, &scratch);
+    arena_release(&scratch);
+    if (!policy.exceeds_limits) return true;
+    (void)snprintf(check->rule, sizeof(check->rule),
+                   "must have at most %d aurora.prefer entries, with at most %d values in total", LIMIT_PREFERENCES,
+                   LIMIT_PREFERRED_VALUES);
+    return false;
+}
+
 static bool is_within_limits(const struct rpc_request *q, const struct api_server_info *server, struct rpc_answer *a)
 {
-    struct request_check check = { 0 };
+    struct request_check check = { .check_metadata = check_preferences };
     return request_check_limits(&check, q->method->idl->args, q->args) || reject_field(q, server, &check, a);
 }
 
