@@ -31,7 +31,10 @@ LAST_LINES = 30  # of these, shown again at the end, where nobody has to search 
 SEEDS = {"sim_log_cluster": (700, 110), "sim_sched_cluster": (220, 35)}
 SEEDS_APART = 1000000  # so that each build has seeds of its own
 # End-to-end modules that also run under sanitizers: together they reach every module of the program.
-SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_faults", "test_mesos_local", "test_net_probes", "test_scheduler"}
+SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_faults", "test_mesos_local", "test_net_probes", "test_scheduler",
+                 "test_streaming"}
+# These count work (test/lib/work.h), which only the build with AddressSanitizer does.
+COUNTING_E2E = {"test_costs"}
 
 Job = collections.namedtuple("Job", "name command env count")
 Result = collections.namedtuple("Result", "name passed failed skipped seconds output")
@@ -132,7 +135,8 @@ def find_jobs(builds, only, match, seeds):
         env = {"BUILD": os.path.abspath(build)}
         for path in sorted(glob.glob("test/e2e/test_*.py")):
             name = os.path.basename(path)[:-3]
-            if build == builds[0] or name in SANITIZED_E2E:
+            counts_work = os.path.basename(env["BUILD"]) == "asan"
+            if counts_work if name in COUNTING_E2E else build == builds[0] or name in SANITIZED_E2E:
                 e2e.append(Job(label(name, build), ["/usr/bin/python3", path, "-v"],
                                dict(env, PYTHONPATH=os.path.abspath("test/lib"), PYTHONDONTWRITEBYTECODE="1"), count_unittest))
         for path in sorted(glob.glob("test/sim/*.c")):
