@@ -41,14 +41,19 @@ static const char *explain(struct rig *r, const char *args)
     return buf_cstr(&b);
 }
 
-static const char *explain_new(struct rig *r, const char *more)
+static const char *new_job_args(const char *more)
 {
-    char args[1024];
+    static char args[1024];
     snprintf(args, sizeof(args),
              "{\"description\":{\"key\":" KEY("new") ",\"instanceCount\":1,\"taskConfig\":{\"job\":" KEY(
                  "new") ",\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"}%s}}}",
              more);
-    return explain(r, args);
+    return args;
+}
+
+static const char *explain_new(struct rig *r, const char *more)
+{
+    return explain(r, new_job_args(more));
 }
 
 static void offer_three(struct rig *r)
@@ -99,8 +104,14 @@ static void constraints_are_not_met(void **state)
                         "- Change the constraint 'rack' = r9: 3 agents have r1, r2, r3.\n");
     assert_non_null(strstr(explain_new(*state, RESOURCES(1, 10, 10) VALUE("zone", "r9")),
                            "- Change the constraint 'zone' = r9: 3 agents have no such attribute.\n"));
-    assert_non_null(strstr(explain_new(*state, RESOURCES(1, 10, 10) LIMIT("rack", 0)),
-                           "- Allow more than 0 tasks of the job per 'rack', or run fewer.\n"));
+
+    const struct api_response *resp =
+        rig_call_json(*state, "explain", new_job_args(RESOURCES(1, 10, 10) LIMIT("rack", 0)));
+    if (!resp) resp = rig_finish(*state);
+    assert_string_equal(rig_answer(*state, resp), "OK: Warning: no agent can satisfy constraint \"rack\"");
+    const struct api_explain_result *x = resp->result->explain_result;
+    assert_int_equal(x->n_remedies, 1);
+    assert_true(str_eq(x->remedies[0], str_c("Allow more than 0 tasks of the job per 'rack', or run fewer.")));
 }
 
 /* ---------------- a task that waits ---------------- */
