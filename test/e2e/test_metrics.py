@@ -27,7 +27,8 @@ def promtool(*args, text=None):
 class MetricsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(flags=["-metrics_max_job_series=10", "-sla_stat_refresh_interval=1secs",
+        cls.cluster = Cluster(zk=True, session_ms=20000,
+                              flags=["-metrics_max_job_series=10", "-sla_stat_refresh_interval=1secs",
                                      "-sla_non_prod_metrics=JOB_UPTIMES,PLATFORM_UPTIME,MEDIANS"])
         cls.cluster.__enter__()
         metadata = [{"key": "team.name", "value": "search \"1\""}, {"key": "team-name", "value": "search \"1\""}]
