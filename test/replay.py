@@ -54,8 +54,7 @@ def main():
         for r in results:
             if wanted(r, a.only):
                 print_result(r, a.show)
-        equal, excused = sum(not r.all for r in results), sum(bool(r.all) and not r.differences for r in results)
-        print(f"{scenario}: {equal} of {len(results)} are equal, {excused} differ as accepted, {len(results) - equal - excused} differ", flush=True)
+        print(f"{scenario:16} {replayer.summary(results)}", flush=True)
 
 
 if __name__ == "__main__":

@@ -7,14 +7,8 @@ import recordings
 import replayer
 
 AT_ONCE = 4  # scenarios; they mostly wait
-LEAST_EQUAL = 0.98
+LEAST_EXACT = 0.98  # share of exchanges that are equal, or have exactly the values of corrected.txt
 PROTECTED = "12-auth"  # not counted: Aurora leaves /apibeta open there, and most of its exchanges that differ are about that
-
-
-def counts(results):
-    """Exchanges that are equal, that differ as accepted, and that differ otherwise."""
-    equal, wrong = sum(not r.all for r in results), sum(bool(r.differences) for r in results)
-    return equal, len(results) - equal - wrong, wrong
 
 
 class RecordingsTest(unittest.TestCase):
@@ -35,12 +29,12 @@ class RecordingsTest(unittest.TestCase):
     def test_total(self):
         every = {s: run.result() for s, run in self.runs.items()}
         for scenario, results in every.items():
-            print(f"{scenario:16} {len(results):5} exchanges: %d equal, %d differ as accepted, %d differ" % counts(results))
+            print(f"{scenario:16} {replayer.summary(results)}")
         results = [r for run in every.values() for r in run]
-        equal = counts(results)[0]
-        print(f"{'total':16} {len(results):5} exchanges: %d equal, %d differ as accepted, %d differ" % counts(results), flush=True)
+        print(f"{'total':16} {replayer.summary(results)}", flush=True)
         compared = [r for s, run in every.items() if s != PROTECTED for r in run]
-        self.assertGreaterEqual(counts(compared)[0] / len(compared), LEAST_EQUAL)
+        exact = sum(r.verdict in ("equal", "corrected") for r in compared)
+        self.assertGreaterEqual(exact / len(compared), LEAST_EXACT)
 
     def test_accepted_differences_occur(self):
         used = {a for run in self.runs.values() for r in run.result() for a in r.accepted}

@@ -129,7 +129,7 @@ class Result:
         if "ids" in record:
             self.ids.update(zip(record["ids"], dict.fromkeys(IDS.findall(done.stdout + done.stderr))))
         self.all = comparison.differences
-        covers = {d: next((a for a in accepted if a.covers(d.path)), None) for d in self.all}
+        covers = {d: next((a for a in accepted if a.covers(d)), None) for d in self.all}
         self.accepted = {a for a in covers.values() if a}
         self.differences = [d for d, a in covers.items() if not a]
 

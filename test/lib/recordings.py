@@ -6,6 +6,8 @@ import json
 import os
 import re
 
+from compare import MISSING, canonical
+
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 DATA = os.path.join(ROOT, "test", "data", "aurora")
 LATER = "later"  # in the place of a field: the exchange is neither compared nor counted
@@ -53,10 +55,28 @@ class Accepted:
             return any(a <= exchange["n"] <= b for a, b in numbers(self.exchange))
         return fnmatch.fnmatchcase(exchange["method"] or exchange["http"], self.exchange)
 
-    def covers(self, path):
-        return fnmatch.fnmatchcase(path, self.field.replace("[", "[[]"))
+    def covers(self, difference):
+        return fnmatch.fnmatchcase(difference.path, self.field.replace("[", "[[]"))
+
+
+class Corrected(Accepted):
+    """A line of corrected.txt: the field must have this value instead of the recorded one."""
+
+    def __init__(self, line):
+        place, value = line.strip().rsplit(" | ", 1)
+        super().__init__(place)
+        self.value = MISSING if value == "nothing" else json.loads(value)
+
+    def covers(self, difference):
+        parent, name = f".{self.field}".split(".")[-2:]
+        return (difference.path == self.field and
+                canonical(difference.actual, name, parent) == canonical(self.value, name, parent))
 
 
 def read_accepted():
-    with open(os.path.join(DATA, "accepted.txt"), encoding="utf-8") as f:
-        return [Accepted(line) for line in f if line.strip() and not line.startswith("#")]
+    """All intended differences."""
+    found = []
+    for name, kind in (("corrected.txt", Corrected), ("accepted.txt", Accepted)):
+        with open(os.path.join(DATA, name), encoding="utf-8") as f:
+            found += [kind(line) for line in f if line.strip() and not line.startswith("#")]
+    return found

@@ -17,8 +17,8 @@ import time
 import launches
 from answers import answer_tree, leave_out, recorded_tree
 from cluster import Cluster, wait_until
-from compare import Comparison, IDS, UUID
-from recordings import LATER, body, read, read_launches
+from compare import Comparison, Difference, IDS, UUID
+from recordings import LATER, Corrected, body, read, read_launches
 
 FLAGS = ["-cluster_name=local", "-thermos_executor_path=/usr/bin/thermos_executor"]
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-default_docker_parameters=read-only=true,net=host",
@@ -81,11 +81,28 @@ class Result:
         self.ids, self.all = comparison.ids, comparison.differences
         self.differences, self.accepted = [], set()
         for d in comparison.differences:
-            match = next((a for a in accepted if a.covers(d.path)), None)
+            match = next((a for a in accepted if a.covers(d)), None)
             if match:
                 self.accepted.add(match)
             else:
                 self.differences.append(d)
+        differing = {d.path for d in self.all}
+        self.differences += [Difference(a.field, "a value that corrected.txt replaces", "the same")
+                             for a in accepted if isinstance(a, Corrected) and a.field not in differing]
+
+    @property
+    def verdict(self):
+        if self.differences:
+            return "different"
+        if not self.all:
+            return "equal"
+        return "corrected" if all(isinstance(a, Corrected) for a in self.accepted) else "accepted"
+
+
+def summary(results):
+    verdicts = [r.verdict for r in results]
+    counts = ", ".join(f"{verdicts.count(v)} {v}" for v in ("equal", "corrected", "accepted", "different"))
+    return f"{len(results):5} exchanges: {counts}"
 
 
 def rename(tree, names):
