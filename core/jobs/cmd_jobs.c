@@ -11,16 +11,6 @@
 
 #include <assert.h>
 
-/* Tasks are stored under the key in their config, which may differ from the key of the job. */
-static bool no_collision(struct command *c, const struct api_job_key *key, int32_t instances)
-{
-    struct task_list l = store_job_current_tasks(c->s->store, key, &c->s->step.scratch);
-    for (uint32_t i = 0; i < l.n; i++)
-        if (l.v[i]->instance_id < instances)
-            return command_fail(c, API_RESPONSE_CODE_ERROR, "Instance ID collision detected.");
-    return true;
-}
-
 static void insert_instances(struct command *c, const struct api_job_configuration *job)
 {
     struct config *config = config_accept(c, job->task_config);
@@ -42,8 +32,7 @@ void cmd_create_job(struct command *c)
     }
     if (!job_may_change(c, job->key)) return;
     if (!job_is_new(c, job->key) || !job_size_ok(c, job->instance_count) ||
-        !quota_allows_instances(c, job->task_config, job->instance_count) ||
-        !no_collision(c, job->task_config->job, job->instance_count))
+        !quota_allows_instances(c, job->task_config, job->instance_count))
         return;
     insert_instances(c, job);
 }
