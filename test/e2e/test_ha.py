@@ -71,6 +71,8 @@ class LeaderTest(unittest.TestCase):
 
     def hand_over(self):
         """Stops the leader under load. Returns how many milliseconds later the next one was at work."""
+        # For its first second a scheduler grants no lease, because it may have forgotten an earlier grant.
+        wait_until(lambda: all(s.var("jvm_uptime_secs") >= 1 for s in self.c.schedulers), 60, what="all may grant a lease")
         clients, old = self.load(), self.c.scheduler
         began = time.time()
         old.popen.terminate()
