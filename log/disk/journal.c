@@ -32,6 +32,8 @@ struct journal {
     size_t at, end; /* offsets: of the next record, of the end of the half */
     bool torn;      /* an incomplete record follows the last complete one */
     bool unreadable;
+    struct journal_tail last;
+    struct journal_tail awaited; /* what the replay has yet to reach; generation 0: nothing */
     struct buf out;
 };
 
@@ -126,6 +128,25 @@ void journal_next(struct journal *j, uint64_t generation)
     j->torn = false;
 }
 
+static uint32_t chain_of(const struct journal *j, uint64_t generation)
+{
+    return j->last.generation == generation ? j->last.chain : 0;
+}
+
+/* Moves past a record that has been replayed or appended. */
+static void pass_record(struct journal *j, const struct record *r)
+{
+    uint32_t chain = chain_of(j, r->generation);
+    j->last = (struct journal_tail){ r->generation, libdeflate_crc32(chain, &r->crc, sizeof(r->crc)), chain };
+    j->at += whole_pages(sizeof(*r) + r->n);
+    j->number++;
+}
+
+struct journal_tail journal_last(const struct journal *j)
+{
+    return j->last;
+}
+
 /* ---- reading ---- */
 
 static uint32_t sum(const struct record *r, const void *data)
@@ -189,8 +210,8 @@ static int replay_generation(struct journal *j, size_t *n, int (*fn)(const void 
     while (begins_at(j, j->at, j->generation) && later_record_at(j, j->at, j->generation - 1, &r)) {
         int err = fn(j->out.data, r.n, arg);
         if (err) return err;
-        j->at += whole_pages(sizeof(r) + r.n);
-        j->number++;
+        pass_record(j, &r);
+        if (r.generation == j->awaited.generation && j->last.chain == j->awaited.chain) j->awaited.generation = 0;
         ++*n;
     }
     j->torn = begins_at(j, j->at, j->generation);
@@ -205,7 +226,7 @@ static size_t count_later(struct journal *j, uint64_t done)
     for (size_t at = 0; at < j->bytes; at += PAGE) {
         struct record r = { 0 };
         bool intact = later_record_at(j, at, done, &r);
-        n += intact || (r.magic == MAGIC && r.generation == j->generation && r.number == j->number + 1);
+        n += intact || (at != j->at && r.magic == MAGIC && r.generation == j->generation && r.number == j->number + 1);
     }
     return n;
 }
@@ -221,9 +242,19 @@ static bool has_corrupt_header(struct journal *j, size_t at, uint64_t generation
     return read_at(j, at + sizeof(r), buf_reserve(&j->out, r.n), r.n) && r.crc == sum(&r, j->out.data);
 }
 
-int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg)
+/* A last record that is present but invalid is reported as torn, whether or not it was witnessed. */
+static bool lacks_witnessed_record(const struct journal *j, uint64_t done)
+{
+    if (j->awaited.generation <= done) return false;
+    return !j->torn || j->awaited.generation > j->generation + 1 ||
+           chain_of(j, j->awaited.generation) != j->awaited.previous_chain;
+}
+
+int journal_replay(struct journal *j, uint64_t done, struct journal_tail witnessed,
+                   int (*fn)(const void *data, size_t n, void *arg), void *arg)
 {
     size_t n = 0;
+    j->awaited = witnessed;
     j->generation = done + 1;
     find_generation(j);
     int err = replay_generation(j, &n, fn, arg);
@@ -237,7 +268,7 @@ int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data,
     /* Each append waited for the one before, so nothing can follow an incomplete one. */
     bool complete = n == count_later(j, done);
     if (j->unreadable) return ERR_IO;
-    return complete ? 0 : ERR_CORRUPT;
+    return complete && !lacks_witnessed_record(j, done) ? 0 : ERR_CORRUPT;
 }
 
 int journal_each_done(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg)
@@ -287,7 +318,6 @@ int journal_append(struct journal *j, const void *data, size_t n)
     int err = write_all(j->fd, j->out.data, bytes, j->at);
     if (!err && fdatasync(j->fd) < 0) err = io_error();
     if (err) return err;
-    j->at += bytes;
-    j->number++;
+    pass_record(j, &r);
     return 0;
 }

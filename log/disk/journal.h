@@ -25,6 +25,13 @@
 
 struct journal;
 
+/* Identifies a record together with all before it in its generation. */
+struct journal_tail {
+    uint64_t generation;
+    uint32_t chain;          /* CRC of the checksums of these records */
+    uint32_t previous_chain; /* the same without the last one; 0 for the first of a generation */
+};
+
 /* Creates and syncs the file. ERR_IO, ERR_NOSPACE; errno is set. */
 int journal_create(const char *file);
 /* read_only: nothing will be appended. ERR_IO (errno is set); ERR_CORRUPT: the file has the wrong size. */
@@ -37,8 +44,10 @@ bool journal_is_old(const struct journal *j);
 
 /* Passes all records of later generations than `done` to fn, in order. If there are any, journal_next() must follow
  * before a record is appended. A last record that a crash cut short is left out. ERR_CORRUPT: there are intact records
- * after a broken one, or of a generation that cannot follow `done`. Any other error is fn's. */
-int journal_replay(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg);
+ * after a broken one, or of a generation that cannot follow `done`, or the record `witnessed` is needed and gone. Any
+ * other error is fn's. */
+int journal_replay(struct journal *j, uint64_t done, struct journal_tail witnessed,
+                   int (*fn)(const void *data, size_t n, void *arg), void *arg);
 /* Passes the records that journal_replay() skips to fn: those of generations up to `done` at the start of each half. */
 int journal_each_done(struct journal *j, uint64_t done, int (*fn)(const void *data, size_t n, void *arg), void *arg);
 /* Whether journal_replay() left out a record that was cut short. */
@@ -49,5 +58,7 @@ uint64_t journal_generation(const struct journal *j);
 void journal_next(struct journal *j, uint64_t generation);
 /* Returns 0 once the record is durable. ERR_FULL: start a new generation first. ERR_IO, ERR_NOSPACE (errno is set). */
 int journal_append(struct journal *j, const void *data, size_t n);
+/* The record that was appended last. */
+struct journal_tail journal_last(const struct journal *j);
 
 #endif

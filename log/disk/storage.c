@@ -1,6 +1,7 @@
 #include "core/base/err.h"
 #include "log/disk/record.h"
 #include "log/disk/storage_internal.h"
+#include "log/disk/witness.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -432,5 +433,7 @@ int storage_write(struct storage *s, const struct storage_batch *b)
     if (err) return err;
     if (batch_size(b) > JOURNAL_RECORD_MAX) return storage_checkpoint(s, b);
     err = append(s, b);
-    return err ? err : storage_keep(s, b);
+    if (err) return err;
+    witness_update(s);
+    return storage_keep(s, b);
 }

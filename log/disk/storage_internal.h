@@ -18,6 +18,7 @@ enum { PATH_BYTES = 4096, MODE_DIR = 0750, MODE_FILE = 0640 };
 struct storage {
     char path[PATH_BYTES];
     int lock;
+    int witness; /* descriptor of log/disk/witness.h; -1: not open */
     MDB_env *env;
     MDB_dbi meta, records;
     uint64_t map_bytes;

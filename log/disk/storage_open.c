@@ -6,6 +6,7 @@
 #include "log/disk/lmdb_check.h"
 #include "log/disk/record.h"
 #include "log/disk/storage_internal.h"
+#include "log/disk/witness.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -64,8 +65,8 @@ enum folder { FOLDER_EMPTY, FOLDER_OURS, FOLDER_MESOS, FOLDER_OTHER, FOLDER_UNRE
 
 static bool known_name(const char *n)
 {
-    static const char *const names[] = { ".",   "..",      "LOCK",    "journal",  "lock.mdb",
-                                         "new", "reserve", "corrupt", "DIVERGED", "lost+found" };
+    static const char *const names[] = { ".",       "..",      "LOCK",     "journal",    "lock.mdb", "new",
+                                         "reserve", "corrupt", "DIVERGED", "lost+found", "witness" };
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
         if (strcmp(n, names[i]) == 0) return true;
     return false;
@@ -192,6 +193,7 @@ static int create(struct storage *s, struct buf *err_text)
         errno != EROFS)
         return os_error(err_text, s->path, "cannot sync its parent");
 
+    witness_remove(s);
     storage_remove_new(s);
     int err = create_files(s, err_text);
     if (!err && (storage_rename(s, "new/journal", "journal") < 0 || storage_rename(s, "new/data.mdb", "data.mdb") < 0))
@@ -289,7 +291,7 @@ static int read_journal(struct storage *s, struct buf *err_text)
     int err = journal_open(storage_file(s, "journal", name), s->read_only, &s->journal);
     if (err == ERR_IO && errno != ENOENT) return os_error(err_text, s->path, "cannot read the journal");
     if (err) return storage_corrupt(err_text, s->path, "its journal is missing or cut short");
-    err = journal_replay(s->journal, s->done, keep_encoded, s);
+    err = journal_replay(s->journal, s->done, witness_read(s), keep_encoded, s);
     if (err == ERR_CORRUPT) return storage_corrupt(err_text, s->path, "its journal is damaged");
     return err ? os_error(err_text, s->path, "cannot read the journal") : 0;
 }
@@ -350,6 +352,7 @@ static int replace_files(struct storage *s)
 {
     static const char *const moves[][2] = { { "data.mdb", "corrupt/data.mdb" },
                                             { "journal", "corrupt/journal" },
+                                            { "witness", "corrupt/witness" },
                                             { "DIVERGED", "corrupt/DIVERGED" } };
     char aside[PATH_BYTES + 32];
     (void)storage_release_reserve(s);
@@ -398,6 +401,7 @@ int storage_begin_writing(struct storage *s)
 
     err = storage_checkpoint(s, NULL);
     if (!err && journal_is_old(s->journal)) err = renew_journal(s);
+    if (!err) witness_create(s);
     if (!err) storage_keep_reserve(s);
     s->writing = !err;
     return err;
@@ -409,7 +413,8 @@ int storage_begin_writing(struct storage *s)
 static int check_new(const struct storage *s, struct buf *err_text)
 {
     char name[PATH_BYTES + 32];
-    if (!has_file(s, "journal") || journal_is_blank(storage_file(s, "journal", name))) return 0;
+    if (!has_file(s, "journal")) return 0;
+    if (journal_is_blank(storage_file(s, "journal", name)) && !witness_read(s).generation) return 0;
     return storage_corrupt(err_text, s->path, "data.mdb is missing, but the journal has been used");
 }
 
@@ -497,7 +502,7 @@ static int open_as(const char *path, uint64_t map_bytes, int (*open_files)(struc
     if (strlen(path) >= PATH_BYTES) return text(err_text, ERR_INVALID, path, "its name is too long");
     struct storage *s = xcalloc(1, sizeof(*s));
     memcpy(s->path, path, strlen(path) + 1);
-    s->lock = -1;
+    s->lock = s->witness = -1;
     s->map_bytes = map_bytes ? map_bytes : STORAGE_MAP_BYTES_DEFAULT;
     atomic_init(&s->capacity, s->map_bytes);
     int err = open_files(s, err_text);
@@ -540,7 +545,8 @@ static void create_diverged_file(const struct storage *s)
 void storage_close(struct storage *s)
 {
     if (!s) return;
-    if (s->writing) (void)storage_checkpoint(s, NULL); /* the next start is faster */
+    if (s->writing && storage_checkpoint(s, NULL) == 0) witness_clear(s); /* the next start needs no journal */
+    if (s->witness >= 0) close(s->witness);
     if (s->diverged) create_diverged_file(s);
     unload_files(s);
     buf_release(&s->encoded);

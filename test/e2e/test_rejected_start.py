@@ -1,4 +1,5 @@
 """A start that is rejected changes no byte of the log directory, however often the supervisor retries it."""
+import random
 import re
 import shutil
 import struct
@@ -6,6 +7,7 @@ import unittest
 import zlib
 
 from cluster import Cluster
+from releases import build_release
 from replicas import directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
 
 
@@ -36,6 +38,33 @@ class RejectedStart(unittest.TestCase):
         self.journal.write_bytes(intact)
         self.s.start()
         self.assertEqual(written(self.s), self.roles)
+
+    def test_overwritten_or_replaced_journal(self):
+        self.crash()
+        foreign = self.journal.read_bytes()
+        self.crash()
+        intact = self.journal.read_bytes()
+        size, cut = len(intact), intact.index(b"recent3") // 4096 * 4096
+        journals = {"zeros": bytes(size), "random": random.Random(1).randbytes(size), "foreign": foreign,
+                    "half": bytes(size // 2) + intact[size // 2:], "tail": intact[:cut] + bytes(size - cut)}
+        for name, journal in journals.items():
+            with self.subTest(name):
+                self.journal.write_bytes(journal)
+                with self.assertRaisesRegex(AssertionError, "its journal is damaged"):
+                    log_tool(self.s, "verify")
+                self.assert_rejected("its journal is damaged", starts=2)
+        self.journal.write_bytes(intact)
+        self.s.start()
+        self.assertEqual(written(self.s), self.roles)
+
+    def test_rollback_between_two_crashes(self):
+        self.crash()
+        for n, program in enumerate((f"{build_release('d9c16ad')}/aurora-scheduler", self.s.argv[0])):
+            self.s.argv[0] = program
+            self.s.start()
+            self.assertEqual(written(self.s), self.roles)
+            self.roles |= write(self.s, f"round{n}", 3)
+            self.s.kill9()
 
     def test_corrupt_record(self):
         self.crash()

@@ -23,7 +23,7 @@ LOG_BUGS = {
     "votes-counted-by-slot": (TALLY, {"replica != 0 &&": "false &&", "t->members_changed = true;": "return;"}),
     "rejected-start-stores-its-replay": (
         OPEN,
-        {"MDB_RDONLY | MDB_NOLOCK": "0", "if (s->writing) (void)": "if (s->journal) (void)"},
+        {"MDB_RDONLY | MDB_NOLOCK": "0", "if (s->writing &&": "if (s->journal &&"},
     ),
     "tally-without-ids-not-restarted": (TALLY, {"t->has_anonymous && t->members_changed": "false"}),
     "journal-not-synced": (JOURNAL, {"fdatasync(j->fd) < 0": "false"}),

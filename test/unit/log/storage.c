@@ -666,6 +666,28 @@ static void damage_between_two_generations_is_found(void **state)
     storage_close(s);
 }
 
+/* The journal lacks one write, at each place in both halves. LMDB holds nothing, so that no copy races with a move. */
+static void an_older_journal_is_found(void **state)
+{
+    (void)state;
+    enum { IN_HALF = 16 };
+    static struct model m;
+    char witness[200], journal[200], copy[80];
+    snprintf(copy, sizeof(copy), "%s.copy", folder);
+    snprintf(witness, sizeof(witness), "cp %s/witness %s", folder, copy);
+    snprintf(journal, sizeof(journal), "cp %s/journal %s", folder, copy);
+    struct storage *s = must_open(folder), *older = NULL;
+    copy_folder();
+    for (uint8_t i = 0; i < IN_HALF + 2; i++) {
+        put(s, &m, i, i, JOURNAL_HALF / IN_HALF - 4096);
+        assert_int_equal(system(witness), 0);
+        assert_int_equal(storage_open_read_only(copy, &older, NULL), ERR_CORRUPT);
+        assert_int_equal(system(journal), 0);
+        assert_reads_as(copy, &m);
+    }
+    storage_close(s);
+}
+
 /* One generation from the beginning of the file to its end, numbered from 0. */
 static void a_journal_of_an_older_version(void **state)
 {
@@ -954,6 +976,7 @@ int main(void)
         WITH_FOLDER(a_crash_after_any_commit_keeps_it),
         WITH_FOLDER(damage_is_found),
         WITH_FOLDER(a_damaged_journal_is_found),
+        WITH_FOLDER(an_older_journal_is_found),
         WITH_FOLDER(the_journal_goes_round),
         WITH_FOLDER(damage_between_two_generations_is_found),
         WITH_FOLDER(a_journal_of_an_older_version),
