@@ -2,7 +2,7 @@
 import shutil
 import unittest
 
-from cluster import Cluster, wait_until
+from cluster import Cluster, free_port, wait_until
 from kazoo.client import KazooClient
 from releases import build_release
 from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, rejected_start, set_flags, write, written
@@ -105,6 +105,20 @@ class Corrupt(GroupTest):
         wait_until(lambda: b.replica()["votes"], DEADLINE_S)
         start(down)
         self.assert_leads_with(b, roles)
+
+
+class NewPort(GroupTest):
+    def test_a_replica_that_waits_to_join_does_not_claim_to_vote(self):
+        self.c = self.enterContext(Cluster(simulate=True, schedulers=3, session_ms=10000))
+        leader, (moved, other) = self.c.leader(), self.c.followers()
+        self.c.wait_votes()
+        moved.kill9()
+        moved.env["LIBPROCESS_PORT"] = str(free_port())
+        start(moved)
+        replica = wait_until(lambda: (r := moved.replica())["votes"] and r, DEADLINE_S, what="it votes")
+        self.assertEqual(replica["members"], 3)
+        stop(other)
+        write(leader, "role", 1)
 
 
 class OldImage(GroupTest):

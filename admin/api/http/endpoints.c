@@ -263,8 +263,9 @@ void page_replica(struct page *p)
     } else {
         buf_adds(p->out, "null");
     }
+    bool votes = v->peers ? peers_votes(v->peers) : v->quorum == 1 && log_votes(v->log);
     buf_addf(p->out, ",\"quorum\":%lld,\"members\":%u,\"votes\":%s", (long long)v->quorum,
-             v->peers ? peers_members(v->peers) : 1, log_votes(v->log) ? "true" : "false");
+             v->peers ? peers_members(v->peers) : 1, votes ? "true" : "false");
     group_status_write(v->leadership, p->out);
     buf_addf(p->out, ",\"begin\":%llu,\"known\":%llu,\"heard\":%llu,\"lag\":%llu}", (unsigned long long)begin,
              (unsigned long long)log_known(v->log, begin), (unsigned long long)log_heard(v->log),
