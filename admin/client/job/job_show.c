@@ -44,6 +44,7 @@ static enum status run_inspect(void)
     if (!st) st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
     if (!st) st = check_task(job.description->task_config);
     if (st) return st;
+    jobfile_warn_of_rejections(o.file, &job); /* no errors: released clients exit with status 0 */
     jobspec_write(&out, job.description, o.raw || client.json ? JOBSPEC_LONG : jobspec_best_format(job.description));
     print_buf(&out);
     return STATUS_OK;

@@ -199,7 +199,11 @@ static enum status read_file(struct source *s, struct jobs *ret)
     for (const struct node *n = first_job(root); n; n = n->next) ret->n++;
     ret->v = ARENA_ARRAY(&client.arena, struct job, ret->n);
     uint32_t i = 0;
-    for (const struct node *n = first_job(root); n && !s->status; n = n->next) read_job(s, n, &ret->v[i++]);
+    for (const struct node *n = first_job(root); n && !s->status; n = n->next, i++) {
+        read_job(s, n, &ret->v[i]);
+        ret->v[i].node = n;
+        ret->v[i].file_text = s->text;
+    }
     return s->status;
 }
 

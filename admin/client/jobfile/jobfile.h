@@ -20,8 +20,10 @@ struct job {
     struct api_job_update_settings *settings;
     struct api_metadata *update_metadata; /* options for JobUpdateRequest.metadata */
     uint32_t n_update_metadata;
-    bool is_aurora;  /* from a .aurora file or Aurora's JSON: see aurora_job_prepare() */
-    bool needs_tier; /* the cluster's tiers decide what `production` means */
+    bool is_aurora;          /* from a .aurora file or Aurora's JSON: see aurora_job_prepare() */
+    bool needs_tier;         /* the cluster's tiers decide what `production` means */
+    const struct node *node; /* in file_text; NULL if Python evaluated the file */
+    struct str file_text;
 };
 
 struct jobs {
@@ -38,5 +40,7 @@ enum status jobfile_read(const char *path, struct jobs *ret);
 /* The job with this key. A file whose only job has no key gets this one. If no key was given (key->cluster is NULL),
  * the file must have exactly one job, and *key becomes that job's. STATUS_CONFIG. */
 enum status jobfile_find(const char *path, struct job_key *key, struct job *ret);
+/* Prints a warning with file and line for each value that no scheduler accepts. */
+void jobfile_warn_of_rejections(const char *file, const struct job *job);
 
 #endif

@@ -1,0 +1,40 @@
+"""`aurora job inspect` names the line of a value that the scheduler would reject, and still exits with status 0."""
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+
+
+def inspect(text):
+    with tempfile.NamedTemporaryFile("w", suffix="job.json") as file:
+        file.write(text)
+        file.flush()
+        return subprocess.run([f"{os.environ['BUILD']}/aurora", "job", "inspect", "--raw", "www/prod/web", file.name],
+                              env={"AURORA_CONFIG_ROOT": "/nowhere", "AURORA_URL": "http://127.0.0.1:1"},
+                              text=True, capture_output=True, timeout=60, check=True)
+
+
+class InspectTest(unittest.TestCase):
+    def test_mistakes_in_both_formats(self):
+        for fields, long_name, message in (({"cron": "x"}, "cronSchedule", "five fields"),
+                                           ({"cron": "@daily", "service": True}, "cronSchedule", "A service"),
+                                           ({"ram": "100k"}, "ramMb", '"ram" must be at least 1 MB'),
+                                           ({"disk": "1k"}, "diskMb", '"disk" must be at least 1 MB'),
+                                           ({"health": {"path": "/"}}, "healthCheck", 'port "http"'),
+                                           ({"health": {"port": "b"}, "ports": ["a"]}, "healthCheck", 'port "b"')):
+            with self.subTest(fields):
+                done = inspect('{"command": "true",\n\n' + json.dumps(fields)[1:])
+                self.assertRegex(done.stderr, rf"warning: .*job.json:3:\d+: .*{message}")
+                long = json.dumps(json.loads(done.stdout)).replace(", ", ",\n")
+                line = long[:long.index(long_name)].count("\n") + 1
+                self.assertRegex(inspect(long).stderr, rf"job.json:{line}:\d+: .*{message}")
+
+    def test_valid_jobs_get_no_warning(self):
+        for fields in ({"cron": "@daily"}, {"ram": "1024k"}, {"health": {"port": 80}},
+                       {"health": {"path": "/"}, "ports": ["http"]}):
+            self.assertEqual(inspect(json.dumps({"command": "true", **fields})).stderr, "")
+
+
+if __name__ == "__main__":
+    unittest.main()
