@@ -29,6 +29,12 @@ static struct str reason_of(struct command *c, const struct task *t, struct know
     return known->text;
 }
 
+void placement_pending_reason(const struct sched *s, struct str task_id, struct buf *out)
+{
+    const struct group *g = pending_group_of(s, task_id);
+    if (g) group_reason(g, ", ", out);
+}
+
 void cmd_get_pending_reason(struct command *c)
 {
     const struct api_get_pending_reason_args *args = c->args;

@@ -4,6 +4,7 @@
 
 #include "core/sched/sched.h"
 
+struct buf;
 struct command;
 
 extern const struct sched_feature placement_feature, preemption_feature;
@@ -26,6 +27,8 @@ struct pending_group {
 /* Calls fn for each group, in the order of their names. */
 void placement_each_group(const struct sched *s, void (*fn)(const struct pending_group *g, void *arg), void *arg);
 
+/* Appends why a task is pending, as getPendingReason does; nothing if that is not known. */
+void placement_pending_reason(const struct sched *s, struct str task_id, struct buf *out);
 void cmd_get_pending_reason(struct command *c);
 
 #endif

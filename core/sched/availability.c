@@ -16,7 +16,7 @@ const char *task_why_unavailable(const struct sched *s, const struct task *t)
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) return "is on an unreachable agent";
     if (brake_doubts(s, t->id)) return "is reported lost in a mass failure";
     if (t->status == API_SCHEDULE_STATUS_RUNNING) return "is failing its health check";
-    if (t->status == API_SCHEDULE_STATUS_PENDING) return "is pending until an agent can take it";
+    if (t->status == API_SCHEDULE_STATUS_PENDING) return "is pending";
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) return "is throttled after repeated failures";
     if (status_in(t->status, ST(ASSIGNED) | ST(STARTING))) return "is starting";
     return status_in(t->status, TASKS_STOPPING) ? "is shutting down" : "is not running";

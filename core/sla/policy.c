@@ -21,10 +21,11 @@ static int64_t present_instances(const struct job *j)
     return j->n_tasks - j->n_terminal - j->n_leaving;
 }
 
+/* Additions that wait for quota do not count: only stopping other instances can free it. */
 int64_t sla_job_size(struct sched *s, const struct job *j)
 {
     int64_t planned = update_planned_size(s, j);
-    return planned >= 0 ? planned : present_instances(j);
+    return planned >= 0 ? planned - update_deferred_additions(s, j) : present_instances(j);
 }
 
 bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p)
@@ -34,7 +35,7 @@ bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_
 
     const struct job *j = store_job(s->store, task_job(t));
     int64_t least = s->config.min_required_instances_for_sla_check;
-    return present_instances(j) >= least || sla_job_size(s, j) >= least;
+    return present_instances(j) >= least || update_planned_size(s, j) >= least;
 }
 
 /* How many of `size` tasks must run while one is stopped. A policy that would allow none to be stopped allows one. */

@@ -45,5 +45,7 @@ const char *sla_verdict_text(enum sla_verdict v);
 /* Defined in core/update: the size that the job will have when its active update completes in its current direction;
  * -1 if it has none. */
 int64_t update_planned_size(struct sched *s, const struct job *j);
+/* Defined in core/update: how many of these instances have no task because they are waiting for quota. */
+int64_t update_deferred_additions(const struct sched *s, const struct job *j);
 
 #endif

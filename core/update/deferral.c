@@ -24,14 +24,22 @@ bool deferral_postpones(struct sched *s, struct instance *i, const struct task *
     if (i->is_deferred) {
         DL_DELETE2(u->deferred, i, working_prev, working_next);
         u->n_deferred--;
+        u->n_deferred_additions -= i->is_deferred_addition;
     }
     i->is_deferred = !step_fits(s, i, t, v);
+    i->is_deferred_addition = i->is_deferred && v == INSTANCE_ADD;
     if (!i->is_deferred) return false;
 
     if (i->working) instance_stop_working(s, i);
     DL_APPEND2(u->deferred, i, working_prev, working_next);
     u->n_deferred++;
+    u->n_deferred_additions += i->is_deferred_addition;
     return true;
+}
+
+int64_t updater_deferred_additions(const struct updater *u)
+{
+    return u->n_deferred_additions;
 }
 
 static void on_poll(struct sched *s, struct sched_timer *t)

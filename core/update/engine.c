@@ -203,6 +203,12 @@ int64_t update_planned_size(struct sched *s, const struct job *j)
     return a->planned_size;
 }
 
+int64_t update_deferred_additions(const struct sched *s, const struct job *j)
+{
+    const struct active_update *a = find(s, &j->key);
+    return a && a->updater ? updater_deferred_additions(a->updater) : 0;
+}
+
 struct str update_waiting_for(const struct sched *s, const struct api_job_update_details *d, struct arena *a)
 {
     const struct active_update *active = update_is_active(d) ? find(s, d->update->summary->key->job) : NULL;

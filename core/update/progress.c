@@ -1,5 +1,6 @@
 /* What a rolling update is waiting for, and the deadline that ends the wait. */
 #include "core/base/buf.h"
+#include "core/placement/placement.h"
 #include "core/sched/availability.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
@@ -44,6 +45,15 @@ void progress_made(struct sched *s, struct updater *u)
     if (ms) sched_timer_set(s, &u->deadline, TIMER_NEEDS_FRAMEWORK, ms, on_deadline);
 }
 
+static void describe_unavailable(const struct sched *s, const struct task *t, struct buf *out)
+{
+    struct buf reason = { 0 };
+    placement_pending_reason(s, t->id, &reason);
+    buf_adds(out, task_why_unavailable(s, t));
+    if (reason.len) buf_addf(out, " (%s)", buf_cstr(&reason));
+    buf_release(&reason);
+}
+
 static void describe_instance(const struct sched *s, const struct instance *i, struct buf *out)
 {
     const struct task *t = instance_task(s, i);
@@ -51,7 +61,7 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
     if (i->gate != SLA_ALLOWS)
         buf_adds(out, sla_verdict_text(i->gate));
     else if (t && !task_is_available(s, t))
-        buf_adds(out, task_why_unavailable(s, t));
+        describe_unavailable(s, t, out);
     else if (is_watched(s, i))
         buf_addf(out, "must stay healthy for %g s", i->updater->settings->min_wait_in_instance_running_ms / 1000.0);
     else

@@ -170,6 +170,7 @@ void instance_end(struct sched *s, struct instance *i, bool failed)
     set_ended(u, i, failed);
     if (!i->working) return;
 
+    if (u->n_deferred > u->n_deferred_additions) u->scan_at = 0; /* an unavailable one may fit the quota now */
     instance_stop_working(s, i);
     progress_made(s, u);
 }
@@ -283,7 +284,7 @@ static enum updater_progress start_next(struct sched *s, struct updater *u)
 static bool start_unavailable(struct sched *s, struct updater *u)
 {
     if (u->canaries) return false;
-    if (u->scan_at < u->at) u->scan_at = u->at;
+    if (u->scan_at < u->at && u->n_deferred == u->n_deferred_additions) u->scan_at = u->at;
     if (!u->n_gated || u->n_gated < u->n_working || u->strategy.pauses || u->scan_at == u->plan.total) return false;
 
     int64_t at = u->forward ? u->scan_at : u->plan.total - 1 - u->scan_at;
@@ -295,7 +296,7 @@ static bool start_unavailable(struct sched *s, struct updater *u)
 
     struct instance *i = instance_in_range(s, u, r, id);
     if (may_still_fail(i)) instance_changed(s, i);
-    if (i->ended || i->working) return true;
+    if (i->ended || i->working || (u->scan_at <= u->at && !i->is_deferred)) return true;
     enum instance_verdict v = instance_needs(s, i, t);
     if (!deferral_postpones(s, i, t, v)) begin_instance(s, i, t, v);
     return true;

@@ -29,6 +29,8 @@ enum updater_progress updater_work(struct sched *s, struct updater *u);
 struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a);
 /* Describes the first few instances in progress; unset if there are none. */
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a);
+/* How many instances have no task and are waiting for quota. */
+int64_t updater_deferred_additions(const struct updater *u);
 
 /* The task of an instance has changed. */
 void updater_task_changed(struct sched *s, struct updater *u, int32_t instance);

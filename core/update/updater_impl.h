@@ -28,7 +28,7 @@ struct instance {
     bool checks_sla;                             /* one of them says so */
     int64_t began_ms;                            /* the first of this direction; 0: none */
     bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
-    bool working, is_deferred;
+    bool working, is_deferred, is_deferred_addition;
     enum sla_verdict gate; /* what keeps its task from being stopped */
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
@@ -66,7 +66,7 @@ struct updater {
     bool deadline_extended, deadline_passed;
     struct instance *instances, *changed, *working;
     struct instance *deferred; /* waiting for quota */
-    int64_t n_deferred, n_retried;
+    int64_t n_deferred, n_deferred_additions, n_retried;
     int64_t deferred_slots; /* left in the batch of deferred instances that is being started */
     struct sched_timer quota_poll;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */

@@ -60,13 +60,23 @@ class AvailabilityTest(unittest.TestCase):
         self.client("aurora update start --wait www/prod/limited", {**job, "command": "sleep 998"})
         self.assertEqual(fewest_running(self.cluster.tasks(jobName="limited")), 2)
 
+    def test_more_and_smaller_instances_within_a_full_quota(self):
+        quota = {"resources": [{"numCpus": 1}, {"ramMb": 9999}, {"diskMb": 9999}]}
+        self.cluster.rpc("setQuota", ownerRole="www", quota=quota)
+        job = {"command": "sleep 999", "tier": "preferred", "max_unavailable": 1,
+               "update": {"watch": "0s", "progress_deadline": "20s"}}
+        self.create("split", {**job, "instances": 2, "cpus": 0.5})
+        self.client("aurora update start --wait www/prod/split", {**job, "instances": 4, "cpus": 0.25})
+        self.assertEqual(self.statuses("split").count("RUNNING"), 4)
+        self.assertEqual(fewest_running(self.cluster.tasks(jobName="split")), 1)
+
     def test_a_stuck_update_says_why_and_meets_its_deadline(self):
         job = {"command": "sleep 999", "update": {"watch": "0s", "progress_deadline": "6s"}}
         self.create("stuck", job)
         self.client("aurora update start www/prod/stuck", {**job, "cpus": 500})
         update = json.loads(self.client("aurora update list --json www/prod/stuck"))[0]["id"]
         info = f"aurora update info www/prod/stuck {update}"
-        reason = "Instance 0 is pending until an agent can take it."
+        reason = "Instance 0 is pending (Insufficient: CPU)."
         wait_until(lambda: f"Waiting: {reason}" in self.client(info), 30, what="the reason")
         wait_until(lambda: "ROLLED_BACK," in self.client(info), 60, what="the rollback")
 

@@ -44,6 +44,12 @@ class SecretsTest(unittest.TestCase):
         for t in (t["assignedTask"] for t in self.c.tasks()):
             self.wait_output("who", f"www-data/prod/who {t['instanceId']} {t['slaveHost']}\n")
 
+    def test_an_update_names_the_missing_secret(self):
+        self.apply("web")
+        self.apply("web", secrets={"TOKEN": "typo"})
+        reason = "Instance 0 is pending (Secret www-data/typo is missing"
+        wait_until(lambda: reason in str(self.c.rpc("getJobUpdateDetails", query={"role": "www-data"})), 30)
+
     def test_missing_then_provided_then_replaced(self):
         s, key = self.c.scheduler, {"role": "www-data", "environment": "prod", "name": "web"}
         self.apply("web", secrets={"TOKEN": "db"}, health={"command": 'test -n "$TOKEN"', "delay": "0s"})

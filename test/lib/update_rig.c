@@ -27,10 +27,10 @@ const char *web_more = "";
 
 const char *web_version(struct rig *r, int version)
 {
-    return arena_strf(&r->replies,
-                      ",\"isService\":true,\"resources\":[{\"numCpus\":1.0},{\"ramMb\":128},{\"diskMb\":64}],"
-                      "\"metadata\":[{\"key\":\"version\",\"value\":\"%d\"}]%s",
-                      version, web_more)
+    const char *resources = ",\"resources\":[{\"numCpus\":1.0},{\"ramMb\":128},{\"diskMb\":64}]";
+    struct str metadata = arena_strf(&r->replies, ",\"metadata\":[{\"key\":\"version\",\"value\":\"%d\"}]", version);
+    return arena_strf(&r->replies, ",\"isService\":true%s%s%s", strstr(web_more, "\"resources\"") ? "" : resources,
+                      strstr(web_more, "\"metadata\"") ? "" : metadata.p, web_more)
         .p;
 }
 

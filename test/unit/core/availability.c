@@ -1,4 +1,5 @@
 /* The rules of docs/availability.md at their exact limits. test/sim/availability.c combines them at random. */
+#include "core/quota/quota.h"
 #include "core/sched/stop_cause.h"
 #include "test/lib/update_rig.h"
 
@@ -327,6 +328,65 @@ static void unavailable_instances_are_replaced_out_of_turn(void **state)
     assert_string_equal(web_states(r), "ROLLING_FORWARD; ROLLED_FORWARD");
 }
 
+/* From 20 x 1 CPU to 40 x 0.5, with a failover. Each limit allows one stop at a time at the initial size. */
+static void resize_within_a_full_quota(struct rig *r, const char *limit, const char *settings)
+{
+    call(r, "setQuota",
+         "{\"ownerRole\":\"role\",\"quota\":{\"resources\":[{\"numCpus\":20},{\"ramMb\":9999},{\"diskMb\":9999}]}}");
+    web_more = limit;
+    web_create(r, 20, 1);
+    web_more = arena_strf(&r->replies, "%s,\"resources\":[{\"numCpus\":0.5},{\"ramMb\":128},{\"diskMb\":64}]", limit).p;
+    web_update(r, 40, 2, settings);
+    web_more = "";
+
+    for (int i = 0; i < 30000 && web_status(r) == API_JOB_UPDATE_STATUS_ROLLING_FORWARD; i++) {
+        if (i == 50) fail_over(r);
+        web_run(r, 100);
+        assert_in_range(COUNT(r, RUNNING), 19, 40);
+        struct usage quota = quota_amount(store_quota(sched_store(r->s), STR("role")));
+        assert_true(quota_used(r->s, STR("role"), QUOTA_PROD_SHARED).cpus <= quota.cpus);
+    }
+    assert_string_equal(web_states(r), "ROLLING_FORWARD; ROLLED_FORWARD");
+    assert_int_equal(COUNT(r, RUNNING), 40);
+}
+
+static void additions_that_wait_for_quota_use_no_budget(void **state)
+{
+    (void)state;
+    static const char *const limits[] = {
+        ",\"tier\":\"preferred\"" OPTION("max_unavailable", "1"),
+        ",\"tier\":\"preferred\",\"slaPolicy\":{\"percentageSlaPolicy\":{\"percentage\":95,\"durationSecs\":0}}",
+        KEEPS_19,
+    };
+    for (size_t i = 0; i < 2 * (sizeof(limits) / sizeof(*limits)); i++) {
+        struct rig r;
+        rig_init(&r, NULL);
+        resize_within_a_full_quota(&r, limits[i / 2],
+                                   i % 2 ? GROUPS_OF(1) ",\"slaAware\":true"
+                                         : GROUPS_OF(7) ",\"slaAware\":true,\"waitForBatchCompletion\":true");
+        rig_release(&r);
+    }
+}
+
+/* From 4 x 1 CPU to 2 x 2. The last removal needs an available instance, which needs the quota of the first removal. */
+static void an_unavailable_instance_that_waited_for_quota_goes_out_of_turn(void **state)
+{
+    struct rig *r = *state;
+    call(r, "setQuota",
+         "{\"ownerRole\":\"role\",\"quota\":{\"resources\":[{\"numCpus\":4},{\"ramMb\":9999},{\"diskMb\":9999}]}}");
+    web_more = ",\"tier\":\"preferred\"" OPTION("max_unavailable", "1");
+    web_create(r, 4, 1);
+    report(r, "t0", RIG_RUNNING, HEALTH_BAD, NULL);
+    report(r, "t1", RIG_RUNNING, HEALTH_BAD, NULL);
+    web_more =
+        arena_strf(&r->replies, "%s,\"resources\":[{\"numCpus\":2},{\"ramMb\":128},{\"diskMb\":64}]", web_more).p;
+    web_update(r, 2, 2, GROUPS_OF(2) ",\"waitForBatchCompletion\":true");
+    web_more = "";
+
+    web_run_update(r, 10 * MINUTE);
+    assert_string_equal(web_states(r), "ROLLING_FORWARD; ROLLED_FORWARD");
+}
+
 static void a_rollback_does_not_wait_for_what_never_ran(void **state)
 {
     struct rig *r = *state;
@@ -386,6 +446,8 @@ int main(void)
         RIG_TEST(an_abort_restores_instances_unless_a_user_kills_them),
         RIG_TEST(a_new_leader_fills_the_gap_of_a_paused_update),
         RIG_TEST(unavailable_instances_are_replaced_out_of_turn),
+        cmocka_unit_test(additions_that_wait_for_quota_use_no_budget),
+        RIG_TEST(an_unavailable_instance_that_waited_for_quota_goes_out_of_turn),
         RIG_TEST(a_rollback_does_not_wait_for_what_never_ran),
         RIG_TEST(a_rollback_completes_when_a_pending_instance_took_the_place),
         RIG_TEST(a_crash_during_a_pause_counts),
