@@ -22,6 +22,8 @@ extern const struct verb job_add, job_create, job_diff, job_endpoints, job_expor
     job_list, job_open, job_restart, job_status;
 extern const struct verb update_abort, update_info, update_list, update_pause, update_resume, update_rollback,
     update_start, update_wait;
+extern const struct verb job_history, job_plan, job_revert, job_run, job_scale, update_promote;
+extern const struct verb agent_list, cluster_status;
 extern const struct verb cron_deschedule, cron_schedule, cron_show, cron_start;
 extern const struct verb config_list, events, quota_get, sla_get_job_uptime, sla_get_task_up_count;
 extern const struct verb task_logs, task_run, task_scp, task_ssh;

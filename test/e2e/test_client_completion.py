@@ -95,14 +95,15 @@ class CompletionTest(unittest.TestCase):
                     "aurora_admin query --states=RUNNING,FI": "aurora_admin query --states=RUNNING,FINISHED ",
                     "aurora nothing --": "aurora nothing --"})
         self.assertEqual(self.shell.complete("aurora update ", ALL).split()[2:],
-                         sorted("start pause resume abort rollback list info wait".split()))
+                         sorted("start pause promote resume abort rollback list info wait".split()))
 
     def offered(self, text):
         return [word for word in self.shell.complete(text, ALL)[len(text):].split() if word not in ("help", "events") and word[0] != "-"]
 
     def test_every_command(self):
         """Completion and the man pages have the same commands: all of Aurora's clients, and a few more."""
-        found = {f"aurora {noun} {verb}" for noun in self.offered("aurora ") for verb in self.offered(f"aurora {noun} ")}
+        found = {f"aurora {noun} {verb}" for noun in self.offered("aurora ") if noun != "status"
+                 for verb in self.offered(f"aurora {noun} ")}
         found |= {f"aurora_admin {command}" for command in self.offered("aurora_admin ")}
         pages = f"{self.home}/pages"
         os.mkdir(pages)
@@ -113,7 +114,8 @@ class CompletionTest(unittest.TestCase):
         known = set(re.findall(r'"command":"(aurora [a-z]+ [a-z-]+) --help"', recorded))
         known |= {f"aurora_admin {name}" for name in re.findall(r'"command":"aurora_admin help (\w+)","exit":0', recorded) if name != "help"}
         self.assertEqual(known - found, set())
-        self.assertEqual(found - known, {"aurora job export", "aurora task logs"})
+        self.assertEqual(found - known, {"aurora task logs", "aurora update promote", "aurora agent list"} |
+                         {f"aurora job {verb}" for verb in "export endpoints plan run history revert scale".split()})
 
     def test_what_the_scheduler_knows(self):
         self.check({"aurora job status we": "aurora job status west/", "aurora job status west/": "aurora job status west/www-data/",

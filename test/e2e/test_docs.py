@@ -20,6 +20,7 @@ from machines import Machines, installed
 from tree import ROOT
 
 FIRST = "docs/first-cluster.md"
+TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 NAMES = ("aurora1", "aurora2", "aurora3")
 PATIENCE_S = 40
 ID = "(?:[0-9a-f]{8}-[0-9a-f-]{27}|[0-9a-f]{16})"
@@ -296,7 +297,7 @@ def page_test(page):
 
 
 for name in pages():
-    if name != FIRST and any(place for place, _ in steps(name)):
+    if name not in (FIRST, TUTORIAL) and any(place for place, _ in steps(name)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", os.path.basename(name)[:-3]), page_test(name))
 
 

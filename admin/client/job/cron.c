@@ -2,6 +2,7 @@
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
 #include "admin/client/verbs.h"
@@ -142,19 +143,22 @@ static const struct api_job_summary *find(const struct api_job_summary_result *a
     return NULL;
 }
 
-static void print_job(const struct api_job_summary *s)
+static void print_job(struct cluster *c, const struct api_job_summary *s)
 {
+    const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
     struct buf out = { 0 };
     if (client.json) {
         buf_addf(&out, "{\"job\":\"%s\",\"schedule\":", o.key.text);
         json_write_string(&out, s->job->cron_schedule, JSON_PLAIN);
         if (s->has_next_cron_run_ms) buf_addf(&out, ",\"next\":%lld", (long long)s->next_cron_run_ms);
+        diagnosis_add_json(&out, c, status, NULL);
         buf_addc(&out, '}');
     } else {
         buf_addf(&out, "%s\t %s", o.key.text, s->job->cron_schedule.p);
         if (s->has_next_cron_run_ms) buf_addf(&out, "\tnext run %s", time_text(s->next_cron_run_ms));
     }
     print_buf(&out);
+    if (status && !client.json) diagnosis_print_runs(status);
 }
 
 static enum status show(void)
@@ -167,13 +171,13 @@ static enum status show(void)
     if (st) return st;
     const struct api_job_summary *s = find(r->result->job_summary_result);
     if (!s) return fail(STATUS_PARAMETER, "No cron entry found for job %s", o.key.text);
-    print_job(s);
+    print_job(c, s);
     return STATUS_OK;
 }
 
 const struct verb cron_show = {
     .name = "show",
-    .summary = "Show when a cron job runs",
+    .summary = "Show the last and the next runs of a cron job",
     .options = job_options,
     .run = show,
 };

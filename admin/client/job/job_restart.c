@@ -1,6 +1,7 @@
 /* aurora job restart */
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/uptimes.h"
@@ -120,8 +121,11 @@ static enum status watch(struct cluster *c, struct watched *batch, uint32_t n)
         }
         arena_release(&a);
         if (st) return st;
+        if (done < n) diagnosis_report_wait(c, &o.key, "the restarted instances to stay up");
         if (done < n) client_sleep_ms(o.interval_secs * 1000);
     }
+    for (uint32_t i = 0; i < n; i++)
+        if (batch[i].state == FAILED) diagnosis_report_failure(c, &o.key);
     return STATUS_OK;
 }
 

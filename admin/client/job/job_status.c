@@ -1,4 +1,5 @@
 /* aurora job status */
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -10,9 +11,31 @@
 #define ENDED_SHOWN 10
 
 static struct job_pattern pattern;
+static struct job_key selection; /* only its instances are used */
+
+static bool parse_jobs_or_instances(const char *text, void *to, struct buf *why)
+{
+    struct job_key key = { 0 };
+    struct buf ignored = { 0 };
+    bool names_instances = parse_instances_key(text, &key, &ignored) && key.has_instances;
+    buf_release(&ignored);
+    if (!names_instances) return parse_job_pattern(text, to, why);
+
+    selection = key;
+    *(struct job_pattern *)to =
+        (struct job_pattern){ key.cluster, key.job.role.p, key.job.environment.p, key.job.name.p, true };
+    return true;
+}
+
+/* The output comes from an agent, which may be slow, so a list of jobs does without it. */
+static const struct api_task_exit *shown_failure(const struct api_job_status_result *status)
+{
+    return status && pattern.single && status->state != API_JOB_STATE_SUCCEEDED ? status->last_failure : NULL;
+}
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' stands for any text"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_jobs_or_instances, &pattern,
+                      "the jobs; '*' stands for any text, and /0-2 after a name selects instances"),
     OPTIONS_END,
 };
 
@@ -29,13 +52,16 @@ static void add_tasks(struct buf *out, const struct tasks *l, bool active)
     }
 }
 
-static void add_job(struct buf *out, const char *job, const struct tasks *l)
+static void add_job(struct buf *out, const struct found_job *job, const struct tasks *l,
+                    const struct api_job_status_result *status)
 {
-    buf_addf(out, "%s{\"job\":\"%s\",\"active\":[", out->len > 1 ? "," : "", job);
+    buf_addf(out, "%s{\"job\":\"%s\",\"active\":[", out->len > 1 ? "," : "", job->text);
     add_tasks(out, l, true);
     buf_adds(out, "],\"inactive\":[");
     add_tasks(out, l, false);
-    buf_adds(out, "]}");
+    buf_addc(out, ']');
+    diagnosis_add_json(out, job->cluster, status, shown_failure(status));
+    buf_addc(out, '}');
 }
 
 /* ---- text ---- */
@@ -104,13 +130,48 @@ static void print_some(const struct tasks *l, bool active, reasons all)
         table_out_release(&t);
 }
 
-static void print_tasks(const struct found_job *job, const struct tasks *l, struct arena *a)
+static void add_instance_row(struct table_out *table, const struct api_instance_status *i, struct arena *a)
+{
+    struct buf ports = { 0 };
+    for (uint32_t k = 0; k < i->n_ports; k++)
+        buf_addf(&ports, "%s%s:%d", k ? "," : "", i->ports_keys[k].p, i->ports[k]);
+    const char *health = i->healthy ? "healthy" : "unhealthy";
+    table_row(table, arena_strf(a, "%d", i->instance_id).p, i->has_version ? arena_strf(a, "%d", i->version).p : "-",
+              i->has_healthy ? health : "-", arena_strf(a, "%d", i->restarts).p, ports.len ? buf_cstr(&ports) : "-",
+              i->last_exit ? i->last_exit->message.p : "-", NULL);
+    buf_release(&ports);
+}
+
+/* It follows the lists of tasks, whose layout scripts may depend on. */
+static void print_diagnosis(struct cluster *c, const struct api_job_status_result *status, struct arena *a)
+{
+    if (status->n_instances) {
+        struct table_out table = { 0 };
+        printf("Instances:%s\n",
+               (int32_t)status->n_instances < status->active ? " the first; KEY/N shows another" : "");
+        table_row(&table, "INSTANCE", "VERSION", "HEALTH", "RESTARTS", "PORTS", "LAST EXIT", NULL);
+        for (uint32_t i = 0; i < status->n_instances; i++) add_instance_row(&table, &status->instances[i], a);
+        table_print(&table);
+    }
+    diagnosis_print_runs(status);
+
+    struct buf out = { 0 };
+    diagnosis_add_exit(&out, c, shown_failure(status));
+    buf_addf(&out, "Status: %.*s\n", STR_ARG(status->summary));
+    if (status->update_waiting_for.n) buf_addf(&out, "Update: %s\n", status->update_waiting_for.p);
+    diagnosis_add_pending(&out, c, status);
+    print_buf(&out);
+}
+
+static void print_tasks(const struct found_job *job, const struct tasks *l, const struct api_job_status_result *status,
+                        struct arena *a)
 {
     struct buf head = { 0 };
     add_coloured(&head, BOLD, job->text);
     print_buf(&head);
     print_some(l, true, find_reasons(job, l, a));
     print_some(l, false, NULL);
+    if (status) print_diagnosis(job->cluster, status, a);
 }
 
 /* ---- the verb ---- */
@@ -140,14 +201,16 @@ static enum status run(void)
     for (uint32_t i = 0; !st && i < jobs.n; i++) {
         struct arena a = { 0 };
         struct tasks tasks;
-        struct job_key key = { .job = jobs.v[i].key };
+        struct job_key key = selection;
+        key.job = jobs.v[i].key;
         st = tasks_of_job(jobs.v[i].cluster, &key, false, false, &a, &tasks);
         if (!st && tasks.n) {
             found++;
+            const struct api_job_status_result *status = diagnosis_fetch(jobs.v[i].cluster, &key, &a);
             if (client.json)
-                add_job(&json, jobs.v[i].text, &tasks);
+                add_job(&json, &jobs.v[i], &tasks, status);
             else
-                print_tasks(&jobs.v[i], &tasks, &a);
+                print_tasks(&jobs.v[i], &tasks, status, &a);
         }
         arena_release(&a);
     }
@@ -162,7 +225,7 @@ static enum status run(void)
 
 const struct verb job_status = {
     .name = "status",
-    .summary = "Show the tasks of jobs",
+    .summary = "Show the tasks of jobs, and why they wait or fail",
     .options = options,
     .run = run,
 };

@@ -63,6 +63,10 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
     }
     struct str body = { buf_cstr(&x->answer), (uint32_t)x->answer.len };
     int err = read_answer(body, a, ret);
+    if (err == ERR_UNSUPPORTED) {
+        buf_addf(&x->error, "%s cannot execute this call. Is it Java Aurora, or an older release?", x->cluster->url);
+        return NONSENSE;
+    }
     if (err) {
         buf_addf(&x->error, "%s does not answer like a scheduler: %s", x->cluster->url, err_str(err));
         return NONSENSE;

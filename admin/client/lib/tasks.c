@@ -1,5 +1,6 @@
 #include "admin/client/lib/tasks.h"
 
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "core/base/alloc.h"
 
@@ -86,6 +87,8 @@ enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_
         arena_release(&a);
         if (st || done) return st;
         if (patience_ms && client_now_ms() - start > patience_ms) return STATUS_TIMEOUT;
+        if (pause == LOOK_MS)
+            diagnosis_report_wait(c, key, until_ended ? "the tasks to terminate" : "the tasks to run");
         client_sleep_ms(pause);
         pause = pause * 2 < LOOK_MS ? pause * 2 : LOOK_MS;
     }
@@ -93,7 +96,10 @@ enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_
 
 enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const char *state)
 {
-    return strcmp(state, "PENDING") == 0 ? STATUS_OK : tasks_wait(c, key, strcmp(state, "FINISHED") == 0, 0);
+    if (strcmp(state, "PENDING") == 0) return STATUS_OK;
+    enum status st = tasks_wait(c, key, strcmp(state, "FINISHED") == 0, 0);
+    if (!st) diagnosis_report_failure(c, key); /* in words only: the exit status is that of Aurora's client */
+    return st;
 }
 
 enum status check_instances(const struct job_key *key, const struct tasks *active)

@@ -1,4 +1,4 @@
-/* aurora update pause, resume, abort and rollback */
+/* aurora update pause, resume, promote, abort and rollback */
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
@@ -17,7 +17,7 @@ static const struct option options[] = {
     OPTIONS_END,
 };
 
-static const struct option rollback_options[] = {
+static const struct option waiting_options[] = {
     GROUP(options),
     FLAG("wait", 0, &o.wait, "show the progress, and wait until the update has ended"),
     OPTIONS_END,
@@ -36,7 +36,7 @@ static void print_done(const struct cluster *c, const struct api_job_update_key 
     print_buf(&out);
 }
 
-/* The arguments of the four methods are the same. */
+/* The arguments of these methods are the same. */
 static enum status change(enum api_method method, const char *text)
 {
     struct cluster *c;
@@ -51,7 +51,9 @@ static enum status change(enum api_method method, const char *text)
     if (st) return st;
     if (!client.json || !o.wait) print_done(c, key, text);
     fflush(stdout);
-    return o.wait ? update_wait_for(c, key, API_JOB_UPDATE_STATUS_ROLLED_BACK) : STATUS_OK;
+    if (!o.wait) return STATUS_OK;
+    bool back = method == API_METHOD_ROLLBACK_JOB_UPDATE;
+    return update_wait_for(c, key, back ? API_JOB_UPDATE_STATUS_ROLLED_BACK : API_JOB_UPDATE_STATUS_ROLLED_FORWARD);
 }
 
 static enum status pause_update(void)
@@ -62,6 +64,11 @@ static enum status pause_update(void)
 static enum status resume(void)
 {
     return change(API_METHOD_RESUME_JOB_UPDATE, "Update has been resumed.");
+}
+
+static enum status promote(void)
+{
+    return change(API_METHOD_PROMOTE_JOB_UPDATE, "Update has been promoted.");
 }
 
 static enum status abort_update(void)
@@ -89,6 +96,13 @@ const struct verb update_resume = {
     .run = resume,
 };
 
+const struct verb update_promote = {
+    .name = "promote",
+    .summary = "Continue an update after its canaries",
+    .options = waiting_options,
+    .run = promote,
+};
+
 const struct verb update_abort = {
     .name = "abort",
     .summary = "End an update where it is",
@@ -100,6 +114,6 @@ const struct verb update_abort = {
 const struct verb update_rollback = {
     .name = "rollback",
     .summary = "Undo an update that is in progress",
-    .options = rollback_options,
+    .options = waiting_options,
     .run = rollback,
 };

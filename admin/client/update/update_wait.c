@@ -1,6 +1,7 @@
 /* aurora update wait, and --wait of other verbs */
 #include "admin/client/update/updates.h"
 
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
 #include "admin/client/verbs.h"
@@ -115,7 +116,7 @@ static void print_lines(const char **last, const struct update_progress *p, enum
     *last = text;
 }
 
-static void show(const char **last, const struct api_job_update_details *d)
+void update_show_progress(const char **last, const struct api_job_update_details *d)
 {
     struct update_progress p = update_progress_of(d);
     enum api_job_update_status s = d->update->summary->state->status;
@@ -125,7 +126,10 @@ static void show(const char **last, const struct api_job_update_details *d)
         return;
     }
     draw_bar(&p, s);
-    if (!update_is_active(s)) putchar('\n');
+    if (update_is_active(s))
+        diagnosis_note_open_line();
+    else
+        putchar('\n');
 }
 
 /* Why the update did not end as it should: the last message of its history. */
@@ -157,17 +161,24 @@ static void print_end(const struct cluster *c, const struct api_job_update_key *
 enum status update_wait_for(struct cluster *c, struct api_job_update_key *key, enum api_job_update_status wanted)
 {
     const char *last = NULL;
+    struct job_key job = { .job = *key->job };
     for (;; client_sleep_ms(LOOK_MS)) {
         struct arena a = { 0 };
         const struct api_job_update_details *d;
         enum status st = update_details(c, key, &a, &d);
         if (!st && !d) st = fail(STATUS_PARAMETER, "Job update not found.");
-        if (!st) show(&last, d);
+        if (!st) update_show_progress(&last, d);
         enum api_job_update_status s = st ? API_JOB_UPDATE_STATUS_ERROR : d->update->summary->state->status;
-        if (!st && !update_is_active(s) && s != wanted) print_reason(d);
+        if (!st && !update_is_active(s) && s != wanted) {
+            print_reason(d);
+            diagnosis_report_exit(c, diagnosis_update_failure(diagnosis_fetch(c, &job, &a), d));
+        }
         arena_release(&a);
         if (st) return st;
-        if (update_is_active(s)) continue;
+        if (update_is_active(s)) {
+            diagnosis_report_wait(c, &job, "the update");
+            continue;
+        }
         if (client.json) print_end(c, key, s);
         return status_of_end(s, wanted);
     }

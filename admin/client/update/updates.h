@@ -30,6 +30,8 @@ struct update_progress {
     uint32_t total, done, failed; /* instances */
 };
 struct update_progress update_progress_of(const struct api_job_update_details *d);
+/* A bar on a terminal, otherwise a line for each change. *last starts as NULL. */
+void update_show_progress(const char **last, const struct api_job_update_details *d);
 
 /* Waits for the end of the update and shows how it goes. STATUS_OK if it ends with `wanted`, ROLLED_FORWARD or
  * ROLLED_BACK; STATUS_FAILED if it ends with the other one, otherwise STATUS_UNKNOWN. */

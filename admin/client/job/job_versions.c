@@ -1,0 +1,112 @@
+/* aurora job history, revert and scale: the subcommands that work on stored versions and need no job file. */
+#include "admin/client/job/rollout.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/update/updates.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+static struct {
+    struct job_key key;
+    int version, instances;
+    const char *message;
+} o;
+
+static const struct option job_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    OPTIONS_END,
+};
+
+static void print_version(const struct api_job_version *v, bool is_current)
+{
+    printf("Version %d%s, %s", v->number, is_current ? " (current)" : "", time_text(v->timestamp_ms));
+    if (v->user.n) printf(", by %s", v->user.p);
+    if (v->has_failure) printf(", %s", update_status_text(v->failure));
+    printf("%s%.*s\n", v->message.n ? ": " : "", STR_ARG(v->message));
+    print_field_changes(v->changes, v->n_changes);
+}
+
+static enum status history(void)
+{
+    struct cluster *c;
+    struct api_response *r;
+    struct api_get_job_history_args args = { &o.key.job };
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st == STATUS_REFUSED ? STATUS_PARAMETER : st;
+    const struct api_job_history_result *h = r->result->job_history_result;
+    if (!h) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+    if (client.json) {
+        print_json(&api_job_history_result_desc, h);
+        return STATUS_OK;
+    }
+    if (!h->n_versions) printf("The history of %s begins with its next deployment.\n", o.key.text);
+    for (uint32_t i = 0; i < h->n_versions; i++) print_version(&h->versions[i], h->versions[i].number == h->current);
+    return STATUS_OK;
+}
+
+const struct verb job_history = {
+    .name = "history",
+    .summary = "List the last versions of a job, with their changes",
+    .options = job_options,
+    .run = history,
+};
+
+static enum status change_and_follow(enum api_method method, const void *args, bool stops_job)
+{
+    struct rollout rollout = { .key = &o.key, .stops_job = stops_job };
+    struct api_response *r;
+    enum status st = cluster_find(o.key.cluster, &rollout.cluster);
+    if (!st) st = rpc_wait_ready(rollout.cluster);
+    if (!st) st = rpc_ask(rollout.cluster, method, args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+
+    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
+    rollout.applied = r->result->apply_job_result;
+    return rollout_follow(&rollout);
+}
+
+static const struct option revert_options[] = {
+    GROUP(job_options),
+    OPTIONAL_ARGUMENT("VERSION", parse_count, &o.version, "default: the last good one that differs from the job"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
+    GROUP(rollout_options),
+    OPTIONS_END,
+};
+
+static enum status revert(void)
+{
+    struct api_revert_job_args args = { &o.key.job, o.version > 0, o.version, str_c(o.message) };
+    return change_and_follow(API_METHOD_REVERT_JOB, &args, false);
+}
+
+const struct verb job_revert = {
+    .name = "revert",
+    .summary = "Deploy an earlier version of a job again",
+    .description = "The version includes the number of instances. To undo an update that is still in progress, use "
+                   "'aurora update rollback'.",
+    .options = revert_options,
+    .run = revert,
+};
+
+static const struct option scale_options[] = {
+    GROUP(job_options),
+    ARGUMENT("N", parse_int, &o.instances, "the number of instances"),
+    GROUP(rollout_options),
+    OPTIONS_END,
+};
+
+static enum status scale(void)
+{
+    struct api_scale_job_args args = { &o.key.job, true, o.instances };
+    return change_and_follow(API_METHOD_SCALE_JOB, &args, o.instances == 0);
+}
+
+const struct verb job_scale = {
+    .name = "scale",
+    .summary = "Set the number of instances, without restarting any",
+    .description = "Scaling down kills the instances with the highest numbers.",
+    .options = scale_options,
+    .run = scale,
+};

@@ -1,0 +1,149 @@
+#include "admin/client/job/rollout.h"
+
+#include "admin/client/lib/diagnosis.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/update/updates.h"
+
+#include <stdio.h>
+
+enum { POLL_MS = 1000 };
+
+static bool detach;
+
+const struct option rollout_options[] = {
+    FLAG("detach", 'd', &detach, "exit as soon as the scheduler has accepted the change"),
+    OPTIONS_END,
+};
+
+struct outcome {
+    const char *message; /* NULL: there is no outcome yet */
+    bool failed;
+    const struct api_job_status_result *status;
+    const struct api_task_exit *exit; /* of the task whose output is shown */
+};
+
+static enum status judge_update(const struct rollout *r, struct arena *a, struct outcome *o)
+{
+    static const char *last_progress;
+    const struct api_job_update_details *d;
+    enum status st = update_details(r->cluster, r->applied->update, a, &d);
+    if (st || !d) return st ? st : fail(STATUS_PARAMETER, "Job update not found.");
+    update_show_progress(&last_progress, d);
+
+    enum api_job_update_status state = d->update->summary->state->status;
+    if (o->status->awaits_promotion && update_is_active(state)) {
+        if (output_is_terminal() && !client.json) printf("\n");
+        o->message = arena_strf(a,
+                                "The canaries are running. Continue with 'aurora update promote %s', or undo with "
+                                "'aurora update rollback %s'.",
+                                r->key->text, r->key->text)
+                         .p;
+    }
+    /* The status was read first, and must show the end of the update too. */
+    if (update_is_active(state) || str_eq(o->status->update_id, r->applied->update->id)) return STATUS_OK;
+
+    o->failed = state != API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
+    o->message = o->status->summary.p;
+    if (!o->failed) return STATUS_OK;
+    struct str reason = STR("");
+    for (uint32_t i = 1; i < d->n_update_events; i++)
+        if (d->update_events[i].status != API_JOB_UPDATE_STATUS_ROLLED_BACK) reason = d->update_events[i].message;
+    o->message = arena_strf(a, "The update did not succeed (%s). %.*s", update_status_text(state), STR_ARG(reason)).p;
+    o->exit = diagnosis_update_failure(o->status, d);
+    return STATUS_OK;
+}
+
+static void judge_job(const struct rollout *r, struct arena *a, struct outcome *o)
+{
+    const struct api_job_status_result *s = o->status;
+    if (s->cron_schedule.p) {
+        o->message = arena_strf(a, "Next run: %s", s->n_next_runs_ms ? time_text(s->next_runs_ms[0]) : "none").p;
+        return;
+    }
+    if (s->state == API_JOB_STATE_WAITING) return;
+    if (s->state == API_JOB_STATE_RUNNING && (!s->is_service || s->steady_ms < r->watch_ms)) return;
+
+    o->message = s->summary.p;
+    o->failed = s->state != API_JOB_STATE_RUNNING && s->state != API_JOB_STATE_SUCCEEDED && !r->stops_job;
+    if (s->state != API_JOB_STATE_STOPPED && s->state != API_JOB_STATE_RUNNING)
+        o->exit = s->n_runs ? s->runs[0].last_exit : s->last_failure;
+}
+
+static enum status print_outcome(const struct rollout *r, const struct outcome *o)
+{
+    struct buf out = { 0 };
+    if (client.json) {
+        buf_addf(&out, "{\"job\":\"%s\",\"action\":\"%s\",\"failed\":%s,\"message\":", r->key->text,
+                 r->applied ? tenum_name(&api_deploy_action_enum, (int32_t)r->applied->action) : "SCALE",
+                 o->failed ? "true" : "false");
+        json_write_string(&out, str_c(o->message), JSON_PLAIN);
+        if (r->applied && r->applied->update) {
+            buf_adds(&out, ",\"updateId\":");
+            json_write_string(&out, r->applied->update->id, JSON_PLAIN);
+        }
+        diagnosis_add_json(&out, r->cluster, o->status, o->exit);
+        buf_addc(&out, '}');
+    } else {
+        diagnosis_add_exit(&out, r->cluster, o->exit);
+        buf_adds(&out, o->message);
+    }
+
+    if (o->failed && !client.json)
+        say("%s", buf_cstr(&out));
+    else
+        print_buf(&out);
+    buf_release(&out);
+    return o->failed ? STATUS_FAILED : STATUS_OK;
+}
+
+static enum status poll_outcome(const struct rollout *r, struct arena *a, struct outcome *o)
+{
+    struct api_job_key job = r->key->job;
+    struct api_response *response;
+    enum status st = rpc_ask(r->cluster, API_METHOD_GET_JOB_STATUS, &(struct api_get_job_status_args){ .job = &job },
+                             RPC_REPEAT, a, &response);
+    if (st) return st;
+    o->status = response->result->job_status_result;
+    if (!o->status) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+    const char *goal = o->status->is_service ? "the instances to stay available" : "the run to complete";
+    if (r->applied && r->applied->update) {
+        goal = "the update";
+        st = judge_update(r, a, o);
+    } else {
+        judge_job(r, a, o);
+    }
+    if (!st && !o->message) diagnosis_report_wait(r->cluster, r->key, r->applied ? goal : "the job to scale");
+    return st;
+}
+
+enum status rollout_follow(const struct rollout *r)
+{
+    static const char *const actions[] = { [API_DEPLOY_ACTION_NONE] = "No changes to",
+                                           [API_DEPLOY_ACTION_CREATE] = "Created",
+                                           [API_DEPLOY_ACTION_UPDATE] = "Updating",
+                                           [API_DEPLOY_ACTION_SCHEDULE] = "Scheduled" };
+    if (!client.json && r->applied && (size_t)r->applied->action < sizeof(actions) / sizeof(*actions))
+        printf("%s %s.\n", actions[r->applied->action], r->key->text);
+    if (detach) return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
+
+    for (;; client_sleep_ms(POLL_MS)) {
+        struct arena a = { 0 };
+        struct outcome o = { 0 };
+        enum status st = poll_outcome(r, &a, &o);
+        bool is_over = st || o.message;
+        if (!st && is_over) st = print_outcome(r, &o);
+        arena_release(&a);
+        if (is_over) return st;
+    }
+}
+
+void print_field_changes(const struct api_field_diff *fields, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        const struct api_field_diff *f = &fields[i];
+        if (f->before.p && f->after.p && str_eq(f->before, f->after)) continue;
+        if (f->before.p) printf("  - %s: %s\n", f->field.p, f->before.p);
+        if (f->after.p) printf("  + %s: %s\n", f->field.p, f->after.p);
+    }
+}

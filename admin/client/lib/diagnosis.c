@@ -1,0 +1,164 @@
+#include "admin/client/lib/diagnosis.h"
+
+#include "admin/client/lib/http.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/outputs.h"
+
+#include <stdio.h>
+
+enum { TAIL_LINES = 10 };
+
+/* One attempt, without a message. The result is empty after any error. */
+static struct api_result try_call(struct cluster *c, enum api_method method, const void *args, struct arena *a)
+{
+    struct buf body = { 0 };
+    json_write(&body, api_methods[method].args, args, JSON_PLAIN);
+    struct http_exchange x = { .cluster = c,
+                               .path = arena_strf(a, "/api/v1/%s", api_methods[method].name).p,
+                               .body = { buf_cstr(&body), (uint32_t)body.len },
+                               .content_type = "application/json" };
+    http_run(&x);
+
+    struct api_response r = { 0 };
+    bool ok = x.status == 200 && json_read(buf_cstr(&x.answer), x.answer.len, &api_response_desc, &r, a, 0, NULL) == 0;
+    http_release(&x);
+    buf_release(&body);
+    return ok && r.result ? *r.result : (struct api_result){ 0 };
+}
+
+const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const struct job_key *key, struct arena *a)
+{
+    struct api_job_key job = key->job;
+    struct api_get_job_status_args args = { &job, key->has_instances, key->n_instances, key->instances };
+    return try_call(c, API_METHOD_GET_JOB_STATUS, &args, a).job_status_result;
+}
+
+static const struct api_explain_result *explain_pending(struct cluster *c, const struct api_job_status_result *status,
+                                                        struct arena *a)
+{
+    struct api_explain_args args = { .task_id = status->pending_task_id };
+    return args.task_id.p ? try_call(c, API_METHOD_EXPLAIN, &args, a).explain_result : NULL;
+}
+
+/* ---- text and JSON ---- */
+
+void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_job_status_result *status)
+{
+    struct arena a = { 0 };
+    const struct api_explain_result *why = explain_pending(c, status, &a);
+    if (why) buf_addf(out, "Pending: %.*s\n", STR_ARG(why->summary));
+    for (uint32_t i = 0; why && i < why->n_remedies; i++) buf_addf(out, "  %.*s\n", STR_ARG(why->remedies[i]));
+    arena_release(&a);
+}
+
+void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_task_exit *e)
+{
+    if (!e) return;
+    buf_addf(out, "Instance %d terminated at %s: %.*s\n", e->instance_id, time_text(e->timestamp_ms),
+             STR_ARG(e->message));
+
+    struct buf tail = { 0 };
+    output_tail(c, e->task_id, TAIL_LINES, &tail);
+    for (struct str rest = { buf_cstr(&tail), (uint32_t)tail.len }; rest.n;) {
+        struct str line = str_cut(&rest, '\n');
+        buf_addf(out, "  | %.*s\n", STR_ARG(line));
+    }
+    buf_release(&tail);
+}
+
+void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job_status_result *status,
+                        const struct api_task_exit *e)
+{
+    if (!status) return;
+    buf_adds(out, ",\"status\":");
+    json_write(out, &api_job_status_result_desc, status, JSON_PLAIN);
+
+    const struct api_explain_result *why = explain_pending(c, status, &client.arena);
+    if (why) {
+        buf_adds(out, ",\"explanation\":");
+        json_write(out, &api_explain_result_desc, why, JSON_PLAIN);
+    }
+    if (e) {
+        struct buf tail = { 0 };
+        output_tail(c, e->task_id, TAIL_LINES, &tail);
+        buf_adds(out, ",\"output\":");
+        json_write_string(out, (struct str){ buf_cstr(&tail), (uint32_t)tail.len }, JSON_PLAIN);
+        buf_release(&tail);
+    }
+}
+
+void diagnosis_print_runs(const struct api_job_status_result *status)
+{
+    if (status->time_zone.n) printf("Time zone of the schedule: %s\n", status->time_zone.p);
+    for (uint32_t i = 0; i < status->n_next_runs_ms; i++)
+        printf("%s%s", i ? ", " : "Next runs, in your local time: ", time_text(status->next_runs_ms[i]));
+    if (status->n_next_runs_ms) printf("\n");
+    if (!status->n_runs) return;
+
+    struct table_out table = { 0 };
+    printf("Last runs:\n");
+    table_row(&table, "STARTED", "RESULT", "DURATION", "MESSAGE", NULL);
+    for (const struct api_job_run *run = status->runs; run < status->runs + status->n_runs; run++)
+        table_row(&table, time_text(run->started_ms), tenum_name(&api_job_state_enum, (int32_t)run->state),
+                  run->has_finished_ms ? duration_text((run->finished_ms - run->started_ms) / 1000) : "-",
+                  run->last_exit ? run->last_exit->message.p : "", NULL);
+    table_print(&table);
+}
+
+/* ---- during a wait ---- */
+
+static bool line_is_open, failure_was_shown;
+
+void diagnosis_note_open_line(void)
+{
+    line_is_open = true;
+}
+
+void diagnosis_report_exit(struct cluster *c, const struct api_task_exit *e)
+{
+    struct buf text = { 0 };
+    diagnosis_add_exit(&text, c, e);
+    if (text.len) say("%.*s", (int)text.len - 1, buf_cstr(&text));
+    buf_release(&text);
+}
+
+static void report_failure_once(struct cluster *c, const struct api_job_status_result *status)
+{
+    if (!status || !status->last_failure || failure_was_shown) return;
+    failure_was_shown = status->state == API_JOB_STATE_FAILING || status->state == API_JOB_STATE_FAILED;
+    if (failure_was_shown) diagnosis_report_exit(c, status->last_failure);
+}
+
+void diagnosis_report_failure(struct cluster *c, const struct job_key *key)
+{
+    report_failure_once(c, diagnosis_fetch(c, key, &client.arena));
+}
+
+void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const char *goal)
+{
+    static struct buf last;
+    struct arena a = { 0 };
+    struct buf text = { 0 };
+    const struct api_job_status_result *status = diagnosis_fetch(c, key, &a);
+    struct str cause = !status ? STR("") : status->update_waiting_for.n ? status->update_waiting_for : status->summary;
+    buf_addf(&text, "Waiting for %s.%s%.*s\n", goal, cause.n ? " " : "", STR_ARG(cause));
+    if (status) diagnosis_add_pending(&text, c, status);
+
+    if (strcmp(buf_cstr(&text), buf_cstr(&last)) != 0) {
+        say("%s%.*s", line_is_open ? "\n" : "", (int)text.len - 1, buf_cstr(&text));
+        line_is_open = false;
+        if (status && !status->update_id.p) report_failure_once(c, status);
+    }
+    buf_release(&last);
+    last = text;
+    arena_release(&a);
+}
+
+const struct api_task_exit *diagnosis_update_failure(const struct api_job_status_result *status,
+                                                     const struct api_job_update_details *update)
+{
+    const struct api_task_exit *e = status ? status->last_failure : NULL;
+    const struct api_job_update_state *state = update->update->summary->state;
+    if (!e || e->timestamp_ms < state->created_timestamp_ms) return NULL;
+    return e->timestamp_ms <= state->last_modified_timestamp_ms ? e : NULL;
+}

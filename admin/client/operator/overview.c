@@ -1,0 +1,190 @@
+/* aurora status and aurora agent list */
+#include "admin/client/lib/keys.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/rpc.h"
+#include "admin/client/verbs.h"
+#include "core/json/tree.h"
+
+#include <stdio.h>
+
+static const char *cluster_argument = DEFAULT_CLUSTER;
+
+static const struct option options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &cluster_argument, "the cluster; needed if there is no default"),
+    OPTIONS_END,
+};
+
+struct overview {
+    struct cluster *cluster;
+    const struct node *replicas, *agents; /* of /api/v1/cluster */
+    struct api_cluster_status_result *status;
+};
+
+static enum status fetch_overview(struct overview *o)
+{
+    struct api_response *r;
+    struct buf page = { 0 };
+    long http;
+    enum status st = cluster_find(cluster_argument, &o->cluster);
+    if (!st)
+        st = rpc_ask(o->cluster, API_METHOD_GET_CLUSTER_STATUS, &(struct api_get_cluster_status_args){ 0 }, RPC_REPEAT,
+                     &client.arena, &r);
+    if (!st) st = rpc_get(o->cluster, "/api/v1/cluster", &page, &http);
+    struct str text = arena_str(&client.arena, str_c(buf_cstr(&page)));
+    buf_release(&page);
+    if (st) return st;
+
+    const char *at, *why;
+    const struct node *root = node_parse(text, &client.arena, &at, &why);
+    o->replicas = node_member(root, "replicas");
+    o->agents = node_member(root, "agents");
+    o->status = r->result->cluster_status_result;
+    if (o->replicas && o->agents && o->status) return STATUS_OK;
+    say("The scheduler's response is not an overview (HTTP status %ld).", http);
+    return STATUS_UNKNOWN;
+}
+
+static const char *string_of(const struct node *object, const char *field)
+{
+    const struct node *n = node_member(object, field);
+    return n && n->kind == NODE_STRING ? n->string.p : "";
+}
+
+static double number_of(const struct node *object, const char *field)
+{
+    const struct node *n = node_member(object, field);
+    return n ? n->number : 0;
+}
+
+/* ---- status ---- */
+
+static void print_replicas(const struct node *replicas)
+{
+    struct table_out table = { 0 };
+    table_row(&table, "REPLICA", "STATE", "BEHIND", NULL);
+    for (const struct node *r = replicas->first; r; r = r->next) {
+        const struct node *behind = node_member(r, "behind"), *reachable = node_member(r, "reachable");
+        const char *state = "unknown";
+        if (reachable && reachable->kind == NODE_BOOL) state = reachable->number > 0 ? "follower" : "unreachable";
+        table_row(&table, string_of(r, "address"), number_of(r, "self") > 0 ? "leader" : state,
+                  behind && behind->kind == NODE_NUMBER ? arena_str(&client.arena, behind->source).p : "-", NULL);
+    }
+    table_print(&table);
+}
+
+static void print_attention(const struct overview *o)
+{
+    if (!o->status->n_attention) {
+        printf("\nNo job needs attention.\n");
+        return;
+    }
+    struct table_out table = { 0 };
+    printf("\nJobs that need attention:\n");
+    table_row(&table, "JOB", "STATE", "REASON", NULL);
+    for (uint32_t i = 0; i < o->status->n_attention; i++) {
+        const struct api_job_attention *a = &o->status->attention[i];
+        table_row(&table, job_text(o->cluster->name, a->job), tenum_name(&api_job_state_enum, (int32_t)a->state),
+                  a->reason.p ? a->reason.p : "", NULL);
+    }
+    table_print(&table);
+    if (o->status->omitted) printf("... and %d more.\n", o->status->omitted);
+}
+
+static enum status show_status(void)
+{
+    struct overview o;
+    enum status st = fetch_overview(&o);
+    if (st) return st;
+
+    const char *leader = string_of(o.replicas->first, "address"); /* the leader lists itself first */
+    if (client.json) {
+        struct buf out = { 0 };
+        json_write(&out, &api_cluster_status_result_desc, o.status, JSON_PLAIN);
+        out.len--; /* continue the object */
+        buf_adds(&out, ",\"leader\":");
+        json_write_string(&out, str_c(leader), JSON_PLAIN);
+        buf_addf(&out, ",\"agents\":%u,\"replicas\":%.*s}", node_count(o.agents), STR_ARG(o.replicas->source));
+        print_buf(&out);
+        return STATUS_OK;
+    }
+    printf("Leader: %s\nMesos: %s, %s\n\n", leader, o.status->connected_to_mesos ? "connected" : "not connected",
+           plural(node_count(o.agents), "agent"));
+    print_replicas(o.replicas);
+    print_attention(&o);
+    return STATUS_OK;
+}
+
+const struct verb cluster_status = {
+    .name = "status",
+    .summary = "Show the leader, the replicas and the jobs that need attention",
+    .options = options,
+    .run = show_status,
+};
+
+/* ---- agent list ---- */
+
+/* 0 if Mesos has none scheduled. */
+static int64_t maintenance_start_ms(const struct overview *o, const struct node *agent)
+{
+    struct str host = str_c(string_of(agent, "host"));
+    for (uint32_t i = 0; i < o->status->n_maintenance; i++)
+        if (str_eq(o->status->maintenance[i].host, host)) return o->status->maintenance[i].start_ms;
+    return 0;
+}
+
+static const char *amount_text(const struct node *amounts, const char *resource)
+{
+    const struct node *n = node_member(amounts, resource);
+    if (!n) return "?";
+    return strcmp(resource, "cpus") == 0 ? arena_strf(&client.arena, "%g", n->number).p : size_text((int64_t)n->number);
+}
+
+static const char *usage_text(const struct node *agent, const char *resource)
+{
+    return arena_strf(&client.arena, "%s/%s", amount_text(node_member(agent, "used"), resource),
+                      amount_text(node_member(agent, "total"), resource))
+        .p;
+}
+
+static void print_agents(const struct overview *o)
+{
+    struct table_out table = { 0 };
+    table_row(&table, "HOST", "STATE", "TASKS", "CPUS USED", "RAM USED", "DISK USED", "MESOS MAINTENANCE", NULL);
+    for (const struct node *a = o->agents->first; a; a = a->next) {
+        const char *state = string_of(a, "mode");
+        if (strcmp(state, "NONE") == 0) state = number_of(a, "active") > 0 ? "ACTIVE" : "INACTIVE";
+        int64_t start_ms = maintenance_start_ms(o, a);
+        table_row(&table, string_of(a, "host"), state, arena_strf(&client.arena, "%.0f", number_of(a, "tasks")).p,
+                  usage_text(a, "cpus"), usage_text(a, "ramMb"), usage_text(a, "diskMb"),
+                  start_ms ? time_text(start_ms) : "-", NULL);
+    }
+    table_print(&table);
+}
+
+static enum status list_agents(void)
+{
+    struct overview o;
+    enum status st = fetch_overview(&o);
+    if (st) return st;
+    if (!client.json) {
+        print_agents(&o);
+        return STATUS_OK;
+    }
+
+    printf("[");
+    for (const struct node *a = o.agents->first; a; a = a->next) {
+        int64_t start_ms = maintenance_start_ms(&o, a);
+        printf("%.*s", (int)a->source.n - 1, a->source.p); /* without its closing brace */
+        if (start_ms) printf(",\"maintenanceStartMs\":%lld", (long long)start_ms);
+        printf("}%s", a->next ? "," : "");
+    }
+    printf("]\n");
+    return STATUS_OK;
+}
+
+const struct verb agent_list = {
+    .name = "list",
+    .summary = "List the agents with their capacity, use and maintenance",
+    .options = options,
+    .run = list_agents,
+};

@@ -1,0 +1,152 @@
+"""Deploying, reverting, scaling and diagnosing jobs through the command line."""
+import json
+import os
+import subprocess
+import unittest
+from datetime import datetime
+from zoneinfo import ZoneInfo
+
+from cluster import Cluster, wait_until
+
+
+def service(release, instances=1, **update):
+    return {"command": f"exec sleep 99{release}", "instances": instances, "update": {"watch": "0s", **update}}
+
+
+class DailyWorkTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        flags = ["-job_update_history_pruning_interval=1secs", "-job_update_history_per_job_threshold=1"]
+        cls.cluster = cls.enterClassContext(Cluster(agents=2, flags=flags))
+
+    def setUp(self):
+        self.name = self.id().rpartition(".test_")[2]
+        self.key = {"role": "www-data", "environment": "prod", "name": self.name}
+        self.addCleanup(self.cluster.rpc, "killTasks", job=self.key)
+
+    def aurora(self, line, job=None, status=0):
+        """Returns the result of --json, or else all output."""
+        words = line.replace("KEY", f"www-data/prod/{self.name}").split() + ["-"] * bool(job)
+        env = {"AURORA_URL": f"http://127.0.0.1:{self.cluster.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere",
+               "AURORA_CLIENT_SPEED": "5"}
+        done = subprocess.run([f"{os.environ['BUILD']}/aurora", *words], input=json.dumps(job), env=env, text=True,
+                              capture_output=True, timeout=90, check=False)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
+
+    def status(self):
+        return self.cluster.rpc("getJobStatus", job=self.key)["result"]["jobStatusResult"]
+
+    def instances(self, field):
+        return [instance.get(field) for instance in self.status()["instances"]]
+
+    def attention(self):
+        return [a["state"] for a in self.aurora("status --json")["attention"] if a["job"] == self.key]
+
+    def restart_scheduler(self):
+        self.cluster.scheduler.kill9()
+        self.cluster.scheduler.start()
+
+    def test_plan(self):
+        plan = self.aurora("job plan --json KEY", service(1, 2) | {"cpus": 500})
+        self.assertEqual((plan["action"], plan["added"], plan["placement"]["placeable"]), ("CREATE", 2, 0))
+        self.assertRegex(self.aurora("job plan KEY", service(1) | {"tier": "preferred"}, 10),
+                         r"(?s)used afterwards: 0.1 CPU, 128 MB RAM.*would reject")
+        self.aurora("job history KEY", status=6)
+
+    def test_canary_and_revert(self):
+        self.aurora("job run KEY", service(1, 3, batch=3))
+        self.assertEqual(self.aurora("job run --json KEY", service(1, 3))["action"], "NONE")
+        self.assertIn("no earlier version", self.aurora("job revert KEY", status=10))
+        self.assertIn("update promote", self.aurora("job run KEY", service(2, 3, batch=3, canary=1)))
+        self.restart_scheduler()
+        self.assertEqual((self.instances("version"), self.attention()), ([2, 1, 1], ["WAITING"]))
+        self.aurora("job scale KEY 5", status=10)
+        self.aurora("update promote --wait KEY")
+        self.assertEqual(self.instances("version"), [2, 2, 2])
+
+        broken = self.aurora("job run --json KEY", service(3, 3, watch="3s") | {"command": "echo b$?d; exit 3"}, 4)
+        self.assertEqual((broken["status"]["lastFailure"]["exitStatus"], broken["output"]), (3, "b0d\n"))
+        wait_until(lambda: len(self.aurora("update list --json KEY")) == 1, 30, what="the pruning of updates")
+        history = self.aurora("job history --json KEY")
+        self.assertEqual((history["current"], history["previous"]), (2, 1))
+        self.assertNotIn("user", history["versions"][0])
+        self.assertEqual(history["versions"][1]["changes"],
+                         [{"field": "command", "before": "exec sleep 991", "after": "exec sleep 992"}])
+
+        self.assertEqual(self.cluster.rpc("snapshot")["responseCode"], "OK")
+        self.restart_scheduler()
+        self.assertEqual(self.aurora("job history --json KEY"), history)
+        self.aurora("job revert KEY")
+        self.assertEqual(self.aurora("job plan --json KEY", service(1, 3))["action"], "NONE")
+
+    def test_history_keeps_twenty_versions(self):
+        for minute in range(21):
+            self.cluster.rpc("applyJob", job=f"www-data/prod/{self.name}", command="true", cron=f"{minute} 0 29 2 *")
+        self.assertEqual([v["number"] for v in self.aurora("job history --json KEY")["versions"]], [*range(21, 1, -1)])
+        self.assertIn("from 2 to 21 (got 1)", self.aurora("job revert KEY 1", status=10))
+        self.aurora("job revert KEY 2")
+        self.assertEqual(self.status()["cronSchedule"], "1 0 29 2 *")
+        self.aurora("cron deschedule KEY")
+        wait_until(lambda: "result" not in self.cluster.rpc("getJobHistory", job=self.key), 30, what="the pruning")
+
+    def test_scale(self):
+        self.aurora("job run KEY", service(1))
+        (first,) = self.instances("taskId")
+        for n in (3, 3, 2):
+            self.assertEqual(self.aurora(f"job scale --json KEY {n}")["status"]["available"], n)
+            self.assertEqual((self.instances("instanceId"), self.instances("taskId")[0]), ([*range(n)], first))
+        for arguments in ({}, {"instances": -1}, {"instances": 2**31 - 1}):
+            self.assertEqual(self.cluster.rpc("scaleJob", job=self.key, **arguments)["responseCode"], "INVALID_REQUEST")
+        for n in (1, 5):
+            self.assertEqual(self.cluster.rpc("scaleJob?dryRun", job=self.key, instances=n)["responseCode"], "OK")
+        (one,) = self.aurora("job status --json KEY/1")
+        self.assertEqual((len(one["active"]), [i["instanceId"] for i in one["status"]["instances"]]), (1, [1]))
+
+        self.aurora("job scale KEY 0")
+        self.aurora("job scale KEY 1")
+        self.assertEqual([v.get("message") for v in self.aurora("job history --json KEY")["versions"]],
+                         ["Scaled from 0 to 1", "Scaled from 3 to 2", "Scaled from 1 to 3", None])
+
+    def test_batch(self):
+        batch = {"service": False, "instances": 2, "command": "exit $((AURORA_INSTANCE * 7))"}
+        self.assertIn("Instance 1: Command exited with status 7", self.aurora("job run KEY", batch, 4))
+        self.assertIn("status 7", self.aurora("job create --wait-until=FINISHED KEY", batch))
+        runs = self.aurora("job run --json KEY", batch | {"command": "true"})["status"]["runs"]
+        self.assertEqual(([run["state"] for run in runs], self.attention()), (["SUCCEEDED", "FAILED", "FAILED"], []))
+
+    def test_crashing_service(self):
+        job = {"command": "echo b$?d >&2; exit 7", "health": {"command": "false"}}
+        self.assertRegex(self.aurora("job run KEY", job, 4), r"status 7\n  \| b0d")
+        self.assertRegex(self.aurora("job status KEY/0"), r"status 7\n  \| b0d")
+        self.assertGreaterEqual(self.instances("restarts")[0], 1)
+        wait_until(lambda: self.attention() == ["FAILING"], 30, what="the overview")
+
+    def test_a_wait_names_its_cause(self):
+        self.aurora("job run KEY", service(1))
+        said = self.aurora("update start --wait KEY", service(2, progress_deadline="5s") | {"cpus": 500}, 4)
+        self.assertRegex(said, r"Waiting for the update. Instance 0 is pending.*\nPending: .*CPU")
+
+    def test_cron(self):
+        job = {"command": "exit 5", "cron": "30 3 1 1,7 *"}
+        self.assertIn('(got "Mars/Olympus")', self.aurora("job run KEY", job | {"time_zone": "Mars/Olympus"}, 10))
+        for zone in ("Europe/Berlin", "America/Indiana/Knox", "UTC"):
+            times = self.aurora("job run --json KEY", job | {"time_zone": zone})["status"]["nextRunsMs"]
+            self.assertEqual([f"{datetime.fromtimestamp(ms / 1000, ZoneInfo(zone)):%R}" for ms in times], ["03:30"] * 3)
+        self.aurora("job scale KEY 2")
+        self.aurora("cron start KEY")
+        wait_until(lambda: self.attention() == ["FAILED"], 30, what="the failed run")
+        (run,) = self.aurora("cron show --json KEY")["status"]["runs"]
+        self.assertEqual((run["lastExit"]["exitStatus"], len(self.cluster.tasks(jobName=self.name))), (5, 2))
+
+    def test_agents(self):
+        self.aurora("job run KEY", service(1))
+        hosts = {"hostNames": self.instances("host")}
+        self.cluster.rpc("startMaintenance", hosts=hosts)
+        self.addCleanup(self.cluster.rpc, "endMaintenance", hosts=hosts)
+        self.assertRegex(self.aurora("agent list"), r"SCHEDULED +[1-9] +0\.\d/\d")
+        self.assertEqual(len(self.aurora("agent list --json")), 2)
+
+
+if __name__ == "__main__":
+    unittest.main()
