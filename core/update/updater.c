@@ -92,6 +92,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     u->resumed_ms = last_resume(d);
     u->canaries = forward ? canary_limit(d) : 0;
     plan_init(&u->plan, in, &u->arena);
+    if (u->canaries > u->plan.end[PLAN_CHANGE]) u->canaries = (int32_t)u->plan.end[PLAN_CHANGE];
     progress_made(s, u);
     if (strategy_init(&u->strategy, in->settings->update_strategy, forward, u->plan.total)) return u;
     updater_free(s, u);
@@ -111,8 +112,16 @@ void updater_free(struct sched *s, struct updater *u)
 
 /* ---------------- stored events ---------------- */
 
+/* Instances that the update removes have higher ids than those that it starts. */
+static bool is_canary(const struct updater *u, const struct instance *i)
+{
+    const struct api_instance_task_config *desired = u->details->update->instructions->desired_state;
+    return u->canaries && i->id <= desired->instances[desired->n_instances - 1].last;
+}
+
 static void set_ended(struct updater *u, struct instance *i, bool failed)
 {
+    if (is_canary(u, i)) u->n_good_canaries += !failed - (i->ended && !i->failed);
     u->n_failed += failed - i->failed;
     i->failed = failed;
     u->n_ended += !i->ended;
@@ -315,7 +324,7 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
     }
 
     /* A failed canary that the update tolerates is replaced by the next instance. */
-    if (u->canaries && u->n_ended - u->n_failed + u->n_working >= u->canaries && u->n_ended < u->plan.total) {
+    if (u->canaries && u->n_good_canaries + u->n_working >= u->canaries && u->n_ended < u->plan.total) {
         if (!u->n_working) return UPDATER_CANARIES_DONE;
         return u->deadline_passed ? UPDATER_FAILED : UPDATER_WAITS;
     }

@@ -59,6 +59,7 @@ struct updater {
     bool any_began;            /* an instance has been changed since the last resume */
     int64_t n_working, n_ended, n_failed;
     int32_t canaries; /* canary_limit(); 0 in a rollback */
+    int32_t n_good_canaries;
     int32_t last_failed;
     int64_t n_gated;             /* working instances that the gate holds back */
     int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */

@@ -112,6 +112,21 @@ static void canary_count_is_exact_for_any_batch(void **state)
     }
 }
 
+static void removals_are_not_canaries(void **state)
+{
+    struct rig *r = *state;
+    web_create(r, 5, 1);
+    struct api_task_config task = *rig_task(r, "t0")->config->api;
+    task.metadata = &(struct api_metadata){ STR("version"), STR("2") };
+    struct api_job_update_settings settings = { .update_group_size = 5, .has_update_group_size = true };
+    struct api_metadata option = { STR(OPTION_CANARY), STR("3") };
+    struct api_job_update_request request = { &task, true, 2, &settings, true, 1, &option };
+    rig_call(r, "startJobUpdate", &(struct api_start_job_update_args){ .request = &request });
+    run_with_failovers(r);
+    assert_string_equal(web_tasks(r), "2 2 1 1 1");
+    assert_true(job_status(r)->awaits_promotion);
+}
+
 static void job_without_history_can_be_reverted(void **state)
 {
     struct rig *r = *state;
@@ -159,6 +174,7 @@ int main(void)
         RIG_TEST(successful_retry_is_a_successful_run),
         RIG_TEST(kill_prevents_the_retry),
         RIG_TEST(canary_count_is_exact_for_any_batch),
+        RIG_TEST(removals_are_not_canaries),
         RIG_TEST(job_without_history_can_be_reverted),
         RIG_TEST(announced_maintenance_is_listed_until_it_expires),
     };
