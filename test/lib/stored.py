@@ -12,6 +12,7 @@ from thrift.transport.TTransport import TMemoryBuffer
 import thrift_api
 
 api, service, storage = thrift_api.generate(with_storage=True)
+NOT_IN_AURORA = {"answers", "jobVersions", "savedMs"}  # fields that only our IDL has
 
 
 def decode(cls, data):
@@ -46,7 +47,7 @@ def stored(value):
         member = getattr(value, name)
         if member is not None:
             setattr(value, name, stored(member))
-        elif not union and ttype in empty:
+        elif not union and ttype in empty and name not in NOT_IN_AURORA:
             setattr(value, name, empty[ttype]())
     return value
 
