@@ -505,7 +505,7 @@ class FullDiskTest(unittest.TestCase):
         while len(told) < 100000:
             name = f"j{len(told)}"
             try:
-                answer = c.rpc("createJob", description=description(name, command="x" * 20000))
+                answer = c.rpc("createJob", description=description(name, command=os.urandom(10000).hex()))  # hard to compress
             except (OSError, http.client.HTTPException, ValueError):
                 break
             self.assertEqual(answer["responseCode"], "OK")
