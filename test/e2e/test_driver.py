@@ -145,7 +145,8 @@ class CommandTest(unittest.TestCase):
             data = {"command": "touch ready; sleep 1; rm ready; sleep 1000", "healthCheck": check}
             self.create(c, "www-data", json.dumps(data))
             task, _ = self.ended(c)
-            self.assertEqual(self.events(c), ["PENDING", "ASSIGNED", "STARTING", "RUNNING", "FAILED"])
+            self.assertEqual(self.events(c), ["PENDING", "ASSIGNED", "STARTING", "RUNNING", "RUNNING", "FAILED"])
+            self.assertEqual(task["taskEvents"][-2]["message"], "Health check failed.")
             self.assertEqual(task["taskEvents"][-1]["message"], "Killed because its health checks failed.")
 
     def test_root_needs_a_flag(self):

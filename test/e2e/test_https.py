@@ -71,15 +71,15 @@ class HttpsTest(unittest.TestCase):
         expected = json.loads(self.c.scheduler.get(LARGE.replace('"', "%22")))
         with self.connect() as s:
             s.sendall(f"GET {LARGE.replace(chr(34), '%22')} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n".encode())
-            answer = b""
-            while piece := s.recv(PIECE):
-                answer += piece
-                if len(answer) // PIECE % 100 == 0:
+            response, body = http.client.HTTPResponse(s), bytearray()
+            response.begin()
+            while piece := response.read(PIECE):
+                body += piece
+                if len(body) // PIECE % 100 == 0:
                     begin = time.monotonic()
                     self.assertEqual(self.c.scheduler.get("/health"), b"OK\n")
                     self.assertLess(time.monotonic() - begin, 5)
-        head, _, body = answer.partition(b"\r\n\r\n")
-        self.assertIn(b"HTTP/1.1 200 OK", head)
+        self.assertEqual(response.status, 200)
         self.assertGreater(len(body), 10_000_000)
         tasks = [a["result"]["scheduleStatusResult"]["tasks"] for a in (expected, json.loads(body))]
         self.assertEqual(len(tasks[0]), INSTANCES)

@@ -54,7 +54,7 @@ static const struct subject subjects[] = {
 /* Whether the call is accepted: by /api/v1, /apibeta, TJSON, TBinary. '-': the encoding has no such damage. */
 static const char *const accepted[DAMAGES] = {
     [NONE] = "yyyy",    [ABSENT] = "yyyy", /* the whole job; /api/v1 refuses a query without any criterion */
-    [EMPTY] = "nyyy",   [UNKNOWN_MEMBER] = "nnyy", [UNKNOWN_TYPE] = "--nn", [OTHER_TYPE] = "nnyy",
+    [EMPTY] = "nyyy",   [UNKNOWN_MEMBER] = "nnyy", [UNKNOWN_TYPE] = "--nn", [OTHER_TYPE] = "nnnn",
     [IS_NULL] = "nyn-", [TWICE] = "nn--",          [CUT] = "nnnn",
 };
 

@@ -87,9 +87,9 @@ static void a_step_handles_no_more_than_its_limit(void **state)
         rig_offer(&r, name, 100, 100000, 100000, NULL);
     }
     rig_create(&r, "j", LIMIT_STEP_TIMERS + 1, "");
-    rig_run(&r, 1000);
+    rig_run(&r, 10000); /* past max_offer_wait, for which each used agent has a timer */
     assert_int_equal(r.launched, LIMIT_STEP_TIMERS + 1);
-    r.now_ms += 299500; /* all launches are out of time at once */
+    r.now_ms += 290500; /* all launches are out of time at once */
     rig_step(&r, &(struct sched_event){ .type = EV_TIMER });
     uint32_t left = store_status_count(sched_store(r.s), API_SCHEDULE_STATUS_ASSIGNED);
     assert_in_range(left, 1, 5); /* some other timers were due, too */
