@@ -53,8 +53,8 @@ class Guard extends Component {
         if (!this.state.error) return this.props.children;
         return (
             <Panel>
-                <Note icon="failed" title="This page has a defect">
-                    <p>{String(this.state.error)}</p>
+                <Note icon="failed" title="This page failed to render">
+                    <p>Reload it to try again. The browser console has details for a bug report.</p>
                     <p>
                         <a href="/">The list of links</a> and the command line still work.
                     </p>

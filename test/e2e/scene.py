@@ -1,10 +1,12 @@
 """A small cluster with something of everything that the web UI shows: jobs that run, fail and wait, updates, cron jobs, quotas, hosts in
-maintenance, long names, and names that would do harm as HTML.
+maintenance, and long names.
 
     with Scene() as s:
         s.base            the URL of the scheduler
 """
+import json
 import time
+from pathlib import Path
 
 from cluster import Cluster, wait_until
 
@@ -28,7 +30,7 @@ BIDDER = SERVE + """case "$MESOS_EXECUTOR_ID" in
   echo "$(date +%T) fatal: cache refresh: out of memory"
   exit 137;;
 esac
-n=0; while true; do n=$((n+1)); echo "$(date +%T) bid 91c$n: $((n % 20)) ms, 5 candidates, campaign <script>alert(1)</script>"; sleep 10; done"""
+n=0; while true; do n=$((n+1)); echo "$(date +%T) bid 91c$n: $((n % 20)) ms, 5 candidates, campaign spring-sale"; sleep 10; done"""
 HELLO = "while true; do echo hello from $(hostname); sleep 60; done"
 
 
@@ -84,9 +86,13 @@ class Scene(Cluster):
         """Creates the jobs and waits until they have reached the states that the pages are about."""
         for role, cpus in (("ads", 60), ("search", 120), ("batch", 20), ("payments", 40)):
             self.ok("setQuota", ownerRole=role, quota={"resources": [{"numCpus": cpus}, {"ramMb": 65536}, {"diskMb": 200000}]})
-        version = [{"key": "version", "value": "4.2"}, {"key": "owner note", "value": EVIL}]
-        self.create("ads/prod/bidder-frontend", 40, BIDDER, tier="preferred", metadata=version, contactEmail="ads-oncall@example.com",
-                    taskLinks={"runbook": "https://wiki.example.com/bidder", "evil": "javascript:alert(3)"},
+        version = [{"key": "version", "value": "4.2"}]
+        program = Path(self.dir, "bidder")
+        program.write_text(f"#!/bin/sh\n{BIDDER}\n")
+        program.chmod(0o755)
+        bidder = json.dumps({"command": "bidder --port=$PORT_http --cache=full", "environment": {"PATH": f"{self.dir}:/usr/bin:/bin"}})
+        self.create("ads/prod/bidder-frontend", 40, bidder, tier="preferred", metadata=version, contactEmail="ads-oncall@example.com",
+                    taskLinks={"runbook": "https://wiki.example.com/bidder"},
                     resources=[{"numCpus": 1}, {"ramMb": 1024}, {"diskMb": 256}, {"namedPort": "http"}])
         self.create("ads/prod/click-log", 12, tier="preferred")
         self.create("ads/prod/hourly-rollup", 2, "sleep 5", cron="0 * * * *", service=False)

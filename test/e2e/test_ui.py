@@ -49,8 +49,7 @@ class Case(unittest.TestCase):
     def shoot(self, name):
         path = os.path.join(PICTURES, f"{name}.png")
         browser.screenshot(path)
-        if os.environ.get("SCREENSHOTS"):
-            os.makedirs(DOCS, exist_ok=True)
+        if os.environ.get("SCREENSHOTS") and os.path.exists(f"{DOCS}/{name}.png"):
             shutil.copy(path, DOCS)
         self.assertLess(os.path.getsize(path), 300000)
 
@@ -70,6 +69,8 @@ class Pages(Case):
         browser.open(path, text)
         if name:
             self.shoot(name)
+        elif os.environ.get("SCREENSHOTS"):
+            browser.screenshot(os.path.join(PICTURES, urllib.parse.quote_plus(path) + ".png"))
         with self.subTest(path=path):
             self.assertFalse(browser.too_wide())
             self.assertEqual([], violations(browser, axe))
@@ -86,7 +87,8 @@ class Pages(Case):
         self.check("/scheduler", "3 instances keep failing", "ui-cluster")
 
     def test_role(self):
-        self.check("/scheduler/ads", "of the CPU quota", "ui-role")
+        self.check("/scheduler/ads", "37 of 40", "ui-role")
+        browser.wait("of the CPU quota")
         self.check("/scheduler/ads/prod", "click-log")
 
     def test_job(self):
@@ -116,7 +118,7 @@ class Pages(Case):
         browser.wait("100")  # from left to right, as in the original
         browser.type("textarea.expressions", "no_such_thing")
         browser.press("Draw")
-        browser.wait("There is no statistic no_such_thing")
+        browser.wait("There is no metric no_such_thing")
 
     def test_submit(self):
         browser.open("/scheduler?view=submit&job=ads/prod/click-log", "Nothing differs")
@@ -148,7 +150,10 @@ class Strings(Case):
     """Names that users choose are text, however they look."""
 
     def test_html(self):
-        browser.open(JOB, EVIL)
+        scene.create("ads/devel/markup", 1, f"printf '%s %s' campaign '{EVIL}'; sleep 1000", metadata=[{"key": "note", "value": EVIL}],
+                     taskLinks={"evil": "javascript:alert(3)"})
+        browser.open("/scheduler/ads/devel/markup", "Its instance runs")
+        browser.wait(EVIL)
         self.assertEqual(0, browser.js("return document.querySelectorAll('#root script, #root img, a[href^=javascript]').length"))
         browser.press("0")
         browser.wait("campaign <script>alert(1)</script>")
@@ -184,9 +189,9 @@ class UserActions(Case):
         """Adding, restarting and killing instances; the page follows by itself."""
         scene.create("ads/devel/toy", 3)
         browser.open("/scheduler/ads/devel/toy", "All 3 instances run")
-        browser.press("Add instances…")
-        browser.type("dialog[open] input", "2")
-        self.confirm("Add 2 instances")
+        browser.press("Scale…")
+        browser.type("dialog[open] input", "5")
+        self.confirm("Scale to 5 instances")
         browser.wait("All 5 instances run")
         before = {t["assignedTask"]["taskId"] for t in scene.tasks(role="ads", jobName="toy", statuses=["RUNNING"])}
         browser.press("Restart…")
@@ -207,12 +212,12 @@ class UserActions(Case):
     def test_refusal(self):
         """What the scheduler refuses is said in the dialog."""
         browser.open("/scheduler/payments/prod/ledger", "instances run")
-        browser.press("Add instances…")
-        browser.press("Add 1 instance")
+        browser.press("Scale…")
+        browser.press("Scale to 11 instances")
         browser.wait("update")
         browser.find("dialog[open] [role=alert]")
-        browser.press("Add none")
-        self.assertRegex(" ".join(browser.errors()), "addInstances .* 409")  # the browser itself notes it
+        browser.press("Cancel")
+        self.assertRegex(" ".join(browser.errors()), "scaleJob .* 409")  # the browser itself notes it
 
     def test_update(self):
         path = f"/scheduler/payments/prod/ledger/update/{scene.paused}"
@@ -220,8 +225,8 @@ class UserActions(Case):
         browser.press("Resume")
         browser.wait("4 of 10 instances are updated")
         browser.press("Roll back…")
-        self.confirm("Put 4 instances back")
-        browser.wait("It was undone", 60)
+        self.confirm("Roll back 4 instances")
+        browser.wait("It was rolled back", 60)
 
     def test_abort(self):
         update = scene.update("ads/prod/click-log", 12, ram=310, tier="preferred", settings={"minWaitInInstanceRunningMs": 60000})

@@ -41,7 +41,7 @@ class RealMesos(Master):
         Process.__init__(self, "mesos-master", [f"{programs}/mesos-master", "--ip=127.0.0.1", "--hostname=127.0.0.1",
                                                 f"--port={port}", "--registry=in_memory"], directory)
         env = role_accounts(directory)
-        for i in range(agents):
+        for i in range(1, agents + 1):
             home, first_port = f"{directory}/agent{i}", 32000 + i * PORTS_PER_AGENT
             own = resources or f"{RESOURCES};ports:[{first_port}-{first_port + PORTS_PER_AGENT - 1}]"
             argv = [f"{programs}/mesos-agent", "--ip=127.0.0.1", f"--port={free_port()}", f"--master=127.0.0.1:{port}",

@@ -13,13 +13,13 @@ export class ApiError extends Error {
 export let server = {};
 
 async function ask(path, options) {
-    let answer;
+    let answer, text;
     try {
         answer = await fetch(path, { ...options, redirect: "error" });
+        text = await answer.text();
     } catch {
-        throw new ApiError("The scheduler does not answer.");
+        throw new ApiError("The scheduler does not respond.");
     }
-    const text = await answer.text();
     let body;
     try {
         body = JSON.parse(text);
@@ -51,4 +51,11 @@ export async function callFull(method, args = {}) {
 export async function call(method, args) {
     const { result } = await callFull(method, args);
     return result ? Object.values(result)[0] : null;
+}
+
+/** For methods that respond with OK and a note when they change nothing. That case is thrown. */
+export async function change(method, args) {
+    const { details = [] } = await callFull(method, args);
+    const note = details.find((d) => /^No tasks to kill|is not scheduled with cron$/.test(d.message));
+    if (note) throw new ApiError(`Nothing changed. ${note.message}`);
 }

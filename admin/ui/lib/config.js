@@ -1,5 +1,5 @@
 // A TaskConfig as a list of fields that people can read and compare.
-import { exactMegabytes, number } from "./format.js";
+import { duration, exactMegabytes, number } from "./format.js";
 
 /** Executor data is arbitrary JSON, so a value can have any type. */
 const asText = (value) => (typeof value === "string" ? value : (JSON.stringify(value) ?? ""));
@@ -47,8 +47,12 @@ function whatRuns(executor) {
     const data = parse(executor.data);
     if (!data) return [["Command", executor.data]];
     if (executor.name === "CommandExecutor") {
-        const { command, ...options } = data;
-        return [["Command", command], ...leaves(options).map(([k, v]) => [k.replace(/^environment\./, "$"), v, true])];
+        const { command, secrets, ...options } = data;
+        return [
+            ["Command", command],
+            ...leaves(secrets ?? {}).map(([variable, name]) => [`$${variable}`, `secret "${name}"`]),
+            ...leaves(options).map(([k, v]) => [k.replace(/^environment\./, "$"), v, true]),
+        ];
     }
     const processes = [data.task?.processes].flat().filter((p) => typeof p?.cmdline === "string");
     const commands = processes.map((p) => [processes.length > 1 ? `Command of ${asText(p.name)}` : "Command", p.cmdline]);
@@ -57,9 +61,15 @@ function whatRuns(executor) {
 
 function policyText(policy) {
     if (!policy) return null;
-    if (policy.percentageSlaPolicy) return `${number(policy.percentageSlaPolicy.percentage)}% run`;
-    if (policy.countSlaPolicy) return `${policy.countSlaPolicy.count} run`;
+    if (policy.percentageSlaPolicy) return `${number(policy.percentageSlaPolicy.percentage)}% available`;
+    if (policy.countSlaPolicy) return `${policy.countSlaPolicy.count} available`;
     return `as ${policy.coordinatorSlaPolicy?.coordinatorUrl} says`;
+}
+
+/** Some fields of the job file are stored as metadata. */
+function metadataField({ key, value }) {
+    if (key === "aurora.time_limit_ms") return ["Time limit", duration(Number(value))];
+    return [key?.replace(/^aurora\.(.)(.*)/, (_, a, rest) => a.toUpperCase() + rest.replace(/_/g, " ")), value];
 }
 
 const volumeText = (v) => `${v.hostPath}:${v.containerPath}:${v.mode === "RW" ? "rw" : "ro"}`;
@@ -75,21 +85,21 @@ export function fieldsOf(c) {
     const r = resourcesOf(c);
     const fields = [
         ...whatRuns(c.executorConfig),
-        ...(c.metadata ?? []).map((m) => [m.key, m.value]),
-        ["CPUs", number(r.cpus)],
+        ...(c.metadata ?? []).map(metadataField),
+        ["CPUs", String(r.cpus)],
         ["Memory", exactMegabytes(r.ramMb)],
         ["Disk", exactMegabytes(r.diskMb)],
         ["GPUs", r.gpus ? number(r.gpus) : null],
         ["Ports", sorted(r.ports).join(", ")],
-        ["Where", sorted((c.constraints ?? []).map(constraintText)).join(", ")],
+        ["Constraints", sorted((c.constraints ?? []).map(constraintText)).join(", ")],
         ["Fetch", sorted((c.mesosFetcherUris ?? []).map((u) => u.value)).join(", ")],
         ["Image", imageText(c.container)],
         ["Volumes", (c.container?.mesos?.volumes ?? []).map(volumeText).join(", ")],
         ["Tier", c.tier],
         ["Priority", c.priority ? String(c.priority) : null],
-        ["Always up", policyText(c.slaPolicy)],
-        ["Kind", c.isService ? "service" : "ends by itself", true],
-        ["Failures allowed", String(c.maxTaskFailures ?? 1), true],
+        ["SLA policy", policyText(c.slaPolicy)],
+        ["Kind", c.isService ? "service" : "batch job", true],
+        ["Retries", c.maxTaskFailures < 0 ? "unlimited" : String((c.maxTaskFailures || 1) - 1), !!c.isService],
         ["Contact", c.contactEmail, true],
         [
             "Links",

@@ -78,7 +78,7 @@ export function parseExpression(text, names = new Set()) {
         if (!name) fail("An operand is missing");
         at += name.length;
         if (accept("(")) return callOf(name);
-        if (names.size && !names.has(name) && name !== "time") fail(`There is no statistic ${name}`);
+        if (names.size && !names.has(name) && name !== "time") fail(`There is no metric ${name}`);
         if (name !== "time") vars.add(name);
         return { of: (rows, i) => rows[i][name] };
     }

@@ -1,7 +1,8 @@
 // Numbers, sizes, times and ranges in the words of the pages.
 const digits = new Intl.NumberFormat("en-GB", { maximumFractionDigits: 1 });
+const fraction = new Intl.NumberFormat("en-GB", { maximumFractionDigits: 3 });
 
-export const number = (n) => digits.format(n);
+export const number = (n) => (Math.abs(n) < 1 ? fraction : digits).format(n);
 /** 100% only if it is all. */
 export const percent = (part, whole) => (part >= whole ? 100 : Math.min(99, Math.round((100 * part) / whole))) + "%";
 
@@ -29,7 +30,8 @@ export function clock(ms, seconds = false) {
 export function when(ms) {
     const d = new Date(ms);
     if (d.toDateString() === new Date().toDateString()) return clock(ms);
-    return `${d.getDate()} ${MONTHS[d.getMonth()]}`;
+    const year = d.getFullYear() === new Date().getFullYear() ? "" : ` ${d.getFullYear()}`;
+    return `${d.getDate()} ${MONTHS[d.getMonth()]}${year}`;
 }
 
 /** With the time of day also for another day. */

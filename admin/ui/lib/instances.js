@@ -1,5 +1,6 @@
 // What the tasks of a job say about its instances.
 import { ACTIVE, ENDED, family } from "./states.js";
+import { plainMessage } from "./messages";
 
 const HOUR_MS = 3600000;
 const isActive = new Set(ACTIVE);
@@ -14,7 +15,7 @@ export function fromTask({ assignedTask, status, taskEvents = [], failureCount =
         ports: assignedTask.assignedPorts,
         status,
         at: last.timestamp,
-        message: last.message ?? "",
+        message: plainMessage(last.message),
         failures: failureCount,
         events: taskEvents,
     };
@@ -36,16 +37,19 @@ export function applyEvents(tasks, events) {
             id: e.taskId,
             instance: e.instance,
             host: e.host ?? old?.host,
-            ports: old?.ports,
+            ports: e.ports ?? old?.ports,
             status: e.status,
             at: e.at,
-            message: e.message ?? "",
+            message: plainMessage(e.message),
             failures: e.failures ?? 0,
             events: old && old.at < e.at ? [...old.events, event] : (old?.events ?? [event]),
         });
     }
     return next;
 }
+
+/** The message is MESSAGE_UNHEALTHY of core/thrift/task_messages.h. */
+export const isUnhealthy = (task) => task.status === "RUNNING" && task.message === "Health check failed.";
 
 /** Whether the task ended by a failure: lost ones count. */
 export const hasFailed = (task) => task.status === "FAILED" || task.status === "LOST";
@@ -75,7 +79,8 @@ export function instancesOf(tasks, { keepsEnded, now = Date.now() }) {
     for (const task of latest.values()) {
         if (!isActive.has(task.status) && !keepsEnded) continue;
         const failures = (failed.get(task.instance) ?? []).sort((a, b) => b.at - a.at);
-        const state = isActive.has(task.status) && failures.length >= 2 ? "failed" : family(task.status);
+        const isFailing = failures.length >= 2 || task.status === "THROTTLED" || isUnhealthy(task);
+        const state = isActive.has(task.status) && isFailing ? "failed" : family(task.status);
         instances.push({ number: task.instance, task, failures, state });
     }
     instances.sort((a, b) => a.number - b.number);

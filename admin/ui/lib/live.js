@@ -127,7 +127,7 @@ export function useRead(read, deps, pauseMs = 1000) {
             try {
                 next = { data: await read(), error: null, isRead: true };
             } catch (error) {
-                next = { error };
+                next = { error: error instanceof TypeError ? new Error("The response is not valid.") : error };
             }
             mine.busy = false;
             mine.last = Date.now();
@@ -168,4 +168,14 @@ export function useNow(ms = 10000) {
         return () => clearInterval(timer);
     }, [ms]);
     return now;
+}
+
+/** For what changes without an event: cron schedules, versions, and maintenance that Mesos announces. */
+export function usePoll(reload) {
+    const latest = useRef(reload);
+    latest.current = reload;
+    useEffect(() => {
+        const timer = setInterval(() => state.live && latest.current(), 10000);
+        return () => clearInterval(timer);
+    }, []);
 }

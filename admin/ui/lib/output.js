@@ -8,7 +8,7 @@ const PAUSE_MS = 1000;
 export const outputUrl = (page, args) => `/api/v1/${page}?${new URLSearchParams(args)}`;
 
 /** {text, error, size}. Follows the file as long as `follow`. */
-export function useOutput(taskId, file, { follow = true, length = 65536 } = {}) {
+export function useOutput(taskId, file, { follow = true, length = 65536, own = 1 } = {}) {
     const [state, setState] = useState({ text: null, error: null });
     useEffect(() => {
         setState({ text: null, error: null });
@@ -20,16 +20,17 @@ export function useOutput(taskId, file, { follow = true, length = 65536 } = {}) 
             if (document.hidden && offset !== null) return again();
             try {
                 const piece = await get(
-                    outputUrl("output", { task: taskId, file, length, ...(offset !== null && { offset }) }),
+                    outputUrl("output", { task: taskId, file, length, own, ...(offset !== null && { offset }) }),
                 );
                 if (gone) return;
+                const hasAdvanced = piece.next !== offset;
                 offset = piece.next;
                 setState((old) =>
                     piece.data || old.text === null || old.error
                         ? { text: ((old.text ?? "") + piece.data).slice(-KEPT), error: null }
                         : old,
                 );
-                if (piece.next < piece.size) return read();
+                if (hasAdvanced && piece.next < piece.size) return read();
             } catch (error) {
                 if (gone) return;
                 setState((old) => ({ ...old, error }));
@@ -45,7 +46,7 @@ export function useOutput(taskId, file, { follow = true, length = 65536 } = {}) 
             gone = true;
             clearTimeout(timer);
         };
-    }, [taskId, file, follow, length]);
+    }, [taskId, file, follow, length, own]);
     return state;
 }
 
@@ -53,7 +54,7 @@ const byNumber = (a, b) => b.name - a.name;
 
 /** Where the output of a task is: [{name, folder}]. Thermos keeps that of each process in .logs/PROCESS/RUN. */
 export async function findOutputs(taskId) {
-    const top = await get(outputUrl("files", { task: taskId }));
+    const top = await get(outputUrl("files", { task: taskId })).catch(() => []); // it may be too large to list
     if (!top.some((f) => f.folder && f.name === ".logs")) return [{ name: "", folder: "" }];
     const processes = (await get(outputUrl("files", { task: taskId, path: ".logs" }))).filter((f) => f.folder);
     return Promise.all(
@@ -63,4 +64,16 @@ export async function findOutputs(taskId) {
             return { name, folder: `.logs/${name}/${latest?.name ?? 0}/` };
         }),
     );
+}
+
+/** The last lines of each output file of a task, without the executor's log. */
+export async function readTail(taskId, linesPerFile) {
+    const outputs = await findOutputs(taskId);
+    const files = outputs.flatMap(({ name, folder }) => ["stdout", "stderr"].map((file) => [name, folder + file]));
+    const tails = files.map(async ([name, file]) => {
+        const { data } = await get(outputUrl("output", { task: taskId, file, length: 3000, own: 1 }));
+        const lines = data.trim() ? data.trimEnd().split("\n").slice(-linesPerFile) : [];
+        return lines.map((line) => (name ? `${name}: ${line}` : line));
+    });
+    return (await Promise.all(tails)).flat().join("\n");
 }

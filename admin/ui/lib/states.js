@@ -19,6 +19,8 @@ const FAMILY = {
 
 export const ENDED = new Set(["FINISHED", "FAILED", "KILLED", "LOST"]);
 export const ACTIVE = Object.keys(FAMILY).filter((s) => !ENDED.has(s));
+/** A restart changes nothing for a task that is pending or already stopping. */
+export const canRestart = (status) => ["THROTTLED", "ASSIGNED", "STARTING", "RUNNING", "PARTITIONED"].includes(status);
 export const family = (status) => FAMILY[status] ?? "waiting";
 
 /** "PENDING" is "Pending". */
@@ -42,8 +44,8 @@ const UPDATE = {
     ROLLING_BACK: ["failed", "rolling back"],
     ROLL_FORWARD_PAUSED: ["paused", "paused"],
     ROLL_BACK_PAUSED: ["paused", "paused while rolling back"],
-    ROLL_FORWARD_AWAITING_PULSE: ["waiting", "waits for a pulse"],
-    ROLL_BACK_AWAITING_PULSE: ["waiting", "waits for a pulse while rolling back"],
+    ROLL_FORWARD_AWAITING_PULSE: ["waiting", "waiting for a pulse"],
+    ROLL_BACK_AWAITING_PULSE: ["waiting", "waiting for a pulse while rolling back"],
     ROLLED_FORWARD: ["done", "done"],
     ROLLED_BACK: ["failed", "rolled back"],
     ABORTED: ["stopping", "aborted"],
@@ -54,8 +56,6 @@ const UPDATE_ENDED = new Set(["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "FAILE
 
 export const updateIcon = (status) => UPDATE[status]?.[0] ?? "waiting";
 export const updateWord = (status) => UPDATE[status]?.[1] ?? status;
-/** Without authentication all users have this name. */
-export const userName = (user) => (!user || user === "UNSECURE" ? "somebody" : user);
 export const updateEnded = (status) => UPDATE_ENDED.has(status);
 export const updatePaused = (status) => /PAUSED$/.test(status);
 export const UPDATE_ACTIVE = Object.keys(UPDATE).filter((s) => !UPDATE_ENDED.has(s));

@@ -1,10 +1,12 @@
 // The agents: how full each is, and taking them out of service.
 import { useState } from "react";
 import { call, get } from "../lib/api.js";
-import { count, megabytes, number, percent } from "../lib/format.js";
+import { count, megabytes, moment, number, percent } from "../lib/format.js";
 import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useEvents, useRead } from "../lib/live.js";
+import { useCluster, useEvents, useRead } from "../lib/live.js";
 import { ACTIVE, family, word } from "../lib/states.js";
+import { shellWord } from "../lib/commands";
+import { useClusterStatus } from "../lib/status";
 import { useDialog } from "../parts/actions.jsx";
 import { Bar, Facts, Name, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Confirm } from "../parts/dialog.jsx";
@@ -20,66 +22,67 @@ const DRAIN_LIMITS = {
     timeoutSecs: 7 * 86400,
 };
 
-const Drain = ({ host, tasks, onClose }) => (
+const hostCommand = (name, host, cluster) => `aurora_admin ${name} --hosts=${shellWord(host)} ${shellWord(cluster)}`;
+
+/** The scheduler ignores a host that it does not know, and still responds with OK. */
+async function changeHost(method, host, args) {
+    const { statuses } = await call(method, { hosts: { hostNames: [host] }, ...args });
+    if (!statuses?.length) throw new Error(`Nothing changed: the scheduler has had no offer from ${host}.`);
+}
+
+const Drain = ({ host, cluster, tasks, onClose }) => (
     <Confirm
         title={`Drain ${host}?`}
         steps={[
-            [
-                "stopping",
-                <b>
-                    {tasks
-                        ? `Its ${count(tasks, "task")} ${tasks === 1 ? "stops" : "stop"}, and ${tasks === 1 ? "starts" : "start"} on other agents.`
-                        : "Nothing runs on it now."}
-                </b>,
-            ],
+            ["stopping", <b>{tasks ? `This moves ${count(tasks, "task")} to other agents.` : "It has no tasks."}</b>],
             ["waiting", "Each service moves as fast as its SLA policy allows, or one instance at a time."],
             ["killed", "It gets no new tasks until the maintenance is ended."],
             ["done", <span className="dim">Other agents stay as they are.</span>],
         ]}
-        command={`aurora_admin sla_host_drain --hosts=${host} CLUSTER`}
+        command={hostCommand("sla_host_drain", host, cluster)}
         keep="Keep it in service"
         action={`Drain ${tasks ? count(tasks, "task") : "it"}`}
         isDanger={tasks > 0}
-        run={() => call("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS })}
+        run={() => changeHost("slaDrainHosts", host, DRAIN_LIMITS)}
         onClose={onClose}
     />
 );
 
-const EndMaintenance = ({ host, onClose }) => (
+const EndMaintenance = ({ host, cluster, onClose }) => (
     <Confirm
         title={`Put ${host} back into service?`}
         steps={[
             ["starting", <b>It gets tasks again.</b>],
             ["done", <span className="dim">Tasks that run elsewhere stay there.</span>],
         ]}
-        command={`aurora_admin host_activate --hosts=${host} CLUSTER`}
+        command={hostCommand("host_activate", host, cluster)}
         keep="Leave it in maintenance"
         action="Put it back"
-        run={() => call("endMaintenance", { hosts: { hostNames: [host] } })}
+        run={() => changeHost("endMaintenance", host)}
         onClose={onClose}
     />
 );
 
 const isInService = (a) => (a.mode ?? "NONE") === "NONE";
 
-const ModeButton = ({ a, open, className }) => (
-    <button
-        className={className}
-        onClick={() =>
-            isInService(a) ? open(Drain, { host: a.host, tasks: a.tasks }) : open(EndMaintenance, { host: a.host })
-        }
-    >
-        {isInService(a) ? "Drain…" : "Put back…"}
-    </button>
-);
+function ModeButton({ a, open, className }) {
+    const props = { host: a.host, tasks: a.tasks, cluster: useCluster() };
+    return (
+        <button className={className} onClick={() => open(isInService(a) ? Drain : EndMaintenance, props)}>
+            {isInService(a) ? "Drain…" : "Put back…"}
+        </button>
+    );
+}
 
 const share = (a, r) => (a.total?.[r] ? a.used[r] / a.total[r] : 0);
 
 const Use = ({ a, r, text }) =>
     a.total ? (
-        <span className="inst">
+        <span className="inst use">
             <Bar size="thin" whole={a.total[r]} parts={[{ value: a.used[r], className: "f-accent" }]} />
-            <span className="num">{text(a.total[r] - a.used[r])}</span>
+            <span className="num">
+                {text(a.used[r])} of {text(a.total[r])}
+            </span>
         </span>
     ) : (
         "–"
@@ -98,7 +101,9 @@ function useAgents() {
     const cluster = useRead(() => get("/api/v1/cluster"), [], 10000);
     useEvents({ kinds: ["host"] }, cluster.reload);
     useEvents({ kinds: ["task"] }, cluster.reload);
-    return cluster;
+    const starts = new Map(useClusterStatus()?.maintenance.map((m) => [m.host, m.startMs]));
+    const agents = cluster.data?.agents.map((a) => ({ ...a, maintenanceMs: starts.get(a.host) }));
+    return { ...cluster, data: agents && { agents } };
 }
 
 export function AgentTable({ first = "" }) {
@@ -129,12 +134,12 @@ export function AgentTable({ first = "" }) {
                 head={
                     <tr>
                         <th>Host</th>
-                        <th className="w160">State</th>
+                        <th className="w200">State</th>
                         <th className="num w60 opt">Tasks</th>
-                        <th className="w200 opt">Free CPUs</th>
-                        <th className="w200 opt mid">Free memory</th>
+                        <th className="w200 opt">CPUs in use</th>
+                        <th className="w240 opt mid">Memory in use</th>
                         <th className="w160 opt mid">Attributes</th>
-                        <th className="num w160">
+                        <th className="num w100">
                             <span className="sr">Maintenance</span>
                         </th>
                     </tr>
@@ -184,7 +189,7 @@ function Agent({ host }) {
     const answer =
         a &&
         (special(a) ? (
-            <b>It {a.active === false ? "does not answer" : `is ${special(a)[2]}`}.</b>
+            <b>It is {special(a)[2]}.</b>
         ) : (
             <b>{a.total ? `${percent(a.used.cpus, a.total.cpus)} of its CPUs are in use.` : "It is in service."}</b>
         ));
@@ -245,6 +250,7 @@ function Agent({ host }) {
                                         a.total &&
                                             `${megabytes(a.total.diskMb - a.used.diskMb)} of ${megabytes(a.total.diskMb)}`,
                                     ],
+                                    ["Mesos maintenance", a.maintenanceMs && `from ${moment(a.maintenanceMs)}`],
                                     ...Object.entries(a.attributes ?? {}),
                                     ["Id", a.id && <code>{a.id}</code>],
                                 ]}
@@ -263,7 +269,7 @@ export function AgentsPage({ query }) {
     if (host) return <Agent host={host} />;
     return (
         <>
-            <Head title="Agents" answer="Those out of service come first, then the fullest." />
+            <Head title="Agents" answer="Agents that are out of service come first, then the fullest." />
             <AgentTable />
         </>
     );

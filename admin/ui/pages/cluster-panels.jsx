@@ -5,7 +5,8 @@ import { count, duration, megabytes, number } from "../lib/format.js";
 import { agentUrl, jobName, roleUrl, updateUrl } from "../lib/jobs.js";
 import { useEvents, useRead } from "../lib/live.js";
 import { explain, sentence } from "../lib/reasons.js";
-import { ENDED, family, updateIcon, updateWord, userName, word } from "../lib/states.js";
+import { ENDED, family, updateIcon, updateWord, word } from "../lib/states.js";
+import { byUser, plainMessage } from "../lib/messages";
 import { Choice, Feed, FeedItem, JobLink, Name, Panel, Quota, ReadError } from "../parts/basics.jsx";
 import { TaskChart } from "../parts/chart.jsx";
 import { useHeld } from "../parts/held.jsx";
@@ -109,8 +110,8 @@ const MODES = {
 };
 /** Tasks fail there as soon as they start. */
 const TRUST = {
-    DOUBTED: ["failed", "gets tasks last, since they fail there"],
-    RESTS: ["failed", "rests, since tasks fail there"],
+    DOUBTED: ["failed", "is suspect, since tasks fail there"],
+    RESTS: ["failed", "is quarantined, since tasks fail there"],
     TRUSTED: ["done", "gets tasks again"],
 };
 
@@ -120,19 +121,19 @@ function Change({ c }) {
         return (
             <FeedItem at={c.at} icon={icon}>
                 <a href={agentUrl(c.host)}>{c.host}</a>{" "}
-                {c.count > 1 ? `and ${count(c.count - 1, "other agent")}: ${verb}` : verb}
+                {c.count > 1 ? `${verb} (and ${count(c.count - 1, "other agent")})` : verb}
             </FeedItem>
         );
     }
     if (c.kind === "update") {
         return (
-            <FeedItem at={c.at} icon={updateIcon(c.status)} why={c.user && `by ${userName(c.user)}`}>
+            <FeedItem at={c.at} icon={updateIcon(c.status)} why={byUser(c.user)}>
                 <JobLink job={c} /> <a href={updateUrl(c, c.updateId)}>update {updateWord(c.status)}</a>
             </FeedItem>
         );
     }
     return (
-        <FeedItem at={c.at} icon={family(c.status)} why={c.message}>
+        <FeedItem at={c.at} icon={family(c.status)} why={plainMessage(c.message)}>
             <JobLink job={c} /> {count(c.count, "task")} {word(c.status).toLowerCase()}
         </FeedItem>
     );

@@ -3,7 +3,8 @@ import { useState } from "react";
 import { count, duration, megabytes, number } from "../lib/format.js";
 import { agentUrl, jobName, jobUrl, updateUrl } from "../lib/jobs.js";
 import { explain, sentence } from "../lib/reasons.js";
-import { updateWord, userName, word } from "../lib/states.js";
+import { updateWord, word } from "../lib/states.js";
+import { byUser, plainMessage } from "../lib/messages";
 import { JobLink, Name } from "../parts/basics.jsx";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
@@ -17,7 +18,7 @@ const waitText = (w) => {
     if (/^Insufficient: CPU$/i.test(w.reason))
         return `${n} ${verb} for an agent with ${count(w.needs.cpus, "free CPU")}`;
     if (/^Insufficient: RAM$/i.test(w.reason)) return `${n} ${verb} for an agent with ${megabytes(w.needs.ramMb)} free`;
-    return `${n} ${verb} for room`;
+    return `${n} ${verb} for an agent`;
 };
 
 /** How much of the missing resource the best agent has. */
@@ -28,13 +29,40 @@ export function mostFree({ reason, most }) {
     return null;
 }
 
-export function findTroubles(c, updates, failures, onConfirm) {
+const ATTENTION = {
+    FAILED: ["failed", "The job has failed"],
+    FAILING: ["failed", "The job is failing"],
+    WAITING: ["waiting", "The job is waiting"],
+};
+
+/** The jobs that the scheduler reports, except those that are listed with more detail. */
+function otherJobs(status, listed) {
+    const names = new Set(listed.map((t) => jobName(t.job)));
+    return (status?.attention ?? [])
+        .filter(({ job }) => !names.has(jobName(job)))
+        .map(({ job, state, reason }) => {
+            const [icon, what] = ATTENTION[state];
+            const why = plainMessage(reason);
+            return { key: "j" + jobName(job), icon, job, what, why, open: ["See why", jobUrl(job)] };
+        });
+}
+
+const NO_MESOS = {
+    key: "mesos",
+    icon: "lost",
+    host: "Mesos",
+    what: "The scheduler is not connected to the master",
+    why: "Tasks keep running, but none can start or stop",
+    open: ["See agents", "/scheduler?view=agents"],
+};
+
+export function findTroubles(c, status, updates, failures, onConfirm) {
     const failing = c.failing.map((f) => ({
         key: "f" + jobName(f),
         icon: f.last.status === "LOST" ? "lost" : "failed",
         job: f,
         what: `${count(f.instances.length, "instance")} ${f.instances.length === 1 ? "keeps" : "keep"} failing`,
-        why: f.last.message || word(f.last.status),
+        why: plainMessage(f.last.message) || word(f.last.status),
         since: f.since,
         open: ["See output", jobUrl(f)],
     }));
@@ -55,8 +83,8 @@ export function findTroubles(c, updates, failures, onConfirm) {
             key: "a" + a.host,
             icon: "lost",
             host: a.host,
-            what: `The agent does not answer${a.tasks ? `, ${count(a.tasks, "task")} ${a.tasks === 1 ? "is" : "are"} affected` : ""}`,
-            why: "They start elsewhere unless it comes back",
+            what: `The agent is unreachable${a.tasks ? `, ${count(a.tasks, "task")} ${a.tasks === 1 ? "is" : "are"} affected` : ""}`,
+            why: "Its tasks start elsewhere unless it returns",
             open: ["Open agent", agentUrl(a.host)],
         }));
     const paused = updates.map((u) => ({
@@ -64,7 +92,7 @@ export function findTroubles(c, updates, failures, onConfirm) {
         icon: "paused",
         job: u.key.job,
         what: `An update is ${updateWord(u.state.status)}`,
-        why: `Started by ${userName(u.user)}; look at it, then resume or roll back`,
+        why: `Review the update${byUser(u.user)}, then continue it or roll it back`,
         since: u.state.lastModifiedTimestampMs,
         open: ["Review update", updateUrl(u.key.job, u.key.id)],
     }));
@@ -88,14 +116,16 @@ export function findTroubles(c, updates, failures, onConfirm) {
                       key: "brake",
                       icon: "lost",
                       host: "Mass failure",
-                      what: `${count(failures.waitingTasks, "task")} wait before they start elsewhere`,
+                      what: `The replacement of ${count(failures.waitingTasks, "task")} is delayed`,
                       why: "Many tasks failed at the same time",
                       since: failures.sinceMs,
                       open: ["Start them…", onConfirm],
                   },
               ]
             : [];
-    return [...brake, ...failing, ...waiting, ...agents, ...paused, ...replicas];
+    const mesos = status?.connectedToMesos === false ? [NO_MESOS] : [];
+    const others = otherJobs(status, [...failing, ...waiting, ...paused]);
+    return [...mesos, ...brake, ...failing, ...others, ...waiting, ...agents, ...paused, ...replicas];
 }
 
 const Trouble = ({ t, now }) => (

@@ -1,9 +1,10 @@
 // The first page: what is wrong now, and what should I open first?
 import { call, get } from "../lib/api.js";
-import { count, duration, number, percent } from "../lib/format.js";
+import { count, duration, number } from "../lib/format.js";
 import { jobName } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { family, FAMILY_WORD } from "../lib/states.js";
+import { useClusterStatus } from "../lib/status";
 import { Panel, ReadError } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Heat } from "../parts/heat.jsx";
@@ -41,18 +42,19 @@ function answerFor(troubles, counts, now) {
     const running = counts.running ?? 0;
     const tasks = count(total, "task");
     if (!troubles.length) {
+        if (!total) return ["No task is running", "Nothing needs attention."];
         if (running === total)
             return [total === 1 ? "The only task runs" : `All ${tasks} run`, "Nothing needs attention."];
-        return ["All is well", `${number(running)} of ${tasks} run, the others are about to.`];
+        return ["Nothing needs attention", `Running: ${number(running)} of ${tasks}.`];
     }
-    const newest = [...troubles].sort((a, b) => (b.since ?? Infinity) - (a.since ?? Infinity))[0];
+    const newest = [...troubles].sort((a, b) => (b.since ?? 0) - (a.since ?? 0))[0];
     const title = troubles.length === 1 ? "1 thing needs attention" : `${troubles.length} things need attention`;
     const who = newest.job ? jobName(newest.job) : newest.host;
     return [
         title,
         <>
-            {percent(running, total)} of {tasks} run. Newest trouble: {who}
-            {newest.since ? `, ${duration(now - newest.since, true)} ago` : ""}.
+            Running: {number(running)} of {tasks}. Start with {who}
+            {newest.since ? ` (for ${duration(now - newest.since, true)})` : ""}.
         </>,
     ];
 }
@@ -81,6 +83,7 @@ export function ClusterPage() {
         cluster.reload();
         failures.reload();
     });
+    const status = useClusterStatus();
     const updates = useTroubledUpdates();
     const failures = useRead(() => get("/massfailure"), [], 10000);
     const [open, dialog] = useDialog();
@@ -101,7 +104,7 @@ export function ClusterPage() {
     if (!Object.keys(c.tasks).length && c.roles.every((r) => !r.jobs))
         return <EmptyPage cluster={c} onSubmitted={cluster.reload} />;
     const counts = countFamilies(c);
-    const troubles = findTroubles(c, updates, failures.data, () =>
+    const troubles = findTroubles(c, status, updates, failures.data, () =>
         open(ConfirmFailure, { failures: failures.data, onDone: failures.reload }),
     );
     const [title, answer] = answerFor(troubles, counts, now);

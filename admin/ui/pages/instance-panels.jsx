@@ -11,8 +11,8 @@ import { Facts, Panel, Quota } from "../parts/basics.jsx";
 import { FollowedLog, useFile } from "../parts/output.jsx";
 
 export function Output({ task, isEarlier, onOpen }) {
-    const { file, controls } = useFile(task.id);
-    const output = useOutput(task.id, file, { length: 8000 });
+    const { file, own, controls } = useFile(task.id);
+    const output = useOutput(task.id, file, { length: 8000, own });
     return (
         <Panel
             className="grow"
@@ -72,7 +72,7 @@ function Usage({ task }) {
     ].filter(([, used, whole]) => used !== null && used !== undefined && whole > 0);
     if (!rows.length) return null;
     return (
-        <Panel title="Uses now">
+        <Panel title="Current usage">
             <div className="pb">
                 {rows.map(([name, used, whole, unit]) => {
                     const isTight = name !== "CPU" && used / whole > TIGHT;
@@ -133,8 +133,8 @@ export function Where({ task, config }) {
                     facts={[
                         ["Host", task.host && <a href={agentUrl(task.host)}>{task.host}</a>],
                         ["Ports", ports.length > 0 && joined(ports.map(([name, port]) => `${name} ${port}`))],
-                        ["Gets", `${count(r.cpus, "CPU")}, ${megabytes(r.ramMb)} memory, ${megabytes(r.diskMb)} disk`],
-                        ["Version", version],
+                        ["Resources", `${count(r.cpus, "CPU")}, ${megabytes(r.ramMb)} memory, ${megabytes(r.diskMb)} disk`],
+                        ["Version label", version],
                         [
                             "Links",
                             links.length > 0 &&

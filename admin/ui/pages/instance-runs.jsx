@@ -1,9 +1,10 @@
 // The runs of an instance: how long each took, and how it ended.
-import { clock, count, duration, fullTime, number, when } from "../lib/format.js";
-import { hasFailed } from "../lib/instances.js";
+import { clock, count, duration, fullTime, moment, number, when } from "../lib/format.js";
+import { hasFailed, isUnhealthy } from "../lib/instances.js";
 import { taskUrl } from "../lib/jobs.js";
 import { sentence } from "../lib/reasons.js";
 import { ENDED, family, word } from "../lib/states.js";
+import { plainMessage } from "../lib/messages";
 import { Bar, Name, Panel } from "../parts/basics.jsx";
 import { Icon } from "../parts/icons.jsx";
 
@@ -18,7 +19,7 @@ export const isOver = (t) => ENDED.has(t.status);
 const phasesOf = (t, now) =>
     t.events.map((e, i) => ({
         status: e.status,
-        message: e.message,
+        message: plainMessage(e.message),
         from: e.timestamp,
         to: t.events[i + 1]?.timestamp ?? (isOver(t) ? e.timestamp : now),
     }));
@@ -119,12 +120,12 @@ function forecast(failures, current, now) {
 
 const VERB = {
     RUNNING: "It has been running",
-    PENDING: "It has waited for room",
+    PENDING: "It has been pending",
     THROTTLED: "It has waited after failures",
     ASSIGNED: "It has been starting",
     STARTING: "It has been starting",
-    FINISHED: "It has finished",
-    FAILED: "It has failed",
+    FINISHED: "It finished",
+    FAILED: "It failed",
     KILLED: "It was killed",
     LOST: "It was lost",
 };
@@ -133,8 +134,8 @@ const THEN = { waiting: "waits for its next try", starting: "starts again", lost
 
 export function Answer({ current, runs, now }) {
     const failures = runs.filter((t) => hasFailed(t) && t.at > now - HOUR_MS);
-    const state = VERB[current.status] ?? word(current.status);
-    const since = isOver(current) ? ` at ${when(current.at)}` : ` since ${when(current.at)}`;
+    const state = isUnhealthy(current) ? "It has been unhealthy" : (VERB[current.status] ?? word(current.status));
+    const since = isOver(current) ? ` at ${moment(current.at)}` : ` since ${when(current.at)}`;
     if (failures.length < 2 || isOver(current))
         return (
             <>

@@ -6,6 +6,7 @@ import { applyEvents, fromTask } from "../lib/instances.js";
 import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { explain } from "../lib/reasons.js";
+import { canRestart } from "../lib/states.js";
 import { Kill, Restart, useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
@@ -23,9 +24,9 @@ async function readRuns(job, instance, taskId) {
     };
 }
 
-function Buttons({ job, cluster, task, config, open }) {
+function Buttons({ job, cluster, task, open }) {
     const n = task.instance;
-    const common = { job, cluster, all: [n], running: 1, isService: config?.isService };
+    const common = { job, cluster, all: [n], isPartial: true };
     return (
         <div className="acts">
             {n > 0 && (
@@ -38,7 +39,7 @@ function Buttons({ job, cluster, task, config, open }) {
             </a>
             {!isOver(task) && (
                 <>
-                    <button className="btn" onClick={() => open(Restart, common)}>
+                    <button className="btn" disabled={!canRestart(task.status)} onClick={() => open(Restart, common)}>
                         Restart…
                     </button>
                     <button className="btn warn" onClick={() => open(Kill, common)}>
@@ -113,7 +114,7 @@ export function InstancePage({ job, instance, taskId }) {
                 short={`${job.name} ${n}`}
                 answer={<Answer current={current} runs={runs} now={now} />}
             >
-                <Buttons job={job} cluster={cluster} task={current} config={config} open={open} />
+                <Buttons job={job} cluster={cluster} task={current} open={open} />
             </Head>
             {runs.length > 1 && (
                 <Panel

@@ -1,11 +1,12 @@
 // The panels of the page of a job.
 import { useMemo, useState } from "react";
 import { count, duration, expand, fullTime, moment, number, percent, ranges, when } from "../lib/format.js";
-import { hasFailed } from "../lib/instances.js";
+import { hasFailed, isUnhealthy } from "../lib/instances.js";
 import { changeUrl, instanceUrl, taskUrl, updateUrl } from "../lib/jobs.js";
 import { dashboard, taskLinks } from "../lib/links.js";
-import { FAMILIES, family, updateEnded, updateIcon, updateWord, userName, word } from "../lib/states.js";
+import { FAMILIES, family, updateEnded, updateIcon, updateWord, word } from "../lib/states.js";
 import { DAY_MS, lately } from "../lib/uptime.js";
+import { byUser, plainMessage, userName } from "../lib/messages";
 import { Choice, Facts, Feed, FeedItem, Fold, Name, Panel } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
@@ -14,20 +15,29 @@ import { LongTable } from "../parts/longtable.jsx";
 
 const MOST_GROUPS = 3; // configurations side by side
 
-const TaskRow = ({ job, i, onOpen }) => (
+const portsText = (ports = {}) =>
+    Object.entries(ports)
+        .map(([name, port]) => `${name} ${port}`)
+        .join(", ");
+
+/** `status`: the InstanceStatus, if the scheduler has listed this instance. */
+const TaskRow = ({ job, i, status = {}, onOpen }) => (
     <tr key={i.number}>
         <td>
             <a href={instanceUrl(job, i.number)}>{i.number}</a>
         </td>
-        <td className="one">
-            <Icon name={i.state} /> {word(i.task.status)}
+        <td className="one" title={i.task.message}>
+            <Icon name={i.state} />{" "}
+            {isUnhealthy(i.task) ? "Unhealthy" : status.healthy ? "Healthy" : word(i.task.status)}
         </td>
         <td className="num dim" title={fullTime(i.task.at)}>
             {when(i.task.at)}
         </td>
         <td className="opt">{i.task.host && <Name text={i.task.host} />}</td>
-        <td className="one dim opt" title={i.task.message}>
-            {i.task.message}
+        <td className="one opt mid">{portsText(i.task.ports)}</td>
+        <td className="num opt">{status.version}</td>
+        <td className="num opt" title={plainMessage(status.lastExit?.message)}>
+            {status.restarts}
         </td>
         <td className="num">
             <button className="link" onClick={() => onOpen(i)}>
@@ -39,7 +49,8 @@ const TaskRow = ({ job, i, onOpen }) => (
 
 const rank = Object.fromEntries(FAMILIES.map((f, i) => [f, i]));
 
-export function InstancesPanel({ job, instances, onOpen }) {
+export function InstancesPanel({ job, instances, status, onOpen }) {
+    const statuses = new Map(status?.instances.map((s) => [s.taskId, s]));
     const [view, setView] = useState("grid");
     const sorted = useMemo(
         () =>
@@ -74,14 +85,18 @@ export function InstancesPanel({ job, instances, onOpen }) {
                 <LongTable
                     label="Instances, trouble first"
                     rows={sorted}
-                    render={(i) => <TaskRow key={i.number} job={job} i={i} onOpen={onOpen} />}
+                    render={(i) => (
+                        <TaskRow key={i.number} job={job} i={i} status={statuses.get(i.task.id)} onOpen={onOpen} />
+                    )}
                     head={
                         <tr>
                             <th className="w60">No.</th>
                             <th className="w120">State</th>
                             <th className="num w60">Since</th>
-                            <th className="w280 opt">Host</th>
-                            <th className="opt">Message</th>
+                            <th className="opt">Host</th>
+                            <th className="opt mid">Ports</th>
+                            <th className="num w80 opt">Version</th>
+                            <th className="num w80 opt">Restarts</th>
                             <th className="num w80">
                                 <span className="sr">Output</span>
                             </th>
@@ -100,7 +115,7 @@ export function Configurations({ job, groups }) {
         const numbers = expand(g.instances);
         return (
             <>
-                {count(numbers.length, "instance")} <span className="dim">{ranges(numbers)}</span>
+                {count(numbers.length, "instance")} <span className="dim">({ranges(numbers)})</span>
             </>
         );
     });
@@ -110,7 +125,7 @@ export function Configurations({ job, groups }) {
             right={
                 groups.length > 1 && (
                     <a className="btn s" href={changeUrl(job)}>
-                        Bring all to one…
+                        Update all…
                     </a>
                 )
             }
@@ -128,14 +143,14 @@ function useLately(instances, ended, isService) {
     const isWholeDay = past.since < Date.now() - DAY_MS + 60000;
     return [
         [isWholeDay ? "Last 24 hours" : `Since ${when(past.since)}`, `${Math.floor(1000 * past.part) / 10}% up`],
-        ["Waits for room", past.wait >= 0 && `${duration(past.wait)} in the median`],
+        ["Time pending", past.wait >= 0 && `${duration(past.wait)} (median)`],
     ];
 }
 
-export function ServiceLevel({ job, instances, counts, ended, config, summary }) {
+export function ServiceLevel({ job, instances, ended, config, summary, status }) {
     const now = Date.now();
     const restarts = ended.filter((t) => hasFailed(t) && t.at > now - DAY_MS).length;
-    const up = instances.filter((i) => i.task.status === "RUNNING").length;
+    const up = instances.filter((i) => i.task.status === "RUNNING" && !isUnhealthy(i.task)).length;
     const links = [
         [dashboard(job), "Dashboard"],
         ...taskLinks(config?.taskLinks).map(([name, url]) => [url, name]),
@@ -143,25 +158,26 @@ export function ServiceLevel({ job, instances, counts, ended, config, summary })
     const cron = summary?.job.cronSchedule;
     const past = useLately(instances, ended, !!config?.isService && !cron);
     return (
-        <Panel title={cron ? "Schedule" : "Service level"}>
+        <Panel title={cron ? "Schedule" : config.isService ? "Service level" : "Batch job"}>
             <div className="pb">
                 <Facts
                     facts={[
                         ["Schedule", cron],
-                        ["Next run", summary?.nextCronRunMs && moment(summary.nextCronRunMs)],
+                        ["Time zone", cron && status?.timeZone],
+                        ["Next runs (your time)", cron && status?.nextRunsMs.map((ms) => <p key={ms}>{moment(ms)}</p>)],
                         ["Each run", cron && count(summary.job.instanceCount, "instance")],
                         [
                             "If it overlaps",
                             cron &&
                                 {
                                     KILL_EXISTING: "the old run is killed",
-                                    CANCEL_NEW: "the new run is left out",
+                                    CANCEL_NEW: "the new run is skipped",
                                     RUN_OVERLAP: "both run",
                                 }[summary.job.cronCollisionPolicy],
                         ],
                         [
                             "Up now",
-                            instances.length > 0 && !cron && (
+                            instances.length > 0 && config.isService && (
                                 <>
                                     <b>{percent(up, instances.length)}</b> of {number(instances.length)}
                                 </>
@@ -169,7 +185,7 @@ export function ServiceLevel({ job, instances, counts, ended, config, summary })
                         ],
                         ...past,
                         ["Failed", restarts ? `${count(restarts, "time")} within a day` : !cron && "not within a day"],
-                        ["Owner", config?.owner?.user],
+                        ["Owner", userName(config?.owner?.user)],
                         ["Contact", config?.contactEmail],
                         [
                             "Links",
@@ -202,9 +218,10 @@ export function Updates({ job, updates }) {
                         key={u.key.id}
                         at={u.state.createdTimestampMs}
                         icon={updateIcon(u.state.status)}
-                        why={`${userName(u.user)}, ${duration(u.state.lastModifiedTimestampMs - u.state.createdTimestampMs)}`}
+                        why={duration(u.state.lastModifiedTimestampMs - u.state.createdTimestampMs)}
                     >
                         <a href={updateUrl(job, u.key.id)}>Update {updateWord(u.state.status)}</a>
+                        {byUser(u.user)}
                     </FeedItem>
                 ))}
             </Feed>
@@ -213,12 +230,12 @@ export function Updates({ job, updates }) {
 }
 
 export const EndedTasks = ({ job, ended }) => (
-    <Fold title={count(ended.length, "ended task")} note={ended.length > 0 && `last one at ${when(ended[0].at)}`}>
+    <Fold title={count(ended.length, "terminated task")} note={`latest: ${when(ended[0].at)}`}>
         <Feed wide>
             {ended.slice(0, 50).map((t) => (
                 <FeedItem key={t.id} at={t.at} icon={family(t.status)} why={t.message}>
                     <a href={taskUrl(job, t.id)}>
-                        {t.instance} {word(t.status).toLowerCase()}
+                        Instance {t.instance} {word(t.status).toLowerCase()}
                     </a>
                 </FeedItem>
             ))}

@@ -1,14 +1,13 @@
 // What fails or waits in a job, by cause, with the last words of what fails.
 import { useMemo, useState } from "react";
-import { get } from "../lib/api.js";
+import { call } from "../lib/api.js";
 import { clock, count, number, when } from "../lib/format.js";
-import { groupBy } from "../lib/instances.js";
+import { groupBy, isUnhealthy } from "../lib/instances.js";
 import { instanceUrl } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
-import { outputUrl } from "../lib/output.js";
+import { readTail } from "../lib/output.js";
 import { explain } from "../lib/reasons.js";
-import { word } from "../lib/states.js";
-import { Restart } from "../parts/actions.jsx";
+import { canRestart, word } from "../lib/states.js";
 import { Panel } from "../parts/basics.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { Log } from "../parts/output.jsx";
@@ -32,7 +31,7 @@ const Numbers = ({ job, instances }) => {
     );
 };
 
-const lastFailure = (i) => (i.failures.length ? i.failures[0] : i.task);
+const lastFailure = (i) => (i.failures.length && !isUnhealthy(i.task) ? i.failures[0] : i.task);
 
 const withoutNumbers = (text) => text.replace(/\d[\d,.]*/g, "#");
 
@@ -49,14 +48,8 @@ export function useTroubles(instances, reasons) {
 }
 
 /** The last lines of a task that has ended. */
-function LastLines({ task }) {
-    const output = useRead(async () => {
-        for (const file of ["stderr", "stdout"]) {
-            const { data } = await get(outputUrl("output", { task: task.id, file, length: 3000, own: 1 }));
-            if (data.trim()) return data;
-        }
-        return "";
-    }, [task.id]);
+export function LastLines({ task }) {
+    const output = useRead(() => readTail(task.id, 8), [task.id]);
     if (!output.data && !output.error)
         return (
             <pre className="log">
@@ -69,9 +62,14 @@ function LastLines({ task }) {
                 <i>{output.error.message}</i>
             </pre>
         );
-    const lines = output.data.trimEnd().split("\n").slice(-9).join("\n");
     const end = `instance ${task.instance}${task.host ? " on " + task.host : ""}: ${task.message || word(task.status)}, ${clock(task.at, true)}`;
-    return <Log text={lines} end={end} label={`Last lines of output of instance ${task.instance}`} />;
+    return <Log text={output.data} end={end} label={`Last lines of output of instance ${task.instance}`} />;
+}
+
+/** What the scheduler suggests for a pending task. */
+function Remedies({ taskId }) {
+    const { data } = useRead(() => call("explain", { taskId }), [taskId]);
+    return data && <p className="small">{[data.summary, ...data.remedies].join(" ")}</p>;
 }
 
 function Trouble({ job, group, isChosen, onChoose, canChoose }) {
@@ -99,6 +97,7 @@ function Trouble({ job, group, isChosen, onChoose, canChoose }) {
                     {times > 0 && ` · ${count(times, "time")} within the hour`}
                     {isWaiting && ` · since ${when(Math.min(...instances.map((i) => i.task.at)))}`}
                 </p>
+                {isWaiting && <Remedies taskId={instances[0].task.id} />}
             </div>
         </li>
     );
@@ -110,6 +109,7 @@ export function Troubles({ job, troubles, onRestart }) {
     const current = failing.find((g) => g.why === chosen) ?? failing[0];
     const all = troubles.reduce((sum, g) => sum + g.instances.length, 0);
     const failed = failing.flatMap((g) => g.instances);
+    const restartable = failed.filter((i) => canRestart(i.task.status)).map((i) => i.number);
     const since = failed.length && Math.min(...failed.map((i) => i.failures[i.failures.length - 1]?.at ?? i.task.at));
     return (
         <Panel
@@ -117,10 +117,9 @@ export function Troubles({ job, troubles, onRestart }) {
             title={`${count(all, "instance")} ${all === 1 ? "needs" : "need"} attention`}
             note={since ? `since ${when(since)}` : null}
             right={
-                failed.length > 0 && (
-                    <button className="btn s" onClick={() => onRestart(failed.map((i) => i.number))}>
-                        Restart the {failed.length === 1 ? "one" : number(failed.length)} that{" "}
-                        {failed.length === 1 ? "fails" : "fail"}…
+                restartable.length > 0 && (
+                    <button className="btn s" onClick={() => onRestart(restartable)}>
+                        Restart the failing {restartable.length === 1 ? "instance" : "instances"}…
                     </button>
                 )
             }

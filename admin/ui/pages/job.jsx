@@ -1,18 +1,20 @@
 // The page of a job: which instances fail or wait, and why?
 import { useEffect, useMemo, useState } from "react";
 import { call } from "../lib/api.js";
-import { clock, count, duration, number, when } from "../lib/format.js";
+import { count, duration, moment, number } from "../lib/format.js";
 import { applyEvents, countStates, fromTask, instancesOf } from "../lib/instances.js";
-import { changeUrl, jobKey, jobName, sameJob } from "../lib/jobs.js";
-import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
-import { ENDED, family, word } from "../lib/states.js";
-import { Add, Deschedule, Kill, Restart, StartCron, useDialog } from "../parts/actions.jsx";
+import { changeUrl, jobKey, jobName, sameJob, updateUrl } from "../lib/jobs.js";
+import { useCluster, useEvents, useNow, usePoll, useRead } from "../lib/live.js";
+import { canRestart, ENDED, family, word } from "../lib/states.js";
+import { useJobStatus } from "../lib/status";
+import { Deschedule, Kill, Restart, Scale, StartCron, useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Drawer } from "../parts/output.jsx";
+import { Revert, Runs, Versions } from "./job-history";
 import { Configurations, EndedTasks, InstancesPanel, ServiceLevel, Updates } from "./job-panels.jsx";
-import { Troubles, useTroubles } from "./job-troubles.jsx";
+import { LastLines, Troubles, useTroubles } from "./job-troubles.jsx";
 
 const MANY = 2000; // tasks; from here on, what else is read is read less often
 
@@ -39,6 +41,16 @@ function useJob(job) {
         deps,
         pause,
     );
+    const exists = !!summary.data || tasks.data?.size > 0;
+    const status = useJobStatus(job, exists);
+    const history = useRead(
+        () => (exists ? call("getJobHistory", { job: jobKey(job) }) : null),
+        [...deps, exists, status.data?.version, status.data?.updateId],
+    );
+    usePoll(() => {
+        summary.reload();
+        if (status.data?.pendingTaskId) reasons.reload();
+    });
     useEvents({ job: jobName(job) }, (all) => {
         const events = all.filter((e) => !e.removed || tasks.data?.has(e.taskId)); // removals do not say whose task it was
         if (!events.length) return;
@@ -51,19 +63,19 @@ function useJob(job) {
         if (events.some((e) => e.kind === "task" && family(e.status) === "waiting")) reasons.reload();
         if (events.some((e) => e.kind === "update" && e.status)) updates.reload();
     });
-    return { tasks, summary, configs, reasons, updates };
+    return { tasks, summary, configs, reasons, updates, status, history };
 }
 
-function Answer({ data, instances, counts, summary, ended }) {
+function Answer({ data, instances, counts, summary, ended, config }) {
     if (!data) return "\u00a0";
     const total = instances.length;
     const cron = summary?.job.cronSchedule;
     if (!total) {
         if (cron) return <NextRun summary={summary} />;
-        if (!ended.length) return "There is no such job, or it has ended long ago.";
+        if (!ended.length) return "There is no such job, or its tasks have been pruned.";
         return (
             <>
-                <b>No instance runs.</b> The last one ended at {when(ended[0].at)}:{" "}
+                <b>No instance runs.</b> The last one terminated at {moment(ended[0].at)}:{" "}
                 {word(ended[0].status).toLowerCase()}.
             </>
         );
@@ -73,7 +85,7 @@ function Answer({ data, instances, counts, summary, ended }) {
     if (done === total)
         return <b>{total === 1 ? "Its instance has finished." : `All ${number(total)} instances have finished.`}</b>;
     const said = [
-        [failed, "keeps failing", "keep failing"],
+        config?.isService ? [failed, "is failing", "are failing"] : [failed, "has failed", "have failed"],
         [lost, "is lost", "are lost"],
         [waiting, "waits", "wait"],
         [starting, "starts", "start"],
@@ -99,20 +111,39 @@ function NextRun({ summary }) {
     if (!at) return <b>It runs on the schedule {summary.job.cronSchedule}.</b>;
     return (
         <>
-            <b>It runs next at {clock(at)}</b>, in {duration(at - now)}. The schedule is {summary.job.cronSchedule}.
+            <b>It runs next at {moment(at)}</b>, in {duration(at - now)}. The schedule is {summary.job.cronSchedule}.
         </>
     );
 }
 
 const kindOf = (summary, config) =>
-    summary?.job.cronSchedule ? "cron" : config ? (config.isService ? "service" : "ad hoc") : null;
+    summary?.job.cronSchedule ? "cron" : config ? (config.isService ? "service" : "batch") : null;
 
-function Buttons({ job, cluster, data, instances, summary, config, open }) {
+function restartProps(job, cluster, instances) {
+    const all = instances.filter((i) => canRestart(i.task.status)).map((i) => i.number);
+    return { job, cluster, all, isPartial: all.length < instances.length };
+}
+
+const ActiveUpdate = ({ job, status }) => (
+    <Panel>
+        <Note
+            icon={status.awaitsPromotion ? "paused" : "starting"}
+            title={status.awaitsPromotion ? "The canaries are waiting for promotion" : "An update is active"}
+        >
+            {!status.awaitsPromotion && status.updateWaitingFor}{" "}
+            <a href={updateUrl(job, status.updateId)}>Open the update</a>
+        </Note>
+    </Panel>
+);
+
+function Buttons({ job, cluster, data, instances, summary, config, open, onDone }) {
     const active = instances.filter((i) => !ENDED.has(i.task.status));
     const all = active.map((i) => i.number);
-    const running = active.filter((i) => i.task.status === "RUNNING").length;
-    const common = { job, cluster, all };
+    const common = { job, cluster, all, onDone };
+    const restart = restartProps(job, cluster, active);
     const cron = summary?.job.cronSchedule;
+    const size = cron ? summary.job.instanceCount : all.length;
+    const skipsOverlap = summary?.job.cronCollisionPolicy === "CANCEL_NEW";
     if (!data) return null;
     return (
         <div className="acts">
@@ -120,7 +151,7 @@ function Buttons({ job, cluster, data, instances, summary, config, open }) {
                 <>
                     <button
                         className="btn"
-                        onClick={() => open(StartCron, { ...common, instances: summary.job.instanceCount })}
+                        onClick={() => open(StartCron, { ...common, instances: size, skipsOverlap })}
                     >
                         Start now…
                     </button>
@@ -129,19 +160,19 @@ function Buttons({ job, cluster, data, instances, summary, config, open }) {
                     </button>
                 </>
             )}
+            {size > 0 && (cron || config?.isService) && (
+                <button className="btn" onClick={() => open(Scale, { ...common, current: size, isCron: !!cron })}>
+                    Scale…
+                </button>
+            )}
             {all.length > 0 && (
                 <>
-                    {!cron && (
-                        <button className="btn" onClick={() => open(Add, { ...common, like: all[0] })}>
-                            Add instances…
-                        </button>
-                    )}
-                    <button className="btn" onClick={() => open(Restart, common)}>
+                    <button className="btn" disabled={!restart.all.length} onClick={() => open(Restart, restart)}>
                         Restart…
                     </button>
                     <button
                         className="btn warn"
-                        onClick={() => open(Kill, { ...common, running, isService: config?.isService, isCron: !!cron })}
+                        onClick={() => open(Kill, { ...common, isService: config?.isService, isCron: !!cron })}
                     >
                         Kill…
                     </button>
@@ -158,7 +189,7 @@ function Buttons({ job, cluster, data, instances, summary, config, open }) {
 
 export function JobPage({ job }) {
     const cluster = useCluster();
-    const { tasks, summary, configs, reasons, updates } = useJob(job);
+    const { tasks, summary, configs, reasons, updates, status, history } = useJob(job);
     const [shown, setShown] = useState(null); // the instance whose output is open
     const [open, dialog] = useDialog();
     const groups = configs.data?.summary?.groups ?? [];
@@ -173,6 +204,9 @@ export function JobPage({ job }) {
     useEffect(() => setShown(null), [jobName(job)]);
     const bad = (counts.failed ?? 0) + (counts.lost ?? 0);
     const view = { job, cluster, data: tasks.data, instances, counts, ended, summary: summary.data, config };
+    const runs = status.data?.runs ?? [];
+    const failedRun = !troubles.length && runs[0]?.state === "FAILED" && tasks.data?.get(runs[0].lastExit?.taskId);
+    const onDone = () => [summary, status].forEach((read) => read.reload());
 
     return (
         <>
@@ -183,33 +217,39 @@ export function JobPage({ job }) {
                 tag={kindOf(summary.data, config)}
                 answer={<Answer {...view} />}
             >
-                <Buttons {...view} open={open} />
+                <Buttons {...view} open={open} onDone={onDone} />
             </Head>
             <ReadError of={tasks} what="the job" />
+            {status.data?.updateId && <ActiveUpdate job={job} status={status.data} />}
+            {failedRun && (
+                <Panel className="red" title="The last run failed" note={failedRun.message}>
+                    <LastLines key={failedRun.id} task={failedRun} />
+                </Panel>
+            )}
             {troubles.length > 0 && (
                 <Troubles
                     job={job}
                     troubles={troubles}
-                    onRestart={(first) => open(Restart, { job, cluster, all: instances.map((i) => i.number), first })}
+                    onRestart={(first) => open(Restart, { ...restartProps(job, cluster, instances), first })}
                 />
             )}
             {tasks.data &&
                 !instances.length &&
                 !ended.length &&
                 !summary.data &&
-                summary.data !== undefined &&
+                summary.isRead &&
                 !summary.error &&
                 !configs.error && (
                     <Panel>
                         <Note icon="waiting" title={`Nothing is known of ${jobName(job)}`}>
-                            To run it, <a href={changeUrl(job)}>submit the job</a>.
+                            To run it, <a href="/scheduler?view=submit">submit the job</a>.
                         </Note>
                     </Panel>
                 )}
             <div className="cols">
                 <div className="stack">
                     {(instances.length > 0 || !tasks.data) && (
-                        <InstancesPanel job={job} instances={instances} onOpen={(i) => setShown(i.task)} />
+                        <InstancesPanel {...view} status={status.data} onOpen={(i) => setShown(i.task)} />
                     )}
                     {groups.length > 0 ? (
                         <Configurations job={job} groups={groups} />
@@ -220,9 +260,16 @@ export function JobPage({ job }) {
                             </Panel>
                         )
                     )}
+                    {history.data?.versions.length > 0 && (
+                        <Versions
+                            history={history.data}
+                            onRevert={(version) => open(Revert, { job, cluster, version, onDone })}
+                        />
+                    )}
                 </div>
                 <div className="stack">
-                    {config && <ServiceLevel {...view} />}
+                    {config && <ServiceLevel {...view} status={status.data} />}
+                    {runs.length > 0 && <Runs job={job} runs={runs} />}
                     <Updates job={job} updates={updates} />
                     {ended.length > 0 && <EndedTasks job={job} ended={ended} />}
                 </div>

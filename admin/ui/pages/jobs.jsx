@@ -20,7 +20,7 @@ const Submit = () => (
 
 export function JobsPage() {
     const { jobs, summaries } = useJobs("");
-    const bad = jobs?.filter((j) => j.bad || j.pending).length;
+    const bad = jobs?.filter((j) => j.needsAttention).length;
     const roles = new Set(jobs?.map((j) => j.s.job.key.role)).size;
     return (
         <>
@@ -32,9 +32,9 @@ export function JobsPage() {
                             <b>
                                 {bad
                                     ? `${number(bad)} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`
-                                    : `All ${count(jobs.length, "job")} are well`}
+                                    : "No job needs attention"}
                             </b>
-                            , in {count(roles, "role")}.
+                            . The cluster has {count(jobs.length, "job")} in {count(roles, "role")}.
                         </>
                     ) : (
                         "\u00a0"

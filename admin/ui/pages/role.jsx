@@ -2,8 +2,10 @@
 import { call, get } from "../lib/api.js";
 import { resourcesOf } from "../lib/config.js";
 import { count, megabytes, number, percent } from "../lib/format.js";
-import { useCluster, useEvents, useRead } from "../lib/live.js";
+import { useCluster, useEvents, usePoll, useRead } from "../lib/live.js";
 import { UPDATE_ACTIVE } from "../lib/states.js";
+import { jobName } from "../lib/jobs.js";
+import { useClusterStatus } from "../lib/status";
 import { Bar, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { describeJob, JobTable } from "../parts/jobtable.jsx";
@@ -37,7 +39,7 @@ function QuotaPanel({ name, text, used, whole, others }) {
                     ) : (
                         "No quota is set."
                     )}
-                    {others > 0 && ` ${text(others)} more are used outside the quota`}
+                    {others > 0 && ` Used outside the quota: ${text(others)}.`}
                 </p>
             </div>
         </Panel>
@@ -71,7 +73,7 @@ function Quotas({ quota }) {
 function Answer({ jobs, quota }) {
     if (!jobs) return "\u00a0";
     if (!jobs.length) return "This role has no jobs.";
-    const bad = jobs.filter((j) => j.bad || j.pending).length;
+    const bad = jobs.filter((j) => j.needsAttention).length;
     const whole = resourcesOf(quota?.quota).cpus;
     const used = resourcesOf(quota?.prodSharedConsumption).cpus;
     return (
@@ -79,11 +81,9 @@ function Answer({ jobs, quota }) {
             <b>
                 {bad
                     ? `${number(bad)} of ${count(jobs.length, "job")} ${bad === 1 ? "needs" : "need"} attention`
-                    : jobs.length === 1
-                      ? "Its job is well"
-                      : `All ${number(jobs.length)} jobs are well`}
+                    : "No job needs attention"}
             </b>
-            {whole > 0 && `, and ${percent(used, whole)} of the CPU quota ${used / whole > TIGHT ? "is" : "is"} in use`}
+            {whole > 0 && `, and ${percent(used, whole)} of the CPU quota is in use`}
             .
         </>
     );
@@ -106,8 +106,11 @@ export function useJobs(role) {
         }
         if (events.some((e) => e.kind === "update" && e.status)) updates.reload();
     });
+    usePoll(summaries.reload);
+    const attention = new Map(useClusterStatus(role)?.attention.map((a) => [jobName(a.job), a]));
+    const failing = cluster.data?.failing ?? [];
     const jobs = summaries.data?.summaries?.map((s) =>
-        describeJob(s, cluster.data?.failing ?? [], updates.data?.updateSummaries ?? []),
+        describeJob(s, failing, updates.data?.updateSummaries ?? [], attention.get(jobName(s.job.key))),
     );
     return { jobs, summaries };
 }
@@ -138,7 +141,7 @@ export function RolePage({ role, environment }) {
             )}
             {jobs?.length === 0 && (
                 <Panel>
-                    <Note icon="waiting" title={`Nothing of ${role} runs`}>
+                    <Note icon="waiting" title={`${role} has no jobs`}>
                         <a href="/scheduler?view=submit">Submit a job</a>, or look at{" "}
                         <a href="/scheduler?view=jobs">all jobs</a>.
                     </Note>

@@ -134,7 +134,7 @@ function Names({ names, onAdd }) {
     const found = names.filter((n) => matches(n, wanted));
     return (
         <Panel
-            title={count(names.length, "statistic")}
+            title={count(names.length, "metric")}
             right={<Filter value={wanted} onChange={setWanted} label="Filter by name" />}
         >
             <ul className="names long pb">
@@ -191,14 +191,14 @@ export function StatisticsPage({ query }) {
     };
     return (
         <>
-            <Head title="Statistics" answer="Curves of the last hour. One expression a line." />
-            <ReadError of={names} what="the statistics" />
+            <Head title="Metrics" answer="Graphs of the last hour. Write one expression per line." />
+            <ReadError of={names} what="the metrics" />
             <div className="cols">
                 <div className="stack loose">
                     {expressions.map((e) => rows.length > 0 && <Graph key={e.text} expression={e} rows={rows} />)}
                     {!expressions.length && names.data && (
                         <Panel>
-                            <Note icon="waiting" title="No curve yet">
+                            <Note icon="waiting" title="No graph yet">
                                 Write an expression, or press a name.
                             </Note>
                         </Panel>

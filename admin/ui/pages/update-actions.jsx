@@ -2,27 +2,36 @@
 import { useState } from "react";
 import { call } from "../lib/api.js";
 import { count } from "../lib/format.js";
-import { jobName } from "../lib/jobs.js";
 import { updateEnded, updatePaused } from "../lib/states.js";
+import { jobArgument } from "../lib/commands";
 import { Confirm } from "../parts/dialog.jsx";
 
-const address = (cluster, job) => `${cluster || "CLUSTER"}/${jobName(job)}`;
+const UNTOUCHED = ["done", <span className="dim">Instances that the update has not reached stay as they are.</span>];
 
-const Abort = ({ job, cluster, updateKey, counts, onClose }) => (
+const Promote = ({ job, cluster, updateKey, counts, onClose }) => (
+    <Confirm
+        title={`Promote the update of ${job.name}?`}
+        steps={[
+            ["starting", <b>The update continues with {count(counts.next, "remaining instance")}.</b>],
+            ["done", <span className="dim">You can roll it back until it completes.</span>],
+        ]}
+        command={`aurora update promote ${jobArgument(cluster, job)}`}
+        keep="Keep it paused"
+        action="Promote the update"
+        run={() => call("promoteJobUpdate", { key: updateKey, message: "From the web page" })}
+        onClose={onClose}
+    />
+);
+
+const Abort = ({ job, cluster, updateKey, onClose }) => (
     <Confirm
         title={`Abort the update of ${job.name}?`}
         steps={[
-            [
-                "stopping",
-                <b>
-                    It stops where it is. The {count(counts.running + counts.starting, "instance")} with the new
-                    configuration keep it.
-                </b>,
-            ],
-            ["killed", "The job then runs with two configurations, until you update it again."],
-            ["done", <span className="dim">The {count(counts.next, "other instance")} stay as they are.</span>],
+            ["stopping", <b>The update stops where it is. Updated instances keep the new configuration.</b>],
+            ["killed", "The job may then run with two configurations, until you update it again."],
+            UNTOUCHED,
         ]}
-        command={`aurora update abort ${address(cluster, job)} ${updateKey.id}`}
+        command={`aurora update abort ${jobArgument(cluster, job)}`}
         keep="Let it go on"
         action="Abort the update"
         isDanger
@@ -33,15 +42,15 @@ const Abort = ({ job, cluster, updateKey, counts, onClose }) => (
 
 const RollBack = ({ job, cluster, updateKey, counts, onClose }) => (
     <Confirm
-        title={`Put ${count(counts.running + counts.starting + counts.failed, "instance")} of ${job.name} back?`}
+        title={`Roll back the update of ${job.name}?`}
         steps={[
             ["stopping", <b>Each changed instance restarts with the configuration that it had before.</b>],
             ["starting", "This goes in the same batches as the update."],
-            ["done", <span className="dim">The {count(counts.next, "other instance")} stay as they are.</span>],
+            UNTOUCHED,
         ]}
-        command={`aurora update rollback ${address(cluster, job)} ${updateKey.id}`}
+        command={`aurora update rollback ${jobArgument(cluster, job)}`}
         keep="Keep the new configuration"
-        action={`Put ${count(counts.running + counts.starting + counts.failed, "instance")} back`}
+        action={`Roll back ${count(counts.running + counts.starting + counts.failed, "instance")}`}
         isDanger
         run={() => call("rollbackJobUpdate", { key: updateKey, message: "From the web page" })}
         onClose={onClose}
@@ -50,7 +59,7 @@ const RollBack = ({ job, cluster, updateKey, counts, onClose }) => (
 
 const FORWARD = /FORWARD/;
 
-export function Buttons({ job, cluster, status, updateKey, counts, open, reload }) {
+export function Buttons({ job, cluster, status, updateKey, counts, awaitsPromotion, open, reload }) {
     const [error, setError] = useState(null);
     if (updateEnded(status)) return null;
     const ask = (method) => async () => {
@@ -70,7 +79,11 @@ export function Buttons({ job, cluster, status, updateKey, counts, open, reload 
                     {error}
                 </span>
             )}
-            {updatePaused(status) ? (
+            {awaitsPromotion ? (
+                <button className="btn go" onClick={() => open(Promote, common)}>
+                    Promote…
+                </button>
+            ) : updatePaused(status) ? (
                 <button className="btn go" onClick={ask("resumeJobUpdate")}>
                     Resume
                 </button>

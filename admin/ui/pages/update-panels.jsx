@@ -3,7 +3,8 @@ import { useState } from "react";
 import { count, duration, expand, ranges, when } from "../lib/format.js";
 import { instanceUrl } from "../lib/jobs.js";
 import { sentence } from "../lib/reasons.js";
-import { updateEnded, updateIcon, updateWord, userName } from "../lib/states.js";
+import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
+import { byUser, plainMessage } from "../lib/messages";
 import { Bar, Facts, Feed, FeedItem, Panel } from "../parts/basics.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
 
@@ -11,16 +12,16 @@ export const ACTIONS = {
     INSTANCE_UPDATING: ["starting", "is being changed"],
     INSTANCE_UPDATED: ["running", "runs and is healthy"],
     INSTANCE_UPDATE_FAILED: ["failed", "failed"],
-    INSTANCE_ROLLING_BACK: ["stopping", "is being put back"],
-    INSTANCE_ROLLED_BACK: ["killed", "was put back"],
-    INSTANCE_ROLLBACK_FAILED: ["failed", "failed while it was put back"],
+    INSTANCE_ROLLING_BACK: ["stopping", "is being rolled back"],
+    INSTANCE_ROLLED_BACK: ["killed", "was rolled back"],
+    INSTANCE_ROLLBACK_FAILED: ["failed", "failed while it was rolled back"],
 };
 export const WORDS = {
     running: "updated",
     starting: "changing now",
     failed: "failed",
-    stopping: "being put back",
-    killed: "put back",
+    stopping: "being rolled back",
+    killed: "rolled back",
     next: "to do",
     waiting: "waiting",
 };
@@ -109,17 +110,7 @@ const plural = (text) =>
         .replace("runs and is", "run and are")
         .replace("while it was", "while they were");
 
-const UpdateEvent = ({ e }) =>
-    e.isFirst ? (
-        <>
-            <b>{sentence(userName(e.user))}</b> began the update
-        </>
-    ) : (
-        <>
-            {sentence(updateWord(e.status))}
-            {e.user && `, by ${userName(e.user)}`}
-        </>
-    );
+const UpdateEvent = ({ e }) => (e.isFirst ? "Update started" : sentence(updateWord(e.status))) + byUser(e.user);
 
 export function Events({ job, details }) {
     const [all, setAll] = useState(false);
@@ -137,7 +128,7 @@ export function Events({ job, details }) {
         >
             <Feed>
                 {events.slice(0, all ? 500 : MOST_EVENTS).map((e, i) => (
-                    <FeedItem key={i} at={e.at} icon={e.icon} why={e.message}>
+                    <FeedItem key={i} at={e.at} icon={e.icon} why={plainMessage(e.message)}>
                         {e.status ? (
                             <UpdateEvent e={e} />
                         ) : e.numbers.length === 1 ? (
@@ -164,16 +155,16 @@ export function HowItProceeds({ settings, counts, summary, status }) {
                 <Facts
                     facts={[
                         ["Strategy", strategyOf(settings).text],
-                        ["Watches", `${duration(settings.minWaitInInstanceRunningMs, true)} after each start`],
+                        ["Watches", `${duration(settings.minWaitInInstanceRunningMs)} after each start`],
                         [
                             "Only",
                             settings.updateOnlyTheseInstances.length > 0 &&
                                 `instances ${ranges(expand(settings.updateOnlyTheseInstances))}`,
                         ],
                         [
-                            "Stops by itself",
+                            "Fails",
                             <>
-                                after {count(limit, "failure")}
+                                after {count(limit, "failed instance")}
                                 {counts.failed > 0 && (
                                     <>
                                         , <b>{counts.failed} so far</b>
@@ -181,8 +172,8 @@ export function HowItProceeds({ settings, counts, summary, status }) {
                                 )}
                             </>,
                         ],
-                        ["Then", settings.rollbackOnFailure ? "puts all back" : "leaves all as it is"],
-                        ["Began", `${when(summary.state.createdTimestampMs)} by ${userName(summary.user)}`],
+                        ["Then", settings.rollbackOnFailure ? "rolls back" : "leaves the instances as they are"],
+                        ["Began", `${when(summary.state.createdTimestampMs)}${byUser(summary.user)}`],
                         [
                             "Ended",
                             updateEnded(status) &&

@@ -4,6 +4,8 @@ import { count, expand, number } from "../lib/format.js";
 import { instanceUrl, jobKey, jobName } from "../lib/jobs.js";
 import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { updateEnded, updatePaused, updateWord } from "../lib/states.js";
+import { useJobStatus } from "../lib/status";
+import { plainMessage } from "../lib/messages";
 import { useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
@@ -58,8 +60,8 @@ function titleOf({ instructions }, job) {
     return version && version !== before ? `Update to version ${version}` : `Update of ${job.name}`;
 }
 
-function Answer({ status, counts, total, settings, lastMessage }) {
-    const done = `${number(counts.running)} of ${count(total, "instance")} ${counts.running === 1 ? "is" : "are"} updated`;
+function Answer({ status, counts, total, settings, lastMessage, awaitsPromotion, waitingFor }) {
+    const done = `${number(counts.running)} of ${count(total, "instance")} ${counts.running === 1 || total === 1 ? "is" : "are"} updated`;
     const failed = counts.failed ? `, ${number(counts.failed)} ${counts.failed === 1 ? "has" : "have"} failed` : "";
     if (status === "ROLLED_FORWARD")
         return (
@@ -70,25 +72,23 @@ function Answer({ status, counts, total, settings, lastMessage }) {
     if (status === "ROLLED_BACK")
         return (
             <>
-                <b>It was undone.</b> {lastMessage}
+                <b>It was rolled back.</b> {lastMessage}
             </>
         );
     if (status === "ROLLING_BACK")
         return (
             <>
                 <b>
-                    It is being undone: {number(counts.killed)} of{" "}
-                    {number(counts.killed + counts.stopping + counts.running + counts.failed + counts.starting)}{" "}
-                    instances are back.
+                    It is rolling back: {number(counts.killed)} of {count(total - counts.next, "instance")} restored.
                 </b>{" "}
-                {lastMessage}
+                {lastMessage} {waitingFor}
             </>
         );
     if (updateEnded(status))
         return (
             <>
                 <b>
-                    It has {status === "ABORTED" ? "been aborted" : "failed"} after {done}
+                    It has {status === "ABORTED" ? "been aborted" : "failed"}: {done}
                     {failed}.
                 </b>{" "}
                 {lastMessage}
@@ -101,7 +101,7 @@ function Answer({ status, counts, total, settings, lastMessage }) {
                     It is paused: {done}
                     {failed}.
                 </b>{" "}
-                Look at them, then resume or roll back.
+                {awaitsPromotion ? "Check the canaries, then promote or roll back." : "Resume it to continue."}
             </>
         );
     const limit = failuresAllowed(settings) + 1;
@@ -111,7 +111,8 @@ function Answer({ status, counts, total, settings, lastMessage }) {
                 {done}
                 {failed}.
             </b>{" "}
-            At {count(limit, "failure")} it stops{settings.rollbackOnFailure ? " and puts all back" : ""}.
+            It {settings.rollbackOnFailure ? "rolls back" : "stops"} after {count(limit, "failed instance")}.{" "}
+            {waitingFor}
         </>
     );
 }
@@ -123,6 +124,7 @@ export function UpdatePage({ job, id }) {
     const [open, dialog] = useDialog();
     const crumbs = <Crumbs cluster={cluster} job={job} isBelow />;
     const d = details.data;
+    const jobStatus = useJobStatus(job, !!d && !updateEnded(d.update.summary.state.status)).data;
     if (!d) {
         return (
             <>
@@ -140,8 +142,11 @@ export function UpdatePage({ job, id }) {
     const { status } = summary.state;
     const items = instancesOf(d);
     const counts = progressOf(items);
-    const lastMessage = [...d.updateEvents].reverse().find((e) => e.message)?.message;
-    const common = { job, cluster, status, counts, settings: instructions.settings, total: items.length };
+    const lastMessage = plainMessage([...d.updateEvents].reverse().find((e) => e.message)?.message);
+    const live = jobStatus?.updateId === id ? jobStatus : {};
+    const awaitsPromotion = updatePaused(status) && live.awaitsPromotion;
+    const { settings } = instructions;
+    const common = { job, cluster, status, counts, settings, total: items.length, awaitsPromotion };
     return (
         <>
             <Head
@@ -149,7 +154,7 @@ export function UpdatePage({ job, id }) {
                 title={titleOf(d.update, job)}
                 short={`${counts.running} of ${items.length} · ${job.name}`}
                 tag={updateWord(status)}
-                answer={<Answer {...common} lastMessage={lastMessage} />}
+                answer={<Answer {...common} lastMessage={lastMessage} waitingFor={live.updateWaitingFor} />}
             >
                 <Buttons {...common} updateKey={summary.key} open={open} reload={details.reload} />
             </Head>

@@ -3,7 +3,8 @@ import { call } from "../lib/api.js";
 import { count, duration, fullTime, number, when } from "../lib/format.js";
 import { jobName, updateUrl } from "../lib/jobs.js";
 import { useEvents, useNow, useRead } from "../lib/live.js";
-import { UPDATE_ACTIVE, updateIcon, updatePaused, updateWord, userName } from "../lib/states.js";
+import { UPDATE_ACTIVE, updateIcon, updatePaused, updateWord } from "../lib/states.js";
+import { userName } from "../lib/messages";
 import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
@@ -32,7 +33,7 @@ const Table = ({ updates, now, isActive }) => (
                         <Icon name={updateIcon(state.status)} /> {updateWord(state.status)}
                     </td>
                     <td className="opt dim">
-                        <Name text={userName(user)} />
+                        <Name text={userName(user) || "–"} />
                     </td>
                     <td className="num opt dim" title={fullTime(state.createdTimestampMs)}>
                         {when(state.createdTimestampMs)}
@@ -67,7 +68,7 @@ export function UpdatesPage() {
                 <b>
                     {count(list.length, "update")} {list.length === 1 ? "is" : "are"} in progress
                 </b>
-                {paused > 0 && `, ${number(paused)} of them paused`}.
+                {paused > 0 && ` (${number(paused)} paused)`}.
             </>
         ) : (
             <b>No update is in progress.</b>
@@ -82,11 +83,11 @@ export function UpdatesPage() {
                 </Panel>
             )}
             {ended.data && (
-                <Panel title="Ended lately">
+                <Panel title="Recently completed">
                     {ended.data.length ? (
                         <Table updates={ended.data} now={now} />
                     ) : (
-                        <Note icon="done" title="None has ended yet">
+                        <Note icon="done" title="No update has completed yet">
                             To change a job, press “Change…” on its page.
                         </Note>
                     )}

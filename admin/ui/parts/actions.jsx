@@ -1,13 +1,12 @@
 // What one can do to a job, each with its confirmation.
 import { useState } from "react";
-import { call, post } from "../lib/api.js";
+import { call, change, post } from "../lib/api.js";
 import { count, parseRanges, ranges } from "../lib/format.js";
 import { jobKey, jobName } from "../lib/jobs.js";
+import { jobArgument, shellWord } from "../lib/commands";
 import { Confirm } from "./dialog.jsx";
 
 const REASON = "From the web page";
-const address = (cluster, job, instances) =>
-    `${cluster || "CLUSTER"}/${jobName(job)}${instances ? "/" + ranges(instances).replace(/–/g, "-").replace(/ /g, "") : ""}`;
 
 /** A field for instance numbers. value and onChange carry the text; all: the numbers that exist. */
 const Numbers = ({ value, onChange, hint }) => (
@@ -18,58 +17,57 @@ const Numbers = ({ value, onChange, hint }) => (
     </label>
 );
 
-function useNumbers(all, first = all) {
+/** isPartial: the job has instances besides `all`, so no action may address the whole job. */
+function useNumbers(all, isPartial, first = all) {
     const [text, setText] = useState(ranges(first));
     const known = new Set(all);
     const chosen = (parseRanges(text) ?? []).filter((n) => known.has(n));
-    return { text, setText, chosen, isAll: chosen.length === all.length };
+    return { text, setText, chosen, isAll: !isPartial && chosen.length === all.length };
 }
 
-/** running: how many of `all` run now. */
-export function Kill({ job, cluster, all, first, running, isService, isCron, onClose }) {
-    const { text, setText, chosen, isAll } = useNumbers(all, first);
+const subject = (chosen, isAll) =>
+    chosen.length === 1 ? `instance ${chosen[0]}` : `${isAll ? "all " : ""}${count(chosen.length, "instance")}`;
+
+export function Kill({ job, cluster, all, first, isPartial, isService, isCron, onClose }) {
+    const { text, setText, chosen, isAll } = useNumbers(all, isPartial, first);
     const what = count(chosen.length, "instance");
     return (
         <Confirm
-            title={isAll ? `Kill all ${count(all.length, "instance")} of ${job.name}?` : `Kill ${what} of ${job.name}?`}
+            title={`Kill ${subject(chosen, isAll)} of ${job.name}?`}
             steps={[
                 [
                     "stopping",
                     <>
-                        <b>
-                            {isAll
-                                ? `${count(running, "running instance")} ${running === 1 ? "stops" : "stop"} now.`
-                                : `${what} ${chosen.length === 1 ? "stops" : "stop"} now.`}
-                        </b>{" "}
-                        {isAll && isService && `${jobName(job)} no longer answers requests.`}
+                        <b>{`${what} ${chosen.length === 1 ? "stops" : "stop"} now.`}</b>{" "}
+                        {isAll && isService && `${jobName(job)} no longer serves requests.`}
                     </>,
                 ],
                 [
                     "killed",
                     isCron
                         ? "The next run of the schedule starts the job again."
-                        : "Nothing starts them again. To have them back, submit the job or add instances.",
+                        : "Killed instances are not replaced until you deploy or scale the job.",
                 ],
                 [
                     "done",
                     <span className="dim">
                         {isAll
                             ? "Other jobs, and the role's quota, stay as they are."
-                            : "The other instances of the job go on."}
+                            : "Other instances of the job keep running."}
                     </span>,
                 ],
             ]}
             typed={isAll && all.length > 1 ? job.name : null}
             command={
                 isAll
-                    ? `aurora job killall ${address(cluster, job)}`
-                    : `aurora job kill ${address(cluster, job, chosen)}`
+                    ? `aurora job killall --no-batching ${jobArgument(cluster, job)}`
+                    : `aurora job kill --no-batching ${jobArgument(cluster, job, chosen)}`
             }
             keep={chosen.length === 1 ? "Keep it running" : "Keep them running"}
             action={`Kill ${what}`}
             isDanger
             isReady={chosen.length > 0}
-            run={() => call("killTasks", { job: jobKey(job), ...(!isAll && { instances: chosen }), message: REASON })}
+            run={() => change("killTasks", { job: jobKey(job), ...(!isAll && { instances: chosen }), message: REASON })}
             onClose={onClose}
         >
             {all.length > 1 && (
@@ -79,12 +77,12 @@ export function Kill({ job, cluster, all, first, running, isService, isCron, onC
     );
 }
 
-export function Restart({ job, cluster, all, first, onClose }) {
-    const { text, setText, chosen, isAll } = useNumbers(all, first);
+export function Restart({ job, cluster, all, first, isPartial, onClose }) {
+    const { text, setText, chosen, isAll } = useNumbers(all, isPartial, first);
     const what = count(chosen.length, "instance");
     return (
         <Confirm
-            title={`Restart ${isAll ? "all " : ""}${what} of ${job.name}?`}
+            title={`Restart ${subject(chosen, isAll)} of ${job.name}?`}
             steps={[
                 [
                     "stopping",
@@ -92,14 +90,14 @@ export function Restart({ job, cluster, all, first, onClose }) {
                         {chosen.length === 1
                             ? "It stops now, and starts again"
                             : `All ${chosen.length} stop now at the same time, and start again`}{" "}
-                        as soon as there is room.
+                        as soon as there is capacity.
                     </b>,
                 ],
-                chosen.length > 1 && ["waiting", "To restart them little by little, begin with some of them."],
+                chosen.length > 1 && ["waiting", "For a rolling restart, run the command below without --batch-size."],
                 ["done", <span className="dim">The configuration stays as it is.</span>],
             ]}
             typed={isAll && all.length > 1 ? job.name : null}
-            command={`aurora job restart ${address(cluster, job, isAll ? null : chosen)}`}
+            command={`aurora job restart --batch-size=${chosen.length} ${jobArgument(cluster, job, chosen)}`}
             keep={chosen.length === 1 ? "Leave it running" : "Leave them running"}
             action={`Restart ${what}`}
             isReady={chosen.length > 0}
@@ -111,55 +109,59 @@ export function Restart({ job, cluster, all, first, onClose }) {
     );
 }
 
-/** like: the number of an instance whose configuration the new ones get. */
-export function Add({ job, cluster, all, like, onClose }) {
-    const [text, setText] = useState("1");
-    const n = /^\d{1,5}$/.test(text.trim()) ? +text : 0;
+function scaleEffect(current, wanted, isCron) {
+    const n = Math.abs(wanted - current);
+    if (!wanted) return "Enter a number of 1 or more.";
+    if (!n) return `The job already has ${count(current, "instance")}.`;
+    if (isCron) return `Future runs have ${count(wanted, "instance")}.`;
+    return `This ${wanted > current ? "starts" : "stops"} ${count(n, "instance")}.`;
+}
+
+export function Scale({ job, cluster, current, isCron, onClose }) {
+    const [text, setText] = useState(String(current + 1));
+    const n = /^\d{1,6}$/.test(text.trim()) ? +text : 0;
     return (
         <Confirm
-            title={`Add ${count(n, "instance")} to ${job.name}?`}
+            title={`Scale ${job.name}?`}
             steps={[
-                ["starting", <b>{n === 1 ? "One more starts" : `${n} more start`} as soon as there is room.</b>],
-                [
-                    "done",
-                    <span className="dim">
-                        They are configured like instance {like}. The {all.length} that exist stay as they are.
-                    </span>,
-                ],
+                [n < current ? "stopping" : "starting", <b>{scaleEffect(current, n, isCron)}</b>],
+                ["done", <span className="dim">No instance is restarted.</span>],
             ]}
-            command={`aurora job add ${address(cluster, job)}/${like} ${n}`}
-            keep="Add none"
-            action={`Add ${count(n, "instance")}`}
-            isReady={n > 0}
-            run={() => call("addInstances", { key: { jobKey: jobKey(job), instanceId: like }, count: n })}
+            command={`aurora job scale ${jobArgument(cluster, job)} ${n}`}
+            keep="Cancel"
+            action={`Scale to ${count(n, "instance")}`}
+            isDanger={n < current}
+            isReady={n > 0 && n !== current}
+            run={() => call("scaleJob", { job: jobKey(job), instances: n })}
             onClose={onClose}
         >
             <label>
-                How many
-                <input
-                    type="number"
-                    min="1"
-                    max="10000"
-                    value={text}
-                    onChange={(e) => setText(e.target.value)}
-                    data-first
-                />
+                Instances
+                <input type="number" min="1" value={text} onChange={(e) => setText(e.target.value)} data-first />
             </label>
         </Confirm>
     );
 }
 
-export const StartCron = ({ job, cluster, instances, onClose }) => (
+/** The scheduler responds with OK even if the job's overlap policy skips the run. */
+async function startCron(job, skipsOverlap) {
+    if (skipsOverlap && (await call("getJobStatus", { job: jobKey(job) })).active > 0)
+        throw new Error("Nothing was started: a run is in progress, and this job skips overlapping runs.");
+    await call("startCronJob", { job: jobKey(job) });
+}
+
+export const StartCron = ({ job, cluster, all, instances, skipsOverlap, onClose }) => (
     <Confirm
         title={`Start ${job.name} now?`}
         steps={[
-            ["starting", <b>{count(instances, "instance")} start now, outside the schedule.</b>],
+            ["starting", <b>This starts {count(instances, "instance")}, outside the schedule.</b>],
+            all.length > 0 && !skipsOverlap && ["stopping", "The run in progress is killed first."],
             ["done", <span className="dim">The next run on the schedule takes place as planned.</span>],
         ]}
-        command={`aurora cron start ${address(cluster, job)}`}
+        command={`aurora cron start ${jobArgument(cluster, job)}`}
         keep="Wait for the schedule"
         action="Start it now"
-        run={() => call("startCronJob", { job: jobKey(job) })}
+        run={() => startCron(job, skipsOverlap)}
         onClose={onClose}
     />
 );
@@ -169,15 +171,15 @@ export const Deschedule = ({ job, cluster, schedule, onClose }) => (
         title={`Take ${job.name} off the schedule?`}
         steps={[
             ["killed", <b>It no longer runs at {schedule}.</b>],
-            ["stopping", "Its configuration is deleted with the schedule. To run it again, submit it anew."],
-            ["done", <span className="dim">Instances that run now go on until they end.</span>],
+            ["stopping", "To schedule it again, submit its job file."],
+            ["done", <span className="dim">A run in progress continues.</span>],
         ]}
         typed={job.name}
-        command={`aurora cron deschedule ${address(cluster, job)}`}
+        command={`aurora cron deschedule ${jobArgument(cluster, job)}`}
         keep="Keep the schedule"
         action="Take it off the schedule"
         isDanger
-        run={() => call("descheduleCronJob", { job: jobKey(job) })}
+        run={() => change("descheduleCronJob", { job: jobKey(job) })}
         onClose={onClose}
     />
 );
@@ -187,11 +189,11 @@ export const ConfirmFailure = ({ failures, onClose }) => (
     <Confirm
         title={`Start ${count(failures.waitingTasks, "task")} elsewhere now?`}
         steps={[
-            ["starting", <b>They start on other agents at once.</b>],
+            ["starting", <b>They start on other agents immediately.</b>],
             ["lost", "If their agents are only cut off and come back, tasks run twice for a moment."],
             ["done", <span className="dim">Without this they wait until their agents return, or start slowly.</span>],
         ]}
-        command="curl -X POST SCHEDULER/massfailure"
+        command={`curl -X POST ${shellWord(`${location.origin}/massfailure`)}`}
         keep="Let them wait"
         action={`Start ${count(failures.waitingTasks, "task")}`}
         run={() => post("/massfailure")}

@@ -4,6 +4,7 @@ import { count, fullTime, when } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
 import { Icon } from "./icons.jsx";
 
+/** @param {{ className?: string, [prop: string]: import("react").ReactNode }} props */
 export const Panel = ({ title, note, right, children, className = "", ...rest }) => (
     <section className={`panel ${className}`} {...rest}>
         {title && (

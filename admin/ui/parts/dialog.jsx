@@ -39,12 +39,12 @@ export function Dialog({ title, onClose, children, foot }) {
 export function Confirm({
     title,
     steps,
-    children,
-    typed,
+    children = null,
+    typed = "",
     command,
     keep,
     action,
-    isDanger,
+    isDanger = false,
     isReady = true,
     run,
     onClose,
@@ -90,7 +90,7 @@ export function Confirm({
                             />
                         </label>
                     )}
-                    {command && (
+                    {command && isReady && (
                         <div>
                             <p className="dim small">The same from the command line</p>
                             <code className="cli">{command}</code>

@@ -72,7 +72,7 @@ export function FieldTable({ heads, marks, rows }) {
                     )}
                 </tbody>
             </table>
-            <p className="pf dim">
+            <p className="pf dim" hidden={!same.length}>
                 {!all && short.length > 0 && (
                     <span className="clamp">
                         The same in all: <Same rows={short.filter((r) => r.texts[0].length < 60)} />.{" "}

@@ -78,7 +78,7 @@ const TABS = [
     ["jobs", "Jobs", "/scheduler?view=jobs"],
     ["updates", "Updates", "/updates"],
     ["agents", "Agents", "/scheduler?view=agents"],
-    ["statistics", "Statistics", "/graphview"],
+    ["statistics", "Metrics", "/graphview"],
 ];
 
 function useActiveUpdates() {

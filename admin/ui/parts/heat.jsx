@@ -22,10 +22,10 @@ export const level = (part) => Math.min(LEVELS - 1, Math.floor(part * LEVELS));
 
 /** What matters more than how full it is: [class, icon, words], or null. */
 export function special(a) {
-    if (a.active === false) return ["m-lost", "lost", "does not answer"];
+    if (a.active === false) return ["m-lost", "lost", "unreachable"];
     if (a.mode === "DRAINING") return ["m-drain", "stopping", "draining"];
     if (a.mode === "DRAINED") return ["m-off", "killed", "drained"];
-    if (a.mode === "SCHEDULED") return ["m-drain", "waiting", "due for maintenance"];
+    if (a.mode === "SCHEDULED" || a.maintenanceMs) return ["m-drain", "waiting", "due for maintenance"];
     return null;
 }
 
@@ -132,7 +132,7 @@ export function Heat({ agents, offers }) {
                             {words} {n}
                         </span>
                     ))}
-                    <span>{count(offers, "offer")} at hand</span>
+                    <span>{count(offers, "offer")} held</span>
                     <a href="/scheduler?view=agents">All as a table</a>
                 </div>
             </div>

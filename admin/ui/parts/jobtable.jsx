@@ -1,10 +1,11 @@
 // Jobs as rows, trouble first.
 import { useMemo, useState } from "react";
 import { resourcesOf } from "../lib/config.js";
-import { clock, count, duration, megabytes, number } from "../lib/format.js";
+import { count, duration, megabytes, moment, number } from "../lib/format.js";
 import { jobName, jobUrl } from "../lib/jobs.js";
 import { useNow } from "../lib/live.js";
 import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
+import { plainMessage } from "../lib/messages";
 import { Bar, Choice, Name, Panel } from "./basics.jsx";
 import { Filter, matches } from "./filter.jsx";
 import { Icon } from "./icons.jsx";
@@ -18,13 +19,14 @@ const WORDS = {
     starting: "Updating",
     running: "Running",
     done: "Idle",
-    killed: "Ended",
+    killed: "Terminated",
 };
 
-export const kindOf = (s) => (s.job.cronSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "ad hoc");
+export const kindOf = (s) => (s.job.cronSchedule ? "cron" : s.job.taskConfig.isService ? "service" : "batch");
 
-/** failing: the jobs whose instances keep failing. updates: the summaries of active updates. */
-export function describeJob(s, failing, updates) {
+/** failing: the jobs whose instances keep failing. updates: the summaries of active updates.
+ * attention: the entry of getClusterStatus for this job, if any. */
+export function describeJob(s, failing, updates, attention) {
     const name = jobName(s.job.key);
     const { activeTaskCount: active = 0, pendingTaskCount: pending = 0, finishedTaskCount: finished = 0 } = s.stats;
     const f = failing.find((f) => jobName(f) === name);
@@ -33,8 +35,8 @@ export function describeJob(s, failing, updates) {
     const total = active + pending;
     const bad = f?.instances.length ?? 0;
     let state = "running";
-    if (bad) state = "failed";
-    else if (pending) state = "waiting";
+    if (bad || attention?.state.startsWith("FAIL")) state = "failed";
+    else if (pending || (attention && !update)) state = "waiting";
     else if (update) state = updateIcon(update.state.status);
     else if (!total) state = kind === "cron" ? "done" : "killed";
     return {
@@ -44,10 +46,12 @@ export function describeJob(s, failing, updates) {
         total,
         pending,
         bad,
-        running: Math.max(0, active - bad),
+        running: Math.max(0, total - Math.max(bad, pending)), // a throttled instance is both
         finished,
         state,
         failing: f,
+        attention,
+        needsAttention: state === "failed" || state === "waiting",
         update,
         needs: resourcesOf(s.job.taskConfig),
     };
@@ -56,15 +60,17 @@ export function describeJob(s, failing, updates) {
 function noteOf(j, now) {
     if (j.bad)
         return (
-            <b className="t-failed">{`${number(j.bad)} ${j.bad === 1 ? "fails" : "fail"}: ${j.failing.last.message || "see its output"}`}</b>
+            <b className="t-failed">{`${number(j.bad)} ${j.bad === 1 ? "fails" : "fail"}: ${plainMessage(j.failing.last.message) || "see its output"}`}</b>
         );
+    if (j.state === "failed") return <b className="t-failed">{plainMessage(j.attention.reason)}</b>;
     if (j.pending)
-        return <b className="t-waiting">{`${number(j.pending)} ${j.pending === 1 ? "waits" : "wait"} for room`}</b>;
+        return <b className="t-waiting">{`${number(j.pending)} ${j.pending === 1 ? "waits" : "wait"} for an agent`}</b>;
     if (j.update) return `Update ${updateWord(j.update.state.status)}`;
+    if (j.attention) return <b className="t-waiting">{plainMessage(j.attention.reason)}</b>;
     const next = j.s.nextCronRunMs;
-    if (next) return `Runs next at ${clock(next)}, in ${duration(next - now, true)}`;
-    if (j.kind === "ad hoc" && j.finished) return `${number(j.finished)} ${j.finished === 1 ? "has" : "have"} finished`;
-    return j.total ? "" : "Nothing of it runs";
+    if (next) return `Runs next at ${moment(next)}, in ${duration(next - now, true)}`;
+    if (j.kind === "batch" && j.finished) return `${number(j.finished)} ${j.finished === 1 ? "has" : "have"} finished`;
+    return j.total ? "" : "No active instances";
 }
 
 const Instances = ({ j }) =>
@@ -74,7 +80,7 @@ const Instances = ({ j }) =>
                 whole={j.total}
                 parts={[
                     { value: j.running, className: "f-ok" },
-                    { value: j.pending, className: "f-waiting" },
+                    { value: Math.max(0, j.pending - j.bad), className: "f-waiting" },
                     { value: j.bad, className: "f-failed" },
                 ]}
             />
@@ -133,7 +139,7 @@ const KINDS = [
     ["all", "All"],
     ["service", "Services"],
     ["cron", "Cron"],
-    ["ad hoc", "Ad hoc"],
+    ["batch", "Batch"],
 ];
 
 /** jobs: from describeJob(). */

@@ -55,7 +55,7 @@ export function FollowedLog({ text, error, label }) {
     );
 }
 
-/** The choice of what to read: {file, controls}. */
+/** The choice of what to read: {file, own, controls}. */
 export function useFile(taskId) {
     const [stream, setStream] = useState("stdout");
     const [outputs, setOutputs] = useState(null);
@@ -90,17 +90,19 @@ export function useFile(taskId) {
                 options={[
                     ["stdout", "stdout"],
                     ["stderr", "stderr"],
+                    ["executor", "Executor"],
                 ]}
             />
         </>
     );
-    return { file: output ? output.folder + stream : null, controls };
+    if (stream === "executor") return { file: "stderr", own: 0, controls };
+    return { file: output ? output.folder + stream : null, own: 1, controls };
 }
 
 /** task: {id, instance, host}. Follows its output until closed. */
 export function Drawer({ task, onClose }) {
-    const { file, controls } = useFile(task.id);
-    const output = useOutput(task.id, file);
+    const { file, own, controls } = useFile(task.id);
+    const output = useOutput(task.id, file, { own });
     const closeButton = useRef();
     useEffect(() => {
         const before = document.activeElement;

@@ -1,0 +1,59 @@
+// The scheduler's verdicts on jobs and on the cluster. The types follow api.thrift.
+import { call } from "./api.js";
+import type { JobDiff, JobKey } from "./deploy";
+import { jobKey, jobName } from "./jobs.js";
+import { useEvents, usePoll, useRead } from "./live.js";
+
+export interface TaskExit {
+    taskId: string;
+    instanceId: number;
+    status: string;
+    timestampMs: number;
+    message: string;
+}
+
+export interface JobRun {
+    state: "RUNNING" | "SUCCEEDED" | "FAILED" | "STOPPED";
+    startedMs: number;
+    finishedMs?: number;
+    lastExit?: TaskExit;
+}
+
+export interface JobStatus {
+    runs: JobRun[];
+    updateId?: string;
+    updateWaitingFor?: string;
+    awaitsPromotion: boolean;
+}
+
+export interface JobVersion {
+    number: number;
+    timestampMs: number;
+    user?: string;
+    message?: string;
+    failure?: string;
+    changes?: JobDiff["fields"];
+}
+
+export interface JobHistory {
+    versions: JobVersion[];
+    current?: number;
+}
+
+/** `isWanted` is false for an unknown job, which the scheduler would reject. */
+export function useJobStatus(job: JobKey, isWanted: boolean) {
+    const read = () => (isWanted ? call("getJobStatus", { job: jobKey(job) }) : null);
+    const status = useRead(read, [jobName(job), isWanted], 2000);
+    useEvents({ job: jobName(job) }, status.reload);
+    usePoll(status.reload);
+    return status;
+}
+
+/** The jobs of a role, or of all roles, that need attention, and the maintenance that Mesos has announced. */
+export function useClusterStatus(role = "") {
+    const filter = role ? { role } : {};
+    const status = useRead(() => call("getClusterStatus", filter), [role], role ? 3000 : 10000);
+    useEvents(filter, status.reload);
+    usePoll(status.reload);
+    return status.data;
+}
