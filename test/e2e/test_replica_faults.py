@@ -1,5 +1,6 @@
 """Replicas with a corrupt, outdated or diverged disk recover from their peers, and an election belongs to one log."""
 import shutil
+import signal
 import unittest
 
 from cluster import Cluster, free_port, wait_until
@@ -19,7 +20,10 @@ def stop(*schedulers):
 
 
 def take_image(s):
+    """A disk image shows all files at one instant, so the process must not write during the copy."""
+    s.popen.send_signal(signal.SIGSTOP)
     shutil.copytree(directory(s), f"{directory(s)}.image")
+    s.popen.send_signal(signal.SIGCONT)
 
 
 def restore_image(s):
