@@ -124,7 +124,7 @@ def replay(ours, folder):
     """What a start from a copy of this folder costs, the process alone."""
     with tempfile.TemporaryDirectory(dir=ours.c.build) as d:
         copy = os.path.join(d, "log")
-        shutil.copytree(folder, copy, ignore=shutil.ignore_patterns("witness"))  # the scheduler may be writing
+        shutil.copytree(folder, copy)
         out = subprocess.run([f"{ours.c.build}/test/bench_replay", copy, "2"], check=True, timeout=120, stdout=subprocess.PIPE).stdout
     r = json.loads(out)
     if r["tasks"] < TASKS:
