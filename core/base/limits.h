@@ -18,9 +18,10 @@
 
 /* ---- secrets ---- */
 
-/* Secrets of one task, and the size of all their files together. */
+/* Secrets of one task, and the size of all their files together. An agent passes several encoded copies in one
+ * argument, which Linux limits to 128 KiB. */
 #define LIMIT_TASK_SECRETS 64
-#define LIMIT_TASK_SECRET_BYTES (64u << 10)
+#define LIMIT_TASK_SECRET_BYTES (16u << 10)
 
 /* ---- HTTP and libprocess ---- */
 

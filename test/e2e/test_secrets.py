@@ -88,14 +88,14 @@ class SecretsTest(unittest.TestCase):
             self.apply("bad", secrets=secrets, expect=400)
 
     def test_limits_and_unusable_files(self):
-        for name, text in {"full": "x" * 65536, "large": "x" * 65537, "empty": "", "nul": "a\0b"}.items():
+        for name, text in {"full": "x" * 16384, "large": "x" * 16385, "empty": "", "nul": "a\0b"}.items():
             (self.dir / "www-data" / name).write_text(text)
         os.mkfifo(self.dir / "www-data/pipe")
         for name, reason in {"large": "too large", "empty": "is empty", "nul": "NUL", "pipe": "regular file"}.items():
             self.apply(name, secrets={"TOKEN": name})
             self.wait_reason(name, reason)
         self.apply("full", secrets={"TOKEN": "full"})
-        self.wait_value("full", "x" * 65536)
+        self.wait_value("full", "x" * 16384)
         self.apply("many", secrets={f"V{i}": "db" for i in range(65)}, expect=400)
         self.apply("many", secrets={f"V{i}": "db" for i in range(64)})
 
