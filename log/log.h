@@ -65,8 +65,8 @@ void log_append(struct log *l, struct log_req *r, const void *bytes, size_t n);
 /* Removes the positions below `to`, which must not be above the last position written. As log_append(). */
 void log_truncate(struct log *l, struct log_req *r, uint64_t to);
 
-/* A quorum has just confirmed this writer, so a write that is under way waits for slow disks, which another writer would
- * meet too. Its timeout begins again, a few times at most. */
+/* A quorum has just confirmed this writer, so a write that is under way waits for slow disks, which another writer
+ * would meet too. Its timeout begins again, a few times at most. */
 void log_extend_write(struct log *l);
 /* The ballot (proposal number) of this process's latest election. */
 uint64_t log_ballot(const struct log *l);

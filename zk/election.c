@@ -488,7 +488,8 @@ void zk_election_evict(struct zk_election *e)
 {
     if (!zk_connected(e->cfg.session) || !e->ahead.len) return;
 
-    /* Our server may have shared a machine with the leader. A live one responds to a read without waiting for a disk. */
+    /* Our server may have shared a machine with the leader. A live one responds to a read without waiting for a
+     * disk. */
     zk_get(e->cfg.session, e->path, ignore_result, NULL);
     zk_expect_response(e->cfg.session, EVICTION_RESPONSE_MS);
 

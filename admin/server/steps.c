@@ -37,9 +37,9 @@ bool steps_lead(struct app *a)
     return leads(a) && standby_accepts(a->standby);
 }
 
-/* A leader that was paused may have been replaced without knowing it. The log rejects its writes, but responses from its
- * memory would be out of date, and tasks that it kills as unknown may belong to the new leader. So it may step whatever
- * arrives, but effects leave only under its lease. */
+/* A leader that was paused may have been replaced without knowing it. The log rejects its writes, but responses from
+ * its memory would be out of date, and tasks that it kills as unknown may belong to the new leader. So it may step
+ * whatever arrives, but effects leave only under its lease. */
 bool steps_may_release(void *app)
 {
     struct app *a = app;

@@ -38,7 +38,8 @@ int logtool_survey(struct logtool *t, void (*fn)(uint64_t position, const struct
 void logtool_add_metadata(struct logtool *t);
 
 enum logtool_status logtool_verify(struct logtool *t);
-/* As logtool_verify(). If all is well and every position is learned, *ret_state gets the replayed state, to be freed. */
+/* As logtool_verify(). If all is well and every position is learned, *ret_state gets the replayed state, to be
+ * freed. */
 enum logtool_status logtool_verify_state(struct logtool *t, struct store **ret_state);
 enum logtool_status logtool_compact(struct logtool *t);
 enum logtool_status logtool_initialize(struct logtool *t);

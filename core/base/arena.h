@@ -15,8 +15,8 @@ struct arena {
 
 /* n zeroed bytes, aligned for any type. Returns NULL only if that would exceed max_bytes. */
 void *arena_alloc(struct arena *a, size_t n);
-/* For decoders: n zeroed elements of `size` bytes, not NULL for n = 0. Returns NULL if that exceeds the arena's limit, which is
- * LIMIT_CODEC_ARENA_BYTES if the arena has none. */
+/* For decoders: n zeroed elements of `size` bytes, not NULL for n = 0. Returns NULL if that exceeds the arena's limit,
+ * which is LIMIT_CODEC_ARENA_BYTES if the arena has none. */
 void *decode_alloc(struct arena *a, uint64_t n, size_t size);
 /* A copy that ends with a NUL. An unset str stays unset. */
 struct str arena_str(struct arena *a, struct str s);

@@ -95,8 +95,8 @@
 #define LIMIT_ENCODING_CALLS 3
 /* The time in which a client must read a large response. Until then its image keeps every replaced task alive. */
 #define LIMIT_RESPONSE_MS 900000
-/* The limits of single fields are in core/thrift/idl/limits.ini. These are the memory of a decoded request, in total and
- * per byte of a large body, and the head of a Thrift message. */
+/* The limits of single fields are in core/thrift/idl/limits.ini. These are the memory of a decoded request, in total
+ * and per byte of a large body, and the head of a Thrift message. */
 #define LIMIT_REQUEST_MEMORY (64u << 20)
 #define LIMIT_REQUEST_EXPANSION 64
 #define LIMIT_REQUEST_ENVELOPE_BYTES 4096u

@@ -5,7 +5,8 @@
 #include "core/base/buf.h"
 #include "core/cron/zone.h"
 
-/* Each field is a set of numbers: bit n stands for n. If both days and weekdays are restricted, either selects a day. */
+/* Each field is a set of numbers: bit n stands for n. If both days and weekdays are restricted, either selects a
+ * day. */
 struct schedule {
     uint64_t minutes, hours, days, months, weekdays;
     bool is_frequent; /* it runs every hour, or its minute or hour starts with a star */
@@ -15,7 +16,8 @@ struct schedule {
 int schedule_parse(struct str text, struct schedule *ret);
 /* Why schedule_parse() rejects the text, as a sentence, or NULL. */
 const char *schedule_problem(struct str text);
-/* The spelling that is stored: one that Aurora and earlier releases read. A text that they read already, or an invalid one, stays as it is. */
+/* The spelling that is stored: one that Aurora and earlier releases read. A text that they read already, or an invalid
+ * one, stays as it is. */
 struct str schedule_portable(struct str text, struct arena *a);
 /* Appends the canonical form: equal schedules have equal texts. */
 void schedule_print(const struct schedule *s, struct buf *out);
@@ -23,7 +25,8 @@ void schedule_print(const struct schedule *s, struct buf *out);
 bool schedule_has_days(const struct schedule *s);
 
 /* The first time after after_ms that the schedule selects, in ms since the epoch, or -1 if there is none. As in
- * cron(8), a frequent schedule follows the local clock through daylight-saving changes. Any other runs once at the change for the times that are skipped, and only at the first occurrence of a time that is repeated. */
+ * cron(8), a frequent schedule follows the local clock through daylight-saving changes. Any other runs once at the
+ * change for the times that are skipped, and only at the first occurrence of a time that is repeated. */
 int64_t schedule_next(const struct schedule *s, const struct zone *z, int64_t after_ms);
 
 #endif

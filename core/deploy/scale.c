@@ -1,4 +1,5 @@
-/* scaleJob. It adds and kills instances directly: an update would lock the job for as long as one of them is pending. */
+/* scaleJob. It adds and kills instances directly: an update would lock the job for as long as one of them is
+ * pending. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
@@ -36,7 +37,8 @@ static void add_instances(struct command *c, const struct api_deploy_request *re
                         &(struct api_add_instances_args){ .key = &like, .count = count });
 }
 
-/* Completes "Job ... ", or returns NULL. New ids follow the highest active one, so a stopping task would leave a gap. */
+/* Completes "Job ... ", or returns NULL. New ids follow the highest active one, so a stopping task would leave a
+ * gap. */
 static const char *find_obstacle(const struct job *stored, const struct deployed_job *now, bool grows)
 {
     if (!now->job.task_config) return "has no active instances and no stored version";

@@ -165,7 +165,8 @@ static inline struct str move_to_arena(struct buf *b, struct arena *a)
 struct str read_word(struct draft *d, const struct field *f, const struct node *n);
 /* type_placement.c: whether `prefer` exports this entry. */
 bool metadata_is_preference(const struct api_metadata *m);
-/* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its secrets. */
+/* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its
+ * secrets. */
 bool metadata_is_secret(const struct api_metadata *m);
 bool check_secrets(const struct api_task_config *task, struct jobspec_report *r);
 

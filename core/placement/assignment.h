@@ -60,7 +60,7 @@ uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o);
 void spread_resume(struct assignment *as);
 /* Chooses only among agents that are neither in maintenance nor suspect. */
 struct choice spread_choose(struct assignment *as);
-/* The evaluation ends, with tasks left that are to be placed in the next step (`continues`) or on later offers. */
+/* The evaluation ends, with tasks left that will be placed in the next step (`continues`) or on later offers. */
 void spread_suspend(struct assignment *as, bool continues);
 
 /* best.c */

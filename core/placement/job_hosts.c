@@ -1,5 +1,5 @@
-/* Where the tasks of a job run, for limit constraints and for jobs that are spread: how many there are per agent, and per value of
- * each attribute of their hosts.
+/* Where the tasks of a job run, for limit constraints and for jobs that are spread: how many there are per agent, and
+ * per value of each attribute of their hosts.
  *
  * Counted when the first group of the job needs it, which looks at all tasks of the job; from then on each task is
  * counted as it comes and goes. A limit that was reached is no longer reached when a task has gone: the groups of the

@@ -80,7 +80,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     offers_clear(s);
 }
 
-/* When this process begins to lead, all pending tasks are announced at once. Spreads the first attempts of preemptible ones, which must not overtake production. */
+/* When this process begins to lead, all pending tasks are announced at once. Spreads the first attempts of preemptible
+ * ones, which must not overtake production. */
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
     if (!replayed) return s->config.first_schedule_delay;

@@ -1,5 +1,5 @@
-/* The default policy: each task goes to an agent with the fewest tasks of its job. Among equal agents a held offer comes
- * before one that is due, and an older one before a newer one.
+/* The default policy: each task goes to an agent with the fewest tasks of its job. Among equal agents a held offer
+ * comes before one that is due, and an older one before a newer one.
  *
  * Searching for the minimum task by task would cost tasks x agents, and would use up each offer for a single task. This
  * is water-filling instead. Agents are filled up to a level, in two passes:

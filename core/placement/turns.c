@@ -1,6 +1,7 @@
-/* Whose turn it is among the groups that may be evaluated. Groups that are not preemptible come before all others. In each of the two classes they are served by role: the one with the smallest dominant
- * share first, which is the largest share that its tasks on agents have of any resource of the cluster. Within a role
- * it is by priority, and then the one that has waited longest since it placed a task. */
+/* Whose turn it is among the groups that may be evaluated. Groups that are not preemptible come before all others. In
+ * each of the two classes they are served by role: the one with the smallest dominant share first, which is the largest
+ * share that its tasks on agents have of any resource of the cluster. Within a role it is by priority, and then the one
+ * that has waited longest since it placed a task. */
 #include "core/placement/placement_impl.h"
 
 #include <assert.h>

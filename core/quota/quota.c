@@ -86,7 +86,8 @@ static void add_excess(struct buf *text, const char *resource, int64_t excess, i
              (long long)(hundredths / 100), (long long)(hundredths % 100), unit);
 }
 
-/* `wanted` is what the role would use of its quota. A role that is above its quota, as one may be after an upgrade, can still make changes that need no more. */
+/* `wanted` is what the role would use of its quota. A role that is above its quota, as one may be after an upgrade, can
+ * still make changes that need no more. */
 static bool suffices(struct command *c, struct str role, struct usage wanted)
 {
     struct buf text = { 0 };

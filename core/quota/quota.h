@@ -17,8 +17,8 @@ bool quota_allows_cron(struct command *c, const struct api_job_configuration *jo
 /* Whether the job's update may replace a task now. Either side may be NULL. This check has no command to reject. */
 bool quota_allows_step(struct sched *s, const struct job *j, const struct task *present, const struct config *target);
 
-/* What a role uses in a class. Jobs that are being created, and the replacements of tasks that an update has killed, count as if they were there: together they must not exceed
- * the quota either. */
+/* What a role uses in a class. Jobs that are being created, and the replacements of tasks that an update has killed,
+ * count as if they were there: together they must not exceed the quota either. */
 struct usage quota_used(const struct sched *s, struct str role, enum quota_class class);
 /* Zero for NULL, which is the quota of a role that has none. */
 struct usage quota_amount(const struct api_resource_aggregate *quota);

@@ -71,8 +71,8 @@ static struct failed_agent *find_failed_agent(const struct brake *b, struct str 
     return a;
 }
 
-/* One dead agent is no mass failure, however many tasks it had: an agent that accounts for most of the lost tasks may exceed
- * the limit, and then counts as one task. Unknown tasks, which are alive and would be killed, always count. */
+/* One dead agent is no mass failure, however many tasks it had: an agent that accounts for most of the lost tasks may
+ * exceed the limit, and then counts as one task. Unknown tasks, which are alive and would be killed, always count. */
 static bool is_too_much(const struct sched *s, struct str agent_id, bool is_stored)
 {
     const struct brake *b = s->brake;

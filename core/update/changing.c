@@ -102,8 +102,8 @@ const struct task *instance_task(const struct sched *s, const struct instance *i
     return j ? store_job_instance(j, i->id) : NULL;
 }
 
-/* When a healthy task will have been so for the whole watch. The time that has passed is measured once: the wall clock may be
- * set, and differs between leaders.
+/* When a healthy task will have been so for the whole watch. The time that has passed is measured once: the wall clock
+ * may be set, and differs between leaders.
  *
  * An instance may fail while no scheduler is in touch with Mesos. One that is being changed must therefore run for the
  * whole time again after that. If the brake on mass failure doubts that the task runs, look at it again soon. */

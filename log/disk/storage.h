@@ -60,8 +60,8 @@ void storage_mark_diverged(struct storage *s);
 
 /* False: none have been stored yet. */
 bool storage_metadata(const struct storage *s, struct storage_metadata *ret);
-/* Before the first write: whether the last batch was left out because it is incomplete. It was never acknowledged, unless the
- * disk damaged it later, which looks the same. */
+/* Before the first write: whether the last batch was left out because it is incomplete. It was never acknowledged,
+ * unless the disk damaged it later, which looks the same. */
 bool storage_is_torn(const struct storage *s);
 /* Passes all records to fn by ascending position and checks each; bytes are valid during the call. ERR_CORRUPT,
  * ERR_IO. */
@@ -80,8 +80,9 @@ struct storage_batch {
 /* Returns 0 once the batch is durable. After an error it is unknown whether the batch is stored, and nothing more may
  * be written. ERR_NOSPACE (disk or address space full), ERR_IO, ERR_CORRUPT. */
 int storage_write(struct storage *s, const struct storage_batch *b);
-/* Atomically replaces data.mdb by a file without free pages that has the records from b->purge_below on, and b's actions
- * and metadata. Not after storage_write(); after success, only storage_data_bytes() and storage_close() may follow. */
+/* Atomically replaces data.mdb by a file without free pages that has the records from b->purge_below on, and b's
+ * actions and metadata. Not after storage_write(); after success, only storage_data_bytes() and storage_close() may
+ * follow. */
 int storage_rewrite(struct storage *s, const struct storage_batch *b);
 /* The same for a full volume: builds the file in the empty directory `scratch`, then copies it over data.mdb. If the
  * copying is interrupted or fails, the log is rejected as corrupt and the complete file stays in `scratch`. */

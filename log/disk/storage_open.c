@@ -482,7 +482,8 @@ static uint32_t id_in_journal(const struct storage *s)
     return err ? 0 : id;
 }
 
-/* The id is kept if it can be read: a new one would need a place in the group, perhaps that of a replica that is down. */
+/* The id is kept if it can be read: a new one would need a place in the group, perhaps that of a replica that is
+ * down. */
 static int open_folder_to_replace(struct storage *s, struct buf *err_text)
 {
     int err = take_lock(s, err_text);

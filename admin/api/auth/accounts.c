@@ -62,7 +62,8 @@ static void split_pair(struct str line, struct str *name, struct str *value)
     *value = (struct str){ line.p + at, line.n - at };
 }
 
-/* Takes the text up to the next comma outside of quotes, without the quotes. A comment ends the line, except within a password. */
+/* Takes the text up to the next comma outside of quotes, without the quotes. A comment ends the line, except within a
+ * password. */
 static struct str next_value(struct str *rest, bool is_password, struct buf *b)
 {
     bool quoted = false;

@@ -5,7 +5,8 @@
  *   becky = letmein, webapp               webapp = thrift.AuroraSchedulerManager:*:webapp
  *
  * A value that contains a comma is put in double quotes; "" inside of them is one quote. Lines that begin with # or ;
- * are comments, and a comment may follow a role, a permission or a section. A line that ends with a backslash continues in the next one. Other sections must be empty. */
+ * are comments, and a comment may follow a role, a permission or a section. A line that ends with a backslash continues
+ * in the next one. Other sections must be empty. */
 #ifndef AURORA_ADMIN_API_AUTH_ACCOUNTS_H
 #define AURORA_ADMIN_API_AUTH_ACCOUNTS_H
 
@@ -13,7 +14,8 @@
 
 struct accounts;
 
-/* Reads the text of a file. `passwords` is how they will be compared; NULL: they will not be used. ERR_INVALID with "LINE: cause" in err_text. */
+/* Reads the text of a file. `passwords` is how they will be compared; NULL: they will not be used. ERR_INVALID with
+ * "LINE: cause" in err_text. */
 int accounts_read(struct str ini, const struct matcher *passwords, struct accounts **ret, struct buf *err_text);
 /* Adds a reference, which accounts_free() drops. Both run on the loop; any thread may read in between. */
 struct accounts *accounts_hold(struct accounts *a);

@@ -1,5 +1,5 @@
-/* Pages get LIMIT_PASS_PAGES_NS of each event-loop iteration, like the calls of the RPC. Further requests are queued per
- * client address and served round-robin. */
+/* Pages get LIMIT_PASS_PAGES_NS of each event-loop iteration, like the calls of the RPC. Further requests are queued
+ * per client address and served round-robin. */
 #ifndef AURORA_ADMIN_API_HTTP_PAGE_QUEUE_H
 #define AURORA_ADMIN_API_HTTP_PAGE_QUEUE_H
 

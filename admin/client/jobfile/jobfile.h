@@ -2,8 +2,8 @@
  *
  * The short and the long format are those of core/jobspec/jobspec.h.
  *
- * The third is that of Aurora's client, which its `job inspect --write-json` prints: {"cluster", "role", "environment", "name",
- * "task": {"processes": [..], "resources": {..}}, ..}, for jobs that Thermos runs.
+ * The third is that of Aurora's client, which its `job inspect --write-json` prints: {"cluster", "role", "environment",
+ * "name", "task": {"processes": [..], "resources": {..}}, ..}, for jobs that Thermos runs.
  *
  * A file that is not JSON is a .aurora file, which Python evaluates (aurora/evaluate.h).
  *

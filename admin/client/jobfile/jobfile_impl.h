@@ -35,7 +35,8 @@ struct str node_text(const struct node *n);
 /* The form of Aurora's client: what `aurora job inspect --write-json` prints, and --read-json reads. */
 bool is_aurora_job(const struct node *n);
 void aurora_job_read(struct source *s, const struct node *n, struct job *ret);
-/* Makes ret a job that has only the cluster, role, environment and name of n. Returns false if another job is wanted. */
+/* Makes ret a job that has only the cluster, role, environment and name of n. Returns false if another job is
+ * wanted. */
 bool aurora_job_read_key(const struct source *s, const struct node *n, struct job *ret);
 
 #endif

@@ -19,7 +19,8 @@ void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job
 /* Prints the last and the next runs. */
 void diagnosis_print_runs(const struct api_job_status_result *status);
 
-/* For each round of a wait: says "Waiting for GOAL" and the cause on standard error, unless that is what it said last. */
+/* For each round of a wait: says "Waiting for GOAL" and the cause on standard error, unless that is what it said
+ * last. */
 void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const char *goal);
 /* Shows the job's last failure on standard error, if the job is failing or has failed. Only once per process. */
 void diagnosis_report_failure(struct cluster *c, const struct job_key *key);

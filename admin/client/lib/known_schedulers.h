@@ -1,6 +1,6 @@
-/* The schedulers that ZooKeeper named last, so that the client finds the leader while ZooKeeper is down. They are cached
- * in $XDG_CACHE_HOME/aurora (default ~/.cache/aurora), in one file for each ensemble and path, with one URL a line. A
- * cache that cannot be read or written is no error. */
+/* The schedulers that ZooKeeper named last, so that the client finds the leader while ZooKeeper is down. They are
+ * cached in $XDG_CACHE_HOME/aurora (default ~/.cache/aurora), in one file for each ensemble and path, with one URL a
+ * line. A cache that cannot be read or written is no error. */
 #ifndef AURORA_ADMIN_CLIENT_LIB_KNOWN_SCHEDULERS_H
 #define AURORA_ADMIN_CLIENT_LIB_KNOWN_SCHEDULERS_H
 

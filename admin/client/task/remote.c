@@ -30,8 +30,8 @@ bool parse_words(const char *text, void *to, struct buf *why)
     return true;
 }
 
-/* Other users choose roles, and agents their host names. ssh must not read either as an option, nor pass shell syntax to
- * a ProxyCommand. */
+/* Other users choose roles, and agents their host names. ssh must not read either as an option, nor pass shell syntax
+ * to a ProxyCommand. */
 static enum status check_address(const struct api_scheduled_task *t)
 {
     const char *address = remote_address(t);

@@ -26,8 +26,9 @@ struct backups_config {
 /* Copies dir. ERR_IO with a line in err_text. Blocks on the folder (start-up only). */
 int backups_new(const struct backups_config *c, struct backups **ret, struct buf *err_text);
 
-/* Whether a backup is due: the last one is older than the interval and than the snapshot. The last one is this process's
- * last attempt, even if that failed, or the newest file. If there is none, the interval counts from created_ms. */
+/* Whether a backup is due: the last one is older than the interval and than the snapshot. The last one is this
+ * process's last attempt, even if that failed, or the newest file. If there is none, the interval counts from
+ * created_ms. */
 bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_ms);
 /* Writes the image after those that wait already, and takes a reference to it. ERR_FULL if LIMIT_BACKUP_QUEUE are
  * waiting. Otherwise cb, which may be NULL, runs later, once; err is the result of backup_write(), or ERR_CLOSED. */

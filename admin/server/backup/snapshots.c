@@ -8,8 +8,8 @@
 
 /* How often the ages are checked. The first check waits as long, so that a new leader serves clients first. */
 #define CHECK_INTERVAL_MS 500
-/* Replaying a byte of the log costs about as much as loading a byte of the state. This ratio of the two therefore bounds
- * the time of a start, and also the share of the work that snapshots take. */
+/* Replaying a byte of the log costs about as much as loading a byte of the state. This ratio of the two therefore
+ * bounds the time of a start, and also the share of the work that snapshots take. */
 #define LOG_PER_STATE_PERCENT 150
 /* A volume must hold two snapshots and the log between them, in pages that may be half empty. */
 #define CAPACITY_SHARES 4

@@ -1,5 +1,6 @@
-/* The message that the schedulers of a group exchange several times a second (pure). Each one carries the sender's whole
- * view, so a lost heartbeat needs no retry. A timestamp is compared only by the process whose clock produced it. */
+/* The message that the schedulers of a group exchange several times a second (pure). Each one carries the sender's
+ * whole view, so a lost heartbeat needs no retry. A timestamp is compared only by the process whose clock produced
+ * it. */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_HEARTBEAT_H
 #define AURORA_ADMIN_SERVER_CLUSTER_HEARTBEAT_H
 

@@ -1,8 +1,8 @@
 /* The leader's lease (pure), after Gray and Cheriton, "Leases" (1989), and Chandra et al., "Paxos Made Live", 5.2.
  *
- * The log's writer asks for a lease in each heartbeat. A replica grants it unless it has promised a higher ballot or its
- * grant to another process is still running. The writer holds the lease while a quorum's grants run. Any two quorums
- * share a replica, so no two processes hold the lease at the same time.
+ * The log's writer asks for a lease in each heartbeat. A replica grants it unless it has promised a higher ballot or
+ * its grant to another process is still running. The writer holds the lease while a quorum's grants run. Any two
+ * quorums share a replica, so no two processes hold the lease at the same time.
  *
  * The holder counts from when it asked. The replica counts from when it granted, and a quarter longer. The only
  * assumption is therefore that no monotonic clock runs more than 25% faster than another. */

@@ -1,5 +1,5 @@
-/* Runs the leadership state machine (leadership.h) on the event loop: collects its facts from ZooKeeper, the log and the
- * other schedulers, and executes its decisions.
+/* Runs the leadership state machine (leadership.h) on the event loop: collects its facts from ZooKeeper, the log and
+ * the other schedulers, and executes its decisions.
  *
  * An unsafe quorum size makes the process exit, or wait for members that have not responded. Once it leads, a
  * contradiction only keeps out the scheduler that brings it (log/paxos/quorum.h).

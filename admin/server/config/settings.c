@@ -240,7 +240,8 @@ static void set_placement(struct sched_config *c, const struct flags *f)
         if (str_eq(flag_str(f, FLAG_placement_policy), str_c(names[i]))) c->placement_policy = (enum placement_policy)i;
 }
 
-/* executors_new() names a field of the file, as in "custom_executor_config: [0]: executor: name: missing". Adds its line. */
+/* executors_new() names a field of the file, as in "custom_executor_config: [0]: executor: name: missing". Adds its
+ * line. */
 static int locate_executor_error(const struct json_file *file, const struct node *root)
 {
     struct str rest = arena_str(file->arena, str_c(buf_cstr(file->error)));

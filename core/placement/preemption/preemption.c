@@ -4,9 +4,9 @@
  * preemption_slot_search_interval the groups that wait search one after the other, some agents per step. Each looks
  * only at agents that have changed since its last search (victim_index.h).
  *
- * It keeps the agents with the cheapest victims. The group uses the cheapest one when its next evaluation places nothing: the victims are chosen
- * from what runs there then, and the agent is reserved for the group until a task goes there. It uses the next one
- * after that.
+ * It keeps the agents with the cheapest victims. The group uses the cheapest one when its next evaluation places
+ * nothing: the victims are chosen from what runs there then, and the agent is reserved for the group until a task goes
+ * there. It uses the next one after that.
  *
  * Nothing is found or used until preemption_slot_search_initial_delay after a registration: before all offers are in, a
  * task may only seem to fit nowhere. */

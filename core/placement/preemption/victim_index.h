@@ -64,7 +64,8 @@ bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit);
 void victim_index_forget(struct sched *s);
 /* The same, and the tasks of all agents are summed up again: their tiers have other settings. */
 void victim_index_restart(struct sched *s);
-/* The next agent where the group could preempt tasks for less than `below` (NULL: at any cost). NULL: there is none, or *looks has reached the limit. */
+/* The next agent where the group could preempt tasks for less than `below` (NULL: at any cost). NULL: there is none, or
+ * *looks has reached the limit. */
 const struct agent_victims *victim_index_next(struct sched *s, struct group *g, const struct preemption_cost *below,
                                               uint32_t *looks, uint32_t limit);
 /* Whether the group has looked at all agents. */

@@ -1,8 +1,8 @@
 /* Which tasks on an agent have to go so that a pending one fits. As in Aurora, a task may take the place of
  *   - tasks of a preemptible tier, if its own tier is not preemptible,
  *   - tasks of its role with a lower priority, if both tiers are preemptible or both are not.
- * The cheapest ones go (cost.h), and none that is not needed. A task that has been preempted already costs nothing, so a
- * new leader does not preempt a second time. Other tasks that are being killed do not count, nor do those on an agent
+ * The cheapest ones go (cost.h), and none that is not needed. A task that has been preempted already costs nothing, so
+ * a new leader does not preempt a second time. Other tasks that are being killed do not count, nor do those on an agent
  * that Mesos cannot reach: preempting them makes no room. */
 #include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"

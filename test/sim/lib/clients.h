@@ -2,9 +2,9 @@
  * sets the quota. It asks the scheduler that it believes to lead, and repeats a question until the answer is definite.
  * Every answer is compared with the history of the log when it leaves the scheduler.
  *
- * With -fast_failover=false one kind of answer cannot be compared: a leader that has been deposed without knowing it answers requests that
- * need no log entry (a read, a kill of nothing) from its memory. Such answers are counted but not trusted. They must
- * still match some state of the log. */
+ * With -fast_failover=false one kind of answer cannot be compared: a leader that has been deposed without knowing it
+ * answers requests that need no log entry (a read, a kill of nothing) from its memory. Such answers are counted but not
+ * trusted. They must still match some state of the log. */
 #ifndef AURORA_SIM_CLIENTS_H
 #define AURORA_SIM_CLIENTS_H
 

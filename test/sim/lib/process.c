@@ -34,8 +34,8 @@ static const enum api_schedule_status meaning[] = {
     [MESOS_KILLED] = API_SCHEDULE_STATUS_KILLED,     [MESOS_LOST] = API_SCHEDULE_STATUS_LOST,
 };
 
-/* Without leases, a leader that was deposed without knowing it may not know a task of its successor, or what has happened to it since.
- * The master has stopped listening to it. */
+/* Without leases, a leader that was deposed without knowing it may not know a task of its successor, or what has
+ * happened to it since. The master has stopped listening to it. */
 static bool is_stranger(const struct host *h, struct str task_id)
 {
     const struct task *known = store_task(process_store(h), task_id), *t = store_task(h->s->truth.store, task_id);

@@ -178,7 +178,8 @@ static void run_joinable(void *arg)
     struct joinable *j = arg;
     struct sim_node *n = this_node();
 
-    /* The log starts a POSIX thread to empty half of its journal. A crash before that ends leaves both halves in use. */
+    /* The log starts a POSIX thread to empty half of its journal. A crash before that ends leaves both halves in
+     * use. */
     if (j->posix && n->c->faults.crash_early) {
         node_risk_early_crash(n);
         thread_sleep(world_between(&n->c->w, 1, SECOND_US));

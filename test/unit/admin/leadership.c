@@ -1,5 +1,5 @@
-/* The timing rules of leadership, on three state machines with an ideal ZooKeeper, log and network. In every millisecond
- * at most one of them may act. The simulation covers the same code together with the real parts. */
+/* The timing rules of leadership, on three state machines with an ideal ZooKeeper, log and network. In every
+ * millisecond at most one of them may act. The simulation covers the same code together with the real parts. */
 #include "admin/server/cluster/leadership.h"
 
 #include "core/base/err.h"

@@ -162,7 +162,8 @@ static bool is_near_change(const struct zone *z, int64_t ms)
     return zone_find(z, ms / 1000 - 3600) != zone_find(z, ms / 1000 + 3600);
 }
 
-/* The next times after each other, as Quartz gives them. Within an hour of a change of the clock, crontab's rules apply instead: see daylight_saving_time(). */
+/* The next times after each other, as Quartz gives them. Within an hour of a change of the clock, crontab's rules apply
+ * instead: see daylight_saving_time(). */
 static void check_line(char *line, const struct zone *z)
 {
     char *end, *schedule = strtok(line, "|"), *after = strtok(NULL, "|"), *times = strtok(NULL, "|");
