@@ -27,15 +27,16 @@ static uint64_t free_bytes(const struct storage *s)
 }
 
 /* Only a snapshot frees space, and it needs space first. The reserve holds that against other users of the volume:
- * enough for the journal and for a snapshot of half the log's size. It never takes more than half of what is free. The
- * log works without it, so failures are ignored. */
+ * enough for the journal that fills before the shortage is measured, for another until LMDB reuses truncated pages, and
+ * for a snapshot of half the log's size. It never takes more than half of what is free. The log works without it, so
+ * failures are ignored. */
 void storage_keep_reserve(struct storage *s)
 {
     uint64_t data = allocated_bytes(s, "data.mdb"), reserved = allocated_bytes(s, "reserve");
     uint64_t available = reserved + free_bytes(s);
     atomic_store(&s->capacity, data + available < s->map_bytes ? data + available : s->map_bytes);
 
-    uint64_t wanted = JOURNAL_BYTES + data / 2;
+    uint64_t wanted = 2 * (uint64_t)JOURNAL_BYTES + data / 2;
     if (wanted > available / 2) wanted = available / 2;
     if (wanted < reserved + JOURNAL_HALF) return;
 
