@@ -22,7 +22,8 @@ class DiskUse(unittest.TestCase):
         if volume:
             path = directory(self.c.scheduler)
             path.mkdir()
-            if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={volume}", "tmpfs", path], check=False).returncode:
+            options = f"size={volume},mode=750"  # the default is sticky, where fs.protected_regular applies
+            if subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", path], check=False).returncode:
                 self.skipTest("SMALL VOLUMES ARE NOT TESTED: nothing can be mounted here")
             self.addCleanup(subprocess.run, ["umount", "-l", path])
         return self.c.scheduler

@@ -37,7 +37,7 @@ hostname "$2"
 echo "$2" >etc/hostname
 rm -rf etc/systemd/system/*
 ln -s /dev/null etc/tmpfiles.d/tmp.conf  # would remove all files in the machine's /tmp
-for unit in systemd-udevd systemd-udev-trigger systemd-firstboot systemd-machine-id-commit systemd-binfmt; do
+for unit in systemd-udevd systemd-udev-trigger systemd-firstboot systemd-machine-id-commit systemd-binfmt systemd-sysctl; do
   ln -s /dev/null etc/systemd/system/$unit.service
 done
 pivot_root . . && umount -l .  # chroot alone would forbid the services user namespaces
