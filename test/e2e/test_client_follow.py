@@ -57,6 +57,12 @@ class FollowTest(unittest.TestCase):
                "update": {"watch": watch, "batch": 2}}
         return self.aurora("update", "start", "--wait", "-", file=job, **options)
 
+    def wait_written(self, name, file, text=b""):
+        """A real executor reports RUNNING before the command has started."""
+        for task in self.c.tasks(jobName=name):
+            path = f"/api/v1/download?task={task['assignedTask']['taskId']}&file={file}"
+            wait_until(lambda: text in self.c.scheduler.get(path), DEADLINE_S, what=path)
+
     def test_progress(self):
         lines = self.start("progress").stdout.splitlines()
         self.assertEqual([line for line in lines if "state" in line][-1], "Current state ROLLED_FORWARD")
@@ -70,6 +76,7 @@ class FollowTest(unittest.TestCase):
 
     def test_output_of_instances(self):
         self.start("logs", "first")
+        self.wait_written("logs", "stderr", b"err\n")
         done = self.aurora("task", "logs", "www/prod/logs")
         self.assertEqual((done.stdout, done.stderr), ("0: out first\n1: out first\n2: out first\n", "0: err\n1: err\n2: err\n"))
         done = self.aurora("task", "logs", "--json", "www/prod/logs/1")
@@ -85,6 +92,7 @@ class FollowTest(unittest.TestCase):
     def test_output_of_thermos(self):
         self.start("thermos", command="mkdir -p .logs/web/0 .logs/web/10; echo old >.logs/web/0/stdout; echo new >.logs/web/10/stdout;"
                                       "touch .logs/web/10/stderr; exec sleep 1000", instances=1)
+        self.wait_written("thermos", ".logs/web/10/stderr")
         self.assertEqual(self.aurora("task", "logs", "www/prod/thermos").stdout, "new\n")
         self.assertEqual(self.aurora("task", "logs", "--file=.logs/web/0/stdout", "www/prod/thermos").stdout, "old\n")
 
