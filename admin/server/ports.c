@@ -297,7 +297,7 @@ static uint32_t connections_per_address(void)
     descriptors_raise_limit();
     uint32_t budget = descriptors_budget(DESCRIPTOR_CLIENT);
     if (budget >= LIMIT_HTTP_CONNECTIONS) return LIMIT_HOST_CONNECTIONS;
-    logline(LOG_WARN, "low_file_limit",
+    logline(LOG_WARN, "low-file-limit",
             "connections=%u wanted=%u reason=\"the hard limit of open files is low; raise it with ulimit -n or "
             "LimitNOFILE\"",
             budget, LIMIT_HTTP_CONNECTIONS);

@@ -168,7 +168,7 @@ class DescriptorTest(HttpTest):
         s.argv = ["prlimit", "--nofile=128:256", *s.argv]
         self.cluster.start()
         self.assertEqual(resource.prlimit(s.pid, resource.RLIMIT_NOFILE), (256, 256))
-        self.assertIn("WARN low_file_limit", s.log)
+        self.assertIn("WARN low-file-limit", s.log)
         operator = self.connect()
         operator.sendall(b"POST /api/v1/performBackup HTTP/1.1\r\n")
 

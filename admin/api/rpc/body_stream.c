@@ -98,7 +98,7 @@ static void close_stream(struct body_stream *s)
 static void fail_stream(struct body_stream *s, int err)
 {
     struct exchange *x = s->x;
-    logline(LOG_WARN, "response_failed", "path=%s reason=\"%s\"", log_value(x->request->path).text, err_str(err));
+    logline(LOG_WARN, "response-failed", "path=%s reason=\"%s\"", log_value(x->request->path).text, err_str(err));
     if (s->has_head) {
         http_stream_abort(x->request);
     } else {
