@@ -12,9 +12,7 @@ from tool import Tool
 
 MEMBERS, CALLERS = (1, 3, 5), (1, 64)
 TURN_S = 0.7
-# Mesos's own C++ log, 1 KiB entries by one sequential writer: appends per second by members. Quoted: see docs/bench.md.
-MESOS = {1: 459, 3: 273}
-AIM_ETCD_MANY, AIM_MESOS_ONE, AIM_MESOS_MANY = 10, 2, 20
+AIM_ETCD_MANY = 10
 
 
 class Log:
@@ -85,12 +83,8 @@ def ratio(ours, theirs):
 
 
 def append_row(n, callers, ours, etcd, raw):
-    rate, mesos = median([t["per_second"] for t in ours]), MESOS.get(n)
     ratios = f"{ratio(ours, etcd):.2f} x etcd, {ratio(ours, raw):.2f} x raw"
     aims = [f">= {AIM_ETCD_MANY} x etcd"] if callers > 1 else []
-    if mesos:
-        ratios += f", {rate / mesos:.1f} x Mesos"
-        aims.append(f">= {AIM_MESOS_MANY if callers > 1 else AIM_MESOS_ONE} x Mesos ({mesos}/s)")
     row(f"appends/s of 1 KiB (p50, p99), {n} member{'s' * (n > 1)}, {callers} caller{'s' * (callers > 1)}", text(ours),
         f"etcd {text(etcd)}; raw fdatasync {text(raw)}", ratios, ", ".join(aims))
 
