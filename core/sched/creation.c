@@ -30,7 +30,9 @@ struct creation {
     bool stored;            /* then they are announced: */
     uint32_t announced;
     int err;
-    struct api_op *answer; /* in arena; see prepare_answer() */
+    struct api_op *answer;       /* in arena; see prepare_answer() */
+    struct api_op *save_version; /* in arena; NULL: none */
+    bool version_is_due;         /* save_version has yet to be prepared */
     struct arena arena;
 };
 
@@ -50,6 +52,7 @@ static void insert_at_once(struct sched *s, struct creation *k)
     int32_t ids[LIMIT_STEP_CHANGED_TASKS];
     for (uint32_t i = 0; i < k->n; i++) ids[i] = k->first + (int32_t)i;
     tasks_insert(s, k->config, ids, k->n, "create");
+    if (k->version) version_record(s, k->version);
 }
 
 /* ---------------- large jobs ---------------- */
@@ -58,6 +61,8 @@ static void begin_preparing(struct sched *s, struct creation *k)
 {
     s->preparing = &k->l;
     k->created_ms = s->wall_ms;
+    if (k->version) k->save_version = version_op(s, k->version, &k->arena);
+    k->version_is_due = k->save_version != NULL;
 }
 
 static void prepare_slice(struct sched *s, struct creation *k)
@@ -74,7 +79,14 @@ static void prepare_slice(struct sched *s, struct creation *k)
         task_prepare(s, k->config, k->first + (int32_t)k->tasks.n, k->created_ms, a, &save->tasks[i]);
         new_tasks_add(&k->tasks, s->store, &save->tasks[i], k->config);
     }
-    step_prepare(&s->step, &(struct api_op){ .save_tasks = save }, k->tasks.n == k->n && !k->l.call.key.p);
+    step_prepare(&s->step, &(struct api_op){ .save_tasks = save },
+                 k->tasks.n == k->n && !k->version_is_due && !k->l.call.key.p);
+}
+
+static void prepare_version(struct sched *s, struct creation *k)
+{
+    k->version_is_due = false;
+    step_prepare(&s->step, k->save_version, !k->l.call.key.p);
 }
 
 /* The answer to a call that may be repeated is a part of the transaction: both are durable, or neither is. */
@@ -104,13 +116,19 @@ static void keep_promise(struct sched *s, struct creation *k)
     k->promised_bytes = 0;
 }
 
+static void apply_prepared(struct sched *s, const struct api_op *op)
+{
+    int err = store_apply(s->store, op);
+    assert(!err);
+    (void)err;
+}
+
 static void commit(struct sched *s, struct creation *k)
 {
     new_tasks_store(&k->tasks, s->store);
+    if (k->save_version) apply_prepared(s, k->save_version);
     if (k->answer) {
-        int err = store_apply(s->store, k->answer);
-        assert(!err);
-        (void)err;
+        apply_prepared(s, k->answer);
         free((char *)k->l.call.key.p);
         k->l.call = (struct call_id){ 0 };
     }
@@ -147,9 +165,11 @@ static enum slice next_slice(struct sched *s, struct long_command *l)
     }
     if (s->preparing && s->preparing != l) return SLICE_WAITS;
     if (!s->preparing) begin_preparing(s, k);
-    if (!k->err && (k->tasks.n < k->n || (l->call.key.p && !k->answer))) {
+    if (!k->err && (k->tasks.n < k->n || k->version_is_due || (l->call.key.p && !k->answer))) {
         if (k->tasks.n < k->n)
             prepare_slice(s, k);
+        else if (k->version_is_due)
+            prepare_version(s, k);
         else
             prepare_answer(s, k);
         return SLICE_WAITS;
@@ -178,7 +198,6 @@ static void finish(struct command *c, struct long_command *l)
                      k->config->n_bytes);
     else
         command_workload(c, "thrift_workload", k->n);
-    if (!k->err && k->version) version_record(c->s, k->version);
 }
 
 static void release(struct sched *s, struct long_command *l)

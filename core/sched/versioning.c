@@ -70,16 +70,31 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
     return v;
 }
 
-void version_record(struct sched *s, struct api_stored_job_version *draft)
+/* Returns false if the draft is not to be stored. */
+static bool complete_draft(const struct sched *s, struct api_stored_job_version *draft)
 {
-    if (!job_key_valid(draft->job->key) || draft->job->instance_count < 1) return;
-    if (!state_has_room(s, 0)) return; /* scaling down is allowed even then */
+    if (!job_key_valid(draft->job->key) || draft->job->instance_count < 1) return false;
+    if (!state_has_room(s, 0)) return false; /* scaling down is allowed even then */
     struct job_versions all = store_job_versions(s->store, draft->job->key);
-    if (all.n && draft->job->cron_schedule.p && version_matches(all.v[0], draft->job)) return;
+    if (all.n && draft->job->cron_schedule.p && version_matches(all.v[0], draft->job)) return false;
 
     THRIFT_SET(draft->info, number, all.n ? all.v[0]->info->number % INT32_MAX + 1 : 1);
     if (all.n && !draft->settings) draft->settings = all.v[0]->settings;
-    save_version(s, draft);
+    return true;
+}
+
+void version_record(struct sched *s, struct api_stored_job_version *draft)
+{
+    if (complete_draft(s, draft)) save_version(s, draft);
+}
+
+struct api_op *version_op(const struct sched *s, struct api_stored_job_version *draft, struct arena *a)
+{
+    if (!complete_draft(s, draft)) return NULL;
+    struct api_remove_tasks carrier = { .job_version = draft };
+    struct api_op *op = thrift_clone(&api_op_desc, &(struct api_op){ .remove_tasks = &carrier }, a);
+    thrift_normalize(&api_op_desc, op, a);
+    return op;
 }
 
 void version_record_baseline(struct sched *s, const struct api_job_key *key)

@@ -15,6 +15,8 @@ struct api_job_configuration job_of_tasks(const struct api_task_config *task, in
 struct api_stored_job_version *version_draft(struct command *c, struct api_job_configuration job);
 /* Gives the draft the next number, and stores it. */
 void version_record(struct sched *s, struct api_stored_job_version *draft);
+/* The same for a prepared transaction: returns the operation in storage form, or NULL if there is nothing to store. */
+struct api_op *version_op(const struct sched *s, struct api_stored_job_version *draft, struct arena *a);
 /* To be called before a deployment changes the job. If the job is not its current version, as after an upgrade from
  * Aurora or after addInstances, its present state is recorded, so that the deployment can be reverted. */
 void version_record_baseline(struct sched *s, const struct api_job_key *key);

@@ -31,6 +31,8 @@ class AtomicTest(unittest.TestCase):
             c.scheduler.kill9()
             c.scheduler.start()
             self.assertEqual(len(c.tasks(role="www")), 5 * STEP)
+            history = c.rpc("getJobHistory", job=wanted["key"])["result"]["jobHistoryResult"]
+            self.assertEqual([version["number"] for version in history["versions"]], [1])
 
 
 if __name__ == "__main__":
