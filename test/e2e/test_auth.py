@@ -193,9 +193,9 @@ class AuthTest(unittest.TestCase):
         browser.driver.get(f"http://root:secret@127.0.0.1:{self.c.scheduler.http_port}/login")
         wait_until(lambda: browser.driver.current_url.endswith("/scheduler"), 20, what="the login leads to the pages")
         browser.open("/scheduler/www/devel/toy", "Its instance runs")
-        browser.press("Add instances…")
-        browser.type("dialog[open] input", "2")
-        browser.press("Add 2 instances")
+        browser.press("Scale…")
+        browser.type("dialog[open] input", "3")
+        browser.press("Scale to 3 instances")
         wait_until(lambda: not browser.js("return document.querySelector('dialog[open]')"), 20, what="the dialog is closed")
         browser.wait("All 3 instances run")  # by the stream of events
 

@@ -83,9 +83,9 @@ class NginxTest(unittest.TestCase):
         self.addCleanup(browser.close)
         browser.driver.get(f"https://owner:pw-owner@{self.leader}:{self.port}/login")
         browser.open("/scheduler/www/prod/toy", "Its instance runs")
-        browser.press("Add instances…")
-        browser.type("dialog[open] input", "2")
-        browser.press("Add 2 instances")
+        browser.press("Scale…")
+        browser.type("dialog[open] input", "3")
+        browser.press("Scale to 3 instances")
         browser.wait("All 3 instances run")
         self.c.rpc("addInstances", key={"jobKey": job("toy")["key"], "instanceId": 0}, count=1)
         browser.wait("All 4 instances run")  # through the event stream
