@@ -157,8 +157,8 @@ static void print_diagnosis(struct cluster *c, const struct api_job_status_resul
 
     struct buf out = { 0 };
     diagnosis_add_exit(&out, c, shown_failure(status));
-    buf_addf(&out, "Status: %.*s\n", STR_ARG(status->summary));
-    if (status->update_waiting_for.n) buf_addf(&out, "Update: %s\n", status->update_waiting_for.p);
+    diagnosis_add_line(&out, "Status: ", status->summary);
+    if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
     diagnosis_add_pending(&out, c, status);
     print_buf(&out);
 }

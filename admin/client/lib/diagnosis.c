@@ -42,12 +42,22 @@ static const struct api_explain_result *explain_pending(struct cluster *c, const
 
 /* ---- text and JSON ---- */
 
+void diagnosis_add_line(struct buf *out, const char *label, struct str text)
+{
+    unsigned indent = (unsigned)strlen(label);
+    buf_adds(out, label);
+    if (text.n && output_is_terminal())
+        add_wrapped(out, text.p, indent, indent, output_width());
+    else
+        buf_addf(out, "%.*s\n", STR_ARG(text));
+}
+
 void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_job_status_result *status)
 {
     struct arena a = { 0 };
     const struct api_explain_result *why = explain_pending(c, status, &a);
-    if (why) buf_addf(out, "Pending: %.*s\n", STR_ARG(why->summary));
-    for (uint32_t i = 0; why && i < why->n_remedies; i++) buf_addf(out, "  %.*s\n", STR_ARG(why->remedies[i]));
+    if (why) diagnosis_add_line(out, "Pending: ", why->summary);
+    for (uint32_t i = 0; why && i < why->n_remedies; i++) diagnosis_add_line(out, "  ", why->remedies[i]);
     arena_release(&a);
 }
 
@@ -141,7 +151,7 @@ void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const c
     struct buf text = { 0 };
     const struct api_job_status_result *status = diagnosis_fetch(c, key, &a);
     struct str cause = !status ? STR("") : status->update_waiting_for.n ? status->update_waiting_for : status->summary;
-    buf_addf(&text, "Waiting for %s.%s%.*s\n", goal, cause.n ? " " : "", STR_ARG(cause));
+    diagnosis_add_line(&text, "", arena_strf(&a, "Waiting for %s.%s%.*s", goal, cause.n ? " " : "", STR_ARG(cause)));
     if (status) diagnosis_add_pending(&text, c, status);
 
     if (strcmp(buf_cstr(&text), buf_cstr(&last)) != 0) {

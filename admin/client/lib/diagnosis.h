@@ -18,6 +18,8 @@ void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job
                         const struct api_task_exit *e);
 /* Prints the last and the next runs. */
 void diagnosis_print_runs(const struct api_job_status_result *status);
+/* Appends the label and the text as one line, or wrapped on a terminal. */
+void diagnosis_add_line(struct buf *out, const char *label, struct str text);
 
 /* For each round of a wait: says "Waiting for GOAL" and the cause on standard error, unless that is what it said
  * last. */

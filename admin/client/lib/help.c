@@ -1,4 +1,5 @@
 /* The usage line and the text of --help, from the tables of options. */
+#include "admin/client/lib/output.h"
 #include "admin/client/lib/options.h"
 
 #include <stdlib.h>
@@ -69,30 +70,6 @@ void options_usage(struct buf *out, const char *command, const struct option *op
     options_each(options, add_usage, &u);
     u.arguments = true;
     options_each(options, add_usage, &u);
-    buf_addc(out, '\n');
-}
-
-/* Appends text, broken into lines; each but the first begins with `indent` blanks. */
-static void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned indent, unsigned width)
-{
-    while (*text) {
-        size_t n = strcspn(text, " \n");
-        if (column > indent && column + 1 + n > width) {
-            buf_addf(out, "\n%*s", (int)indent, "");
-            column = indent;
-        } else if (column > indent) {
-            buf_addc(out, ' ');
-            column++;
-        }
-        buf_add(out, text, n);
-        column += (unsigned)n;
-        text += n;
-        if (*text == '\n') {
-            buf_addf(out, "\n%*s", (int)indent, "");
-            column = indent;
-        }
-        if (*text) text++;
-    }
     buf_addc(out, '\n');
 }
 

@@ -35,6 +35,29 @@ unsigned output_width(void)
     return ioctl(STDOUT_FILENO, TIOCGWINSZ, &w) == 0 && w.ws_col ? w.ws_col : 80;
 }
 
+void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned indent, unsigned width)
+{
+    while (*text) {
+        size_t n = strcspn(text, " \n");
+        if (column > indent && column + 1 + n > width) {
+            buf_addf(out, "\n%*s", (int)indent, "");
+            column = indent;
+        } else if (column > indent) {
+            buf_addc(out, ' ');
+            column++;
+        }
+        buf_add(out, text, n);
+        column += (unsigned)n;
+        text += n;
+        if (*text == '\n') {
+            buf_addf(out, "\n%*s", (int)indent, "");
+            column = indent;
+        }
+        if (*text) text++;
+    }
+    buf_addc(out, '\n');
+}
+
 void add_coloured(struct buf *out, enum colour c, const char *text)
 {
     static const char *const codes[] = {

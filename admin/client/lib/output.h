@@ -13,6 +13,8 @@ bool output_is_terminal(void);
 bool output_has_colours(void);
 /* The columns of the terminal: $COLUMNS, or what it says itself, or 80. Of a pipe: $COLUMNS or 0 for no limit. */
 unsigned output_width(void);
+/* Appends text, broken into lines; each but the first begins with `indent` blanks. */
+void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned indent, unsigned width);
 /* Appends the text in this colour, if there are colours. */
 void add_coloured(struct buf *out, enum colour c, const char *text);
 /* The colour of a task's state. */
