@@ -1,6 +1,6 @@
 /* The usage line and the text of --help, from the tables of options. */
-#include "admin/client/lib/output.h"
 #include "admin/client/lib/options.h"
+#include "admin/client/lib/output.h"
 
 #include <stdlib.h>
 

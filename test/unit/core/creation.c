@@ -86,6 +86,9 @@ static void a_large_one_is_prepared_in_slices(void **state)
     assert_int_equal(count(r), 0);
     assert_true(sched_timeout(r->s) > r->now_ms); /* nothing to do before it is packed */
     rig_go_on(r);
+    assert_false(r->update.prepares_last);
+    rig_go_on(r);
+    assert_non_null(r->update.prepare->remove_tasks->job_version);
     assert_true(r->update.prepares_last);
     assert_int_equal(count(r), 0);
     assert_null(r->reply);
@@ -98,7 +101,8 @@ static void a_large_one_is_prepared_in_slices(void **state)
     struct api_job_key other = { STR("role"), STR("prod"), STR("heavy") };
     assert_null(begin_with(r, &other, 9, LIMIT_STEP_BYTES / 4));
     for (; !r->reply; rig_go_on(r))
-        if (r->update.prepare) assert_in_range(r->update.prepare->save_tasks->n_tasks, 1, 3);
+        if (r->update.prepare && !r->update.prepares_last)
+            assert_in_range(r->update.prepare->save_tasks->n_tasks, 1, 3);
     assert_int_equal(count(r), LIMIT_STEP_CHANGED_TASKS + 10);
 }
 
@@ -116,7 +120,7 @@ static void one_task_larger_than_a_step(void **state)
 static void what_does_not_fit_into_the_log_changes_nothing(void **state)
 {
     struct rig *r = *state;
-    for (int slices = 1; slices <= 3; slices++) {
+    for (int slices = 1; slices <= 4; slices++) {
         assert_null(begin(r, 2 * LIMIT_STEP_CHANGED_TASKS + 1));
         for (int i = 1; i < slices; i++) rig_go_on(r);
         r->prepare_fails = ERR_TOO_BIG;
