@@ -41,13 +41,22 @@ static void add_instances(struct command *c, const struct api_deploy_request *re
  * gap. */
 static const char *find_obstacle(const struct job *stored, const struct deployed_job *now, bool grows)
 {
-    if (!now->job.task_config) return "has no active instances and no stored version";
+    if (!now->job.task_config)
+        return "has no active instances and no good version. Deploy it, or revert to a version by number";
     if (now->job.cron_schedule.p) return stored && stored->cron ? NULL : "is no longer scheduled";
     if (!now->job.task_config->is_service) return "is a batch job; only services and cron jobs can be scaled";
     if (now->is_mixed) return "has instances of several versions. Deploy or revert it first";
     return grows && stored && stored->n_leaving ? "has instances that are still stopping. Retry when they have"
                                                   " terminated"
                                                 : NULL;
+}
+
+/* The newest version whose update was not aborted, failed or rolled back, or NULL. */
+static const struct api_stored_job_version *last_good_version(const struct job_versions *all)
+{
+    for (uint32_t i = 0; i < all->n; i++)
+        if (!all->v[i]->info->has_failure) return all->v[i];
+    return NULL;
 }
 
 void cmd_scale_job(struct command *c)
@@ -60,12 +69,12 @@ void cmd_scale_job(struct command *c)
         return;
     }
 
-    /* A service that was scaled to 0 returns as its current version. */
+    /* A service without instances returns as its last good version. */
     struct deployed_job now = job_as_deployed(c->s, args->job);
     struct job_versions versions = store_job_versions(c->s->store, args->job);
-    const struct api_stored_job_version *current = version_current(&versions);
+    const struct api_stored_job_version *good = last_good_version(&versions);
     int32_t before = now.job.instance_count;
-    if (!before && current) now.job = *current->job;
+    if (!before && good) now.job = *good->job;
     const char *obstacle = find_obstacle(store_job(c->s->store, args->job), &now, args->instances > before);
     if (obstacle) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(args->job, c->a).p, obstacle);
