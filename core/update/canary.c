@@ -1,6 +1,12 @@
 #include "core/update/canary.h"
 
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/sched/stop_cause.h"
+#include "core/store/task.h"
 #include "core/thrift/job_options.h"
+
+enum { SHOWN_MESSAGE_BYTES = 200 };
 
 static bool is_canary_pause(const struct api_job_update_event *e)
 {
@@ -21,4 +27,35 @@ int32_t canary_limit(const struct api_job_update_details *d)
 bool canary_awaits_promotion(const struct api_job_update_details *d)
 {
     return d->n_update_events && is_canary_pause(&d->update_events[d->n_update_events - 1]);
+}
+
+/* When the instance passed its watch; 0 if the update has not reached it. */
+static int64_t passed_ms(const struct api_job_update_details *d, int32_t instance, int64_t *budget)
+{
+    for (uint32_t i = 0; i < d->n_instance_events; i++, --*budget) {
+        const struct api_job_instance_update_event *e = &d->instance_events[i];
+        if (e->instance_id == instance && e->action == API_JOB_UPDATE_ACTION_INSTANCE_UPDATED) return e->timestamp_ms;
+    }
+    return 0;
+}
+
+struct str canary_report(const struct store *store, const struct api_job_update_details *d, struct arena *a)
+{
+    static const char advice[] = "Roll the update back, or promote it anyway.";
+    const struct job *j = store_job(store, d->update->summary->key->job);
+    int64_t budget = LIMIT_STATUS_LOOKS;
+    for (const struct task *t = store_job_previous(j, NULL); t && budget-- > 0; t = store_job_previous(j, t)) {
+        const struct task *ancestor = t->ancestor_id.p ? store_task(store, t->ancestor_id) : NULL;
+        bool crashed = ancestor && task_stop_cause(ancestor) == STOP_OWN_FAILURE;
+        int64_t since_ms = crashed || t->unhealthy ? passed_ms(d, t->instance_id, &budget) : 0;
+        if (!since_ms) continue;
+
+        if (t->unhealthy) return arena_strf(a, "Canary instance %d is unhealthy. %s", t->instance_id, advice);
+        const struct task_event *last = crashed ? task_last_event(ancestor) : NULL;
+        if (!last || last->timestamp_ms < since_ms) continue;
+        struct str why = last->message.n ? utf8_cut(last->message, SHOWN_MESSAGE_BYTES) : STR("no message");
+        return arena_strf(a, "Canary instance %d has failed since its watch (%.*s). %s", t->instance_id, STR_ARG(why),
+                          advice);
+    }
+    return STR(MESSAGE_CANARY_PAUSE);
 }

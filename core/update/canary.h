@@ -3,7 +3,7 @@
 #ifndef AURORA_CORE_UPDATE_CANARY_H
 #define AURORA_CORE_UPDATE_CANARY_H
 
-#include "api.gen.h"
+#include "core/store/store.h"
 
 /* Stored, so it must never change. */
 #define MESSAGE_CANARY_PAUSE "The canaries have passed their watch. Promote the update or roll it back."
@@ -11,5 +11,7 @@
 /* How many instances may be updated before the promotion; 0 if there is no such limit, or no longer. */
 int32_t canary_limit(const struct api_job_update_details *d);
 bool canary_awaits_promotion(const struct api_job_update_details *d);
+/* For an update that awaits its promotion: names a canary that is unhealthy or has failed, if there is one. */
+struct str canary_report(const struct store *store, const struct api_job_update_details *d, struct arena *a);
 
 #endif
