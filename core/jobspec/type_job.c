@@ -1,4 +1,5 @@
 /* Field types for the identity, the lifecycle and the updates of a job. */
+#include "core/base/limits.h"
 #include "core/jobspec/field.h"
 #include "core/thrift/job_key.h"
 
@@ -33,7 +34,8 @@ static void write_key(const struct draft *d, const struct field *f, struct buf *
     if (text.p) text_json_string(out, text, false);
 }
 
-const struct field_type field_type_key = { "\"role/environment/name\", in letters, digits, '_', '-' and '.'",
+_Static_assert(LIMIT_IDENTIFIER_BYTES == 255, "the next line names the limit");
+const struct field_type field_type_key = { "\"role/environment/name\", each 1 to 255 letters, digits, '_', '-' and '.'",
                                            .from_json = read_key, .to_json = write_key };
 
 static void read_owner(struct draft *d, const struct field *f, const struct node *n)

@@ -58,6 +58,7 @@ static void prefer(struct policy *p, const struct api_metadata *m, struct arena 
     const uint32_t n = sizeof(PREFERENCE_KEY) - 1;
     if (m->key.n <= n || memcmp(m->key.p, PREFERENCE_KEY, n) != 0 || !m->value.n) return;
     if (p->n_preferences == LIMIT_PREFERENCES) {
+        p->n_dropped++;
         p->exceeds_limits = true;
         return;
     }

@@ -22,6 +22,7 @@ struct policy {
     enum placement_policy kind;
     struct preference *preferences;
     uint32_t n_preferences, n_values;
+    uint32_t n_dropped;  /* preferences beyond LIMIT_PREFERENCES */
     bool exceeds_limits; /* LIMIT_PREFERENCES or LIMIT_PREFERRED_VALUES */
 };
 /* The preferences are in `a` and point into the config. */

@@ -108,6 +108,44 @@ class DailyWorkTest(unittest.TestCase):
         self.assertEqual([v.get("message") for v in self.aurora("job history --json KEY")["versions"]],
                          ["Scaled from 0 to 1", "Scaled from 3 to 2", "Scaled from 1 to 3", None])
 
+    def assert_returns_as(self, job):
+        self.aurora("job killall --no-batching KEY")
+        wait_until(lambda: not self.status()["active"], 30, what="the kill")
+        self.aurora("job scale KEY 2")
+        self.assertEqual(self.aurora("job plan --json KEY", job)["action"], "NONE")
+
+    def test_rejected_versions_do_not_return(self):
+        self.aurora("job run KEY", service(1, 2))
+        self.aurora("job run KEY", service(2, 2, canary=1))
+        self.aurora("update abort KEY")
+        self.assert_returns_as(service(1, 2))
+        broken = service(3, 2, watch="3s", rollback=False) | {"command": "exit 3"}
+        self.assertIn("(FAILED)", self.aurora("job run KEY", broken, 4))
+        self.assert_returns_as(service(1, 2))
+
+    def test_canary_crashes_after_its_watch(self):
+        trigger = f"{self.cluster.dir}/crash"
+        self.aurora("job run KEY", service(1, 2))
+        command = f"until rmdir {trigger}; do sleep 0.1; done; exit 9"
+        self.aurora("job run KEY", service(2, 2, canary=1) | {"command": command})
+        self.addCleanup(self.aurora, "update abort KEY")
+        self.assertIn("Waiting: The canaries have passed", self.aurora("update info KEY"))
+        os.mkdir(trigger)
+        failure = "Canary instance 0 has failed since its watch (Command exited with status 9)"
+        wait_until(lambda: failure in self.aurora("update info KEY"), 30, what="the update's report")
+        wait_until(lambda: failure in self.aurora("status"), 60, what="the overview")
+
+    def test_output_of_an_earlier_run_is_marked(self):
+        for n in (2, 1):
+            self.aurora("job run KEY", {"service": False, "instances": n, "command": "echo done"})
+            said = self.aurora("task logs KEY")
+            self.assertEqual([f"instance {i} was not a part" in said for i in (0, 1)], [False, n == 1])
+
+    def test_long_name(self):
+        key = "www-data/prod/" + "x" * 256
+        self.assertIn("1 to 255", self.aurora(f"job history {key}", status=2))
+        self.assertIn("1 to 255", self.aurora("job run", service(1) | {"job": key}, 3))
+
     def test_batch(self):
         batch = {"service": False, "instances": 2, "command": "exit $((AURORA_INSTANCE * 7))"}
         self.assertIn("Instance 1: Command exited with status 7", self.aurora("job run KEY", batch, 4))

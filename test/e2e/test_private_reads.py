@@ -141,6 +141,10 @@ class PrivateReadsTest(unittest.TestCase):
                     if denied and user == "stranger":
                         self.assertIn("readJob:www:prod:web", done.stdout)
 
+    def test_history_is_denied(self):
+        done = aurora(self.c, "job history local/www/prod/web", user="stranger")
+        self.assertEqual(done.returncode, 10, done.stdout)
+
     def test_browser(self):
         address = f"127.0.0.1:{self.c.scheduler.http_port}"
         browser = Browser(f"http://{address}")

@@ -304,6 +304,11 @@ static bool check_preferences(struct request_check *check, const struct api_task
     policy_init(&policy, config, &(struct sched_config){ 0 }, &scratch);
     arena_release(&scratch);
     if (!policy.exceeds_limits) return true;
+    if (policy.n_dropped) {
+        (void)snprintf(check->rule, sizeof(check->rule), "must have at most %d aurora.prefer entries (got %u)",
+                       LIMIT_PREFERENCES, policy.n_preferences + policy.n_dropped);
+        return false;
+    }
     (void)snprintf(check->rule, sizeof(check->rule),
                    "must have at most %d aurora.prefer entries, with at most %d values in total", LIMIT_PREFERENCES,
                    LIMIT_PREFERRED_VALUES);

@@ -29,11 +29,12 @@ static void print_version(const struct api_job_version *v, bool is_current)
 static enum status history(void)
 {
     struct cluster *c;
-    struct api_response *r;
+    struct api_response *r = NULL;
     struct api_get_job_history_args args = { &o.key.job };
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_ask(c, API_METHOD_GET_JOB_HISTORY, &args, RPC_REPEAT, &client.arena, &r);
-    if (st) return st == STATUS_REFUSED ? STATUS_PARAMETER : st;
+    if (st == STATUS_REFUSED && r && r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return STATUS_PARAMETER;
+    if (st) return st;
     const struct api_job_history_result *h = r->result->job_history_result;
     if (!h) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
 

@@ -2,6 +2,7 @@
  * src/main/python/apache/aurora/config). The executor gets the job nearly as it is; this file derives what the
  * scheduler needs. */
 #include "admin/client/jobfile/aurora/config.h"
+#include "core/base/limits.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
@@ -373,9 +374,10 @@ static const struct node *load_job(struct source *s, const struct node *written,
     config_resolve(s, n);
     if (s->is_strict && !ret->cluster) source_error(s, n->source.p, "\"cluster\" is missing");
     if (!job_key_valid(ret->description->key))
-        source_error(s, n->source.p,
-                     "role, environment and name may contain only letters, digits, '_', '-' and '.' (got %s)",
-                     job_text("", ret->description->key) + 1);
+        source_error(
+            s, n->source.p,
+            "role, environment and name may contain only letters, digits, '_', '-' and '.', at most %d each (got %s)",
+            LIMIT_IDENTIFIER_BYTES, job_text("", ret->description->key) + 1);
     if (!s->status) config_check_processes(s, node_member(n, "task"));
     return s->status ? NULL : n;
 }

@@ -1,6 +1,7 @@
 #include "admin/client/lib/keys.h"
 
 #include "admin/client/lib/clusters.h"
+#include "core/base/limits.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
 #include "core/thrift/job_key.h"
@@ -60,7 +61,8 @@ static bool key_from(const struct parts *p, const char *text, struct job_key *k,
     k->job = (struct api_job_key){ str_c(p->v[1]), str_c(p->v[2]), str_c(p->v[3]) };
     k->text = job_text(k->cluster, &k->job);
     if (*k->cluster && job_key_valid(&k->job)) return true;
-    buf_addf(why, "'%s' is not a job key, which has letters, digits, '_', '-' and '.' between its slashes", text);
+    buf_addf(why, "'%s' is not a job key, which has 1 to %d letters, digits, '_', '-' and '.' between its slashes",
+             text, LIMIT_IDENTIFIER_BYTES);
     return false;
 }
 

@@ -1,4 +1,5 @@
 /* aurora task logs */
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/tasks.h"
@@ -34,6 +35,7 @@ static struct {
     uint32_t n, cap;
     bool several; /* lines name the instance */
     uint32_t n_unreadable;
+    int64_t run_started_ms; /* of the last run of a batch or cron job; 0: unknown */
 } files;
 
 /* ---- lines ---- */
@@ -118,6 +120,8 @@ static enum status add_instance(struct cluster *c, const struct api_scheduled_ta
     if (i && !o.previous)
         warn("instance %d is %s; showing its last run", runs->assigned_task->instance_id,
              tenum_name(&api_schedule_status_enum, (int32_t)runs->status));
+    if (runs->n_task_events && runs->task_events[runs->n_task_events - 1].timestamp < files.run_started_ms)
+        warn("instance %d was not a part of the last run; showing an earlier run", runs->assigned_task->instance_id);
     bool was_removed = job_active && runs->status == API_SCHEDULE_STATUS_KILLED && !o.key.has_instances;
     return add_task(c, runs[i].assigned_task, was_removed);
 }
@@ -128,6 +132,11 @@ static enum status find_tasks(struct cluster *c, bool *ret_active)
     struct arena a = { 0 };
     struct tasks tasks;
     enum status st = tasks_of_job(c, &o.key, false, false, &a, &tasks);
+    if (!st && tasks.n && !files.v) {
+        const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &a);
+        if (status && status->n_runs) files.run_started_ms = status->runs[0].started_ms;
+    }
+
     *ret_active = false;
     for (uint32_t i = 0; !st && i < files.n; i++) files.v[i].ending = true;
     for (uint32_t i = 0; !st && i < tasks.n; i++) *ret_active |= status_is_active(tasks.v[i].status);
