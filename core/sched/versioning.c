@@ -1,6 +1,7 @@
 #include "core/sched/versioning.h"
 
 #include "core/sched/long_command.h"
+#include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 
 /* ---------------- comparing ---------------- */
@@ -74,7 +75,8 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
 static bool complete_draft(const struct sched *s, struct api_stored_job_version *draft)
 {
     if (!job_key_valid(draft->job->key) || draft->job->instance_count < 1) return false;
-    if (!state_has_room(s, 0)) return false; /* scaling down is allowed even then */
+    /* Scaling down is allowed in a full state, and must not enlarge it. */
+    if (!state_has_room(s, thrift_estimate_size(&api_stored_job_version_desc, draft, LIMIT_STEP_BYTES))) return false;
     struct job_versions all = store_job_versions(s->store, draft->job->key);
     if (all.n && draft->job->cron_schedule.p && version_matches(all.v[0], draft->job)) return false;
 
