@@ -16,12 +16,16 @@ from examples import one_at_a_time
 from tree import ROOT
 
 SOURCES = ["README.md", "docs/**/*.md", "docs/examples/*.json", "admin/ui/pages/*.jsx"]
+# It shows jobs that fail or wait on purpose. test_tutorial runs them on the same cluster, and checks each outcome.
+TUTORIAL = f"{ROOT}/docs/tutorial.md"
 # An example without a job key gets this one.
 KEY = "www-data/test/example"
 
 
 def pages():
     for path in sorted(path for pattern in SOURCES for path in glob.glob(f"{ROOT}/{pattern}", recursive=True)):
+        if path == TUTORIAL:
+            continue
         with open(path, encoding="utf-8") as f:
             yield os.path.relpath(path, ROOT), f.read()
 
