@@ -157,7 +157,7 @@ def main():
     ap.add_argument("--only", choices=["unit", "sim", "e2e"])
     ap.add_argument("--match", default="", help="only tests whose names contain this, or one of these, with commas between")
     ap.add_argument("--seeds", help="runs of each simulation")
-    ap.add_argument("--jobs", type=int, default=os.cpu_count(), help="programs that run side by side")
+    ap.add_argument("--jobs", type=int, default=os.cpu_count() + 2, help="programs that run side by side; many mostly wait")
     ap.add_argument("--repeat", type=int, default=1, help="runs of each program")
     ap.add_argument("--busy", action="store_true", help="keep all cores busy with other processes meanwhile")
     a = ap.parse_args()
