@@ -297,9 +297,10 @@ static void on_register(struct mesos_link *l, const struct mesos_message *v)
 {
     struct mesos *m = l->m;
     bool first = !v->id.p;
+    bool is_retry = m->current == l; /* it gets the same framework id */
     if (m->current && m->current != l) message(m->current, TO_SCHEDULER_FATAL);
     m->current = l;
-    if (first && !v->refuse_ms) snprintf(m->framework, sizeof(m->framework), "framework-%u", ++m->n_frameworks);
+    if (first && !is_retry) snprintf(m->framework, sizeof(m->framework), "framework-%u", ++m->n_frameworks);
     for (unsigned i = 0; i < MESOS_AGENTS; i++) m->agents[i].offer = 0;
     struct mesos_message *answer = message(l, TO_SCHEDULER_EVENT);
     answer->ev = (struct sched_event){ .type = EV_REGISTERED };
@@ -574,7 +575,6 @@ void mesos_register(struct mesos_link *l, struct str framework_id)
 {
     struct mesos_message *v = message(l, TO_MASTER_REGISTER);
     v->id = arena_str(&v->a, framework_id);
-    v->refuse_ms = l->m->current == l; /* a repeated registration gets the same framework id */
 }
 
 static void copy_tasks(struct mesos_message *v, const struct effect *e)
