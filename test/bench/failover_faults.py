@@ -18,6 +18,7 @@ from table import median, row
 OUTAGE_S = 60
 WATCH_S = 25  # longer than a ZooKeeper session
 WRITE_PAUSE_S = 0.1
+STABLE_S = 10  # silent leaders that last less than this in a row make the group back off: docs/failover.md
 
 
 def seconds(values):
@@ -93,7 +94,10 @@ def beside_etcd(*faults):
         groups[1].settle()
         ready()
         for what, fault, goal in faults:
-            times = [[time_fault(lab, g, fault) for g in groups] for _ in range(rounds)]
+            times = []
+            for _ in range(rounds):
+                time.sleep(STABLE_S)
+                times.append([time_fault(lab, g, fault) for g in groups])
             ours, etcd = zip(*times, strict=True)
             yield what, seconds(ours), f"etcd {seconds(etcd)}", f"{median(ours) / median(etcd):.2f}", goal
     return measure
