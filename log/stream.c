@@ -102,6 +102,7 @@ struct stream {
     struct large *large;       /* NULL if none is being prepared */
 
     bool following, elected;
+    bool listens;            /* the log calls on_learned(), also after this process has become the writer */
     bool elect_after_replay; /* see stream_start() */
     uint64_t next;           /* the first position that has not been read */
     uint64_t applied;        /* all positions before this one have been applied */
@@ -823,7 +824,7 @@ void stream_follow(struct stream *s)
     assert(!s->following);
     assert(!s->call);
     assert(!s->ready);
-    s->following = true;
+    s->following = s->listens = true;
     log_follow(s->c.log, on_learned, s);
 }
 
@@ -900,7 +901,7 @@ void stream_close(struct stream *s, void (*cb)(void *arg), void *arg)
     s->close_cb = cb;
     s->close_arg = arg;
     abandon_calls(s);
-    if (s->following) log_unfollow(s->c.log);
+    if (s->listens) log_unfollow(s->c.log);
     drop_queue(s, ERR_CLOSED);
     s->handles = 4;
     replay_close(s->replay, on_part_closed, s);

@@ -27,7 +27,7 @@ struct process {
     uint64_t map_bytes;
     uint64_t durable;
     unsigned snapshots_replayed, ops_replayed;
-    bool ready, stream_closed, log_closed;
+    bool follows, ready, stream_closed, log_closed;
     int snapshot_result;    /* 1: not yet */
     int prepared;           /* 1: not yet */
     int replay_fails_after; /* ops; 0: never */
@@ -143,6 +143,7 @@ static void begin(struct process *p)
                                         .on_failed = on_failed,
                                         .arg = p };
     assert_int_equal(stream_new(&p->config, &p->stream), 0);
+    if (p->follows) stream_follow(p->stream);
     stream_start(p->stream);
 }
 
@@ -170,7 +171,7 @@ static void on_log_closed(void *arg)
 
 static void end(struct process *p)
 {
-    stream_close(p->stream, on_stream_closed, p);
+    if (!p->stream_closed) stream_close(p->stream, on_stream_closed, p);
     log_close(p->log, on_log_closed, p);
     uv_run(&p->loop, UV_RUN_DEFAULT);
     assert_true(p->stream_closed);
@@ -676,6 +677,28 @@ static void random_histories_replay(void **state)
 
 #define WITH_FOLDER(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
+static void on_appended(struct log_req *r, int err)
+{
+    *(int *)r->data = err;
+}
+
+/* A deposed leader closes its stream while its replica still stores entries. AddressSanitizer sees a late callback. */
+static void the_log_outlives_the_stream_of_a_former_follower(void **state)
+{
+    (void)state;
+    struct process p = { .follows = true };
+    must_begin(&p);
+    stream_close(p.stream, on_stream_closed, &p);
+    while (!p.stream_closed) uv_run(&p.loop, UV_RUN_ONCE);
+
+    int result = 1;
+    struct log_req append = { .data = &result, .cb = on_appended };
+    log_append(p.log, &append, "x", 1);
+    while (result == 1) uv_run(&p.loop, UV_RUN_ONCE);
+    assert_int_equal(result, 0);
+    end(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -690,6 +713,7 @@ int main(void)
         WITH_FOLDER(others_write_while_a_large_snapshot_is_encoded),
         WITH_FOLDER(a_large_op_is_replayed_in_slices),
         WITH_FOLDER(an_image_of_another_store_replaces_all),
+        WITH_FOLDER(the_log_outlives_the_stream_of_a_former_follower),
         WITH_FOLDER(closing_works_at_any_moment),
         WITH_FOLDER(a_full_log_fails_with_the_reason),
         WITH_FOLDER(the_queue_has_a_limit),
