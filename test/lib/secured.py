@@ -13,6 +13,7 @@ from cluster import wait_until
 
 DEADLINE_S = 60
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+MANUAL = (ROOT / "docs/security.md").read_text()
 USERS = """[users]
 root = pw-root, admin
 owner = pw-owner, www
@@ -28,9 +29,9 @@ ads = thrift.AuroraSchedulerManager:*:ads, thrift.AuroraSchedulerManager:killTas
 """
 
 
-def manual_block(language):
-    """The first code block of that language in docs/security.md."""
-    return re.search(f"```{language}\n(.*?)```", (ROOT / "docs/security.md").read_text(), re.S)[1]
+def manual_block(language, number=0):
+    """A code block of that language in docs/security.md."""
+    return re.findall(f"```{language}\n(.*?)```", MANUAL, re.S)[number]
 
 
 def write(directory, name, text):
@@ -39,15 +40,16 @@ def write(directory, name, text):
     return str(path)
 
 
-def login(user):
-    return {"Authorization": "Basic " + base64.b64encode(f"{user}:pw-{user}".encode()).decode()} if user else {}
+def login(user, password=None):
+    text = f"{user}:{password or 'pw-' + str(user)}"
+    return {"Authorization": "Basic " + base64.b64encode(text.encode()).decode()} if user else {}
 
 
-def require_logins(cluster, *flags):
+def require_logins(cluster, *flags, users=USERS):
     """Turns authentication on. The cluster's own probes log in as root."""
-    users = write(cluster.dir, "shiro.ini", USERS)
+    ini = write(cluster.dir, "shiro.ini", users)
     for s in cluster.schedulers:
-        s.argv += ["-http_authentication_mechanism=BASIC", f"-shiro_ini_path={users}", *flags]
+        s.argv += ["-http_authentication_mechanism=BASIC", f"-shiro_ini_path={ini}", *flags]
         s.get = lambda path, s=s: s.request("GET", path, headers=login("root"))[2]
         s.rpc = lambda method, s=s, **args: json.loads(
             s.request("POST", f"/api/v1/{method}", json.dumps(args), login("root"))[2])
@@ -63,6 +65,18 @@ def job(name, role="www", command="sleep 1000", instances=1, cpus=0.01, **more):
 def update_request(description):
     return {"taskConfig": description["taskConfig"] | {"isService": True}, "instanceCount": 1,
             "settings": {"updateGroupSize": 1, "blockIfNoPulsesAfterMs": 600000}}
+
+
+def usual_arguments(method, description):
+    """Arguments that name this job, for an entry of GET /api/v1."""
+    key = description["key"]
+    values = {"job": key, "description": description, "config": description, "request": update_request(description),
+              "key": {"job": key, "id": "none"}, "query": {"role": key["role"]}, "ownerRole": key["role"]}
+    if method["name"] in ("applyJob", "planJob"):
+        values["request"] = {"description": description}
+    if method["name"] == "addInstances":
+        values["key"] = {"jobKey": key, "instanceId": 0}
+    return {name: values[name] for name in method["arguments"] if name in values}
 
 
 def succeed(cluster, method, **args):

@@ -419,12 +419,14 @@ static bool may_run(struct rpc_call *call)
 
 /* ---------------- turns ---------------- */
 
-/* The answer is there already. */
+/* The answer is there already. Thrift and /apibeta send it with the status 200, which is no outcome of a failure. */
 static void refuse_invalid(struct rpc_call *call)
 {
     char status[12];
     (void)snprintf(status, sizeof(status), "%d", call->x.answer.status);
-    if (call->request.method->writes) record(call, str_c(status), STR("The arguments can't be read."));
+    struct str outcome = call->x.answer.status == 200 ? STR("INVALID_REQUEST") : str_c(status);
+    if (call->request.method && call->request.method->writes)
+        record(call, outcome, STR("The arguments can't be read."));
     exchange_send(&call->x);
 }
 
@@ -577,5 +579,5 @@ void calls_serve(struct calls *s, struct http_request *r, enum rpc_form form, st
     if (known)
         decode(call, r);
     else
-        exchange_send(&call->x);
+        refuse_invalid(call);
 }
