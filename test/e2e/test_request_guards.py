@@ -53,7 +53,8 @@ class RequestGuardsTest(unittest.TestCase):
         calls = [("/api/v1/killTasks", json.dumps({"job": KEY})), ("/apibeta/killTasks", json.dumps({"job": KEY})),
                  ("/api", tjson("killTasks", {"4": TJSON_KEY})), ("/api", binary_kill(SET, 1))]
         for path, body in calls:
-            for query in ("dryrun", "DRY_RUN=1", "dry-run", "dyrRun=1", "dry", "isDryRun", "a=1?dryRun", "dryRun%20"):
+            for query in ("dryrun", "DRY_RUN=1", "dry-run", "dyrRun=1", "dry", "isDryRun", "a=1?dryRun", "dryRun%20",
+                          "runDry"):
                 self.assertIn("is unknown", self.post(f"{path}?{query}", body), (path, query))
             for query in ("dryRun", "dry%52un=1", "dryRun=false&dryRun"):
                 self.assertIn("Dry run", self.post(f"{path}?{query}", body), (path, query))
@@ -61,6 +62,14 @@ class RequestGuardsTest(unittest.TestCase):
         self.assertIn("Dry run", self.post("/apibeta/killTasks?trace=1&dryRun", calls[1][1]))
         for path in ("/quitquitquit?dryRun", "/abortabortabort?dryrun", "/massfailure?dry_run"):
             self.assertIn("does not support dryRun", self.post(path, ""))
+
+    def test_dry_run_among_the_arguments_never_runs(self):
+        arguments = {"key": {"jobKey": KEY, "instanceId": 0}, "count": 1}
+        for prefix in ("/api/v1", "/apibeta"):
+            for member in ({"dryRun": True}, {"other": False, "dry_run": "yes"}):
+                for body in (arguments | member, member | arguments):
+                    self.assertRegex(self.post(f"{prefix}/addInstances", json.dumps(body)), "INVALID_REQUEST|ERROR")
+        self.assertIn('"OK"', self.post("/apibeta/snapshot", '{"dryRun": false, "other": {"dryRun": true}}'))
 
     def test_a_field_of_the_wrong_type_is_not_skipped(self):
         a_list = {"lst": ["i32", 1, 0]}

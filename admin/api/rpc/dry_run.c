@@ -1,5 +1,6 @@
 #include "admin/api/rpc/dry_run.h"
 
+#include "core/json/jsonin.h"
 #include "net/url.h"
 
 #include <ctype.h>
@@ -30,7 +31,7 @@ static bool resembles_dry_run(struct str name, struct str value)
 {
     struct buf scratch = { 0 };
     const char *letters = letters_of(name, &scratch);
-    bool resembles = strncmp(letters, "dry", 3) == 0 || strstr(letters, "dryrun") ||
+    bool resembles = strncmp(letters, "dry", 3) == 0 || strstr(letters, "dryrun") || strstr(letters, "rundry") ||
                      is_within_edits(letters, "dryrun", MAX_TYPOS) || strstr(letters_of(value, &scratch), "dryrun");
     buf_release(&scratch);
     return resembles;
@@ -53,4 +54,21 @@ enum dry_run dry_run_of_query(struct str query)
     }
     buf_release(&decoded);
     return result;
+}
+
+bool dry_run_is_in_body(struct str body)
+{
+    struct arena names = { 0 };
+    struct jsonin in = {
+        .p = (const uint8_t *)body.p, .end = (const uint8_t *)body.p + body.n, .a = &names, .gson = true
+    };
+    struct str name;
+    bool found = false, more = jsonin_accept(&in, '{');
+    while (more && !found && jsonin_borrow_string(&in, &name) == 0 && jsonin_accept(&in, ':')) {
+        bool is_false = jsonin_accept_word(&in, STR("false"));
+        found = !is_false && resembles_dry_run(name, STR(""));
+        more = (is_false || jsonin_skip(&in) == 0) && jsonin_accept(&in, ',');
+    }
+    arena_release(&names);
+    return found;
 }

@@ -12,5 +12,7 @@ enum dry_run {
 };
 
 enum dry_run dry_run_of_query(struct str query);
+/* Whether the JSON arguments of /apibeta have a member that resembles dryRun and is not false. */
+bool dry_run_is_in_body(struct str body);
 
 #endif

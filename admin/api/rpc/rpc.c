@@ -1,5 +1,6 @@
 #include "admin/api/rpc/rpc.h"
 
+#include "admin/api/rpc/dry_run.h"
 #include "admin/api/rpc/job_file.h"
 #include "admin/api/rpc/query.h"
 #include "core/base/err.h"
@@ -283,6 +284,8 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
         buf_release(&detail);
         return false;
     }
+    if (!err && q->form == RPC_BETA && q->method->writes && dry_run_is_in_body(body))
+        return rpc_reject(q, server, STR("An argument is unknown. Did you mean ?dryRun in the URL?"), a);
     if (!err && q->form == RPC_V1) complete_job(q);
     if (!err && !selects_nothing(q, &detail) && !lacks_job(q, &detail)) return true;
     explain_json(q->form, body, detail.len ? buf_cstr(&detail) : err_str(err), &text);
