@@ -1,8 +1,11 @@
 """The client with private CAs and redirects, and with text that other users wrote."""
 import contextlib
+import itertools
 import json
 import os
 import pty
+import re
+import tempfile
 import unittest
 
 from certs import Authority, openssl
@@ -31,6 +34,18 @@ class ClientSecurityTest(unittest.TestCase):
         clusters = [{"name": "west", "scheduler_uri": self.url, "ca_file": self.ca.cert}]
         self.addCleanup(os.unlink, write(self.c.dir, "clusters.json", json.dumps(clusters)))
         self.assertEqual(aurora(self.c, "job list west/www", SSL_CERT_FILE="/nonexistent").returncode, 0)
+
+    def test_the_first_ca_variable_wins(self):
+        openssl("rehash", self.c.dir)
+        empty = self.enterContext(tempfile.TemporaryDirectory())
+        other = Authority(self.enterContext(tempfile.TemporaryDirectory()), "other").cert
+        good = dict.fromkeys(("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSL_CERT_FILE"), self.ca.cert)
+        bad = dict.fromkeys(good, other) | {"SSL_CERT_DIR": empty}
+        good["SSL_CERT_DIR"] = self.c.dir
+        for first, second in itertools.pairwise(good):
+            for a, b, status in ((good, bad, 0), (bad, good, 30)):
+                done = aurora(self.c, "job list local/www", self.url, **{first: a[first], second: b[second]})
+                self.assertEqual(done.returncode, status, (first, second))
 
     def test_https_through_zookeeper(self):
         port = free_port()
@@ -61,10 +76,10 @@ class ClientSecurityTest(unittest.TestCase):
                 self.assertEqual((done.returncode, first, logins), (30, [password], [expected]))
                 self.assertEqual("No credentials are sent" in done.stdout, not expected)
 
-    def on_terminal(self, line):
+    def on_terminal(self, line, cluster=None):
         ours, theirs = pty.openpty()
         self.addCleanup(os.close, ours)
-        aurora(self.c, line, output=theirs, TERM="xterm", COLUMNS="300")
+        aurora(cluster or self.c, line, output=theirs, TERM="xterm", COLUMNS="300")
         os.close(theirs)
         data = b""
         with contextlib.suppress(OSError):  # the end of a terminal's output
@@ -81,10 +96,50 @@ class ClientSecurityTest(unittest.TestCase):
             self.assertIn(r"\u007f§", text)
         self.assertIn(json.dumps(CONTROLS), json.dumps(json.loads(aurora(self.c, line + " --json").stdout)))
 
+    def test_no_subcommand_prints_control_characters(self):
+        text = CONTROLS + "\tend"
+        with Cluster(simulate=True, master_flags=[f"--agent-hostname=h{CONTROLS}"]) as c:
+            wrong = {"name": text, "constraint": {"value": {"values": [text]}}}
+            common = {"command": text, "metadata": [{"key": text, "value": text}], "contactEmail": text}
+            run_job(c, job("web", isService=True, **common))
+            succeed(c, "scheduleCronJob", description=job("cron", **common) | {"cronSchedule": "0 0 29 2 *"})
+            succeed(c, "applyJob", request={"description": job("stuck", constraints=[wrong], isService=True, **common),
+                                            "message": text})
+            succeed(c, "startJobUpdate", request=update_request(job("next", **common)), message=text)
+            run_job(c, job("dead", **common))
+            succeed(c, "killTasks", job=job("dead")["key"], message=text)
+            file = write(c.dir, "job.json", json.dumps({"job": "www/prod/web", "command": "true", "service": True}))
+            lines = [f"job {verb} local/www/prod/{name}" for name in ("web", "stuck")
+                     for verb in ("status", "export", "history", "endpoints")] + ["job status local/www/prod/dead"]
+            lines += [f"job plan {file}", f"job diff local/www/prod/web {file}", "job list local/www", "agent list",
+                      "status", "cron show local/www/prod/cron", "update info local/www/prod/next", "update list local"]
+            shown = ""
+            for line in lines:
+                shown += re.sub(r"\x1b\[([0-4]\d?)?m|\r\n", "", self.on_terminal(line, c))  # the client's own colours
+                done = aurora(c, line + " --json")
+                self.assertEqual(done.returncode, 0, (line, done.stdout))
+                shown += done.stdout
+                self.assertNotRegex(shown, r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", line)
+            self.assertIn("§\tend", shown)
+
+            os.chmod(write(c.dir, "ssh", "#!/bin/sh\necho started\n"), 0o755)
+            self.assertIn("is not a valid user and host", aurora(c, "task ssh local/www/prod/web").stdout)
+
     def test_task_output_is_unchanged_only_in_pipes(self):
         run_job(self.c, job("loud", command=r"printf '\033[2J\n'; exec sleep 1000"))
         wait_until(lambda: "\x1b[2J" in aurora(self.c, "task logs www/prod/loud").stdout, DEADLINE_S)
         self.assertIn(r"\u001b[2J", self.on_terminal("task logs www/prod/loud"))
+        os.chmod(write(self.c.dir, "ssh", "#!/bin/sh\nprintf '\\033[2J\\n'\n"), 0o755)
+        self.assertIn("\x1b[2J", aurora(self.c, "task run www/prod/loud true").stdout)
+        self.assertIn(r"\u001b[2J", self.on_terminal("task run www/prod/loud true"))
+
+    def test_a_host_is_no_option_of_ssh(self):
+        with Cluster(simulate=True, master_flags=["--agent-hostname=-Efile"]) as c:
+            run_job(c, job("a"))
+            for program in ("ssh", "scp"):
+                os.chmod(write(c.dir, program, "#!/bin/sh\necho started\n"), 0o755)
+            for line in ("task run {} true", "task ssh {}", "task scp {}:file ."):
+                self.assertIn("is not a valid user and host", aurora(c, line.format("local/www/prod/a/0")).stdout)
 
     def test_a_role_is_no_option_of_ssh(self):
         run_job(self.c, job("a", "-Efile"))

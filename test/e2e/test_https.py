@@ -2,6 +2,7 @@
 import http.client
 import json
 import os
+import re
 import signal
 import socket
 import ssl
@@ -54,6 +55,7 @@ class HttpsTest(unittest.TestCase):
         self.assertEqual(self.curl(url, "--cacert", self.ca.cert), (0, b"OK\n"))
         self.assertEqual(self.curl(url, "--cacert", self.ca.cert, "--tls-max", "1.2"), (0, b"OK\n"))
         self.assertEqual(self.curl(url, "--cacert", self.other_ca.cert), (60, b""))
+        wait_until(lambda: re.search(r'tls-refused peer=\S+ reason=".*unknown ca"', self.c.scheduler.log), DEADLINE_S)
 
     def test_no_encryption(self):
         status, text = self.curl(f"http://localhost:{self.port}/health", "-w", "%{http_code}")

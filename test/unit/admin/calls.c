@@ -273,6 +273,22 @@ static void clients_take_turns(void **state)
     peer_close(&operator);
 }
 
+static void only_calls_that_stop_something_skip_the_queue(void **state)
+{
+    struct fixture *f = *state;
+    f->stands = true;
+    struct peer greedy = ask(f, 1, "getJobs", 2);
+    let_arrive(f);
+    for (int i = 0; i < API_METHODS; i++) {
+        struct peer p = ask(f, 1, method_table[i].idl->name, 1);
+        let_arrive(f);
+        peer_close(&p);
+    }
+    assert_string_equal(buf_cstr(&f->ran), "getJobs:0 killTasks:0 pauseJobUpdate:0 abortJobUpdate:0 "
+                                           "startMaintenance:0 drainHosts:0 slaDrainHosts:0 ");
+    peer_close(&greedy);
+}
+
 /* Each client may have LIMIT_CLIENT_CALLS calls that wait, and all together LIMIT_WAITING_CALLS. */
 static void waiting_calls_are_limited(void **state)
 {
@@ -365,6 +381,7 @@ int main(void)
         CALLS_TEST(a_client_goes_before_its_body_is_decoded),
         CALLS_TEST(too_many_large_bodies_are_refused),
         CALLS_TEST(clients_take_turns),
+        CALLS_TEST(only_calls_that_stop_something_skip_the_queue),
         CALLS_TEST(waiting_calls_are_limited),
         CALLS_TEST(the_log_names_the_job),
         CALLS_TEST(pages_of_other_origins_may_only_read),
