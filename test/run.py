@@ -34,7 +34,7 @@ SEEDS_APART = 1000000  # so that each build has seeds of its own
 SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_faults", "test_mesos_local", "test_net_probes", "test_scheduler",
                  "test_streaming"}
 # These count work (test/lib/work.h), which only the build with AddressSanitizer does.
-COUNTING_E2E = {"test_costs"}
+COUNTING_E2E = {"test_costs", "test_metric_pages"}
 
 Job = collections.namedtuple("Job", "name command env count")
 Result = collections.namedtuple("Result", "name passed failed skipped seconds output")

@@ -374,6 +374,23 @@ static void count_tasks(struct app *a)
     digest_sample(events_digest(a->events), app_now_ms(NULL), counts);
 }
 
+static void record_sampling(struct app *a, uint64_t begin_ns, bool more)
+{
+    a->is_sampling = more;
+    a->sampling_ns += uv_hrtime() - begin_ns;
+    if (more) return;
+    stat_timer_add(stats_timer(a->stats, "variable_scrape", "micros"), (int64_t)a->sampling_ns / 1000);
+    a->sampling_ns = 0;
+}
+
+bool app_continue_sampling(struct app *a)
+{
+    if (!a->is_sampling) return false;
+    uint64_t begin = uv_hrtime();
+    record_sampling(a, begin, stats_continue_tick(a->stats));
+    return a->is_sampling;
+}
+
 static void on_tick(uv_timer_t *t)
 {
     struct app *a = t->data;
@@ -381,8 +398,7 @@ static void on_tick(uv_timer_t *t)
     looplag_tick(&a->lag);
     count_tasks(a);
     procstats_tick(a->stats, app_now_ms(NULL));
-    stats_tick(a->stats, app_now_ms(NULL));
-    stat_timer_add(stats_timer(a->stats, "variable_scrape", "micros"), (int64_t)(uv_hrtime() - begin) / 1000);
+    record_sampling(a, begin, stats_tick(a->stats, app_now_ms(NULL)));
     if (++a->ticks % TRIM_TICKS == 0 && pipeline_held(a->pipeline) == 0) memory_trim(a->loop, app_now_ms(NULL));
 }
 

@@ -103,7 +103,9 @@ struct app {
     uv_signal_t sigint, sigterm, sighup;
     unsigned signals; /* received */
     unsigned ticks;
-    int64_t changed_ms; /* when an entry of the log was last applied, before this process led */
+    bool is_sampling;     /* the tick of the metrics has more batches */
+    uint64_t sampling_ns; /* spent on that tick so far */
+    int64_t changed_ms;   /* when an entry of the log was last applied, before this process led */
     int exit_status;
     unsigned closing;          /* parts that are still closing */
     unsigned libprocess_users; /* of them, those that need libprocess */
@@ -137,6 +139,8 @@ int64_t app_now_ms(void *arg);
 uint64_t app_random_seed(void);
 /* Aurora's name for the present phase. */
 const char *app_state_name(const struct app *a);
+/* Once per event-loop iteration. Returns whether metrics remain to be sampled. */
+bool app_continue_sampling(struct app *a);
 void app_enter(struct app *a, enum phase phase);
 void app_start_timer(struct app *a, enum app_timer t, uv_timer_cb cb, int64_t ms, int64_t repeat_ms);
 

@@ -257,7 +257,8 @@ static void on_end_of_pass(uv_prepare_t *p)
         pipeline_durable(a->pipeline, stream_durable(a->stream));
     bool calls_wait = a->calls && calls_continue(a->calls);
     bool pages_wait = a->site && site_continue(a->site);
-    if (calls_wait || pages_wait ||
+    bool sampling = app_continue_sampling(a);
+    if (calls_wait || pages_wait || sampling ||
         (a->phase != PHASE_STOPPING && (pipeline_releasable(a->pipeline) || statuses_due(a))))
         uv_idle_start(&a->more_to_release, on_more_to_release);
     else

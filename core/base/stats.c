@@ -6,12 +6,18 @@
 #include "core/base/map.h"
 #include "core/base/mask.h"
 #include "core/base/percentiles.h"
+#include "core/base/sorted.h"
 #include "core/base/text.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-enum { DEFAULT_RETAIN = 3600 };
+enum {
+    DEFAULT_RETAIN = 3600,
+    LINE_BYTES = 32, /* the longest number, and the punctuation around it and its name */
+    BATCH_BYTES = LIMIT_INLINE_RESPONSE_BYTES,
+    SAMPLING_BATCH_BYTES = 8 * BATCH_BYTES, /* sampling a stat is much cheaper than writing it */
+};
 
 enum kind { KIND_INT, KIND_DOUBLE, KIND_STRING };
 
@@ -28,16 +34,16 @@ struct point {
 };
 
 struct stat {
-    struct map_link by_name;
+    struct map_link by_name; /* its key is also in stats.in_order */
     char *name;
     size_t name_len;
     enum kind kind;
     bool tracked;
     bool in_timer;
     uint16_t tag; /* stat_view.tag */
-    uint32_t at;  /* index in stats->all */
     union number value;
     char *string;
+    size_t string_len;
     int64_t (*get_int)(void *arg);
     double (*get_double)(void *arg);
     void *get_arg;
@@ -59,11 +65,8 @@ struct stat_timer {
 
 struct stats {
     struct map by_name;
-    /* The first n_sorted are in the order of their lines in /vars, and new ones follow. Removed ones leave a NULL.
-     * sort() puts the new ones in their places and closes the gaps. */
-    struct stat **all;
-    uint32_t n, cap_all, n_sorted;
-    bool has_gaps;
+    struct sorted in_order; /* of the lines in /vars */
+    size_t text_bytes;      /* the sum of text_bytes() */
     struct stat_timer *timers, *timers_by_name;
     struct stat_percentiles *percentiles;
     struct stat_histogram *histograms;
@@ -71,11 +74,29 @@ struct stats {
     uint64_t ticks;
     int64_t *times; /* the time of tick k is at k % retain */
     int64_t last_tick_ms;
+    bool is_sampling; /* tick number `ticks` has begun, and is not in the time series yet */
+    struct stats_cursor sampled;
 };
+
+/* Sorts names as if a space followed, so that the lines `a-b 1`, `a 1` and `a_b 1` are in the order of their bytes. */
+static int compare_lines(struct str a, struct str b)
+{
+    uint32_t n = a.n < b.n ? a.n : b.n;
+    int c = memcmp(a.p, b.p, n);
+    if (c || a.n == b.n) return c;
+    uint8_t next_a = n < a.n ? (uint8_t)a.p[n] : ' ', next_b = n < b.n ? (uint8_t)b.p[n] : ' ';
+    return next_a != next_b ? next_a - next_b : (a.n > b.n) - (a.n < b.n);
+}
+
+static size_t text_bytes(const struct stat *st)
+{
+    return st->name_len + st->string_len + LINE_BYTES;
+}
 
 struct stats *stats_new(void)
 {
     struct stats *s = xcalloc(1, sizeof(*s));
+    s->in_order.compare = compare_lines;
     s->retain = DEFAULT_RETAIN;
     return s;
 }
@@ -99,9 +120,12 @@ void stats_free(struct stats *s)
     }
     percentiles_free(s->percentiles);
     histograms_free(s->histograms);
-    for (uint32_t i = 0; i < s->n; i++)
-        if (s->all[i]) stat_free(s->all[i]);
-    free(s->all);
+    for (struct map_link *l = s->by_name.first, *next; l; l = next) {
+        next = l->next;
+        stat_free(container_of(l, struct stat, by_name));
+    }
+    sorted_release(&s->in_order);
+    stats_cursor_release(&s->sampled);
     free(s->times);
     free(s);
 }
@@ -128,9 +152,8 @@ static struct stat *add_stat(struct stats *s, char *name, enum kind kind, bool t
     st->kind = kind;
     st->tracked = tracked;
     map_add(&s->by_name, &st->by_name, str_c(name));
-    ARRAY_GROW(s->all, s->n + 1, s->cap_all);
-    st->at = s->n;
-    s->all[s->n++] = st;
+    sorted_add(&s->in_order, &st->by_name.key);
+    s->text_bytes += text_bytes(st);
     return st;
 }
 
@@ -140,8 +163,8 @@ void stats_remove(struct stats *s, const char *name)
     if (!st) return;
     assert(!st->in_timer);
     map_remove(&s->by_name, &st->by_name);
-    s->all[st->at] = NULL;
-    s->has_gaps = true;
+    sorted_remove(&s->in_order, &st->by_name.key);
+    s->text_bytes -= text_bytes(st);
     stat_free(st);
 }
 
@@ -201,6 +224,9 @@ void stats_string(struct stats *s, const char *name, struct str value)
     mask_url_credentials(&text);
     free(st->string);
     st->string = xstrdup(buf_cstr(&text));
+    s->text_bytes -= st->string_len;
+    st->string_len = strlen(st->string);
+    s->text_bytes += st->string_len;
     buf_release(&text);
 }
 
@@ -310,81 +336,51 @@ struct stat_histogram *stats_histogram(struct stats *s, const char *name, enum h
     return histogram_get(&s->histograms, name, scale);
 }
 
-/* ---------------- the order of /vars ---------------- */
+/* ---------------- batches ---------------- */
 
-/* Sorts names as if a space followed, so that the lines `a-b 1`, `a 1` and `a_b 1` are in the order of their bytes. */
-static int compare_lines(const void *x, const void *y)
+void stats_cursor_release(struct stats_cursor *c)
 {
-    const struct stat *a = *(struct stat *const *)x, *b = *(struct stat *const *)y;
-    size_t n = a->name_len < b->name_len ? a->name_len : b->name_len;
-    int c = memcmp(a->name, b->name, n);
-    if (c || a->name_len == b->name_len) return c;
-    uint8_t next_a = n < a->name_len ? (uint8_t)a->name[n] : ' ', next_b = n < b->name_len ? (uint8_t)b->name[n] : ' ';
-    return next_a != next_b ? next_a - next_b : (a->name_len > b->name_len) - (a->name_len < b->name_len);
+    buf_release(&c->last);
+    *c = (struct stats_cursor){ 0 };
 }
 
-static void close_gaps(struct stats *s)
+size_t stats_text_bytes(const struct stats *s)
 {
-    uint32_t n = 0, n_sorted = 0;
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (s->all[i]) s->all[n++] = s->all[i];
-        if (i < s->n_sorted) n_sorted = n;
+    return s->text_bytes;
+}
+
+static struct stat *stat_of(struct str *key)
+{
+    return container_of(key, struct stat, by_name.key);
+}
+
+/* Visits the stats after the cursor until their text has about `bytes`. Returns whether more may follow. */
+static inline bool visit_batch(struct stats *s, struct stats_cursor *c, size_t bytes,
+                               void (*visit)(struct stat *st, void *arg), void *arg)
+{
+    enum { AHEAD = 8 }; /* reading all stats is mostly waiting for memory */
+    struct sorted_position at = { 0 };
+    if (c->has_begun) at = sorted_after(&s->in_order, (struct str){ buf_cstr(&c->last), (uint32_t)c->last.len });
+    c->has_begun = true;
+
+    size_t used = 0;
+    for (; at.block < s->in_order.n_blocks; at.block++, at.index = 0) {
+        const struct sorted_block *b = s->in_order.blocks[at.block];
+        for (uint32_t i = at.index; i < b->n; i++) {
+            if (i + AHEAD < b->n) {
+                __builtin_prefetch(&stat_of(b->keys[i + AHEAD])->name);
+                __builtin_prefetch(&stat_of(b->keys[i + AHEAD])->shown);
+            }
+            struct stat *st = stat_of(b->keys[i]);
+            visit(st, arg);
+            used += text_bytes(st);
+            if (used < bytes) continue;
+            buf_reset(&c->last);
+            buf_add(&c->last, st->name, st->name_len);
+            return true;
+        }
     }
-    s->n = n;
-    s->n_sorted = n_sorted;
-    s->has_gaps = false;
-}
-
-/* How many of the first n come before st. */
-static uint32_t count_before(const struct stats *s, struct stat *st, uint32_t n)
-{
-    uint32_t low = 0;
-    while (low < n) {
-        uint32_t middle = low + (n - low) / 2;
-        if (compare_lines(&s->all[middle], &st) < 0)
-            low = middle + 1;
-        else
-            n = middle;
-    }
-    return low;
-}
-
-/* Moves the new ones to their places, the last one first. */
-static void merge(struct stats *s, uint32_t n_new)
-{
-    struct stat **new = xmalloc(n_new * sizeof(struct stat *));
-    memcpy(new, s->all + s->n_sorted, n_new * sizeof(struct stat *));
-    qsort(new, n_new, sizeof(struct stat *), compare_lines);
-    for (uint32_t left = s->n_sorted; n_new; n_new--) {
-        uint32_t at = count_before(s, new[n_new - 1], left);
-        memmove(s->all + at + n_new, s->all + at, (left - at) * sizeof(struct stat *));
-        s->all[at + n_new - 1] = new[n_new - 1];
-        left = at;
-    }
-    free(new);
-    s->n_sorted = s->n;
-}
-
-/* There may be tens of thousands, of which few are new, so it does not sort all. */
-static void sort(struct stats *s)
-{
-    bool changed = s->has_gaps || s->n_sorted < s->n;
-    if (s->has_gaps) close_gaps(s);
-    if (s->n_sorted < s->n) merge(s, s->n - s->n_sorted);
-    for (uint32_t i = 0; i < s->n && changed; i++) s->all[i]->at = i;
-}
-
-/* Returns the i-th stat, and has the processor fetch the ones that follow: reading all is mostly waiting for memory. */
-static struct stat *stat_at(const struct stats *s, uint32_t i)
-{
-    enum { AHEAD = 8 };
-    if (i + 2 * AHEAD < s->n) {
-        __builtin_prefetch(s->all[i + 2 * AHEAD]);
-        __builtin_prefetch(&s->all[i + 2 * AHEAD]->value);
-        __builtin_prefetch(&s->all[i + 2 * AHEAD]->points);
-        __builtin_prefetch(s->all[i + AHEAD]->name);
-    }
-    return s->all[i];
+    return false;
 }
 
 /* ---------------- time series ---------------- */
@@ -415,8 +411,10 @@ static void drop_old_points(struct stat *st, uint64_t oldest)
     st->first_point = 0;
 }
 
-static void record(struct stats *s, struct stat *st)
+static void record(struct stat *st, void *stats)
 {
+    const struct stats *s = stats;
+    if (!st->tracked) return;
     struct point now = { s->ticks, value_of(st) };
     struct point *last = st->n_points ? &st->points[st->first_point + st->n_points - 1] : NULL;
     if (last ? last->value.i == now.value.i : now.value.i == 0) return; /* 0 without a point */
@@ -425,20 +423,27 @@ static void record(struct stats *s, struct stat *st)
     st->points[st->first_point + st->n_points++] = now;
 }
 
-void stats_tick(struct stats *s, int64_t now_ms)
+bool stats_tick(struct stats *s, int64_t now_ms)
 {
+    if (s->is_sampling) return true;
     double seconds = s->ticks && now_ms > s->last_tick_ms ? (double)(now_ms - s->last_tick_ms) / 1000 : 0;
     for (struct stat_timer *t = s->timers; t; t = t->next) tick_timer(t, seconds);
     percentiles_tick(s->percentiles);
-    if (!s->times) s->times = xcalloc(s->retain, sizeof(*s->times));
-    s->times[s->ticks % s->retain] = now_ms;
-    sort(s); /* also so that there are never many gaps */
-    for (uint32_t i = 0; i < s->n; i++) {
-        struct stat *st = stat_at(s, i);
-        if (st->tracked) record(s, st);
-    }
-    s->ticks++;
     s->last_tick_ms = now_ms;
+    s->is_sampling = true;
+    return stats_continue_tick(s);
+}
+
+bool stats_continue_tick(struct stats *s)
+{
+    if (!s->is_sampling) return false;
+    if (visit_batch(s, &s->sampled, SAMPLING_BATCH_BYTES, record, s)) return true;
+
+    if (!s->times) s->times = xcalloc(s->retain, sizeof(*s->times));
+    s->times[s->ticks++ % s->retain] = s->last_tick_ms;
+    s->is_sampling = false;
+    stats_cursor_release(&s->sampled);
+    return false;
 }
 
 /* ---------------- output ---------------- */
@@ -456,14 +461,22 @@ static struct stat_view view_of(struct stat *st)
     return v;
 }
 
-void stats_each(struct stats *s, void (*f)(const struct stat_view *v, void *arg), void *arg)
+struct reader {
+    void (*f)(const struct stat_view *v, void *arg);
+    void *arg;
+};
+
+static void show_to_reader(struct stat *st, void *reader)
 {
-    sort(s);
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (s->all[i]->in_timer) continue;
-        struct stat_view v = view_of(s->all[i]);
-        f(&v, arg);
-    }
+    const struct reader *r = reader;
+    if (st->in_timer) return;
+    struct stat_view v = view_of(st);
+    r->f(&v, r->arg);
+}
+
+bool stats_each(struct stats *s, struct stats_cursor *c, void (*f)(const struct stat_view *v, void *arg), void *arg)
+{
+    if (visit_batch(s, c, BATCH_BYTES, show_to_reader, &(struct reader){ f, arg })) return true;
     for (struct stat_timer *t = s->timers; t; t = t->next) {
         struct stat_view v = { .form = STAT_TIMER, .name = t->name, .unit = t->unit, .tag = &t->tag };
         v.events = stat_get(t->events);
@@ -471,6 +484,7 @@ void stats_each(struct stats *s, void (*f)(const struct stat_view *v, void *arg)
         f(&v, arg);
     }
     histograms_each(s->histograms, f, arg);
+    return false;
 }
 
 static void add_number(struct buf *out, enum kind kind, union number v)
@@ -500,52 +514,68 @@ static void add_value(struct buf *out, struct stat *st)
     buf_add(out, st->shown_text, st->shown_len);
 }
 
-void stats_write_vars(struct stats *s, struct buf *out)
+struct listing {
+    struct buf *out;
+    bool has_items;
+    bool pretty;
+};
+
+static void write_line(struct stat *st, void *listing)
 {
-    sort(s);
-    for (uint32_t i = 0; i < s->n; i++) {
-        struct stat *st = stat_at(s, i);
-        if (i) buf_addc(out, '\n');
-        buf_add(out, st->name, st->name_len);
-        buf_addc(out, ' ');
-        if (st->kind == KIND_STRING)
-            buf_adds(out, st->string);
-        else
-            add_value(out, st);
-    }
+    struct listing *l = listing;
+    if (l->has_items) buf_addc(l->out, '\n');
+    l->has_items = true;
+    buf_add(l->out, st->name, st->name_len);
+    buf_addc(l->out, ' ');
+    if (st->kind == KIND_STRING)
+        buf_add(l->out, st->string, st->string_len);
+    else
+        add_value(l->out, st);
 }
 
-void stats_write_json(struct stats *s, struct buf *out, bool pretty)
+static void write_json_field(struct stat *st, void *listing)
 {
-    sort(s);
-    buf_addc(out, '{');
-    for (uint32_t i = 0; i < s->n; i++) {
-        struct stat *st = stat_at(s, i);
-        if (i) buf_addc(out, ',');
-        if (pretty) buf_adds(out, "\n  ");
-        text_json_string(out, str_c(st->name), true);
-        buf_adds(out, pretty ? ": " : ":");
-        if (st->kind == KIND_STRING)
-            text_json_string(out, str_c(st->string), true);
-        else
-            add_value(out, st);
-    }
-    buf_adds(out, pretty && s->n ? "\n}" : "}");
+    struct listing *l = listing;
+    if (l->has_items) buf_addc(l->out, ',');
+    l->has_items = true;
+    if (l->pretty) buf_adds(l->out, "\n  ");
+    text_json_string(l->out, st->by_name.key, true);
+    buf_adds(l->out, l->pretty ? ": " : ":");
+    if (st->kind == KIND_STRING)
+        text_json_string(l->out, str_c(st->string), true);
+    else
+        add_value(l->out, st);
 }
 
-void stats_write_series_names(struct stats *s, struct buf *out)
+static void write_series_name(struct stat *st, void *listing)
 {
-    sort(s);
-    buf_addc(out, '[');
-    bool any = false;
-    for (uint32_t i = 0; i < s->n; i++) {
-        if (!s->all[i]->tracked) continue;
-        if (any) buf_addc(out, ',');
-        any = true;
-        text_json_string(out, str_c(s->all[i]->name), true);
-    }
-    buf_addc(out, ']');
+    struct listing *l = listing;
+    if (!st->tracked) return;
+    if (l->has_items) buf_addc(l->out, ',');
+    l->has_items = true;
+    text_json_string(l->out, st->by_name.key, true);
 }
+
+bool stats_write(struct stats *s, enum stats_format format, struct stats_cursor *c, struct buf *out)
+{
+    struct listing l = { out, c->has_items, format == STATS_PRETTY_JSON };
+    bool more;
+    if (format == STATS_VARS) {
+        more = visit_batch(s, c, BATCH_BYTES, write_line, &l);
+    } else if (format == STATS_SERIES_NAMES) {
+        if (!c->has_begun) buf_addc(out, '[');
+        more = visit_batch(s, c, BATCH_BYTES, write_series_name, &l);
+        if (!more) buf_addc(out, ']');
+    } else {
+        if (!c->has_begun) buf_addc(out, '{');
+        more = visit_batch(s, c, BATCH_BYTES, write_json_field, &l);
+        if (!more) buf_adds(out, l.pretty && l.has_items ? "\n}" : "}");
+    }
+    c->has_items = l.has_items;
+    return more;
+}
+
+/* ---------------- graphs ---------------- */
 
 struct column {
     const struct stat *st;
@@ -575,11 +605,19 @@ static int parse_columns(struct stats *s, struct str metrics, struct column *col
     return 0;
 }
 
-/* What precedes the rows in the copy of a graph. */
-struct graph_shape {
-    uint32_t n_columns; /* apart from the time */
-    enum kind kinds[LIMIT_GRAPH_METRICS];
-};
+/* Skips the points up to the tick. */
+static void seek_column(struct column *c, uint64_t tick)
+{
+    const struct point *points = c->st->points + c->st->first_point;
+    for (uint32_t end = c->st->n_points; c->next < end;) {
+        uint32_t middle = c->next + (end - c->next) / 2;
+        if (points[middle].tick <= tick)
+            c->next = middle + 1;
+        else
+            end = middle;
+    }
+    if (c->next) c->value = points[c->next - 1].value;
+}
 
 static void copy_row(const struct stats *s, uint64_t tick, struct column *columns, uint32_t n, struct buf *rows)
 {
@@ -592,44 +630,71 @@ static void copy_row(const struct stats *s, uint64_t tick, struct column *column
     }
 }
 
-bool stats_write_graph_row(const struct buf *rows, size_t row, struct buf *out)
+static size_t row_bytes(const struct stats_graph *g)
 {
-    const struct graph_shape *shape = (const void *)rows->data;
-    union number value;
-    size_t at = sizeof(*shape) + row * (1 + shape->n_columns) * sizeof(value);
-    if (at == rows->len) {
+    return (1 + g->kinds.len) * sizeof(union number);
+}
+
+int stats_begin_graph(struct stats *s, struct stats_graph *g)
+{
+    struct column columns[LIMIT_GRAPH_METRICS];
+    uint32_t n;
+    int err = parse_columns(s, g->metrics, columns, &n, &g->unknown);
+    if (err < 0) return err;
+    buf_adds(&g->head, "{\"names\":[\"time\"");
+    for (uint32_t i = 0; i < n; i++) {
+        buf_addc(&g->head, ',');
+        text_json_string(&g->head, str_c(columns[i].st->name), true);
+        buf_addc(&g->kinds, (char)columns[i].st->kind);
+    }
+    buf_adds(&g->head, "],\"data\":[");
+
+    g->next_tick = oldest_tick(s);
+    g->end_tick = s->ticks;
+    while (g->next_tick < g->end_tick && s->times[g->next_tick % s->retain] <= g->since_ms) g->next_tick++;
+    g->bytes = (g->end_tick - g->next_tick) * row_bytes(g);
+    return 0;
+}
+
+int stats_copy_graph(struct stats *s, struct stats_graph *g)
+{
+    /* Since the last batch, stats may have been removed and old ticks may have expired. */
+    struct column columns[LIMIT_GRAPH_METRICS];
+    uint32_t n;
+    int err = parse_columns(s, g->metrics, columns, &n, &g->unknown);
+    if (err < 0) return err;
+    if (g->next_tick < oldest_tick(s)) g->next_tick = oldest_tick(s);
+    for (uint32_t i = 0; i < n; i++) seek_column(&columns[i], g->next_tick);
+
+    if (!g->rows.cap) buf_reserve(&g->rows, g->bytes);
+    for (size_t used = 0; g->next_tick < g->end_tick && used < BATCH_BYTES; g->next_tick++, used += row_bytes(g))
+        if (s->times[g->next_tick % s->retain] > g->since_ms) copy_row(s, g->next_tick, columns, n, &g->rows);
+    return g->next_tick < g->end_tick;
+}
+
+bool stats_write_graph_row(const struct stats_graph *g, size_t row, struct buf *out)
+{
+    size_t at = row * row_bytes(g);
+    if (!row) buf_add(out, g->head.data, g->head.len);
+    if (at == g->rows.len) {
         buf_adds(out, "]}");
         return false;
     }
 
     if (row) buf_addc(out, ',');
-    for (uint32_t i = 0; i <= shape->n_columns; i++) {
-        memcpy(&value, rows->data + at + i * sizeof(value), sizeof(value));
+    for (size_t i = 0; i <= g->kinds.len; i++) {
+        union number value;
+        memcpy(&value, g->rows.data + at + i * sizeof(value), sizeof(value));
         buf_addc(out, i ? ',' : '[');
-        add_number(out, i ? shape->kinds[i - 1] : KIND_INT, value);
+        add_number(out, i ? (enum kind)g->kinds.data[i - 1] : KIND_INT, value);
     }
     buf_addc(out, ']');
     return true;
 }
 
-int stats_begin_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct buf *rows,
-                      struct str *ret_unknown)
+void stats_graph_release(struct stats_graph *g)
 {
-    struct column columns[LIMIT_GRAPH_METRICS] = { 0 };
-    uint32_t n;
-    int err = parse_columns(s, metrics, columns, &n, ret_unknown);
-    if (err < 0) return err;
-    buf_adds(out, "{\"names\":[\"time\"");
-    for (uint32_t i = 0; i < n; i++) {
-        buf_addc(out, ',');
-        text_json_string(out, str_c(columns[i].st->name), true);
-    }
-    buf_adds(out, "],\"data\":[");
-
-    struct graph_shape shape = { .n_columns = n };
-    for (uint32_t i = 0; i < n; i++) shape.kinds[i] = columns[i].st->kind;
-    buf_add(rows, &shape, sizeof(shape));
-    for (uint64_t tick = oldest_tick(s); tick < s->ticks; tick++)
-        if (s->times[tick % s->retain] > since_ms) copy_row(s, tick, columns, n, rows);
-    return 0;
+    buf_release(&g->head);
+    buf_release(&g->kinds);
+    buf_release(&g->rows);
 }

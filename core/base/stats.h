@@ -69,10 +69,24 @@ void stat_histogram_add(struct stat_histogram *h, int64_t nanos);
 
 /* How many points each series keeps, 3600 by default. Must be called before the first tick. */
 void stats_retain(struct stats *s, unsigned retain);
-/* Computes the rates anew and adds a point to every time series. now_ms is the wall clock. */
-void stats_tick(struct stats *s, int64_t now_ms);
+/* Computes the rates again and begins to add a point to every time series. now_ms is the wall clock. Returns whether
+ * stats_continue_tick() must follow; until that has completed the tick, further ones are skipped. */
+bool stats_tick(struct stats *s, int64_t now_ms);
+/* Samples the next batch. Returns whether the tick is still incomplete. */
+bool stats_continue_tick(struct stats *s);
 
-/* ---- reading all of them ---- */
+/* ---- reading all of them ----
+ * Each call reads one batch, about LIMIT_INLINE_RESPONSE_BYTES of text, and returns whether another call must follow.
+ * Stats may be added and removed between calls. Each one that exists throughout is read once, with its value at the
+ * time of its batch, and no name is read twice. */
+
+/* Zeroed at first. */
+struct stats_cursor {
+    struct buf last; /* the name that ended the previous batch */
+    bool has_begun;
+    bool has_items; /* the next one needs a separator */
+};
+void stats_cursor_release(struct stats_cursor *c);
 
 enum stat_form { STAT_INT, STAT_DOUBLE, STAT_TEXT, STAT_TIMER, STAT_HISTOGRAM };
 struct stat_view {
@@ -89,22 +103,39 @@ struct stat_view {
 };
 /* Calls f for each stat, in the order of /vars, then for each timer and each histogram. The parts of timers are left
  * out. */
-void stats_each(struct stats *s, void (*f)(const struct stat_view *v, void *arg), void *arg);
+bool stats_each(struct stats *s, struct stats_cursor *c, void (*f)(const struct stat_view *v, void *arg), void *arg);
 
-/* ---- output ---- */
+enum stats_format {
+    STATS_VARS, /* one line per stat, sorted by bytes, without a newline at the end */
+    STATS_JSON,
+    STATS_PRETTY_JSON,
+    STATS_SERIES_NAMES, /* the body of /graphdata without a query */
+};
+bool stats_write(struct stats *s, enum stats_format format, struct stats_cursor *c, struct buf *out);
+/* The most that stats_write() writes for all stats, apart from JSON's escapes. */
+size_t stats_text_bytes(const struct stats *s);
 
-/* The body of /vars: one line per stat, sorted by bytes, without a newline at the end. */
-void stats_write_vars(struct stats *s, struct buf *out);
-void stats_write_json(struct stats *s, struct buf *out, bool pretty);
-/* The body of /graphdata without a query. */
-void stats_write_series_names(struct stats *s, struct buf *out);
-/* The body of /graphdata: the points after since_ms of the comma-separated metrics. Returns 0, ERR_NOT_FOUND with the
- * unknown name (a part of `metrics`) in *ret_unknown, or ERR_TOO_BIG for more than LIMIT_GRAPH_METRICS. On failure,
- * nothing is written. */
-int stats_begin_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct buf *rows,
-                      struct str *ret_unknown);
-/* stats_begin_graph() only copies the rows, into the empty buffer `rows`, because formatting them takes long. This
- * writes one of them, on any thread. After the last row it writes the end of the graph and returns false. */
-bool stats_write_graph_row(const struct buf *rows, size_t row, struct buf *out);
+/* ---- the body of /graphdata ---- */
+
+struct stats_graph {
+    /* Set by the caller; the rest is zero at first. */
+    struct str metrics; /* comma-separated */
+    int64_t since_ms;   /* only later points are shown */
+    /* Read-only for the caller. */
+    struct str unknown; /* after ERR_NOT_FOUND: the part of `metrics` that names no time series */
+    size_t bytes;       /* the most that the rows take */
+    /* Private. */
+    struct buf head, kinds, rows;
+    uint64_t next_tick, end_tick;
+};
+
+/* Returns 0, ERR_NOT_FOUND, or ERR_TOO_BIG for more than LIMIT_GRAPH_METRICS. */
+int stats_begin_graph(struct stats *s, struct stats_graph *g);
+/* Copies the next batch of rows. Returns 1 if more follow, 0 at the end, or ERR_NOT_FOUND if a stat is gone. */
+int stats_copy_graph(struct stats *s, struct stats_graph *g);
+/* Formats one row of the complete copy, on any thread; row 0 begins the body. After the last row it writes the end of
+ * the body and returns false. */
+bool stats_write_graph_row(const struct stats_graph *g, size_t row, struct buf *out);
+void stats_graph_release(struct stats_graph *g);
 
 #endif

@@ -6,15 +6,11 @@
 #include "admin/server/config/settings.h"
 #include "admin/api/http/assets.h"
 #include "admin/api/http/elsewhere.h"
-#include "admin/api/http/pool_page.h"
 #include "admin/server/process/metrics.h"
-#include "core/base/err.h"
 #include "core/base/logline.h"
 #include "log/stream.h"
 #include "mesos/driver.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define GET "HEAD, GET, OPTIONS"
@@ -287,80 +283,6 @@ void page_services(struct page *p)
     buf_addc(p->out, ',');
     write_service(p->out, "SchedulerDriver", v->driver && driver_connected(v->driver));
     buf_addc(p->out, ']');
-}
-
-/* ---------------- statistics ---------------- */
-
-void page_vars(struct page *p)
-{
-    struct site *s = p->site;
-    /* The body is about as long as the last one. Growing it bit by bit would copy it many times. */
-    buf_reserve(p->out, s->vars_bytes + s->vars_bytes / 8);
-    stats_write_vars(s->c.stats, p->out);
-    s->vars_bytes = p->out->len;
-}
-
-void page_vars_json(struct page *p)
-{
-    struct buf value = { 0 };
-    bool pretty = query_param(p->request->query, "pretty", &value) == 0 &&
-                  (value.len == 0 || strcmp(buf_cstr(&value), "true") == 0);
-    buf_release(&value);
-    stats_write_json(p->site->c.stats, p->out, pretty);
-}
-
-static void bad_graph(struct page *p, const char *what, struct str which)
-{
-    struct buf text = { 0 };
-    buf_addf(&text, "%s %.*s", what, STR_ARG(which));
-    p->status = 500; /* as in Aurora */
-    buf_adds(p->out, "{\"error\":");
-    json_write_string(p->out, (struct str){ buf_cstr(&text), (uint32_t)text.len }, JSON_GSON);
-    buf_addc(p->out, '}');
-    buf_release(&text);
-}
-
-static bool read_since(struct page *p, int64_t *ret)
-{
-    struct buf text = { 0 };
-    *ret = 0;
-    bool ok = true;
-    if (query_param(p->request->query, "since", &text) == 0) {
-        char *end;
-        const char *z = buf_cstr(&text);
-        errno = 0;
-        *ret = strtoll(z, &end, 10);
-        ok = !errno && end != z && !*end;
-        if (!ok) bad_graph(p, "Not a time in milliseconds:", (struct str){ z, (uint32_t)text.len });
-    }
-    buf_release(&text);
-    return ok;
-}
-
-static int write_graph_row(struct pool_page *p, struct buf *out)
-{
-    return stats_write_graph_row(&p->data, p->at.item++, out);
-}
-
-void page_graphdata(struct page *p)
-{
-    struct buf metrics = { 0 };
-    int64_t since;
-    if (query_param(p->request->query, "metrics", &metrics) != 0) {
-        stats_write_series_names(p->site->c.stats, p->out);
-    } else if (read_since(p, &since)) {
-        struct str unknown = { 0 };
-        struct str names = { buf_cstr(&metrics), (uint32_t)metrics.len };
-        struct buf rows = { 0 };
-        int err = stats_begin_graph(p->site->c.stats, names, since, p->out, &rows, &unknown);
-        if (err == ERR_NOT_FOUND)
-            bad_graph(p, "Unknown metric", unknown);
-        else if (err)
-            bad_graph(p, "Too many metrics:", names);
-        else
-            page_from_data(p, &rows, write_graph_row);
-    }
-    buf_release(&metrics);
 }
 
 /* ---------------- shutting down ---------------- */

@@ -13,7 +13,6 @@ struct site {
     struct site_config c;
     struct gate *gate;
     struct page_queue queue;
-    size_t vars_bytes; /* length of the last /vars */
 };
 
 /* What a handler gets. It appends the body and may change status (200) and type. */
@@ -73,9 +72,6 @@ void page_index(struct page *p);
 void page_health(struct page *p);
 void page_leaderhealth(struct page *p);
 void page_replica(struct page *p);
-void page_vars(struct page *p);
-void page_vars_json(struct page *p);
-void page_graphdata(struct page *p);
 void page_quit(struct page *p);
 void page_abort(struct page *p);
 void page_services(struct page *p);
@@ -110,8 +106,12 @@ void page_events(struct page *p);
 /* ---- endpoints_overview.c ---- */
 void page_cluster(struct page *p);
 void page_history(struct page *p);
-/* ---- endpoints_metrics.c ---- */
+/* ---- endpoints_vars.c ---- */
+void page_vars(struct page *p);
+void page_vars_json(struct page *p);
+void page_graphdata(struct page *p);
 void page_metrics(struct page *p);
+/* ---- endpoints_metrics.c ---- */
 void page_targets(struct page *p);
 /* ---- endpoints_sandbox.c ---- */
 void page_output(struct page *p);

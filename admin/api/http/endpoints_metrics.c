@@ -1,19 +1,9 @@
-/* For Prometheus: the statistics of this scheduler, and where the programs that it runs can be reached. */
+/* For Prometheus: where the programs that this scheduler runs can be reached. */
 #include "admin/api/http/pool_page.h"
 
-#include "admin/server/process/metrics.h"
-#include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/store/image.h"
 #include "core/store/task.h"
-
-void page_metrics(struct page *p)
-{
-    int64_t max = p->site->c.max_job_series;
-    metrics_write(p->site->c.stats, max < LIMIT_METRICS_JOB_SERIES ? max : LIMIT_METRICS_JOB_SERIES, p->out);
-}
-
-/* ---------------- targets ---------------- */
 
 /* What metadata is called in a label, where only [a-zA-Z0-9_] may occur. */
 static char label_character(char c)

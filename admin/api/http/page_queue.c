@@ -33,7 +33,11 @@ void page_queue_submit(struct page_queue *q, struct exchange *x, struct ip clien
         exchange_send_text(x, of_client >= LIMIT_HOST_CONNECTIONS ? 429 : 503, "Too many requests are queued.\n");
         return;
     }
+    page_queue_resume(q, x, client, run);
+}
 
+void page_queue_resume(struct page_queue *q, struct exchange *x, struct ip client, void (*run)(struct exchange *x))
+{
     struct queued_page *page = xcalloc(1, sizeof(*page));
     page->x = x;
     page->run = run;

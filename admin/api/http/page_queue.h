@@ -15,6 +15,8 @@ struct page_queue {
 /* Calls run(x) now or in a later iteration. If the client has gone by then, or too many requests wait, the exchange is
  * ended instead. */
 void page_queue_submit(struct page_queue *q, struct exchange *x, struct ip client, void (*run)(struct exchange *x));
+/* For a page that takes several batches: calls run(x) after the requests that wait now, unless the client has gone. */
+void page_queue_resume(struct page_queue *q, struct exchange *x, struct ip client, void (*run)(struct exchange *x));
 /* Once per iteration. Returns whether requests still wait. */
 bool page_queue_continue(struct page_queue *q);
 /* After the HTTP servers have closed. */

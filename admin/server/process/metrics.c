@@ -1,8 +1,10 @@
 #include "admin/server/process/metrics.h"
 
+#include "core/base/limits.h"
 #include "build_info.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum metric_type { COUNTER, GAUGE, SUMMARY, HISTOGRAM, OMITTED };
 enum metric_unit { ONE, NANOS, MICROS, MILLIS, MB, PERCENT };
@@ -19,11 +21,23 @@ static const struct metric {
 };
 enum { METRICS = sizeof(metrics) / sizeof(metrics[0]) };
 
-/* The lines of each row. The format wants those of one name together. */
-struct writer {
-    struct buf rows[METRICS], unlisted;
+/* The format wants the lines of one name together, so each row of the table has two pieces: a header and its lines. */
+enum { PREAMBLE_PIECE, FIRST_ROW_PIECE, UNLISTED_PIECE = FIRST_ROW_PIECE + 2 * METRICS, PIECES };
+
+struct metrics_writer {
+    struct buf pieces[PIECES];
     int64_t job_series, max_job_series;
 };
+
+static struct buf *header_of(struct metrics_writer *w, const struct metric *m)
+{
+    return &w->pieces[FIRST_ROW_PIECE + 2 * (m - metrics)];
+}
+
+static struct buf *lines_of(struct metrics_writer *w, const struct metric *m)
+{
+    return header_of(w, m) + 1;
+}
 
 /* ---------------- names ---------------- */
 
@@ -147,7 +161,7 @@ static void write_distribution(const struct metric *m, const struct stat_view *v
     buf_addf(out, "%lld\n", (long long)v->events);
 }
 
-static bool is_hidden(struct writer *w, const struct metric *m)
+static bool is_hidden(struct metrics_writer *w, const struct metric *m)
 {
     return strncmp(m->labels, "role", 4) == 0 && w->job_series++ >= w->max_job_series;
 }
@@ -155,15 +169,15 @@ static bool is_hidden(struct writer *w, const struct metric *m)
 /* See stats_each(). */
 static void write_stat(const struct stat_view *v, void *arg)
 {
-    struct writer *w = arg;
+    struct metrics_writer *w = arg;
     struct str captures[MAX_CAPTURES];
     if (v->form == STAT_TEXT) return;
     const struct metric *m = find_metric(v);
-    if (!m) buf_addf(&w->unlisted, "# unlisted: %.*s\n", STR_ARG(v->name));
+    if (!m) buf_addf(&w->pieces[UNLISTED_PIECE], "# unlisted: %.*s\n", STR_ARG(v->name));
     if (!m || m->type == OMITTED || is_hidden(w, m)) return;
     bool ok = matches(m->pattern, v->name, captures);
     assert(ok);
-    struct buf *out = &w->rows[m - metrics];
+    struct buf *out = lines_of(w, m);
     if (v->form == STAT_TIMER || v->form == STAT_HISTOGRAM) {
         write_distribution(m, v, captures, out);
     } else {
@@ -179,7 +193,7 @@ static void write_header(const char *name, const char *type, const char *help, s
     buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
 }
 
-static void write_rows(struct writer *w, struct buf *out)
+static void write_row_headers(struct metrics_writer *w)
 {
     static const char *const types[] = { "counter", "gauge", "summary", "histogram" };
     const struct metric *first = NULL; /* of the present name */
@@ -190,24 +204,56 @@ static void write_rows(struct writer *w, struct buf *out)
             first = m;
             begun = false;
         }
-        if (w->rows[i].len && !begun) write_header(m->name, types[m->type], first->help, out);
-        begun = begun || w->rows[i].len;
-        buf_add(out, w->rows[i].data, w->rows[i].len);
-        buf_release(&w->rows[i]);
+        if (begun || !lines_of(w, m)->len) continue;
+        write_header(m->name, types[m->type], first->help, header_of(w, m));
+        begun = true;
     }
 }
 
-void metrics_write(struct stats *s, int64_t max_job_series, struct buf *out)
+bool metrics_write(struct metrics_writer *w, struct stats *s, struct stats_cursor *c)
 {
-    struct writer w = { .max_job_series = max_job_series };
-    stats_each(s, write_stat, &w);
+    if (stats_each(s, c, write_stat, w)) return true;
+
+    struct buf *out = &w->pieces[PREAMBLE_PIECE];
     write_header("aurora_build_info", "gauge", "Version of this program.", out);
     buf_addf(out, "aurora_build_info{version=\"%s\",revision=\"%s\"} 1\n", BUILD_VERSION, BUILD_REVISION);
     write_header("aurora_job_series", "gauge", "Series of single jobs and roles; see -metrics_max_job_series.", out);
-    int64_t shown = w.job_series < max_job_series ? w.job_series : max_job_series;
+    int64_t shown = w->job_series < w->max_job_series ? w->job_series : w->max_job_series;
     buf_addf(out, "aurora_job_series{shown=\"yes\"} %lld\n", (long long)shown);
-    buf_addf(out, "aurora_job_series{shown=\"no\"} %lld\n", (long long)(w.job_series - shown));
-    write_rows(&w, out);
-    buf_add(out, w.unlisted.data, w.unlisted.len);
-    buf_release(&w.unlisted);
+    buf_addf(out, "aurora_job_series{shown=\"no\"} %lld\n", (long long)(w->job_series - shown));
+    write_row_headers(w);
+    return false;
+}
+
+const struct buf *metrics_pieces(const struct metrics_writer *w, size_t *ret_n)
+{
+    *ret_n = PIECES;
+    return w->pieces;
+}
+
+static int64_t limit_job_series(int64_t wanted)
+{
+    return wanted < LIMIT_METRICS_JOB_SERIES ? wanted : LIMIT_METRICS_JOB_SERIES;
+}
+
+size_t metrics_expected_bytes(const struct stats *s, int64_t max_job_series)
+{
+    /* Labels make the line of a job longer than in /vars, but not twice as long. */
+    enum { LABEL_BYTES = 96 };
+    size_t vars = stats_text_bytes(s), labels = (size_t)limit_job_series(max_job_series) * LABEL_BYTES;
+    return vars + (labels < vars ? labels : vars);
+}
+
+struct metrics_writer *metrics_writer_new(int64_t max_job_series)
+{
+    struct metrics_writer *w = xcalloc(1, sizeof(*w));
+    w->max_job_series = limit_job_series(max_job_series);
+    return w;
+}
+
+void metrics_writer_free(struct metrics_writer *w)
+{
+    if (!w) return;
+    for (int i = 0; i < PIECES; i++) buf_release(&w->pieces[i]);
+    free(w);
 }

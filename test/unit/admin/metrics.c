@@ -11,7 +11,14 @@ static struct buf text;
 static const char *written(struct stats *s, int64_t max_job_series)
 {
     buf_release(&text);
-    metrics_write(s, max_job_series, &text);
+    struct metrics_writer *w = metrics_writer_new(max_job_series);
+    struct stats_cursor cursor = { 0 };
+    while (metrics_write(w, s, &cursor)) continue;
+    size_t n;
+    const struct buf *pieces = metrics_pieces(w, &n);
+    for (size_t i = 0; i < n; i++) buf_add(&text, pieces[i].data, pieces[i].len);
+    stats_cursor_release(&cursor);
+    metrics_writer_free(w);
     return buf_cstr(&text);
 }
 

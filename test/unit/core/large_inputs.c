@@ -1,6 +1,7 @@
 /* Many roles, and constraints with many values. */
 #include "core/placement/attributes.h"
 #include "test/lib/sched_rig.h"
+#include "test/lib/vars.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,12 +30,12 @@ static uint64_t work_of_removing_a_role(struct rig *r)
     call_for_role(r, "createJob", "Leaving");
     call_for_role(r, "createJob", "leaving");
     call_for_role(r, "killTasks", "Leaving");
-    stats_write_vars(r->stats, &vars);
+    write_all_stats(r->stats, STATS_VARS, &vars);
     assert_non_null(strstr(buf_cstr(&vars), "quota_per_role_leaving_")); /* the two share their metrics */
 
     call_for_role(r, "killTasks", "leaving");
     buf_reset(&vars);
-    stats_write_vars(r->stats, &vars);
+    write_all_stats(r->stats, STATS_VARS, &vars);
     assert_null(strstr(buf_cstr(&vars), "quota_per_role_leaving_"));
     buf_release(&vars);
     return r->work;

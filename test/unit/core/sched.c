@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/store/task.h"
+#include "test/lib/vars.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -558,7 +559,7 @@ static void history_is_forgotten_in_time(void **state)
 static int timer_count(struct rig *r)
 {
     struct buf vars = { 0 };
-    stats_write_vars(r->stats, &vars);
+    write_all_stats(r->stats, STATS_VARS, &vars);
     const char *at = strstr(buf_cstr(&vars), "timeout_queue_size ");
     int n = at ? atoi(strchr(at, ' ')) : -1;
     buf_release(&vars);
@@ -581,7 +582,7 @@ static void deleted_tasks_leave_no_timers(void **state)
 static bool shows_stats_of_job(struct rig *r)
 {
     struct buf vars = { 0 };
-    stats_write_vars(r->stats, &vars);
+    write_all_stats(r->stats, STATS_VARS, &vars);
     bool shown = strstr(buf_cstr(&vars), "tasks_FAILED_role/prod/j 1") != NULL;
     buf_release(&vars);
     return shown;

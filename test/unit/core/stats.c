@@ -3,26 +3,32 @@
 #include "core/base/limits.h"
 #include "core/base/rng.h"
 #include "core/base/stats.h"
+#include "test/lib/vars.h"
+#include "test/lib/work.h"
 
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <cmocka.h>
 
 static int write_graph(struct stats *s, struct str metrics, int64_t since_ms, struct buf *out, struct str *ret_unknown)
 {
-    struct buf rows = { 0 };
-    int err = stats_begin_graph(s, metrics, since_ms, out, &rows, ret_unknown);
-    for (size_t row = 0; !err && stats_write_graph_row(&rows, row, out);) row++;
-    buf_release(&rows);
+    struct stats_graph g = { .metrics = metrics, .since_ms = since_ms };
+    int err = stats_begin_graph(s, &g);
+    if (!err)
+        while ((err = stats_copy_graph(s, &g)) > 0) continue;
+    for (size_t row = 0; !err && stats_write_graph_row(&g, row, out);) row++;
+    *ret_unknown = g.unknown;
+    stats_graph_release(&g);
     return err;
 }
 
 static void assert_vars(struct stats *s, const char *want)
 {
     struct buf b = { 0 };
-    stats_write_vars(s, &b);
+    write_all_stats(s, STATS_VARS, &b);
     assert_string_equal(buf_cstr(&b), want);
     buf_release(&b);
 }
@@ -94,19 +100,19 @@ static void test_timers(void **state)
     stat_timer_add(t, 30);
     stats_tick(s, 1000); /* no interval yet, so no rate */
     struct buf b = { 0 };
-    stats_write_vars(s, &b);
+    write_all_stats(s, STATS_VARS, &b);
     assert_non_null(strstr(buf_cstr(&b), "save_events 1\nsave_events_per_sec 0.0\n"));
     stat_timer_add(t, 10);
     stat_timer_add(t, 20);
     stats_tick(s, 3000);
     buf_reset(&b);
-    stats_write_vars(s, &b);
+    write_all_stats(s, STATS_VARS, &b);
     assert_string_equal(buf_cstr(&b), "save_events 3\nsave_events_per_sec 1.0\nsave_ms_per_event 0.0\nsave_ms_total 0\n"
                                       "save_ms_total_per_sec 0.0\nsave_nanos_per_event 15.0\nsave_nanos_total 60\n"
                                       "save_nanos_total_per_sec 15.0");
     stats_tick(s, 3000); /* the clock stood still */
     buf_reset(&b);
-    stats_write_vars(s, &b);
+    write_all_stats(s, STATS_VARS, &b);
     assert_non_null(strstr(buf_cstr(&b), "save_events_per_sec 0.0\n"));
     buf_release(&b);
     stats_free(s);
@@ -181,16 +187,16 @@ static void test_json(void **state)
     (void)state;
     struct stats *s = stats_new();
     struct buf b = { 0 };
-    stats_write_json(s, &b, true);
+    write_all_stats(s, STATS_PRETTY_JSON, &b);
     assert_string_equal(buf_cstr(&b), "{}");
     stat_set(stats_int(s, "n"), 5);
     stat_set_double(stats_double(s, "d"), 0.5);
     stats_string(s, "t", STR("a=\"b\""));
     buf_reset(&b);
-    stats_write_json(s, &b, false);
+    write_all_stats(s, STATS_JSON, &b);
     assert_string_equal(buf_cstr(&b), "{\"d\":0.5,\"n\":5,\"t\":\"a\\u003d\\\"b\\\"\"}");
     buf_reset(&b);
-    stats_write_json(s, &b, true);
+    write_all_stats(s, STATS_PRETTY_JSON, &b);
     assert_string_equal(buf_cstr(&b), "{\n  \"d\": 0.5,\n  \"n\": 5,\n  \"t\": \"a\\u003d\\\"b\\\"\"\n}");
     buf_release(&b);
     stats_free(s);
@@ -233,7 +239,7 @@ static void test_graph(void **state)
     assert_graph(s, STR("a,late"), 0,
                  "{\"names\":[\"time\",\"a\",\"late\"],\"data\":[[97000,97,1.5],[98000,98,1.5],[99000,99,1.5]]}");
     struct buf b = { 0 };
-    stats_write_series_names(s, &b);
+    write_all_stats(s, STATS_SERIES_NAMES, &b);
     assert_string_equal(buf_cstr(&b), "[\"a\",\"late\"]");
     buf_release(&b);
     stats_free(s);
@@ -266,7 +272,7 @@ static void expect_percentiles(struct stats *s, const char *want)
 {
     static const char *const ranks[] = { "10_0", "50_0", "99_99" };
     struct buf b = { 0 }, vars = { 0 };
-    stats_write_vars(s, &vars);
+    write_all_stats(s, STATS_VARS, &vars);
     for (int i = 0; i < 3; i++) {
         char name[32];
         (void)snprintf(name, sizeof(name), "x_%s_percentile ", ranks[i]);
@@ -301,6 +307,176 @@ static void test_percentiles(void **state)
     stats_free(s);
 }
 
+/* ---------------- batches ---------------- */
+
+enum { MANY = 30000 };
+
+static const char *numbered(uint64_t i)
+{
+    static char name[64];
+    (void)snprintf(name, sizeof(name), "resources_per_role_total_consumed_%06d", (int)i);
+    return name;
+}
+
+static struct stats *many_stats(uint32_t n)
+{
+    struct stats *s = stats_new();
+    for (uint64_t i = 0; i < n; i++) stat_set(stats_int(s, numbered(i * 7919 % n)), 1);
+    return s;
+}
+
+static void test_batches_join_to_one_document(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *begin, *before, *after, *separator, *end;
+    } forms[] = { [STATS_VARS] = { "", "", " 1", "\n", "" },
+                  [STATS_JSON] = { "{", "\"", "\":1", ",", "}" },
+                  [STATS_PRETTY_JSON] = { "{", "\n  \"", "\": 1", ",", "\n}" },
+                  [STATS_SERIES_NAMES] = { "[", "\"", "\"", ",", "]" } };
+    struct stats *s = many_stats(MANY);
+    for (enum stats_format f = STATS_VARS; f <= STATS_SERIES_NAMES; f++) {
+        struct buf got = { 0 }, want = { 0 };
+        for (uint32_t i = 0; i < MANY; i++)
+            buf_addf(&want, "%s%s%s%s", i ? forms[f].separator : forms[f].begin, forms[f].before, numbered(i),
+                     forms[f].after);
+        buf_adds(&want, forms[f].end);
+        write_all_stats(s, f, &got);
+        assert_true(strcmp(buf_cstr(&got), buf_cstr(&want)) == 0);
+        assert_true(got.len <= stats_text_bytes(s));
+        buf_release(&got);
+        buf_release(&want);
+    }
+    for (uint32_t i = 0; i < MANY; i++) stats_remove(s, numbered(i));
+    assert_int_equal(stats_text_bytes(s), 0);
+    stats_free(s);
+}
+
+static void test_stats_come_and_go_between_batches(void **state)
+{
+    (void)state;
+    static bool was_removed[MANY];
+    struct rng g = { 1 };
+    struct stats *s = many_stats(MANY);
+    struct stats_cursor cursor = { 0 };
+    struct buf vars = { 0 };
+    while (stats_write(s, STATS_VARS, &cursor, &vars)) {
+        uint64_t last = strtoull(strrchr(buf_cstr(&vars), '_') + 1, NULL, 10), from = rng_below(&g, MANY - 500);
+        for (uint64_t i = 0; i <= 500; i++) {
+            uint64_t victim = i < 500 ? from + i : last;
+            stats_remove(s, numbered(victim));
+            was_removed[victim] = true;
+        }
+        for (int i = 0; i < 200; i++) stats_int(s, numbered(rng_below(&g, MANY)));
+    }
+
+    long next = 0;
+    for (const char *at = buf_cstr(&vars); (at = strstr(at, "consumed_")); next++) {
+        at += strlen("consumed_");
+        long shown = strtol(at, NULL, 10);
+        assert_true(shown >= next);
+        for (; next < shown; next++) assert_true(was_removed[next]);
+    }
+    for (; next < MANY; next++) assert_true(was_removed[next]);
+    buf_release(&vars);
+    stats_cursor_release(&cursor);
+    stats_free(s);
+}
+
+static void test_a_tick_is_shown_when_it_is_complete(void **state)
+{
+    (void)state;
+    struct stats *s = many_stats(MANY);
+    struct stat *a = stats_int(s, "a"), *z = stats_int(s, "z");
+    stats_retain(s, 1);
+    stats_tick(s, 1000);
+    while (stats_continue_tick(s)) continue;
+
+    stat_set(a, 1);
+    stat_set(z, 2);
+    stats_tick(s, 2000);
+    stats_tick(s, 3000); /* skipped */
+    assert_graph(s, STR("a,z"), 0, "{\"names\":[\"time\",\"a\",\"z\"],\"data\":[[1000,0,0]]}");
+    for (uint32_t i = 0; i < MANY; i++) stats_remove(s, numbered(i));
+    assert_false(stats_continue_tick(s));
+    assert_graph(s, STR("a,z"), 0, "{\"names\":[\"time\",\"a\",\"z\"],\"data\":[[2000,1,2]]}");
+    stats_free(s);
+}
+
+static void test_a_long_graph_is_copied_in_batches(void **state)
+{
+    (void)state;
+    enum { TICKS = 20000 };
+    struct stats *s = stats_new();
+    struct buf want = { 0 }, got = { 0 };
+    stats_retain(s, TICKS);
+    buf_adds(&want, "{\"names\":[\"time\",\"a\"],\"data\":[");
+    for (int i = 1; i <= TICKS; i++) {
+        stat_set(stats_int(s, "a"), i / 7);
+        stats_tick(s, i);
+        buf_addf(&want, "[%d,%d]%s", i, i / 7, i < TICKS ? "," : "]}");
+    }
+    assert_graph(s, STR("a"), 0, buf_cstr(&want));
+
+    struct stats_graph expiring = { .metrics = STR("a") }, removed = expiring;
+    assert_int_equal(stats_begin_graph(s, &expiring), 0);
+    assert_int_equal(stats_copy_graph(s, &expiring), 1);
+    for (int i = 1; i < TICKS; i++) stats_tick(s, TICKS + i);
+    assert_int_equal(stats_copy_graph(s, &expiring), 0);
+    for (size_t row = 0; stats_write_graph_row(&expiring, row, &got);) row++;
+    assert_null(strstr(buf_cstr(&got), "[19999,"));
+    assert_string_equal(strrchr(buf_cstr(&got), '['), "[20000,2857]]}");
+
+    assert_int_equal(stats_begin_graph(s, &removed), 0);
+    assert_int_equal(stats_copy_graph(s, &removed), 1);
+    stats_remove(s, "a");
+    assert_int_equal(stats_copy_graph(s, &removed), ERR_NOT_FOUND);
+    stats_graph_release(&expiring);
+    stats_graph_release(&removed);
+    buf_release(&want);
+    buf_release(&got);
+    stats_free(s);
+}
+
+static void ignore_stat(const struct stat_view *v, void *arg)
+{
+    (void)v;
+    (void)arg;
+}
+
+/* The most work of one call, after a stat has been added and another removed. */
+static uint64_t worst_call(uint32_t n)
+{
+    enum { EACH = STATS_SERIES_NAMES + 1, TICK };
+    struct stats *s = many_stats(n);
+    uint64_t worst = 0;
+    for (uint32_t kind = STATS_VARS; kind <= TICK; kind++) {
+        struct stats_cursor cursor = { 0 };
+        struct buf out = { 0 };
+        uint64_t before = work_done();
+        stats_remove(s, numbered(kind));
+        stats_int(s, numbered(n + kind));
+        if (kind == TICK) stats_tick(s, 1000);
+        for (bool more = true; more; before = work_done()) {
+            more = kind == TICK   ? stats_continue_tick(s)
+                   : kind == EACH ? stats_each(s, &cursor, ignore_stat, NULL)
+                                  : stats_write(s, (enum stats_format)kind, &cursor, &out);
+            if (work_done() - before > worst) worst = work_done() - before;
+        }
+        stats_cursor_release(&cursor);
+        buf_release(&out);
+    }
+    stats_free(s);
+    return worst;
+}
+
+static void test_the_work_of_a_call_does_not_grow(void **state)
+{
+    (void)state;
+    uint64_t small = worst_call(MANY);
+    assert_in_range(worst_call(4 * MANY), 0, small + small / 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -315,6 +491,11 @@ int main(void)
         cmocka_unit_test(test_percentiles),
         cmocka_unit_test(test_graph),
         cmocka_unit_test(test_graph_errors),
+        cmocka_unit_test(test_batches_join_to_one_document),
+        cmocka_unit_test(test_stats_come_and_go_between_batches),
+        cmocka_unit_test(test_a_tick_is_shown_when_it_is_complete),
+        cmocka_unit_test(test_a_long_graph_is_copied_in_batches),
+        cmocka_unit_test(test_the_work_of_a_call_does_not_grow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

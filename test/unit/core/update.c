@@ -1,6 +1,7 @@
 /* Job updates, as the recordings of Aurora show them. */
 #include "core/base/limits.h"
 #include "test/lib/update_rig.h"
+#include "test/lib/vars.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -569,7 +570,7 @@ static void a_change_of_one_task_is_cheap(void **state)
 static bool shows_job(struct rig *r)
 {
     struct buf vars = { 0 };
-    stats_write_vars(r->stats, &vars);
+    write_all_stats(r->stats, STATS_VARS, &vars);
     bool shown = strstr(buf_cstr(&vars), "updates_sla_kill_success_role/prod/web") != NULL;
     buf_release(&vars);
     return shown;
