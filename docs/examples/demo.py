@@ -51,7 +51,7 @@ class Demo(RunHa):
                     self.http = port
                     return a
             return None
-        a = self.wait_for(f"{method} is answered", answer)
+        a = self.wait_for(f"{method} returns", answer)
         if a["responseCode"] != "OK":
             raise SystemExit(f"{method}: {a['responseCode']} {' '.join(d.get('message', '') for d in a['details'])}")
         return a.get("result", {})
@@ -67,7 +67,7 @@ class Demo(RunHa):
 
     def kill(self, name):
         self.rpc("killTasks", job={"role": ROLE, "environment": "prod", "name": name})
-        self.wait_for(f"{name} has ended", lambda: not self.tasks_of(name, "RUNNING", "KILLING", "STARTING", "PENDING", "ASSIGNED"))
+        self.wait_for(f"{name} has terminated", lambda: not self.tasks_of(name, "RUNNING", "KILLING", "STARTING", "PENDING", "ASSIGNED"))
 
     def wait_running(self, name, n):
         return self.wait_for(f"{n} instances of {name} run", lambda: len(self.tasks_of(name, "RUNNING")) == n and self.tasks_of(name, "RUNNING"))
@@ -106,7 +106,7 @@ class Demo(RunHa):
                     say(f"     {stamp}  {text}" + (f"  ({message})" if message else ""))
                     self.told.append(event)
             return until(details) and details["update"]["summary"]["state"]["status"]
-        return self.wait_for("the update goes on", step)
+        return self.wait_for("the update continues", step)
 
     # ---- scenes ----
 
@@ -118,7 +118,7 @@ class Demo(RunHa):
         self.check_that("the update is complete, and all instances run version 2", state == "ROLLED_FORWARD" and self.versions("web") == ["2"] * 4)
 
     def rollback(self):
-        self.scene("Version 3 never becomes healthy. The first instance fails its health checks, and the update is undone.")
+        self.scene("Version 3 never becomes healthy. The first instance fails its health checks, and the update is rolled back.")
         state = self.follow_update(self.start_update(server(3, healthy=False)))
         self.check_that("the update was rolled back, and all instances run version 2", state == "ROLLED_BACK" and self.versions("web") == ["2"] * 4)
 
@@ -138,13 +138,13 @@ class Demo(RunHa):
         self.schedulers[leader] = self.start_scheduler(leader)
 
     def cron_job(self):
-        self.scene("A cron job runs at every full minute, and whenever somebody starts it.")
+        self.scene("A cron job runs at every full minute, and whenever an operator starts it.")
         config = task("report", "echo the report; sleep 1", cpus=0.1, isService=False)
         self.rpc("scheduleCronJob", description={"key": config["job"], "owner": {"user": ROLE}, "instanceCount": 1, "taskConfig": config,
                                                  "cronSchedule": "* * * * *", "cronCollisionPolicy": "CANCEL_NEW"})
         self.rpc("startCronJob", job=config["job"])
         first = self.wait_for("the report is written", lambda: self.tasks_of("report", "FINISHED"))
-        self.check_that("it ran at once when it was started", bool(first))
+        self.check_that("it ran immediately when it was started", bool(first))
         say("     waiting for the next minute")
         self.wait_for("it runs by itself", lambda: len(self.tasks_of("report")) > len(first))
         last = max(t["taskEvents"][0]["timestamp"] for t in self.tasks_of("report"))
@@ -152,7 +152,7 @@ class Demo(RunHa):
         self.rpc("descheduleCronJob", job=config["job"])
 
     def preemption(self):
-        self.scene("The cluster is full of preemptible tasks. A production task that needs room takes the place of one.")
+        self.scene("The cluster is full of preemptible tasks. A production task that needs capacity preempts one.")
         self.create("batch", 12, "sleep 1000")
         self.wait_running("batch", 12)
         self.rpc("setQuota", ownerRole=ROLE, quota={"resources": [{"numCpus": 1}, {"ramMb": 1024}, {"diskMb": 1024}]})
@@ -161,7 +161,7 @@ class Demo(RunHa):
         self.wait_running("important", 1)
         victims = [t["assignedTask"]["task"]["job"]["name"] for name in ("batch", "web") for t in self.tasks_of(name)
                    if any(e["status"] == "PREEMPTING" for e in t["taskEvents"])]
-        self.check_that(f"it runs, and a task of {' and '.join(victims)} has made room for it", len(victims) == 1)
+        self.check_that(f"it runs, and a task of {' and '.join(victims)} was preempted for it", len(victims) == 1)
         self.kill("batch")
         self.kill("important")
 

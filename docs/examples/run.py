@@ -1,7 +1,7 @@
 """`make run`: a Mesos master with agents and one scheduler on loopback, and a job that says hello.
 
 Submits docs/examples/hello.json, follows it to RUNNING, shows its own output, prints the URLs and stays up until Ctrl-C, which stops
-what was started here and nothing else. The log folder is kept: run it again and the job is still there.
+what was started here and nothing else. The log directory is kept: run it again and the job is still there.
 Needs Python's standard library and curl.
 """
 import argparse
@@ -70,7 +70,7 @@ class Process:
         if self.popen.poll() is not None:
             with open(self.log, encoding="utf-8", errors="replace") as f:
                 tail = "".join(f.readlines()[-15:])
-            raise SystemExit(f"{self.name} ended with status {self.popen.returncode}; the end of {self.log}:\n{tail}")
+            raise SystemExit(f"{self.name} exited with status {self.popen.returncode}; the end of {self.log}:\n{tail}")
 
     def stop(self):
         if self.popen.poll() is None:
@@ -119,7 +119,7 @@ class Run:
         scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
         self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", *AGENTS,
                                    f"--work-dir={self.folder}/mesos"])
-        self.wait_for("the master answers", lambda: get(self.mesos, "/health") is not None)
+        self.wait_for("the master responds", lambda: get(self.mesos, "/health") is not None)
         self.start("aurora-scheduler",
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
@@ -216,7 +216,7 @@ def main():
     ap = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     ap.add_argument("--build", default="build")
     ap.add_argument("--directory", help="where state and process logs are kept")
-    ap.add_argument("--once", action="store_true", help="end as soon as the task runs")
+    ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job of a shell has it ignored

@@ -2,7 +2,7 @@
 
 Submits docs/examples/hello.json and keeps creating and killing jobs, then kills the leading scheduler (kill -9) and prints how long it
 took until the next one answered its first write, and how much of that passed before its election. The killed one is started
-again; everything stays up until Ctrl-C, which stops what was started here and nothing else. Each run begins with an empty folder.
+again; everything stays up until Ctrl-C, which stops what was started here and nothing else. Each run begins with an empty directory.
 """
 import argparse
 import datetime
@@ -112,7 +112,7 @@ class RunHa(Run):
         self.start_zookeeper()
         self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", *self.AGENTS,
                                    f"--work-dir={self.folder}/mesos"])
-        self.wait_for("the master answers", lambda: get(self.mesos, "/health") is not None)
+        self.wait_for("the master responds", lambda: get(self.mesos, "/health") is not None)
         for i in range(SCHEDULERS):
             self.ports.append(port_or_free(8081 + i))
             self.schedulers.append(self.start_scheduler(i))
@@ -155,8 +155,8 @@ class RunHa(Run):
         Load.done.set()
         for t in loaders:
             t.join()
-        say(f"fail-over: {took:.0f} ms, of which {noticed:.0f} ms until ZooKeeper had elected the next leader, "
-            f"and {took - noticed:.0f} ms until the next one answered its first write")
+        say(f"failover: {took:.0f} ms, of which {noticed:.0f} ms until ZooKeeper had elected the next leader, "
+            f"and {took - noticed:.0f} ms until the next one acknowledged its first write")
         return following
 
     def elected_at(self, i):
@@ -169,7 +169,7 @@ class RunHa(Run):
 def main():
     ap = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     ap.add_argument("--build", default="build")
-    ap.add_argument("--once", action="store_true", help="end behind the fail-over")
+    ap.add_argument("--once", action="store_true", help="exit after the failover")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job of a shell has it ignored

@@ -7,13 +7,13 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The scheduler {{ $labels.instance }} does not answer.
+          summary: The scheduler {{ $labels.instance }} does not respond.
       - alert: AuroraNoLeader
         expr: (sum(aurora_lifecycle_state{state="ACTIVE"}) or vector(0)) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No scheduler leads. Tasks keep running, but none is started or replaced.
+          summary: There is no leader. Tasks keep running, but none is started or replaced.
       - alert: AuroraSchedulerCutOff
         expr: aurora_log_quorum_reachable == 0
         for: 1m
@@ -36,7 +36,7 @@ groups:
         expr: aurora_mass_failure_waiting_tasks > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} tasks wait because of a mass failure. Look at /massfailure."
+          summary: "{{ $value }} tasks are held by the mass-failure circuit breaker. See /massfailure."
       - alert: AuroraTasksPending
         expr: aurora_tasks{status="PENDING"} > 0 and min_over_time(aurora_tasks{status="PENDING"}[30m]) > 0
         for: 5m
@@ -53,7 +53,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} agents get no tasks since every task fails there."
+          summary: "{{ $value }} agents are quarantined because tasks fail on them at startup."
       - alert: AuroraLogErrors
         expr: sum by (instance) (increase(aurora_log_operation_errors_total[10m])) > 0
         labels: {severity: critical}
@@ -64,18 +64,18 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: one write in a hundred takes {{ $value | humanizeDuration }}. Is the disk busy?"
+          summary: "{{ $labels.instance }}: the 99th percentile of log writes is {{ $value | humanizeDuration }}. Is the disk busy?"
       - alert: AuroraLogLags
         expr: min_over_time(aurora_log_lag_positions[10m]) > 1000
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} log positions behind, and would need long to take over."
+          summary: "{{ $labels.instance }} is {{ $value }} log positions behind, which would delay a failover."
       - alert: AuroraLoopSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(aurora_loop_pass_duration_seconds_bucket[5m]))) > 0.1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} answers slowly: its event loop is busy for {{ $value | humanizeDuration }} at a time."
+          summary: "{{ $labels.instance }} responds slowly: its event loop is busy for {{ $value | humanizeDuration }} at a time."
       - alert: AuroraReplicaFault
         expr: aurora_log_replica_faults_total{kind!="torn"} > 0
         labels: {severity: warning}
@@ -91,4 +91,4 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has nearly as many open files and connections as it may have."
+          summary: "{{ $labels.instance }} is close to its limit of open files."

@@ -15,13 +15,13 @@ tests:
         alertname: AuroraNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No scheduler leads. Tasks keep running, but none is started or replaced."}
+            exp_annotations: {summary: "There is no leader. Tasks keep running, but none is started or replaced."}
       - {eval_time: 10m, alertname: AuroraNoLeader}
       - eval_time: 10m
         alertname: AuroraSchedulerDown
         exp_alerts:
           - exp_labels: {severity: warning, job: aurora, instance: a}
-            exp_annotations: {summary: "The scheduler a does not answer."}
+            exp_annotations: {summary: "The scheduler a does not respond."}
 
   - name: the leader loses Mesos, and a standby loses its peers and ZooKeeper
     interval: 1m
@@ -62,7 +62,7 @@ tests:
         alertname: AuroraNoLeader
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No scheduler leads. Tasks keep running, but none is started or replaced."}
+            exp_annotations: {summary: "There is no leader. Tasks keep running, but none is started or replaced."}
 
   - name: tasks that wait for a few minutes are normal, those that wait for long are not
     interval: 1m
@@ -89,7 +89,7 @@ tests:
         alertname: AuroraLogSlow
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "a: one write in a hundred takes 990ms. Is the disk busy?"}
+            exp_annotations: {summary: "a: the 99th percentile of log writes is 990ms. Is the disk busy?"}
 
   - name: everything is well
     interval: 1m

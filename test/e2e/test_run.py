@@ -76,7 +76,7 @@ class RunTest(unittest.TestCase):
     def test_three_schedulers(self):
         out = self.run_once("run_ha.py")
         self.assertEqual(re.findall(r"^  scheduler \d  http://\S+  (\w+)$", out, re.M).count("leads"), 2)  # before and after
-        self.assertRegex(out, r"(?m)^fail-over: \d+ ms, of which \d+ ms until ZooKeeper ")
+        self.assertRegex(out, r"(?m)^failover: \d+ ms, of which \d+ ms until ZooKeeper ")
         told = re.findall(r"^  (\S+ \S+  [A-Z]+ +www-data-prod-hello-0-\S+)$", out, re.M)
         self.assertEqual(told[:4], told[4:])  # both leaders show the same
         self.assertEqual(len(told), 8)
