@@ -263,10 +263,10 @@ bench: deps-bench ## measure, side by side with the disk, nginx and etcd: make b
 run: deps ## start a small Mesos cluster and a scheduler, and run docs/examples/hello.json
 	+@$(SUBMAKE) all
 	@$(PYTHON) docs/examples/run.py --build build
-run-ha: deps-ha ## start three schedulers with a ZooKeeper, kill the leader, and measure the fail-over
+run-ha: deps-ha ## start three schedulers with a ZooKeeper, kill the leader, and measure the failover
 	+@$(SUBMAKE) all
 	@$(PYTHON) docs/examples/run_ha.py --build build
-demo: deps-ha ## watch updates, a rollback, a fail-over, a drain, a preemption and a cron job
+demo: deps-ha ## watch updates, a rollback, a failover, a drain, a preemption and a cron job
 	+@$(SUBMAKE) all
 	@$(PYTHON) docs/examples/demo.py --build build
 
@@ -376,7 +376,7 @@ tag: ## give the commit of the last release its tag
 	git tag -a -m "aurora-scheduler $(RELEASE)" v$(RELEASE) $(RELEASE_COMMIT)
 clean: ## remove build/
 	rm -rf build compile_commands.json
-help: ## this list
+help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' Makefile | sed 's/:.*## /|/' | sort | awk -F'|' '{printf "  %-14s %s\n", $$1, $$2}'
 
 -include $(shell find $(OBJ) -name '*.d' 2>/dev/null)

@@ -185,7 +185,7 @@ static int check_quorum(const struct log_config *c, const struct storage_metadat
     if (err_text)
         buf_addf(
             err_text,
-            "log folder %s belongs to a log with quorum size %u, but -native_log_quorum_size is %u: all schedulers "
+            "log directory %s belongs to a log with quorum size %u, but -native_log_quorum_size is %u: all schedulers "
             "must use the same size, or acknowledged changes can be lost; set it to %u, or change the size on purpose "
             "with `aurora-scheduler log set-quorum` (docs/log.md)",
             c->path, m->quorum, c->quorum, m->quorum);
@@ -203,7 +203,7 @@ static int store_first_metadata(struct log *l, struct buf *err_text)
                                   .changes = l->record.changes };
     memcpy(m.seen, l->record.seen, m.n_seen * sizeof(*m.seen));
     int err = storage_write(l->storage, &(struct storage_batch){ .metadata = &m });
-    if (err && err_text) buf_addf(err_text, "log folder %s: %s", l->c.path, storage_error(l->storage));
+    if (err && err_text) buf_addf(err_text, "log directory %s: %s", l->c.path, storage_error(l->storage));
     return err;
 }
 

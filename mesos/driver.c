@@ -91,7 +91,7 @@ static void on_master_silent(struct driver *d)
     }
     if (d->silent_steps++ == ANSWER_STEPS) {
         lp_relink(d->self, &d->master);
-        driver_broken(d, "the master does not answer");
+        driver_broken(d, "the master does not respond");
         return;
     }
     driver_set_deadline(d, d->c.timing.answer_timeout / ANSWER_STEPS);
@@ -133,7 +133,7 @@ static void report_silence(struct driver *d)
 {
     char self[UPID_TEXT_MAX];
     if (++d->unanswered != SILENCE_SUBSCRIBES) return;
-    logline(LOG_WARN, "mesos-silent", "why=\"the master does not answer; its log says if it cannot connect to %s\"",
+    logline(LOG_WARN, "mesos-silent", "why=\"the master does not respond; its log says if it cannot connect to %s\"",
             strchr(upid_text(lp_self(d->self), self), '@') + 1);
 }
 

@@ -36,7 +36,7 @@ static int no_password(char *out, int n, int writing, void *arg)
 
 static int bad_file(struct buf *err_text, const char *what, const char *path)
 {
-    buf_addf(err_text, "can't use the %s %s: %s", what, path, error_text());
+    buf_addf(err_text, "cannot use the %s %s: %s", what, path, error_text());
     return ERR_INVALID;
 }
 
@@ -51,7 +51,7 @@ static int load_own(SSL_CTX *ctx, const struct tls_config *c, struct buf *err_te
     /* OpenSSL keeps one pair per key type, so loading a key of another type than the certificate's succeeds. */
     if (SSL_CTX_check_private_key(ctx) == 1) return 0;
     ERR_clear_error();
-    buf_addf(err_text, "can't use the key %s: it does not match the certificate %s", c->key_file, c->cert_file);
+    buf_addf(err_text, "cannot use the key %s: it does not match the certificate %s", c->key_file, c->cert_file);
     return ERR_INVALID;
 }
 
@@ -70,7 +70,7 @@ static int load_authorities(SSL_CTX *ctx, const struct tls_config *c, struct buf
 {
     bool given = c->ca_file || c->ca_dir;
     if (given && SSL_CTX_load_verify_locations(ctx, c->ca_file, c->ca_dir) != 1)
-        return bad_file(err_text, "authorities in", c->ca_file ? c->ca_file : c->ca_dir);
+        return bad_file(err_text, "CA certificates in", c->ca_file ? c->ca_file : c->ca_dir);
     if (!given && (c->verify_server || c->require_client_cert)) SSL_CTX_set_default_verify_paths(ctx);
     if (c->require_client_cert && c->ca_file) SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(c->ca_file));
     return 0;

@@ -379,7 +379,7 @@ static void on_path(const struct zk_result *r, void *arg)
 {
     struct zk_election *e = arg;
     e->busy = false;
-    if (!troubled(e, r, "make the path")) look(e);
+    if (!troubled(e, r, "create the path")) look(e);
 }
 
 /* The path is made only if it is missing: even the refusal to create an existing node waits for ZooKeeper's disk. */
@@ -438,7 +438,7 @@ static void on_session(enum zk_event ev, void *arg)
         renew_uuid(e);
         if (is_elected(e)) defeat(e, "the ZooKeeper session was lost");
     } else if (ev == ZK_AUTH_FAILED) {
-        fail(e, "ZooKeeper refuses the credentials");
+        fail(e, "ZooKeeper rejected the credentials");
     }
 }
 

@@ -245,7 +245,7 @@ static void on_path(const struct zk_result *r, void *arg)
 {
     struct zk_group *g = arg;
     if (r->err == ERR_REFUSED) {
-        refuse(g, "make the group's path");
+        refuse(g, "create the group's path");
         return;
     }
     if (r->err) {
@@ -272,7 +272,7 @@ static void on_session(enum zk_event ev, void *arg)
     } else if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED) {
         begin(g);
     } else if (ev == ZK_AUTH_FAILED) {
-        fail(g, "ZooKeeper refuses the credentials");
+        fail(g, "ZooKeeper rejected the credentials");
     }
 }
 

@@ -21,14 +21,15 @@ static void add_verbs(struct buf *out, const struct verb *const *v)
 
 static void add_nouns(struct buf *out)
 {
-    buf_adds(out, "usage: aurora NOUN VERB [options] [arguments]\n\n");
+    buf_adds(out, "usage: aurora COMMAND SUBCOMMAND [options] [arguments]\n\n");
     for (const struct noun *n = nouns; n->name; n++) {
         buf_addf(out, "  %-8s %s%s", n->name, n->summary, noun_verb(n) ? "" : ":");
         for (const struct verb *const *v = n->verbs; *v && !noun_verb(n); v++)
             buf_addf(out, "%s %s", v == n->verbs ? "" : ",", (*v)->name);
         buf_addc(out, '\n');
     }
-    buf_adds(out, "\n'aurora NOUN VERB --help' explains a verb. 'aurora --version' prints the version.\n");
+    buf_adds(out,
+             "\n'aurora COMMAND SUBCOMMAND --help' describes a subcommand. 'aurora --version' prints the version.\n");
 }
 
 static bool is_help(const char *text)
@@ -64,7 +65,7 @@ static enum status run(const struct verb *v, const char *command, int argc, char
 static enum status list_verbs(const struct noun *n, enum status st)
 {
     struct buf out = { 0 };
-    buf_addf(&out, "usage: aurora %s VERB [options] [arguments]\n\n%s:\n\n", n->name, n->summary);
+    buf_addf(&out, "usage: aurora %s SUBCOMMAND [options] [arguments]\n\n%s:\n\n", n->name, n->summary);
     add_verbs(&out, n->verbs);
     if (st) return fail(st, "%s", buf_cstr(&out));
     print_buf(&out);
@@ -82,7 +83,7 @@ static enum status aurora(int argc, char **argv)
     if (strcmp(argv[1], "--version") == 0) return print_version();
     const struct noun *n = nouns;
     while (n->name && strcmp(n->name, argv[1]) != 0) n++;
-    if (!n->name) return fail(STATUS_USAGE, "%s\naurora: error: there is no noun '%s'", buf_cstr(&help), argv[1]);
+    if (!n->name) return fail(STATUS_USAGE, "%s\naurora: error: unknown command '%s'", buf_cstr(&help), argv[1]);
     buf_release(&help);
     if (noun_verb(n)) return run(noun_verb(n), arena_strf(&client.arena, "aurora %s", n->name).p, argc - 2, argv + 2);
     if (argc < 3) return list_verbs(n, STATUS_USAGE);
@@ -90,7 +91,7 @@ static enum status aurora(int argc, char **argv)
     const struct verb *v = find_verb(n->verbs, argv[2]);
     if (!v) {
         list_verbs(n, STATUS_USAGE);
-        return fail(STATUS_USAGE, "aurora %s: error: there is no verb '%s'", n->name, argv[2]);
+        return fail(STATUS_USAGE, "aurora %s: error: unknown subcommand '%s'", n->name, argv[2]);
     }
     return run(v, arena_strf(&client.arena, "aurora %s %s", n->name, v->name).p, argc - 3, argv + 3);
 }
@@ -101,7 +102,7 @@ static void add_commands(struct buf *out)
 {
     buf_adds(out, "usage: aurora_admin COMMAND [options] [arguments]\n\n");
     add_verbs(out, admin_commands);
-    buf_adds(out, "\n'aurora_admin help COMMAND' explains a command. 'aurora_admin --version' prints the version.\n");
+    buf_adds(out, "\n'aurora_admin help COMMAND' describes a command. 'aurora_admin --version' prints the version.\n");
 }
 
 static enum status list_commands(enum status st)
@@ -116,7 +117,7 @@ static enum status list_commands(enum status st)
 static enum status run_command(const char *name, int argc, char **argv)
 {
     const struct verb *v = find_verb(admin_commands, name);
-    if (!v) return fail(STATUS_CRASH, "There is no command '%s'. 'aurora_admin help' lists all commands.", name);
+    if (!v) return fail(STATUS_CRASH, "Unknown command '%s'. 'aurora_admin help' lists all commands.", name);
     enum status st = run(v, arena_strf(&client.arena, "aurora_admin %s", v->name).p, argc, argv);
     return st == STATUS_OK || st == STATUS_USAGE ? st : STATUS_CRASH;
 }
@@ -140,7 +141,7 @@ static enum status aurora_admin(int argc, char **argv)
 static void on_interrupt(int signal)
 {
     (void)signal;
-    static const char text[] = "\nInterrupted. What the scheduler has begun goes on.\n";
+    static const char text[] = "\nInterrupted. Operations that the scheduler has started continue.\n";
     (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
     _exit(STATUS_INTERRUPTED);
 }

@@ -17,8 +17,8 @@ aurora-scheduler \\- job scheduler for Apache Mesos clusters
 .B aurora-scheduler log
 .IR command " [" option ]...
 .SH DESCRIPTION
-Finds machines for the instances of jobs, restarts those that fail, and keeps the state of the cluster in a replicated log. One
-process leads; others follow, and take over when it ends.
+Places the instances of jobs on Mesos agents, restarts those that fail, and keeps its state in a replicated log. One
+scheduler is the leader; a standby takes over when it exits.
 .PP
 The service reads its settings from
 .IR /etc/default/aurora-scheduler .
@@ -30,23 +30,23 @@ explains the commands for the log of a stopped scheduler.
 Where Mesos reaches the scheduler. Default: all addresses, any free port.
 .TP
 .BR LIBPROCESS_ADVERTISE_IP ", " LIBPROCESS_ADVERTISE_PORT
-The address that Mesos is told, if it is another one.
+The address to advertise to Mesos, if it differs.
 .TP
 .BR LIBPROCESS_SSL_ENABLED ", " LIBPROCESS_SSL_CERT_FILE ", " LIBPROCESS_SSL_KEY_FILE ", " LIBPROCESS_SSL_CA_FILE
 TLS with Mesos and between schedulers, as in Mesos.
 .TP
 .B SSL_CERT_FILE
-The authorities that are trusted for https:// URLs of the webhook and of SLA coordinators. Default: those of the system.
+The trusted CAs for https:// URLs of the webhook and of SLA coordinators. Default: those of the system.
 .TP
 .B GLOG_v
 1: log each request.
 .SH SIGNALS
 .TP
 .BR SIGTERM ", " SIGINT
-End in order. Tasks continue to run.
+Shut down gracefully. Tasks continue to run.
 .TP
 .B SIGHUP
-Read tiers, the webhook's settings, certificates, users and permissions again.
+Reload the tiers, webhook settings, certificates, users and permissions, and reopen the audit log.
 {flags}.SH SEE ALSO
 .BR mesos-local (1),
 .BR recovery-tool (8)
@@ -69,16 +69,16 @@ on one machine. Commands really run; tasks with an executor are only simulated.
 
 RECOVERY = """.TH RECOVERY-TOOL 8 "{date}" "{version}" "System administration"
 .SH NAME
-recovery-tool \\- begin a new log from a backup
+recovery-tool \\- create a replicated log from a backup
 .SH SYNOPSIS
 .B recovery-tool -from=BACKUP -to=LOG
 .BI -backup= file
-.BI -native_log_file_path= folder
+.BI -native_log_file_path= directory
 .RB [ -native_log_quorum_size=\\fIsize\\fB ]
 .SH DESCRIPTION
-Fills the log folder of a stopped
+Fills the log directory of a stopped
 .BR aurora-scheduler (8)
-from a backup. The folder must be empty or initialised. Run it on as many machines as the quorum size says, each time with the same
+from a backup. The directory must be empty or initialised. Run it on a quorum of machines, each time with the same
 backup, before any scheduler starts.
 .SH SEE ALSO
 .BR aurora-scheduler (8)

@@ -12,7 +12,7 @@ AURORA = """.TH AURORA 1 "{date}" "{version}" "User commands"
 aurora \\- create, watch and change jobs
 .SH SYNOPSIS
 .B aurora
-.I noun verb
+.I command subcommand
 .RI [ option ]...
 .RI [ argument ]...
 .SH DESCRIPTION
@@ -32,42 +32,43 @@ Without clusters.json, keys begin with the role, and the scheduler is that of
 {commands}.SH EXIT STATUS
 .TP
 .B 0
-Done, also if there was nothing to do.
+Success, including when there was nothing to do.
 .TP
 .B 1
-clusters.json or the settings of an update make no sense.
+clusters.json or the settings of an update are invalid.
 .TP
 .B 2
-The command line was not understood.
+The command line is invalid.
 .TP
 .B 3
-The job file is wrong, or the cluster unknown.
+The job file is invalid, or the cluster is unknown.
 .TP
 .B 4
 The command failed, or
 .B job create
-was refused.
+was rejected.
 .TP
 .B 6
-There is no such job, update or instance.
+There is no such job, update or instance. For a missing job, job scale and job revert exit with 10, and job killall and
+job endpoints with 0.
 .TP
 .B 7
-The scheduler is away. The command was not repeated, as it may have been carried out.
+The scheduler is unreachable. The command was not retried, because it may have been executed.
 .TP
 .B 9
-The scheduler was away for 10 minutes, or tasks did not change in time.
+The scheduler was unreachable for 10 minutes, or tasks did not change in time.
 .TP
 .B 10
-The scheduler refused.
+The scheduler rejected the request.
 .TP
 .B 20
 An update did not succeed.
 .TP
 .B 30
-User or password are wrong.
+Authentication failed.
 .TP
 .B 130
-Interrupted. What the scheduler has begun goes on.
+Interrupted. Operations that the scheduler has started continue.
 {surroundings}.SH SEE ALSO
 .BR aurora_admin (1),
 .BR aurora\\-scheduler (8)
@@ -84,7 +85,7 @@ aurora_admin \\- administer an Aurora scheduler
 .RI [ cluster ]
 .RI [ argument ]...
 .SH DESCRIPTION
-Quotas, maintenance of hosts, backups and recovery. The cluster may be missing if there is no clusters.json; the scheduler is then that of
+Quotas, maintenance of hosts, backups and recovery. The cluster may be omitted if there is no clusters.json; the scheduler is then that of
 .BR AURORA_URL .
 .SH EXAMPLES
 .EX
@@ -92,18 +93,18 @@ Quotas, maintenance of hosts, backups and recovery. The cluster may be missing i
 {commands}.SH EXIT STATUS
 .TP
 .B 0
-Done.
+Success.
 .B host_drain
-ends so, too, if hosts were not drained, and prints them.
+also exits with 0 if some hosts were not drained, and prints them.
 .TP
 .B 2
-There is no such option, or it does not have this value.
+An option is unknown or has an invalid value.
 .TP
 .B 130
 Interrupted.
 .TP
 .B 1
-Everything else.
+Any other failure.
 {surroundings}.SH SEE ALSO
 .BR aurora (1),
 .BR aurora\\-scheduler (8)
@@ -114,21 +115,21 @@ SURROUNDINGS = """.SH ENVIRONMENT
 .B AURORA_URL
 The scheduler of the cluster
 .BR local ,
-which is meant if no other is named. Default: http://127.0.0.1:8081.
+which is the default cluster. Default: http://127.0.0.1:8081.
 .TP
 .B AURORA_CONFIG_ROOT
-The folder of clusters.json. Default: /etc/aurora.
+The directory of clusters.json. Default: /etc/aurora.
 .TP
 .B NO_COLOR
-If set, there are no colours.
+If set, output has no colours.
 .SH FILES
 .TP
 .IR /etc/aurora/clusters.json ", " ~/.aurora/clusters.json
 The clusters, as in [{"name": "west", "scheduler_uri": "https://aurora.example.com"}]. In place of scheduler_uri, zk and
-scheduler_zk_path may say where ZooKeeper names the leader.
+scheduler_zk_path locate the leader through ZooKeeper.
 .TP
 .I ~/.netrc
-User and password for a scheduler that asks for them.
+Credentials for a scheduler that requires authentication.
 """
 
 AURORA_EXAMPLES = """
@@ -137,26 +138,26 @@ echo '{"command": "exec ./server --port=$PORT_http", "ports": ["http"],
        "instances": 3, "cpus": 0.5, "ram": "512 MB"}' > web.json
 aurora job create --wait-until=RUNNING west/www/prod/web web.json
 
-# See how they are, and read on in what they write.
+# Show their status and their output.
 aurora job status west/www/prod/web
 aurora task logs west/www/prod/web
 
-# Replace them by a new version; they are put back if it fails.
+# Update them to a new version, with a rollback if it fails.
 aurora update start --wait west/www/prod/web web.json
 
-# All jobs of a role, for a program.
+# List the jobs of a role as JSON.
 aurora job list --json 'west/www/*'
 """
 
 ADMIN_EXAMPLES = """
-# Let production jobs of a role use up to 100 processors.
+# Let production jobs of a role use up to 100 CPUs.
 aurora_admin set_quota west www 100 400GB 2TB
 
-# Move tasks away from two hosts, and bring these back afterwards.
+# Drain two hosts, and reactivate them after the maintenance.
 aurora_admin host_drain --hosts=a1.example.com,a2.example.com west
 aurora_admin host_activate --hosts=a1.example.com,a2.example.com west
 
-# Return to an older state of the scheduler.
+# Restore a backup.
 aurora_admin scheduler_list_backups west
 aurora_admin scheduler_stage_recovery west scheduler-backup-2026-12-17-08-14
 aurora_admin scheduler_print_recovery_tasks west

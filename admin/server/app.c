@@ -167,7 +167,7 @@ static void on_leading(void *arg)
             (unsigned long long)store_task_count(sched_store(a->sched)), STR_ARG(sched_framework_id(a->sched)));
     stat_timer_add(stats_timer(a->stats, "scheduler_storage_recover", "nanos"), (int64_t)(uv_hrtime() - a->elected_ns));
     if (start_driver(a) != 0) {
-        app_stop(a, 1, "the Mesos driver can't be started");
+        app_stop(a, 1, "the Mesos driver cannot be started");
         return;
     }
     app_enter(a, PHASE_LEADING);
@@ -337,7 +337,7 @@ static int open_standby(struct app *a, struct buf *err_text)
     if (err) return err;
 
     err = start_master(a);
-    if (err) buf_adds(err_text, "flag -mesos_master_address: the servers can't be used");
+    if (err) buf_adds(err_text, "flag -mesos_master_address: the ZooKeeper servers cannot be used");
     return err;
 }
 

@@ -73,7 +73,7 @@ static int run(const struct flags *f, struct settings *settings, struct buf *err
     if (!err)
         announce(&app);
     else
-        app_stop(&app, 1, "the start failed");
+        app_stop(&app, 1, "startup failed");
     uv_run(&loop, UV_RUN_DEFAULT);
     app_free(&app);
     int closed = uv_loop_close(&loop);

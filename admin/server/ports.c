@@ -269,7 +269,7 @@ static int listen_one(struct app *a, enum flag_id flag, struct tls *tls, struct 
     if (!err) err = bind_server(a, *ret, port);
     if (err) {
         const char *ip = flag_text(a->flags, FLAG_ip);
-        buf_addf(err_text, "can't listen on %s:%u (flags -ip, -%s): %s", ip ? ip : "all addresses", port,
+        buf_addf(err_text, "cannot listen on %s:%u (flags -ip, -%s): %s", ip ? ip : "all addresses", port,
                  flag_name(flag), err_str(err));
     }
     return err;
@@ -350,11 +350,11 @@ int ports_open_http(struct app *a, struct buf *err_text)
             LOG_WARN, "public-reads",
             "flag=private_reads reason=\"the files, output and environment of every job can be read without a login\"");
     if (!auth_is_on(a->auth) && !is_loopback(ip))
-        logline(
-            LOG_WARN, "unprotected",
-            "address=%s flag=http_authentication_mechanism reason=\"whoever reaches this address can run commands on "
-            "the agents, kill jobs and stop the scheduler\"",
-            a->http_address);
+        logline(LOG_WARN, "unprotected",
+                "address=%s flag=http_authentication_mechanism reason=\"any client that reaches this address can run "
+                "commands on "
+                "the agents, kill jobs and stop the scheduler\"",
+                a->http_address);
     return 0;
 }
 
@@ -426,7 +426,7 @@ int ports_open_libprocess(struct app *a, struct buf *err_text)
     if (err) return err;
     err = libprocess_new(&c, &a->lp);
     if (err) {
-        buf_addf(err_text, "can't listen for Mesos on %s:%u (LIBPROCESS_IP, LIBPROCESS_PORT): %s", c.ip, c.port,
+        buf_addf(err_text, "cannot listen for Mesos on %s:%u (LIBPROCESS_IP, LIBPROCESS_PORT): %s", c.ip, c.port,
                  err_str(err));
         return err;
     }

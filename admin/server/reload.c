@@ -82,7 +82,7 @@ static void take(struct app *a, const struct reloadable *what, const char *path,
     struct arena arena = { 0 };
     struct json_file file = { path, { buf_cstr(content), (uint32_t)content->len }, &arena, &why, NULL };
     if (err)
-        buf_addf(&why, "can't read it: %s", err_str(err));
+        buf_addf(&why, "cannot read it: %s", err_str(err));
     else
         err = what->take(a, &file);
     report(path, &why);

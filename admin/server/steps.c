@@ -59,7 +59,7 @@ bool steps_accept(struct app *a, bool urgent, const char **why)
     else if (!steps_run(a))
         *why = "A backup is being restored";
     else if (!has_room(a, urgent))
-        *why = "Too many requests wait for the log";
+        *why = "Too many requests are waiting for the replicated log";
     else
         return true;
     return false;

@@ -96,7 +96,7 @@ static bool prepare(struct logtool *t)
 static void found_damaged(struct logtool *t, uint64_t position)
 {
     if (t->status == LOGTOOL_OK) t->status = LOGTOOL_DAMAGED;
-    logtool_complain(t, "the record of position %" PRIu64 " is damaged", position);
+    logtool_complain(t, "the record of position %" PRIu64 " is corrupt", position);
 }
 
 /* Reads the live records of the requested range and reports damaged ones. */
@@ -256,15 +256,15 @@ static const char USAGE[] =
     "       aurora-scheduler log import     --path=DIR --quorum=SIZE --backup=FILE\n"
     "       aurora-scheduler log set-quorum | new-replica FLAGS  (see docs/log.md)\n"
     "\n"
-    "Looks at the log folder of a scheduler that is stopped (-native_log_file_path); prints JSON lines.\n"
-    "  read        a line for the replica's metadata, then one per position: what is stored and what it is\n"
-    "  dump        the entries of the log, whole; --thrift-json: each as a LogEntry in Thrift's TJSONProtocol\n"
+    "Works on the log directory (-native_log_file_path) of a stopped scheduler, and prints JSON lines.\n"
+    "  read        prints the replica's metadata, then the record at each position\n"
+    "  dump        prints the decoded entries; with --thrift-json, each as a LogEntry in Thrift's TJSONProtocol\n"
     "  verify      checks checksums, holes and frames, decodes all entries and replays them\n"
     "  compact     verifies, then frees unused space; the log of a single scheduler becomes one snapshot\n"
-    "  initialize  makes an empty folder a replica that votes, of a log with this quorum size\n"
-    "  import      the same, and the log begins with what a backup holds\n"
-    "Exit status: 0 all is well, 1 something stored is damaged or missing, 2 wrong arguments,\n"
-    "3 it could not be done (no log there, another program's, in use, cannot read or write).\n";
+    "  initialize  turns an empty directory into a voting replica of a log with this quorum size\n"
+    "  import      like initialize, and loads a backup into the new log\n"
+    "Exit status: 0 success, 1 stored data is corrupt or missing, 2 invalid arguments,\n"
+    "3 the command failed (no log, another program's directory, directory in use, I/O error).\n";
 
 static const struct command *find_command(const char *name)
 {
@@ -320,7 +320,7 @@ static enum option take_option(struct logtool *t, const struct command *c, int a
     struct str s = { name, (uint32_t)(equals ? (size_t)(equals - name) : strlen(name)) };
     enum option o = word[0] == '-' ? find_option(s) : 0;
     if (!o || !((c->options | OPTION_HELP) & (int)o)) {
-        logtool_complain(t, "%s does not know \"%s\"", c->name, word);
+        logtool_complain(t, "%s does not accept \"%s\"", c->name, word);
         return 0;
     }
     if (o == OPTION_HELP || o == OPTION_TJSON) {
@@ -330,7 +330,7 @@ static enum option take_option(struct logtool *t, const struct command *c, int a
     }
     const char *value = equals ? equals + 1 : *i + 1 < argc ? argv[++*i] : "";
     if (set(t, o, value)) return o;
-    logtool_complain(t, "-%.*s: \"%s\" is not a value that it can have", STR_ARG(s), value);
+    logtool_complain(t, "-%.*s: \"%s\" is not a valid value", STR_ARG(s), value);
     return 0;
 }
 
@@ -365,7 +365,7 @@ enum logtool_status logtool(int argc, const char *const *argv, FILE *out, FILE *
     struct logtool t = { .out = out, .err = err, .to = UINT64_MAX };
     if (argc > 0 && wants_help(argv[0])) return fputs(USAGE, out) < 0 ? LOGTOOL_FAILED : LOGTOOL_OK;
     const struct command *c = argc > 0 ? find_command(argv[0]) : NULL;
-    if (argc > 0 && !c) logtool_complain(&t, "there is no command \"%s\"", argv[0]);
+    if (argc > 0 && !c) logtool_complain(&t, "unknown command \"%s\"", argv[0]);
     if (!c || !parse(&t, c, argc - 1, argv + 1)) {
         (void)fputs(USAGE, err);
         return LOGTOOL_USAGE;

@@ -15,7 +15,7 @@ enum { IMPORT_FRAME_BYTES = 512 << 10, IMPORT_OPS = 50, IMPORT_PROPOSAL = 1 };
 
 static enum logtool_status refuse(struct logtool *t, const char *why)
 {
-    logtool_complain(t, "log folder %s: %s; nothing was changed", t->path, why);
+    logtool_complain(t, "log directory %s: %s; nothing was changed", t->path, why);
     return LOGTOOL_FAILED;
 }
 
@@ -58,7 +58,7 @@ static bool may_initialize(struct logtool *t, struct storage *s, struct storage_
     if (is_new)
         snprintf(why, sizeof(why),
                  "a scheduler with quorum size %" PRIu32 " has opened it already; give --quorum=%" PRIu32
-                 ", or remove the folder",
+                 ", or remove the directory",
                  ret->quorum, ret->quorum);
     else
         snprintf(why, sizeof(why), "it is initialised already (%s, quorum size %" PRIu32 "%s)",
@@ -214,7 +214,7 @@ static enum logtool_status write_state(struct logtool *t, struct storage *s, str
     image_unref(image);
     buf_release(&m.transaction.bytes);
     if (m.err) {
-        logtool_complain(t, "log folder %s: %s; remove it before you try again", t->path,
+        logtool_complain(t, "log directory %s: %s; remove it before you try again", t->path,
                          *storage_error(s) ? storage_error(s) : err_str(m.err));
         return LOGTOOL_FAILED;
     }

@@ -53,8 +53,8 @@ static void check_metadata(struct verifying *v)
     const struct logtool *t = v->t;
     const struct storage_metadata *m = &t->metadata;
     if (!t->has_metadata && t->n_records) finding(v, "metadata", NULL, "there are records, but no metadata");
-    if (m->quorum > LIMIT_LOG_QUORUM) finding(v, "metadata", NULL, "the quorum size is beyond the limit");
-    if (m->promised > LOG_NUMBER_MAX) finding(v, "metadata", NULL, "the promise is beyond the limit");
+    if (m->quorum > LIMIT_LOG_QUORUM) finding(v, "metadata", NULL, "the quorum size is out of range");
+    if (m->promised > LOG_NUMBER_MAX) finding(v, "metadata", NULL, "the promise is out of range");
     if (!t->has_metadata || m->status != REPLICA_VOTING)
         note(v, "status", NULL, "this replica does not vote yet: it fetches the log when it is started");
 }
@@ -63,16 +63,16 @@ static void check_metadata(struct verifying *v)
 static const char *wrong_with(const struct action *a)
 {
     if (a->position > LOG_NUMBER_MAX || a->promised > LOG_NUMBER_MAX || a->performed > LOG_NUMBER_MAX)
-        return "a number is beyond the limit";
+        return "a number is out of range";
     if (a->type == ACTION_NONE && (a->has_performed || a->learned)) return "it was written, but has no content";
-    if (a->type != ACTION_APPEND && a->n) return "it has bytes, but is no append";
-    if (a->type == ACTION_TRUNCATE && a->to > a->position) return "it truncates what is behind it";
+    if (a->type != ACTION_APPEND && a->n) return "it has data, but is not an append";
+    if (a->type == ACTION_TRUNCATE && a->to > a->position) return "it truncates positions after its own";
     return NULL;
 }
 
 static void check_record(uint64_t position, const struct action *a, void *arg)
 {
-    const char *wrong = a ? wrong_with(a) : "its checksum or its form is wrong";
+    const char *wrong = a ? wrong_with(a) : "its checksum or format is invalid";
     if (wrong) finding(arg, "record", &position, wrong);
 }
 
@@ -96,7 +96,7 @@ static void note_unlearned(struct verifying *v)
     char text[96];
     for (size_t i = 0; i < unlearned->n; i++) n += unlearned->v[i].hi - unlearned->v[i].lo;
     if (n <= v->t->n_damaged) return;
-    snprintf(text, sizeof(text), "%" PRIu64 " position(s) from here on are not known to be agreed on",
+    snprintf(text, sizeof(text), "%" PRIu64 " position(s) from here on are not known to be chosen",
              n - v->t->n_damaged);
     note(v, "unlearned", &unlearned->v[0].lo, text);
 }
@@ -168,7 +168,7 @@ static void tell_incomplete(struct verifying *v, uint64_t position)
 {
     if (v->reader.bad_frames == v->bad_frames) return;
     v->bad_frames = v->reader.bad_frames;
-    note(v, "frame", &position, "a framed entry before here is incomplete; readers leave it out");
+    note(v, "frame", &position, "a framed entry before here is incomplete; readers skip it");
 }
 
 static void check_entry(struct verifying *v, const struct action *a)
@@ -242,7 +242,7 @@ static int check_all(struct verifying *v, struct buf *why)
     check_metadata(v);
     if (storage_is_torn(t->storage))
         note(v, "journal", NULL,
-             "the last write is not whole and was left out: a crash cut it short, or it is damaged");
+             "the last write is incomplete and was skipped: a crash interrupted it, or it is corrupt");
     check_holes(v);
     note_unlearned(v);
     if (!err) err = check_entries(v);

@@ -37,7 +37,7 @@ int passwordtool(FILE *in, FILE *out, FILE *err)
     char password[1024], salt[SALT_BYTES];
     struct buf b = { 0 };
     if (!ask(in, err, password, sizeof(password)) || uv_random(NULL, NULL, salt, sizeof(salt), 0, NULL) != 0) {
-        (void)fputs("aurora-scheduler: there is no password\n", err);
+        (void)fputs("aurora-scheduler: the password is empty\n", err);
         return 1;
     }
     matcher_hash(str_c(password), (struct str){ salt, sizeof(salt) }, ROUNDS, &b);

@@ -59,7 +59,7 @@ static int open_folder(struct tool *t)
     if (!err) err = storage_open(path_of(t), 0, &t->storage, &t->why);
     if (err) return err;
     if (!storage_metadata(t->storage, m) || !m->quorum || !m->id) {
-        buf_addf(&t->why, "log folder %s: no scheduler has used it yet; there is nothing to change", path_of(t));
+        buf_addf(&t->why, "log directory %s: no scheduler has used it yet; there is nothing to change", path_of(t));
         return ERR_INVALID;
     }
     t->change = (struct quorum_change){
@@ -81,7 +81,7 @@ static int store_folder(struct tool *t)
     t->metadata.n_seen = own->n_seen;
     memcpy(t->metadata.seen, own->seen, own->n_seen * sizeof(*own->seen));
     int err = storage_write(t->storage, &(struct storage_batch){ .metadata = &t->metadata });
-    if (err) buf_addf(&t->why, "log folder %s: %s", path_of(t), storage_error(t->storage));
+    if (err) buf_addf(&t->why, "log directory %s: %s", path_of(t), storage_error(t->storage));
     return err;
 }
 
@@ -121,7 +121,7 @@ static void on_written(const struct zk_result *r, void *arg)
 {
     struct tool *t = arg;
     if (r->err == ERR_REJECTED)
-        end(t, r->err, "the group's record was changed meanwhile; try again");
+        end(t, r->err, "the group's record was changed concurrently; try again");
     else
         end(t, r->err, r->err ? "the group's record could not be written" : NULL);
 }
@@ -189,14 +189,14 @@ static void on_session(enum zk_event ev, void *arg)
     } else if (ev == ZK_CONNECTED && !t->asked) {
         t->asked = true;
         int err = zk_ensure_path(t->session, group_path(t), on_made, t);
-        if (err) end(t, err, "the group's path could not be made");
+        if (err) end(t, err, "the group's path could not be created");
     }
 }
 
 static void on_timeout(uv_timer_t *timer)
 {
     struct tool *t = timer->data;
-    end(t, ERR_TIMEOUT, "-zk_endpoints: no answer");
+    end(t, ERR_TIMEOUT, "-zk_endpoints: no response");
 }
 
 static int open_session(struct tool *t)
@@ -208,7 +208,7 @@ static int open_session(struct tool *t)
                                    .digest = flag_text(f, FLAG_zk_digest_credentials) };
     int err = zk_session_new(&c, &t->session);
     if (err) {
-        buf_addf(&t->why, "flag -zk_endpoints: '%s' can't be used", c.endpoints);
+        buf_addf(&t->why, "flag -zk_endpoints: '%s' cannot be used", c.endpoints);
         return err;
     }
     t->listener = zk_listen(t->session, on_session, t);
@@ -252,18 +252,18 @@ static void report(const struct tool *t)
 {
     const struct quorum_plan *p = &t->plan;
     if (t->copy)
-        (void)fprintf(t->out, "log folder %s: is replica %016" PRIx64 " now\n", path_of(t), p->own.replica);
+        (void)fprintf(t->out, "log directory %s: is replica %016" PRIx64 " now\n", path_of(t), p->own.replica);
     else if (p->changes_own)
-        (void)fprintf(t->out, "log folder %s: quorum size changed from %u to %u\n", path_of(t), t->change.own.size,
+        (void)fprintf(t->out, "log directory %s: quorum size changed from %u to %u\n", path_of(t), t->change.own.size,
                       p->own.size);
     else
-        (void)fprintf(t->out, "log folder %s: quorum size is %u; nothing changed\n", path_of(t), p->own.size);
+        (void)fprintf(t->out, "log directory %s: quorum size is %u; nothing changed\n", path_of(t), p->own.size);
     if (t->copy || !p->changes_own || p->own.size == 1) return;
     if (t->change.own.size > 1 && p->own.size > t->change.own.size)
         (void)fprintf(t->out, "run this on the log's other replicas, too\n");
     else
         (void)fprintf(t->out,
-                      "it has everything that was acknowledged: copy it to %u others, run `aurora-scheduler log "
+                      "it has all acknowledged writes: copy it to %u others, run `aurora-scheduler log "
                       "new-replica` on each copy, and start these %u first\n",
                       p->own.size - 1, p->own.size);
 }

@@ -10,8 +10,8 @@
 static const char USAGE[] =
     "usage: recovery-tool -from=BACKUP -to=LOG -backup=FILE -native_log_file_path=DIR [-native_log_quorum_size=1]\n"
     "\n"
-    "Begins a new log with the content of a backup, while all schedulers are stopped. The folder must be empty or\n"
-    "initialised. With a quorum of more than 1, run it on as many machines as the quorum size says.\n"
+    "Creates a replicated log from a backup. Stop all schedulers first. The directory must be empty or\n"
+    "initialised. With a quorum of more than 1, run it on a quorum of machines.\n"
     "  -batch-size  has no effect: the entries must be the same on all machines\n"
     "Other flags of the scheduler that begin with native_log_, dlog_ or zk_ may be given, and have no effect.\n";
 

@@ -36,7 +36,7 @@ const PAGES = {
 
 const Nothing = () => (
     <>
-        <Head title="There is no such page" answer="The address leads nowhere." />
+        <Head title="There is no such page" answer="Check the address." />
         <Panel>
             <Note icon="waiting" title="Where to go from here">
                 <a href="/scheduler">The cluster</a> shows what needs attention.

@@ -7,15 +7,15 @@
     X(NOMEM, "out of memory")                                                                                          \
     X(INVALID, "invalid argument")                                                                                     \
     X(MALFORMED, "malformed input")                                                                                    \
-    X(TRUNCATED, "input ends too early")                                                                               \
+    X(TRUNCATED, "unexpected end of input")                                                                            \
     X(TOO_BIG, "a size limit is exceeded")                                                                             \
     X(TOO_DEEP, "nesting is too deep")                                                                                 \
     X(NOT_FOUND, "not found")                                                                                          \
     X(EXISTS, "already exists")                                                                                        \
     X(IO, "input/output error")                                                                                        \
     X(NOSPACE, "no space left on device")                                                                              \
-    X(CORRUPT, "stored data is damaged")                                                                               \
-    X(FOREIGN, "not a folder of this program")                                                                         \
+    X(CORRUPT, "stored data is corrupt")                                                                               \
+    X(FOREIGN, "the directory belongs to another program")                                                             \
     X(BUSY, "in use")                                                                                                  \
     X(FULL, "a queue is full")                                                                                         \
     X(CLOSED, "closed")                                                                                                \

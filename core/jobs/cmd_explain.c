@@ -44,7 +44,7 @@ static void explain_job(struct command *c, const struct api_job_key *key)
     if (t)
         explain_task(c, t);
     else
-        say(c, arena_strf(c->a, "No task of the job waits. It has %u active tasks.", l.n));
+        say(c, arena_strf(c->a, "The job has no pending tasks. It has %u active tasks.", l.n));
 }
 
 static void explain_description(struct command *c, const struct api_job_configuration *description)
@@ -79,5 +79,6 @@ void cmd_explain(struct command *c)
         explain_task(c, t);
     else
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                     args->task_id.p ? "There is no task with this id" : "Name a task, a job, or a description of one");
+                     args->task_id.p ? "There is no task with this id"
+                                     : "One of taskId, job and description is required");
 }

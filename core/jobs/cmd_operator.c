@@ -117,10 +117,10 @@ void cmd_prune_tasks(struct command *c)
     }
     if (!command_ready(c) || !long_command_room(c)) return;
     if (sent->has_limit && sent->limit < 0) {
-        command_fail(c, API_RESPONSE_CODE_ERROR, "limit is negative");
+        command_fail(c, API_RESPONSE_CODE_ERROR, "limit must not be negative");
         return;
     }
-    if (command_is_dry(c, "delete the ended tasks that match.")) return;
+    if (command_is_dry(c, "delete the terminal tasks that match.")) return;
     struct prune *p = xcalloc(1, sizeof(*p));
     p->query = thrift_clone(&api_task_query_desc, sent, &p->arena);
     thrift_normalize(&api_task_query_desc, p->query, &p->arena);

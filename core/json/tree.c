@@ -111,7 +111,7 @@ static const char *describe_syntax_error(struct str text, const char *at, int er
     size_t left = (size_t)(text.p + text.n - at);
     if (err == ERR_TOO_BIG) return "the file has too many values";
     if (err == ERR_TOO_DEEP) return "objects and lists are nested too deeply";
-    if (!left) return str_trim(text).n ? "the file ends too early" : "the file is empty";
+    if (!left) return str_trim(text).n ? "unexpected end of file" : "the file is empty";
 
     struct str before = str_trim((struct str){ text.p, (uint32_t)(at - text.p) });
     if ((*at == '}' || *at == ']') && before.n && before.p[before.n - 1] == ',')

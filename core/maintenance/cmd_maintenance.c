@@ -158,11 +158,11 @@ static bool drain_is_complete(struct command *c, const struct api_sla_drain_host
 {
     const struct api_sla_policy *p = args->default_sla_policy;
     if (!sla_policy_complete(p))
-        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A complete default SLA policy is needed.");
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A complete default SLA policy is required.");
     const struct api_coordinator_sla_policy *coordinator = p->coordinator_sla_policy;
     if (coordinator && coordinator->coordinator_url.n + coordinator->status_key.n > LIMIT_COORDINATOR_BYTES)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The default SLA policy is too long.");
-    return args->has_timeout_secs || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A timeout is needed.");
+    return args->has_timeout_secs || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A timeout is required.");
 }
 
 void cmd_sla_drain_hosts(struct command *c)

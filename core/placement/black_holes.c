@@ -191,7 +191,7 @@ static void let_rest(struct sched *s, struct failing_agent *a)
     const struct sched_config *c = &s->config;
     int64_t next = a->rest_ms ? 2 * a->rest_ms : c->black_hole_initial_rest;
     a->rest_ms = next < c->black_hole_max_rest ? next : c->black_hole_max_rest;
-    logline(LOG_WARN, "agent-rests", "agent=%s host=%s secs=%lld reason=\"tasks fail on it at once\"",
+    logline(LOG_WARN, "agent-rests", "agent=%s host=%s secs=%lld reason=\"tasks fail at startup\"",
             log_value(a->id).text, log_value(a->host).text, (long long)a->rest_ms / 1000);
     stat_add(s->black_holes->rests, 1);
     set_trust(s, a, AGENT_RESTS);
@@ -200,7 +200,7 @@ static void let_rest(struct sched *s, struct failing_agent *a)
 
 static void doubt(struct sched *s, struct failing_agent *a)
 {
-    logline(LOG_WARN, "agent-doubted", "agent=%s host=%s jobs=%u reason=\"tasks of several jobs fail on it at once\"",
+    logline(LOG_WARN, "agent-doubted", "agent=%s host=%s jobs=%u reason=\"tasks of several jobs fail at startup\"",
             log_value(a->id).text, log_value(a->host).text, count_jobs(a));
     set_trust(s, a, AGENT_DOUBTED);
     a->checked = false;

@@ -128,8 +128,9 @@ static void hold(struct sched *s)
     b->wall_since_ms = s->wall_ms;
     b->passed = 0;
     stat_add(b->n_times, 1);
-    logline(LOG_ERROR, "mass-failure", "tasks=%u agents=%u of_agents=%u hint=\"the others wait: see /massfailure\"",
-            b->tasks, HASH_COUNT(b->agents), b->all_agents);
+    logline(LOG_ERROR, "mass-failure",
+            "tasks=%u agents=%u of_agents=%u hint=\"further tasks are held: see /massfailure\"", b->tasks,
+            HASH_COUNT(b->agents), b->all_agents);
     sched_timer_set(s, &b->ask, TIMER_NEEDS_FRAMEWORK, SECOND_MS, on_ask);
 }
 

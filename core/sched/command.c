@@ -167,11 +167,12 @@ static bool revision_ok(struct command *c)
     if (!o->revision.p || !c->method->writes || !command_ready(c)) return !o->revision.p || !c->method->writes;
     if (!o->job)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                            "%s is not about one job, so no revision can be given.", c->method->idl->name);
+                            "%s does not accept a revision, because it does not apply to a single job.",
+                            c->method->idl->name);
     struct str now = arena_strf(c->a, "%016llx", (unsigned long long)store_job_revision(c->s->store, o->job));
     return str_eq(now, o->revision) ||
            command_fail(c, API_RESPONSE_CODE_JOB_UPDATING_ERROR,
-                        "The job has changed: its revision is %.*s. Look at it again.", STR_ARG(now));
+                        "The job has changed: its revision is %.*s. Read it again and retry.", STR_ARG(now));
 }
 
 /* The state may be replaced by a snapshot before the answer is sent. An image keeps what it shows. */

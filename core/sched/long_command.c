@@ -104,7 +104,7 @@ bool long_command_fits(struct command *c, size_t bytes)
 {
     return state_has_room(c->s, bytes) ||
            command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
-                        "The scheduler has no room for %zu more bytes: %zu of %u bytes are in use.", bytes,
+                        "The scheduler has no capacity for %zu more bytes: %zu of %u bytes are in use.", bytes,
                         bytes_in_use(c->s), LIMIT_STATE_BYTES);
 }
 

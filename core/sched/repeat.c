@@ -23,7 +23,8 @@ static bool answer_again(struct command *c, const struct api_kept_answer *first)
     struct api_server_info *server = c->response->server_info;
     struct api_response *r = ARENA_NEW(c->a, struct api_response);
     int err = tbinary_read(first->response.p, first->response.n, &api_response_desc, r, c->a, NULL);
-    if (err) return command_fail(c, API_RESPONSE_CODE_ERROR, "The first answer cannot be read.");
+    if (err)
+        return command_fail(c, API_RESPONSE_CODE_ERROR, "The stored response for this Idempotency-Key cannot be read.");
     r->server_info = server;
     c->response = r;
     return false;

@@ -107,7 +107,7 @@ void version_record_baseline(struct sched *s, const struct api_job_key *key)
     const struct api_stored_job_version *current = version_current(&all);
     if (current && (now.is_mixed || version_matches(current, &now.job))) return;
 
-    struct api_job_version info = { .message = STR("The job as it was before the next version") };
+    struct api_job_version info = { .message = STR("State of the job before the next version") };
     THRIFT_SET(&info, timestamp_ms, s->wall_ms);
     version_record(s, &(struct api_stored_job_version){ .info = &info, .job = &now.job });
 }

@@ -44,27 +44,31 @@ static void fill_in(struct api_health_check *h)
 }
 
 /* A day is more than any check needs, and fits into every unit of time. */
-static bool secs_ok(double secs)
+static const char *wrong_secs(const char *field, double secs, bool allow_zero, struct arena *a)
 {
-    return secs >= 0 && secs <= 86400;
+    if ((allow_zero ? secs >= 0 : secs > 0) && secs <= 86400) return NULL;
+    const char *least = allow_zero ? "at least 0" : "greater than 0";
+    return arena_strf(a, "%s must be %s and at most 86400 (got %g)", field, least, secs).p;
 }
 
-static const char *wrong_in_check(const struct api_health_check *h)
+static const char *wrong_in_check(const struct api_health_check *h, struct arena *a)
 {
     const struct api_http_check *http = h->http;
     if ((h->http != NULL) + (h->tcp != NULL) + (h->command.p != NULL) != 1)
-        return "healthCheck: needs one of http, tcp and command";
-    if (h->command.p && !str_trim(h->command).n) return "healthCheck.command: empty";
-    if (http && !(http->path.n && http->path.p[0] == '/')) return "healthCheck.http.path: must begin with /";
+        return "healthCheck must have exactly one of http, tcp and command";
+    if (h->command.p && !str_trim(h->command).n) return "healthCheck.command must not be empty";
+    if (http && !(http->path.n && http->path.p[0] == '/')) return "healthCheck.http.path must begin with /";
     if (http && !str_eq(http->scheme, STR("http")) && !str_eq(http->scheme, STR("https")))
-        return "healthCheck.http.scheme: neither http nor https";
-    if (!secs_ok(h->delay_secs)) return "healthCheck.delaySecs: not from 0 to 86400";
-    if (!secs_ok(h->interval_secs)) return "healthCheck.intervalSecs: not from 0 to 86400";
-    if (!secs_ok(h->timeout_secs) || h->timeout_secs == 0)
-        return "healthCheck.timeoutSecs: not above 0 and up to 86400";
-    if (!secs_ok(h->grace_period_secs)) return "healthCheck.gracePeriodSecs: not from 0 to 86400";
-    if (h->max_consecutive_failures < 0) return "healthCheck.maxConsecutiveFailures: negative";
-    return NULL;
+        return "healthCheck.http.scheme must be http or https";
+
+    const char *wrong = wrong_secs("healthCheck.delaySecs", h->delay_secs, true, a);
+    if (!wrong) wrong = wrong_secs("healthCheck.intervalSecs", h->interval_secs, true, a);
+    if (!wrong) wrong = wrong_secs("healthCheck.timeoutSecs", h->timeout_secs, false, a);
+    if (!wrong) wrong = wrong_secs("healthCheck.gracePeriodSecs", h->grace_period_secs, true, a);
+    int failures = h->max_consecutive_failures;
+    if (!wrong && failures < 0)
+        wrong = arena_strf(a, "healthCheck.maxConsecutiveFailures must not be negative (got %d)", failures).p;
+    return wrong;
 }
 
 bool command_task_port(const struct api_health_check *h, struct str *ret_port)
@@ -87,13 +91,14 @@ static bool variables_ok(const struct api_command_task *t)
     return true;
 }
 
-static const char *wrong_in_task(const struct api_command_task *t)
+static const char *wrong_in_task(const struct api_command_task *t, struct arena *a)
 {
-    if (!str_trim(t->command).n) return "command: empty";
-    if (memchr(t->command.p, 0, t->command.n)) return "command: contains a NUL character";
-    if (!variables_ok(t)) return "environment: a name is empty or contains '=', or there is a NUL character";
-    if (t->has_kill_grace_secs && !secs_ok(t->kill_grace_secs)) return "killGraceSecs: not from 0 to 86400";
-    return t->health_check ? wrong_in_check(t->health_check) : NULL;
+    if (!str_trim(t->command).n) return "command must not be empty";
+    if (memchr(t->command.p, 0, t->command.n)) return "command must not contain a NUL character";
+    if (!variables_ok(t))
+        return "environment names must not be empty or contain '=', and no variable may contain a NUL";
+    const char *wrong = t->has_kill_grace_secs ? wrong_secs("killGraceSecs", t->kill_grace_secs, true, a) : NULL;
+    return !wrong && t->health_check ? wrong_in_check(t->health_check, a) : wrong;
 }
 
 int command_task_read(struct str data, struct arena *a, struct api_command_task *ret, struct buf *err_text)
@@ -104,7 +109,7 @@ int command_task_read(struct str data, struct arena *a, struct api_command_task 
     *ret = (struct api_command_task){ 0 };
     int err = json_read(data.p, data.n, &api_command_task_desc, ret, a, JSON_STRICT, &text);
     if (!err && ret->health_check) fill_in(ret->health_check);
-    const char *wrong = err ? buf_cstr(&text) : wrong_in_task(ret);
+    const char *wrong = err ? buf_cstr(&text) : wrong_in_task(ret, a);
     if (wrong && err_text) buf_adds(err_text, *wrong ? wrong : "not valid JSON");
     buf_release(&text);
     return wrong ? ERR_INVALID : 0;

@@ -287,7 +287,7 @@ static int read_container(struct reader *r, const struct place *p, const struct 
     struct elements e = { 0 };
     int err = read_elements(r, p, f, &e);
     if (err) return err;
-    if (!e.n && r->flags & JSON_EXPLICIT) return fail(r, p, ERR_INVALID, "empty; leave it out instead");
+    if (!e.n && r->flags & JSON_EXPLICIT) return fail(r, p, ERR_INVALID, "must not be empty; omit it instead");
     tfield_set_container(f, obj, e.n, e.keys, e.v);
     return 0;
 }
@@ -316,10 +316,10 @@ static int read_member(struct reader *r, const struct place *up, const struct td
     if (err) return err;
     const struct tfield *f = tdesc_field_by_name(d, p.name, at);
     bool strict = d->is_union || r->flags & JSON_STRICT;
-    if (!f) return strict ? wrong_kind(r, &p, "unknown member") : check(r, &p, jsonin_skip(&r->in));
+    if (!f) return strict ? wrong_kind(r, &p, "unknown field") : check(r, &p, jsonin_skip(&r->in));
     if (strict && tfield_is_set(f, obj)) return wrong_kind(r, &p, "given twice");
     if (!jsonin_accept_word(&r->in, STR("null"))) return read_field(r, &p, f, obj);
-    return r->flags & JSON_EXPLICIT ? fail(r, &p, ERR_INVALID, "null; leave it out instead") : 0;
+    return r->flags & JSON_EXPLICIT ? fail(r, &p, ERR_INVALID, "must not be null; omit it instead") : 0;
 }
 
 static int read_struct(struct reader *r, const struct place *p, const struct tdesc *d, void *obj)
@@ -335,7 +335,7 @@ static int read_struct(struct reader *r, const struct place *p, const struct tde
     }
     jsonin_leave(&r->in);
     if (err) return err;
-    if (d->is_union && tdesc_count_set(d, obj) != 1) return fail(r, p, ERR_INVALID, "needs exactly one member");
+    if (d->is_union && tdesc_count_set(d, obj) != 1) return fail(r, p, ERR_INVALID, "must have exactly one field");
     return check(r, p, decode_finish(d, obj, r->in.a));
 }
 

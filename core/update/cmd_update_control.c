@@ -93,7 +93,7 @@ void cmd_pulse_job_update(struct command *c)
         command_fail(c, API_RESPONSE_CODE_ERROR, "Argument cannot be blank");
         return;
     }
-    if (!command_ready(c) || command_is_dry(c, "tell the update to go on.")) return;
+    if (!command_ready(c) || command_is_dry(c, "send a pulse to the update.")) return;
     struct api_pulse_job_update_result *r = ARENA_NEW(c->a, struct api_pulse_job_update_result);
     r->has_status = true;
     r->status = update_pulse(c->s, args->key) ? API_JOB_UPDATE_PULSE_STATUS_OK : API_JOB_UPDATE_PULSE_STATUS_FINISHED;

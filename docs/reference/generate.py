@@ -42,7 +42,7 @@ and `TB`. The items of a list are separated by commas.
 
 """
 NO_EFFECT = "## Flags without effect\n\nThey are accepted, with a warning, so that start scripts for Aurora work.\n\n"
-REFUSED = "## Flags that are refused\n\nIgnoring them would not be safe. Only their default is accepted.\n\n"
+REFUSED = "## Flags that are rejected\n\nIgnoring them would not be safe. Only their default is accepted.\n\n"
 
 
 def read_flags():
@@ -75,7 +75,7 @@ def flags():
 
 # ---- statistics ----
 
-STATISTICS = """# Statistics
+STATISTICS = """# Metrics
 
 `/vars` has the names of Aurora, and `/metrics` the same numbers for Prometheus, in seconds, bytes and ratios. See
 [monitoring](../monitoring.md) for those to watch. Counters begin at 0 with the process. Some names appear with their
@@ -85,7 +85,7 @@ A timer with the unit `nanos` is five numbers in `/vars`: `NAME_events`, `NAME_n
 `NAME_events_per_sec` and `NAME_nanos_total_per_sec`. In `/metrics` it is a summary, `NAME_sum` and `NAME_count`. Histograms
 also have `NAME_bucket`, and are in `/metrics` only.
 
-`/vars` also has texts: each flag as `flag_NAME`, the environment as `system_env_NAME`, the command line as
+`/vars` also has strings: each flag as `flag_NAME`, the environment as `system_env_NAME`, the command line as
 `jvm_prop_sun.java.command`, and the version as `build.*`.
 
 """

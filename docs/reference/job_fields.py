@@ -44,7 +44,7 @@ An unknown field, a wrong type, or a key that is repeated with a different value
 `a.b` below is the field `b` of the object `a`.
 
 Every field is stored in a form that older releases and Java Aurora load. **Older leaders** marks what an older release
-does not honour while it leads. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
+does not honour while it is the leader. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
 
 """
 

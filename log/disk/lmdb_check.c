@@ -103,7 +103,7 @@ static int check_tree(struct check *c, const struct tree *t, bool is_free_list)
     uint64_t outer = c->nodes;
     c->nodes = 0;
     int err = walk(c, t->root, t->depth, 1, is_free_list);
-    if (!err && c->nodes != t->entries) err = bad(c, "a tree has lost or won records");
+    if (!err && c->nodes != t->entries) err = bad(c, "a tree has a wrong record count");
     c->nodes = outer;
     return err;
 }
@@ -112,13 +112,13 @@ static int check_tree(struct check *c, const struct tree *t, bool is_free_list)
 static int check_free(struct check *c, const uint8_t *v, uint64_t size)
 {
     uint64_t n;
-    if (size < sizeof(n)) return bad(c, "the list of free pages is damaged");
+    if (size < sizeof(n)) return bad(c, "the list of free pages is corrupt");
     memcpy(&n, v, sizeof(n));
-    if (n > size / sizeof(n) - 1) return bad(c, "the list of free pages is damaged");
+    if (n > size / sizeof(n) - 1) return bad(c, "the list of free pages is corrupt");
     for (uint64_t i = 1; i <= n; i++) {
         uint64_t p;
         memcpy(&p, v + i * sizeof(p), sizeof(p));
-        if (mark(c, p, 1)) return bad(c, "the list of free pages is damaged");
+        if (mark(c, p, 1)) return bad(c, "the list of free pages is corrupt");
     }
     return 0;
 }
@@ -130,12 +130,12 @@ static int check_leaf_node(struct check *c, const uint8_t *data, uint64_t room, 
     c->nodes++;
     if (h.flags & NODE_DUPLICATES) return bad(c, "a node has a wrong kind");
     if (h.flags & NODE_BIG) {
-        if (room < (uint64_t)h.key_size + sizeof(big)) return bad(c, "a node leaves its page");
+        if (room < (uint64_t)h.key_size + sizeof(big)) return bad(c, "a node extends beyond its page");
         memcpy(&big, value, sizeof(big));
         int err = check_overflow(c, big, size);
         return err || !is_free_list ? err : check_free(c, c->file + big * c->page_bytes + PAGE_HEADER, size);
     }
-    if (room < h.key_size + size) return bad(c, "a node leaves its page");
+    if (room < h.key_size + size) return bad(c, "a node extends beyond its page");
     if (is_free_list) return check_free(c, value, size);
     if (!(h.flags & NODE_SUBTREE)) return 0;
     struct tree t;
@@ -147,11 +147,11 @@ static int check_leaf_node(struct check *c, const uint8_t *data, uint64_t room, 
 static int check_node(struct check *c, const uint8_t *p, uint16_t at, unsigned depth, unsigned level, bool is_free_list)
 {
     struct node_header h;
-    if (at < PAGE_HEADER || (uint64_t)at + NODE_HEADER > c->page_bytes) return bad(c, "a node leaves its page");
+    if (at < PAGE_HEADER || (uint64_t)at + NODE_HEADER > c->page_bytes) return bad(c, "a node extends beyond its page");
     memcpy(&h, p + at, sizeof(h));
     uint64_t room = c->page_bytes - at - NODE_HEADER;
     if (level == depth) return check_leaf_node(c, p + at + NODE_HEADER, room, h, is_free_list);
-    if (h.key_size > room) return bad(c, "a node leaves its page");
+    if (h.key_size > room) return bad(c, "a node extends beyond its page");
     return walk(c, (uint64_t)h.lo | (uint64_t)h.hi << 16 | (uint64_t)h.flags << 32, depth, level + 1, is_free_list);
 }
 
@@ -169,7 +169,7 @@ static int walk(struct check *c, uint64_t number, unsigned depth, unsigned level
     for (unsigned i = 0; i < n && !err; i++) {
         uint16_t at;
         memcpy(&at, p + PAGE_HEADER + (size_t)i * 2, sizeof(at));
-        if (at < h.upper) return bad(c, "a node leaves its page");
+        if (at < h.upper) return bad(c, "a node extends beyond its page");
         err = check_node(c, p, at, depth, level, is_free_list);
     }
     return err;
@@ -204,7 +204,7 @@ static int check_file(struct check *c)
     if (!read_meta(c, 0, &m[0])) return bad(c, "it does not begin as an LMDB file");
     c->page_bytes = m[0].free_pages.pad;
     if (!page_size_ok(c->page_bytes)) return bad(c, "its page size is wrong");
-    if (!read_meta(c, c->page_bytes, &m[1])) return bad(c, "its second page is damaged");
+    if (!read_meta(c, c->page_bytes, &m[1])) return bad(c, "its second page is corrupt");
     const struct meta *last = m[1].transaction > m[0].transaction ? &m[1] : &m[0];
     if (last->free_pages.pad != c->page_bytes || last->version != m[0].version)
         return bad(c, "its first pages contradict each other");

@@ -342,7 +342,7 @@ static bool each_one(uint64_t position, const struct action *a, void *arg)
 {
     struct each *e = arg;
     if (a) return e->fn(a, e->arg);
-    snprintf(e->s->error, sizeof(e->s->error), "the record of position %llu is damaged", (unsigned long long)position);
+    snprintf(e->s->error, sizeof(e->s->error), "the record of position %llu is corrupt", (unsigned long long)position);
     e->err = ERR_CORRUPT;
     return false;
 }
@@ -372,7 +372,7 @@ int storage_restore(struct storage *s, void (*fn)(const struct action *a, void *
     struct restoring r = { fn, arg };
     int err = storage_each(s, 0, UINT64_MAX, restore_one, &r);
     if (err == ERR_CORRUPT) return storage_corrupt(err_text, s->path, s->error);
-    if (err && err_text) buf_addf(err_text, "log folder %s: %s", s->path, s->error);
+    if (err && err_text) buf_addf(err_text, "log directory %s: %s", s->path, s->error);
     return err;
 }
 

@@ -21,14 +21,14 @@
 
 static int text(struct buf *out, int err, const char *path, const char *what)
 {
-    if (out) buf_addf(out, "log folder %s: %s", path, what);
+    if (out) buf_addf(out, "log directory %s: %s", path, what);
     return err;
 }
 
 static int os_error(struct buf *out, const char *path, const char *what)
 {
     int e = errno;
-    if (out) buf_addf(out, "log folder %s: %s: %s", path, what, strerror(e));
+    if (out) buf_addf(out, "log directory %s: %s: %s", path, what, strerror(e));
     return e == ENOSPC || e == EDQUOT ? ERR_NOSPACE : ERR_IO;
 }
 
@@ -57,7 +57,7 @@ static int take_lock(struct storage *s, struct buf *err_text)
     if (flock(s->lock, LOCK_EX | LOCK_NB) == 0) return 0;
     if (errno != EWOULDBLOCK) return os_error(err_text, s->path, "cannot lock");
     return text(err_text, ERR_BUSY, s->path,
-                "another process has it open; stop it, or give each scheduler a folder of its own "
+                "another process has it open; stop it, or give each scheduler a directory of its own "
                 "(-native_log_file_path)");
 }
 
@@ -98,10 +98,11 @@ static int check_folder(const char *path, struct buf *err_text)
     case FOLDER_MESOS:
         return text(err_text, ERR_FOREIGN, path,
                     "it holds a log of Mesos's C++ library (LevelDB), as Aurora's Java scheduler writes it; give this "
-                    "scheduler an empty folder: a member of a quorum fetches the log from the others, and a single "
+                    "scheduler an empty directory: a member of a quorum fetches the log from the others, and a single "
                     "scheduler begins with a backup of the old one (aurora-scheduler log import)");
     case FOLDER_OTHER:
-        return text(err_text, ERR_FOREIGN, path, "it contains files of another program; use an empty or a new folder");
+        return text(err_text, ERR_FOREIGN, path,
+                    "it contains files of another program; use an empty or a new directory");
     case FOLDER_UNREADABLE:
         return os_error(err_text, path, "cannot read it");
     default:
@@ -228,7 +229,7 @@ static int reject_newer(const struct storage *s, struct buf *err_text)
 {
     if (err_text)
         buf_addf(err_text,
-                 "log folder %s was written by a newer release (format %u; this release reads formats 1 to %d); "
+                 "log directory %s was written by a newer release (format %u; this release reads formats 1 to %d); "
                  "run the newer release",
                  s->path, s->format, STORAGE_FORMAT);
     return ERR_FOREIGN;
@@ -237,11 +238,11 @@ static int reject_newer(const struct storage *s, struct buf *err_text)
 int storage_corrupt(struct buf *err_text, const char *path, const char *why)
 {
     if (err_text)
-        buf_addf(
-            err_text,
-            "log folder %s is damaged (%s); do not start from it: move it away and start with an empty folder, so that "
-            "a quorum of other schedulers restores the log, or recover from a backup",
-            path, why);
+        buf_addf(err_text,
+                 "log directory %s is corrupt (%s); do not start from it: move it away and start with an empty "
+                 "directory, so that "
+                 "a quorum of other schedulers restores the log, or recover from a backup",
+                 path, why);
     return ERR_CORRUPT;
 }
 
@@ -268,7 +269,7 @@ static int open_existing(struct storage *s, struct buf *err_text)
         return storage_corrupt(err_text, s->path, "the metadata in data.mdb is corrupt");
     if (rc == MDB_NOTFOUND || rc == MDB_INCOMPATIBLE)
         return text(err_text, ERR_FOREIGN, s->path,
-                    "it contains an LMDB file of another program or version; use an empty or a new folder");
+                    "it contains an LMDB file of another program or version; use an empty or a new directory");
     if (!rc) return 0;
     err = storage_failed(s, "cannot open", rc);
     return err == ERR_CORRUPT ? storage_corrupt(err_text, s->path, s->error) : text(err_text, err, s->path, s->error);
@@ -290,9 +291,9 @@ static int read_journal(struct storage *s, struct buf *err_text)
     char name[PATH_BYTES + 32];
     int err = journal_open(storage_file(s, "journal", name), s->read_only, &s->journal);
     if (err == ERR_IO && errno != ENOENT) return os_error(err_text, s->path, "cannot read the journal");
-    if (err) return storage_corrupt(err_text, s->path, "its journal is missing or cut short");
+    if (err) return storage_corrupt(err_text, s->path, "its journal is missing or truncated");
     err = journal_replay(s->journal, s->done, witness_read(s), keep_encoded, s);
-    if (err == ERR_CORRUPT) return storage_corrupt(err_text, s->path, "its journal is damaged");
+    if (err == ERR_CORRUPT) return storage_corrupt(err_text, s->path, "its journal is corrupt");
     return err ? os_error(err_text, s->path, "cannot read the journal") : 0;
 }
 
@@ -422,7 +423,7 @@ static int open_folder_to_read(struct storage *s, struct buf *err_text)
 {
     s->read_only = true;
     if (access(s->path, F_OK) < 0 && errno == ENOENT)
-        return text(err_text, ERR_NOT_FOUND, s->path, "there is no such folder");
+        return text(err_text, ERR_NOT_FOUND, s->path, "there is no such directory");
     int err = check_folder(s->path, err_text);
     if (!err && look(s->path) == FOLDER_EMPTY)
         return check_new(s, err_text) ? ERR_CORRUPT : text(err_text, ERR_NOT_FOUND, s->path, "it holds no log");
@@ -447,7 +448,7 @@ static int sync_loaded_files(const struct storage *s, struct buf *err_text)
 
 static int open_folder(struct storage *s, struct buf *err_text)
 {
-    if (mkdir(s->path, MODE_DIR) < 0 && errno != EEXIST) return os_error(err_text, s->path, "cannot make it");
+    if (mkdir(s->path, MODE_DIR) < 0 && errno != EEXIST) return os_error(err_text, s->path, "cannot create it");
     int err = check_folder(s->path, err_text);
     if (!err) err = take_lock(s, err_text);
     if (!err && has_file(s, "DIVERGED"))

@@ -84,7 +84,7 @@ int entry_decoder_init(struct entry_decoder *d, struct str entry, struct buf *wh
     int err = deflated.p ? start_inflating(d, deflated, why) : 0;
     if (err) return err;
     err = values_field(&d->values, &type, &id);
-    if (err) return d->z_status < 0 ? corrupt(why, "a deflated entry is damaged") : undecodable(why, err);
+    if (err) return d->z_status < 0 ? corrupt(why, "a deflated entry is corrupt") : undecodable(why, err);
     return set_kind(d, type, id, why);
 }
 
@@ -98,7 +98,7 @@ void entry_decoder_release(struct entry_decoder *d)
 
 static int failed(struct entry_decoder *d, int err, struct buf *why)
 {
-    if (err == ERR_CORRUPT && d->deflated) return corrupt(why, "a deflated entry is damaged");
+    if (err == ERR_CORRUPT && d->deflated) return corrupt(why, "a deflated entry is corrupt");
     return undecodable(why, err);
 }
 

@@ -141,7 +141,7 @@ void entry_reader_release(struct entry_reader *r)
 static int start_frame(struct entry_reader *r, const struct api_frame_header *h, struct buf *why)
 {
     if (!h->has_chunk_count || h->chunk_count < 1 || h->checksum.n != sizeof(r->md5))
-        return corrupt(why, "a frame's header is damaged");
+        return corrupt(why, "a frame's header is corrupt");
     r->wanted = (uint32_t)h->chunk_count;
     r->chunks = 0;
     memcpy(r->md5, h->checksum.p, sizeof(r->md5));

@@ -30,7 +30,7 @@ static int inflate_all(struct str in, size_t max, struct buf *out, struct buf *w
     }
     inflateEnd(&z);
     if (out->len > max) return corrupt(why, "a deflated entry exceeds the size limit");
-    return rc == Z_STREAM_END && z.avail_in == 0 ? 0 : corrupt(why, "a deflated entry is damaged");
+    return rc == Z_STREAM_END && z.avail_in == 0 ? 0 : corrupt(why, "a deflated entry is corrupt");
 }
 
 /* Puts the configs of a deduplicated snapshot back into its tasks, which share them. */

@@ -40,12 +40,12 @@ static void explain_change(const struct quorum_view *v, struct buf *why)
 {
     if (v->znode.changes - v->own.changes == 1 && v->znode.size > v->own.size)
         buf_addf(why,
-                 "the quorum size was changed to %u, and this folder has %u; set -native_log_quorum_size=%u and run "
+                 "the quorum size was changed to %u, and this directory has %u; set -native_log_quorum_size=%u and run "
                  "`aurora-scheduler log set-quorum` with it",
                  v->znode.size, v->own.size, v->znode.size);
     else
         buf_addf(why,
-                 "this folder is from before the quorum size was changed, so what it has is out of date; move it away, "
+                 "this directory is from before the quorum size was changed, so its data is outdated; move it away, "
                  "and set -native_log_quorum_size=%u",
                  v->znode.size);
 }
@@ -60,7 +60,7 @@ static bool changes_agree(const struct quorum_view *v, struct buf *why)
     for (unsigned i = 0; i < v->n; i++) {
         const struct quorum_member *m = &v->members[i];
         if (!m->heard || (!is_older(&v->own, &m->record) && !is_older(&m->record, &v->own))) continue;
-        buf_addf(why, "the quorum size was changed %u times here and %u times at %s; move the outdated folder away",
+        buf_addf(why, "the quorum size was changed %u times here and %u times at %s; move the outdated directory away",
                  v->own.changes, m->record.changes, m->name);
         return false;
     }
@@ -75,7 +75,7 @@ static bool sizes_agree(const struct quorum_view *v, struct buf *why)
         return false;
     }
     if (contradicts(v, &v->own)) {
-        buf_addf(why, "this log was made with quorum size %u, not %u", v->own.size, v->flag);
+        buf_addf(why, "this log was created with quorum size %u, not %u", v->own.size, v->flag);
         advise(why, v->own.size);
         return false;
     }
@@ -123,7 +123,7 @@ static void explain_number(const struct quorum_view *v, unsigned heard, unsigned
     if (silent)
         buf_addf(
             why,
-            " (%u of them are registered but silent; if they have stopped, they disappear when their sessions end)",
+            " (%u of them are registered but silent; if they have stopped, they disappear when their sessions expire)",
             silent);
     buf_addf(why, "; stop the surplus ones, or set -native_log_quorum_size=%u on all (see docs/log.md)", all / 2 + 1);
 }
@@ -135,10 +135,11 @@ static bool is_unique(const struct quorum_view *v, struct buf *why)
     for (unsigned i = 0; i < v->n; i++) {
         const struct quorum_member *m = &v->members[i];
         if (!m->heard || m->record.replica != v->own.replica) continue;
-        buf_addf(why,
-                 "%s is the same replica as this: one of the folders is a copy of the other; move the copy away, or, "
-                 "if it was made on purpose, run `aurora-scheduler log new-replica` on it",
-                 m->name);
+        buf_addf(
+            why,
+            "%s is the same replica as this: one of the directories is a copy of the other; move the copy away, or, "
+            "if it was made on purpose, run `aurora-scheduler log new-replica` on it",
+            m->name);
         return false;
     }
     return true;
@@ -149,8 +150,8 @@ static bool is_current(const struct quorum_view *v, struct buf *why)
     const struct quorum_record *z = &v->znode;
     bool holds_log = v->own.n_seen > 0;
     if (!z->size || !holds_log || is_in(v->own.replica, z->seen, z->n_seen)) return true;
-    buf_adds(why, "this replica has been replaced by others while it was away, or was initialised separately, so its "
-                  "log is useless; move its folder away and start it again");
+    buf_adds(why, "this replica was replaced while it was down, or was initialised separately, so its log is unusable; "
+                  "move its directory away and start it again");
     return false;
 }
 
@@ -227,11 +228,10 @@ bool quorum_may_claim(const struct quorum_view *v, struct buf *why)
     unsigned holders = v->own.n_seen > 0;
     for (unsigned i = 0; i < v->n; i++) holders += !v->members[i].heard || is_distinct_holder(v, i);
     if (holders >= v->flag) return true;
-    buf_addf(
-        why,
-        "the log exists, but fetching it takes %u replicas that hold it, and %u are here; start the others, or begin a "
-        "new log (see docs/backups.md)",
-        v->flag, holders);
+    buf_addf(why,
+             "the log exists, but fetching it takes %u replicas that hold it, and %u are here; start the others, or "
+             "create a new log (see docs/backups.md)",
+             v->flag, holders);
     return false;
 }
 

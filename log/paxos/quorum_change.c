@@ -41,28 +41,28 @@ static bool has_everything(const struct quorum_change *c)
 static int refuse_incomplete(const struct quorum_change *c, struct buf *why)
 {
     if (has_begun(c))
-        buf_adds(why,
-                 "the size was changed elsewhere: move the folder away, and the log will be fetched from the others");
-    else if (c->znode.size && grows(c))
-        buf_adds(why, "this replica was replaced by others while it was away, so what it has is out of date; move the "
-                      "folder away");
-    else if (c->znode.size == 0 || c->znode.replica == 0)
-        buf_addf(
+        buf_adds(
             why,
-            "nobody knows which replica has everything: start all with -native_log_quorum_size=%u first, until one "
-            "has led",
-            c->own.size);
+            "the size was changed elsewhere: move the directory away, and the log will be fetched from the others");
+    else if (c->znode.size && grows(c))
+        buf_adds(why, "this replica was replaced while it was down, so its data is outdated; move the "
+                      "directory away");
+    else if (c->znode.size == 0 || c->znode.replica == 0)
+        buf_addf(why,
+                 "no replica is known to have all entries: start all with -native_log_quorum_size=%u first, until one "
+                 "has led",
+                 c->own.size);
     else if (c->znode.replica != c->own.replica)
         buf_addf(why,
-                 "replica %016" PRIx64 " led last and has everything, but this one is %016" PRIx64
-                 ": run this command on the other one's folder",
+                 "replica %016" PRIx64 " led last and has all entries, but this one is %016" PRIx64
+                 ": run this command on the other one's directory",
                  c->znode.replica, c->own.replica);
     else
-        buf_addf(
-            why,
-            "this replica was not stopped in order while it led, so the folder may lack the last entry: start all with "
-            "-native_log_quorum_size=%u once more, until one has led, and stop them with SIGTERM",
-            c->own.size);
+        buf_addf(why,
+                 "this replica was not shut down gracefully while it led, so the directory may lack the last entry: "
+                 "start all with "
+                 "-native_log_quorum_size=%u once more, until one has led, and stop them with SIGTERM",
+                 c->own.size);
     return ERR_INVALID;
 }
 
@@ -72,18 +72,18 @@ static int check(const struct quorum_change *c, struct buf *why)
         buf_addf(why, "-native_log_quorum_size=%u is not between 1 and %d", c->to, LIMIT_LOG_QUORUM);
         return ERR_INVALID;
     }
-    if (!c->votes) return refuse(why, "this folder does not hold the log: move it away, there is nothing to keep");
+    if (!c->votes) return refuse(why, "this directory does not hold the log: move it away, there is nothing to keep");
     if (c->members) {
         buf_addf(why,
                  "%u schedulers are registered: stop all of them first (one that was killed disappears when its "
-                 "session ends)",
+                 "session expires)",
                  c->members);
         return ERR_INVALID;
     }
     if (c->znode.size == 0 || has_begun(c)) return 0;
     if (c->znode.size == c->own.size && c->znode.changes == c->own.changes) return 0;
     if (c->znode.changes > c->own.changes && c->znode.size == c->to)
-        buf_adds(why, "this folder is from before the quorum size was changed, so what it has is out of date; move it "
+        buf_adds(why, "this directory is from before the quorum size was changed, so its data is outdated; move it "
                       "away");
     else
         buf_addf(why, "the group in ZooKeeper has quorum size %u already; set -native_log_quorum_size=%u",
@@ -148,13 +148,15 @@ int quorum_plan_copy(const struct quorum_change *c, uint64_t replica, struct quo
     if (err) return err;
     if (c->own.size != c->to || c->znode.size != c->to || c->own.changes != c->znode.changes)
         return refuse(
-            why, "make copies after `aurora-scheduler log set-quorum`, and only of the folder on which it was run");
+            why, "make copies after `aurora-scheduler log set-quorum`, and only of the directory on which it was run");
     if (c->znode.replica != 0)
-        return refuse(why, "a scheduler has led since the size was changed: move the folder away, and the log will be "
-                           "fetched from the others");
+        return refuse(why,
+                      "a scheduler has led since the size was changed: move the directory away, and the log will be "
+                      "fetched from the others");
     if (!is_source(c))
-        return refuse(why, "this is not a copy of the folder on which the size was changed, or it already has an id of "
-                           "its own");
+        return refuse(why,
+                      "this is not a copy of the directory on which the size was changed, or it already has an id of "
+                      "its own");
     *ret = (struct quorum_plan){ .changes_znode = true, .changes_own = true, .znode = c->znode, .own = c->own };
     (void)quorum_claim(&ret->znode, &replica, 1);
     ret->own.replica = replica;

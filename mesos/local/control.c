@@ -100,7 +100,7 @@ static int get_state(struct control *c)
     long long from, n;
     if (!query_number(c, "from", 0, &from) || !query_number(c, "n", UINT32_MAX, &n) || from < 0 || n < 0 ||
         from > UINT32_MAX || n > UINT32_MAX)
-        return refuse(c, 400, "from and n are numbers of 0 or more");
+        return refuse(c, 400, "from and n must be non-negative numbers");
     master_write_state(c->w->m, (uint32_t)from, (uint32_t)n, &c->out);
     return 200;
 }
@@ -132,7 +132,7 @@ static int open_path(struct control *c, struct buf *path, int *ret_status)
         return -1;
     }
     int fd = strlen(buf_cstr(path)) == path->len ? files_open(c->w->work_dir, buf_cstr(path)) : ERR_REFUSED;
-    if (fd == ERR_REFUSED) *ret_status = refuse(c, 403, "not below the work folder");
+    if (fd == ERR_REFUSED) *ret_status = refuse(c, 403, "not below the work directory");
     if (fd < 0 && fd != ERR_REFUSED) *ret_status = refuse(c, 404, "no such file");
     return fd;
 }
@@ -218,7 +218,7 @@ static int get_sandbox(struct control *c)
         fd = files_open_sandbox(c->w->work_dir, id, slash ? slash : "");
     }
     buf_release(&path);
-    if (fd == ERR_REFUSED) return refuse(c, 403, "not below the work folder");
+    if (fd == ERR_REFUSED) return refuse(c, 403, "not below the work directory");
     if (fd < 0) return refuse(c, 404, "no such file");
     return send_file(c, fd, "text/plain; charset=utf-8");
 }
@@ -228,7 +228,7 @@ static int get_browse(struct control *c)
     struct buf path = { 0 };
     int status = 200, fd = open_path(c, &path, &status);
     int err = fd >= 0 ? files_list(fd, buf_cstr(&path), &c->out) : 0;
-    if (err == ERR_UNSUPPORTED) status = refuse(c, 400, "not a folder");
+    if (err == ERR_UNSUPPORTED) status = refuse(c, 400, "not a directory");
     buf_release(&path);
     return status;
 }
@@ -311,7 +311,7 @@ static int post_return(struct control *c)
     struct agent *a = agent_of(c);
     if (!a) return refuse(c, 404, "no such agent");
     if (master_return_agent(c->w->m, a, flag_of(c, "kill_tasks"), wire_now(c->w)))
-        return refuse(c, 409, "the agent is not away, or it is gone for good");
+        return refuse(c, 409, "the agent is connected, or permanently gone");
     buf_adds(&c->out, "{}\n");
     return 200;
 }
@@ -366,7 +366,7 @@ static int post_task(struct control *c)
     if (!t) return refuse(c, 404, "no such task at any agent");
     if (!s || (reason && !why))
         return refuse(c, 400, "expecting state (TASK_FAILED, ...) and a reason (REASON_...) or none");
-    if (task_is_real(t)) return refuse(c, 409, "the task really runs: kill its processes instead");
+    if (task_is_real(t)) return refuse(c, 409, "the task is not simulated: kill its processes instead");
     master_task_event(c->w->m, t, (Mesos__TaskState)s->value, why ? why->value : -1, text_of(c, "message"),
                       wire_now(c->w));
     buf_adds(&c->out, "{}\n");
@@ -461,7 +461,7 @@ static int dispatch(struct control *c)
         known = true;
         if (str_eq(c->r->method, str_c(endpoints[i].method))) return run(c, endpoints[i].fn);
     }
-    return known ? refuse(c, 405, "not with this method") : refuse(c, 404, "no such endpoint");
+    return known ? refuse(c, 405, "method not allowed") : refuse(c, 404, "no such endpoint");
 }
 
 void control_handle(struct http_request *r, void *arg)

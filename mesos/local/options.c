@@ -19,8 +19,8 @@ struct option {
 static const struct option options[] = {
     { "ip", TEXT, AT(ip), "127.0.0.1", "address to listen on" },
     { "port", PORT, AT(port), "0", "port to listen on; 0: any" },
-    { "advertise-ip", TEXT, AT(advertise_ip), NULL, "address to tell schedulers, if it is another one" },
-    { "advertise-port", PORT, AT(advertise_port), "0", "port to tell schedulers; 0: the same" },
+    { "advertise-ip", TEXT, AT(advertise_ip), NULL, "address to advertise to schedulers, if it differs" },
+    { "advertise-port", PORT, AT(advertise_port), "0", "port to advertise to schedulers; 0: the listening port" },
     { "hostname", TEXT, AT(hostname), NULL, "host name of the master; by default its address" },
     { "agents", COUNT, AT(agents), "1", "number of agents" },
     { "agent-resources", TEXT, AT(agent_resources), "cpus:4;mem:4096;disk:10000;ports:[31000-32000]",
@@ -28,14 +28,15 @@ static const struct option options[] = {
     { "attributes", TEXT, AT(attributes), "",
       "attributes of each agent, like \"rack:r%d;zone:a\"; %d stands for its number, from 1" },
     { "agent-hostname", TEXT, AT(agent_hostname), "localhost", "host name of each agent, also with %d" },
-    { "work-dir", TEXT, AT(work_dir), NULL, "folder for sandboxes; by default a new one in /tmp, which is kept" },
+    { "work-dir", TEXT, AT(work_dir), NULL, "directory for sandboxes; by default a new one in /tmp, which is kept" },
     { "switch-user", SWITCH, AT(switch_user), "true",
       "run commands as the user that their tasks name; without effect unless started as root" },
     { "simulate", SWITCH, AT(simulate), NULL, "run no commands: each task follows the script" },
     { "script", SCRIPT, AT(script), NULL,
       "what simulated tasks do: \"starting=0 running=0 lifetime=1000-5000 outcome=finished:9,failed:1 kill=0\"" },
     { "burst-limit", COUNT, AT(burst_limit), "0",
-      "simulated tasks that an agent can start at once; more fail like on an overloaded agent; 0: any number" },
+      "simulated tasks that an agent can start concurrently; further ones fail, as on an overloaded agent; 0: any "
+      "number" },
     { "allocation-interval", DURATION, AT(allocation_interval_ms), "1secs", "time between two rounds of offers" },
     { "offer-timeout", DURATION, AT(offer_timeout_ms), "0", "time after which an offer is rescinded; 0: never" },
     { "agent-reregister-timeout", DURATION, AT(agent_reregister_ms), "10mins",
@@ -47,7 +48,7 @@ static const struct option options[] = {
     { "calls", TEXT, AT(calls), NULL, "file to which each message of a scheduler is appended: its name, and base64" },
     { "seed", SEED, AT(seed), NULL, "seed of all random numbers; by default from the clock" },
     { "verbose", SWITCH, AT(verbose), NULL, "log each task and offer" },
-    { "help", SWITCH, AT(help), NULL, "this text" },
+    { "help", SWITCH, AT(help), NULL, "show this help" },
 };
 enum { N_OPTIONS = sizeof(options) / sizeof(*options) };
 

@@ -202,7 +202,7 @@ static int open_work_dir(struct wire *w, struct buf *err_text)
     int n = real ? snprintf(w->work_dir, sizeof(w->work_dir), "%s", real) : -1;
     free(real);
     if (n > 0 && (size_t)n < sizeof(w->work_dir)) return 0;
-    buf_addf(err_text, "cannot use the work folder %s", path);
+    buf_addf(err_text, "cannot use the work directory %s", path);
     return ERR_IO;
 }
 

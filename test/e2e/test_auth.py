@@ -254,7 +254,7 @@ class StartTest(unittest.TestCase):
     def test_refusals(self):
         build = os.environ["BUILD"]
         base = [f"{build}/aurora-scheduler", "-cluster_name=x", "-native_log_file_path=/nonexistent/log", "-mesos_master_address=127.0.0.1:1"]
-        for flags, reason in (([], "flag -shiro_ini_path: is needed"), (["-shiro_ini_path=/nonexistent/ini"], "can't read /nonexistent/ini")):
+        for flags, reason in (([], "flag -shiro_ini_path: is required"), (["-shiro_ini_path=/nonexistent/ini"], "cannot read /nonexistent/ini")):
             run = subprocess.run([*base, "-http_authentication_mechanism=BASIC", *flags], capture_output=True, text=True, timeout=60, check=False)
             self.assertEqual(run.returncode, 1)
             self.assertIn(reason, run.stderr)

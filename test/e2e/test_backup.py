@@ -147,7 +147,7 @@ class WrittenTest(BackupTest):
             argv = [a for a in c.scheduler.argv if not a.startswith("-backup_dir")] + [f"-backup_dir={folder}"]
             p = subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_S, env=dict(os.environ, **c.scheduler.env))
             self.assertEqual(p.returncode, 1)
-            self.assertRegex(p.stderr, f"flag -backup_dir: {folder} can't be used: ({why})")
+            self.assertRegex(p.stderr, f"flag -backup_dir: {folder} cannot be used: ({why})")
 
     def test_without_a_folder(self):
         c = self.cluster()
@@ -271,7 +271,7 @@ class RestoredTest(BackupTest):
         refused = [self.code(a) for a in answers if a["responseCode"] != "OK"]
         self.assertGreaterEqual(len(served), QUEUE)
         self.assertTrue(all(len(a["result"]["listBackupsResult"]["backups"]) == 2000 for a in served))
-        self.assertEqual(set(refused), {("ERROR_TRANSIENT", "Too many calls wait for a backup")})
+        self.assertEqual(set(refused), {("ERROR_TRANSIENT", "Too many calls are waiting for a backup")})
         self.assertEqual(len(self.names(c)), 2000)
 
     def test_no_write_behind_the_restored_state(self):

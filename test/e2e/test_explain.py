@@ -32,12 +32,12 @@ class ExplainTest(unittest.TestCase):
 
     def test_an_agent_that_fails_every_task(self):
         with Cluster(simulate=True, master_flags=["--agent-hostname=agent-%d"]) as c:
-            self.assertNotIn(b"fail at once", c.scheduler.request("GET", "/agents")[2])
+            self.assertNotIn(b"fail at startup", c.scheduler.request("GET", "/agents")[2])
             for name in "abc":
                 c.rpc("createJob", description=job(name, command="sim: lifetime=10 outcome=failed:1"))
             wait_until(lambda: c.scheduler.var("black_hole_agents_doubted") == 1, 60, what="doubts")
             page = c.scheduler.request("GET", "/agents")[2].decode()
-            self.assertRegex(page, r"Agents on which tasks fail at once: 1</p>\s*<ul>\s*<li>agent-1 \(3 jobs\): is used last, for")
+            self.assertRegex(page, r"Agents on which tasks fail at startup: 1</p>\s*<ul>\s*<li>agent-1 \(3 jobs\): deprioritized for")
 
 
 if __name__ == "__main__":

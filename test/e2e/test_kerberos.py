@@ -132,8 +132,8 @@ class KerberosTest(unittest.TestCase):
         """What a scheduler says that is started without a key."""
         base = [f"{self.c.build}/aurora-scheduler", "-cluster_name=x", "-native_log_file_path=/nonexistent/log", "-mesos_master_address=127.0.0.1:1"]
         given = flags(self.c.dir, self.keytab)
-        for argv, reason in ((given[:3], "flag -kerberos_server_keytab: is needed with NEGOTIATE"),
-                             (given[:4], "flag -kerberos_server_principal: is needed with NEGOTIATE"),
+        for argv, reason in ((given[:3], "flag -kerberos_server_keytab: is required with NEGOTIATE"),
+                             (given[:4], "flag -kerberos_server_principal: is required with NEGOTIATE"),
                              (flags(self.c.dir, "/nonexistent"), "/nonexistent"),
                              (flags(self.c.dir, self.keytab, "HTTP/other@EXAMPLE.COM"), "HTTP/other@EXAMPLE.COM"),
                              (["-http_authentication_mechanism=BASIC", *given[1:]], "flag -shiro_realm_modules: ")):

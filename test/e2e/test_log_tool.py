@@ -236,7 +236,7 @@ class LogTool(unittest.TestCase):
         record = next(line for line in lines if line.get("finding") == "record")
         status, after, err = tool("read", "--path", folder)
         self.assertEqual(status, DAMAGED)
-        self.assertIn(f"position {record['position']} is damaged", err)
+        self.assertIn(f"position {record['position']} is corrupt", err)
         without = [p for p in whole[1:] if p["position"] != record["position"]]
         self.assertEqual([p["position"] for p in after[1:]], [p["position"] for p in without])
         self.assertEqual([p.get("crc32") for p in after[1:]], [p.get("crc32") for p in without])
@@ -253,7 +253,7 @@ class LogTool(unittest.TestCase):
         self.assertEqual((status, lines), (FAILED, []))
         self.assertIn("another process has it open", err)
         folder = os.path.join(self.dir, "other")
-        self.refused("verify", f"--path={folder}", says="no such folder")
+        self.refused("verify", f"--path={folder}", says="no such directory")
         os.mkdir(folder)
         for command in ("read", "dump", "verify"):
             self.refused(command, f"--path={folder}", says="holds no log")

@@ -105,7 +105,7 @@ class PrivateReadsTest(unittest.TestCase):
         self.assertNotIn(SECRET.encode(), data)
 
     def test_thrift_without_http(self):
-        self.exchange(self.thrift_port, len(ALL_TASKS).to_bytes(4, "big") + ALL_TASKS, b"Log in first")
+        self.exchange(self.thrift_port, len(ALL_TASKS).to_bytes(4, "big") + ALL_TASKS, b"Authentication required: send")
 
     def test_events(self):
         password = login("stranger")["Authorization"]

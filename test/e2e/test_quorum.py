@@ -249,7 +249,7 @@ class QuorumTest(unittest.TestCase):
         wait_until(lambda: g.all[3].replica()["lag"] <= 1, 60, what="the new one follows")
         g.all[1].kill9()
         replaced = g.start(2, 2)
-        self.refused(replaced, "replaced by others while it was away", "move its folder away")
+        self.refused(replaced, "replaced while it was down", "move its directory away")
 
     # ---- changing it ----
 
@@ -293,7 +293,7 @@ class QuorumTest(unittest.TestCase):
         g.stop(left)
         self.assertEqual(g.tool("set-quorum", first, 3)[0], 0)
         self.refused(g.start(first, 2), "quorum size 3, but -native_log_quorum_size is 2")
-        self.refused(g.start(second, 2), "the quorum size was changed to 3, and this folder has 2",
+        self.refused(g.start(second, 2), "the quorum size was changed to 3, and this directory has 2",
                      "run `aurora-scheduler log set-quorum`")
         for i in (left, second):
             status, text = g.tool("set-quorum", i, 3)
@@ -307,11 +307,11 @@ class QuorumTest(unittest.TestCase):
         others = [i for i in range(5) if i != last]
         status, text = g.tool("set-quorum", others[0], 2)
         self.assertEqual(status, 3, text)
-        self.assertIn("led last and has everything", text)
+        self.assertIn("led last and has all entries", text)
         status, text = g.tool("set-quorum", last, 2)
         self.assertEqual(status, 0, text)
-        self.refused(g.start(others[0], 3), "this folder is from before the quorum size was changed", "move it away")
-        self.assertIn("move the folder away", g.tool("set-quorum", others[0], 2)[1])
+        self.refused(g.start(others[0], 3), "this directory is from before the quorum size was changed", "move it away")
+        self.assertIn("move the directory away", g.tool("set-quorum", others[0], 2)[1])
         for i in others:
             shutil.rmtree(g.folder(i))
         shutil.copytree(g.folder(last), g.folder(others[0]))

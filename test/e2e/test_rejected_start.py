@@ -34,7 +34,7 @@ class RejectedStart(unittest.TestCase):
         self.crash()
         intact = self.journal.read_bytes()
         flip(self.journal, b"recent2")
-        self.assert_rejected("its journal is damaged")
+        self.assert_rejected("its journal is corrupt")
         self.journal.write_bytes(intact)
         self.s.start()
         self.assertEqual(written(self.s), self.roles)
@@ -50,9 +50,9 @@ class RejectedStart(unittest.TestCase):
         for name, journal in journals.items():
             with self.subTest(name):
                 self.journal.write_bytes(journal)
-                with self.assertRaisesRegex(AssertionError, "its journal is damaged"):
+                with self.assertRaisesRegex(AssertionError, "its journal is corrupt"):
                     log_tool(self.s, "verify")
-                self.assert_rejected("its journal is damaged", starts=2)
+                self.assert_rejected("its journal is corrupt", starts=2)
         self.journal.write_bytes(intact)
         self.s.start()
         self.assertEqual(written(self.s), self.roles)

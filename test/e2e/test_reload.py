@@ -54,7 +54,7 @@ class ReloadTest(unittest.TestCase):
         self.write("tiers", '{"default": "none", "tiers": {}}')
         self.reload(f"reload-failed file={self.folder}/tiers")
         os.remove(f"{self.folder}/tiers")
-        self.reload(f'reload-failed file={self.folder}/tiers reason="can\'t read it')
+        self.reload(f'reload-failed file={self.folder}/tiers reason="cannot read it')
         self.assertTrue(self.usual()["revocable"])
 
     def test_webhook(self):

@@ -58,7 +58,7 @@ class RequestGuardsTest(unittest.TestCase):
                 self.assertIn("is unknown", self.post(f"{path}?{query}", body), (path, query))
             for query in ("dryRun", "dry%52un=1", "dryRun=false&dryRun"):
                 self.assertIn("Dry run", self.post(f"{path}?{query}", body), (path, query))
-            self.assertRegex(self.post(f"{path}?dryRun=%zz", body), "Dry run|bad escape")
+            self.assertRegex(self.post(f"{path}?dryRun=%zz", body), "Dry run|invalid percent escape")
         self.assertIn("Dry run", self.post("/apibeta/killTasks?trace=1&dryRun", calls[1][1]))
         for path in ("/quitquitquit?dryRun", "/abortabortabort?dryrun", "/massfailure?dry_run"):
             self.assertIn("does not support dryRun", self.post(path, ""))

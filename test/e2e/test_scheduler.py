@@ -549,7 +549,7 @@ class StartTest(unittest.TestCase):
     def test_wrong_flags(self):
         for flags, text in ((["-nonsense"], "unknown flag -nonsense"), (["-http_port=x"], "'x' is not an integer"),
                             ([], "-cluster_name is required"), (self.required("/x") + ["word"], "'word' is not a flag"),
-                            (self.required("/x") + ["-tier_config=/no/such"], "can't read /no/such")):
+                            (self.required("/x") + ["-tier_config=/no/such"], "cannot read /no/such")):
             rc, out, err = self.run_scheduler(*flags)
             self.assertEqual((rc, out, err.count("\n")), (1, "", 1), err)
             self.assertIn(text, err)
@@ -561,7 +561,7 @@ class StartTest(unittest.TestCase):
             port = s.getsockname()[1]
             rc, _, err = self.run_scheduler(*self.required(d + "/log"), f"-http_port={port}")
             self.assertEqual(rc, 1)
-            self.assertIn(f"can't listen on 127.0.0.1:{port} (flags -ip, -http_port): in use", err)
+            self.assertIn(f"cannot listen on 127.0.0.1:{port} (flags -ip, -http_port): in use", err)
             rc, _, err = self.run_scheduler(*self.required(d + "/log"),
                                             env={"LIBPROCESS_IP": "127.0.0.1", "LIBPROCESS_PORT": str(port)})
             self.assertEqual(rc, 1)
@@ -602,7 +602,7 @@ class StartTest(unittest.TestCase):
         with tempfile.TemporaryDirectory() as d:
             for env, text in (({"LIBPROCESS_PORT": "x"}, "LIBPROCESS_PORT: 'x' is not a port"),
                               ({"LIBPROCESS_ADVERTISE_PORT": "65536"}, "LIBPROCESS_ADVERTISE_PORT: '65536' is not a port"),
-                              ({"LIBPROCESS_IP": "nonsense"}, "can't listen for Mesos on nonsense:0")):
+                              ({"LIBPROCESS_IP": "nonsense"}, "cannot listen for Mesos on nonsense:0")):
                 rc, out, err = self.run_scheduler(*self.required(d + "/log"), env=env)
                 self.assertEqual((rc, out), (1, ""))
                 self.assertIn(text, err.splitlines()[-1])

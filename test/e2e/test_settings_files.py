@@ -120,7 +120,7 @@ class SettingsTest(unittest.TestCase):
             ("-webhook_config=", '{"targetURL": "http://u:hidden@127.0.0.1/"\n"timeoutMsec": 1}', "comma"),
             ("-custom_executor_config=", '[{"executor": {"command": {\n"shell": []}}}]', "shell"),
             ("-framework_authentication_file=", "\naurora_authentication_secret=hidden\\user", "hexadecimal"),
-            ("-shiro_ini_path=", "[main]\nrealm.password = hidden", "but not .main."),
+            ("-shiro_ini_path=", "[main]\nrealm.password = hidden", "are allowed .got .main.."),
         ):
             with self.subTest(text):
                 done = run(*self.s.argv, BASIC, f"{flag}{self.write('bad', text)}", env=self.s.env)

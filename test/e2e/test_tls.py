@@ -187,7 +187,7 @@ class MasterTest(unittest.TestCase):
         c.scheduler.env.update(variables(self.own[0], "/nonexistent"))
         c.scheduler.spawn()
         self.assertEqual(c.scheduler.popen.wait(DEADLINE_S), 1)
-        self.assertIn("can't use the key /nonexistent: No such file or directory", c.scheduler.log)
+        self.assertIn("cannot use the key /nonexistent: No such file or directory", c.scheduler.log)
 
 
 if __name__ == "__main__":

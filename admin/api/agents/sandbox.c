@@ -130,7 +130,7 @@ static void find_agent(void *reader)
     const struct agent *a = agents_find(r->s->agents, r->q.agent_id);
     if (!a && look_again(r)) return;
     if (!a || !a->ip.p) {
-        fail(r, 502, "The Mesos master does not know the task's agent, or cannot be asked");
+        fail(r, 502, "The Mesos master is unreachable, or does not know the task's agent");
         return;
     }
     buf_reset(&r->ip);
@@ -183,7 +183,7 @@ static void ask(struct reader *r)
                                   .timeout_ms = LIMIT_SANDBOX_MS,
                                   .max_body_bytes = LIMIT_SANDBOX_ANSWER_BYTES };
     int err = r->s->closing ? ERR_CLOSED : http_client_call(r->s->client, &r->call);
-    if (err) fail(r, 502, "The agent cannot be asked");
+    if (err) fail(r, 502, "The request to the agent could not be sent");
 }
 
 /* ---------------- its answers ---------------- */
@@ -275,7 +275,7 @@ static void on_usage(struct reader *r, struct str body)
         reply(r);
     else
         fail(r, err == ERR_NOT_FOUND ? 404 : 502,
-             err == ERR_NOT_FOUND ? "The task does not run" : "The agent's answer cannot be read");
+             err == ERR_NOT_FOUND ? "The task is not running" : "The agent's response cannot be parsed");
 }
 
 static void on_success(struct reader *r, struct str body)
@@ -287,7 +287,7 @@ static void on_success(struct reader *r, struct str body)
     else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
         reply(r);
     else if (r->q.want == SANDBOX_LIST || !sandbox_read_piece(body, &data, &offset) || offset < 0)
-        fail(r, 502, "The agent's answer cannot be read");
+        fail(r, 502, "The agent's response cannot be parsed");
     else if (r->asked_size)
         on_size(r, offset);
     else
@@ -299,7 +299,7 @@ static void on_answer(struct http_call *c, int err)
 {
     struct reader *r = c->data;
     if (!r->x.request || r->s->closing) {
-        fail(r, 503, "The scheduler is ending");
+        fail(r, 503, "The scheduler is shutting down");
     } else if (err == ERR_TOO_BIG) {
         fail(r, 502,
              r->q.want == SANDBOX_LIST ? "The directory has too many files to list. They can be read by name"
@@ -307,15 +307,15 @@ static void on_answer(struct http_call *c, int err)
     } else if (err && look_again(r)) {
         /* it may have another address now */
     } else if (err) {
-        fail(r, 502, err == ERR_TIMEOUT ? "The agent does not answer in time" : "The agent does not answer");
+        fail(r, 502, err == ERR_TIMEOUT ? "The request to the agent timed out" : "The agent does not respond");
     } else if (c->status == 200) {
         on_success(r, c->ret_body);
     } else if (c->status == 401) {
         fail(r, 502, "The agent requires a valid login (flag -mesos_agent_http_authentication_file)");
     } else if (c->status == 404) {
-        fail(r, 404, "There is no such file. Agents remove the files of tasks some time after they have ended");
+        fail(r, 404, "There is no such file. Agents remove the files of tasks some time after they terminate");
     } else {
-        fail(r, c->status == 400 ? 400 : 502, c->status == 400 ? "This is a folder" : "The agent refuses to show it");
+        fail(r, c->status == 400 ? 400 : 502, c->status == 400 ? "The path is a directory" : "The agent denied access");
     }
 }
 

@@ -123,13 +123,13 @@ static int take_entry(struct reader *r, struct str line)
     struct str name, value;
     split_pair(line, &name, &value);
     if (r->section == NONE) {
-        buf_addf(r->err_text, "'%.*s' is in front of the sections [users] and [roles]", STR_ARG(name));
+        buf_addf(r->err_text, "'%.*s' is outside the sections [users] and [roles]", STR_ARG(name));
         return ERR_INVALID;
     }
     if (r->section == OTHER || r->is_repeated) {
         buf_addf(r->err_text,
                  r->is_repeated ? "section [%.*s] occurs twice"
-                                : "there may be sections [users] and [roles], but not [%.*s]",
+                                : "only the sections [users] and [roles] are allowed (got [%.*s])",
                  STR_ARG(r->section_name));
         return ERR_INVALID;
     }
@@ -144,7 +144,8 @@ static int take_entry(struct reader *r, struct str line)
     split_values(e, value, r->section == USERS, &r->a->arena);
     const struct str *bad = bad_value(r, e);
     if (bad && r->section == USERS) /* never show a password */
-        buf_addf(r->err_text, "the password of user '%s' is not of the form that the matcher reads", e->name.p);
+        buf_addf(r->err_text, "the password of user '%s' is not in the format of -shiro_credentials_matcher",
+                 e->name.p);
     else if (bad)
         buf_addf(r->err_text, "role '%s': '%s' is not a permission", e->name.p, bad->p);
     if (bad) return ERR_INVALID;
@@ -213,7 +214,7 @@ static void check_user(struct accounts *a, const struct entry *user)
     if (strstr(user->values[0].p, " #") && *user->text.p != '"')
         buf_addf(&a->warnings, "%u: the comment is part of the password of user '%s'\n", user->line, user->name.p);
     if (user->n == 1 && strstr(user->values[0].p, ", "))
-        buf_addf(&a->warnings, "%u: user '%s' has no role; all that is in quotes is the password\n", user->line,
+        buf_addf(&a->warnings, "%u: user '%s' has no role; the whole quoted string is the password\n", user->line,
                  user->name.p);
 
     const char *comma = strchr(user->text.p, ',');

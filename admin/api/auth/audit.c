@@ -39,7 +39,7 @@ int audit_new(uv_loop_t *loop, const char *path, struct stats *stats, struct aud
 {
     int fd = path ? open_file(path) : -1;
     if (path && fd < 0) {
-        buf_addf(err_text, "flag -audit_log: can't write to %s: %s", path, strerror(errno));
+        buf_addf(err_text, "flag -audit_log: cannot write to %s: %s", path, strerror(errno));
         return ERR_IO;
     }
     struct audit *a = xcalloc(1, sizeof(*a));

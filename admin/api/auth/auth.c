@@ -31,8 +31,8 @@ static int open_kerberos(struct auth *a, const struct flags *f, struct buf *err_
     const char *keytab = flag_text(f, FLAG_kerberos_server_keytab);
     const char *principal = flag_text(f, FLAG_kerberos_server_principal);
     struct buf why = { 0 };
-    if (!keytab) return refuse(FLAG_kerberos_server_keytab, "is needed with NEGOTIATE", err_text);
-    if (!principal) return refuse(FLAG_kerberos_server_principal, "is needed with NEGOTIATE", err_text);
+    if (!keytab) return refuse(FLAG_kerberos_server_keytab, "is required with NEGOTIATE", err_text);
+    if (!principal) return refuse(FLAG_kerberos_server_principal, "is required with NEGOTIATE", err_text);
     int err = kerberos_new(keytab, principal, flag_bool(f, FLAG_kerberos_debug), &a->kerberos, &why);
     if (err) (void)refuse(FLAG_kerberos_server_keytab, buf_cstr(&why), err_text);
     buf_release(&why);
@@ -50,12 +50,12 @@ static int read_flags(struct auth *a, const struct flags *f, struct buf *err_tex
         if (!is_known_realm(a, realms[i]))
             return refuse(FLAG_shiro_realm_modules, "can be INI_AUTHNZ and, with NEGOTIATE, KERBEROS5_AUTHN", err_text);
     if (flag_text(f, FLAG_shiro_after_auth_filter))
-        return refuse(FLAG_shiro_after_auth_filter, "a Java class can't run here", err_text);
+        return refuse(FLAG_shiro_after_auth_filter, "Java classes cannot be loaded", err_text);
     a->path = flag_text(f, FLAG_shiro_ini_path);
-    if (!a->path) return refuse(FLAG_shiro_ini_path, "is needed with -http_authentication_mechanism", err_text);
+    if (!a->path) return refuse(FLAG_shiro_ini_path, "is required with -http_authentication_mechanism", err_text);
     if (strncmp(a->path, "file:", 5) == 0) a->path += 5;
     if (matcher_find(flag_str(f, FLAG_shiro_credentials_matcher), &a->matcher) != 0)
-        return refuse(FLAG_shiro_credentials_matcher, "there is no such matcher here", err_text);
+        return refuse(FLAG_shiro_credentials_matcher, "unknown matcher", err_text);
     return 0;
 }
 
@@ -74,7 +74,7 @@ static int read_accounts(const struct auth *a, struct accounts **ret, struct buf
     struct buf text = { 0 };
     int err = settings_read_file(a->path, &text, NULL);
     if (err) {
-        buf_addf(err_text, "can't read %s: %s", a->path, err_str(err));
+        buf_addf(err_text, "cannot read %s: %s", a->path, err_str(err));
     } else {
         struct buf why = { 0 };
         const struct matcher *passwords = a->kerberos ? NULL : &a->matcher;
@@ -207,7 +207,7 @@ bool auth_reads_are_private(const struct auth *a)
 
 static enum auth_verdict need_login(const struct auth *a, struct buf *why)
 {
-    buf_addf(why, "Log in first: this needs a %s.", a->kerberos ? "Kerberos ticket" : "user and a password");
+    buf_addf(why, "Authentication required: send a %s.", a->kerberos ? "Kerberos ticket" : "user name and password");
     return AUTH_LOGIN;
 }
 

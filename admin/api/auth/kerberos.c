@@ -132,7 +132,7 @@ int kerberos_accept(const struct kerberos *k, struct str token, struct buf *ret_
                                        &answer, NULL, NULL, NULL);
     bool ok = major == GSS_S_COMPLETE && add_user(k, client, ret_user);
     if (major == GSS_S_CONTINUE_NEEDED)
-        buf_adds(err_text, "The client has sent no ticket, but wants to negotiate.");
+        buf_adds(err_text, "The client requested negotiation without sending a ticket.");
     else if (!ok)
         explain(err_text, major, minor);
     (void)gss_delete_sec_context(&unused, &context, GSS_C_NO_BUFFER);

@@ -48,10 +48,10 @@ const char *event_filter_read(struct str query, struct event_filter *ret)
     struct buf kinds = { 0 };
     bool ok = query_param(query, "kind", &kinds) != 0 || read_kinds(text(&kinds), &ret->kinds);
     buf_release(&kinds);
-    if (!ok) return "kind: task, update and host are known";
+    if (!ok) return "kind must be task, update or host";
     (void)query_param(query, "role", &ret->role);
     while (query.n)
-        if (!read_job(ret, next(&query, '&'))) return "job: too many of them";
+        if (!read_job(ret, next(&query, '&'))) return "too many job parameters";
     return NULL;
 }
 

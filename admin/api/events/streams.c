@@ -82,7 +82,7 @@ static void write_reset(struct streams *s, struct client *c, struct buf *out)
 {
     c->must_reset = false;
     c->seen = events_newest(s->c.events);
-    buf_adds(out, "event: reset\ndata: {\"reason\":\"Some changes since your last event are not known here\"}\n");
+    buf_adds(out, "event: reset\ndata: {\"reason\":\"Some events after your last one are no longer available\"}\n");
     write_id(c->seen, out);
     stat_add(s->resets, 1);
 }
@@ -274,7 +274,7 @@ static void begin(struct streams *s, struct client *c, const struct http_header 
 void streams_serve(struct streams *s, struct http_request *r, const struct http_header *headers, uint32_t n_headers)
 {
     if (HASH_COUNT(s->by_request) >= LIMIT_EVENT_STREAMS) {
-        refuse(r, 503, "Too many clients follow the events");
+        refuse(r, 503, "Too many clients are subscribed to events");
         return;
     }
     struct client *c = xcalloc(1, sizeof(*c));

@@ -65,7 +65,7 @@ static void serve(struct page *p, struct sandbox_query q, const char *file_param
     } else if (!t->slave_id.n) {
         refuse(p, 409, "The task has no agent yet");
     } else if ((needs_file && !name.n) || !is_inside(name)) {
-        refuse(p, 400, "This is not the name of a file in the sandbox");
+        refuse(p, 400, "The path does not name a file in the sandbox");
     } else if (q.want == SANDBOX_USAGE || access_allows_job(p, t->config->api->job)) {
         if (q.want == SANDBOX_USAGE)
             write_executor_id(p, t, &path);

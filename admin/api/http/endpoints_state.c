@@ -90,14 +90,14 @@ static void write_doubtful(const struct doubtful_agent *a, void *arg)
     buf_adds(out, "<li>");
     html_escape(a->host, out);
     buf_addf(out, " (%u %s): %s %lld s</li>\n", a->n_jobs, a->n_jobs == 1 ? "job" : "jobs",
-             a->trust == AGENT_RESTS ? "gets no tasks for" : "is used last, for", (long long)(a->left_ms + 999) / 1000);
+             a->trust == AGENT_RESTS ? "quarantined for" : "deprioritized for", (long long)(a->left_ms + 999) / 1000);
 }
 
 static void write_black_holes(const struct sched *s, struct buf *out)
 {
     struct doubtful_list l = { 0 };
     black_holes_each(s, write_doubtful, &l);
-    if (l.n) buf_addf(out, "<p>Agents on which tasks fail at once: %u</p>\n<ul>\n%s</ul>\n", l.n, buf_cstr(&l.out));
+    if (l.n) buf_addf(out, "<p>Agents on which tasks fail at startup: %u</p>\n<ul>\n%s</ul>\n", l.n, buf_cstr(&l.out));
     buf_release(&l.out);
 }
 

@@ -44,7 +44,7 @@ void gate_ask_login(struct gate *g, struct http_request *r, const char *text)
 
 static void refuse(struct gate *g, struct http_request *r, const struct login *l)
 {
-    const char *why = l->kerberos ? "The Kerberos ticket is not accepted.\n" : "The user or the password is wrong.\n";
+    const char *why = l->kerberos ? "The Kerberos ticket is not accepted.\n" : "Wrong user name or password.\n";
     struct str error = { (const char *)l->error.data, (uint32_t)l->error.len };
     struct audit_entry e = { .user = l->name,
                              .client = auth_client(g->auth, r),

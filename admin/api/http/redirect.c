@@ -25,9 +25,8 @@ static void answer_no_leader(uv_loop_t *loop, struct http_request *r)
 {
     struct buf page = { 0 };
     html_begin(&page, "No Leader Found", "No Leader Found");
-    buf_adds(&page,
-             "<p>There is no leading scheduler at the moment, or more than one is announced. The answer will change "
-             "once one has been elected and Mesos has registered it.</p>\n");
+    buf_adds(&page, "<p>There is no leading scheduler at the moment, or more than one is announced. Retry when a "
+                    "leader has been elected and has registered with Mesos.</p>\n");
     html_end(&page);
     exchange_reply(r, 503, TYPE_HTML, &page, loop);
 }

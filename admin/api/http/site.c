@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define NOT_READY "Storage is not READY\n"
-#define UNREAD "Too many answers wait to be read.\n"
+#define UNREAD "Too many responses are waiting to be read.\n"
 
 static void on_let_in(struct http_request *r, struct str user, void *site);
 
@@ -339,7 +339,7 @@ static bool is_guarded(const struct site *s, const struct http_request *r, struc
 static bool decode_path(struct http_request *r, struct buf *out)
 {
     bool ok = url_decode(r->path, out, false) == 0;
-    if (!ok) exchange_reply_text(r, 400, "The path has a bad escape.\n");
+    if (!ok) exchange_reply_text(r, 400, "The path has an invalid percent escape.\n");
     return ok;
 }
 

@@ -20,7 +20,7 @@
 
 /* After ERROR_TRANSIENT. A fail-over takes a few seconds. */
 #define RETRY_AFTER_SECS "1"
-#define UNREAD "Too many answers wait to be read"
+#define UNREAD "Too many responses are waiting to be read"
 
 enum call_state {
     CALL_DECODING, /* in the pool */
@@ -426,7 +426,7 @@ static void refuse_invalid(struct rpc_call *call)
     (void)snprintf(status, sizeof(status), "%d", call->x.answer.status);
     struct str outcome = call->x.answer.status == 200 ? STR("INVALID_REQUEST") : str_c(status);
     if (call->request.method && call->request.method->writes)
-        record(call, outcome, STR("The arguments can't be read."));
+        record(call, outcome, STR("The arguments cannot be read."));
     exchange_send(&call->x);
 }
 
@@ -471,7 +471,7 @@ static void start(struct rpc_call *call)
     if (goes_first(call, waiting) || (!s->starting.n && has_time(s))) {
         run_timed(call);
     } else if (!urgent && (n >= LIMIT_CLIENT_CALLS || s->starting.n >= LIMIT_WAITING_CALLS)) {
-        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many requests wait for their turn");
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many requests are queued");
     } else {
         set_state(call, CALL_READY);
         turns_add(&s->starting, &call->turn, call->client);
@@ -552,7 +552,7 @@ static void decode(struct rpc_call *call, struct http_request *r)
         else
             start(call);
     } else if (s->n_decoding == LIMIT_DECODING_CALLS) {
-        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many large requests wait to be read");
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many large requests are waiting to be read");
     } else {
         s->n_decoding++;
         http_request_take_body(r, &call->body); /* the client may go before it is read */

@@ -123,7 +123,7 @@ static void write_parameter_type(const struct ttypedesc *t, struct buf *out)
 }
 
 #define STALE                                                                                                          \
-    "{\"name\":\"stale\",\"in\":\"query\",\"description\":\"Accept the answer of a scheduler that does not lead\","    \
+    "{\"name\":\"stale\",\"in\":\"query\",\"description\":\"Accept a possibly stale response from a standby\","        \
     "\"schema\":{\"type\":\"boolean\"}}"
 
 static void write_parameters(const struct method *m, struct buf *out)
@@ -172,7 +172,7 @@ static const char options[] =
     "\"schema\":{\"type\":\"boolean\"}},{\"name\":\"revision\",\"in\":\"query\",\"description\":\"The revision that "
     "the job must still "
     "have\",\"schema\":{\"type\":\"string\"}},{\"name\":\"Idempotency-Key\",\"in\":\"header\",\"description\":"
-    "\"A repetition with the same key gets the first answer\",\"schema\":{\"type\":\"string\",\"maxLength\":255}}],";
+    "\"A retry with the same key returns the first response\",\"schema\":{\"type\":\"string\",\"maxLength\":255}}],";
 
 static void write_method(const struct method *m, struct refs *refs, struct buf *out)
 {
@@ -205,7 +205,7 @@ static void write_response_list(struct refs *refs, struct buf *out)
         const char *status, *text, *more;
     } answers[] = {
         { "200", "OK or WARNING", "" },
-        { "400", "INVALID_REQUEST: the arguments cannot be read, or the scheduler refuses them", "" },
+        { "400", "INVALID_REQUEST: the arguments cannot be read, or the scheduler rejects them", "" },
         { "403", "AUTH_FAILED", "" },
         { "409", "JOB_UPDATING_ERROR: the job is being updated", "" },
         { "500", "ERROR", "" },

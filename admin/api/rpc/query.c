@@ -179,7 +179,9 @@ int query_to_json(const struct tdesc *args, struct str query, struct buf *out, s
 {
     struct params p = { 0 };
     int err = parse(query, &p);
-    if (err) buf_adds(why, err == ERR_TOO_BIG ? "There are too many parameters." : "The query has a bad escape.");
+    if (err)
+        buf_adds(why,
+                 err == ERR_TOO_BIG ? "There are too many parameters." : "The query has an invalid percent escape.");
     if (!err) write_args(args, &p, out);
     for (uint32_t i = 0; i < p.n && !err; i++) {
         if (p.v[i].used || str_eq(p.v[i].name, STR("_"))) continue; /* clients add "_" to bypass caches */

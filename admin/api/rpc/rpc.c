@@ -244,7 +244,7 @@ static bool selects_nothing(const struct rpc_request *q, struct buf *why)
 {
     const struct api_task_query *query = method_query(q->method, q->args);
     if (q->form != RPC_V1 || !q->method->removes || !query || !store_query_is_unlimited(query)) return false;
-    buf_adds(why, "query: selects every task; name what is meant, for example by \"statuses\"");
+    buf_adds(why, "query: selects every task; add a filter, such as \"statuses\"");
     return true;
 }
 
@@ -374,7 +374,7 @@ static void write_unwritable(const struct rpc_request *q, const struct api_respo
                              struct rpc_answer *a)
 {
     struct buf text = { 0 };
-    buf_addf(&text, "The answer of %s can't be written: %s", q->method->idl->name, err_str(err));
+    buf_addf(&text, "The response of %s cannot be written: %s", q->method->idl->name, err_str(err));
     buf_reset(&a->body);
     if (q->form == RPC_TBINARY || q->form == RPC_TJSON)
         write_exception(q, buf_cstr(&text), RPC_INTERNAL_ERROR, a);

@@ -35,7 +35,7 @@ static enum status run(void)
 const struct verb config_list = {
     .name = "list",
     .summary = "List the jobs in a job file",
-    .description = "Also checks the file. The scheduler is not asked.",
+    .description = "Also validates the file, without contacting the scheduler.",
     .options = options,
     .run = run,
 };

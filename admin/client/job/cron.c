@@ -38,9 +38,9 @@ static const char *page_of_job(struct cluster *c)
 /* ---- schedule ---- */
 
 static const struct option schedule_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; required if the file has several"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
-    FLAG("dry-run", 0, &o.dry_run, "only check the job"),
+    FLAG("dry-run", 0, &o.dry_run, "only validate the job"),
     GROUP(jobfile_options),
     OPTIONS_END,
 };
@@ -71,7 +71,7 @@ static enum status schedule(void)
 const struct verb cron_schedule = {
     .name = "schedule",
     .summary = "Create a cron job, or replace its configuration",
-    .description = "A run that is in progress goes on as it is.",
+    .description = "A run in progress is not affected.",
     .options = schedule_options,
     .run = schedule,
 };
@@ -95,7 +95,7 @@ static enum status deschedule(void)
 const struct verb cron_deschedule = {
     .name = "deschedule",
     .summary = "Remove a cron job",
-    .description = "A run that is in progress goes on. 'aurora job killall' ends it.",
+    .description = "A run in progress continues; 'aurora job killall' stops it.",
     .options = job_options,
     .run = deschedule,
 };

@@ -22,15 +22,14 @@ static bool parse_kinds(const char *text, void *to, struct buf *why)
     for (const char *p = text; p; p = strchr(p, ',') ? strchr(p, ',') + 1 : NULL) {
         struct str s = { p, (uint32_t)strcspn(p, ",") };
         if (str_eq(s, STR("task")) || str_eq(s, STR("update")) || str_eq(s, STR("host"))) continue;
-        buf_addf(why, "there is no kind '%.*s': choose from task,update,host", STR_ARG(s));
+        buf_addf(why, "unknown kind '%.*s': choose from task,update,host", STR_ARG(s));
         return false;
     }
     return parse_text(text, to, why);
 }
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &o.pattern,
-                      "the jobs; '*' stands for any text"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &o.pattern, "the jobs; '*' is a wildcard"),
     VALUE("kind", 'k', "task,update,host", parse_kinds, &o.kinds, "only events of these kinds"),
     VALUE("recent", 'n', "N", parse_int, &o.recent, "begin with the newest N events, at most 1000"),
     OPTIONS_END,
@@ -152,19 +151,19 @@ static enum status run(void)
     while (!st && client_now_ms() - s.heard_at < PATIENCE_MS) {
         st = rpc_stream(c, path_for(&s), on_piece, &s);
         if (st && st != STATUS_NETWORK) break;
-        if (!s.said_lost) warn("There is no connection to the scheduler of %s. Trying again for 10 minutes.", c->name);
+        if (!s.said_lost) warn("Cannot connect to the scheduler of %s. Retrying for 10 minutes.", c->name);
         s.said_lost = true;
         st = STATUS_OK;
         buf_reset(&s.events.text);
         client_sleep_ms(AGAIN_MS);
     }
     buf_release(&s.events.text);
-    return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+    return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
 }
 
 const struct verb events = {
     .name = "events",
-    .summary = "Follow what happens to tasks, updates and hosts",
+    .summary = "Stream the events of tasks, updates and hosts",
     .description = "Prints events until it is interrupted. With --json, each line is an object.",
     .options = options,
     .run = run,

@@ -24,8 +24,9 @@ static bool parse_instance(const char *text, void *to, struct buf *why)
 }
 
 static const struct option options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instance, &o.key, "the new instances are like this one"),
-    ARGUMENT("COUNT", parse_int, &o.count, "how many to add"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instance, &o.key,
+             "the instance whose configuration the new ones get"),
+    ARGUMENT("COUNT", parse_int, &o.count, "the number of instances to add"),
     CHOICE("wait-until", 0, WAIT_UNTIL, &o.wait_until, "wait until the new tasks are in this state"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be added"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),

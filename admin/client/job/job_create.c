@@ -16,10 +16,10 @@ static struct {
 } o = { .wait_until = "PENDING" };
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; required if the file has several"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
     CHOICE("wait-until", 0, WAIT_UNTIL, &o.wait_until, "wait until all tasks are in this state"),
-    FLAG("dry-run", 0, &o.dry_run, "only check the job, and print what would be created"),
+    FLAG("dry-run", 0, &o.dry_run, "only validate the job, and print what would be created"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
     GROUP(jobfile_options),
     OPTIONS_END,

@@ -20,9 +20,9 @@ static struct {
 static const struct option shared[] = {
     VALUE("batch-size", 0, "N", parse_count, &o.batch_size, "kill N instances at a time (default: 1)"),
     VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
-          "go on if up to N batches do not end in time (default: 0)"),
-    FLAG("no-batching", 0, &o.no_batching, "kill all instances at once"),
-    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, for the events of the tasks"),
+          "continue if up to N batches do not terminate in time (default: 0)"),
+    FLAG("no-batching", 0, &o.no_batching, "kill all instances concurrently"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, recorded in the task events"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be killed"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
     VALUE("config", 0, "FILE", parse_text, &o.config, NULL), /* had hooks */
@@ -90,10 +90,10 @@ static enum status kill_in_batches(struct cluster *c, const struct job_key *all)
         if (!st && !client.json) printf("Successfully killed instances [%s]\n", list_of(&batch));
         if (st) fail(st, "Instances [%s] were not killed in time", list_of(&batch));
         if (st && ++failures > o.max_total_failures)
-            return fail(STATUS_FAILED, "Too many instances did not end. Giving up.");
+            return fail(STATUS_FAILED, "Too many instances did not terminate. Giving up.");
         fflush(stdout);
     }
-    return failures ? fail(STATUS_FAILED, "Some instances did not end.") : STATUS_OK;
+    return failures ? fail(STATUS_FAILED, "Some instances did not terminate.") : STATUS_OK;
 }
 
 /* The instances that are active, among those that were named. */
@@ -114,7 +114,7 @@ static void warn_of_sla(const struct tasks *active)
 {
     const struct api_sla_policy *p = active->n ? active->v[0].assigned_task->task->sla_policy : NULL;
     if (p && !p->coordinator_sla_policy)
-        warn("The job has an SLA policy, which may need a change for fewer instances.");
+        warn("The job has an SLA policy. Check that it still fits the smaller number of instances.");
 }
 
 static enum status kill_selected(struct cluster *c)
@@ -157,7 +157,8 @@ static enum status run(const char *verb)
 static enum status run_kill(void)
 {
     if (o.key.has_instances) return run("kill");
-    return fail(STATUS_PARAMETER, "Which instances? Add them to the job, as in %s/0-3. 'aurora job killall' kills all.",
+    return fail(STATUS_PARAMETER,
+                "No instances given. Append them to the job key, as in %s/0-3, or use 'aurora job killall'.",
                 o.key.text);
 }
 
@@ -169,7 +170,7 @@ static enum status run_killall(void)
 const struct verb job_kill = {
     .name = "kill",
     .summary = "Kill instances of a job",
-    .description = "Kills one instance after the other, or batches of them, and waits until their tasks have ended.",
+    .description = "Kills the instances in batches, and waits until the tasks of each batch have terminated.",
     .options = kill_options,
     .run = run_kill,
 };

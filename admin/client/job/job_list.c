@@ -6,7 +6,7 @@
 static struct job_pattern pattern;
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' stands for any text"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' is a wildcard"),
     OPTIONS_END,
 };
 
@@ -27,8 +27,8 @@ static enum status run(void)
 
 const struct verb job_list = {
     .name = "list",
-    .summary = "List the keys of jobs",
-    .description = "Lists jobs with tasks that have not ended, and cron jobs.",
+    .summary = "List job keys",
+    .description = "Lists jobs with active tasks, and cron jobs.",
     .options = options,
     .run = run,
 };

@@ -46,9 +46,9 @@ static const struct option options[] = {
     VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
           "stop after more than N failures (default: 0)"),
     VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
-          "try an instance that fails N times again (default: 0)"),
+          "retry a failing instance up to N times (default: 0)"),
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
-          "look at the instances this often (default: 3)"),
+          "seconds between status checks (default: 3)"),
     FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
@@ -92,7 +92,7 @@ static void look(struct watched *w, const struct tasks *active, int64_t now, int
         w->state = RUNNING;
         w->running_since = now;
         w->task = arena_str(&client.arena, task);
-        note("Instance %d runs", w->id);
+        note("Instance %d is running", w->id);
     } else if (w->state == WAITING && now - start > PATIENCE_MS) {
         w->state = FAILED;
     } else if (w->state == RUNNING && (!running || !str_eq(task, w->task))) {
@@ -240,7 +240,7 @@ static enum status run(void)
 
 const struct verb job_restart = {
     .name = "restart",
-    .summary = "Restart the instances of a job, one batch after the other",
+    .summary = "Restart the instances of a job in batches",
     .options = options,
     .run = run,
 };

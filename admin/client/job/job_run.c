@@ -16,7 +16,7 @@ static struct {
 } o;
 
 static const struct option plan_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; required if the file has several"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
     GROUP(jobfile_options),
     OPTIONS_END,

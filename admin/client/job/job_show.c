@@ -16,9 +16,9 @@ static struct {
 } o;
 
 static const struct option inspect_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; needed if the file has several"),
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; required if the file has several"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
-    FLAG("raw", 0, &o.raw, "print all that the scheduler gets"),
+    FLAG("raw", 0, &o.raw, "print the full configuration that the scheduler would receive"),
     GROUP(jobfile_options),
     OPTIONS_END,
 };
@@ -52,8 +52,8 @@ static enum status run_inspect(void)
 
 const struct verb job_inspect = {
     .name = "inspect",
-    .summary = "Check a job file, and print what it means",
-    .description = "Does not ask the scheduler. 'aurora job create --dry-run' does.",
+    .summary = "Validate a job file, and print the job",
+    .description = "Does not contact the scheduler; 'aurora job create --dry-run' does.",
     .options = inspect_options,
     .run = run_inspect,
 };
@@ -61,7 +61,8 @@ const struct verb job_inspect = {
 /* ---- export ---- */
 
 static const struct option export_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key, "the job; of an instance, its config"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
+             "the job, or the instance whose configuration to export"),
     OPTIONS_END,
 };
 
@@ -91,10 +92,9 @@ static enum status run_export(void)
 
 const struct verb job_export = {
     .name = "export",
-    .summary = "Write an existing job as a job file",
-    .description =
-        "The file can be changed and given to 'aurora update start' or 'aurora job create'. It has the data of "
-        "Thermos, too, so that jobs that were written in Python can be changed without Python.",
+    .summary = "Export an existing job as a job file",
+    .description = "You can edit the file and pass it to 'aurora update start' or 'aurora job create'. It includes the "
+                   "Thermos configuration, so a job from a .aurora file can be changed without Python.",
     .options = export_options,
     .run = run_export,
 };

@@ -35,7 +35,7 @@ static const struct api_task_exit *shown_failure(const struct api_job_status_res
 
 static const struct option options[] = {
     OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_jobs_or_instances, &pattern,
-                      "the jobs; '*' stands for any text, and /0-2 after a name selects instances"),
+                      "the jobs; '*' is a wildcard, and /0-2 after a name selects instances"),
     OPTIONS_END,
 };
 
@@ -225,7 +225,7 @@ static enum status run(void)
 
 const struct verb job_status = {
     .name = "status",
-    .summary = "Show the tasks of jobs, and why they wait or fail",
+    .summary = "Show the tasks of jobs, and why they are pending or failing",
     .options = options,
     .run = run,
 };

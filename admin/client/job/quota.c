@@ -52,7 +52,7 @@ static enum status run(void)
 
 const struct verb quota_get = {
     .name = "get",
-    .summary = "Show the quota of a role, and what its tasks use",
+    .summary = "Show the quota and resource usage of a role",
     .description = "Only production tasks on shared agents count against the quota.",
     .options = options,
     .run = run,

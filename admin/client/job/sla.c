@@ -54,7 +54,7 @@ static bool is_duration(struct str part, void *arg)
 static bool parse_durations(const char *text, void *to, struct buf *why)
 {
     if (each_part(text, is_duration, NULL)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' are not durations, such as 30s,1h30m,7d", text);
+    buf_addf(why, "'%s' is not a list of durations, such as 30s,1h30m,7d", text);
     return false;
 }
 
@@ -89,7 +89,7 @@ static enum status up_count(void)
 
 const struct verb sla_get_task_up_count = {
     .name = "get-task-up-count",
-    .summary = "Show how many percent of a job's instances have been up for certain times",
+    .summary = "Show the percentage of a job's instances that have been up for given durations",
     .options = up_count_options,
     .run = up_count,
 };
@@ -106,7 +106,7 @@ static bool is_percentile(struct str part, void *arg)
 static bool parse_percentiles(const char *text, void *to, struct buf *why)
 {
     if (each_part(text, is_percentile, NULL)) return parse_text(text, to, why);
-    buf_addf(why, "'%s' are not percentiles, numbers between 0 and 100, such as 50,75,95.5", text);
+    buf_addf(why, "'%s' is not a list of percentiles between 0 and 100, such as 50,75,95.5", text);
     return false;
 }
 
@@ -141,8 +141,8 @@ static enum status uptime(void)
 
 const struct verb sla_get_job_uptime = {
     .name = "get-job-uptime",
-    .summary = "Show how long a part of a job's instances has been up",
-    .description = "The 90 percentile is the time that 90 percent of the instances have been up at least.",
+    .summary = "Show the uptime of a job's instances at given percentiles",
+    .description = "The value for 90 is the uptime that 90 percent of the instances have reached.",
     .options = uptime_options,
     .run = uptime,
 };

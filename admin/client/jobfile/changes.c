@@ -169,7 +169,7 @@ enum status print_changes(struct cluster *c, const struct job *job, const struct
     enum status st = rpc_ask(c, API_METHOD_GET_JOB_UPDATE_DIFF, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st == STATUS_REFUSED ? STATUS_FAILED : st;
     const struct api_get_job_update_diff_result *d = r->result->get_job_update_diff_result;
-    if (!d) return fail(STATUS_FAILED, "The scheduler does not say what would change.");
+    if (!d) return fail(STATUS_FAILED, "The scheduler did not return a diff.");
     if (client.json) {
         print_json(&api_get_job_update_diff_result_desc, d);
         return STATUS_OK;

@@ -229,11 +229,10 @@ static enum status take_key(const char *path, const struct jobs *all, struct job
 {
     *ret = all->v[0];
     const struct api_job_key *job = ret->description->key;
-    if (all->n > 1) return fail(STATUS_CONFIG, "%s has several jobs. Say which one: CLUSTER/ROLE/ENV/NAME", path);
-    if (!job)
-        return fail(STATUS_CONFIG, "%s does not say which job it is. Add \"job\": \"role/environment/name\"", path);
+    if (all->n > 1) return fail(STATUS_CONFIG, "%s has several jobs. Specify one as CLUSTER/ROLE/ENV/NAME", path);
+    if (!job) return fail(STATUS_CONFIG, "%s has no job key. Add \"job\": \"role/environment/name\"", path);
     if (!ret->cluster && !cluster_has_default())
-        return fail(STATUS_CONFIG, "In which cluster? Say CLUSTER/%s", job_text("", job) + 1);
+        return fail(STATUS_CONFIG, "The cluster is missing. Specify CLUSTER/%s", job_text("", job) + 1);
     key->cluster = ret->cluster ? ret->cluster : DEFAULT_CLUSTER;
     key->job = *job;
     key->text = job_text(key->cluster, job);
@@ -255,7 +254,7 @@ enum status jobfile_find(const char *path, struct job_key *key, struct job *ret)
     struct jobs all;
     if (!key->cluster && is_job_instead(path)) return fail(STATUS_USAGE, "The job file is missing after %s.", path);
     enum status st = read_file(&(struct source){ .path = path, .wanted = key->cluster ? key : NULL }, &all);
-    if (!st && !all.n) st = fail(STATUS_CONFIG, "%s: there is no job in this file", path);
+    if (!st && !all.n) st = fail(STATUS_CONFIG, "%s: the file contains no job", path);
     if (st) return st;
     if (!key->cluster) return take_key(path, &all, key, ret);
     if (all.n == 1 && !all.v[0].description->key) {

@@ -25,7 +25,7 @@ bool read_truth(struct source *s, const struct node *n, bool otherwise)
 
 struct str read_string(struct source *s, const struct node *n)
 {
-    if (n && n->kind != NODE_STRING) source_error(s, n->source.p, "\"%.*s\" must be a text", STR_ARG(n->name));
+    if (n && n->kind != NODE_STRING) source_error(s, n->source.p, "\"%.*s\" must be a string", STR_ARG(n->name));
     return n ? n->string : (struct str){ 0 };
 }
 

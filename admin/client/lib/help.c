@@ -110,5 +110,5 @@ void options_help(struct buf *out, const char *command, const struct verb *v, un
     buf_adds(out, "\noptions:\n");
     options_each(v->options, add_explanation, &u);
     options_each(common_options, add_explanation, &u);
-    add_row(out, "-h, --help", "show this text", u.width);
+    add_row(out, "-h, --help", "show this help", u.width);
 }

@@ -61,8 +61,8 @@ static bool key_from(const struct parts *p, const char *text, struct job_key *k,
     k->job = (struct api_job_key){ str_c(p->v[1]), str_c(p->v[2]), str_c(p->v[3]) };
     k->text = job_text(k->cluster, &k->job);
     if (*k->cluster && job_key_valid(&k->job)) return true;
-    buf_addf(why, "'%s' is not a job key, which has 1 to %d letters, digits, '_', '-' and '.' between its slashes",
-             text, LIMIT_IDENTIFIER_BYTES);
+    buf_addf(why, "'%s' is not a job key: each part must have 1 to %d letters, digits, '_', '-' and '.'", text,
+             LIMIT_IDENTIFIER_BYTES);
     return false;
 }
 
@@ -82,7 +82,7 @@ bool parse_instances_key(const char *text, void *to, struct buf *why)
     bool ok = split(text, &p);
     if (ok && lacks_cluster(&p) && (p.n == 3 || (p.n == 4 && is_instance_list(p.v[3])))) insert_cluster(&p);
     if (!ok || p.n < 4 || p.n > 5) {
-        buf_addf(why, "'%s' is not a job with or without instances, such as devcluster/www-data/prod/hello/0-3,7",
+        buf_addf(why, "'%s' is not a job key with optional instances, such as devcluster/www-data/prod/hello/0-3,7",
                  text);
         return false;
     }
@@ -113,7 +113,7 @@ bool parse_instance_list(const char *text, struct job_key *k, struct buf *why)
         struct str s = { p, (uint32_t)strcspn(p, ",") };
         int64_t first, last;
         if (!parse_range(s, &first, &last) || last - first >= MAX_INSTANCES || n > MAX_INSTANCES) {
-            buf_addf(why, "'%s' are not instances, such as 0-3,7", text);
+            buf_addf(why, "'%s' is not a list of instances, such as 0-3,7", text);
             free(v);
             return false;
         }
@@ -138,7 +138,7 @@ bool parse_job_pattern(const char *text, void *to, struct buf *why)
     bool ok = split(text, &p);
     if (ok && p.n < 4 && lacks_cluster(&p)) insert_cluster(&p);
     if (!ok || p.n > 4) {
-        buf_addf(why, "'%s' is not a job or a pattern of jobs, such as devcluster/www-data or 'devcluster/*/prod/web*'",
+        buf_addf(why, "'%s' is not a job key or pattern, such as devcluster/www-data or 'devcluster/*/prod/web*'",
                  text);
         return false;
     }

@@ -96,7 +96,7 @@ static void on_member(const struct zk_result *r, void *arg)
                  add_endpoint(s->url, "http", cJSON_GetObjectItemCaseSensitive(o, "serviceEndpoint"));
     cJSON_Delete(o);
     if (!found) {
-        end(s, "The scheduler that ZooKeeper names has no address.");
+        end(s, "The leader's entry in ZooKeeper has no address.");
         return;
     }
     s->scheme = https ? "https" : "http";
@@ -116,7 +116,7 @@ static void on_children(const struct zk_result *r, void *arg)
     struct search *s = arg;
     for (uint32_t i = 0; !r->err && i < r->n_names && !s->unread; i++) read_child(s, r->names[i], "member_", on_member);
     for (uint32_t i = 0; s->unread && i < r->n_names; i++) read_child(s, r->names[i], "http_", on_scheduler);
-    if (!s->unread) end(s, "No scheduler leads at the moment.");
+    if (!s->unread) end(s, "There is no leading scheduler at the moment.");
 }
 
 static void on_session(enum zk_event ev, void *arg)
@@ -133,7 +133,7 @@ bool leader_find(const char *endpoints, const char *path, const char *ca_file, s
     uv_loop_init(&s.loop);
     struct zk_session_config c = { .loop = &s.loop, .endpoints = endpoints, .session_timeout_ms = SESSION_TIMEOUT_MS };
     if (zk_session_new(&c, &s.session) < 0) {
-        buf_addf(why, "'%s' are not addresses of ZooKeeper.", endpoints);
+        buf_addf(why, "'%s' is not a list of ZooKeeper addresses.", endpoints);
         uv_loop_close(&s.loop);
         return false;
     }

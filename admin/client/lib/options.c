@@ -12,7 +12,7 @@ static const char *ignored;
 const struct option common_options[] = {
     FLAG("json", 0, &client.json, "print the result as JSON"),
     FLAG("write-json", 0, &client.json, NULL),
-    FLAG("verbose", 'v', &client.verbose, "say what is going on"),
+    FLAG("verbose", 'v', &client.verbose, "print diagnostic messages"),
     VALUE("skip-hooks", 0, "HOOK,..", parse_text, &ignored, NULL),
     OPTIONS_END,
 };

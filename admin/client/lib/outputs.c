@@ -32,7 +32,7 @@ static enum status ask(struct cluster *c, const char *path, struct arena *a, con
     if (!st && (http != 200 || !*ret)) {
         const struct node *error = node_member(*ret, "error");
         bool is_ours = error && error->kind == NODE_STRING;
-        *ret_why = is_ours ? error->string.p : "This scheduler does not show what tasks write.";
+        *ret_why = is_ours ? error->string.p : "This scheduler does not serve task output.";
         *ret = NULL;
     }
     buf_release(&answer);

@@ -53,12 +53,12 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
     if (!x->cluster->url) return NOT_READY; /* nothing was sent */
     if (!x->status) return x->is_untrusted ? FORBIDDEN : AWAY;
     if (x->status == 401 || x->status == 403) {
-        buf_addf(&x->error, "%s refuses you: HTTP status %ld. Is there a password for it in ~/.netrc?", x->cluster->url,
+        buf_addf(&x->error, "%s denied access: HTTP status %ld. Check its credentials in ~/.netrc.", x->cluster->url,
                  x->status);
         return FORBIDDEN;
     }
     if (x->status != 200) {
-        buf_addf(&x->error, "%s answers with HTTP status %ld", x->cluster->url, x->status);
+        buf_addf(&x->error, "%s responded with HTTP status %ld", x->cluster->url, x->status);
         return AWAY;
     }
     struct str body = { buf_cstr(&x->answer), (uint32_t)x->answer.len };
@@ -68,7 +68,7 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
         return NONSENSE;
     }
     if (err) {
-        buf_addf(&x->error, "%s does not answer like a scheduler: %s", x->cluster->url, err_str(err));
+        buf_addf(&x->error, "%s did not return a scheduler response: %s", x->cluster->url, err_str(err));
         return NONSENSE;
     }
     if ((*ret)->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
@@ -89,9 +89,9 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
     if (o == FORBIDDEN) return fail(STATUS_AUTH, "%s", why);
     if (o == NONSENSE) return fail(STATUS_UNKNOWN, "%s", why);
     if (o == AWAY && repeat == RPC_ONCE)
-        return fail(STATUS_NETWORK, "%s\nThis command is not repeated, as it may have been carried out.", why);
+        return fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have been executed.", why);
     if (is_first)
-        warn("%s. Trying again for 10 minutes.", why);
+        warn("%s. Retrying for 10 minutes.", why);
     else
         note("%s", why);
     return STATUS_OK;
@@ -143,7 +143,7 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
     }
     buf_release(&body);
     if (!st && o != ANSWERED)
-        st = fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+        st = fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
     if (!st) take_warnings(*ret);
     return st;
 }
@@ -163,7 +163,7 @@ enum status rpc_check(const struct api_response *r)
     if (r->response_code == API_RESPONSE_CODE_OK || r->response_code == API_RESPONSE_CODE_WARNING) return STATUS_OK;
     struct str text = rpc_messages(r, &client.arena);
     const char *code = tenum_name(&api_response_code_enum, r->response_code);
-    return fail(STATUS_REFUSED, "%s", text.n ? text.p : code ? code : "The scheduler refuses.");
+    return fail(STATUS_REFUSED, "%s", text.n ? text.p : code ? code : "The scheduler rejected the request.");
 }
 
 enum status rpc_ask(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
@@ -195,7 +195,7 @@ static enum status forbidden(struct http_exchange *x)
     const struct node *body = node_parse(str_c(buf_cstr(&x->answer)), &client.arena, &at, &why);
     const struct node *reason = node_member(body, "error");
     if (reason && reason->kind == NODE_STRING) return fail(STATUS_AUTH, "%.*s", STR_ARG(reason->string));
-    return fail(STATUS_AUTH, "%s refuses you: HTTP status %ld", x->cluster->url, x->status);
+    return fail(STATUS_AUTH, "%s denied access: HTTP status %ld", x->cluster->url, x->status);
 }
 
 enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http)
@@ -209,13 +209,13 @@ enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *
         bool answered = x.is_untrusted || (x.status && x.status != 503);
         if (answered) buf_add(out, x.answer.data, x.answer.len);
         if (!answered && first)
-            warn("%s. Trying again for 10 minutes.", x.status ? "No scheduler leads" : buf_cstr(&x.error));
+            warn("%s. Retrying for 10 minutes.", x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
         if (!answered) cluster_forget_url(c);
         enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;
         http_release(&x);
         if (answered) return st;
     }
-    return fail(STATUS_TIMEOUT, "The scheduler of %s has not answered for 10 minutes.", c->name);
+    return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
 }
 
 static enum status read_verdict(struct http_exchange *x)
@@ -223,7 +223,7 @@ static enum status read_verdict(struct http_exchange *x)
     struct api_response r = { 0 };
     if (is_forbidden(x)) return forbidden(x);
     int err = json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, &r, &client.arena, 0, NULL);
-    if (!x->status || err) return fail(STATUS_NETWORK, "The scheduler cannot try the command at the moment.");
+    if (!x->status || err) return fail(STATUS_NETWORK, "The scheduler cannot do a dry run at the moment.");
     return rpc_check(&r);
 }
 

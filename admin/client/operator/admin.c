@@ -13,15 +13,16 @@ struct host_options host_options;
 static bool ignored;
 
 const struct option admin_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &admin.cluster, "the cluster, as clusters.json names it"),
-    FLAG("bypass-leader-redirect", 0, &client.bypass_redirect, "ask this scheduler, even if another one leads"),
+    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &admin.cluster, "the name of the cluster in clusters.json"),
+    FLAG("bypass-leader-redirect", 0, &client.bypass_redirect,
+         "send the request to this scheduler, even if it is not the leader"),
     FLAG("quiet", 'q', &ignored, NULL),
     OPTIONS_END,
 };
 
 const struct option host_option_table[] = {
     VALUE("hosts", 0, "HOST,..", parse_text, &host_options.list, "the hosts"),
-    VALUE("filename", 0, "FILE", parse_text, &host_options.file, "a file with one host in each line"),
+    VALUE("filename", 0, "FILE", parse_text, &host_options.file, "a file with one host per line"),
     OPTIONS_END,
 };
 
@@ -87,6 +88,7 @@ bool hosts_have(const struct hosts *h, struct str host)
 
 enum status hosts_given(struct hosts *ret)
 {
-    if (!host_options.list == !host_options.file) return fail(STATUS_CRASH, "Which hosts? Give --hosts or --filename.");
+    if (!host_options.list == !host_options.file)
+        return fail(STATUS_CRASH, "No hosts given. Use --hosts or --filename.");
     return hosts_read(host_options.list, host_options.file, ret);
 }

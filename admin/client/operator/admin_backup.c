@@ -47,7 +47,7 @@ static enum status backup_now(void)
     if (st) return st;
     for (uint32_t i = 0; i < all.n_backups; i++)
         if (str_cmp(all.backups[i], newest) > 0) newest = all.backups[i];
-    if (!newest.n) return fail(STATUS_FAILED, "No backup was written. The log of the scheduler says why.");
+    if (!newest.n) return fail(STATUS_FAILED, "No backup was written. See the scheduler's process log for the reason.");
     printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", newest.p);
     return STATUS_OK;
 }
@@ -88,7 +88,7 @@ static enum status snapshot(void)
 
 const struct verb admin_snapshot = {
     .name = "scheduler_snapshot",
-    .summary = "Write a snapshot of the state into the log",
+    .summary = "Write a snapshot to the replicated log",
     .options = options,
     .run = snapshot,
 };
@@ -97,7 +97,7 @@ const struct verb admin_snapshot = {
 
 static const struct option stage_options[] = {
     GROUP(admin_options),
-    ARGUMENT("BACKUP", parse_text, &backup, "its name, as scheduler_list_backups shows it"),
+    ARGUMENT("BACKUP", parse_text, &backup, "the name of the backup, from scheduler_list_backups"),
     OPTIONS_END,
 };
 
@@ -106,15 +106,15 @@ static enum status stage(void)
     struct api_stage_recovery_args args = { str_c(backup) };
     enum status st = simple(API_METHOD_STAGE_RECOVERY, &args,
                             "The backup is loaded. scheduler_print_recovery_tasks shows its tasks, "
-                            "scheduler_commit_recovery replaces the scheduler's state by it.");
+                            "scheduler_commit_recovery replaces the scheduler's state with it.");
     if (st == STATUS_REFUSED)
-        say("scheduler_list_backups shows all backups, and scheduler_unload_recovery forgets one that is loaded.");
+        say("scheduler_list_backups shows all backups, and scheduler_unload_recovery unloads the loaded one.");
     return st;
 }
 
 const struct verb admin_stage_recovery = {
     .name = "scheduler_stage_recovery",
-    .summary = "Load a backup, without using it yet",
+    .summary = "Load a backup for inspection, without restoring it",
     .options = stage_options,
     .run = stage,
 };
@@ -192,7 +192,8 @@ static enum status delete_tasks(void)
     enum status st = hosts_read(task_ids, NULL, &ids);
     struct api_task_query q = { .has_task_ids = true, .n_task_ids = ids.n, .task_ids = ids.v };
     struct api_delete_recovery_tasks_args args = { &q };
-    return st ? st : simple(API_METHOD_DELETE_RECOVERY_TASKS, &args, "The loaded backup no longer has these tasks.");
+    return st ? st
+              : simple(API_METHOD_DELETE_RECOVERY_TASKS, &args, "The tasks have been removed from the loaded backup.");
 }
 
 const struct verb admin_delete_recovery_tasks = {
@@ -266,8 +267,8 @@ static enum status preview(void)
         print_buf(&out);
         return STATUS_OK;
     }
-    print_part("killed, as the backup does not have them", &killed);
-    print_part("started again, as they have ended since the backup", &started);
+    print_part("killed, because they are not in the backup", &killed);
+    print_part("started again, because they have terminated since the backup", &started);
     return STATUS_OK;
 }
 
@@ -277,15 +278,15 @@ static enum status commit(void)
     struct api_commit_recovery_args args = { 0 };
     return simple(
         API_METHOD_COMMIT_RECOVERY, &args,
-        "The state is now that of the backup. This scheduler ends, and the next leader continues from there.");
+        "The backup has been restored. This scheduler exits, and the next leader starts from the restored state.");
 }
 
 const struct verb admin_commit_recovery = {
     .name = "scheduler_commit_recovery",
-    .summary = "Replace the scheduler's state by the loaded backup",
+    .summary = "Replace the scheduler's state with the loaded backup",
     .description =
         "Jobs and tasks that were created after the backup become unknown, and their tasks are killed later. "
-        "The scheduler that leads ends; another one, or the same after its restart, continues.",
+        "The leader exits, and the next leader starts from the restored state.",
     .options = commit_options,
     .run = commit,
 };
@@ -298,7 +299,7 @@ static enum status unload(void)
 
 const struct verb admin_unload_recovery = {
     .name = "scheduler_unload_recovery",
-    .summary = "Forget the loaded backup",
+    .summary = "Unload the loaded backup",
     .options = options,
     .run = unload,
 };

@@ -17,7 +17,7 @@ static bool as_shell, exported;
 
 static const struct option config_options[] = {
     GROUP(admin_options),
-    FLAG("sh", 0, &as_shell, "print assignments for a shell"),
+    FLAG("sh", 0, &as_shell, "print shell variable assignments"),
     FLAG("export", 0, &exported, "with --sh: export the variables"),
     OPTIONS_END,
 };
@@ -74,7 +74,7 @@ static enum status print_config(void)
 
 const struct verb admin_get_cluster_config = {
     .name = "get_cluster_config",
-    .summary = "Print what clusters.json says about a cluster",
+    .summary = "Print a cluster's entry in clusters.json",
     .options = config_options,
     .run = print_config,
 };
@@ -98,7 +98,7 @@ static enum status print_scheduler(void)
 
 const struct verb admin_get_scheduler = {
     .name = "get_scheduler",
-    .summary = "Print the address of the scheduler that leads",
+    .summary = "Print the address of the leading scheduler",
     .options = options,
     .run = print_scheduler,
 };
@@ -119,8 +119,9 @@ static bool parse_batch_size(const char *text, void *to, struct buf *why)
 
 static const struct option reconcile_options[] = {
     GROUP(admin_options),
-    CHOICE("type", 't', "explicit,implicit", &o.type, "ask for all tasks that we know, or for all that Mesos knows"),
-    VALUE("batch_size", 'b', "N", parse_batch_size, &o.batch_size, "explicit: ask for so many tasks at a time"),
+    CHOICE("type", 't', "explicit,implicit", &o.type,
+           "explicit: the tasks that the scheduler knows; implicit: all tasks that Mesos knows"),
+    VALUE("batch_size", 'b', "N", parse_batch_size, &o.batch_size, "tasks per request of an explicit reconciliation"),
     OPTIONS_END,
 };
 
@@ -133,13 +134,13 @@ static enum status reconcile(void)
     bool all = strcmp(o.type, "implicit") == 0;
     enum status st = all ? admin_ask(API_METHOD_TRIGGER_IMPLICIT_TASK_RECONCILIATION, &implicit, RPC_ONCE, &r)
                          : admin_ask(API_METHOD_TRIGGER_EXPLICIT_TASK_RECONCILIATION, &explicit, RPC_ONCE, &r);
-    if (!st) printf("%s\n", client.json ? "{}" : "The reconciliation has begun.");
+    if (!st) printf("%s\n", client.json ? "{}" : "Reconciliation has started.");
     return st;
 }
 
 const struct verb admin_reconcile_tasks = {
     .name = "reconcile_tasks",
-    .summary = "Compare the scheduler's tasks with those of Mesos",
+    .summary = "Reconcile the scheduler's tasks with Mesos",
     .options = reconcile_options,
     .run = reconcile,
 };

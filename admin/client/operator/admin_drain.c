@@ -27,14 +27,16 @@ static int64_t seconds = -1;
 static const struct option options[] = {
     GROUP(admin_options),
     GROUP(host_option_table),
-    VALUE("post_drain_script", 0, "PROGRAM", parse_text, &o.script, "run this for each host that is drained"),
+    VALUE("post_drain_script", 0, "PROGRAM", parse_text, &o.script, "run this script after each host is drained"),
     VALUE("grouping", 0, "by_host,none", parse_grouping, &o.one_group,
-          "by_host: one host after the other (default); none: all at once"),
+          "by_host: one host at a time (default); none: all hosts concurrently"),
     VALUE("override_percentage", 0, "N", parse_percentage, &percentage,
-          "so many percent of each job's instances must be up without the host (default: 95)"),
-    VALUE("override_duration", 0, "TIME", parse_duration, &seconds, "for so long (default: 30m)"),
-    VALUE("override_reason", 0, "TEXT", parse_text, &o.reason, "why these limits are others than usual"),
-    VALUE("unsafe_hosts_file", 0, "FILE", parse_text, &o.unsafe_file, "write the hosts that were not drained there"),
+          "percentage of each job's instances that must be up without the host (default: 95)"),
+    VALUE("override_duration", 0, "TIME", parse_duration, &seconds,
+          "uptime that an instance needs to count as up (default: 30m)"),
+    VALUE("override_reason", 0, "TEXT", parse_text, &o.reason, "the reason for overriding the SLA limits"),
+    VALUE("unsafe_hosts_file", 0, "FILE", parse_text, &o.unsafe_file,
+          "write the hosts that were not drained to this file"),
     OPTIONS_END,
 };
 
@@ -51,7 +53,7 @@ static struct sla sla_of(const char *job)
 static enum status check_options(void)
 {
     int given = (percentage > 0) + (seconds >= 0) + (o.reason != NULL);
-    if (given && given < 3) return fail(STATUS_CRASH, "The three options --override_* belong together.");
+    if (given && given < 3) return fail(STATUS_CRASH, "The three --override_* options must be used together.");
     if (given) o.sla = (struct sla){ percentage, seconds };
     if (!o.script) return STATUS_OK;
     char *path = realpath(o.script, NULL);
@@ -131,7 +133,7 @@ static enum status drain_group(struct cluster *c, struct hosts *group)
             if (o.script) run_program(argv);
         } else {
             warn("%.*s was not drained: %s.", STR_ARG(host),
-                 safe ? "no task has left it for 10 minutes" : "jobs would not keep their SLAs");
+                 safe ? "no task has left it for 10 minutes" : "draining would violate the SLA of a job");
             left.v[left.n++] = host;
         }
     }
@@ -154,7 +156,7 @@ static void print_left(void)
 
 static void say_what_next(void)
 {
-    if (n_drained) say("After the maintenance, 'aurora_admin host_activate' brings the hosts back.");
+    if (n_drained) say("After the maintenance, reactivate the hosts with 'aurora_admin host_activate'.");
     if (left.n)
         say("Hosts that were not drained stay in maintenance. 'aurora_admin sla_host_drain' drains them as soon as "
             "SLAs "
@@ -188,10 +190,10 @@ static enum status run(void)
 
 const struct verb admin_host_drain = {
     .name = "host_drain",
-    .summary = "Move tasks away from hosts before their maintenance",
-    .description = "A service without an SLA policy moves one instance at a time. Hosts whose jobs would not keep "
-                   "their SLAs are left out. Prints the hosts that were not drained; the "
-                   "exit status is 0 nevertheless. Afterwards, host_activate brings hosts back.",
+    .summary = "Drain hosts for maintenance, and wait until they are empty",
+    .description = "A service without an SLA policy moves one instance at a time. Hosts that cannot be drained without "
+                   "violating an SLA are skipped and printed; the exit status is still 0. After the maintenance, "
+                   "reactivate the hosts with host_activate.",
     .options = options,
     .run = run,
 };

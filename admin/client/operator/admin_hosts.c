@@ -65,7 +65,7 @@ const struct api_host_status *maintenance_of(const struct host_statuses *l, stru
 void maintenance_warn_unknown(const struct hosts *hosts, const struct host_statuses *l)
 {
     for (uint32_t i = 0; i < hosts->n && hosts->n != l->n; i++)
-        if (!maintenance_of(l, hosts->v[i])) warn("There is no host %.*s.", STR_ARG(hosts->v[i]));
+        if (!maintenance_of(l, hosts->v[i])) warn("Unknown host %.*s.", STR_ARG(hosts->v[i]));
 }
 
 static void print_statuses(const struct host_statuses *l)
@@ -151,7 +151,7 @@ static enum status show_all(void)
     struct str text = arena_str(&client.arena, (struct str){ buf_cstr(&page), (uint32_t)page.len });
     buf_release(&page);
     const struct node *modes = http == 200 ? node_parse(text, &client.arena, &at, &why) : NULL;
-    return modes ? print_maintenance(modes) : fail(STATUS_CRASH, "%s has no page /maintenance.", c->url);
+    return modes ? print_maintenance(modes) : fail(STATUS_CRASH, "%s has no /maintenance endpoint.", c->url);
 }
 
 static enum status show(void)
@@ -169,9 +169,9 @@ const struct verb admin_host_activate = {
 
 const struct verb admin_host_deactivate = {
     .name = "host_deactivate",
-    .summary = "Announce the maintenance of hosts",
-    .description = "New tasks go to other hosts if they can. To move the tasks that run there, use host_drain. First "
-                   "announce all hosts that will be drained, so that tasks do not move from one to the next.",
+    .summary = "Schedule hosts for maintenance",
+    .description = "New tasks prefer other hosts. To move running tasks, use host_drain. Deactivate all hosts before "
+                   "you drain the first, so that tasks do not move to a host that is drained next.",
     .options = options,
     .run = deactivate,
 };
@@ -179,7 +179,7 @@ const struct verb admin_host_deactivate = {
 const struct verb admin_host_status = {
     .name = "host_status",
     .summary = "Show whether hosts are in maintenance",
-    .description = "Without hosts, shows all that are in maintenance, and how many tasks must still leave them.",
+    .description = "Without a list of hosts, shows all hosts in maintenance and their remaining tasks.",
     .options = options,
     .run = show,
 };
@@ -194,10 +194,11 @@ static struct {
 static const struct option sla_options[] = {
     GROUP(options),
     VALUE("default_percentage", 0, "N", parse_percentage, &s.percentage,
-          "for tasks without an SLA policy: so many percent of the job's instances must be up (default: 95)"),
-    VALUE("default_duration", 0, "TIME", parse_duration, &s.seconds, "for so long (default: 30m)"),
+          "for jobs without an SLA policy: percentage of instances that must be up (default: 95)"),
+    VALUE("default_duration", 0, "TIME", parse_duration, &s.seconds,
+          "uptime that an instance needs to count as up (default: 30m)"),
     VALUE("force_drain_timeout", 0, "TIME", parse_duration, &s.timeout_secs,
-          "then move the tasks even if that violates their SLAs (default: 7d)"),
+          "after this time, move tasks even if that violates their SLAs (default: 7d)"),
     OPTIONS_END,
 };
 
@@ -217,9 +218,9 @@ static enum status sla_drain(void)
 
 const struct verb admin_sla_host_drain = {
     .name = "sla_host_drain",
-    .summary = "Move tasks away from hosts as their SLAs allow it",
+    .summary = "Start an SLA-aware drain of hosts",
     .description =
-        "Returns at once. The scheduler moves the tasks as soon as that does not violate the SLA policies of "
+        "Returns immediately. The scheduler moves the tasks as soon as that does not violate the SLA policies of "
         "their jobs; a service without one moves one instance at a time. host_status shows when a host is DRAINED.",
     .options = sla_options,
     .run = sla_drain,

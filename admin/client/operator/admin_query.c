@@ -23,7 +23,7 @@ static bool parse_statuses(const char *text, void *to, struct buf *why)
         struct str name = { p, (uint32_t)strcspn(p, ",") };
         int32_t value;
         if (tenum_value(&api_schedule_status_enum, name, &value) < 0) {
-            buf_addf(why, "there is no state '%.*s'. The states are:", STR_ARG(name));
+            buf_addf(why, "unknown state '%.*s'. The states are:", STR_ARG(name));
             for (uint32_t i = 0; i < api_schedule_status_enum.n; i++)
                 buf_addf(why, " %s", api_schedule_status_enum.names[i]);
             return false;
@@ -49,12 +49,12 @@ static struct {
 
 static const struct option query_options[] = {
     GROUP(admin_options),
-    OPTIONAL_ARGUMENT("ROLE", parse_text, &q.role, "only tasks of this role; needed without --force"),
-    OPTIONAL_ARGUMENT("JOB", parse_text, &q.job, "only tasks of jobs with this name; needed without --force"),
+    OPTIONAL_ARGUMENT("ROLE", parse_text, &q.role, "only tasks of this role; required without --force"),
+    OPTIONAL_ARGUMENT("JOB", parse_text, &q.job, "only tasks of jobs with this name; required without --force"),
     VALUE("states", 0, "STATE,..", parse_statuses, &q.statuses, "only tasks in these states (default: RUNNING)"),
     VALUE("shards", 0, "0-3,7", parse_instances, &q.shards, "only these instances"),
     VALUE("listformat", 'l', "FORMAT", parse_text, &q.format,
-          "what to print for each task, with names of members between percent signs (default: "
+          "what to print for each task, with field names between percent signs (default: "
           "%role%/%name%/%instanceId% %status%)"),
     FLAG("force", 0, &q.force, "allow queries that may have many results"),
     OPTIONS_END,
@@ -71,10 +71,10 @@ static void shift_arguments(void)
 
 static enum status check_cost(void)
 {
-    const char *why = !q.role ? "there is no role" : !q.job ? "there is no job" : NULL;
+    const char *why = !q.role ? "it names no role" : !q.job ? "it names no job" : NULL;
     for (uint32_t i = 0; i < q.statuses.n; i++)
-        if (!status_is_active(q.statuses.v[i])) why = "it includes tasks that have ended";
-    return !why || q.force ? STATUS_OK : fail(STATUS_CRASH, "This query needs --force, as %s.", why);
+        if (!status_is_active(q.statuses.v[i])) why = "it includes terminal tasks";
+    return !why || q.force ? STATUS_OK : fail(STATUS_CRASH, "This query requires --force, because %s.", why);
 }
 
 /* The member with this name at any depth. */
@@ -120,7 +120,7 @@ static enum status print_task(const struct api_scheduled_task *t)
             buf_addc(&out, *p);
             continue;
         }
-        if (!add_value(&out, task, name)) st = fail(STATUS_CRASH, "Tasks have no member '%.*s'.", STR_ARG(name));
+        if (!add_value(&out, task, name)) st = fail(STATUS_CRASH, "Tasks have no field '%.*s'.", STR_ARG(name));
         p = end;
     }
     if (!st) print_buf(&out);
@@ -152,7 +152,7 @@ static enum status print_tasks(const struct api_schedule_status_result *all)
         print_json(&api_schedule_status_result_desc, all ? all : &(struct api_schedule_status_result){ 0 });
         return STATUS_OK;
     }
-    if (!all || !all->n_tasks) say("There are no such tasks.");
+    if (!all || !all->n_tasks) say("No tasks match.");
     enum status st = STATUS_OK;
     for (uint32_t i = 0; all && i < all->n_tasks && !st; i++) st = print_task(&all->tasks[i]);
     return st;
@@ -201,7 +201,7 @@ static const struct option prune_options[] = {
     VALUE("role", 0, "ROLE", parse_text, &p.role, "only tasks of this role"),
     VALUE("env", 0, "ENV", parse_text, &p.environment, "only tasks of this environment"),
     VALUE("states", 0, "STATE,..", parse_statuses, &p.statuses, "only tasks in these states"),
-    VALUE("limit", 0, "N", parse_count, &p.limit, "at most so many"),
+    VALUE("limit", 0, "N", parse_count, &p.limit, "the maximum number of tasks"),
     OPTIONS_END,
 };
 
@@ -223,7 +223,7 @@ static enum status prune(void)
 
 const struct verb admin_prune_tasks = {
     .name = "prune_tasks",
-    .summary = "Forget tasks that have ended",
+    .summary = "Delete terminal tasks from the history",
     .options = prune_options,
     .run = prune,
 };

@@ -62,7 +62,7 @@ static enum status store(void)
 const struct verb admin_set_quota = {
     .name = "set_quota",
     .summary = "Set the quota of a role",
-    .description = "The quota is what the production tasks of the role may use on shared agents.",
+    .description = "The quota limits the resources of the role's production tasks on shared agents.",
     .options = options,
     .run = store,
 };
@@ -84,7 +84,7 @@ static enum status increase(void)
 
 const struct verb admin_increase_quota = {
     .name = "increase_quota",
-    .summary = "Add to the quota of a role",
+    .summary = "Increase the quota of a role",
     .options = options,
     .run = increase,
 };

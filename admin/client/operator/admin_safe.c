@@ -25,11 +25,13 @@ static struct {
 
 static const struct option sla_options[] = {
     GROUP(admin_options),
-    ARGUMENT("PERCENTAGE", parse_percentage, &o.sla.percentage, "of the instances of a job must be up"),
-    ARGUMENT("DURATION", parse_duration, &o.sla.seconds, "for so long, such as 30m or 1d12h"),
-    VALUE("min_job_instance_count", 0, "N", parse_int, &o.min_instances, "leave out smaller jobs (default: 10)"),
+    ARGUMENT("PERCENTAGE", parse_percentage, &o.sla.percentage, "percentage of a job's instances that must be up"),
+    ARGUMENT("DURATION", parse_duration, &o.sla.seconds,
+             "uptime that an instance needs to count as up, such as 30m or 1d12h"),
+    VALUE("min_job_instance_count", 0, "N", parse_int, &o.min_instances,
+          "ignore jobs with fewer instances (default: 10)"),
     VALUE("grouping", 0, "by_host,none", parse_grouping, &o.one_group,
-          "which hosts go down together: by_host: each one alone (default); none: all of them"),
+          "by_host: check each host separately (default); none: assume that all go down together"),
     OPTIONS_END,
 };
 
@@ -72,7 +74,7 @@ static enum status probe(void)
     if (!st) st = admin_cluster(&c);
     if (!st) st = sla_probe(c, &hosts, o.min_instances, o.one_group, sla_of, &effects);
     if (st) return st;
-    if (!effects.n) say("No production job of at least %d instances runs there.", o.min_instances);
+    if (!effects.n) say("No production job with at least %d instances runs on these hosts.", o.min_instances);
     if (client.json)
         print_effects_json(&effects);
     else
@@ -82,7 +84,7 @@ static enum status probe(void)
 
 const struct verb admin_sla_probe_hosts = {
     .name = "sla_probe_hosts",
-    .summary = "Show what becomes of the SLAs of production jobs if hosts go down",
+    .summary = "Predict the SLAs of production jobs if hosts go down",
     .description = "Prints a line for each host and job: the percentage of the job's instances that would be up, "
                    "whether that is enough, and in how many seconds it would be.",
     .options = probe_options,
@@ -94,11 +96,11 @@ const struct verb admin_sla_probe_hosts = {
 static const struct option safe_options[] = {
     GROUP(sla_options),
     VALUE("include_hosts", 'i', "HOST,..", parse_text, &o.include, "only these hosts"),
-    VALUE("include_file", 'I', "FILE", parse_text, &o.include_file, "only the hosts in this file, one in a line"),
-    VALUE("exclude_hosts", 'x', "HOST,..", parse_text, &o.exclude, "not these hosts"),
-    VALUE("exclude_file", 'X', "FILE", parse_text, &o.exclude_file, "not the hosts in this file"),
+    VALUE("include_file", 'I', "FILE", parse_text, &o.include_file, "only the hosts in this file, one per line"),
+    VALUE("exclude_hosts", 'x', "HOST,..", parse_text, &o.exclude, "exclude these hosts"),
+    VALUE("exclude_file", 'X', "FILE", parse_text, &o.exclude_file, "exclude the hosts in this file"),
     VALUE("override_file", 'o', "FILE", parse_text, &o.override_file,
-          "other limits for some jobs, in lines like 'main/www/prod/web 95 2h'"),
+          "a file of per-job limits, with lines such as 'main/www/prod/web 95 2h'"),
     FLAG("list_jobs", 'l', &o.list_jobs, "also print the jobs of each host, with the percentage that would be left"),
     OPTIONS_END,
 };

@@ -39,7 +39,7 @@ bool parse_percentage(const char *text, void *to, struct buf *why)
         *(double *)to = v;
         return true;
     }
-    buf_addf(why, "'%s' is not a percentage, more than 0 and at most 100", text);
+    buf_addf(why, "'%s' is not a percentage greater than 0 and at most 100", text);
     return false;
 }
 
@@ -54,7 +54,7 @@ bool parse_grouping(const char *text, void *to, struct buf *why)
 {
     *(bool *)to = strcmp(text, "none") == 0;
     if (*(bool *)to || strcmp(text, "by_host") == 0) return true;
-    buf_addf(why, "there is no grouping '%s': choose from by_host,none", text);
+    buf_addf(why, "unknown grouping '%s': choose from by_host,none", text);
     return false;
 }
 

@@ -10,7 +10,7 @@
 static const char *cluster_argument = DEFAULT_CLUSTER;
 
 static const struct option options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &cluster_argument, "the cluster; needed if there is no default"),
+    OPTIONAL_ARGUMENT("CLUSTER", parse_text, &cluster_argument, "the cluster; required if there is no default"),
     OPTIONS_END,
 };
 

@@ -15,8 +15,8 @@ struct remote_options remote_options;
 
 const struct option remote_option_table[] = {
     VALUE("ssh-user", 'l', "USER", parse_text, &remote_options.user, "log in as this user (default: the role)"),
-    VALUE("ssh-options", 0, "OPTIONS", parse_words, &remote_options.ssh, "more options for ssh, separated by blanks"),
-    FLAG("executor-sandbox", 0, &remote_options.executor_sandbox, "use the folder of the executor"),
+    VALUE("ssh-options", 0, "OPTIONS", parse_words, &remote_options.ssh, "more options for ssh, separated by spaces"),
+    FLAG("executor-sandbox", 0, &remote_options.executor_sandbox, "use the executor's directory"),
     OPTIONS_END,
 };
 

@@ -22,8 +22,8 @@ static struct {
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
-    FLAG("follow", 'f', &o.follow, "go on with what is written from now on, also by instances that replace these"),
-    FLAG("all", 'a', &o.all, "from the beginning; without it, about the last 64 KiB"),
+    FLAG("follow", 'f', &o.follow, "follow new output, also across restarts"),
+    FLAG("all", 'a', &o.all, "print the whole output (default: about the last 64 KiB)"),
     FLAG("previous", 'p', &o.previous, "the run before the current one, for example after a crash"),
     VALUE("file", 0, "NAME", parse_text, &o.file, "a file in the sandbox, unfiltered: stderr has the executor's log"),
     OPTIONS_END,
@@ -215,11 +215,11 @@ static enum status run(void)
 
 const struct verb task_logs = {
     .name = "logs",
-    .summary = "Show what instances write",
-    .description = "Standard output and standard error of the instances go to those of this command. With several "
-                   "instances, each line begins with the number of the instance. The scheduler passes the files on, so "
-                   "that the agents need not be reachable. An instance that waits to restart shows its last run. The "
-                   "exit status is 4 if output cannot be read.",
+    .summary = "Show the output of instances",
+    .description =
+        "Copies the stdout and stderr of the instances to its own. With several instances, each line begins with the "
+        "instance number. The scheduler proxies the files, so the agents need not be reachable. An instance that is "
+        "waiting to restart shows its last run. The exit status is 4 if output cannot be read.",
     .options = options,
     .run = run,
 };

@@ -20,8 +20,9 @@ static struct {
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
-    ARGUMENT("COMMAND", parse_text, &o.command, "a command line for the shell"),
-    VALUE("threads", 't', "N", parse_count, &o.threads, "run it on so many instances at once (default: 1)"),
+    ARGUMENT("COMMAND", parse_text, &o.command, "a shell command"),
+    VALUE("threads", 't', "N", parse_count, &o.threads,
+          "the number of instances to run it on concurrently (default: 1)"),
     GROUP(remote_option_table),
     OPTIONS_END,
 };
@@ -114,7 +115,7 @@ static enum status run(void)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = remote_tasks(c, &o.key, &tasks);
     if (st) return st;
-    if (!tasks.n) warn("No instance runs.");
+    if (!tasks.n) warn("No instance is running.");
     uint32_t n = 0, max = (uint32_t)o.threads < tasks.n ? (uint32_t)o.threads : tasks.n;
     struct run *runs = xcalloc(max + 1, sizeof(*runs));
     for (uint32_t next = 0; n || next < tasks.n; n = serve(runs, n))
@@ -125,11 +126,10 @@ static enum status run(void)
 
 const struct verb task_run = {
     .name = "run",
-    .summary = "Run a command where instances run",
+    .summary = "Run a command in the sandboxes of instances",
     .description =
-        "Prints what the command writes, with the host in front of each line. The command begins in the sandbox "
-        "of the instance. In it, {{mesos.instance}}, {{thermos.task_id}} and {{thermos.ports[NAME]}} are "
-        "replaced. The exit status is 0 even if the command fails.",
+        "Prints the command's output, with the host name before each line. In the command, {{mesos.instance}}, "
+        "{{thermos.task_id}} and {{thermos.ports[NAME]}} are replaced. The exit status is 0 even if the command fails.",
     .options = options,
     .run = run,
 };

@@ -28,11 +28,11 @@ static struct {
 
 static const struct option ssh_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
-             "the instance; without one, the first that runs"),
+             "the instance (default: the first running one)"),
     GROUP(remote_option_table),
     VALUE("command", 'c', "COMMAND", parse_text, &o.command, "run this instead of a shell"),
     VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
-          "connect a local port with the task's port of this name; may be repeated"),
+          "forward a local port to the task's named port; may be repeated"),
     VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file"),
     OPTIONS_END,
 };
@@ -65,10 +65,10 @@ static enum status ssh(void)
     struct cluster *c;
     struct tasks tasks;
     struct texts args = { 0 };
-    if (o.command && !o.key.has_instances) return fail(STATUS_PARAMETER, "--command needs to know the INSTANCE.");
+    if (o.command && !o.key.has_instances) return fail(STATUS_PARAMETER, "--command requires an INSTANCE.");
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = remote_tasks(c, &o.key, &tasks);
-    if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance does not run.", o.key.text);
+    if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance is not running.", o.key.text);
     if (st) return st;
     add(&args, "ssh");
     add(&args, "-t");
@@ -83,7 +83,7 @@ static enum status ssh(void)
 
 const struct verb task_ssh = {
     .name = "ssh",
-    .summary = "Open a shell where an instance runs",
+    .summary = "Open a shell in the sandbox of an instance",
     .description = "The exit status is that of ssh.",
     .options = ssh_options,
     .run = ssh,
@@ -99,10 +99,10 @@ static struct {
 
 static const struct option scp_options[] = {
     SEVERAL_ARGUMENTS("SOURCE", parse_texts, &s.sources,
-                      "files; those of a task as CLUSTER/ROLE/ENV/NAME/INSTANCE:PATH"),
-    ARGUMENT("DEST", parse_text, &s.to, "where to, in the same form"),
-    VALUE("scp-options", 0, "OPTIONS", parse_words, &s.scp, "more options for scp, separated by blanks"),
-    FLAG("executor-sandbox", 0, &s.executor_sandbox, "use the folder of the executor"),
+                      "source files; a task's files are written CLUSTER/ROLE/ENV/NAME/INSTANCE:PATH"),
+    ARGUMENT("DEST", parse_text, &s.to, "the destination, in the same form"),
+    VALUE("scp-options", 0, "OPTIONS", parse_words, &s.scp, "more options for scp, separated by spaces"),
+    FLAG("executor-sandbox", 0, &s.executor_sandbox, "use the executor's directory"),
     OPTIONS_END,
 };
 
@@ -157,7 +157,7 @@ static enum status scp(void)
 const struct verb task_scp = {
     .name = "scp",
     .summary = "Copy files from and to instances",
-    .description = "Paths of an instance begin in its sandbox. The exit status is that of scp.",
+    .description = "Paths of an instance are relative to its sandbox. The exit status is that of scp.",
     .options = scp_options,
     .run = scp,
 };

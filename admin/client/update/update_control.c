@@ -13,13 +13,13 @@ static struct {
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
-    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; the history of the update shows it"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, recorded in the update's events"),
     OPTIONS_END,
 };
 
 static const struct option waiting_options[] = {
     GROUP(options),
-    FLAG("wait", 0, &o.wait, "show the progress, and wait until the update has ended"),
+    FLAG("wait", 0, &o.wait, "show progress, and wait until the update completes"),
     OPTIONS_END,
 };
 
@@ -84,14 +84,14 @@ static enum status rollback(void)
 const struct verb update_pause = {
     .name = "pause",
     .summary = "Pause an update",
-    .description = "Instances that are being replaced are still finished.",
+    .description = "Instance replacements in progress still complete.",
     .options = options,
     .run = pause_update,
 };
 
 const struct verb update_resume = {
     .name = "resume",
-    .summary = "Continue a paused update",
+    .summary = "Resume a paused update",
     .options = options,
     .run = resume,
 };
@@ -105,15 +105,15 @@ const struct verb update_promote = {
 
 const struct verb update_abort = {
     .name = "abort",
-    .summary = "End an update where it is",
-    .description = "Instances that were replaced stay as they are. To get the old ones back, use rollback.",
+    .summary = "Abort an update without rolling it back",
+    .description = "Updated instances keep the new configuration. To restore the old one, use rollback.",
     .options = options,
     .run = abort_update,
 };
 
 const struct verb update_rollback = {
     .name = "rollback",
-    .summary = "Undo an update that is in progress",
+    .summary = "Roll back an update that is in progress",
     .options = waiting_options,
     .run = rollback,
 };

@@ -53,8 +53,7 @@ static struct {
 } l;
 
 static const struct option list_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &l.pattern,
-                      "the jobs; '*' stands for any text"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &l.pattern, "the jobs; '*' is a wildcard"),
     { OPTION_VALUE, "status", 0, NULL, CHOICES, parse_status, &l.statuses,
       "only updates in this state, or in one of this group; may be repeated", NULL },
     VALUE("user", 0, "NAME", parse_text, &l.user, "only updates that this user has started"),
@@ -129,7 +128,7 @@ static enum status list(void)
 
 const struct verb update_list = {
     .name = "list",
-    .summary = "List updates, those in progress and old ones",
+    .summary = "List active and completed updates",
     .options = list_options,
     .run = list,
 };
@@ -143,7 +142,7 @@ static struct {
 
 static const struct option info_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
-    OPTIONAL_ARGUMENT("ID", parse_text, &o.id, "the update; without it, the one in progress"),
+    OPTIONAL_ARGUMENT("ID", parse_text, &o.id, "the update id (default: the active update)"),
     OPTIONS_END,
 };
 
@@ -249,7 +248,7 @@ static enum status info(void)
 
 const struct verb update_info = {
     .name = "info",
-    .summary = "Show what an update has done, and what it is waiting for",
+    .summary = "Show the progress of an update, and what it is waiting for",
     .options = info_options,
     .run = info,
 };

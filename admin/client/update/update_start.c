@@ -23,10 +23,10 @@ static struct {
 
 static const struct option options[] = {
     OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key,
-                      "the job, or some of its instances; needed if the file has several jobs"),
+                      "the job, or some of its instances; required if the file has several jobs"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
-    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; the history of the update shows it"),
-    FLAG("wait", 0, &o.wait, "show the progress, and wait until the update has ended"),
+    VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason, recorded in the update's events"),
+    FLAG("wait", 0, &o.wait, "show progress, and wait until the update completes"),
     FLAG("dry-run", 0, &o.dry_run, "only print what the update would do"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the update"),
     GROUP(jobfile_options),
@@ -189,10 +189,10 @@ static enum status run(void)
 
 const struct verb update_start = {
     .name = "start",
-    .summary = "Change a running job, a few instances at a time",
-    .description = "Creates the job if there is none. Instances that already are as the job file says stay as they "
-                   "are. The job file also says how many instances are replaced at a time, how long each is watched, "
-                   "and how many may fail before the update is rolled back.",
+    .summary = "Start a rolling update of a job",
+    .description =
+        "Creates the job if it does not exist. Instances that already match the job file are not restarted. The job "
+        "file also sets the batch size, the watch time, and the number of failures that triggers a rollback.",
     .options = options,
     .run = run,
 };

@@ -193,7 +193,7 @@ static struct {
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
-    OPTIONAL_ARGUMENT("ID", parse_text, &o.id, "the update; without it, the one in progress"),
+    OPTIONAL_ARGUMENT("ID", parse_text, &o.id, "the update id (default: the active update)"),
     OPTIONS_END,
 };
 
@@ -209,7 +209,7 @@ static enum status run(void)
 
 const struct verb update_wait = {
     .name = "wait",
-    .summary = "Wait until an update has ended",
+    .summary = "Wait until an update completes",
     .description = "The exit status is 0 if the update has succeeded, 4 if it was rolled back, and 20 if it was "
                    "aborted or has failed.",
     .options = options,

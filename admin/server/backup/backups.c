@@ -43,7 +43,7 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     assert(c->max_saved > 0);
     struct buf why = { 0 };
     int err = backup_folder_open(c->dir, &why);
-    if (err) buf_addf(err_text, "flag -backup_dir: %s can't be used: %s", c->dir, buf_cstr(&why));
+    if (err) buf_addf(err_text, "flag -backup_dir: %s cannot be used: %s", c->dir, buf_cstr(&why));
     buf_release(&why);
     if (err) return err;
     struct backups *b = xcalloc(1, sizeof(*b));

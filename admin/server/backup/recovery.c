@@ -234,7 +234,8 @@ void recovery_call(struct recovery *r, struct rpc_call *call)
     t->call = call;
     t->response = rpc_call_response(call, &t->arena);
     if (r->n == LIMIT_RECOVERY_CALLS) {
-        response_fail(t->response, &t->arena, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many calls wait for a backup");
+        response_fail(t->response, &t->arena, API_RESPONSE_CODE_ERROR_TRANSIENT,
+                      "Too many calls are waiting for a backup");
         rpc_call_answer(call, t->response);
         turn_free(t);
         return;

@@ -62,7 +62,7 @@ static void on_made(const struct zk_result *r, void *arg)
     if (r->err == 0 || (n->parent_missing && !denied))
         read_node(n);
     else if (denied)
-        refuse(n, "make the group's path");
+        refuse(n, "create the group's path");
     else
         retry_later(n);
 }
@@ -105,7 +105,7 @@ static void on_session(enum zk_event ev, void *arg)
     else if (ev == ZK_CONNECTED || ev == ZK_RECONNECTED)
         read_node(n);
     else if (ev == ZK_AUTH_FAILED)
-        fail(n, "ZooKeeper refuses the credentials");
+        fail(n, "ZooKeeper rejected the credentials");
 }
 
 int datanode_new(const struct datanode_config *c, struct datanode **ret)

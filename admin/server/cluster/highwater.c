@@ -33,7 +33,7 @@ static void on_denied(const char *why, void *arg);
 
 static void on_mark_written(int err, void *arg)
 {
-    if (err == ERR_REFUSED) on_denied("no permission to write the mark", arg);
+    if (err == ERR_REFUSED) on_denied("no permission to write the high-water mark", arg);
 }
 
 /* False: there is nothing to write. A replica that recovers leaves the old mark, for the case that it restarts. */

@@ -115,7 +115,7 @@ static int open_session(struct lead *l, const char *chroot, struct stats *stats,
                                    .digest = flag_text(f, FLAG_zk_digest_credentials),
                                    .stats = stats };
     int rv = zk_session_new(&c, ret);
-    if (rv != 0) buf_addf(err, "flag -zk_endpoints: '%s' can't be used", c.endpoints);
+    if (rv != 0) buf_addf(err, "flag -zk_endpoints: '%s' cannot be used", c.endpoints);
     return rv;
 }
 
@@ -154,7 +154,7 @@ static int open_election(struct lead *l, struct buf *err)
                                     .on_failed = on_failed,
                                     .arg = l };
     int rv = zk_election_new(&c, &l->election);
-    if (rv != 0) buf_addf(err, "flag -serverset_path: '%s' can't be used", c.path);
+    if (rv != 0) buf_addf(err, "flag -serverset_path: '%s' cannot be used", c.path);
     return rv;
 }
 

@@ -364,7 +364,7 @@ static void look_for_existing_log(struct peers *p)
     if (p->logged_uninitialized || !log_is_uninitialized(p->c.log)) return;
     p->logged_uninitialized = true;
     logline(LOG_WARN, "log-uninitialized", "reason=\"all replicas are empty%s\"",
-            exists ? ", but the log exists: start those that hold it, or begin a new one (see docs/backups.md)"
+            exists ? ", but the log exists: start the replicas that hold it, or create a new log (see docs/backups.md)"
                    : "; run `aurora-scheduler log initialize` on each");
 }
 
@@ -503,11 +503,10 @@ void peers_lead(struct peers *p)
 static void refuse_data(struct peers *p)
 {
     struct buf why = { 0 };
-    buf_addf(
-        &why,
-        "the data of the znode %s is not a quorum record of this version: check it, and if nobody needs it, delete "
-        "the znode, or set another -native_log_zk_group_path",
-        p->c.group_path);
+    buf_addf(&why,
+             "the data of the znode %s is not a quorum record of this version: check it, and if it is unused, delete "
+             "the znode, or set another -native_log_zk_group_path",
+             p->c.group_path);
     fail(p, buf_cstr(&why));
     buf_release(&why);
 }

@@ -68,7 +68,8 @@ static void read_facts(struct standby *s)
     bool due = s->leadership.state <= LEADERSHIP_CANDIDATE && (!s->admitted || f->elected);
     f->quorum_safe = !due || quorum_is_safe(s);
     if (f->quorum_safe && !s->admitted && s->leadership.fast)
-        logline(LOG_INFO, "candidate-waits", "reason=\"it stands for election while it votes and reaches a quorum\"");
+        logline(LOG_INFO, "candidate-waits",
+                "reason=\"a scheduler is a candidate only while its replica votes and reaches a quorum\"");
     s->admitted |= f->quorum_safe;
 }
 
@@ -251,7 +252,7 @@ static int open_peers(struct standby *s, struct buf *err_text)
                               .on_failed = on_failed,
                               .arg = s };
     int err = peers_new(&c, &s->peers);
-    if (err) buf_addf(err_text, "flag -native_log_zk_group_path: '%s' can't be used", c.group_path);
+    if (err) buf_addf(err_text, "flag -native_log_zk_group_path: '%s' cannot be used", c.group_path);
     if (err) return err;
 
     s->heartbeats =

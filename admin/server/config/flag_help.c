@@ -27,13 +27,13 @@ void flags_help(struct buf *out)
 {
     buf_adds(
         out,
-        "usage: aurora-scheduler -flag=value ...\n"
-        "\n"
-        "  -h, -help  prints this. Booleans also read -flag and -no_flag; @file stands for the lines of a file.\n"
+        "usage: aurora-scheduler -flag=value ...\n\n"
+        "  -h, -help  prints this help. Booleans also accept -flag and -no_flag; @file reads arguments from a file.\n"
         "  Durations are like 30secs, 30s or 1m30s, sizes like 512KB, 512K or 1.5GiB.\n"
-        "  LIBPROCESS_IP, LIBPROCESS_PORT, LIBPROCESS_ADVERTISE_IP, LIBPROCESS_ADVERTISE_PORT in the environment say\n"
-        "  where Mesos reaches the scheduler, LIBPROCESS_SSL_* whether over TLS; GLOG_v=1 logs more. SSL_CERT_FILE\n"
-        "  names the authorities that are trusted for https:// URLs of SLA coordinators and the webhook.\n");
+        "  LIBPROCESS_IP, LIBPROCESS_PORT, LIBPROCESS_ADVERTISE_IP, LIBPROCESS_ADVERTISE_PORT in the environment set\n"
+        "  the address at which Mesos reaches the scheduler; LIBPROCESS_SSL_* configures TLS for it. GLOG_v=1 enables\n"
+        "  debug logging. SSL_CERT_FILE names the trusted CAs for https:// URLs of SLA coordinators and the "
+        "webhook.\n");
 #define GROUP(title) buf_adds(out, "\n" title "\n");
 #define FLAG(name, kind, def, rule, effect, help) help_flag(&flag_table[FLAG_##name], out);
 #define CHOICE(name, kind, def, choices, effect, help) help_flag(&flag_table[FLAG_##name], out);

@@ -98,7 +98,7 @@ static int add_file(struct flags *f, struct args *a, const char *path, const cha
     uint32_t number = 1;
     int err = read ? read(path, &content, arg) : ERR_NOT_FOUND;
     const char *problem = err ? NULL : textfile_decode(&content, &number);
-    if (err) buf_addf(err_text, "can't read %s in %s: %s", what, path, err_str(err));
+    if (err) buf_addf(err_text, "cannot read %s in %s: %s", what, path, err_str(err));
     if (problem) buf_addf(err_text, "%s:%u: %s", path, number, problem);
 
     for (struct str rest = str_c(buf_cstr(&content)); !err && !problem && rest.n; number++) {

@@ -51,7 +51,7 @@ static int read_flag_file(struct settings *s, const struct flags *f, enum flag_i
     if (!err)
         ret->text = arena_str(&s->arena, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     else
-        buf_addf(err_text, "flag -%s: can't read %s: %s", flag_name(id), path, err_str(err));
+        buf_addf(err_text, "flag -%s: cannot read %s: %s", flag_name(id), path, err_str(err));
     buf_release(&b);
     return err ? ERR_INVALID : 0;
 }
@@ -363,7 +363,7 @@ static int check_zookeeper(const struct flags *f, struct buf *err_text)
     else if (used && !flag_text(f, FLAG_serverset_path))
         buf_adds(err_text, "flag -zk_endpoints needs -serverset_path");
     else if (used && memchr(flag_text(f, FLAG_zk_endpoints), '*', strlen(flag_text(f, FLAG_zk_endpoints))))
-        buf_adds(err_text, "flag -zk_endpoints: a port is a number");
+        buf_adds(err_text, "flag -zk_endpoints: each port must be a number");
     else if (credential && !is_credential(credential))
         buf_adds(err_text, "flag -zk_digest_credentials is not of the form user:password");
     else

@@ -24,7 +24,7 @@ async function ask(path, options) {
     try {
         body = JSON.parse(text);
     } catch {
-        throw new ApiError(text.slice(0, 300) || `The scheduler answered with status ${answer.status}.`, answer.status);
+        throw new ApiError(text.slice(0, 300) || `The scheduler responded with status ${answer.status}.`, answer.status);
     }
     return { answer, body };
 }

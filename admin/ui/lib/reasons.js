@@ -5,8 +5,8 @@ const WORDS = [
     [/^Insufficient: disk$/i, "not enough disk on one agent"],
     [/^Insufficient: ports?$/i, "not enough free ports on one agent"],
     [/^Insufficient: (.*)$/i, "not enough $1 on one agent"],
-    [/^Constraint not satisfied: (.*)$/i, "no free agent has the wanted $1"],
-    [/^Limit not satisfied: (.*)$/i, "each $1 has as many as allowed"],
+    [/^Constraint not satisfied: (.*)$/i, "no free agent has the required $1"],
+    [/^Limit not satisfied: (.*)$/i, "each $1 is at the job's limit"],
     [/^Host (.*) for maintenance$/i, "agents are in maintenance"],
 ];
 

@@ -50,7 +50,7 @@ const UPDATE = {
     ROLLED_BACK: ["failed", "rolled back"],
     ABORTED: ["stopping", "aborted"],
     FAILED: ["failed", "failed"],
-    ERROR: ["failed", "ended by an error"],
+    ERROR: ["failed", "stopped by an error"],
 };
 const UPDATE_ENDED = new Set(["ROLLED_FORWARD", "ROLLED_BACK", "ABORTED", "FAILED", "ERROR"]);
 

@@ -36,7 +36,7 @@ const Drain = ({ host, cluster, tasks, onClose }) => (
         steps={[
             ["stopping", <b>{tasks ? `This moves ${count(tasks, "task")} to other agents.` : "It has no tasks."}</b>],
             ["waiting", "Each service moves as fast as its SLA policy allows, or one instance at a time."],
-            ["killed", "It gets no new tasks until the maintenance is ended."],
+            ["killed", "It gets no new tasks until it is back in service."],
             ["done", <span className="dim">Other agents stay as they are.</span>],
         ]}
         command={hostCommand("sla_host_drain", host, cluster)}

@@ -24,8 +24,8 @@ const waitText = (w) => {
 /** How much of the missing resource the best agent has. */
 export function mostFree({ reason, most }) {
     if (!most) return null;
-    if (/CPU/.test(reason)) return `the most that is free is ${number(most.cpus)}`;
-    if (/RAM/.test(reason)) return `the most that is free is ${megabytes(most.ramMb)}`;
+    if (/CPU/.test(reason)) return `the most free on one agent is ${number(most.cpus)}`;
+    if (/RAM/.test(reason)) return `the most free on one agent is ${megabytes(most.ramMb)}`;
     return null;
 }
 

@@ -66,8 +66,8 @@ function First() {
             </div>
             <ol className="next">
                 <li>
-                    <b>It finds room</b>
-                    <span>on an agent with enough that is free</span>
+                    <b>It is placed</b>
+                    <span>on an agent with enough free resources</span>
                 </li>
                 <li>
                     <b>It starts</b>
@@ -94,7 +94,7 @@ function WhatYouHave({ cluster }) {
                     <li>
                         <Icon name={agents.length ? "running" : "waiting"} />
                         <p>
-                            <b>{agents.length ? "The Mesos master answers" : "No agent has come yet"}</b>
+                            <b>{agents.length ? "The Mesos master responds" : "No agent has registered yet"}</b>
                             <br />
                             <span className="dim">{count(agents.length, "agent")}, nothing runs on them</span>
                         </p>
@@ -102,7 +102,7 @@ function WhatYouHave({ cluster }) {
                     <li>
                         <Icon name="running" />
                         <p>
-                            <b>This scheduler leads</b>
+                            <b>This scheduler is the leader</b>
                             <br />
                             <span className="dim">{cluster.scheduler}</span>
                         </p>
@@ -110,7 +110,7 @@ function WhatYouHave({ cluster }) {
                     <li>
                         <Icon name={current ? "running" : "waiting"} />
                         <p>
-                            <b>The log is written</b>
+                            <b>The replicated log is writable</b>
                             <br />
                             <span className="dim">
                                 {current} of {count(cluster.replicas.length, "copy", "copies")}{" "}

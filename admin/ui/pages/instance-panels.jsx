@@ -16,7 +16,7 @@ export function Output({ task, isEarlier, onOpen }) {
     return (
         <Panel
             className="grow"
-            title={isEarlier ? `Output of the last run, which ended at ${clock(task.at, true)}` : "Output"}
+            title={isEarlier ? `Output of the last run, which terminated at ${clock(task.at, true)}` : "Output"}
             right={
                 <>
                     {controls}

@@ -224,7 +224,7 @@ export const Earlier = ({ job, runs, now, all, setAll, onOpen }) => (
                 <tr>
                     <th className="w100">Began</th>
                     <th className="w100 num">Ran for</th>
-                    <th>How it ended</th>
+                    <th>Result</th>
                     <th className="w280 opt">Host</th>
                     <th className="w80 num">Output</th>
                 </tr>

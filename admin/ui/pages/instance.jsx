@@ -88,7 +88,7 @@ export function InstancePage({ job, instance, taskId }) {
                 <ReadError of={data} what="the instance" />
                 {data.data && (
                     <Panel>
-                        <Note icon="waiting" title="Nothing is known of it">
+                        <Note icon="waiting" title="No information">
                             Its job has a{" "}
                             <a
                                 href={`/scheduler/${[job.role, job.environment, job.name].map(encodeURIComponent).join("/")}`}

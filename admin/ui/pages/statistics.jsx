@@ -17,12 +17,12 @@ const MOST_NAMES = 200;
 const HEIGHT = 200;
 
 const EXAMPLES = [
-    ["Tasks that run and wait", "task_store_RUNNING\ntask_store_PENDING"],
-    ["Requests a second", "rate(10, http_200_responses_events)"],
-    ["Time of an append, in ms", "log_manager_append_nanos_per_event / 1000000"],
-    ["Busy share of the loop, in %", "rate(10, loop_busy_nanos_total) / 10000000"],
+    ["Running and pending tasks", "task_store_RUNNING\ntask_store_PENDING"],
+    ["Requests per second", "rate(10, http_200_responses_events)"],
+    ["Log append latency, in ms", "log_manager_append_nanos_per_event / 1000000"],
+    ["Event-loop utilization, in %", "rate(10, loop_busy_nanos_total) / 10000000"],
     ["Memory, in MB", "process_resident_memory_bytes / 1048576"],
-    ["Updates from Mesos a second", "rate(10, mesos_scheduler_event_UPDATE)"],
+    ["Status updates per second", "rate(10, mesos_scheduler_event_UPDATE)"],
 ];
 
 /** The rows of the wanted series, growing: [{time, NAME: value}]. */
@@ -217,7 +217,7 @@ export function StatisticsPage({ query }) {
                                 className="expressions"
                                 rows="5"
                                 spellCheck="false"
-                                aria-label="Expressions, one a line"
+                                aria-label="Expressions, one per line"
                                 value={draft}
                                 onChange={(e) => setDraft(e.target.value)}
                                 onKeyDown={(e) => e.key === "Enter" && (e.ctrlKey || e.metaKey) && show(draft)}

@@ -32,7 +32,7 @@ const Abort = ({ job, cluster, updateKey, onClose }) => (
             UNTOUCHED,
         ]}
         command={`aurora update abort ${jobArgument(cluster, job)}`}
-        keep="Let it go on"
+        keep="Keep updating"
         action="Abort the update"
         isDanger
         run={() => call("abortJobUpdate", { key: updateKey, message: "From the web page" })}

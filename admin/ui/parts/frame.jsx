@@ -21,7 +21,7 @@ function Live() {
     if (live && hello && !hello.leader) {
         return (
             <span className="live off" role="status">
-                <Icon name="waiting" /> No scheduler leads just now
+                <Icon name="waiting" /> There is no leader
             </span>
         );
     }
@@ -33,7 +33,7 @@ function Live() {
         );
     }
     return (
-        <span className="live" title={live ? "Changes appear at once" : "Connecting"}>
+        <span className="live" title={live ? "Changes appear immediately" : "Connecting"}>
             <i />
             Live <span className="opt">{hello?.leader && `· ${host(hello.leader)} leads`}</span>
         </span>
@@ -125,7 +125,7 @@ export function Top({ tab, cluster }) {
 /** job: its parts become the way back. */
 export function Crumbs({ cluster, role, job, isBelow }) {
     return (
-        <nav className="crumb" aria-label="Where this is">
+        <nav className="crumb" aria-label="Breadcrumb">
             <a href="/scheduler">{cluster || "cluster"}</a>
             {(role || job) && <a href={`/scheduler/${encodeURIComponent(role ?? job.role)}`}>{role ?? job.role}</a>}
             {job && (

@@ -123,7 +123,7 @@ export function Drawer({ task, onClose }) {
                 {controls}
                 <span className="live opt">
                     <i />
-                    <span className="dim">Follows the end</span>
+                    <span className="dim">Following</span>
                 </span>
                 <div className="right">
                     {file && (

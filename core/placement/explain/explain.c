@@ -83,7 +83,7 @@ static void add_near_miss(struct explanation *e, const struct candidate *c)
     memmove(e->nearest + at + 1, e->nearest + at, (e->n_nearest - at - 1) * sizeof(struct near_miss));
     e->nearest[at] = (struct near_miss){ .host = arena_str(&e->arena, c->host->host), .score = score };
     e->nearest[at].missing =
-        is_full(c) ? STR("Nothing is free") : explain_missing(e, &c->vetoes, c->free, c->host, &e->arena);
+        is_full(c) ? STR("No free resources") : explain_missing(e, &c->vetoes, c->free, c->host, &e->arena);
 }
 
 /* ---------------- resources ---------------- */

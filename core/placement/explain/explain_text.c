@@ -75,10 +75,10 @@ struct str explain_missing(const struct explanation *e, const struct vetoes *v, 
 static void reason_text(const struct obstacle *o, struct buf *out)
 {
     static const char *const texts[] = {
-        [OBSTACLE_FULL] = "Nothing is free",
-        [OBSTACLE_RESTS] = "Rests: tasks fail on it at once",
+        [OBSTACLE_FULL] = "No free resources",
+        [OBSTACLE_RESTS] = "Agent is quarantined: tasks fail at startup",
         [OBSTACLE_RESERVED] = "Reserved for another task",
-        [OBSTACLE_STARTING] = "Is starting as many tasks as it may",
+        [OBSTACLE_STARTING] = "Agent is at its launch limit (-max_starting_tasks_per_agent)",
     };
     if (o->type == OBSTACLE_VETO)
         veto_text(&o->veto, out);
@@ -114,10 +114,11 @@ static void add_veto_phrase(const struct veto *v, bool one, struct buf *out)
 static void add_phrase(const struct obstacle *o, struct buf *out)
 {
     static const char *const texts[][2] = {
-        [OBSTACLE_FULL] = { "have nothing free", "has nothing free" },
-        [OBSTACLE_RESTS] = { "rest, since tasks fail on them at once", "rests, since tasks fail on it at once" },
+        [OBSTACLE_FULL] = { "have no free resources", "has no free resources" },
+        [OBSTACLE_RESTS] = { "are quarantined because tasks fail at startup",
+                             "is quarantined because tasks fail at startup" },
         [OBSTACLE_RESERVED] = { "are reserved for other tasks", "is reserved for another task" },
-        [OBSTACLE_STARTING] = { "are starting as many tasks as they may", "is starting as many tasks as it may" },
+        [OBSTACLE_STARTING] = { "are at their launch limit", "is at its launch limit" },
     };
     buf_addf(out, "%u ", o->agents);
     if (o->type == OBSTACLE_VETO)
@@ -177,25 +178,25 @@ static void wait_for_preemption(struct api_explain_result *r, const struct sched
                                 struct arena *a)
 {
     if (e->yielding && s->config.enable_preemptor)
-        remedy(r, arena_strf(a,
-                             "Wait: once it is %lld s old, the task may take the place of less important ones. %u "
-                             "agent%s enough of them.",
-                             (long long)s->config.preemption_delay / 1000, e->yielding,
-                             e->yielding == 1 ? " has" : "s have"));
+        remedy(r,
+               arena_strf(
+                   a,
+                   "Wait: after %lld s pending, the task may preempt other tasks. %u agent%s enough preemptible tasks.",
+                   (long long)s->config.preemption_delay / 1000, e->yielding, e->yielding == 1 ? " has" : "s have"));
 }
 
 static void wait_for_room(struct api_explain_result *r, const struct explanation *e, struct arena *a)
 {
     if (e->large_enough) {
-        remedy(r, arena_strf(a, "Wait until tasks end. %u agent%s large enough, but in use.", e->large_enough,
+        remedy(r, arena_strf(a, "Wait until tasks terminate. %u agent%s large enough, but in use.", e->large_enough,
                              e->large_enough == 1 ? " is" : "s are"));
         return;
     }
     for (int k = 0; e->too_small && k < RES_KINDS; k++)
         if (!enough(e, k) && e->request.total[k] > e->largest[k])
             remedy(r, arena_strf(a,
-                                 "Add a larger agent, or ask for less: the task needs %s %s, and no agent that suits "
-                                 "it seems to have more than %s.",
+                                 "Add a larger agent, or ask for less: the task needs %s %s, and no eligible agent "
+                                 "seems to have more than %s.",
                                  amount(e->request.total[k]).text, kinds[k].unit, amount(e->largest[k]).text));
 }
 
@@ -229,7 +230,7 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
 {
     const struct api_task_constraint *limit = constraint_of(e, o->veto.what, true);
     if (o->type == OBSTACLE_RESERVED || o->type == OBSTACLE_STARTING)
-        remedy(r, STR("Wait a few minutes: agents are held back for a short time."));
+        remedy(r, STR("Wait a few minutes: agents are temporarily unavailable."));
     if (o->type != OBSTACLE_VETO) return;
     if (o->veto.type == VETO_CONSTRAINT_MISMATCH) remedy(r, constraint_remedy(e, o, a));
     if (o->veto.type == VETO_LIMIT_NOT_SATISFIED && limit)

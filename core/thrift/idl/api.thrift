@@ -15,7 +15,7 @@ enum ResponseCode {
   AUTH_FAILED = 4,
   /** The job has an active update. */
   JOB_UPDATING_ERROR = 5,
-  /** Not now; the same request may work later. */
+  /** A temporary failure; retry the request. */
   ERROR_TRANSIENT = 6
 }
 
@@ -36,7 +36,7 @@ enum Mode {
 enum CronCollisionPolicy {
   KILL_EXISTING = 0,
   CANCEL_NEW = 1,
-  /** Refused; kept for stored jobs, which behave like CANCEL_NEW. */
+  /** Rejected in new jobs; kept for stored jobs, which behave like CANCEL_NEW. */
   RUN_OVERLAP = 2
 }
 
@@ -83,7 +83,7 @@ enum JobUpdateAction {
 
 enum JobUpdatePulseStatus {
   OK = 1,
-  /** The update is over, unknown or needs no pulses. */
+  /** The update is complete, unknown or needs no pulses. */
   FINISHED = 2
 }
 
@@ -98,7 +98,7 @@ struct Attribute {
   2: set<string> values
 }
 
-/** What is known of an agent's host. */
+/** The attributes and maintenance mode of an agent's host. */
 struct HostAttributes {
   1: string host
   2: set<Attribute> attributes
@@ -237,7 +237,7 @@ union Resource {
   6: i64 ipAddr
 }
 
-/** What happens to a task whose agent is partitioned away. */
+/** What happens to a task whose agent is unreachable. */
 struct PartitionPolicy {
   1: bool reschedule
   2: optional i64 delaySecs
@@ -270,7 +270,7 @@ struct TaskConfig {
   17: Identity owner
   7: bool isService
   11: i32 priority
-  /** Failures after which a task is not started again; -1 = none. */
+  /** Failures after which a task is not started again; -1: no limit. */
   13: i32 maxTaskFailures
   /** Derived from the tier. */
   18: optional bool production
@@ -313,7 +313,7 @@ struct JobSummary {
   3: optional i64 nextCronRunMs
 }
 
-/** Closed: first and last belong to it. */
+/** A range that includes first and last. */
 struct Range {
   1: i32 first
   2: i32 last
@@ -384,7 +384,7 @@ struct PendingReason {
   2: string reason
 }
 
-/** What keeps a task from some agents. */
+/** A reason why some agents cannot run a task. */
 struct Obstacle {
   /** As in PendingReason: "Insufficient: CPU". */
   1: string reason
@@ -393,7 +393,7 @@ struct Obstacle {
 
 struct NearMiss {
   1: string host
-  /** What is missing there, with amounts. */
+  /** The resources or attributes that the agent lacks. */
   2: string missing
 }
 
@@ -513,7 +513,7 @@ struct JobUpdateQuery {
 
 // ---------------------------------------------------------------- tasks without an executor of their own
 
-/** Succeeds if GET answers with a status from 200 to 399. */
+/** Succeeds if a GET returns a status from 200 to 399. */
 struct HttpCheck {
   /** The name of one of the task's ports, or a number. Default: health */
   1: optional string port
@@ -881,17 +881,17 @@ struct JobEndpointsResult {
 
 /** Not in Aurora. */
 struct ExplainResult {
-  /** The answer in a sentence or two. */
+  /** A summary in a sentence or two. */
   1: string summary
   /** Agents with free resources or with tasks. */
   2: i32 agents
   /** Of these, those that could start the task now. */
   3: i32 fitting
-  /** Those that concern most agents first. An agent may have several. */
+  /** Sorted by the number of agents affected. An agent may have several. */
   4: list<Obstacle> obstacles
   /** Agents that could almost start it, the nearest first. */
   5: list<NearMiss> nearest
-  /** What would help. */
+  /** Suggested remedies. */
   6: list<string> remedies
 }
 
@@ -960,15 +960,15 @@ struct ResponseDetail {
   1: string message
 }
 
-/** How far a scheduler that does not lead is behind. Not in Aurora. */
+/** The replication lag of a standby. Not in Aurora. */
 struct Lag {
-  /** Positions of the log that it has heard of, but not applied yet. */
+  /** Positions of the log that it knows of but has not applied yet. */
   1: i64 positions
   /** When it last applied a change, in milliseconds since the epoch; 0: it has not. */
   2: i64 changedMs
 }
 
-/** The answer of every method. */
+/** The response of every method. */
 struct Response {
   1: ResponseCode responseCode
   5: ServerInfo serverInfo
@@ -977,7 +977,7 @@ struct Response {
   6: list<ResponseDetail> details
   /** In /api/v1 if the call is about one job: it changes with the job's configuration. Not in Aurora. */
   7: optional string revision
-  /** If the answer comes from a scheduler that does not lead. Not in Aurora. */
+  /** Set if a standby served the request. Not in Aurora. */
   8: optional Lag lag
 }
 
@@ -1054,36 +1054,36 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response addInstances(3: InstanceKey key, 4: i32 count)
   /** Replaces a cron job; running tasks stay. */
   Response replaceCronTemplate(1: JobConfiguration config)
-  /** Replaces the instances of a job in groups. */
+  /** Starts a rolling update of a job. */
   Response startJobUpdate(1: JobUpdateRequest request, 3: string message)
   /** Pauses an update. */
   Response pauseJobUpdate(1: JobUpdateKey key, 3: string message)
   /** Continues an update that is paused. */
   Response resumeJobUpdate(1: JobUpdateKey key, 3: string message)
-  /** Ends an update; the instances stay as they are. */
+  /** Aborts an update without rolling it back. */
   Response abortJobUpdate(1: JobUpdateKey key, 3: string message)
-  /** Returns to the version before the update. */
+  /** Rolls back an active update. */
   Response rollbackJobUpdate(1: JobUpdateKey key, 2: string message)
-  /** Lets an update that waits for pulses go on. */
+  /** Sends a heartbeat to an update that requires pulses. */
   Response pulseJobUpdate(1: JobUpdateKey key)
 }
 
 service AuroraAdmin extends AuroraSchedulerManager {
-  /** Sets what the production jobs of a role may use. */
+  /** Sets the quota for the production jobs of a role. */
   Response setQuota(1: string ownerRole, 2: ResourceAggregate quota)
-  /** Sets the state of a task, whatever Mesos says. */
+  /** Sets the state of a task, regardless of its state in Mesos. */
   Response forceTaskState(1: string taskId, 2: ScheduleStatus status)
   /** Writes a backup. */
   Response performBackup()
   /** The names of the backups. */
   Response listBackups()
-  /** Loads a backup, to look at it and to change it. */
+  /** Loads a backup, so that it can be inspected and edited before it is restored. */
   Response stageRecovery(1: string backupId)
   /** Tasks of the loaded backup. */
   Response queryRecovery(1: TaskQuery query)
   /** Deletes tasks of the loaded backup. */
   Response deleteRecoveryTasks(1: TaskQuery query)
-  /** Puts the staged backup in the place of the current state and ends the process. */
+  /** Replaces the current state with the loaded backup; the scheduler then exits. */
   Response commitRecovery()
   /** Discards the loaded backup. */
   Response unloadRecovery()
@@ -1093,16 +1093,16 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response drainHosts(1: Hosts hosts)
   /** The maintenance mode of these hosts. */
   Response maintenanceStatus(1: Hosts hosts)
-  /** These hosts get tasks again. */
+  /** Returns these hosts to service. */
   Response endMaintenance(1: Hosts hosts)
   /** Moves all tasks away from these hosts, as far as the SLA policies of the jobs allow. */
   Response slaDrainHosts(1: Hosts hosts, 2: SlaPolicy defaultSlaPolicy, 3: i64 timeoutSecs)
-  /** Writes a snapshot to the log. */
+  /** Writes a snapshot to the replicated log. */
   Response snapshot()
   /** Asks Mesos for the state of all known tasks. */
   Response triggerExplicitTaskReconciliation(1: ExplicitReconciliationSettings settings)
   /** Asks Mesos for the state of all tasks that it knows. */
   Response triggerImplicitTaskReconciliation()
-  /** Removes the records of ended tasks. */
+  /** Deletes terminal tasks from the history. */
   Response pruneTasks(1: TaskQuery query)
 }

@@ -36,7 +36,7 @@ static void on_log_line(enum log_level level, const char *line, void *arg)
     (void)arg;
     struct sim_node *n = this_node();
     node_trace(n, "%s", line);
-    if (n && level == LOG_ERROR && strstr(line, "has been replaced by others")) n->replaced = true;
+    if (n && level == LOG_ERROR && strstr(line, "was replaced while it was down")) n->replaced = true;
 }
 
 /* ---- the supervisor ---- */

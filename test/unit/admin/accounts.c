@@ -113,11 +113,11 @@ static void test_lines(void **state)
         { "[users]\nonly\n", "", "2: 'only' has no value" },
         { "[users]\nonly=\n", "", "2: 'only' has no value" },
         { "[users]\n=x\n", "", "2: '' has no value" },
-        { "a=b\n[users]\nc=d", "", "1: 'a' is in front of the sections [users] and [roles]" },
+        { "a=b\n[users]\nc=d", "", "1: 'a' is outside the sections [users] and [roles]" },
         { "[users] # x\na=1", "a", "1" },
         { "[main]\n# none\n[users]\n[users]\na=1\n[urls]", "a", "1" },
-        { "[main]\na=1", "", "2: there may be sections [users] and [roles], but not [main]" },
-        { "[Users]\na=1", "", "2: there may be sections [users] and [roles], but not [Users]" },
+        { "[main]\na=1", "", "2: only the sections [users] and [roles] are allowed (got [main])" },
+        { "[Users]\na=1", "", "2: only the sections [users] and [roles] are allowed (got [Users])" },
         { "[users]\na=1\n[roles]\nr=a,:", "", "4: role 'r': ':' is not a permission" },
         { "", "", "1: there are no users and no roles" },
         { "[users]\n[roles]\n", "", "1: there are no users and no roles" },
@@ -212,7 +212,8 @@ static void test_bad_passwords(void **state)
     struct accounts *a;
     struct buf err = { 0 };
     assert_int_equal(accounts_read(STR("[users]\na=5ebe"), &m, &a, &err), ERR_INVALID);
-    assert_string_equal(buf_cstr(&err), "2: the password of user 'a' is not of the form that the matcher reads");
+    assert_string_equal(buf_cstr(&err),
+                        "2: the password of user 'a' is not in the format of -shiro_credentials_matcher");
     buf_release(&err);
 }
 

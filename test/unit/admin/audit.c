@@ -137,7 +137,7 @@ static void a_file_that_cannot_be_opened(void **state)
 {
     struct fixture *f = *state;
     assert_int_equal(audit_new(&f->loop, f->dir, f->stats, &f->audit, &f->err), ERR_IO);
-    assert_non_null(strstr(buf_cstr(&f->err), "flag -audit_log: can't write to "));
+    assert_non_null(strstr(buf_cstr(&f->err), "flag -audit_log: cannot write to "));
 }
 
 /* ---------------- proxies ---------------- */

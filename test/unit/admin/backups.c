@@ -367,7 +367,7 @@ static void test_a_folder_that_is_none(void **state)
                                 .stats = f->stats };
     assert_int_equal(backups_new(&c, &f->b, &f->why), ERR_IO);
     assert_non_null(strstr(buf_cstr(&f->why), "flag -backup_dir: /tmp/admin_backups."));
-    assert_non_null(strstr(buf_cstr(&f->why), "/file can't be used: "));
+    assert_non_null(strstr(buf_cstr(&f->why), "/file cannot be used: "));
 }
 
 int main(void)

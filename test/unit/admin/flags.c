@@ -191,7 +191,7 @@ static void test_refused(void **state)
     REFUSED("flag -allowed_container_types: 'APPC' is not MESOS|DOCKER", "-allowed_container_types=APPC");
     REFUSED("flag -zk_endpoints: 'host' is not host:port,...", "-zk_endpoints=host");
     REFUSED("flag -global_container_mounts: '/a:/b' is not host:container:rw|ro,...", "-global_container_mounts=/a:/b");
-    REFUSED("can't read the arguments in missing: not found", "@missing");
+    REFUSED("cannot read the arguments in missing: not found", "@missing");
 }
 
 /* Flags that are not safe to ignore: the cluster would be open to everybody, or the log could split. */
@@ -228,7 +228,7 @@ static void test_warnings(void **state)
     struct buf b = { 0 };
     assert_int_equal(PARSE(&f, REQUIRED, "-zk_use_curator", "-http_port=1"), 0);
     assert_string_equal(flag_warning(&f, FLAG_zk_use_curator, &b),
-                        "flag -zk_use_curator has no effect: there is one client");
+                        "flag -zk_use_curator has no effect: there is only one ZooKeeper client");
     assert_null(flag_warning(&f, FLAG_http_port, &b));
     assert_null(flag_warning(&f, FLAG_backup_dir, &b));
     buf_release(&b);

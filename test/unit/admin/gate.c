@@ -397,7 +397,7 @@ static void test_flags(void **state)
     }
     unlink(f->path);
     assert_int_equal(open_auth(f, "-http_authentication_mechanism=BASIC", NULL), ERR_INVALID);
-    assert_non_null(strstr(buf_cstr(&f->err), "can't read "));
+    assert_non_null(strstr(buf_cstr(&f->err), "cannot read "));
 }
 
 #define GATE_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)

@@ -213,7 +213,8 @@ static void impossible_records_are_found(void **state)
     t.to = 2;
     put(learned(0));
     put(t);
-    expect(LOGTOOL_DAMAGED, "{\"finding\":\"record\",\"position\":1,\"text\":\"it truncates what is behind it\"}");
+    expect(LOGTOOL_DAMAGED,
+           "{\"finding\":\"record\",\"position\":1,\"text\":\"it truncates positions after its own\"}");
 }
 
 static void records_without_metadata_are_found(void **state)

@@ -136,12 +136,12 @@ static void test_thrift_errors(void **state)
     (void)state;
     ASSERT_TJSON("[1,\"noSuch\",1,3,{}]", 200,
                  "[1,\"noSuch\",3,3,{\"1\":{\"str\":\"Invalid method name: 'noSuch'\"},\"2\":{\"i32\":1}}]");
-    ASSERT_TJSON("[1,\"getJobs\",1,3,{\"1\":{\"str\":\"www\"}", 500, "Arguments of getJobs: input ends too early");
+    ASSERT_TJSON("[1,\"getJobs\",1,3,{\"1\":{\"str\":\"www\"}", 500, "Arguments of getJobs: unexpected end of input");
     ASSERT_TJSON("[1,\"getJobs\",1,3,{\"1\":{\"str\":www}}]", 500, "Arguments of getJobs: malformed input");
     ASSERT_TJSON("{\"a\":1}", 500, "The body is not a Thrift message: malformed input");
-    ASSERT_TJSON("", 500, "The body is not a Thrift message: input ends too early");
+    ASSERT_TJSON("", 500, "The body is not a Thrift message: unexpected end of input");
     struct str cut = { call_tbinary, sizeof(call_tbinary) - 3 };
-    static const char too_early[] = "Arguments of getJobs: input ends too early";
+    static const char too_early[] = "Arguments of getJobs: unexpected end of input";
     assert_thrift_answer(TYPE_TBINARY, cut, 500, too_early, strlen(too_early));
     /* Complete but malformed TBinary is answered within the protocol. */
     static const char negative[] =
@@ -294,13 +294,13 @@ static void test_unwritable_answers(void **state)
     struct rpc_answer a = { 0 };
     rpc_write(&q, &r, &a);
     assert_string_equal(body_of(&a),
-                        "[1,\"getJobs\",3,9,{\"1\":{\"str\":\"The answer of getJobs can't be written: invalid "
+                        "[1,\"getJobs\",3,9,{\"1\":{\"str\":\"The response of getJobs cannot be written: invalid "
                         "argument\"},\"2\":{\"i32\":6}}]");
     buf_release(&a.body);
     q.form = RPC_V1;
     rpc_write(&q, &r, &a);
     assert_int_equal(a.status, 500);
-    assert_non_null(strstr(body_of(&a), "can't be written"));
+    assert_non_null(strstr(body_of(&a), "cannot be written"));
     buf_release(&a.body);
 }
 

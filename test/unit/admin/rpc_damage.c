@@ -21,7 +21,7 @@ enum damage {
     CUT,
     DAMAGES
 };
-static const char *const damage_names[] = { "none", "absent", "empty", "unknown member", "unknown type", "other type",
+static const char *const damage_names[] = { "none", "absent", "empty", "unknown field", "unknown type", "other type",
                                             "null", "twice",  "cut" };
 
 /* A method with the set that limits it, in all encodings. */

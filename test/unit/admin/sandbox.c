@@ -280,7 +280,7 @@ static void test_agent_that_is_away(void **state)
     close(peer_listen(&unused, 1));
     f->agent_port = unused;
     assert_answer(f, "/piece", " 502 ");
-    assert_answer(f, "/piece", "{\"error\":\"The agent does not answer\"}");
+    assert_answer(f, "/piece", "{\"error\":\"The agent does not respond\"}");
     assert_int_equal(f->lists, 1);
     f->agent_port = port;
     f->size = 1;

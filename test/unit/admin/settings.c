@@ -179,7 +179,7 @@ static void test_zookeeper(void **state)
         { { "-native_log_quorum_size=2" }, "flag -native_log_quorum_size: more than 1 needs -zk_endpoints" },
         { { ZK, "-serverset_path=/a", "-native_log_quorum_size=2" },
           "flag -native_log_quorum_size: more than 1 needs -native_log_zk_group_path" },
-        { { "-zk_endpoints=a:*", "-serverset_path=/a" }, "flag -zk_endpoints: a port is a number" },
+        { { "-zk_endpoints=a:*", "-serverset_path=/a" }, "flag -zk_endpoints: each port must be a number" },
         { { ZK, "-serverset_path=/a", "-zk_digest_credentials=u:p:q" },
           "flag -zk_digest_credentials is not of the form user:password" },
         { { ZK, "-serverset_path=/a", "-zk_digest_credentials=u" },
@@ -242,7 +242,7 @@ static void test_tiers(void **state)
     assert_string_equal(f->settings.sched.tiers[1].name.p, "b");
     assert_true(f->settings.sched.tiers[1].revocable);
     assert_false(f->settings.sched.tiers[1].preemptible);
-    assert_error(f, "-tier_config=", "{", ":1:2: the file ends too early");
+    assert_error(f, "-tier_config=", "{", ":1:2: unexpected end of file");
     assert_error(f, "-tier_config=", "{\"default\":\"a\",\"tiers\":{}}",
                  ":1:16: \"tiers\" must be an object with at least one tier");
     assert_error(f, "-tier_config=", "{\"default\":\"x\",\"tiers\":{\"a\":{}}}",
@@ -251,7 +251,7 @@ static void test_tiers(void **state)
                  ":1:30: unknown field \"preemptable\"; a tier has preemptible, revocable");
     assert_error(f, "-tier_config=", "{\"default\":\"a\",\"tiers\":{\"a\":{\"revocable\":1}}}",
                  ":1:30: \"revocable\" of tier \"a\" must be true or false");
-    assert_error(f, "-tier_config=/nowhere/at/all", NULL, "flag -tier_config: can't read /nowhere/at/all: not found");
+    assert_error(f, "-tier_config=/nowhere/at/all", NULL, "flag -tier_config: cannot read /nowhere/at/all: not found");
 }
 
 static void test_credential(void **state)

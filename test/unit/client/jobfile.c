@@ -110,7 +110,7 @@ static void test_complaints(void **state)
 {
     (void)state;
     assert_complaint("{\"command\": \"x\"\n \"cpus\": 1}", "2:2: this is not JSON; is a comma or a quote missing?");
-    assert_complaint("{\"command\": \"x\", ", "1:18: the file ends too early");
+    assert_complaint("{\"command\": \"x\", ", "1:18: unexpected end of file");
     assert_complaint("{\"command\": \"x\",\n\"cpu\": 1}", "2:8: unknown field \"cpu\"; did you mean \"cpus\"?");
     assert_complaint("{\"command\": \"x\",\n \"ram\": \"2 XB\"}",
                      "2:9: field \"ram\" must be a size such as \"512 MB\" or \"4 GB\" (got \"2 XB\")");

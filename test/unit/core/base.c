@@ -234,7 +234,7 @@ static void test_every_error_has_its_text(void **state)
 {
     (void)state;
     assert_string_equal(err_str(ERR_OK), "success");
-    assert_string_equal(err_str(ERR_TRUNCATED), "input ends too early");
+    assert_string_equal(err_str(ERR_TRUNCATED), "unexpected end of input");
     assert_string_equal(err_str(-5), "unknown error");
     assert_string_equal(err_str(5), "unknown error");
 #define X(code, text)                                                                                                  \

@@ -53,22 +53,25 @@ static void errors_name_the_member(void **state)
     static const struct {
         const char *data, *error;
     } cases[] = {
-        { "{\"command\":\"x\"", "input ends too early" },
+        { "{\"command\":\"x\"", "unexpected end of input" },
         { "{\"command\":\"x\"} y", "malformed input" },
         { "{\"command\":5}", "command: not a string" },
-        { "{\"command\":\" \"}", "command: empty" },
-        { "{\"command\":\"a\\u0000b\"}", "command: contains a NUL character" },
+        { "{\"command\":\" \"}", "command must not be empty" },
+        { "{\"command\":\"a\\u0000b\"}", "command must not contain a NUL character" },
         { "{\"command\":\"x\",\"enviroment\":{}}", "enviroment: unknown" },
-        { "{\"command\":\"x\",\"environment\":{\"A=B\":\"1\"}}", "environment: a name is empty or contains" },
-        { "{\"command\":\"x\",\"killGraceSecs\":-1}", "killGraceSecs: not from 0 to 86400" },
-        { CHECK(""), "healthCheck: needs one of http, tcp and command" },
-        { CHECK("\"tcp\":{},\"command\":\"y\""), "healthCheck: needs one of http, tcp and command" },
-        { CHECK("\"command\":\"\""), "healthCheck.command: empty" },
-        { CHECK("\"http\":{\"path\":\"health\"}"), "healthCheck.http.path: must begin with /" },
-        { CHECK("\"http\":{\"scheme\":\"ftp\"}"), "healthCheck.http.scheme: neither http nor https" },
-        { CHECK("\"tcp\":{},\"timeoutSecs\":0"), "healthCheck.timeoutSecs: not above 0" },
-        { CHECK("\"tcp\":{},\"intervalSecs\":86401"), "healthCheck.intervalSecs: not from 0 to 86400" },
-        { CHECK("\"tcp\":{},\"maxConsecutiveFailures\":-1"), "healthCheck.maxConsecutiveFailures: negative" },
+        { "{\"command\":\"x\",\"environment\":{\"A=B\":\"1\"}}", "environment names must not be empty or contain" },
+        { "{\"command\":\"x\",\"killGraceSecs\":-1}", "killGraceSecs must be at least 0 and at most 86400 (got -1)" },
+        { CHECK(""), "healthCheck must have exactly one of http, tcp and command" },
+        { CHECK("\"tcp\":{},\"command\":\"y\""), "healthCheck must have exactly one of http, tcp and command" },
+        { CHECK("\"command\":\"\""), "healthCheck.command must not be empty" },
+        { CHECK("\"http\":{\"path\":\"health\"}"), "healthCheck.http.path must begin with /" },
+        { CHECK("\"http\":{\"scheme\":\"ftp\"}"), "healthCheck.http.scheme must be http or https" },
+        { CHECK("\"tcp\":{},\"timeoutSecs\":0"),
+          "healthCheck.timeoutSecs must be greater than 0 and at most 86400 (got 0)" },
+        { CHECK("\"tcp\":{},\"intervalSecs\":86401"),
+          "healthCheck.intervalSecs must be at least 0 and at most 86400 (got 86401)" },
+        { CHECK("\"tcp\":{},\"maxConsecutiveFailures\":-1"),
+          "healthCheck.maxConsecutiveFailures must not be negative (got -1)" },
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         struct arena a = { 0 };

@@ -184,11 +184,11 @@ static void the_state_has_a_limit(void **state)
     int most = (int)(LIMIT_STATE_BYTES / TASK_BYTES_WITHOUT_CONFIG);
     assert_true(most > 5000000);
     const struct api_response *resp = begin(&r, most + 1);
-    assert_non_null(strstr(rig_answer(&r, resp), "INVALID_REQUEST: The scheduler has no room for"));
+    assert_non_null(strstr(rig_answer(&r, resp), "INVALID_REQUEST: The scheduler has no capacity for"));
     assert_int_equal(count(&r), 0);
     assert_null(begin(&r, most - 10)); /* the config needs a little, too */
     assert_non_null(
-        strstr(rig_answer(&r, begin_with(&r, &other, 11, 2)), "INVALID_REQUEST: The scheduler has no room"));
+        strstr(rig_answer(&r, begin_with(&r, &other, 11, 2)), "INVALID_REQUEST: The scheduler has no capacity"));
     rig_release(&r);
 }
 

@@ -125,13 +125,13 @@ static void the_agents_are_in_use(void **state)
     rig_create(r, "second", 1, RESOURCES(1, 10, 10));
     rig_run(r, SECOND);
     const char *text = explain(r, "{\"job\":" KEY("second") "}");
-    assert_non_null(strstr(text, "The only agent cannot start the task now: 1 has nothing free."));
-    assert_non_null(strstr(text, "- Wait until tasks end. 1 agent is large enough, but in use.\n"));
+    assert_non_null(strstr(text, "The only agent cannot start the task now: 1 has no free resources."));
+    assert_non_null(strstr(text, "- Wait until tasks terminate. 1 agent is large enough, but in use.\n"));
     assert_non_null(strstr(explain_new(r, RESOURCES(64, 10, 10)),
-                           "- Add a larger agent, or ask for less: the task needs 64 CPUs, and no agent that suits it "
-                           "seems to have more than 2.\n"));
+                           "- Add a larger agent, or ask for less: the task needs 64 CPUs, "
+                           "and no eligible agent seems to have more than 2.\n"));
     assert_string_equal(explain(r, "{\"job\":" KEY("first") "}"),
-                        "No task of the job waits. It has 2 active tasks.\n0 of 0\n");
+                        "The job has no pending tasks. It has 2 active tasks.\n0 of 0\n");
     char args[256];
     snprintf(args, sizeof(args), "{\"taskId\":\"%s\"}", rig_id(r, "t0").p);
     assert_string_equal(explain(r, args), "The task is not pending, but ASSIGNED on host-a.\n0 of 0\n");
@@ -144,12 +144,12 @@ static void less_important_tasks_may_go(void **state)
     rig_offer(r, "b", 1, 100, 100, NULL);
     rig_create(r, "first", 3, RESOURCES(1, 10, 10));
     rig_run(r, SECOND);
-    const char *hint = "- Wait: once it is 180 s old, the task may take the place of less important ones. 1 agent has "
-                       "enough of them.\n";
+    const char *hint =
+        "- Wait: after 180 s pending, the task may preempt other tasks. 1 agent has enough preemptible tasks.\n";
     assert_non_null(strstr(explain_new(r, RESOURCES(2, 10, 10) ",\"priority\":1"), hint));
     assert_non_null(strstr(explain_new(r, RESOURCES(2, 10, 10) ",\"tier\":\"preferred\""), hint));
-    assert_null(strstr(explain_new(r, RESOURCES(2, 10, 10)), "take the place"));
-    assert_null(strstr(explain_new(r, RESOURCES(3, 10, 10) ",\"priority\":1"), "take the place"));
+    assert_null(strstr(explain_new(r, RESOURCES(2, 10, 10)), "may preempt"));
+    assert_null(strstr(explain_new(r, RESOURCES(3, 10, 10) ",\"priority\":1"), "may preempt"));
 }
 
 /* The second failure in a row. */
@@ -171,7 +171,7 @@ static void nonsense_is_refused(void **state)
 {
     struct rig *r = *state;
     assert_string_equal(rig_answer(r, rig_call_json(r, "explain", "{}")),
-                        "INVALID_REQUEST: Name a task, a job, or a description of one");
+                        "INVALID_REQUEST: One of taskId, job and description is required");
     assert_string_equal(rig_answer(r, rig_call_json(r, "explain", "{\"taskId\":\"x\"}")),
                         "INVALID_REQUEST: There is no task with this id");
     assert_true(strncmp(rig_answer(r, rig_call_json(r, "explain", "{\"description\":{\"key\":" KEY("j") "}}")),

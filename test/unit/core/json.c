@@ -147,7 +147,7 @@ static void test_messages_name_the_place(void **state)
     (void)state;
     const struct tdesc *d = &api_create_job_args_desc;
     assert_fails(d, 0, "[]", ERR_INVALID, "not an object");
-    assert_fails(d, 0, "", ERR_TRUNCATED, "input ends too early");
+    assert_fails(d, 0, "", ERR_TRUNCATED, "unexpected end of input");
     assert_fails(d, 0, "{\"description\":{\"taskConfig\":{\"priority\":\"high\"}}}", ERR_INVALID,
                  "description.taskConfig.priority: not an integer");
     assert_fails(d, 0, "{\"description\":{\"taskConfig\":{\"resources\":[{\"numCpus\":1},{\"ramMb\":{}}]}}}",
@@ -163,7 +163,7 @@ static void test_messages_name_the_place(void **state)
     assert_fails(d, 0, "{\"description\":{\"key\":{\"role\":tru}}}", ERR_MALFORMED,
                  "description.key.role: malformed input at byte 30");
     assert_fails(d, 0, "{\"description\":{\"key\":{\"role\":\"a\"", ERR_TRUNCATED,
-                 "description.key: input ends too early");
+                 "description.key: unexpected end of input");
     assert_fails(d, 0, "{\"description\":{\"key\":{\"role\":\"a\nb\"}}}", ERR_MALFORMED,
                  "description.key.role: malformed input at byte 32");
     assert_fails(d, 0, "{}}", ERR_MALFORMED, "malformed input at byte 2");
@@ -177,7 +177,7 @@ static void test_strict_and_lenient(void **state)
     struct arena a = { 0 };
     const struct tdesc *d = &api_host_attributes_desc;
     const char *unknown = "{\"host\":\"h\",\"nope\":[{\"x\":null},true,false,-1.5e-3,\"\\u00e4\"]}";
-    assert_fails(d, JSON_STRICT, unknown, ERR_INVALID, "nope: unknown member");
+    assert_fails(d, JSON_STRICT, unknown, ERR_INVALID, "nope: unknown field");
     assert_true(str_eq(((struct api_host_attributes *)assert_reads(d, 0, unknown, &a))->host, STR("h")));
     const char *name = "{\"mode\":\"FLYING\"}";
     assert_fails(d, JSON_STRICT, name, ERR_INVALID, "mode: unknown name");
@@ -214,16 +214,16 @@ static void test_lenient_as_gson(void **state)
     arena_release(&a);
     assert_fails(&api_job_key_desc, JSON_PLAIN, "{'role':'x'}", ERR_MALFORMED, "malformed input at byte 1");
     assert_fails(&api_job_key_desc, JSON_PLAIN, "/**/{}", ERR_MALFORMED, "malformed input at byte 0");
-    assert_fails(&api_job_key_desc, JSON_GSON, "{'role':'x", ERR_TRUNCATED, "role: input ends too early");
-    assert_fails(&api_job_key_desc, JSON_GSON, "{/* x", ERR_TRUNCATED, "input ends too early");
+    assert_fails(&api_job_key_desc, JSON_GSON, "{'role':'x", ERR_TRUNCATED, "role: unexpected end of input");
+    assert_fails(&api_job_key_desc, JSON_GSON, "{/* x", ERR_TRUNCATED, "unexpected end of input");
 }
 
 static void test_empty_values_can_be_refused(void **state)
 {
     (void)state;
     const struct tdesc *d = &api_kill_tasks_args_desc;
-    const char *message = "instances: empty; leave it out instead";
-    assert_fails(d, JSON_EXPLICIT, "{\"instances\":null}", ERR_INVALID, "instances: null; leave it out instead");
+    const char *message = "instances: must not be empty; omit it instead";
+    assert_fails(d, JSON_EXPLICIT, "{\"instances\":null}", ERR_INVALID, "instances: must not be null; omit it instead");
     assert_fails(d, JSON_EXPLICIT, "{\"instances\":[ ]}", ERR_INVALID, message);
     assert_fails(d, JSON_EXPLICIT, "{\"instances\":[1],\"instances\":[]}", ERR_INVALID, message);
     struct arena a = { 0 };
@@ -259,11 +259,11 @@ static void test_unions(void **state)
 {
     (void)state;
     const struct tdesc *d = &api_resource_aggregate_desc;
-    assert_fails(d, 0, "{\"resources\":[{}]}", ERR_INVALID, "resources[0]: needs exactly one member");
-    assert_fails(d, 0, "{\"resources\":[{\"ramMb\":null}]}", ERR_INVALID, "resources[0]: needs exactly one member");
+    assert_fails(d, 0, "{\"resources\":[{}]}", ERR_INVALID, "resources[0]: must have exactly one field");
+    assert_fails(d, 0, "{\"resources\":[{\"ramMb\":null}]}", ERR_INVALID, "resources[0]: must have exactly one field");
     assert_fails(d, 0, "{\"resources\":[{\"ramMb\":1,\"diskMb\":2}]}", ERR_INVALID,
-                 "resources[0]: needs exactly one member");
-    assert_fails(d, 0, "{\"resources\":[{\"ramGb\":1}]}", ERR_INVALID, "resources[0].ramGb: unknown member");
+                 "resources[0]: must have exactly one field");
+    assert_fails(d, 0, "{\"resources\":[{\"ramGb\":1}]}", ERR_INVALID, "resources[0].ramGb: unknown field");
 }
 
 /* The outer object is the first level. */

@@ -28,7 +28,7 @@ static void test_errors_name_place_and_cause(void **state)
     (void)state;
     static const char *const cases[][2] = {
         { " ", "1:2: the file is empty" },
-        { "{\"a\": 1", "1:8: the file ends too early" },
+        { "{\"a\": 1", "1:8: unexpected end of file" },
         { "/*ü*/{'a': 1}", "1:7: strings must be in double quotes" },
         { "{“a”: 1}", "1:2: strings must be in straight double quotes, not typographic ones" },
         { "[1]\n/* a", "2:1: this comment is not closed" },

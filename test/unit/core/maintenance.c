@@ -134,11 +134,11 @@ static void incomplete_drains_are_refused(void **state)
         char more[256];
         (void)snprintf(more, sizeof(more), ",\"timeoutSecs\":60%s", policies[i]);
         assert_string_equal(call(r, "slaDrainHosts", "[\"host-a\"]", more),
-                            "INVALID_REQUEST: A complete default SLA policy is needed.");
+                            "INVALID_REQUEST: A complete default SLA policy is required.");
     }
     assert_string_equal(call(r, "slaDrainHosts", "[\"host-a\"]",
                              POLICY("\"percentageSlaPolicy\":{\"percentage\":1,\"durationSecs\":1}")),
-                        "INVALID_REQUEST: A timeout is needed.");
+                        "INVALID_REQUEST: A timeout is required.");
     assert_string_equal(mode(r, "host-a"), "NONE");
 }
 

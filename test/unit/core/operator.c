@@ -129,7 +129,7 @@ static void prune_tasks(void **state)
         { "{\"query\":{\"statuses\":[\"FAILED\",\"RUNNING\"]}}", "ERROR: Tasks in non-terminal state cannot be pruned.",
           "t0 t1 t2 t3 t4 t5" },
         { "{\"query\":{\"limit\":0}}", "OK", "t0 t1 t2 t3 t4 t5" },
-        { "{\"query\":{\"limit\":-1}}", "ERROR: limit is negative", "t0 t1 t2 t3 t4 t5" },
+        { "{\"query\":{\"limit\":-1}}", "ERROR: limit must not be negative", "t0 t1 t2 t3 t4 t5" },
         { "{\"query\":{\"jobName\":\"none\"}}", "OK", "t0 t1 t2 t3 t4 t5" },
         { "{\"query\":{\"taskIds\":[\"none\"]}}", "OK", "t0 t1 t2 t3 t4 t5" },
         { "{\"query\":{\"statuses\":[\"INIT\"]}}", "OK", "t0 t1 t2 t3 t4 t5" },

@@ -63,7 +63,7 @@ static void every_method_has_a_dry_run(void **state)
         { "endMaintenance", "{\"hosts\":{\"hostNames\":[\"h\"]}}", DRY "change the maintenance mode of 1 host." },
         { "triggerExplicitTaskReconciliation", "{\"settings\":{}}", DRY "ask Mesos about all tasks." },
         { "triggerImplicitTaskReconciliation", "{}", DRY "ask Mesos for all tasks." },
-        { "pruneTasks", "{\"query\":{\"role\":\"role\"}}", DRY "delete the ended tasks that match." },
+        { "pruneTasks", "{\"query\":{\"role\":\"role\"}}", DRY "delete the terminal tasks that match." },
         { "createJob",
           "{\"description\":{\"key\":" KEY("n") ",\"instanceCount\":2,\"taskConfig\":{\"job\":" KEY(
               "n") ",\"executorConfig\":{\"name\":\"shell\"},\"resources\":[{\"numCpus\":2},{\"ramMb\":1},{\"diskMb\":"
@@ -261,8 +261,9 @@ static void changes_from_an_old_state_are_refused(void **state)
     uint64_t before = state_hash(r);
     assert_non_null(strstr(answer(r, "killTasks", JOB), "JOB_UPDATING_ERROR: The job has changed: its revision is "));
     assert_int_equal(state_hash(r), before);
-    assert_string_equal(answer(r, "drainHosts", "{\"hosts\":{\"hostNames\":[\"h\"]}}"),
-                        "INVALID_REQUEST: drainHosts is not about one job, so no revision can be given.");
+    assert_string_equal(
+        answer(r, "drainHosts", "{\"hosts\":{\"hostNames\":[\"h\"]}}"),
+        "INVALID_REQUEST: drainHosts does not accept a revision, because it does not apply to a single job.");
     r->options.revision = revision(r);
     assert_string_equal(answer(r, "killTasks", JOB), "OK");
 }

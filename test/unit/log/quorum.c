@@ -242,7 +242,7 @@ static void says_what_contradicts(void **state)
     (void)state;
     struct quorum_view v = view(1);
     v.own.size = 2;
-    assert_int_equal(verdict_of(&v, "this log was made with quorum size 2, not 1; set -native_log_quorum_size=2"),
+    assert_int_equal(verdict_of(&v, "this log was created with quorum size 2, not 1; set -native_log_quorum_size=2"),
                      QUORUM_REFUSED);
     v.own.size = 1;
     v.znode = (struct quorum_record){ .size = 3 };
@@ -264,13 +264,13 @@ static void a_missed_change_is_refused(void **state)
     struct quorum_view v = view(1);
     v.own = (struct quorum_record){ .replica = 1, .size = 1, .seen = { 1 }, .n_seen = 1 };
     v.znode = (struct quorum_record){ .size = 3, .changes = 1, .seen = { 1 }, .n_seen = 1 };
-    assert_int_equal(verdict_of(&v, "the quorum size was changed to 3, and this folder has 1; set "
+    assert_int_equal(verdict_of(&v, "the quorum size was changed to 3, and this directory has 1; set "
                                     "-native_log_quorum_size=3 and run `aurora-scheduler log set-quorum` with it"),
                      QUORUM_REFUSED);
     v.znode.size = 1; /* and back */
     v.znode.changes = 2;
-    assert_int_equal(verdict_of(&v, "this folder is from before the quorum size was changed, so what it has is out of "
-                                    "date; move it away, and set -native_log_quorum_size=1"),
+    assert_int_equal(verdict_of(&v, "this directory is from before the quorum size was changed, so its data is "
+                                    "outdated; move it away, and set -native_log_quorum_size=1"),
                      QUORUM_REFUSED);
     v.own.n_seen = 0; /* a new one */
     assert_int_equal(verdict_of(&v, ""), QUORUM_SAFE);
@@ -283,7 +283,7 @@ static void a_missed_change_is_refused(void **state)
     v.members = &peer;
     v.n = 1;
     assert_int_equal(verdict_of(&v, "the quorum size was changed 0 times here and 2 times at "
-                                    "log-replica(1)@10.0.0.2:8083; move the outdated folder away"),
+                                    "log-replica(1)@10.0.0.2:8083; move the outdated directory away"),
                      QUORUM_REFUSED);
 }
 
@@ -300,9 +300,10 @@ static void silent_members_make_it_wait(void **state)
     assert_int_equal(verdict_of(&v, ""), QUORUM_SAFE);
     v.n = 3;
     assert_int_equal(
-        verdict_of(&v, "there are 4 replicas, but quorum size 2 is safe for at most 3 (2 of them are registered but "
-                       "silent; if they have stopped, they disappear when their sessions end); stop the surplus ones, "
-                       "or set -native_log_quorum_size=3 on all (see docs/log.md)"),
+        verdict_of(&v,
+                   "there are 4 replicas, but quorum size 2 is safe for at most 3 (2 of them are registered but "
+                   "silent; if they have stopped, they disappear when their sessions expire); stop the surplus ones, "
+                   "or set -native_log_quorum_size=3 on all (see docs/log.md)"),
         QUORUM_WAITS);
 }
 
@@ -328,9 +329,10 @@ static void a_copy_is_refused(void **state)
     v.members = &peer;
     v.n = 1;
     assert_int_equal(
-        verdict_of(&v, "log-replica(1)@10.0.0.2:8083 is the same replica as this: one of the folders is a copy of the "
-                       "other; move the copy away, or, if it was made on purpose, run `aurora-scheduler log "
-                       "new-replica` on it"),
+        verdict_of(&v,
+                   "log-replica(1)@10.0.0.2:8083 is the same replica as this: one of the directories is a copy of the "
+                   "other; move the copy away, or, if it was made on purpose, run `aurora-scheduler log "
+                   "new-replica` on it"),
         QUORUM_REFUSED);
     peer.heard = false;
     assert_int_equal(verdict_of(&v, ""), QUORUM_SAFE);
@@ -342,8 +344,8 @@ static void a_replaced_replica_is_refused(void **state)
     struct quorum_view v = view(2);
     v.own = (struct quorum_record){ .replica = 1, .size = 2, .seen = { 1, 2, 3 }, .n_seen = 3 };
     v.znode = (struct quorum_record){ .replica = 2, .size = 2, .seen = { 2, 3, 4 }, .n_seen = 3 };
-    assert_int_equal(verdict_of(&v, "this replica has been replaced by others while it was away, or was initialised "
-                                    "separately, so its log is useless; move its folder away and start it again"),
+    assert_int_equal(verdict_of(&v, "this replica was replaced while it was down, or was initialised separately, so "
+                                    "its log is unusable; move its directory away and start it again"),
                      QUORUM_REFUSED);
     v.own.n_seen = 0; /* empty: it fetches the log */
     assert_int_equal(verdict_of(&v, ""), QUORUM_SAFE);

@@ -56,13 +56,13 @@ static void shrinking_keeps_the_last_leader(void **state)
     must_refuse(&c, "stop them with SIGTERM");
     c.complete = true;
     c.own.replica = 2;
-    must_refuse(&c, "replica 0000000000000001 led last and has everything, but this one is 0000000000000002");
+    must_refuse(&c, "replica 0000000000000001 led last and has all entries, but this one is 0000000000000002");
     c.znode.replica = 0;
     must_refuse(&c, "start all with -native_log_quorum_size=3 first");
     c.znode = (struct quorum_record){ 0 };
     must_refuse(&c, "start all with -native_log_quorum_size=3 first");
     c.znode = p.znode;
-    must_refuse(&c, "move the folder away");
+    must_refuse(&c, "move the directory away");
 }
 
 static void growing_takes_every_replica(void **state)
@@ -97,7 +97,7 @@ static void a_single_replica_grows(void **state)
     c.znode.seen[0] = 9; /* another one was chosen */
     must_refuse(&c, "the size was changed elsewhere");
     c.znode = (struct quorum_record){ .replica = 9, .size = 1, .seen = { 9 }, .n_seen = 1 };
-    must_refuse(&c, "replaced by others");
+    must_refuse(&c, "replaced while it was down");
 }
 
 static void what_is_in_the_way(void **state)

@@ -602,7 +602,7 @@ static void a_damaged_journal_is_found(void **state)
         flip(journal, page * 4096 + 40, 1);
         if (page < 4) {
             assert_int_equal(storage_open(copy, 0, &damaged, &why), ERR_CORRUPT);
-            assert_non_null(strstr(buf_cstr(&why), "its journal is damaged"));
+            assert_non_null(strstr(buf_cstr(&why), "its journal is corrupt"));
         } else {
             assert_reopens_as(copy, &shorter); /* the last record: no difference from one that a crash tore */
         }
@@ -842,7 +842,7 @@ static void must_not_open_to_read(const char *path, int err, const char *says)
 static void reading_only_needs_a_log_that_nobody_has_open(void **state)
 {
     (void)state;
-    must_not_open_to_read("/nonexistent/log", ERR_NOT_FOUND, "no such folder");
+    must_not_open_to_read("/nonexistent/log", ERR_NOT_FOUND, "no such directory");
     must_not_open_to_read(folder, ERR_NOT_FOUND, "holds no log");
     assert_int_equal(access(in_folder("LOCK"), F_OK), -1);
     struct storage *s = must_open(folder);

@@ -198,7 +198,7 @@ static void files(void **state)
     struct tls *t = NULL;
     struct tls_config c = { .cert_file = "/nonexistent", .key_file = own.key_file };
     assert_int_equal(tls_new(&c, &t, &err), ERR_INVALID);
-    assert_string_equal(buf_cstr(&err), "can't use the certificate /nonexistent: No such file or directory");
+    assert_string_equal(buf_cstr(&err), "cannot use the certificate /nonexistent: No such file or directory");
     c = (struct tls_config){ .cert_file = own.cert_file, .key_file = foreign.key_file };
     buf_reset(&err);
     assert_int_equal(tls_new(&c, &t, &err), ERR_INVALID);
