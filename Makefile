@@ -304,7 +304,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
     unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
-PKGS_DEB := $(PKGS_BUILD) debhelper dpkg-dev lintian mmdebstrap unzip
+PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server strace
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
 install_missing = sh admin/packaging/install-packages $(1)
