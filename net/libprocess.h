@@ -63,6 +63,8 @@ int libprocess_new(const struct libprocess_config *c, struct libprocess **ret);
 /* Closes all connections and frees all processes. No handler is called any more; cb comes last. */
 void libprocess_close(struct libprocess *lp, void (*cb)(void *arg), void *arg);
 uint16_t libprocess_port(const struct libprocess *lp);
+/* The address was resolved from this host name; see tls_name_server(). An IP address is no name. */
+void libprocess_name_peer(struct libprocess *lp, const struct sockaddr_in *address, const char *host);
 
 struct lp_handlers {
     /* A message. name: its full type name, such as "mesos.scheduler.Event". from: the sender, or an empty id with ip

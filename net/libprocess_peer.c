@@ -95,7 +95,8 @@ static void on_connected(struct channel *ch, int err)
     struct lp_conn *c = ch->data;
     struct lp_peer *p = c->peer;
     uv_timer_stop(&c->timer);
-    if (p && err == ERR_UNSUPPORTED && tls_allows_plain(ch->tls)) {
+    /* As in Mesos, every failed handshake leads to a downgrade, even one that failed over a certificate. */
+    if (p && err && ch->is_encrypted && tls_allows_plain(ch->tls)) {
         conn_end(c);
         connect_peer(p, NULL);
         return;
@@ -155,6 +156,12 @@ static void conn_retire(struct lp_conn *c)
     }
     channel_end(&c->ch);
     uv_timer_start(&c->timer, on_timer, c->lp->cfg.connect_timeout_ms, 0);
+}
+
+void libprocess_name_peer(struct libprocess *lp, const struct sockaddr_in *address, const char *host)
+{
+    struct in_addr literal;
+    if (lp->cfg.tls && uv_inet_pton(AF_INET, host, &literal) != 0) tls_name_server(lp->cfg.tls, address, str_c(host));
 }
 
 int peer_get(struct libprocess *lp, uint32_t ip, uint16_t port, struct lp_peer **ret)

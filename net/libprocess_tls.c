@@ -5,51 +5,67 @@
 #include "core/base/text.h"
 #include "net/tls.h"
 
-#include <stdio.h>
-#include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #define PREFIX "LIBPROCESS_SSL_"
 enum { DEFAULT_DEPTH = 4, MAX_DEPTH = 1000000 };
 
-/* The variable LIBPROCESS_SSL_<name>, or its old form SSL_<name>. An empty one counts as unset. */
-static const char *variable(const char *name)
+/* As in Mesos, the part after the prefix may have any case. */
+static const char *find(const char *prefix, const char *name)
 {
-    static const char *const prefixes[] = { PREFIX, "SSL_" };
-    char full[64];
-    for (int i = 0; i < 2; i++) {
-        (void)snprintf(full, sizeof(full), "%s%s", prefixes[i], name);
-        const char *value = getenv(full);
-        if (value && *value) return value;
-    }
+    size_t skip = strlen(prefix), n = strlen(name);
+    for (char **entry = environ; entry && *entry; entry++)
+        if (!strncmp(*entry, prefix, skip) && !strncasecmp(*entry + skip, name, n) && (*entry)[skip + n] == '=')
+            return *entry + skip + n + 1;
     return NULL;
 }
 
-/* Sets *ret to true if the value says so. Mesos accepts exactly these four words. */
+/* The variable LIBPROCESS_SSL_<name>, or its old form SSL_<name>. */
+static const char *switch_variable(const char *name)
+{
+    const char *value = find(PREFIX, name);
+    return value ? value : find("SSL_", name);
+}
+
+/* The same for a text, which counts as unset if it is empty. */
+static const char *variable(const char *name)
+{
+    const char *value = find(PREFIX, name);
+    if (!value || !*value) value = find("SSL_", name);
+    return value && *value ? value : NULL;
+}
+
+/* Sets *ret to true if the value says so. Mesos accepts exactly these four words, and the empty one for true. */
 static bool parse_switch(const char *prefix, const char *name, const char *value, bool *ret, struct buf *err_text)
 {
-    if (!value || !*value || !strcmp(value, "false") || !strcmp(value, "0")) return true;
+    if (!value || !strcmp(value, "false") || !strcmp(value, "0")) return true;
     *ret = true;
-    if (!strcmp(value, "true") || !strcmp(value, "1")) return true;
+    if (!*value || !strcmp(value, "true") || !strcmp(value, "1")) return true;
     buf_addf(err_text, "%s%s: '%s' is not true or false", prefix, name, value);
     return false;
 }
 
 static bool read_switch(const char *name, bool *ret, struct buf *err_text)
 {
-    return parse_switch(PREFIX, name, variable(name), ret, err_text);
+    return parse_switch(PREFIX, name, switch_variable(name), ret, err_text);
 }
 
 int libprocess_ip_match(bool *ret, struct buf *err_text)
 {
-    static const char name[] = "LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH";
+    static const char prefix[] = "LIBPROCESS_", name[] = "REQUIRE_PEER_ADDRESS_IP_MATCH";
     *ret = false;
-    return parse_switch("", name, getenv(name), ret, err_text) ? 0 : ERR_INVALID;
+    return parse_switch(prefix, name, find(prefix, name), ret, err_text) ? 0 : ERR_INVALID;
 }
 
 static void warn_no_effect(struct str name, const char *reason)
 {
     logline(LOG_WARN, "no-effect", "variable=" PREFIX "%s reason=\"%s\"", log_value(name).text, reason);
+}
+
+static bool is_named(struct str name, struct str wanted)
+{
+    return name.n == wanted.n && strncasecmp(name.p, wanted.p, name.n) == 0;
 }
 
 static bool is_known(struct str name)
@@ -59,7 +75,7 @@ static bool is_known(struct str name)
                            "HOSTNAME_VALIDATION_SCHEME ENABLE_SSL_V3 ENABLE_TLS_V1_0 ENABLE_TLS_V1_1 "
                            "ENABLE_TLS_V1_2 ENABLE_TLS_V1_3");
     while (known.n)
-        if (str_eq(str_cut(&known, ' '), name)) return true;
+        if (is_named(name, str_cut(&known, ' '))) return true;
     return false;
 }
 
@@ -69,7 +85,7 @@ static void warn_of_unread_variables(bool enabled)
     for (char **entry = environ; entry && *entry; entry++) {
         if (strncmp(*entry, PREFIX, strlen(PREFIX)) != 0) continue;
         struct str value = str_c(*entry + strlen(PREFIX)), name = str_cut(&value, '=');
-        if (!value.n || str_eq(name, STR("ENABLED"))) continue;
+        if (!value.n || is_named(name, STR("ENABLED"))) continue;
         if (!is_known(name))
             warn_no_effect(name, "unknown variable");
         else if (!enabled)
@@ -87,8 +103,8 @@ static void warn_of_gaps(const struct tls_config *c)
     if (c->ciphers && c->no_tls_1_2) warn_no_effect(STR("CIPHERS"), "it applies only to TLS 1.2");
 
     if (c->verify_server && c->reverse_name == TLS_REVERSE_SERVERS)
-        log_settings_warning(PREFIX "HOSTNAME_VALIDATION_SCHEME=openssl: peers are known by address, so their names "
-                                    "come from reverse DNS unless VERIFY_IPADD is true");
+        log_settings_warning(PREFIX "HOSTNAME_VALIDATION_SCHEME=openssl: peers that are known only by address are "
+                                    "checked by reverse DNS unless VERIFY_IPADD is true");
     if (c->verify_server && c->allow_plain)
         logline(LOG_WARN, "unprotected",
                 "variable=LIBPROCESS_SSL_SUPPORT_DOWNGRADE reason=\"peers without encryption need no certificate\"");
@@ -108,7 +124,7 @@ static bool read_protocols(struct tls_config *c, struct buf *err_text)
     c->curves = variable("ECDH_CURVES");
     if (c->curves && strcmp(c->curves, "auto") == 0) c->curves = NULL;
 
-    bool v1_2 = !variable("ENABLE_TLS_V1_2"), v1_3 = !variable("ENABLE_TLS_V1_3") && !c->ciphers;
+    bool v1_2 = !switch_variable("ENABLE_TLS_V1_2"), v1_3 = !switch_variable("ENABLE_TLS_V1_3") && !c->ciphers;
     if (!read_switch("ENABLE_TLS_V1_2", &v1_2, err_text) || !read_switch("ENABLE_TLS_V1_3", &v1_3, err_text))
         return false;
     c->no_tls_1_2 = !v1_2;
@@ -159,6 +175,8 @@ int libprocess_tls(struct tls **ret, struct buf *err_text)
     };
     *ret = NULL;
     if (!read_switch("ENABLED", &enabled, err_text)) return ERR_INVALID;
+    /* A blank left in a settings file would stop Mesos. It must not stop a scheduler that has run with it. */
+    if (!variable("ENABLED") && !(c.cert_file && c.key_file)) enabled = false;
     warn_of_unread_variables(enabled);
     if (!enabled) return 0;
     for (size_t i = 0; i < sizeof(switches) / sizeof(*switches); i++)

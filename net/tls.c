@@ -14,6 +14,8 @@ struct tls {
     struct tls_config cfg; /* with strings of our own */
     SSL_CTX *ctx;
     SSL_CTX *next; /* loaded, but not in force; NULL: none */
+    struct sockaddr_in named_server;
+    char *server_name; /* NULL: none */
 };
 
 /* ---- files ---- */
@@ -145,7 +147,22 @@ void tls_free(struct tls *t)
     free((char *)t->cfg.ca_dir);
     free((char *)t->cfg.ciphers);
     free((char *)t->cfg.curves);
+    free(t->server_name);
     free(t);
+}
+
+void tls_name_server(struct tls *t, const struct sockaddr_in *address, struct str name)
+{
+    free(t->server_name);
+    t->server_name = xstrndup(name.p, name.n);
+    t->named_server = *address;
+}
+
+static bool is_named_server(const struct tls *t, const struct sockaddr_storage *peer)
+{
+    const struct sockaddr_in *a = (const struct sockaddr_in *)peer;
+    return t->server_name && a->sin_family == AF_INET && a->sin_port == t->named_server.sin_port &&
+           a->sin_addr.s_addr == t->named_server.sin_addr.s_addr;
 }
 
 bool tls_allows_plain(const struct tls *t)
@@ -237,6 +254,8 @@ struct tls_session *tls_connect(struct tls *t, const struct sockaddr_storage *pe
     struct tls_session *s = session_new(t);
     X509_VERIFY_PARAM *rules = SSL_get0_param(s->ssl);
     char ip[INET6_ADDRSTRLEN];
+    if (t->cfg.verify_server && is_named_server(t, peer)) s->server_name = xstrdup(t->server_name);
+    if (!host && t->cfg.reverse_name != TLS_REVERSE_LEGACY) host = s->server_name;
     bool by_ip = !host && t->cfg.verify_ip && t->cfg.reverse_name == TLS_REVERSE_OFF;
     SSL_set_connect_state(s->ssl);
     if (t->cfg.verify_server || host) SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
@@ -254,6 +273,7 @@ void tls_session_free(struct tls_session *s)
 {
     if (!s) return;
     SSL_free(s->ssl);
+    free(s->server_name);
     buf_release(&s->in);
     buf_release(&s->out);
     free(s);
@@ -298,7 +318,7 @@ void tls_shake(struct tls_session *s)
 bool tls_needs_name(const struct tls *t, const struct tls_session *s, const struct sockaddr_storage *peer)
 {
     if (t->cfg.reverse_name == TLS_REVERSE_OFF || SSL_get_verify_mode(s->ssl) == SSL_VERIFY_NONE) return false;
-    if (t->cfg.reverse_name == TLS_REVERSE_SERVERS && SSL_is_server(s->ssl)) return false;
+    if (t->cfg.reverse_name == TLS_REVERSE_SERVERS && (SSL_is_server(s->ssl) || s->server_name)) return false;
 
     char ip[INET6_ADDRSTRLEN];
     X509 *cert = SSL_get0_peer_certificate(s->ssl);
@@ -306,15 +326,36 @@ bool tls_needs_name(const struct tls *t, const struct tls_session *s, const stru
     return X509_check_ip_asc(cert, ip, 0) != 1;
 }
 
+static bool is_text(const ASN1_STRING *text, const char *name)
+{
+    return str_eq((struct str){ (const char *)ASN1_STRING_get0_data(text), (uint32_t)ASN1_STRING_length(text) },
+                  str_c(name));
+}
+
+/* Mesos's legacy rule: any DNS name, or the first common name, with the same case. */
+static bool has_exact_name(X509 *cert, const char *name)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    bool found = false;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; i++) {
+        const GENERAL_NAME *one = sk_GENERAL_NAME_value(names, i);
+        found = one->type == GEN_DNS && is_text(one->d.dNSName, name);
+    }
+    GENERAL_NAMES_free(names);
+
+    const X509_NAME *subject = X509_get_subject_name(cert);
+    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    return found || (at >= 0 && is_text(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)), name));
+}
+
 bool tls_accepts_name(const struct tls *t, const struct tls_session *s, const char *name)
 {
     bool legacy = t->cfg.reverse_name == TLS_REVERSE_LEGACY;
     X509 *cert = SSL_get0_peer_certificate(s->ssl);
     if (!cert) return false;
+    if (!name) name = s->server_name;
     if (!name) return legacy && !t->cfg.verify_ip && !t->cfg.require_client_cert; /* as in Mesos */
-
-    unsigned rules = legacy ? X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT : 0;
-    return X509_check_host(cert, name, 0, rules, NULL) == 1;
+    return legacy ? has_exact_name(cert, name) : X509_check_host(cert, name, 0, 0, NULL) == 1;
 }
 
 size_t tls_read(struct tls_session *s, char *ret, size_t n)

@@ -15,7 +15,7 @@ struct tls;
 /* Whether a verified certificate must also contain the name that reverse DNS gives for the peer's address. */
 enum tls_reverse_name {
     TLS_REVERSE_OFF,
-    /* Mesos's "legacy" scheme: clients and servers, without wildcards. With verify_ip the address is sufficient. */
+    /* Mesos's "legacy" scheme: clients and servers, byte for byte. With verify_ip the address is sufficient. */
     TLS_REVERSE_LEGACY,
     TLS_REVERSE_SERVERS /* servers only, with wildcards */
 };
@@ -45,6 +45,9 @@ int tls_load(struct tls *t, struct buf *err_text);
 void tls_renew(struct tls *t);
 /* Connections go on. NULL is allowed. */
 void tls_free(struct tls *t);
+/* The server at this address was configured by this host name, which its certificate then needs in place of the address
+ * or the reverse name. TLS_REVERSE_LEGACY uses it only if the reverse lookup fails. Replaces the previous one. */
+void tls_name_server(struct tls *t, const struct sockaddr_in *address, struct str name);
 bool tls_allows_plain(const struct tls *t);
 /* Whether only peers with a valid certificate can connect. NULL is allowed. */
 bool tls_authenticates_clients(const struct tls *t);
@@ -64,6 +67,7 @@ struct tls_session {
     struct buf out;    /* for the peer; the caller sends it and empties it */
     /* Private. */
     struct ssl_st *ssl;
+    char *server_name; /* from tls_name_server(), or NULL */
     struct buf in;
     size_t in_used;
 };

@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -65,6 +66,8 @@ class SecuritySettingsTest(unittest.TestCase):
     def peers(self):
         return {"name": self.ca.issue("name", f"DNS:{OWN_NAME}"), "ip": self.ca.issue("ip", "IP:127.0.0.1"),
                 "cn": self.ca.issue(OWN_NAME, "DNS:other.test"),
+                "upper": self.ca.issue("upper", f"DNS:{OWN_NAME.upper()}"),
+                "second cn": self.ca.issue(f"first/CN={OWN_NAME}", "DNS:other.test", "second"),
                 "other": self.ca.issue("other", "DNS:other.test,IP:127.0.0.9")}
 
     def test_names_of_clients(self):
@@ -75,10 +78,12 @@ class SecuritySettingsTest(unittest.TestCase):
             for version in (V1_2, V1_3):
                 self.assertEqual({k for k, pair in peers.items() if self.is_served(pair, version)}, accepted)
 
-    def sends_to_master(self, pair, **variables):
+    def sends_to_master(self, pair, host="127.0.0.1", refusal="mismatch", **variables):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*pair)
         self.configure(VERIFY_SERVER_CERT="true", **variables)
+        self.s.argv = [a for a in self.s.argv if not a.startswith("-mesos_master_address=")]
+        self.s.argv.append(f"-mesos_master_address={host}:{self.c.master.port}")
         with socket.create_server(("127.0.0.1", self.c.master.port)) as server:
             server.settimeout(DEADLINE_S)
             self.s.spawn()
@@ -88,15 +93,87 @@ class SecuritySettingsTest(unittest.TestCase):
                 with context.wrap_socket(plain, server_side=True) as s:
                     return s.recv(4) == b"POST"
             except (ssl.SSLError, ConnectionError):
-                self.expect_log("mismatch")
+                self.expect_log(refusal)
                 return False
 
     def test_names_of_servers(self):
         peers = self.peers()
         for scheme, by_ip, accepted in (("legacy", "0", {"name", "cn"}), ("legacy", "1", {"name", "cn", "ip"}),
-                                        ("openssl", "0", {"name"}), ("openssl", "1", {"ip"})):
+                                        ("openssl", "0", {"name", "upper"}), ("openssl", "1", {"ip"})):
             variables = {"HOSTNAME_VALIDATION_SCHEME": scheme, "VERIFY_IPADD": by_ip}
             self.assertEqual({k for k, pair in peers.items() if self.sends_to_master(pair, **variables)}, accepted)
+
+    def test_a_master_that_is_given_by_name(self):
+        """127.1 serves as a host name that resolves to 127.0.0.1 everywhere, and is not its reverse name."""
+        peers = {"given": self.ca.issue("given", "DNS:127.1"), "reverse": self.ca.issue("reverse", f"DNS:{OWN_NAME}"),
+                 "ip": self.ca.issue("ip", "IP:127.0.0.1")}
+        for scheme, by_ip, accepted in (("legacy", "0", {"reverse"}), ("legacy", "1", {"reverse", "ip"}),
+                                        ("openssl", "0", {"given"}), ("openssl", "1", {"given"})):
+            variables = {"HOSTNAME_VALIDATION_SCHEME": scheme, "VERIFY_IPADD": by_ip}
+            self.assertEqual({k for k in peers if self.sends_to_master(peers[k], "127.1", **variables)}, accepted)
+
+    def test_causes_of_refusals(self):
+        other = self.ca.issue("other", "DNS:other.test")
+        self.assertFalse(self.sends_to_master(other, refusal='reason="hostname or IP address mismatch"'))
+        self.assertFalse(self.sends_to_master(other, refusal='reason="IP address mismatch"',
+                                              HOSTNAME_VALIDATION_SCHEME="openssl", VERIFY_IPADD="1"))
+        self.s.kill9()
+        self.c.master.start()
+        self.restart()
+        wait_until(lambda: re.search("closed in the handshake|ECONNRESET", self.s.log), DEADLINE_S)
+        self.c.master.stop()
+
+        def plain_is_reported():  # the log has at most one refusal a second
+            with socket.create_connection(("127.0.0.1", self.s.libprocess_port), DEADLINE_S) as s:
+                s.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            return 'reason="not encrypted"' in self.s.log
+        wait_until(plain_is_reported, DEADLINE_S, pause=0.2)
+
+    def test_switches_as_mesos_reads_them(self):
+        stranger = Authority(self.c.dir, "other").issue("stranger")
+        for variables, required in (({}, False), ({"REQUIRE_CLIENT_CERT": ""}, True),
+                                    ({"require_client_cert": "1"}, True), ({"VERIFY_SERVER_CERT": "1"}, False)):
+            self.restart(**variables)
+            self.assertEqual([self.is_served(), self.is_served(stranger)], [True, not required])
+            self.assertNotIn("unknown variable", self.s.log)
+
+    def test_the_cas_of_the_system_are_the_default(self):
+        for trusted in (False, True):
+            self.configure(REQUIRE_CLIENT_CERT="1", CA_FILE="")
+            self.s.env["SSL_CERT_FILE"] = self.ca.cert if trusted else "/dev/null"  # OpenSSL's own variable
+            self.s.start(active=False)
+            self.assertEqual(self.is_served(), trusted)
+
+    def test_old_versions_cannot_be_enabled(self):
+        self.restart(ENABLE_TLS_V1_0="1", ENABLE_TLS_V1_1="1", CIPHERS="ALL:@SECLEVEL=0")
+        self.assertFalse(self.is_served(version=ssl.TLSVersion.TLSv1_1, ciphers="ALL:@SECLEVEL=0"))
+        self.expect_log('reason="unsupported protocol"')
+
+    def test_variables_of_the_manual(self):
+        self.ca.issue("scheduler1", "IP:127.0.0.1")
+        lines = manual_block("sh", 1).replace("/etc/aurora/tls", self.c.dir)
+        self.s.env |= dict(re.findall(r"export (\w+)=(\S+)", lines))
+        self.s.start(active=False)
+        stranger = Authority(self.c.dir, "other").issue("stranger")
+        self.own = self.ca.issue("peer", "IP:127.0.0.1")
+        self.assertEqual([self.is_served(), self.is_served(stranger)], [True, False])
+        self.assertNotRegex(self.s.log, "no-effect|unprotected")
+
+    def test_default_depth(self):
+        signer, chain, peers = self.ca, "", []
+        for i in range(5):
+            signer = self.intermediate(signer, f"middle{i}")
+            chain = pathlib.Path(signer.cert).read_text() + chain
+            cert, key = signer.issue(f"leaf{i}")
+            peers.append((write(self.c.dir, f"chain{i}.pem", pathlib.Path(cert).read_text() + chain), key))
+        self.restart(REQUIRE_CLIENT_CERT="1", VERIFY_IPADD="1")
+        self.assertEqual([self.is_served(pair) for pair in peers], [True] * 4 + [False])
+
+    def intermediate(self, signer, name):
+        middle = Authority(self.c.dir, name)
+        openssl("req", "-x509", "-key", middle.key, "-subj", f"/CN={name}", "-CA", signer.cert, "-CAkey", signer.key,
+                "-out", middle.cert)
+        return middle
 
     def test_versions_ciphers_and_curves(self):
         cipher = "ECDHE-ECDSA-AES256-GCM-SHA384"
@@ -112,9 +189,7 @@ class SecuritySettingsTest(unittest.TestCase):
         self.assertEqual([self.is_served(curve=c) for c in ("prime256v1", "secp384r1")], [True, False])
 
     def test_depth_and_ca_directory(self):
-        middle = Authority(self.c.dir, "middle")
-        openssl("req", "-x509", "-key", middle.key, "-subj", "/CN=middle", "-CA", self.ca.cert, "-CAkey", self.ca.key,
-                "-out", middle.cert)
+        middle = self.intermediate(self.ca, "middle")
         cert, key = middle.issue("leaf")
         chain = write(self.c.dir, "chain.pem", pathlib.Path(cert).read_text() + pathlib.Path(middle.cert).read_text())
         trusted = f"{self.c.dir}/trusted"
@@ -151,7 +226,8 @@ class SecuritySettingsTest(unittest.TestCase):
             self.assertEqual(f"WARN unprotected address={ip}:{self.s.libprocess_port} " in self.s.log, warns)
 
     def test_peer_address_match(self):
-        for required, sender, status in (("1", "127.0.0.2", 400), ("1", "127.0.0.1", 404), ("0", "127.0.0.2", 404)):
+        for required, sender, status in (("1", "127.0.0.2", 400), ("1", "127.0.0.1", 404), ("0", "127.0.0.2", 404),
+                                         ("", "127.0.0.2", 400)):
             self.s.env["LIBPROCESS_REQUIRE_PEER_ADDRESS_IP_MATCH"] = required
             self.restart(ENABLED="false")
             with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.s.libprocess_port, timeout=30)) as c:

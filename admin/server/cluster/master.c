@@ -4,6 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "mesos/master_probe.h"
+#include "net/libprocess.h"
 #include "zk/detector.h"
 
 #include <assert.h>
@@ -18,7 +19,8 @@
 struct master {
     struct master_config cfg;
     char *address;
-    char *pid; /* NULL: unknown */
+    char host[256]; /* of host:port */
+    char *pid;      /* NULL: unknown */
     struct master_probe probe;
     bool unconfirmed; /* the session in which `pid` was detected is lost */
     uv_timer_t retry;
@@ -63,6 +65,9 @@ static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *list
         char pid[64];
         uv_ip4_name((struct sockaddr_in *)list->ai_addr, ip, sizeof(ip));
         (void)snprintf(pid, sizeof(pid), "master@%s:%s", ip, strrchr(m->address, ':') + 1);
+        struct sockaddr_in address = *(struct sockaddr_in *)list->ai_addr;
+        address.sin_port = htons((uint16_t)strtoul(strrchr(m->address, ':') + 1, NULL, 10));
+        libprocess_name_peer(m->cfg.lp, &address, m->host);
         if (!m->pid || strcmp(pid, m->pid) != 0) report_master(m, pid); /* the driver retries the same one itself */
     } else {
         logline(LOG_WARN, "master-unresolved", "address=%s reason=\"%s\"", m->address, uv_strerror(status));
@@ -75,11 +80,10 @@ static void on_retry(uv_timer_t *t)
 {
     struct master *m = t->data;
     if (m->resolving) return;
-    char host[256];
-    (void)snprintf(host, sizeof(host), "%.*s", (int)(strrchr(m->address, ':') - m->address), m->address);
+    (void)snprintf(m->host, sizeof(m->host), "%.*s", (int)(strrchr(m->address, ':') - m->address), m->address);
     struct addrinfo hints = { .ai_family = AF_INET, .ai_socktype = SOCK_STREAM };
     m->resolve.data = m;
-    m->resolving = uv_getaddrinfo(m->cfg.loop, &m->resolve, on_resolved, host, NULL, &hints) == 0;
+    m->resolving = uv_getaddrinfo(m->cfg.loop, &m->resolve, on_resolved, m->host, NULL, &hints) == 0;
     if (!m->resolving) uv_timer_start(&m->retry, on_retry, RETRY_MS, 0);
 }
 

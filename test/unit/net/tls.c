@@ -228,6 +228,52 @@ static void files(void **state)
     buf_release(&err);
 }
 
+/* In Mesos's legacy scheme, the configured name of a server counts only if the reverse lookup fails. */
+static void named_server(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *given, *reverse;
+        uint16_t port;
+        bool accepted;
+    } rows[] = { { "localhost", NULL, 1, true },
+                 { "other", NULL, 1, false },
+                 { "localhost", NULL, 2, false },
+                 { "localhost", "other", 1, false },
+                 { "other", "localhost", 1, true } };
+    struct tls_config server = server_config(), client = server;
+    client.verify_server = client.require_client_cert = true;
+    client.reverse_name = TLS_REVERSE_LEGACY;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        struct sockaddr_storage named, peer;
+        assert_int_equal(addr_parse("127.0.0.1", rows[i].port, &named) + addr_parse("127.0.0.1", 1, &peer), 0);
+        struct pair p = pair_new(&client, &server, NULL);
+        tls_name_server(p.settings[0], (struct sockaddr_in *)&named, str_c(rows[i].given));
+        tls_session_free(p.client);
+        p.client = tls_connect(p.settings[0], &peer, NULL);
+        shake_hands(&p, SIZE_MAX);
+        assert_true(tls_needs_name(p.settings[0], p.client, &peer));
+        assert_int_equal(tls_accepts_name(p.settings[0], p.client, rows[i].reverse), rows[i].accepted);
+        pair_free(&p);
+    }
+}
+
+/* With verify_ip, a certificate that names the peer's address needs no reverse lookup. */
+static void address_avoids_the_lookup(void **state)
+{
+    (void)state;
+    struct tls_config server = server_config(), client = server;
+    client.verify_server = client.verify_ip = true;
+    client.reverse_name = TLS_REVERSE_LEGACY;
+    struct sockaddr_storage same, other;
+    assert_int_equal(addr_parse("127.0.0.1", 1, &same) + addr_parse("127.0.0.2", 1, &other), 0);
+    struct pair p = pair_new(&client, &server, NULL);
+    shake_hands(&p, SIZE_MAX);
+    assert_false(tls_needs_name(p.settings[0], p.client, &same));
+    assert_true(tls_needs_name(p.settings[0], p.client, &other));
+    pair_free(&p);
+}
+
 /* A key with a password must not stop the scheduler at a prompt. */
 static void key_with_password(void **state)
 {
@@ -267,9 +313,15 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(byte_by_byte),      cmocka_unit_test(long_write), cmocka_unit_test(half_close),
-        cmocka_unit_test(certificates),      cmocka_unit_test(not_tls),    cmocka_unit_test(files),
+        cmocka_unit_test(byte_by_byte),
+        cmocka_unit_test(long_write),
+        cmocka_unit_test(half_close),
+        cmocka_unit_test(certificates),
+        cmocka_unit_test(not_tls),
+        cmocka_unit_test(files),
         cmocka_unit_test(key_with_password),
+        cmocka_unit_test(named_server),
+        cmocka_unit_test(address_avoids_the_lookup),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
