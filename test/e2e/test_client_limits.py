@@ -1,5 +1,6 @@
 """The table of client limits in docs/security.md, with default flags."""
 import http.client
+import pathlib
 import re
 import resource
 import select
@@ -7,7 +8,7 @@ import socket
 import unittest
 
 from cluster import Cluster, wait_until
-from secured import DEADLINE_S, MANUAL, ROOT
+from secured import DEADLINE_S, MANUAL, ROOT, job, run_job
 
 MB = 1 << 20
 BATCH = 128
@@ -50,7 +51,8 @@ class ClientLimitsTest(unittest.TestCase):
     def setUp(self):
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
-        self.s = self.enterContext(Cluster(simulate=True, flags=["-trusted_proxies=127.0.0.9"])).scheduler
+        self.c = self.enterContext(Cluster(flags=["-trusted_proxies=127.0.0.9"]))
+        self.s = self.c.scheduler
 
     def send(self, source, text):
         sock = self.enterContext(socket.create_connection(("127.0.0.1", self.s.http_port), DEADLINE_S, (source, 0)))
@@ -81,6 +83,16 @@ class ClientLimitsTest(unittest.TestCase):
     def test_a_proxy_may_take_all_connections(self):
         self.occupy("127.0.0.9", 4096)
         self.assertEqual(self.statuses("127.0.0.2"), [503, 200, 200, 200])
+
+    def test_each_client_of_a_proxy_has_its_own_downloads(self):
+        task = run_job(self.c, job("a", command="truncate -s 60M part; mv part big; exec sleep 1000"))
+        wait_until(lambda: next(pathlib.Path(self.c.dir).rglob("big"), None), DEADLINE_S)
+
+        def download(client):
+            request = f"GET /api/v1/download?task={task}&file=big HTTP/1.0\r\nX-Forwarded-For: {client}\r\n\r\n"
+            return int(self.send("127.0.0.9", request.encode()).recv(12)[-3:])
+        self.assertEqual([download(f"2001:db8::{i}") for i in range(17)], [200] * 16 + [429])
+        self.assertEqual(download("2001:db8:0:1::1"), 200)
 
     def upload(self, source, length):
         """Sends a request without its last byte."""

@@ -61,6 +61,15 @@ class NginxTest(unittest.TestCase):
             statuses = [self.ask(self.follower, "GET", path, login(user)).status for user in (None, "owner")]
             self.assertEqual(statuses, [401, 200])
 
+    def test_followers_hide_commands(self):
+        run_job(self.c, job("hidden", command="echo open-sesame"))
+        follower = self.c.followers()[0]
+
+        def read(user):
+            return follower.request("GET", "/api/v1/getTasksStatus?stale", headers=login(user))[2]
+        wait_until(lambda: b"open-sesame" in read("owner"), DEADLINE_S)
+        self.assertEqual([word in read("stranger") for word in (b"hidden", b"open-sesame")], [True, False])
+
     def test_client_through_a_follower(self):
         run_job(self.c, job("doomed"))
         done = aurora(self.c, "job killall www/prod/doomed", f"https://{self.follower}:{self.port}", "owner",

@@ -1,4 +1,6 @@
 """A page stays useful while its scheduler is away, and follows the leadership to another one."""
+import http.client
+import ssl
 import unittest
 
 from browser import Browser
@@ -53,6 +55,11 @@ class FailOver(unittest.TestCase):
     def test_over_tls(self):
         moved = self.c.followers()[0].request("GET", PAGE, headers={"X-Forwarded-Proto": "https"})[1]["Location"]
         self.assertEqual(moved, f"https://127.0.0.1:{self.old.https_port}{PAGE}")
+        direct = http.client.HTTPSConnection("127.0.0.1", self.c.followers()[0].https_port, timeout=60,
+                                             context=ssl.create_default_context(cafile=f"{self.c.dir}/ca.pem"))
+        self.addCleanup(direct.close)
+        direct.request("GET", PAGE)
+        self.assertEqual(direct.getresponse().headers["Location"], moved)
         self.lose_scheduler(lambda s: f"https://127.0.0.1:{s.https_port}")
         self.goes_on_at(self.c.leader())
 
