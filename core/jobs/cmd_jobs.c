@@ -39,12 +39,6 @@ void cmd_create_job(struct command *c)
 
 /* ---------------- addInstances ---------------- */
 
-static int instance_order(const void *instance, const void *task)
-{
-    int32_t a = *(const int32_t *)instance, b = (*(const struct task *const *)task)->instance_id;
-    return (a > b) - (a < b);
-}
-
 /* More instances of the same configuration as one that is active. The ids follow the highest one in use. */
 void cmd_add_instances(struct command *c)
 {
@@ -61,21 +55,21 @@ void cmd_add_instances(struct command *c)
         return;
     }
     if (!job_may_change(c, key)) return;
-    struct task_list l = job_active_tasks(c->s, key, NULL, 0);
-    const struct task **like = bsearch(&args->key->instance_id, l.v, l.n, sizeof(struct task *), instance_order);
-    if (!like) {
+    const struct job *job = store_job(c->s->store, key);
+    const struct task *like = job ? store_job_instance(job, args->key->instance_id) : NULL;
+    if (!like || !status_in(like->status, TASKS_ACTIVE)) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "No active task found for a given instance ID.");
         return;
     }
     /* The cluster's rules may have changed. A job that is too small for its SLA policy must be allowed to grow. */
-    if (!task_accept(c, command_normal(c, &api_task_config_desc, (*like)->config->api), INT32_MAX)) return;
-    int32_t last = l.v[l.n - 1]->instance_id;
-    if (!job_size_ok(c, (int64_t)l.n + args->count) || !quota_allows_instances(c, (*like)->config->api, args->count))
-        return;
+    if (!task_accept(c, command_normal(c, &api_task_config_desc, like->config->api), INT32_MAX)) return;
+    int32_t last = store_job_last_instance(job);
+    int64_t active = job->n_tasks - job->n_terminal;
+    if (!job_size_ok(c, active + args->count) || !quota_allows_instances(c, like->config->api, args->count)) return;
     if (last > INT32_MAX - args->count)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no more instance IDs.");
     else
-        creation_start(c, (*like)->config, last + 1, (uint32_t)args->count,
+        creation_start(c, like->config, last + 1, (uint32_t)args->count,
                        c->deployment ? version_draft(c, *c->deployment->description) : NULL);
 }
 

@@ -48,7 +48,7 @@ void instances_add(struct instances *t, struct slot *slot)
 {
     instances_reserve(t, 1);
     put(t, slot);
-    t->n++;
+    if (!t->n++ || slot->instance_id > t->highest) t->highest = slot->instance_id;
 }
 
 void instances_remove(struct instances *t, struct slot *slot)
@@ -76,6 +76,16 @@ struct slot *instances_find(const struct instances *t, int32_t id)
     uint32_t at = home(t, id);
     while (t->v[at] && t->v[at]->instance_id != id) at = after(t, at);
     return t->v[at];
+}
+
+int32_t instances_highest(const struct instances *t)
+{
+    assert(t->n);
+    if (instances_find(t, t->highest)) return t->highest;
+    int32_t highest = INT32_MIN;
+    for (uint32_t i = 0; i < t->cap; i++)
+        if (t->v[i] && t->v[i]->instance_id > highest) highest = t->v[i]->instance_id;
+    return highest;
 }
 
 void instances_release(struct instances *t)

@@ -195,6 +195,8 @@ const struct task *store_job_latest_task(const struct job *j);
 int64_t store_job_created_ms(const struct job *j, int64_t max_ms);
 /* The task of an instance that has not ended. */
 const struct task *store_job_instance(const struct job *j, int32_t instance_id);
+/* The highest instance id of a task that has not ended. There must be such a task. */
+int32_t store_job_last_instance(const struct job *j);
 /* Walks through the job's active tasks, the most recently changed first. t is NULL, or the previous result. */
 const struct task *store_job_previous(const struct job *j, const struct task *t);
 /* The task that terminated last. From it, store_job_previous() walks through the terminal tasks. */

@@ -217,6 +217,11 @@ const struct task *store_job_instance(const struct job *j, int32_t id)
     return slot ? slot->task : NULL;
 }
 
+int32_t store_job_last_instance(const struct job *j)
+{
+    return instances_highest(&((const struct job_entry *)j)->instances);
+}
+
 const struct task *store_job_previous(const struct job *j, const struct task *t)
 {
     const struct slot *slot = t ? t->slot->link[BY_JOB].prev : ((const struct job_entry *)j)->current.tail;

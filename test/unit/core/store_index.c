@@ -308,13 +308,16 @@ static void check_updates(struct store *s, struct arena *a, uint32_t job, const 
 
 static void check_instances(const struct job *j, const bool *has)
 {
+    int32_t last = -1;
     for (int32_t i = 0; i < INSTANCES; i++) {
         const struct task *t = store_job_instance(j, i);
         assert_int_equal(t != NULL, has[i]);
         if (!t) continue;
         assert_int_equal(t->instance_id, i);
         assert_true(job_key_eq(task_job(t), &j->key) && !status_in(t->status, TASKS_TERMINAL));
+        last = i;
     }
+    if (last >= 0) assert_int_equal(store_job_last_instance(j), last);
 }
 
 static void check(struct store *s)
