@@ -26,16 +26,17 @@ def program(build, name, *args):
     return json.loads(out.stdout)
 
 
-def per_second(build, name, hosts, seconds=1):
-    return program(build, "bench_placement", name, hosts, seconds)["per_second"]
+def cpu_us(build, name, mode, hosts):
+    return 1e6 / program(build, "bench_placement", name, mode, hosts, 0.3)["per_cpu_second"]
 
 
 def run(build, rounds):
     """How the time per operation grows with the cluster, also as a picture."""
     lines = {}
-    for name in ("FillCluster", "LimitConstraintMismatch", "ClusterFullUtilization"):
-        lines[name] = [1e6 / statistics.median(per_second(build, name, n, 0.3) for _ in range(min(rounds, 3))) for n in SIZES]
-        row(f"{name} with {SIZES[0]:,} to {SIZES[-1]:,} agents, µs per operation", " / ".join(f"{us:.3g}" for us in lines[name]))
+    for label, name, mode in (("FillCluster", "FillCluster", "repeated"), ("LimitConstraint, cold", "LimitConstraintMismatch", "cold"),
+                              ("LimitConstraint, cached", "LimitConstraintMismatch", "repeated")):
+        lines[label] = [statistics.median(cpu_us(build, name, mode, n) for _ in range(min(rounds, 3))) for n in SIZES]
+        row(f"{label} with {SIZES[0]:,} to {SIZES[-1]:,} agents, µs per operation", " / ".join(f"{us:.3g}" for us in lines[label]))
     path = os.path.join(build, "bench.svg")
     with open(path, "w", encoding="utf-8") as f:
         f.write(line_chart("CPU time per operation", SIZES, lines, "agents", "µs"))

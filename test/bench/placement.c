@@ -1,189 +1,188 @@
-/* The scheduling benchmarks of Aurora's own suite, with its names and parameters: an offer has 8 CPUs, a task needs 6,
- * and there are 2 hosts per rack. The scheduler is called directly, on virtual time.
+/* The counterparts of Aurora's SchedulingBenchmarks. The scheduler is called directly, on virtual time. Each host has
+ * either an offer or a task, which is a sibling (of the pending tasks' job) or a victim (preemptible, of another role).
  *
- * An operation of FillCluster creates 10 tasks and schedules them. One of PreemptorSlotSearch searches all agents for
- * tasks that the pending ones could preempt, and finds none. In all others it is one attempt to place a task that fits
- * nowhere. Rates are per second of CPU time, since other processes may be busy.
+ * An operation of FillCluster adds 10 instances to the job and launches them. One of PreemptorSlotSearch searches all
+ * agents for tasks that the pending ones could preempt, and finds none. In all others it is one attempt to place a task
+ * that fits nowhere.
  *
- * Usage: bench_placement BENCHMARK [HOSTS [SECONDS [PENDING]]] (0: as Aurora). Prints one JSON object. */
-#include "test/bench/lib/direct.h"
+ * MODE is `repeated`, where each operation profits from what the earlier ones have cached, or `cold`, where each is the
+ * first of a new scheduler. `failover` is cold too, and the tasks on the hosts are RUNNING instead of ASSIGNED: a new
+ * leader does not announce those to its features, so the first search must also list their agents.
+ *
+ * Usage: bench_placement BENCHMARK MODE [HOSTS [SECONDS [PENDING]]] (0 hosts: as Aurora). Prints one JSON object. */
+#include "core/store/store.h"
+#include "test/bench/lib/jmh.h"
 #include "test/bench/lib/measure.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { HOSTS_PER_RACK = 2, FILL_TASKS = 10, JOB_TASKS = 200, DAY_MS = 24 * 3600 * 1000 };
+enum { FILL_TASKS = 10, FIRST_SEARCH_MS = 100, MIN_COLD_OPERATIONS = 10 };
 
 struct benchmark {
     const char *name;
-    int hosts;
-    double siblings, victims; /* the share of hosts that run a task of the same job, and of others */
-    int cpus;
-    const char *constraint;
-    const char *value; /* NULL: a limit of 0 */
+    enum { FILL, ATTEMPT, SEARCH } kind;
+    uint32_t hosts;
+    uint32_t siblings, victims; /* percent of the hosts */
+    struct jmh_job pending;
 };
 
-#define SEARCH "PreemptorSlotSearch"
-
 static const struct benchmark benchmarks[] = {
-    { "FillCluster", 200000, 0.01, 0.01, 6, NULL, NULL },
-    { "InsufficientResources", 1000, 0.25, 0.25, 32, NULL, NULL },
-    { "ValueConstraintMismatch", 1000, 0.25, 0.25, 6, "host", "denied" },
-    { "LimitConstraintMismatch", 1000, 0.25, 0.25, 6, "host", NULL },
-    { "ClusterFullUtilization", 10000, 0.1, 0.9, 6, "host", NULL },
-    { SEARCH, 10000, 0.1, 0.9, 6, "host", "denied" },
+    { "FillCluster", FILL, 200000, 1, 1, { 0 } },
+    { "InsufficientResources", ATTEMPT, 1000, 25, 25, { .is_production = true, .cpus = 32 } },
+    { "ValueConstraintMismatch", ATTEMPT, 1000, 25, 25, { .is_production = true, .constraint = JMH_HOST_DENIED } },
+    { "LimitConstraintMismatch", ATTEMPT, 1000, 25, 25, { .is_production = true, .constraint = JMH_HOST_LIMIT_0 } },
+    { "ClusterFullUtilization", ATTEMPT, 10000, 10, 90, { .is_production = true, .constraint = JMH_HOST_LIMIT_0 } },
+    { "PreemptorSlotSearch", SEARCH, 10000, 10, 90, { .is_production = true, .constraint = JMH_HOST_DENIED } },
 };
 
 struct bench {
     struct direct d; /* first: see count_launches() */
-    uint64_t launched;
-    int jobs;
+    const struct benchmark *m;
+    uint32_t hosts, pending;
+    enum api_schedule_status placed; /* of siblings and victims */
+    uint32_t siblings, offers, launched;
+    struct stat *operations;
 };
 
-/* ---- the scheduler ---- */
+/* ---- the cluster ---- */
 
 static void count_launches(struct direct *d, const struct effect *e)
 {
     if (e->type == EFFECT_LAUNCH) ((struct bench *)d)->launched += e->launch.n_tasks;
 }
 
-/* A search every millisecond. The group takes part in each. */
-static void search_all_the_time(struct sched_config *c)
+static void store_tasks(struct bench *b, struct jmh_job job, struct jmh_tasks tasks)
 {
-    c->enable_preemptor = true;
-    c->preemption_delay = c->preemption_slot_search_initial_delay = c->preemption_slot_search_interval = 1;
-    c->initial_schedule_penalty = c->max_schedule_penalty = 1;
+    struct arena a = { 0 };
+    tasks.config = jmh_config(&a, &job);
+    jmh_store_tasks(&b->d, &a, &tasks);
+    arena_release(&a);
 }
 
-static void begin(struct bench *b, bool searches)
+/* No timer has run afterwards, so the pending tasks have not been tried. */
+static void begin(struct bench *b)
 {
+    const struct benchmark *m = b->m;
     struct sched_config c;
-    direct_config(&c);
-    c.max_tasks_per_job = 1000000;
-    /* What is not measured. */
-    c.enable_preemptor = false;
-    c.transient_task_state_timeout = c.reconciliation_initial_delay = c.host_maintenance_polling_interval =
-        c.job_update_history_pruning_interval = 10000 * (int64_t)DAY_MS;
-    if (searches) search_all_the_time(&c);
+    jmh_settings(&c);
+    c.initial_schedule_penalty = c.max_schedule_penalty = 1;
+    if (m->kind == SEARCH) c.preemption_slot_search_initial_delay = FIRST_SEARCH_MS;
+    direct_new(&b->d, &c);
     b->d.on_effect = count_launches;
-    direct_begin(&b->d, &c);
+
+    uint32_t victims = b->hosts * m->victims / 100;
+    b->siblings = b->hosts * m->siblings / 100;
+    b->offers = b->hosts - b->siblings - victims;
+    for (uint32_t i = 0; i < b->hosts; i++) jmh_store_host(&b->d, i);
+    store_tasks(b, (struct jmh_job){ .is_production = true },
+                (struct jmh_tasks){ .status = b->placed, .n = b->siblings, .has_hosts = true });
+    store_tasks(b, (struct jmh_job){ .role = "victim" },
+                (struct jmh_tasks){ .status = b->placed, .n = victims, .has_hosts = true, .first_host = b->siblings });
+    store_tasks(
+        b, m->pending,
+        (struct jmh_tasks){ .status = API_SCHEDULE_STATUS_PENDING, .n = b->pending, .first_instance = b->siblings });
+
+    direct_lead(&b->d);
+    for (uint32_t i = b->hosts - b->offers; i < b->hosts; i++) jmh_offer(&b->d, i);
+    b->operations = stats_int(b->d.stats, m->kind == SEARCH ? "preemptor_unmatched_tasks" : "schedule_attempts_fired");
 }
 
-/* ---- agents and jobs ---- */
+/* ---- tasks that fit ---- */
 
-static void add_agent(struct bench *b, int i)
+static void add_and_launch(struct bench *b, uint32_t operations)
 {
-    char id[32], host[32], rack[32];
-    (void)snprintf(id, sizeof(id), "slave-%d", i);
-    (void)snprintf(host, sizeof(host), "host-%d", i);
-    (void)snprintf(rack, sizeof(rack), "rack-%d", i / HOSTS_PER_RACK);
-    direct_offer(&b->d, &(struct direct_agent){
-                            .id = id, .host = host, .rack = rack, .cpus = 8000, .ram_mb = 16384, .disk_mb = 262144 });
-}
-
-/* Production tasks need it. */
-static void give_quota(struct bench *b, const char *role)
-{
-    struct api_resource v[] = { { .has_num_cpus = true, .num_cpus = 1e6 },
-                                { .has_ram_mb = true, .ram_mb = 1000000000 },
-                                { .has_disk_mb = true, .disk_mb = 1000000000 } };
-    struct api_resource_aggregate quota = { .has_resources = true, .n_resources = 3, .resources = v };
-    struct api_set_quota_args args = { .owner_role = str_c(role), .quota = &quota };
-    direct_call(&b->d, "setQuota", &args);
-}
-
-static void create(struct bench *b, const struct benchmark *m, const char *role, int instances, int cpus)
-{
-    bool is_victim = strcmp(role, "victim") == 0;
-    char name[32];
-    (void)snprintf(name, sizeof(name), "benchmark%d", b->jobs++);
-    struct str value = str_c(m->value ? m->value : "");
-    struct api_value_constraint values = { .has_values = true, .n_values = 1, .values = &value };
-    struct api_limit_constraint limit = { .has_limit = true, .limit = 0 };
-    struct api_task_constraint rule = { .value = m->value ? &values : NULL, .limit = m->value ? NULL : &limit };
-    struct api_constraint constraint = { .name = str_c(m->constraint ? m->constraint : ""), .constraint = &rule };
-    direct_create(&b->d, &(struct direct_job){ .role = role,
-                                               .name = name,
-                                               .tier = !strcmp(m->name, SEARCH) && !is_victim ? "preferred" : NULL,
-                                               .is_service = true,
-                                               .instances = instances,
-                                               .cpus = cpus,
-                                               .ram_mb = 8192,
-                                               .disk_mb = 131072,
-                                               .constraint = m->constraint && !is_victim ? &constraint : NULL });
-}
-
-static void launch(struct bench *b, const struct benchmark *m, const char *role, int n, int cpus)
-{
-    uint64_t all = b->launched + (uint64_t)n;
-    create(b, m, role, n, cpus);
-    while (b->launched < all) direct_next_timer(&b->d);
-}
-
-/* ---- measuring ---- */
-
-static uint64_t fill(struct bench *b, const struct benchmark *m, uint64_t end_ns, int hosts)
-{
-    uint64_t operations = 0;
-    for (; measure_cpu_ns() < end_ns && b->launched + FILL_TASKS <= (uint64_t)hosts; operations++)
-        launch(b, m, "jmh", FILL_TASKS, m->cpus);
-    return operations;
-}
-
-/* `counter` counts the operations. */
-static uint64_t attempt(struct bench *b, const char *counter, uint64_t end_ns)
-{
-    struct stat *attempts = stats_int(b->d.stats, counter);
-    int64_t before = stat_get(attempts);
-    while (measure_cpu_ns() < end_ns)
-        for (int i = 0; i < 500; i++) direct_next_timer(&b->d); /* the clock takes as long as an attempt */
-    return (uint64_t)(stat_get(attempts) - before);
-}
-
-/* The first search looks at all agents, later ones only at those that have changed. */
-static void search_once(struct bench *b)
-{
-    uint64_t began = measure_cpu_ns();
-    struct stat *searches = stats_int(b->d.stats, "preemptor_unmatched_tasks");
-    while (!stat_get(searches)) direct_next_timer(&b->d);
-    fprintf(stderr, "the first search took %.2f ms\n", (double)(measure_cpu_ns() - began) / 1e6);
-}
-
-static void run(const struct benchmark *m, int hosts, double seconds, int pending)
-{
-    struct bench b = { 0 };
-    bool searches = strcmp(m->name, SEARCH) == 0;
-    begin(&b, searches);
-    if (searches) give_quota(&b, "jmh");
-    for (int i = 0; i < hosts; i++) add_agent(&b, i);
-    for (int left = (int)(hosts * (m->siblings + m->victims)); left > 0; left -= 200)
-        launch(&b, m, "victim", left < 200 ? left : 200, 6);
-    if (strcmp(m->name, "FillCluster") != 0) {
-        for (int left = pending; left > 0; left -= JOB_TASKS)
-            create(&b, m, "jmh", left < JOB_TASKS ? left : JOB_TASKS, m->cpus);
-        if (searches) search_once(&b);
-        for (int i = 0; i < 20; i++) direct_next_timer(&b.d);
+    struct api_job_key job = { .role = STR("jmh"), .environment = STR("dev"), .name = STR("benchmark") };
+    struct api_instance_key model = { .job_key = &job, .has_instance_id = true, .instance_id = (int32_t)b->siblings };
+    struct api_add_instances_args args = { .key = &model, .has_count = true, .count = FILL_TASKS };
+    for (uint32_t i = 0; i < operations; i++) {
+        uint32_t all = b->launched + FILL_TASKS;
+        direct_call(&b->d, "addInstances", &args);
+        while (b->launched < all) direct_next_timer(&b->d);
     }
-    uint64_t began = measure_cpu_ns(), end = began + (uint64_t)(seconds * 1e9);
-    const char *counter = searches ? "preemptor_unmatched_tasks" : "schedule_attempts_fired";
-    uint64_t n = strcmp(m->name, "FillCluster") ? attempt(&b, counter, end) : fill(&b, m, end, hosts);
-    if (searches) n /= (uint64_t)(pending + JOB_TASKS - 1) / JOB_TASKS; /* each job takes part in each search */
-    double took = (double)(measure_cpu_ns() - began) / 1e9;
-    printf("{\"benchmark\": \"%s\", \"hosts\": %d, \"per_second\": %.1f, \"operations\": %llu}\n", m->name, hosts,
-           (double)n / took, (unsigned long long)n);
-    direct_end(&b.d);
+}
+
+/* Fills 45% of the hosts as a warm-up, and measures the next 45%. The one pending task is the model for the others. */
+static void fill(struct bench *b, struct stopwatch *w)
+{
+    uint32_t operations = b->hosts * 45 / 100 / FILL_TASKS;
+    begin(b);
+    while (b->launched < b->pending) direct_next_timer(&b->d);
+    add_and_launch(b, operations);
+    stopwatch_start(w);
+    add_and_launch(b, operations);
+    stopwatch_stop(w, operations);
+    direct_end(&b->d);
+}
+
+/* ---- tasks that fit nowhere ---- */
+
+static void attempt_or_search(void *arg)
+{
+    struct bench *b = arg;
+    int64_t before = stat_get(b->operations);
+    while (stat_get(b->operations) == before) direct_next_timer(&b->d);
+}
+
+static void end_unplaced(struct bench *b)
+{
+    uint32_t pending = store_status_count(sched_store(b->d.s), API_SCHEDULE_STATUS_PENDING);
+    jmh_require(!b->launched && pending == b->pending, "the tasks are still pending");
+    int64_t searched = stat_get(stats_int(b->d.stats, "preemptor_slot_search_failed_for_prod"));
+    jmh_require(b->m->kind != SEARCH || searched >= b->hosts, "all agents have been searched");
+    direct_end(&b->d);
+}
+
+static void repeated(struct bench *b, struct stopwatch *w, double seconds)
+{
+    begin(b);
+    attempt_or_search(b);
+    stopwatch_repeat(w, seconds, attempt_or_search, b);
+    end_unplaced(b);
+}
+
+/* `seconds` includes building the clusters. */
+static void cold(struct bench *b, struct stopwatch *w, double seconds)
+{
+    uint64_t end = measure_now_ns() + (uint64_t)(seconds * 1e9);
+    while (w->operations < MIN_COLD_OPERATIONS || measure_now_ns() < end) {
+        begin(b);
+        int64_t search_ms = b->d.now_ms + FIRST_SEARCH_MS;
+        while (b->m->kind == SEARCH && sched_timeout(b->d.s) < search_ms) direct_next_timer(&b->d);
+        stopwatch_start(w);
+        attempt_or_search(b);
+        stopwatch_stop(w, 1);
+        end_unplaced(b);
+    }
+}
+
+static int usage(void)
+{
+    fprintf(stderr, "usage: bench_placement BENCHMARK repeated|cold|failover [HOSTS [SECONDS [PENDING]]]\n");
+    return 2;
 }
 
 int main(int argc, char **argv)
 {
-    for (size_t i = 0; argc > 1 && i < sizeof(benchmarks) / sizeof(*benchmarks); i++) {
-        const struct benchmark *m = &benchmarks[i];
-        if (strcmp(m->name, argv[1]) != 0) continue;
-        run(m, argc > 2 && atoi(argv[2]) ? atoi(argv[2]) : m->hosts, argc > 3 ? atof(argv[3]) : 5,
-            argc > 4 ? atoi(argv[4]) : 1);
-        return 0;
-    }
-    fprintf(stderr, "usage: bench_placement BENCHMARK [HOSTS [SECONDS [PENDING]]]\n");
-    return 2;
+    struct bench b = { 0 };
+    for (size_t i = 0; argc > 2 && i < sizeof(benchmarks) / sizeof(*benchmarks); i++)
+        if (!strcmp(benchmarks[i].name, argv[1])) b.m = &benchmarks[i];
+    if (!b.m) return usage();
+    bool is_repeated = !strcmp(argv[2], "repeated"), is_failover = !strcmp(argv[2], "failover");
+    if (!is_repeated && !is_failover && strcmp(argv[2], "cold") != 0) return usage();
+    b.placed = is_failover ? API_SCHEDULE_STATUS_RUNNING : API_SCHEDULE_STATUS_ASSIGNED;
+    b.hosts = argc > 3 && atoi(argv[3]) ? (uint32_t)atoi(argv[3]) : b.m->hosts;
+    double seconds = argc > 4 ? atof(argv[4]) : 1;
+    b.pending = argc > 5 ? (uint32_t)atoi(argv[5]) : 1;
+
+    struct stopwatch w = { 0 };
+    if (b.m->kind == FILL)
+        fill(&b, &w);
+    else if (is_repeated)
+        repeated(&b, &w, seconds);
+    else
+        cold(&b, &w, seconds);
+    stopwatch_print(&w);
+    return 0;
 }

@@ -269,7 +269,8 @@ int main(int argc, char **argv)
     c->rng.state = c->durations.state = argc > 3 ? strtoull(argv[3], NULL, 10) : 1;
     c->d.on_effect = on_effect;
     add_agents(c);
-    direct_begin(&c->d, &config);
+    direct_new(&c->d, &config);
+    direct_lead(&c->d);
     run(c, argc > 2 ? atoi(argv[2]) : 4);
     print(c, atoi(argv[1]));
     return 0; /* the process ends with its memory */

@@ -7,22 +7,21 @@
 #include "admin/server/statuses.h"
 #include "core/base/buf.h"
 #include "core/store/store.h"
-#include "test/bench/lib/direct.h"
+#include "test/bench/lib/jmh.h"
 #include "test/bench/lib/measure.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 #include <uv.h>
 
-enum { TASKS = 1000, JOB_TASKS = 200, PER_READ = 200, SECONDS = 2 };
-enum { TASK_STARTING = 0, TASK_RUNNING = 1 }; /* numbers of mesos.TaskState */
+enum { TASKS = 1000, PER_READ = 200, SECONDS = 2, MAX_OPERATIONS = 100 };
+enum { TASK_RUNNING = 1, SOURCE_EXECUTOR = 2 }; /* numbers of Mesos */
 
 struct bench {
     struct direct d;
-    struct arena names; /* of the tasks that the operation is about */
-    struct status_update updates[TASKS];
-    uint32_t launched, received, acknowledged;
-    unsigned operations;
+    const struct api_scheduled_task *next; /* to get its update */
+    uint32_t received, acknowledged;
 
     uv_loop_t loop;
     uv_idle_t socket;
@@ -31,6 +30,7 @@ struct bench {
     struct {
         uv_timer_t write;
         uint64_t delay_ms, appended, writing, durable; /* groups */
+        uint64_t written_ns;                           /* when the write in progress ends */
     } log;
 };
 
@@ -43,6 +43,7 @@ static void write_log(struct bench *b)
 {
     if (b->log.writing > b->log.durable || b->log.appended == b->log.durable) return;
     b->log.writing = b->log.appended;
+    b->log.written_ns = measure_now_ns() + b->log.delay_ms * 1000000;
     uv_update_time(&b->loop);
     uv_timer_start(&b->log.write, on_written, b->log.delay_ms, 0);
 }
@@ -50,6 +51,8 @@ static void write_log(struct bench *b)
 static void on_written(uv_timer_t *t)
 {
     struct bench *b = t->data;
+    uint64_t now = measure_now_ns();
+    if (now < b->log.written_ns) usleep((b->log.written_ns - now) / 1000); /* the loop counts whole milliseconds */
     b->log.durable = b->log.writing;
     pipeline_durable(b->pipeline, b->log.durable);
     while (pipeline_releasable(b->pipeline)) pipeline_durable(b->pipeline, b->log.durable);
@@ -91,47 +94,6 @@ static void stepped(void *arg)
     (void)arg;
 }
 
-static void note_launch(struct direct *d, const struct effect *e)
-{
-    struct bench *b = (struct bench *)d;
-    if (e->type != EFFECT_LAUNCH) return;
-    for (uint32_t i = 0; i < e->launch.n_tasks; i++) {
-        const struct task *t = e->launch.tasks[i].task;
-        b->updates[b->launched++] = (struct status_update){ .task_id = arena_str(&b->names, t->id),
-                                                            .agent_id = arena_str(&b->names, t->slave_id),
-                                                            .state = TASK_STARTING,
-                                                            .source = -1,
-                                                            .reason = -1,
-                                                            .has_uuid = true,
-                                                            .timestamp_ms = -1 };
-    }
-}
-
-/* What is not measured: 1,000 more tasks that are STARTING. */
-static void launch_tasks(struct bench *b)
-{
-    char name[32];
-    arena_release(&b->names);
-    b->launched = 0;
-    for (int i = 0; i < TASKS; i++) {
-        (void)snprintf(name, sizeof(name), "agent-%u-%d", b->operations, i);
-        direct_offer(&b->d,
-                     &(struct direct_agent){
-                         .id = name, .host = name, .rack = "rack", .cpus = 8000, .ram_mb = 16384, .disk_mb = 262144 });
-    }
-    for (int i = 0; i < TASKS / JOB_TASKS; i++) {
-        (void)snprintf(name, sizeof(name), "job-%u-%d", b->operations, i);
-        direct_create(
-            &b->d,
-            &(struct direct_job){
-                .role = "jmh", .name = name, .instances = JOB_TASKS, .cpus = 6, .ram_mb = 8192, .disk_mb = 131072 });
-    }
-    while (b->launched < TASKS) direct_next_timer(&b->d);
-    for (uint32_t i = 0; i < TASKS; i += LIMIT_STATUS_BATCH)
-        direct_step(&b->d,
-                    &(struct sched_event){ .type = EV_STATUS, .status = { b->updates + i, LIMIT_STATUS_BATCH } });
-}
-
 /* ---- an operation ---- */
 
 static void step_statuses(struct bench *b)
@@ -149,37 +111,45 @@ static void on_socket(uv_idle_t *h)
 {
     struct bench *b = h->data;
     for (int i = 0; i < PER_READ; i++) {
-        struct status_update *u = &b->updates[b->received++];
-        u->state = TASK_RUNNING;
-        u->uuid[0]++;
-        statuses_add(&b->statuses, &(struct sched_event){ .type = EV_STATUS, .status = { u, 1 } });
+        const struct api_assigned_task *t = b->next++->assigned_task;
+        struct status_update u = { .task_id = t->task_id,
+                                   .agent_id = t->slave_id,
+                                   .state = TASK_RUNNING,
+                                   .source = SOURCE_EXECUTOR,
+                                   .reason = -1,
+                                   .message = STR("message"),
+                                   .has_uuid = true,
+                                   .timestamp_ms = 1000 };
+        statuses_add(&b->statuses, &(struct sched_event){ .type = EV_STATUS, .status = { &u, 1 } });
     }
+    b->received += PER_READ;
     step_statuses(b);
     write_log(b);
     if (b->received == TASKS) uv_idle_stop(h);
 }
 
-static uint64_t operation(struct bench *b)
+static void operation(struct bench *b, struct stopwatch *w)
 {
-    launch_tasks(b);
     b->received = b->acknowledged = 0;
-    uint64_t began = measure_now_ns();
+    stopwatch_start(w);
     uv_idle_start(&b->socket, on_socket);
     uv_run(&b->loop, UV_RUN_DEFAULT);
-    if (b->acknowledged != TASKS) {
-        fprintf(stderr, "%u of %d updates are acknowledged\n", b->acknowledged, TASKS);
-        exit(1);
-    }
-    b->operations++;
-    return measure_now_ns() - began;
+    stopwatch_stop(w, 1);
+    uint32_t running = store_status_count(sched_store(b->d.s), API_SCHEDULE_STATUS_RUNNING);
+    jmh_require(b->acknowledged == TASKS && running == w->operations * TASKS, "all tasks run and are acknowledged");
 }
 
-static void begin(struct bench *b)
+static void begin(struct bench *b, struct arena *a)
 {
     struct sched_config c;
-    direct_config(&c);
-    direct_begin(&b->d, &c);
-    b->d.on_effect = note_launch;
+    jmh_settings(&c);
+    direct_new(&b->d, &c);
+    b->next = jmh_store_tasks(&b->d, a,
+                              &(struct jmh_tasks){ .config = jmh_config(a, &(struct jmh_job){ 0 }),
+                                                   .status = API_SCHEDULE_STATUS_STARTING,
+                                                   .n = MAX_OPERATIONS * TASKS,
+                                                   .has_hosts = true });
+    direct_lead(&b->d);
     uv_loop_init(&b->loop);
     uv_idle_init(&b->loop, &b->socket);
     uv_timer_init(&b->loop, &b->log.write);
@@ -199,13 +169,15 @@ static void begin(struct bench *b)
 int main(int argc, char **argv)
 {
     static struct bench b;
-    uint64_t took = 0;
+    struct arena a = { 0 };
+    struct stopwatch w = { 0 };
     if (argc != 2) return 2;
     b.log.delay_ms = strtoull(argv[1], NULL, 10);
-    begin(&b);
-    while (took < (uint64_t)SECONDS * 1000000000) took += operation(&b);
-    printf("{\"per_second\": %.1f, \"operations\": %u}\n", b.operations / ((double)took / 1e9), b.operations);
+    begin(&b, &a);
+    while (w.ns < (uint64_t)SECONDS * 1000000000 && w.operations < MAX_OPERATIONS) operation(&b, &w);
+    stopwatch_print(&w);
     pipeline_free(b.pipeline);
     direct_end(&b.d);
+    arena_release(&a);
     return 0;
 }

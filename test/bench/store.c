@@ -1,13 +1,13 @@
-/* The task store by itself, with the shapes of Aurora's own benchmarks (src/jmh in apache/aurora:
- * StateManagerBenchmarks, TaskStoreBenchmarks), and the memory that its tasks take. All figures are CPU time of this
- * thread, so that other processes do not count.
+/* The store by itself: the counterparts of Aurora's UpdateStoreBenchmarks and SnapshotBenchmarks, the memory that tasks
+ * take, and the SLA statistics. The last two are measured in CPU time of this thread.
  *
- * Usage: bench_store shapes [SHAPE] | bench_store memory TASKS | bench_store sla. Prints one JSON object. */
+ * Usage: bench_store BENCHMARK SIZE | bench_store memory TASKS | bench_store sla. Prints one JSON object. */
 #include "core/base/limits.h"
 #include "core/sla/metrics.h"
 #include "core/store/image.h"
 #include "log/entry/decode.h"
 #include "log/entry/snapshot.h"
+#include "test/bench/lib/jmh.h"
 #include "test/bench/lib/measure.h"
 
 #include <assert.h>
@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { PER_OPERATION = 10000, STORED = 100000, ROUNDS = 7, JOB = 10000 };
+enum { STORED = 100000, JOB = 10000 };
 
 /* ---------------- tasks ---------------- */
 
@@ -81,80 +81,44 @@ static void apply(struct store *s, const struct api_op *op)
     (void)err;
 }
 
-/* ---------------- shapes ---------------- */
+/* ---------------- job updates ---------------- */
 
-static struct latencies times;
-
-/* Operations per second. */
-static void print_rate(const char *name)
+static void put_update(struct store *s, const struct api_job_update_details *d)
 {
-    printf("\"%s\": %.1f, ", name, 1e3 / latencies_ms(&times, 0.5));
-    (void)fflush(stdout);
-    latencies_reset(&times);
+    struct api_job_update_key *key = d->update->summary->key;
+    apply(s, &(struct api_op){ .save_job_update = &(struct api_save_job_update){ d->update } });
+    for (uint32_t i = 0; i < d->n_update_events; i++) {
+        struct api_save_job_update_event op = { &d->update_events[i], key };
+        apply(s, &(struct api_op){ .save_job_update_event = &op });
+    }
+    for (uint32_t i = 0; i < d->n_instance_events; i++) {
+        struct api_save_job_instance_update_event op = { &d->instance_events[i], key };
+        apply(s, &(struct api_op){ .save_job_instance_update_event = &op });
+    }
 }
 
-/* Jobs of 10,000 tasks come and stay, as in Aurora's benchmark, and leave at the end. */
-static void insert_and_delete(void)
+struct lookup {
+    struct store *store;
+    const struct api_job_update_key *key;
+};
+
+static void look_up(void *arg)
 {
-    struct store *s = store_new();
-    struct arena a[ROUNDS] = { 0 };
-    struct api_save_tasks *save[ROUNDS];
-    for (int i = 0; i < ROUNDS; i++) {
-        char job[32];
-        (void)snprintf(job, sizeof(job), "iter_%d", i);
-        save[i] = tasks_of(&a[i], job, PER_OPERATION, 1);
-        uint64_t began = measure_thread_ns();
-        apply(s, &(struct api_op){ .save_tasks = save[i] });
-        latencies_add(&times, measure_thread_ns() - began);
-    }
-    print_rate("insert_10000");
-    for (int i = 0; i < ROUNDS; i++) {
-        struct str *ids = ARENA_ARRAY(&a[i], struct str, PER_OPERATION);
-        for (int k = 0; k < PER_OPERATION; k++) ids[k] = save[i]->tasks[k].assigned_task->task_id;
-        struct api_remove_tasks remove = { .has_task_ids = true, .n_task_ids = PER_OPERATION, .task_ids = ids };
-        uint64_t began = measure_thread_ns();
-        apply(s, &(struct api_op){ .remove_tasks = &remove });
-        latencies_add(&times, measure_thread_ns() - began);
-        arena_release(&a[i]);
-    }
-    print_rate("delete_10000");
-    store_free(s);
+    const struct lookup *l = arg;
+    jmh_require(store_update(l->store, l->key) != NULL, "the update is found");
 }
 
-static void fetch_all(void)
-{
-    struct store *s = store_new();
-    struct arena a = { 0 };
-    apply(s, &(struct api_op){ .save_tasks = tasks_of(&a, "fetched", STORED, 1) });
-    arena_release(&a);
-    for (int i = 0; i < 10 * ROUNDS; i++) {
-        uint64_t began = measure_thread_ns();
-        struct task_list l = store_query(s, &(struct api_task_query){ 0 }, &a);
-        assert(l.n == STORED);
-        arena_release(&a);
-        latencies_add(&times, measure_thread_ns() - began);
-    }
-    print_rate("fetch_all_100000");
-    store_free(s);
-}
-
-/* From a Snapshot in memory, as Aurora's benchmark does it. */
-static void restore(void)
+static void fetch_update(struct jmh_update shape)
 {
     struct arena a = { 0 };
-    struct api_save_tasks *save = tasks_of(&a, "restored", STORED, 4);
-    struct api_snapshot snap = { .has_tasks = true, .n_tasks = save->n_tasks, .tasks = save->tasks };
-    for (int i = 0; i < ROUNDS; i++) {
-        struct store *s = store_new();
-        uint64_t began = measure_thread_ns();
-        int err = store_apply_snapshot(s, &snap);
-        latencies_add(&times, measure_thread_ns() - began);
-        assert(!err && store_task_count(s) == STORED);
-        (void)err;
-        store_free(s);
-    }
+    struct stopwatch w = { 0 };
+    const struct api_job_update_details *d = jmh_update(&a, &shape, 0);
+    struct lookup l = { store_new(), d->update->summary->key };
+    put_update(l.store, d);
+    stopwatch_repeat(&w, 1, look_up, &l);
+    stopwatch_print(&w);
+    store_free(l.store);
     arena_release(&a);
-    print_rate("restore_100000");
 }
 
 /* ---------------- a snapshot, and its way back ---------------- */
@@ -196,21 +160,41 @@ static struct store *read_snapshot(const struct buf *b)
     return s;
 }
 
-static void restore_entry(void)
+/* What log/replay.c does with the entry of a snapshot. Frees the store. */
+static void restore(struct store *original)
 {
-    struct store *s = store_new();
+    struct stopwatch w = { 0 };
     struct buf b = { 0 };
-    fill(s, STORED);
-    write_snapshot(s, &b);
-    store_free(s);
-    for (int i = 0; i < ROUNDS; i++) {
-        uint64_t began = measure_thread_ns();
-        s = read_snapshot(&b);
-        latencies_add(&times, measure_thread_ns() - began);
+    uint64_t hash = store_hash(original);
+    write_snapshot(original, &b);
+    store_free(original);
+    while (w.ns < 1000000000) {
+        stopwatch_start(&w);
+        struct store *s = read_snapshot(&b);
+        stopwatch_stop(&w, 1);
+        jmh_require(w.operations > 1 || store_hash(s) == hash, "the state is restored");
         store_free(s);
     }
+    stopwatch_print(&w);
     buf_release(&b);
-    print_rate("restore_entry_100000");
+}
+
+static void restore_tasks(unsigned tasks)
+{
+    struct store *s = store_new();
+    fill(s, tasks);
+    restore(s);
+}
+
+static void restore_updates(unsigned updates)
+{
+    struct store *s = store_new();
+    for (unsigned i = 0; i < updates; i++) {
+        struct arena a = { 0 };
+        put_update(s, jmh_update(&a, &(struct jmh_update){ .events = 100, .instance_events = 10000 }, i));
+        arena_release(&a);
+    }
+    restore(s);
 }
 
 /* ---------------- memory ---------------- */
@@ -296,28 +280,24 @@ static void sla(void)
     store_free(s);
 }
 
-static void shapes(const char *only)
-{
-    static const struct {
-        const char *name;
-        void (*run)(void);
-    } all[] = {
-        { "insert", insert_and_delete }, { "fetch", fetch_all }, { "restore", restore }, { "entry", restore_entry }
-    };
-    printf("{");
-    for (size_t i = 0; i < sizeof(all) / sizeof(*all); i++)
-        if (!only || !strcmp(only, all[i].name)) all[i].run();
-    printf("\"tasks\": %d}\n", STORED);
-}
-
 int main(int argc, char **argv)
 {
-    if (argc == 3 && !strcmp(argv[1], "memory"))
-        memory((unsigned)atoi(argv[2]));
-    else if (argc >= 2 && !strcmp(argv[1], "shapes"))
-        shapes(argv[2]);
-    else if (argc == 2 && !strcmp(argv[1], "sla"))
+    const char *name = argc > 1 ? argv[1] : "";
+    unsigned size = argc == 3 ? (unsigned)atoi(argv[2]) : 0;
+    if (!strcmp(name, "sla"))
         sla();
+    else if (size && !strcmp(name, "memory"))
+        memory(size);
+    else if (size && !strcmp(name, "JobDetails"))
+        fetch_update((struct jmh_update){ .instance_events = size });
+    else if (size && !strcmp(name, "JobInstructions"))
+        fetch_update((struct jmh_update){ .overrides = size });
+    else if (size && !strcmp(name, "JobUpdateMetadata"))
+        fetch_update((struct jmh_update){ .metadata = size });
+    else if (size && !strcmp(name, "RestoreSnapshotWithUpdates"))
+        restore_updates(size);
+    else if (size && !strcmp(name, "RestoreSnapshotWithTasks"))
+        restore_tasks(size);
     else
         return 2;
     return 0;

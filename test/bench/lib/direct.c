@@ -1,5 +1,6 @@
 #include "test/bench/lib/direct.h"
 
+#include "admin/server/process/memory.h"
 #include "core/base/buf.h"
 #include "core/methods.h"
 
@@ -18,11 +19,16 @@ void direct_config(struct sched_config *c)
     c->hold_offers_forever = true;
 }
 
-void direct_begin(struct direct *d, const struct sched_config *c)
+void direct_new(struct direct *d, const struct sched_config *c)
 {
+    memory_setup();
     d->stats = stats_new();
     d->s = sched_new(c, d->stats);
     d->now_ms = 1600000000000;
+}
+
+void direct_lead(struct direct *d)
+{
     direct_step(d, &(struct sched_event){ .type = EV_LEADING });
     direct_step(d, &(struct sched_event){ .type = EV_REGISTERED, .registered = { STR("framework"), true } });
 }
@@ -33,23 +39,35 @@ void direct_end(struct direct *d)
     stats_free(d->stats);
 }
 
-static void check(const struct api_response *r)
+static void on_reply(struct direct *d, struct sched_update *u, const struct api_response *r)
 {
-    if (r->response_code == API_RESPONSE_CODE_OK) return;
-    fprintf(stderr, "refused: %.*s\n", STR_ARG(r->details[0].message));
-    exit(1);
+    if (r->response_code != API_RESPONSE_CODE_OK) {
+        fprintf(stderr, "refused: %.*s\n", STR_ARG(r->details[0].message));
+        exit(1);
+    }
+    d->is_calling = false;
+    if (d->on_response) d->on_response(d, u, r);
 }
 
-void direct_step(struct direct *d, struct sched_event *ev)
+/* Returns whether the step waits for EV_PREPARED. */
+static bool step_once(struct direct *d, struct sched_event *ev)
 {
     struct sched_update u = { 0 };
     ev->mono_ms = ev->wall_ms = d->now_ms;
     sched_step(d->s, ev, &u);
     for (uint32_t i = 0; i < u.n_effects; i++) {
-        if (u.effects[i].type == EFFECT_REPLY) check(u.effects[i].reply.response);
+        if (u.effects[i].type == EFFECT_REPLY) on_reply(d, &u, u.effects[i].reply.response);
         if (d->on_effect) d->on_effect(d, &u.effects[i]);
     }
+    bool prepares = u.prepare != NULL;
     sched_update_release(&u);
+    return prepares;
+}
+
+void direct_step(struct direct *d, struct sched_event *ev)
+{
+    bool prepares = step_once(d, ev);
+    while (prepares) prepares = step_once(d, &(struct sched_event){ .type = EV_PREPARED });
 }
 
 void direct_next_timer(struct direct *d)
@@ -62,9 +80,11 @@ void direct_next_timer(struct direct *d)
 
 void direct_call(struct direct *d, const char *method, const void *args)
 {
+    d->is_calling = true;
     direct_step(d, &(struct sched_event){
                        .type = EV_COMMAND,
                        .command = { .method = method_find(str_c(method)), .args = args, .user = STR("UNSECURE") } });
+    while (d->is_calling) direct_next_timer(d);
 }
 
 /* ---- jobs and agents ---- */
@@ -102,7 +122,7 @@ void direct_create(struct direct *d, const struct direct_job *j)
 
 void direct_offer(struct direct *d, const struct direct_agent *a)
 {
-    struct port_range ports = { 1, 1024 };
+    struct port_range ports = { 1, 1023 };
     struct offer_resource resources[] = { { .index = 0, .kind = RES_CPUS, .amount = a->cpus },
                                           { .index = 1, .kind = RES_RAM_MB, .amount = a->ram_mb * 1000 },
                                           { .index = 2, .kind = RES_DISK_MB, .amount = a->disk_mb * 1000 },

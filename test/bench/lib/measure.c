@@ -98,3 +98,40 @@ void turn_end(struct turn *t, unsigned each)
            latencies_ms(&t->latencies, 1), cpu / ns);
     fflush(stdout);
 }
+
+void stopwatch_start(struct stopwatch *w)
+{
+    w->began_cpu_ns = measure_cpu_ns();
+    w->began_ns = measure_now_ns();
+}
+
+void stopwatch_stop(struct stopwatch *w, uint64_t operations)
+{
+    w->ns += measure_now_ns() - w->began_ns;
+    w->cpu_ns += measure_cpu_ns() - w->began_cpu_ns;
+    w->operations += operations;
+}
+
+/* The batches grow, since reading the clocks takes longer than some operations. */
+static void repeat_for(struct stopwatch *w, double seconds, void (*operation)(void *arg), void *arg)
+{
+    while ((double)w->ns < seconds * 1e9) {
+        uint64_t batch = w->operations / 8 + 1;
+        stopwatch_start(w);
+        for (uint64_t i = 0; i < batch; i++) operation(arg);
+        stopwatch_stop(w, batch);
+    }
+}
+
+void stopwatch_repeat(struct stopwatch *w, double seconds, void (*operation)(void *arg), void *arg)
+{
+    repeat_for(&(struct stopwatch){ 0 }, seconds / 5, operation, arg);
+    repeat_for(w, seconds, operation, arg);
+}
+
+void stopwatch_print(const struct stopwatch *w)
+{
+    double n = (double)w->operations;
+    printf("{\"per_second\": %.3f, \"per_cpu_second\": %.3f, \"operations\": %.0f}\n", n * 1e9 / (double)w->ns,
+           n * 1e9 / (double)w->cpu_ns, n);
+}

@@ -40,4 +40,17 @@ void turn_begin(struct turn *t);
  * many things one latency stands for. */
 void turn_end(struct turn *t, unsigned each);
 
+/* Adds up the parts of a run that count. Zero-initialised is valid. */
+struct stopwatch {
+    uint64_t operations, ns, cpu_ns;
+    uint64_t began_ns, began_cpu_ns;
+};
+
+void stopwatch_start(struct stopwatch *w);
+void stopwatch_stop(struct stopwatch *w, uint64_t operations);
+/* Repeats the operation for a fifth of the time as a warm-up, and then measures it for the whole time. */
+void stopwatch_repeat(struct stopwatch *w, double seconds, void (*operation)(void *arg), void *arg);
+/* As a JSON line: per_second (by the monotonic clock), per_cpu_second, operations. */
+void stopwatch_print(const struct stopwatch *w);
+
 #endif
