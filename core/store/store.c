@@ -235,49 +235,6 @@ int store_apply(struct store *s, const struct api_op *op)
     return ERR_INVALID;
 }
 
-/* ---------------- snapshots in ---------------- */
-
-static int apply_updates(struct store *s, const struct api_snapshot *snap)
-{
-    for (uint32_t i = 0; i < snap->n_job_update_details; i++) {
-        const struct api_job_update_details *d = snap->job_update_details[i].details;
-        if (!d || !d->update) return ERR_INVALID;
-        int err = store_put_update(s, d->update);
-        const struct api_job_update_key *key = err ? NULL : d->update->summary->key;
-        for (uint32_t k = 0; k < d->n_update_events && !err; k++)
-            err = store_add_update_event(s, key, &d->update_events[k]);
-        for (uint32_t k = 0; k < d->n_instance_events && !err; k++)
-            err = store_add_instance_event(s, key, &d->instance_events[k]);
-        if (err) return err;
-    }
-    return 0;
-}
-
-int store_apply_snapshot(struct store *s, const struct api_snapshot *snap)
-{
-    store_reset(s);
-    int err = 0;
-    for (uint32_t i = 0; i < snap->n_host_attributes && !err; i++)
-        err = save_host_attributes(s, &snap->host_attributes[i]);
-    if (!err) err = save_tasks(s, &(struct api_save_tasks){ .n_tasks = snap->n_tasks, .tasks = snap->tasks });
-    if (!err) store_sort_jobs(s);
-    for (uint32_t i = 0; i < snap->n_cron_jobs && !err; i++) {
-        struct api_save_cron_job op = store_cron_job_op(&snap->cron_jobs[i]);
-        err = save_cron_job(s, &op);
-    }
-    if (!err && snap->scheduler_metadata && snap->scheduler_metadata->framework_id.p)
-        err = save_framework_id(s, &(struct api_save_framework_id){ .id = snap->scheduler_metadata->framework_id });
-    for (uint32_t i = 0; i < snap->n_quota_configurations && !err; i++)
-        err = save_quota(s, snap->quota_configurations[i].role, snap->quota_configurations[i].quota);
-    if (!err) err = apply_updates(s, snap);
-    for (uint32_t i = 0; i < snap->n_host_maintenance_requests && !err; i++)
-        err = save_maintenance(s, &snap->host_maintenance_requests[i]);
-    for (uint32_t i = 0; i < snap->n_answers && !err; i++) err = keep_answer(s, &snap->answers[i]);
-    for (uint32_t i = 0; i < snap->n_job_versions && !err; i++)
-        err = store_apply_job_version(s, &snap->job_versions[i]);
-    return err;
-}
-
 /* ---------------- snapshots out ---------------- */
 
 /* Shallow copies of a table's objects, as an array in a. */

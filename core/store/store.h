@@ -1,5 +1,5 @@
 /* The durable state in memory: tasks, cron templates, quotas, hosts, job updates, maintenance requests and the
- * framework id. Only store_apply(), store_apply_snapshot() and new_tasks_store() (core/store/new_tasks.h) change it;
+ * framework id. Only store_apply() and new_tasks_store() (core/store/new_tasks.h) change it;
  * replaying the log therefore gives the same state.
  *
  * Tasks are immutable versions with a reference count. A change puts a new version in place, so that an answer in
@@ -97,8 +97,6 @@ int store_apply(struct store *s, const struct api_op *op);
 void store_reset(struct store *s);
 /* Takes the framework id, which store_reset() leaves alone, from another store, unless s has its own. */
 void store_inherit(struct store *s, const struct store *from);
-/* store_reset(), then the snapshot's contents as ops. After a failure (ERR_INVALID) the store can only be freed. */
-int store_apply_snapshot(struct store *s, const struct api_snapshot *snap);
 /* Sorts the tasks of each job by the time of their last event. Must be called after the tasks of a snapshot have been
  * applied as ops, since they come in the order in which they were created. */
 void store_sort_jobs(struct store *s);

@@ -5,6 +5,7 @@
 #include "core/store/image.h"
 #include "core/store/task.h"
 #include "test/lib/work.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <assert.h>
 #include <setjmp.h>
@@ -370,7 +371,7 @@ struct store *rig_copy_store(const struct store *from)
     snap.tasks = ARENA_ARRAY(&a, struct api_scheduled_task, snap.n_tasks);
     for (uint32_t i = 0; i < snap.n_tasks; i++) task_to_api(image->tasks[i], &snap.tasks[i], &a);
     struct store *copy = store_new();
-    assert_int_equal(store_apply_snapshot(copy, &snap), 0);
+    assert_int_equal(whole_snapshot_apply(copy, &snap), 0);
     assert_int_equal(store_hash(copy), store_hash(from));
     image_unref(image);
     arena_release(&a);

@@ -9,6 +9,7 @@
 #include "test/sim/lib/drains.h"
 #include "test/sim/lib/promises.h"
 #include "test/sim/lib/updates.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -177,7 +178,7 @@ static void apply_snapshot(struct truth *t, const struct api_snapshot *snap)
 {
     uint64_t before = store_hash(t->store);
     t->snapshots++;
-    int err = store_apply_snapshot(t->store, snap);
+    int err = whole_snapshot_apply(t->store, snap);
     if (err)
         checker_fail(t->check, "the snapshot at %llu cannot be applied", LL(t->next));
     else if (store_hash(t->store) != before)

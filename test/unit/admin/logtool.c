@@ -6,6 +6,7 @@
 #include "log/entry/backup.h"
 #include "log/entry/entry.h"
 #include "log/disk/storage.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -323,7 +324,7 @@ static uint64_t write_backup(const char *path)
     snapshot_json(&json);
     int bad = json_read(json.data, json.len, &api_snapshot_desc, &snap, &a, JSON_STRICT, &why);
     if (bad) fail_msg("%s", buf_cstr(&why));
-    assert_int_equal(store_apply_snapshot(s, &snap), 0);
+    assert_int_equal(whole_snapshot_apply(s, &snap), 0);
     uint64_t hash = store_hash(s);
     struct image *image = image_take(s, 77);
     FILE *f = fopen(path, "w");

@@ -6,6 +6,7 @@
 #include "core/store/store_impl.h"
 #include "core/store/task.h"
 #include "test/lib/store_ops.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -280,7 +281,7 @@ static struct store *through_snapshot(struct store *s)
         try_json(copy, "{\"saveQuota\":{\"role\":\"gone\",\"quota\":{\"resources\":[{\"numCpus\":1},{\"ramMb\":2},"
                        "{\"diskMb\":3}]}}}"),
         0);
-    assert_int_equal(store_apply_snapshot(copy, back), 0);
+    assert_int_equal(whole_snapshot_apply(copy, back), 0);
     arena_release(&a);
     buf_release(&b);
     return copy;

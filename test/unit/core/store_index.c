@@ -4,6 +4,7 @@
 #include "core/store/store_impl.h"
 #include "core/thrift/job_key.h"
 #include "test/lib/random_value.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -369,7 +370,7 @@ static struct store *copy_of(struct store *s)
     snap.tasks = ARENA_ARRAY(&a, struct api_scheduled_task, snap.n_tasks);
     for (uint32_t i = 0; i < snap.n_tasks; i++) task_to_api(image->tasks[i], &snap.tasks[i], &a);
     struct store *copy = store_new();
-    assert_int_equal(store_apply_snapshot(copy, &snap), 0);
+    assert_int_equal(whole_snapshot_apply(copy, &snap), 0);
     image_unref(image);
     arena_release(&a);
     return copy;

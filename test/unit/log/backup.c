@@ -5,6 +5,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/thrift/thrift.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -59,7 +60,7 @@ static struct store *store_of(const char *json)
     struct api_snapshot snap = { 0 };
     snapshot_of(json, &snap, &a);
     struct store *s = store_new();
-    assert_int_equal(store_apply_snapshot(s, &snap), 0);
+    assert_int_equal(whole_snapshot_apply(s, &snap), 0);
     arena_release(&a);
     return s;
 }
@@ -162,7 +163,7 @@ static void test_is_a_bare_snapshot(void **state)
     assert_int_equal(snap.timestamp, 77);
     assert_int_equal(snap.n_tasks, 3);
     assert_int_equal(snap.tasks[2].assigned_task->task->n_resources, 3);
-    assert_int_equal(store_apply_snapshot(back, &snap), 0);
+    assert_int_equal(whole_snapshot_apply(back, &snap), 0);
     assert_true(store_hash(back) == store_hash(s));
     /* Fields come in ascending order, as others write them. */
     struct buf again = { 0 };

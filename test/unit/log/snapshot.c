@@ -8,6 +8,7 @@
 #include "log/entry/entry.h"
 #include "test/lib/random_value.h"
 #include "test/lib/store_ops.h"
+#include "test/lib/whole_snapshot.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +40,7 @@ static uint64_t hash_of(const struct buf *entry)
     assert_non_null(e->snapshot);
     assert_int_equal(e->snapshot->timestamp, 99);
     struct store *s = store_new();
-    assert_int_equal(store_apply_snapshot(s, e->snapshot), 0);
+    assert_int_equal(whole_snapshot_apply(s, e->snapshot), 0);
     uint64_t h = store_hash(s);
     store_free(s);
     arena_release(&a);
