@@ -356,11 +356,20 @@ uint64_t store_host_version(const struct store *s)
     return s->host_versions;
 }
 
-const struct api_host_attributes *store_next_host(const struct store *s, struct str hostname)
+uint32_t store_next_hosts(const struct store *s, struct str hostname, const struct api_host_attributes **ret,
+                          uint32_t max)
 {
     const struct map_link *known = map_find(&s->hosts, hostname);
-    const struct record *r = record_of(known ? known->next : hostname.p ? NULL : s->hosts.first);
-    return r ? r->obj : NULL;
+    struct map_link *l = known ? known->next : hostname.p ? NULL : s->hosts.first;
+    uint32_t n = 0;
+    for (; l && n < max; l = l->next) __builtin_prefetch(ret[n++] = record_of(l)->obj);
+    return n;
+}
+
+const struct api_host_attributes *store_next_host(const struct store *s, struct str hostname)
+{
+    const struct api_host_attributes *host;
+    return store_next_hosts(s, hostname, &host, 1) ? host : NULL;
 }
 
 void store_each_host(const struct store *s, bool (*fn)(const struct api_host_attributes *h, void *arg), void *arg)

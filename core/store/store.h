@@ -110,6 +110,8 @@ enum { STORE_FETCHED_AT_ONCE = 16 };
 void store_fetch_tasks(const struct store *s, const struct str *ids, uint32_t n);
 /* The same for what a task changes that is assigned to one of these agents and hosts. */
 void store_fetch_agents(const struct store *s, const struct str *agents, const struct str *hosts, uint32_t n);
+/* The same for the first task that store_host_current_tasks() returns for each of these hosts. */
+void store_fetch_host_tasks(const struct store *s, const struct str *hosts, uint32_t n);
 /* Whether t is still what store_task() returns for its id. */
 static inline bool task_is_present(const struct task *t)
 {
@@ -274,6 +276,9 @@ struct update_list store_updates(const struct store *s, const struct api_job_upd
 const struct api_host_attributes *store_host(const struct store *s, struct str hostname);
 /* The host after that one, or the first one if `hostname` is unset, so that a walk can take several steps. */
 const struct api_host_attributes *store_next_host(const struct store *s, struct str hostname);
+/* Up to max of those hosts at once. Returns how many. */
+uint32_t store_next_hosts(const struct store *s, struct str hostname, const struct api_host_attributes **ret,
+                          uint32_t max);
 void store_each_host(const struct store *s, bool (*fn)(const struct api_host_attributes *h, void *arg), void *arg);
 /* Grows with each change of a host that was stored before. Pointers to hosts are valid until then. */
 uint64_t store_host_version(const struct store *s);

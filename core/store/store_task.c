@@ -63,6 +63,24 @@ void store_fetch_agents(const struct store *s, const struct str *agents, const s
     map_fetch(&s->hosts, hosts, n);
 }
 
+void store_fetch_host_tasks(const struct store *s, const struct str *hosts, uint32_t n)
+{
+    const struct slot *first[STORE_FETCHED_AT_ONCE];
+    uint32_t found = 0;
+    assert(n <= STORE_FETCHED_AT_ONCE);
+    intern_fetch(&s->strings, hosts, n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct str known = intern_find(&s->strings, hosts[i]);
+        if (known.p && (first[found] = intern_of(known)->by_host.head)) __builtin_prefetch(first[found++]);
+    }
+    for (uint32_t i = 0; i < found; i++) {
+        __builtin_prefetch(&first[i]->link[BY_HOST].next);
+        __builtin_prefetch(first[i]->task);
+        __builtin_prefetch(&first[i]->task->slave_id);
+    }
+    for (uint32_t i = 0; i < found; i++) __builtin_prefetch(first[i]->task->slave_id.p);
+}
+
 /* ---------------- indexes ---------------- */
 
 void index_list_add(struct index_list *l, enum task_index i, struct slot *slot)

@@ -54,35 +54,75 @@ static uint32_t position_after(const struct victim_index *x, uint64_t seq)
 
 /* ---------------- agents ---------------- */
 
-static void add(struct victim_index *x, struct str id, struct str host)
+static struct agent_victims *agent_of(const struct table_link *l)
+{
+    return container_of(l, struct agent_victims, by_id);
+}
+
+/* A search spends most of its time waiting for memory, unless that is requested in advance. */
+static void fetch(const void *p)
+{
+    __builtin_prefetch(p);
+    __asm__ volatile(""); /* GCC removes calls of functions that only prefetch */
+}
+
+static void fetch_agent(const struct agent_victims *a)
+{
+    enum { CACHE_LINE = 64 };
+    for (size_t i = 0; i < sizeof(*a) + CACHE_LINE; i += CACHE_LINE) fetch((const char *)a + i);
+}
+
+static struct agent_victims *add(struct victim_index *x, struct str id, struct str host)
 {
     struct agent_victims *a = xcalloc(1, sizeof(*a) + id.n + host.n);
     memcpy(a->bytes, id.p, id.n);
     memcpy(a->bytes + id.n, host.p, host.n);
     a->agent_id = (struct str){ a->bytes, id.n };
     a->host = (struct str){ a->bytes + id.n, host.n };
-    HASH_ADD_KEYPTR(hh, x->agents, a->agent_id.p, a->agent_id.n, a);
+    table_add(&x->agents, &a->by_id, hash_key(id.p, id.n));
     append(x, a);
+    return a;
 }
 
 static void drop(struct victim_index *x, struct agent_victims *a)
 {
     x->v[a->at].agent = NULL;
-    HASH_DEL(x->agents, a);
+    table_remove(&x->agents, &a->by_id);
     free(a->classes);
     free(a);
 }
 
-void victim_index_touch(struct sched *s, struct str agent_id, struct str host)
+/* NULL if the agent is not listed, and the host is unset. */
+static struct agent_victims *touch(struct victim_index *x, struct str agent_id, struct str host)
 {
-    struct victim_index *x = index_of(s);
-    struct agent_victims *a = NULL;
-    if (!s->config.enable_preemptor || !agent_id.p) return;
-    HASH_FIND(hh, x->agents, agent_id.p, agent_id.n, a);
-    if (!a && host.p) add(x, agent_id, host);
-    if (!a || (a->is_stale && x->v[a->at].seq > x->looked)) return; /* nobody has seen the last change yet */
+    struct table_link *l = table_first(&x->agents, hash_key(agent_id.p, agent_id.n));
+    while (l && !str_eq(agent_of(l)->agent_id, agent_id)) l = table_next(l);
+    if (!l) return host.p ? add(x, agent_id, host) : NULL;
+    struct agent_victims *a = agent_of(l);
+    a->is_stale = true;
+    if (x->v[a->at].seq > x->looked) return a; /* nobody has seen the last change yet */
     x->v[a->at].agent = NULL;
     append(x, a);
+    return a;
+}
+
+void victim_index_touch(struct sched *s, struct str agent_id, struct str host)
+{
+    if (s->config.enable_preemptor && agent_id.p) touch(index_of(s), agent_id, host);
+}
+
+/* NULL if it is not stored. */
+static const struct api_host_attributes *host_of(const struct sched *s, struct agent_victims *a)
+{
+    uint64_t version = store_host_version(s->store);
+    if (!a->stored || a->host_version != version) a->stored = store_host(s->store, a->host);
+    a->host_version = version;
+    return a->stored;
+}
+
+static struct task_list tasks_on(struct sched *s, struct str host)
+{
+    return store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
 }
 
 /* The agents of these tasks, at most HOST_AGENTS. */
@@ -97,32 +137,12 @@ static uint32_t agents_of(const struct task_list *l, struct str *agents)
     return n;
 }
 
-static uint32_t touch_agents(struct sched *s, struct str host)
-{
-    struct str agents[HOST_AGENTS];
-    struct task_list l = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
-    for (uint32_t i = agents_of(&l, agents); i; i--) victim_index_touch(s, agents[i - 1], host);
-    return l.n;
-}
-
 void victim_index_touch_host(struct sched *s, struct str host)
 {
-    if (s->config.enable_preemptor) touch_agents(s, host);
-}
-
-bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit)
-{
-    struct victim_index *x = index_of(s);
-    while (!x->is_complete && *looks < limit) {
-        struct str at = { x->at.len ? buf_cstr(&x->at) : NULL, (uint32_t)x->at.len };
-        const struct api_host_attributes *host = store_next_host(s->store, at);
-        x->is_complete = !host;
-        if (!host) break;
-        buf_reset(&x->at);
-        buf_add_str(&x->at, host->host);
-        *looks += 1 + touch_agents(s, host->host);
-    }
-    return x->is_complete;
+    if (!s->config.enable_preemptor) return;
+    struct str agents[HOST_AGENTS];
+    struct task_list l = tasks_on(s, host);
+    for (uint32_t i = agents_of(&l, agents); i; i--) touch(index_of(s), agents[i - 1], host);
 }
 
 void victim_index_forget(struct sched *s)
@@ -132,7 +152,9 @@ void victim_index_forget(struct sched *s)
 
 void victim_index_release(struct victim_index *x)
 {
-    while (x->agents) drop(x, x->agents);
+    for (uint32_t i = 0; i < x->n; i++)
+        if (x->v[i].agent) drop(x, x->v[i].agent);
+    table_release(&x->agents);
     free(x->v);
     buf_release(&x->at);
     *x = (struct victim_index){ 0 };
@@ -173,11 +195,10 @@ static void add_victim(struct sched *s, struct agent_victims *a, const struct ta
     for (int k = 0; k < RES_KINDS; k++) c->frees[k] += victim_frees(s, &r, k, r.revocable);
 }
 
-/* Returns how many tasks were looked at. */
-static uint32_t refresh(struct sched *s, struct agent_victims *a)
+/* `l` has the tasks of the host. Returns how many were looked at. */
+static uint32_t refresh(struct sched *s, struct agent_victims *a, struct task_list l)
 {
     const struct held_offer *o = offers_find_agent(s, a->agent_id);
-    struct task_list l = store_host_current_tasks(s->store, a->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     a->is_stale = false;
     a->n_classes = 0;
     for (uint32_t i = 0; i < l.n; i++)
@@ -186,6 +207,65 @@ static uint32_t refresh(struct sched *s, struct agent_victims *a)
     for (int r = 0; r < 2; r++)
         for (int k = 0; k < RES_KINDS; k++) a->free[r][k] = o ? o->traits.free[r][k] : 0;
     return l.n;
+}
+
+/* ---------------- the first search ---------------- */
+
+/* Sums up the tasks right away, while they are in the processor's cache. Returns how many were looked at. */
+static uint32_t fill_host(struct sched *s, const struct api_host_attributes *host)
+{
+    struct str agents[HOST_AGENTS];
+    struct task_list l = tasks_on(s, host->host);
+    uint32_t looks = 0;
+    for (uint32_t i = agents_of(&l, agents); i; i--) {
+        struct agent_victims *a = touch(index_of(s), agents[i - 1], host->host);
+        if (!str_eq(a->host, host->host)) continue; /* the agent has had another host name */
+        a->stored = host;
+        a->host_version = store_host_version(s->store);
+        looks += refresh(s, a, l);
+    }
+    return looks > l.n ? looks : l.n;
+}
+
+/* Has the processor fetch what fill_host() will read. */
+static void fetch_hosts(struct sched *s, const struct api_host_attributes *const *hosts, uint32_t n)
+{
+    const struct table *listed = &index_of(s)->agents;
+    struct str names[STORE_FETCHED_AT_ONCE], agents[STORE_FETCHED_AT_ONCE];
+    uint32_t hashes[STORE_FETCHED_AT_ONCE];
+    for (uint32_t i = 0; i < n; i++) {
+        names[i] = hosts[i]->host;
+        agents[i] = hosts[i]->slave_id;
+        fetch(names[i].p);
+        fetch(agents[i].p);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        hashes[i] = hash_key(agents[i].p, agents[i].n);
+        table_fetch_bucket(listed, hashes[i]);
+    }
+    store_fetch_host_tasks(s->store, names, n);
+    for (uint32_t i = 0; i < n; i++) {
+        const struct table_link *l = table_fetch_entry(listed, hashes[i]);
+        if (l) fetch_agent(agent_of(l));
+    }
+    map_fetch(&s->placement->offers.by_agent, agents, n);
+}
+
+bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit)
+{
+    struct victim_index *x = index_of(s);
+    while (!x->is_complete && *looks < limit) {
+        const struct api_host_attributes *hosts[STORE_FETCHED_AT_ONCE];
+        struct str at = { x->at.len ? buf_cstr(&x->at) : NULL, (uint32_t)x->at.len };
+        uint32_t n = store_next_hosts(s->store, at, hosts, STORE_FETCHED_AT_ONCE), done = 0;
+        x->is_complete = !n;
+        if (!n) break;
+        fetch_hosts(s, hosts, n);
+        while (done < n && *looks < limit) *looks += 1 + fill_host(s, hosts[done++]);
+        buf_reset(&x->at);
+        buf_add_str(&x->at, hosts[done - 1]->host);
+    }
+    return x->is_complete;
 }
 
 /* ---------------- the search ---------------- */
@@ -220,9 +300,9 @@ static bool makes_room(const struct sched *s, const struct agent_victims *a, con
 }
 
 /* What must be true for the agent and the group, whatever runs there. */
-static bool is_candidate(struct sched *s, const struct agent_victims *a, struct group *g)
+static bool is_candidate(struct sched *s, struct agent_victims *a, struct group *g)
 {
-    const struct api_host_attributes *host = store_host(s->store, a->host);
+    const struct api_host_attributes *host = host_of(s, a);
     return host && preemption_may_use(s, a->agent_id) &&
            victims_host_suits(s, host, offers_find_agent(s, a->agent_id), g);
 }
@@ -243,8 +323,8 @@ static bool may_cost_less(const struct agent_victims *a, const struct request *r
 static bool has_victims(struct sched *s, struct agent_victims *a, struct group *g, uint32_t *looks)
 {
     struct victims all;
-    struct task_list l = store_host_current_tasks(s->store, a->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
-    victims_list(s, store_host(s->store, a->host), a->agent_id, l, &all);
+    struct task_list l = tasks_on(s, a->host);
+    victims_list(s, host_of(s, a), a->agent_id, l, &all);
     *looks += 3 * l.n;
     if (!victims_choose(s, &all, g)) return false;
     a->cost = all.cost;
@@ -255,7 +335,7 @@ static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint
                  const struct preemption_cost *below, uint32_t *looks)
 {
     *looks += g->filter_cost;
-    if (a->is_stale) *looks += refresh(s, a);
+    if (a->is_stale) *looks += refresh(s, a, tasks_on(s, a->host));
     if (!a->n_classes) {
         drop(index_of(s), a);
         g->search.failed++;
@@ -267,6 +347,35 @@ static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint
         return !below || cost_cmp(&a->cost, below) < 0;
     g->search.failed++;
     return false;
+}
+
+/* NULL unless the host of the agent at this position has been looked up, and has not changed since. */
+static const struct api_host_attributes *host_at(const struct victim_index *x, uint32_t at, uint64_t version)
+{
+    const struct agent_victims *a = at < x->n ? x->v[at].agent : NULL;
+    return a && a->host_version == version ? a->stored : NULL;
+}
+
+/* Has the processor fetch what look() will read at later positions. Each stage follows the pointers that the stage
+ * before it has fetched. */
+static void fetch_ahead(const struct victim_index *x, uint32_t at, uint64_t version)
+{
+    enum { STAGE = 3, ATTRIBUTES = 4 };
+    if (at + 5 * STAGE < x->n && x->v[at + 5 * STAGE].agent) fetch_agent(x->v[at + 5 * STAGE].agent);
+    const struct api_host_attributes *h = host_at(x, at + 4 * STAGE, version);
+    if (h) {
+        fetch(&h->attributes);
+        fetch(x->v[at + 4 * STAGE].agent->classes);
+    }
+    h = host_at(x, at + 3 * STAGE, version);
+    for (uint32_t i = 0; h && i < h->n_attributes && i < ATTRIBUTES; i++) fetch(&h->attributes[i].values);
+    h = host_at(x, at + 2 * STAGE, version);
+    for (uint32_t i = 0; h && i < h->n_attributes && i < ATTRIBUTES; i++) {
+        fetch(h->attributes[i].name.p);
+        fetch(h->attributes[i].values);
+    }
+    h = host_at(x, at + STAGE, version);
+    for (uint32_t i = 0; h && i < h->n_attributes && i < ATTRIBUTES; i++) fetch(h->attributes[i].values[0].p);
 }
 
 const struct agent_victims *victim_index_next(struct sched *s, struct group *g, const struct preemption_cost *below,
@@ -282,6 +391,7 @@ const struct agent_victims *victim_index_next(struct sched *s, struct group *g, 
         g->search.seen = x->v[i].seq;
         if (g->search.seen > x->looked) x->looked = g->search.seen;
         if (!a) continue;
+        fetch_ahead(x, i, store_host_version(s->store));
         if (look(s, a, g, role, below, looks)) return a;
     }
     return NULL;

@@ -9,7 +9,9 @@
 #ifndef AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
 #define AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H
 
+#include "core/base/buf.h"
 #include "core/base/hash.h"
+#include "core/base/table.h"
 #include "core/placement/preemption/cost.h"
 #include "core/placement/resources.h"
 
@@ -25,15 +27,17 @@ struct victim_class {
 
 struct agent_victims {
     struct str agent_id, host;
-    uint32_t at;   /* in the list */
-    bool is_stale; /* the rest is not up to date */
+    const struct api_host_attributes *stored; /* the host; NULL: not looked up */
+    uint64_t host_version;                    /* of the store, when it was looked up */
+    uint32_t at;                              /* in the list */
+    bool is_stale;                            /* the rest is not up to date */
     struct victim_class *classes;
     uint32_t n_classes;
     milli free[2][RES_KINDS];        /* now or soon, for tasks that are not revocable, and for those that are */
     struct preemption_cost cheapest; /* the least value of each field among its tasks */
     milli largest[RES_KINDS];        /* the most that one of them frees */
     struct preemption_cost cost;     /* for the group to which victim_index_next() has just returned it */
-    UT_hash_handle hh;               /* by agent id */
+    struct table_link by_id;
     char bytes[];
 };
 
@@ -43,7 +47,7 @@ struct listed_agent {
 };
 
 struct victim_index {
-    struct agent_victims *agents;
+    struct table agents; /* each one is also in the list */
     struct listed_agent *v;
     uint32_t n, cap;
     uint64_t seq;    /* of the last one */
@@ -57,8 +61,8 @@ struct victim_index {
 void victim_index_touch(struct sched *s, struct str agent_id, struct str host);
 /* The same for all agents of the host. */
 void victim_index_touch_host(struct sched *s, struct str host);
-/* Adds agents that have had their tasks since before this process led, until *looks reaches the limit. Returns whether
- * all are there. */
+/* Adds agents that have had their tasks since before this process led, and sums up the tasks of all, until *looks
+ * reaches the limit. Returns whether all are there. */
 bool victim_index_fill(struct sched *s, uint32_t *looks, uint32_t limit);
 /* All groups begin from the start. */
 void victim_index_forget(struct sched *s);

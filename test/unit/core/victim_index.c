@@ -200,8 +200,9 @@ static void the_index_finds_what_a_scan_finds(void **state)
                         : "{\"ownerRole\":\"blue\",\"quota\":{\"resources\":[{\"numCpus\":1e6},{\"ramMb\":1000000},{"
                           "\"diskMb\":1000000}]}}");
     uint32_t looks = 0, found = 0, compared = 0;
-    assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
     for (int i = 0; i < ROUNDS; i++) {
+        if (i % 10 == 0) victim_index_restart(r.s);
+        assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
         something_happens(&r);
         struct group *g = r.s->placement->pending.groups;
         for (uint32_t n = below(GROUPS); g && n; n--) g = g->hh.next;
@@ -214,8 +215,32 @@ static void the_index_finds_what_a_scan_finds(void **state)
     rig_release(&r);
 }
 
+static void a_change_between_the_fill_and_the_first_look_counts(void **state)
+{
+    (void)state;
+    struct sched_config c;
+    struct rig r;
+    rig_defaults(&c);
+    c.preemption_slot_search_initial_delay = 1000000 * (int64_t)MINUTE;
+    rig_init(&r, &c);
+    assert_string_equal(rig_create(&r, "victim", 1, ""), "OK");
+    rig_offer(&r, "a0", 1, 128, 64, NULL);
+    rig_run(&r, MINUTE);
+    const char *larger = ",\"priority\":1,\"resources\":[{\"numCpus\":2},{\"ramMb\":1},{\"diskMb\":1}]";
+    assert_string_equal(rig_create(&r, "larger", 1, larger), "OK");
+    uint32_t looks = 0;
+    assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
+
+    rig_offer(&r, "a0", 1, 128, 64, NULL); /* enough, together with the victim's CPU */
+    assert_non_null(victim_index_next(r.s, r.s->placement->pending.groups, NULL, &looks, UINT32_MAX));
+    rig_release(&r);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(the_index_finds_what_a_scan_finds) };
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_index_finds_what_a_scan_finds),
+        cmocka_unit_test(a_change_between_the_fill_and_the_first_look_counts),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
