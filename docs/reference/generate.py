@@ -37,7 +37,7 @@ def table(heads, rows):
 FLAGS = """# Flags of aurora-scheduler
 
 A flag is written `-name=value` or `-name value`, and a boolean also `-name` and `-no_name`. `@file` stands for the lines
-of a file. Times have a unit: `ns`, `us`, `ms`, `secs`, `mins`, `hrs` or `days`. So have amounts of data: `KB`, `MB`, `GB`
+of a file. Durations need a unit: `ns`, `us`, `ms`, `secs`, `mins`, `hrs` or `days`. So do sizes: `KB`, `MB`, `GB`
 and `TB`. The items of a list are separated by commas.
 
 """
@@ -78,7 +78,7 @@ def flags():
 STATISTICS = """# Metrics
 
 `/vars` has the names of Aurora, and `/metrics` the same numbers for Prometheus, in seconds, bytes and ratios. See
-[monitoring](../monitoring.md) for those to watch. Counters begin at 0 with the process. Some names appear with their
+[monitoring](../monitoring.md) for those to watch. Counters start at 0 with the process. Some names appear with their
 first value.
 
 A timer with the unit `nanos` is five numbers in `/vars`: `NAME_events`, `NAME_nanos_total`, `NAME_nanos_per_event`,

@@ -70,7 +70,7 @@ const struct route endpoint_routes[] = {
     { "/replica", GET, page_replica, TYPE_JSON, LINK, "status of this scheduler's replica of the replicated log",
       NULL },
     { "/services", GET, page_services, TYPE_JSON, LINK, "state of the scheduler's services", NULL },
-    { "/vars", GET, page_vars, TYPE_TEXT, LINK, "statistics", NULL },
+    { "/vars", GET, page_vars, TYPE_TEXT, LINK, "metrics as text", NULL },
     { "/vars.json", GET, page_vars_json, TYPE_JSON, LINK, "metrics as JSON", NULL },
     { "/metrics", GET, page_metrics, TYPE_METRICS, LINK, "metrics for Prometheus (docs/monitoring.md)", NULL },
     { "/graphdata/", GET, page_graphdata, TYPE_JSON, LINK, "time series (?metrics=a,b&since=MS)", NULL },
