@@ -160,7 +160,7 @@ def pages():
             rows.append([code(path), ", ".join(sorted(methods)), content, "leader" if "STORAGE" in traits else "any", permission, cell(about)])
         elif code(path.rstrip("/")) != rows[-1][0]:
             rows[-1][0] += "<br>" + code(path)
-    return table(["path", "method", "type", "scheduler", "permission", "answer"], rows)
+    return table(["path", "method", "type", "scheduler", "permission", "response"], rows)
 
 
 def methods(service):

@@ -99,12 +99,12 @@ class PermissionsTest(unittest.TestCase):
         everything = {m["name"] for m in self.methods if m.get("permission")}
         of_jobs = {m["name"] for m in self.methods if m["service"] == "AuroraSchedulerManager"}
         for user, password, role, methods, reads in (
-                ("sally", "apple", "www", everything, True), ("becky", "letmein", "webapp", of_jobs, True),
-                ("becky", "letmein", "www", set(), False), ("steve", "12345", "webapp", set(), False),
+                ("operator", "example-1", "www", everything, True), ("deployer", "example-2", "shop", of_jobs, True),
+                ("deployer", "example-2", "www", set(), False), ("viewer", "example-3", "shop", set(), False),
                 ("ann", None, "www", {"killTasks", "restartShards", "drainHosts"}, False)):
             other = job("other", role)
             self.assertEqual(self.allowed_methods(user, other, password), methods)
-            self.assertEqual(self.allowed_pages(user, password), set(PAGES) if user == "sally" else set())
+            self.assertEqual(self.allowed_pages(user, password), set(PAGES) if user == "operator" else set())
             self.assertEqual(self.ask(user, "/api/v1/getJobs", password=password)[0], 200)
             self.assertEqual(self.ask(user, "/api/v1/exportJob", {"job": other["key"]}, password)[0] != 403, reads)
 
@@ -168,7 +168,7 @@ class HashTest(unittest.TestCase):
         require_logins(c, "-shiro_credentials_matcher=PasswordMatcher", users=users)
         c.scheduler.start(active=False)
         statuses = [c.scheduler.request("GET", "/api/v1/getTierConfigs", headers=login(*pair))[0] == 401
-                    for pair in (("sally", "apple"), ("root",), ("sally", "pw-root"))]
+                    for pair in (("operator", "example-1"), ("root",), ("operator", "pw-root"))]
         self.assertEqual(statuses, [False, False, True])
 
 
