@@ -364,6 +364,7 @@ deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb
 	@rm -rf $(DEB) $(B)/aurora-scheduler*.deb && mkdir -p $(DEB)
 	@$(MAKE) -s --no-print-directory install DESTDIR=$(DEB)/tree PREFIX=/usr
 	@cp -r admin/packaging/debian $(DEB)/debian
+	@mv $(DEB)/tree/lib/systemd/system/aurora-scheduler.service $(DEB)/debian # debhelper knows its place in each release
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(subst -,+,$(VERSION))' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog

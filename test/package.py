@@ -147,6 +147,7 @@ def try_deb(debian, deb):
     owner = debian.run("stat", "-c", "%U:%G %a", STATE).strip()
     assert owner == "aurora:aurora 750", owner
     assert debian.has("/usr/share/doc/aurora-scheduler/docs/log.md"), "error messages name this page"
+    debian.run("test", "-f", "/etc/systemd/system/multi-user.target.wants/aurora-scheduler.service")
     say(f"installed: {STATE} belongs to {owner}")
 
     s = Service(debian)
