@@ -369,7 +369,8 @@ deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(subst -,+,$(VERSION))' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog
 	cd $(DEB) && dpkg-buildpackage -b -us -uc >build.log 2>&1 || { tail -30 build.log; exit 1; }
-test-package: deb dist ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
+test-package: deb ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
+	+@$(SUBMAKE) dist
 	@$(PYTHON) test/package.py --build $(B)
 version: ## print the version of what is built here
 	@echo $(VERSION)
