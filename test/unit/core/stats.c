@@ -182,6 +182,34 @@ static void test_lines_stay_sorted_while_stats_come_and_go(void **state)
     stats_free(s);
 }
 
+static void test_every_change_shows_in_the_next_read(void **state)
+{
+    (void)state;
+    static const int64_t values[] = { 1, 2, 10, 11, -1, 9, 0, INT64_MIN, 7 };
+    struct stats *s = stats_new();
+    struct stat *a = stats_int(s, "a"), *d = stats_double(s, "d");
+    int64_t gauge = 0, now[3] = { 0 };
+    stats_gauge(s, "g", get_seven, &gauge);
+    struct rng g = { 1 };
+    const char *string = NULL;
+    for (int round = 0; round < 2000; round++) {
+        now[rng_below(&g, 3)] = values[rng_below(&g, sizeof(values) / sizeof(values[0]))];
+        stat_set(a, now[0]);
+        stat_set_double(d, (double)(now[1] % 100) + 0.5);
+        gauge = now[2];
+        if (round % 50 == 0) {
+            string = round % 100 ? "x" : "y";
+            stats_string(s, "b", str_c(string));
+        }
+
+        char want[128];
+        (void)snprintf(want, sizeof(want), "a %lld\nb %s\nd %.1f\ng %lld", (long long)now[0], string,
+                       (double)(now[1] % 100) + 0.5, (long long)now[2] + 7);
+        assert_vars(s, want);
+    }
+    stats_free(s);
+}
+
 static void test_json(void **state)
 {
     (void)state;
@@ -487,6 +515,7 @@ int main(void)
         cmocka_unit_test(test_sums_do_not_overflow),
         cmocka_unit_test(test_stats_can_be_removed),
         cmocka_unit_test(test_lines_stay_sorted_while_stats_come_and_go),
+        cmocka_unit_test(test_every_change_shows_in_the_next_read),
         cmocka_unit_test(test_json),
         cmocka_unit_test(test_percentiles),
         cmocka_unit_test(test_graph),
