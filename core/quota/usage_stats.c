@@ -1,8 +1,11 @@
 /* The statistics of what tasks use and of the quotas, in total and by role. They are always up to date: each step
- * updates those of the roles that it has changed. */
-#include "core/base/hash.h"
+ * updates those of the roles that it has changed. Only a new leader with many roles takes several steps to register
+ * the statistics of all of them. */
+#include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/quota/quota.h"
+
+#include <utlist.h>
 
 #define CLASS(c) (1u << (c))
 
@@ -18,26 +21,31 @@ static const struct {
     { "allocated_quota", 0 },
 };
 enum { METRICS = sizeof(metrics) / sizeof(metrics[0]), ALLOCATED = METRICS - 1, RESOURCES = 3 };
+enum { REGISTERED_PER_STEP = 16 }; /* roles */
 static const char *const resources[RESOURCES] = { "cpu_cores", "ram_mb", "disk_mb" };
 
 struct usage_stat {
     struct usage value;
-    struct stat *stat[RESOURCES];
+    struct stat *stat[RESOURCES]; /* NULL until they are registered */
 };
 
 struct role_stats {
     struct usage_stat v[METRICS];
     struct role_stats *next_changed;
     bool changed;
-    UT_hash_handle hh;
-    UT_hash_handle by_stat; /* by v[0].stat[0], which several roles may have */
+    struct map_link by_name;
+    struct table_link by_stat;      /* by v[0].stat[0], which several roles may have */
+    struct role_stats *prev, *next; /* in usage_stats.unregistered */
     uint32_t n;
     char name[];
 };
 
 struct usage_stats {
     struct usage_stat total[METRICS];
-    struct role_stats *roles, *by_stat, *changed;
+    struct map roles;
+    struct table by_stat;
+    struct role_stats *changed, *unregistered;
+    struct sched_timer next_step; /* set while roles are unregistered */
 };
 
 /* ---------------- names ---------------- */
@@ -64,22 +72,37 @@ static void create_stats(struct sched *s, struct usage_stat v[METRICS], const st
         for (int r = 0; r < RESOURCES; r++) v[m].stat[r] = stats_int(s->stats, stat_name(s, m, role, r).p);
 }
 
+static uint32_t hash_of_stats(const struct role_stats *role)
+{
+    return hash_key(&role->v[0].stat[0], sizeof(struct stat *));
+}
+
 /* Roles whose names differ only in case have the same statistics, as in Aurora. */
 static struct role_stats *namesake(const struct usage_stats *u, const struct role_stats *role)
 {
-    struct role_stats *r;
-    HASH_FIND(by_stat, u->by_stat, &role->v[0].stat[0], sizeof(struct stat *), r);
-    return r;
+    for (struct table_link *l = table_first(&u->by_stat, hash_of_stats(role)); l; l = table_next(l)) {
+        struct role_stats *r = container_of(l, struct role_stats, by_stat);
+        if (r->v[0].stat[0] == role->v[0].stat[0]) return r;
+    }
+    return NULL;
 }
 
-static void remove_role(struct sched *s, struct role_stats *role)
+static void remove_stats(struct sched *s, struct role_stats *role)
 {
-    HASH_DELETE(by_stat, s->usage_stats->by_stat, role);
+    table_remove(&s->usage_stats->by_stat, &role->by_stat);
     struct role_stats *other = namesake(s->usage_stats, role);
     for (int m = 0; m < METRICS && !other; m++)
         for (int r = 0; r < RESOURCES; r++) stats_remove(s->stats, stat_name(s, m, role, r).p);
     if (other) usage_stats_role_changed(s, (struct str){ other->name, other->n });
-    HASH_DEL(s->usage_stats->roles, role);
+}
+
+static void remove_role(struct sched *s, struct role_stats *role)
+{
+    if (role->v[0].stat[0])
+        remove_stats(s, role);
+    else
+        DL_DELETE(s->usage_stats->unregistered, role);
+    map_remove(&s->usage_stats->roles, &role->by_name);
     free(role);
 }
 
@@ -88,6 +111,7 @@ static void remove_role(struct sched *s, struct role_stats *role)
 static void set(struct usage_stat *v, struct usage value)
 {
     v->value = value;
+    if (!v->stat[0]) return;
     stat_set(v->stat[0], value.cpus / 1000);
     stat_set(v->stat[1], value.ram_mb);
     stat_set(v->stat[2], value.disk_mb);
@@ -121,15 +145,14 @@ void usage_stats_role_changed(struct sched *s, struct str role)
 {
     struct usage_stats *u = s->usage_stats;
     if (u->changed && str_eq((struct str){ u->changed->name, u->changed->n }, role)) return;
-    struct role_stats *r;
-    HASH_FIND(hh, u->roles, role.p, role.n, r);
+    struct map_link *l = map_find(&u->roles, role);
+    struct role_stats *r = l ? container_of(l, struct role_stats, by_name) : NULL;
     if (!r) {
         r = xcalloc(1, sizeof(*r) + role.n + 1);
         memcpy(r->name, role.p, role.n);
         r->n = role.n;
-        create_stats(s, r->v, r);
-        HASH_ADD_KEYPTR(hh, u->roles, r->name, r->n, r);
-        HASH_ADD_KEYPTR(by_stat, u->by_stat, &r->v[0].stat[0], sizeof(struct stat *), r);
+        map_add(&u->roles, &r->by_name, (struct str){ r->name, r->n });
+        DL_APPEND(u->unregistered, r);
     }
     if (r->changed) return;
     r->changed = true;
@@ -147,13 +170,13 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    struct role_stats *r, *next;
-    HASH_CLEAR(by_stat, s->usage_stats->by_stat);
-    HASH_ITER(hh, s->usage_stats->roles, r, next)
-    {
-        HASH_DEL(s->usage_stats->roles, r);
-        free(r);
+    sched_timer_cancel(s, &s->usage_stats->next_step);
+    for (struct map_link *l = s->usage_stats->roles.first, *next; l; l = next) {
+        next = l->next;
+        free(container_of(l, struct role_stats, by_name));
     }
+    table_release(&s->usage_stats->roles.table);
+    table_release(&s->usage_stats->by_stat);
     free(s->usage_stats);
 }
 
@@ -182,6 +205,13 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     usage_stats_role_changed(s, task_job(c->task)->role);
 }
 
+/* The timer only causes a step, at whose end the next roles are registered. */
+static void on_next_step(struct sched *s, struct sched_timer *t)
+{
+    (void)s;
+    (void)t;
+}
+
 static void on_step_end(struct sched *s)
 {
     struct usage_stats *u = s->usage_stats;
@@ -190,6 +220,16 @@ static void on_step_end(struct sched *s)
         u->changed = r->next_changed;
         update(s, r);
     }
+
+    if (sched_timer_is_set(&u->next_step)) return;
+    for (int i = 0; i < REGISTERED_PER_STEP && u->unregistered; i++) {
+        struct role_stats *r = u->unregistered;
+        DL_DELETE(u->unregistered, r);
+        create_stats(s, r->v, r);
+        table_add(&u->by_stat, &r->by_stat, hash_of_stats(r));
+        for (int m = 0; m < METRICS; m++) set(&r->v[m], r->v[m].value);
+    }
+    if (u->unregistered) sched_timer_set(s, &u->next_step, TIMER_NEEDS_NOTHING, 1, on_next_step);
 }
 
 const struct sched_feature usage_stats_feature = { .init = init,

@@ -53,6 +53,35 @@ static void removing_a_role_ignores_the_others(void **state)
     arena_release(&names);
 }
 
+static uint32_t count_lines(struct rig *r, const char *ending)
+{
+    struct buf vars = { 0 };
+    uint32_t n = 0;
+    write_all_stats(r->stats, STATS_VARS, &vars);
+    for (const char *at = buf_cstr(&vars); (at = strstr(at, ending)); at++) n++;
+    buf_release(&vars);
+    return n;
+}
+
+static void a_new_leader_registers_roles_in_batches(void **state)
+{
+    enum { ROLES = 1000 };
+    struct rig *r = *state;
+    struct arena scratch = { 0 };
+    for (int i = 0; i < ROLES; i++) {
+        const char *quota = "{\"resources\":[{\"numCpus\":1},{\"ramMb\":77},{\"diskMb\":1}]}";
+        struct str args = arena_strf(&scratch, "{\"ownerRole\":\"role%d\",\"quota\":%s}", i, quota);
+        assert_string_equal(rig_answer(r, rig_call_json(r, "setQuota", args.p)), "OK");
+    }
+    rig_fail_over(r, 0);
+    rig_lead(r);
+    assert_in_range(count_lines(r, "_ram_mb 77\n"), 1, ROLES / 2);
+    assert_int_equal(count_lines(r, "\nresources_allocated_quota_ram_mb 77000\n"), 1);
+    rig_run(r, 100);
+    assert_int_equal(count_lines(r, "_ram_mb 77\n"), ROLES);
+    arena_release(&scratch);
+}
+
 static void long_lists_match_like_short_ones(void **state)
 {
     (void)state;
@@ -68,6 +97,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(removing_a_role_ignores_the_others),
+        RIG_TEST(a_new_leader_registers_roles_in_batches),
         cmocka_unit_test(long_lists_match_like_short_ones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
