@@ -1,6 +1,7 @@
 """/health and /vars beside nginx, which serves the same bytes from files."""
 import os
 import re
+import resource
 import statistics
 import subprocess
 import tempfile
@@ -17,14 +18,21 @@ http {{ access_log off; sendfile on; tcp_nopush on; keepalive_requests 100000000
 """
 
 
+def children_cpu_s():
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+
 def wrk(url, seconds):
+    """Returns requests per second, p99 in milliseconds, and wrk's own CPU time per request in microseconds."""
+    cpu_before = children_cpu_s()
     out = subprocess.run(["wrk", "-t1", "-c32", f"-d{seconds}s", "--latency", url], check=True, text=True,
                          stdout=subprocess.PIPE).stdout
     if "Non-2xx" in out or "Socket errors" in out:
         raise RuntimeError(f"{url}: {out}")
     unit = {"us": 1e-3, "ms": 1.0, "s": 1e3}
     p99 = re.search(r"99%\s+([\d.]+)(us|ms|s)", out)
-    return float(re.search(r"Requests/sec:\s+([\d.]+)", out).group(1)), float(p99.group(1)) * unit[p99.group(2)]
+    cpu_us = (children_cpu_s() - cpu_before) * 1e6 / int(re.search(r"(\d+) requests in", out).group(1))
+    return float(re.search(r"Requests/sec:\s+([\d.]+)", out).group(1)), float(p99.group(1)) * unit[p99.group(2)], cpu_us
 
 
 def run(build, rounds, seconds=2):
@@ -40,7 +48,7 @@ def run(build, rounds, seconds=2):
         nginx = subprocess.Popen(["nginx", "-c", f"{d}/nginx.conf", "-e", f"{d}/error.log"])
         try:
             wait_until(lambda: get(port, "/health"), 10)
-            for name, aim in (("health", "0.9"), ("vars", "0.7")):
+            for name, aim in (("health", "0.9"), ("vars", "1.0")):
                 ours, theirs = [], []
                 for _ in range(rounds):
                     theirs.append(wrk(f"http://127.0.0.1:{port}/{name}", seconds))
@@ -50,6 +58,8 @@ def run(build, rounds, seconds=2):
                     f"{statistics.median(o[0] for o in ours):.0f} ({statistics.median(o[1] for o in ours):.2f} ms)",
                     f"nginx {statistics.median(t[0] for t in theirs):.0f} ({statistics.median(t[1] for t in theirs):.2f} ms)",
                     f"{ratio:.2f}", f">= {aim}")
+                row(f"/{name}, wrk's CPU time per request", f"{statistics.median(o[2] for o in ours):.1f} us",
+                    f"nginx {statistics.median(t[2] for t in theirs):.1f} us")
         finally:
             nginx.terminate()
             nginx.wait()
