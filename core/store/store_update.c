@@ -10,7 +10,12 @@ static struct str update_key_text(const struct api_job_update_key *key, struct a
 {
     struct str job = key ? job_key_text(key->job, a) : (struct str){ 0 };
     if (!job.p || !key->id.p) return (struct str){ 0 };
-    return arena_strf(a, "%.*s/%.*s", STR_ARG(job), STR_ARG(key->id));
+    uint32_t n = job.n + 1 + key->id.n;
+    char *p = arena_alloc(a, (size_t)n + 1);
+    memcpy(p, job.p, job.n);
+    p[job.n] = '/';
+    memcpy(p + job.n + 1, key->id.p, key->id.n);
+    return (struct str){ p, n };
 }
 
 static struct update_entry *update_find(const struct store *s, const struct api_job_update_key *key)
