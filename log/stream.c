@@ -600,6 +600,7 @@ static void encode_in_pool(uv_work_t *w)
 {
     struct snapshot *n = w->data;
     uint64_t start = uv_hrtime();
+    image_list(n->images[n->rounds - 1]);
     n->err = snapshot_encode(n->writer, n->images[n->rounds - 1], &n->tasks);
     if (!n->err && n->last) n->err = snapshot_finish(n->writer, &n->entry);
     if (!n->err && n->entry.len > n->max_bytes) n->err = ERR_TOO_BIG;
@@ -665,7 +666,7 @@ static void encode_round(struct stream *s)
     struct snapshot *n = s->snapshot;
     if (n->tasks <= SNAPSHOT_FEW_TASKS || n->rounds == SNAPSHOT_ROUNDS - 1) enter_queue(s);
     /* A snapshot's timestamp is the time at which it was begun, so all images have that of the first one. */
-    encode_image(s, image_take(n->store, n->rounds ? n->images[0]->rest.timestamp : s->c.now_ms(s->c.arg)));
+    encode_image(s, image_open_all(n->store, n->rounds ? n->images[0]->rest.timestamp : s->c.now_ms(s->c.arg)));
 }
 
 static int begin_snapshot(struct stream *s, void (*cb)(int err, void *arg), void *arg)

@@ -227,8 +227,6 @@
 #define LIMIT_PREFERRED_VALUES 10000
 /* What the reason of a pending task shows of a constraint's name. Only stored jobs have longer ones. */
 #define LIMIT_VETO_NAME_BYTES 1024
-/* Cron jobs that a response copies. For more it takes an image of the store. */
-#define LIMIT_COPIED_CRON_BYTES (256u << 10)
 /* Pending tasks that wait for the next offer of one agent. */
 #define LIMIT_AGENT_BOOKINGS 100
 /* The largest job whose tasks are counted per agent in one step. */
@@ -248,6 +246,17 @@
 #define LIMIT_SEARCHING_GROUPS 100
 /* Tasks that a step keeps one by one for its answer. For more it takes an image of the store. */
 #define LIMIT_STEP_PINS 5000
+/* What a read does on the loop; larger ones go to the thread pool (core/sched/read.h). Tasks that a query examines, and
+ * the elements of its lists; jobs, roles, job updates, offers or pending groups, which is also the size of a batch. */
+#define LIMIT_READ_TASK_LOOKS 20000
+#define LIMIT_READ_QUERY_ELEMENTS 5000
+#define LIMIT_READ_ROWS 1000
+/* Calls in progress that read in several batches. Above it, further ones get ERROR_TRANSIENT. */
+#define LIMIT_BATCHED_READS 100
+/* The most that a client is charged for what an image shares with the store, so that any state can be read. */
+#define LIMIT_IMAGE_CHARGE_BYTES (LIMIT_HOST_ANSWER_BYTES / 4)
+/* What is released of an image in one event-loop iteration: task versions and records that have left the store. */
+#define LIMIT_RELEASED_VERSIONS 5000
 /* Tasks that one step changes for a command; see core/sched/long_command.h. */
 #define LIMIT_STEP_CHANGED_TASKS 250
 /* A step ends once its operations have this many bytes. Only the last change may exceed the limit. */
@@ -261,6 +270,13 @@
 /* The pruning of job updates: how many a step removes, and how many it looks at. */
 #define LIMIT_STEP_PRUNED_UPDATES 20
 #define LIMIT_STEP_UPDATES_SEEN 250
+/* Completed updates of one job between two runs of pruning, unless -job_update_history_per_job_threshold is higher. */
+#define LIMIT_JOB_UPDATES 500
+/* An update with this many state changes can no longer be resumed, only rolled back or aborted. It allows a pause after
+ * each of 10,000 batches, and keeps the update far below LIMIT_STORED_VALUE_BYTES. */
+#define LIMIT_UPDATE_EVENTS 25000
+/* A task with this many events drops its oldest partition when the next one begins. */
+#define LIMIT_TASK_EVENTS 100
 /* Stored versions of one job. */
 #define LIMIT_JOB_VERSIONS 20
 /* Instances or jobs that a status response lists, and old tasks that it examines for one purpose. */
@@ -268,9 +284,6 @@
 #define LIMIT_STATUS_LOOKS 20000
 /* Tasks among which a new leader looks for time limits in one step. */
 #define LIMIT_STEP_TIME_LIMIT_LOOKS 1000
-/* Job updates that an answer copies, and that the loop encodes. For more it takes an image of the store, and another
- * thread encodes them. */
-#define LIMIT_COPIED_UPDATE_BYTES (256u << 10)
 /* Instances that an error message lists. */
 #define LIMIT_LISTED_INSTANCES 1000
 /* Commands in progress that take several steps. Above it, further ones get ERROR_TRANSIENT. */

@@ -56,6 +56,7 @@ static void set_next(struct sched *s, struct cron_job *j, int64_t after_ms)
         timers_cancel(&s->cron->times, &j->next);
     else
         timers_set(&s->cron->times, &j->next, next);
+    store_note_next_run(s->store, j->job, next < 0 ? 0 : next);
 }
 
 static void on_tick(struct sched *s, struct sched_timer *t);
@@ -146,7 +147,7 @@ void cron_job_remove(struct sched *s, struct cron_job *j)
     free(j);
 }
 
-int64_t cron_next_run(const struct sched *s, struct str job)
+static int64_t cron_next_run(const struct sched *s, struct str job)
 {
     const struct cron_job *j = cron_job_find(s, job);
     return j && timer_is_set(&j->next) ? j->next.due_ms : -1;
@@ -158,13 +159,6 @@ uint32_t cron_next_runs(const struct sched *s, struct str job, int64_t *times, u
     for (int64_t ms = cron_next_run(s, job); ms >= 0 && n < max; ms = next_after(s, cron_job_find(s, job), ms))
         times[n++] = ms;
     return n;
-}
-
-void cron_each_schedule(const struct sched *s, void (*fn)(struct str job, const struct schedule *schedule, void *arg),
-                        void *arg)
-{
-    for (const struct cron_job *j = s->cron->jobs; j; j = j->hh.next)
-        if (timer_is_set(&j->next)) fn(j->job->text, &j->schedule, arg);
 }
 
 /* ---------------- a new leader ---------------- */

@@ -7,10 +7,6 @@
 
 extern const struct sched_feature cron_feature;
 
-/* The schedules of all cron jobs that will run. */
-void cron_each_schedule(const struct sched *s, void (*fn)(struct str job, const struct schedule *schedule, void *arg),
-                        void *arg);
-
 /* Fills in the times of the next runs, in ms since the epoch, and returns their number. */
 uint32_t cron_next_runs(const struct sched *s, struct str job, int64_t *times, uint32_t max);
 

@@ -1,7 +1,7 @@
 #include "core/jobs/checks.h"
 
 #include "core/base/limits.h"
-#include "core/sched/long_command.h"
+#include "core/sched/read.h"
 #include "core/store/job_versions.h"
 #include "core/thrift/job_key.h"
 
@@ -126,23 +126,21 @@ bool job_is_new(struct command *c, const struct api_job_key *key)
            command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %.*s already exists", STR_ARG(text));
 }
 
-static int by_instance(const void *a, const void *b)
+static int by_id(const void *a, const void *b)
 {
-    const struct task *x = *(const struct task *const *)a, *y = *(const struct task *const *)b;
-    return (x->instance_id > y->instance_id) - (x->instance_id < y->instance_id);
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+    return (x > y) - (x < y);
 }
 
 struct task_list job_active_tasks(struct sched *s, const struct api_job_key *key, const int32_t *ids, uint32_t n)
 {
-    struct api_task_query q = { .has_job_keys = true, .n_job_keys = 1, .job_keys = (struct api_job_key *)key };
-    q.has_instance_ids = n > 0;
-    q.n_instance_ids = n;
-    q.instance_ids = (int32_t *)ids;
-    struct task_list l = store_query(s->store, &q, &s->step.scratch);
+    struct task_list l = store_job_current_tasks(s->store, key, &s->step.scratch);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < l.n; i++)
-        if (status_in(l.v[i]->status, TASKS_ACTIVE)) l.v[kept++] = l.v[i];
+        if (status_in(l.v[i]->status, TASKS_ACTIVE) &&
+            (!n || bsearch(&l.v[i]->instance_id, ids, n, sizeof(*ids), by_id)))
+            l.v[kept++] = l.v[i];
     l.n = kept;
-    if (l.n) qsort(l.v, l.n, sizeof(struct task *), by_instance);
+    tasks_sort_by_instance(l);
     return l;
 }

@@ -3,8 +3,7 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/ranges.h"
-#include "core/sched/command.h"
-#include "core/thrift/field_limits.h"
+#include "core/sched/read.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -12,70 +11,47 @@
 
 /* ---------------- roles ---------------- */
 
-struct role_walk {
-    struct arena *arena;
-    struct api_role_summary_result *result;
-    uint32_t cap;
+struct role_answer {
+    struct api_role_summary_result result;
+    const struct image *image;
 };
 
-static bool on_role(const struct role *r, void *arg)
+static uint32_t fill_roles(void *arg, struct answer_tasks *tasks, struct arena *a)
 {
-    struct role_walk *w = arg;
-    struct api_role_summary_result *out = w->result;
-    if (!r->n_jobs && !r->n_cron_jobs) return true; /* only updates of former jobs */
-    if (out->n_summaries == w->cap) {
-        w->cap = w->cap ? 2 * w->cap : 16;
-        struct api_role_summary *more = ARENA_ARRAY(w->arena, struct api_role_summary, w->cap);
-        if (out->n_summaries) memcpy(more, out->summaries, out->n_summaries * sizeof(*more));
-        out->summaries = more;
+    (void)tasks;
+    struct role_answer *answer = arg;
+    struct api_role_summary_result *out = &answer->result;
+    THRIFT_SET(out, summaries, ARENA_ARRAY(a, struct api_role_summary, image_count(answer->image, IMAGE_ROLES)));
+    uint32_t at = 0;
+    for (const struct role_row *row; (row = image_next_row(answer->image, IMAGE_ROLES, &at));) {
+        const struct role *r = &row->role;
+        if (!r->n_jobs && !r->n_cron_jobs) continue; /* only updates of former jobs */
+        out->summaries[out->n_summaries++] = (struct api_role_summary){ .role = r->name,
+                                                                        .has_job_count = true,
+                                                                        .job_count = (int32_t)r->n_jobs,
+                                                                        .has_cron_job_count = true,
+                                                                        .cron_job_count = (int32_t)r->n_cron_jobs };
     }
-    out->summaries[out->n_summaries++] = (struct api_role_summary){ .role = arena_str(w->arena, r->name),
-                                                                    .has_job_count = true,
-                                                                    .job_count = (int32_t)r->n_jobs,
-                                                                    .has_cron_job_count = true,
-                                                                    .cron_job_count = (int32_t)r->n_cron_jobs };
-    return true;
+    return out->n_summaries;
 }
 
 void cmd_get_role_summary(struct command *c)
 {
     if (!command_ready(c)) return;
-    struct role_walk w = { .arena = c->a, .result = ARENA_NEW(c->a, struct api_role_summary_result) };
-    w.result->has_summaries = true;
-    store_each_role(c->s->store, on_role, &w);
-    command_result(c)->role_summary_result = w.result;
-    command_workload(c, "scheduler_thrift_workload", w.result->n_summaries);
+    struct role_answer *answer = ARENA_NEW(c->a, struct role_answer);
+    answer->image = read_image(c, IMAGE_ROLES, UINT32_MAX, sizeof(struct api_role_summary));
+    command_result(c)->role_summary_result = &answer->result;
+    read_complete(c, fill_roles, answer, true);
 }
 
 /* ---------------- jobs ---------------- */
 
-struct job_view {
-    struct api_job_configuration config;
-    struct api_job_stats stats;
-    int64_t next_run_ms; /* -1: none */
-};
-
-struct job_walk {
-    struct command *c;
-    bool active_only; /* getJobs; else history counts too */
-    struct str role;  /* unset: all */
+struct job_answer {
+    struct job_rows jobs;
     bool no_cron;
-    size_t cron_bytes; /* of the cron jobs so far, up to LIMIT_COPIED_CRON_BYTES */
-    struct job_view *v;
-    uint32_t n, cap;
+    struct api_get_jobs_result configs;
+    struct api_job_summary_result summaries;
 };
-
-static struct job_view *add_view(struct job_walk *w)
-{
-    if (w->n == w->cap) {
-        uint32_t cap = w->cap ? 2 * w->cap : 16;
-        struct job_view *more = ARENA_ARRAY(w->c->a, struct job_view, cap);
-        if (w->n) memcpy(more, w->v, w->n * sizeof *more);
-        w->v = more;
-        w->cap = cap;
-    }
-    return &w->v[w->n++];
-}
 
 static int32_t count_in(const struct job *j, uint32_t statuses)
 {
@@ -99,43 +75,55 @@ static struct api_job_stats stats_of(const struct job *j)
                                    .pending_task_count = count_in(j, pending) };
 }
 
-/* A job that has only tasks is shown with the owner and the config of the one that tells most about it. */
-static void describe_tasks(struct command *c, const struct job *j, struct api_job_configuration *out)
+/* A job without a template is shown with the owner and the config of the task that tells most about it. Returns false if
+ * there is nothing to show. */
+static bool describe_job(const struct job_answer *answer, const struct job_row *row, uint32_t n_tasks,
+                         struct api_job_configuration *out)
 {
-    const struct task *latest = step_pin(&c->s->step, store_job_latest_task(j)); /* the answer shows its config */
-    out->key = thrift_clone(&api_job_key_desc, &j->key, c->a);
-    out->owner = latest->config->api->owner;
-    out->task_config = (struct api_task_config *)latest->config->api;
-}
-
-/* A few cron jobs are copied. An image keeps the others alive for the response. */
-static const struct api_job_configuration *keep_cron_job(struct job_walk *w, const struct api_job_configuration *job)
-{
-    if (w->cron_bytes <= LIMIT_COPIED_CRON_BYTES)
-        w->cron_bytes += thrift_estimate_size(&api_job_configuration_desc, job, LIMIT_COPIED_CRON_BYTES);
-    if (w->cron_bytes <= LIMIT_COPIED_CRON_BYTES) return thrift_clone(&api_job_configuration_desc, job, w->c->a);
-    step_pin_all(&w->c->s->step);
-    return job;
-}
-
-static bool on_job(const struct job *j, void *arg)
-{
-    struct job_walk *w = arg;
-    struct command *c = w->c;
-    bool cron = j->cron && !w->no_cron;
-    uint32_t n = w->active_only ? j->n_tasks - j->n_terminal : j->n_tasks;
-    if (!n && !cron) return true;
-    struct job_view *view = add_view(w);
-    view->stats = stats_of(j);
-    view->next_run_ms = cron ? cron_next_run(c->s, j->text) : -1;
-    if (cron) {
-        view->config = *keep_cron_job(w, j->cron);
+    if (row->job.cron && !answer->no_cron) {
+        *out = *row->job.cron;
         return true;
     }
-    view->config.has_instance_count = true;
-    view->config.instance_count = (int32_t)n;
-    describe_tasks(c, j, &view->config);
+    if (!n_tasks) return false;
+    struct api_task_config *config = (struct api_task_config *)row->latest->config->api;
+    *out = (struct api_job_configuration){ .key = config->job, .owner = config->owner, .task_config = config };
+    THRIFT_SET(out, instance_count, (int32_t)n_tasks);
     return true;
+}
+
+static uint32_t fill_configs(void *arg, struct answer_tasks *tasks, struct arena *a)
+{
+    (void)tasks;
+    struct job_answer *answer = arg;
+    struct api_get_jobs_result *r = &answer->configs;
+    THRIFT_SET(r, configs, ARENA_ARRAY(a, struct api_job_configuration, answer->jobs.n));
+    for (const struct job_row *row; (row = job_rows_next(&answer->jobs));)
+        r->n_configs += describe_job(answer, row, row->job.n_tasks - row->job.n_terminal, &r->configs[r->n_configs]);
+    return r->n_configs;
+}
+
+struct job_details {
+    struct api_job_configuration config;
+    struct api_job_stats stats;
+};
+
+static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct arena *a)
+{
+    (void)tasks;
+    struct job_answer *answer = arg;
+    struct api_job_summary_result *r = &answer->summaries;
+    struct job_details *details = ARENA_ARRAY(a, struct job_details, answer->jobs.n);
+    THRIFT_SET(r, summaries, ARENA_ARRAY(a, struct api_job_summary, answer->jobs.n));
+    for (const struct job_row *row; (row = job_rows_next(&answer->jobs));) {
+        if (!describe_job(answer, row, row->job.n_tasks, &details->config)) continue;
+        details->stats = stats_of(&row->job);
+        struct api_job_summary *summary = &r->summaries[r->n_summaries++];
+        *summary = (struct api_job_summary){ .job = &details->config, .stats = &details->stats };
+        if (row->job.cron && !answer->no_cron && row->job.next_run_ms)
+            THRIFT_SET(summary, next_cron_run_ms, row->job.next_run_ms);
+        details++;
+    }
+    return r->n_summaries;
 }
 
 static bool is_blank(struct str s)
@@ -146,64 +134,64 @@ static bool is_blank(struct str s)
 }
 
 /* A role of only blanks means all roles, but then without cron templates: as in Aurora. */
-static struct job_walk walk_jobs(struct command *c, struct str role, bool active_only)
+static struct job_answer *find_jobs(struct command *c, struct str role, size_t job_bytes)
 {
-    struct job_walk w = { .c = c, .active_only = active_only, .role = role };
-    if (role.p && is_blank(role)) {
-        w.no_cron = true;
-        w.role = (struct str){ 0 };
-    }
-    store_each_job(c->s->store, w.role, on_job, &w);
-    return w;
+    struct job_answer *answer = ARENA_NEW(c->a, struct job_answer);
+    answer->no_cron = role.p && is_blank(role);
+    if (answer->no_cron) role = (struct str){ 0 };
+    answer->jobs = job_rows_of_role(step_image(&c->s->step, 0), role, c->a);
+    if (answer->jobs.n > LIMIT_READ_ROWS) read_is_large(c, answer->jobs.n * job_bytes);
+    return answer;
 }
 
 void cmd_get_jobs(struct command *c)
 {
     const struct api_get_jobs_args *args = c->args;
     if (!command_ready(c)) return;
-    struct job_walk w = walk_jobs(c, args->owner_role, true);
-    struct api_get_jobs_result *r = ARENA_NEW(c->a, struct api_get_jobs_result);
-    *r = (struct api_get_jobs_result){ .has_configs = true, .n_configs = w.n };
-    r->configs = ARENA_ARRAY(c->a, struct api_job_configuration, w.n);
-    for (uint32_t i = 0; i < w.n; i++) r->configs[i] = w.v[i].config;
-    command_result(c)->get_jobs_result = r;
-    command_workload(c, "scheduler_thrift_workload", w.n);
+    struct job_answer *answer = find_jobs(c, args->owner_role, sizeof(struct api_job_configuration));
+    command_result(c)->get_jobs_result = &answer->configs;
+    read_complete(c, fill_configs, answer, true);
 }
 
 void cmd_get_job_summary(struct command *c)
 {
     const struct api_get_job_summary_args *args = c->args;
     if (!command_ready(c)) return;
-    struct job_walk w = walk_jobs(c, args->role, false);
-    struct api_job_summary_result *r = ARENA_NEW(c->a, struct api_job_summary_result);
-    *r = (struct api_job_summary_result){ .has_summaries = true, .n_summaries = w.n };
-    r->summaries = ARENA_ARRAY(c->a, struct api_job_summary, w.n);
-    for (uint32_t i = 0; i < w.n; i++)
-        r->summaries[i] =
-            (struct api_job_summary){ .job = &w.v[i].config,
-                                      .stats = &w.v[i].stats,
-                                      .has_next_cron_run_ms = w.v[i].next_run_ms >= 0,
-                                      .next_cron_run_ms = w.v[i].next_run_ms >= 0 ? w.v[i].next_run_ms : 0 };
-    command_result(c)->job_summary_result = r;
-    command_workload(c, "scheduler_thrift_workload", w.n);
+    struct job_answer *answer = find_jobs(c, args->role, sizeof(struct job_details) + sizeof(struct api_job_summary));
+    command_result(c)->job_summary_result = &answer->summaries;
+    read_complete(c, fill_summaries, answer, true);
 }
 
 /* ---------------- configs of a job ---------------- */
+
+struct config_answer {
+    struct api_config_summary summary;
+    const struct task_search *search;
+};
+
+static uint32_t fill_config_groups(void *arg, struct answer_tasks *tasks, struct arena *a)
+{
+    (void)tasks;
+    struct config_answer *answer = arg;
+    struct task_list active = task_search_result(answer->search, a);
+    tasks_sort_by_instance(active);
+    struct config_groups groups = config_groups(active, a);
+    THRIFT_SET(&answer->summary, groups, groups.v);
+    return answer->summary.n_groups = groups.n;
+}
 
 void cmd_get_config_summary(struct command *c)
 {
     const struct api_get_config_summary_args *args = c->args;
     if (!command_key_ok(c, args->job) || !command_ready(c)) return;
-    struct config_groups groups = config_groups(job_active_tasks(c->s, args->job, NULL, 0), c->a);
-    for (uint32_t i = 0; i < groups.n; i++) step_pin(&c->s->step, groups.first[i]);
+    struct config_answer *answer = ARENA_NEW(c->a, struct config_answer);
+    answer->summary.key = thrift_clone(&api_job_key_desc, args->job, c->a);
+    answer->search = read_job_tasks(c, args->job, TASKS_ACTIVE, sizeof(struct api_range));
+
     struct api_config_summary_result *r = ARENA_NEW(c->a, struct api_config_summary_result);
-    r->summary = ARENA_NEW(c->a, struct api_config_summary);
-    r->summary->key = thrift_clone(&api_job_key_desc, args->job, c->a);
-    r->summary->has_groups = true;
-    r->summary->groups = groups.v;
-    r->summary->n_groups = groups.n;
+    r->summary = &answer->summary;
     command_result(c)->config_summary_result = r;
-    command_workload(c, "scheduler_thrift_workload", groups.n);
+    read_complete(c, fill_config_groups, answer, true);
 }
 
 /* ---------------- tiers ---------------- */

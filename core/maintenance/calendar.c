@@ -2,7 +2,6 @@
 
 #include "core/base/alloc.h"
 #include "core/base/map.h"
-#include "core/placement/placement.h"
 #include "core/thrift/thrift.h"
 
 /* Mesos does not report a cancellation; the announcements stop. */
@@ -45,16 +44,15 @@ static void note_host(struct sched *s, struct str host, int64_t start_ms)
     map_add(hosts, &entry->by_host, (struct str){ entry->host, host.n });
 }
 
-static void note_offer(const struct offer *o, void *sched)
+void calendar_note_offer(struct sched *s, const struct offer *o)
 {
-    note_host(sched, o->hostname, o->unavailable_from_ms);
+    note_host(s, o->hostname, o->unavailable_from_ms);
 }
 
 struct api_scheduled_maintenance *calendar_list(struct sched *s, uint32_t *ret_n, struct arena *a)
 {
     struct map *hosts = &s->maintenance_calendar->hosts;
     expire_before(hosts, s->mono_ms - ANNOUNCEMENT_VALID_MS);
-    placement_each_offer(s, note_offer, s);
 
     *ret_n = map_count(hosts);
     struct api_scheduled_maintenance *list = ARENA_ARRAY(a, struct api_scheduled_maintenance, *ret_n), *next = list;

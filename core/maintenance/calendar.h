@@ -7,6 +7,8 @@
 
 extern const struct sched_feature maintenance_calendar_feature;
 
+/* A reader passes each held offer before it asks for the list. */
+void calendar_note_offer(struct sched *s, const struct offer *o);
 /* One entry per host. */
 struct api_scheduled_maintenance *calendar_list(struct sched *s, uint32_t *ret_n, struct arena *a);
 

@@ -284,6 +284,7 @@ static void stop_holding(struct sched *s, struct held_offer *o)
     usage_add(&s->placement->offers.free, o->free, -1);
     sched_timer_cancel(s, &o->hold);
     slots_remove(s, o);
+    cursors_skip(s->placement->offers.cursors, &o->by_id, o->by_id.next);
     map_remove(&s->placement->offers.by_id, &o->by_id);
     arena_release(&o->arena);
     o->offer = (struct offer){ .agent_id = o->offer.agent_id,

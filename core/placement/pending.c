@@ -132,6 +132,7 @@ static void group_free(struct sched *s, struct group *g)
     secrets_forget_group(s, g);
     turns_leave(s, g);
     DL_DELETE(s->placement->pending.lists[g->state], g);
+    cursors_skip(s->placement->pending.cursors, g, g->hh.next);
     HASH_DEL(s->placement->pending.groups, g);
     config_unref(g->config);
     arena_release(&g->arena);

@@ -165,46 +165,16 @@ void placement_count_vetoes(struct sched *s, const struct vetoes *v)
 
 /* ---------------- read access ---------------- */
 
-void placement_each_offer(const struct sched *s, void (*fn)(const struct offer *o, void *arg), void *arg)
+void placement_walk_offers(const struct sched *s, struct cursor *c)
 {
-    for (struct map_link *l = s->placement->offers.by_id.first; l; l = l->next)
-        fn(&container_of(l, struct held_offer, by_id)->offer, arg);
+    struct offers *offers = &s->placement->offers;
+    cursor_begin(c, &offers->cursors, offers->by_id.first, map_count(&offers->by_id));
 }
 
-/* Groups of the same job are ordered by the id of their first task. */
-static int by_name(const void *a, const void *b)
+const struct offer *placement_next_offer(struct cursor *c)
 {
-    const struct group *x = *(const struct group *const *)a, *y = *(const struct group *const *)b;
-    int d = str_cmp(x->name, y->name);
-    return d ? d : str_cmp(x->head->id, y->head->id);
-}
-
-static void show_group(const struct group *g, void (*fn)(const struct pending_group *g, void *arg), void *arg)
-{
-    struct arena a = { 0 };
-    struct buf reason = { 0 };
-    struct str *ids = ARENA_ARRAY(&a, struct str, g->n_tasks);
-    uint32_t n = 0;
-    for (struct pending_task *p = g->head; p; p = p->next) ids[n++] = p->id;
-    buf_addc(&reason, '[');
-    group_reason(g, ", ", &reason);
-    buf_addc(&reason, ']');
-    fn(&(struct pending_group){ .name = g->name,
-                                .task_ids = ids,
-                                .n_task_ids = n,
-                                .penalty_ms = g->penalty_ms,
-                                .reason = { buf_cstr(&reason), (uint32_t)reason.len } },
-       arg);
-    buf_release(&reason);
-    arena_release(&a);
-}
-
-void placement_each_group(const struct sched *s, void (*fn)(const struct pending_group *g, void *arg), void *arg)
-{
-    uint32_t n = 0;
-    const struct group **v = xmalloc(HASH_COUNT(s->placement->pending.groups) * sizeof(struct group *));
-    for (struct group *g = s->placement->pending.groups; g; g = g->hh.next) v[n++] = g;
-    if (n) qsort(v, n, sizeof(struct group *), by_name);
-    for (uint32_t i = 0; i < n; i++) show_group(v[i], fn, arg);
-    free(v);
+    const struct map_link *l = c->at;
+    if (!l) return NULL;
+    cursor_advance(c, l->next);
+    return &container_of(l, struct held_offer, by_id)->offer;
 }

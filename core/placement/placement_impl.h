@@ -69,6 +69,7 @@ struct offer_list {
 
 struct offers {
     struct map by_id;            /* held offers */
+    struct cursor *cursors;      /* in by_id */
     struct map by_agent;         /* also agents whose offer is due */
     struct offer_list plain;     /* by seq */
     struct offer_index index;    /* of the plain ones, by their position */
@@ -312,7 +313,8 @@ struct limiter {
 
 struct pending {
     struct group *groups;
-    struct table by_id; /* struct pending_task */
+    struct cursor *cursors; /* in `groups` */
+    struct table by_id;     /* struct pending_task */
     struct group *lists[GROUP_STATES];
     struct sched_timer round; /* evaluates the next group; set while there is one */
     struct limiter limiter;

@@ -35,6 +35,7 @@ struct brake {
 
     struct waiting_task *waiting; /* by id */
     struct waiting_task *queue;   /* the one that Mesos was asked about longest ago comes first */
+    struct cursor *cursors;       /* in `waiting` */
     struct sched_timer ask;
     int64_t since_ms, wall_since_ms;
     int64_t passed; /* tasks let through since then */
@@ -151,6 +152,7 @@ static void wait(struct sched *s, struct str id, struct str agent_id)
 
 static void remove_waiting(struct brake *b, struct waiting_task *w)
 {
+    cursors_skip(b->cursors, w, w->hh.next);
     HASH_DEL(b->waiting, w);
     DL_DELETE(b->queue, w);
     free(w);
@@ -169,6 +171,19 @@ static void let_go(struct sched *s, struct waiting_task *w)
 bool brake_doubts(const struct sched *s, struct str task_id)
 {
     return find(s->brake, task_id) != NULL;
+}
+
+void brake_walk(const struct sched *s, struct cursor *c)
+{
+    cursor_begin(c, &s->brake->cursors, s->brake->waiting, HASH_COUNT(s->brake->waiting));
+}
+
+struct str brake_next_task(struct cursor *c)
+{
+    const struct waiting_task *w = c->at;
+    if (!w) return (struct str){ 0 };
+    cursor_advance(c, w->hh.next);
+    return w->id;
 }
 
 void brake_forget(struct sched *s, struct str task_id)

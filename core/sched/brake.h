@@ -12,6 +12,7 @@
 #ifndef AURORA_CORE_SCHED_BRAKE_H
 #define AURORA_CORE_SCHED_BRAKE_H
 
+#include "core/base/cursor.h"
 #include "core/sched/sched.h"
 
 /* Whether a task may be given up or killed now, although nobody has asked for it. If not, try again when Mesos repeats
@@ -22,6 +23,10 @@ void brake_forget(struct sched *s, struct str task_id);
 
 /* Whether the task waits: it may not be there any more. */
 bool brake_doubts(const struct sched *s, struct str task_id);
+
+/* A walk through the ids of the waiting tasks. An id is valid until the next event; an unset one is the end. */
+void brake_walk(const struct sched *s, struct cursor *c);
+struct str brake_next_task(struct cursor *c);
 
 struct brake_state {
     uint32_t waiting;       /* tasks; 0: the brake does not hold */

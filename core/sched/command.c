@@ -178,7 +178,7 @@ static bool revision_ok(struct command *c)
 /* The state may be replaced by a snapshot before the answer is sent. An image keeps what it shows. */
 static void show_lag(struct command *c, const struct api_lag *lag)
 {
-    (void)step_pin_all(&c->s->step);
+    (void)step_image(&c->s->step, 0);
     c->response->lag = thrift_clone(&api_lag_desc, lag, c->a);
 }
 

@@ -229,6 +229,7 @@ static void on_disconnected(struct sched *s)
 
 static void on_timer(struct sched *s)
 {
+    store_collect_garbage(s->store);
     struct long_command *l = long_command_next(s);
     /* Commands and timers take turns, so that neither starves the other. */
     s->command_had_turn = l && !(s->command_had_turn && sched_timers_next(s) <= s->mono_ms);
@@ -311,7 +312,7 @@ void sched_step(struct sched *s, const struct sched_event *ev, struct sched_upda
 
 int64_t sched_timeout(const struct sched *s)
 {
-    return long_command_next(s) ? s->mono_ms : sched_timers_next(s);
+    return long_command_next(s) || store_has_garbage(s->store) ? s->mono_ms : sched_timers_next(s);
 }
 
 /* ---------------- read access ---------------- */

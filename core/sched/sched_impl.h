@@ -192,10 +192,6 @@ bool reconcile_is_current(const struct sched *s);
 /* task_stats.c */
 void sched_counters_init(struct sched *s);
 
-/* core/cron: when the cron job with this key ("role/environment/name") comes next, in ms since the epoch. -1 if it
- * never does, or while this process does not lead. Here because getJobSummary needs it. */
-int64_t cron_next_run(const struct sched *s, struct str job);
-
 /* command.c */
 void command_run(struct sched *s, const struct sched_event *ev);
 

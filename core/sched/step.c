@@ -25,11 +25,12 @@ const struct task *step_pin(struct step *st, const struct task *t)
     return t;
 }
 
-struct task_list step_pin_all(struct step *st)
+struct image *step_image(struct step *st, unsigned parts)
 {
     struct sched_update *u = st->update;
-    if (!u->image) u->image = image_take(st->store, 0);
-    return (struct task_list){ (const struct task **)u->image->tasks, u->image->n };
+    if (!u->image) u->image = image_open(st->store, 0);
+    image_add_parts(u->image, parts);
+    return u->image;
 }
 
 static struct api_op *add_op(struct sched_update *u)
@@ -190,12 +191,13 @@ void sched_update_complete(struct sched_update *u)
 
 size_t sched_update_bytes(const struct sched_update *u)
 {
-    return u->arena.used + u->cap_pins * sizeof(const struct task *) + image_bytes(u->image);
+    return u->arena.used + u->cap_pins * sizeof(const struct task *) + image_bytes(u->image) + u->answer.work.bytes;
 }
 
 void sched_update_release(struct sched_update *u)
 {
     for (uint32_t i = 0; i < u->n_pins; i++) task_unref(u->pins[i]);
+    if (u->answer.work.workload) stat_add(u->answer.work.workload, *u->answer.work.n_items);
     image_unref(u->image);
     free(u->pins);
     free(u->ops);

@@ -2,9 +2,11 @@
 #include "core/cron/cron.h"
 #include "core/jobs/checks.h"
 #include "core/sched/availability.h"
+#include "core/sched/read.h"
 #include "core/sched/versioning.h"
 #include "core/status/status.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "core/update/canary.h"
 #include "core/update/engine.h"
@@ -23,6 +25,12 @@ struct config_facts {
 };
 
 struct inquiry {
+    struct batched_read read; /* has an image if the job is large */
+    uint32_t at;              /* in the image */
+    const struct api_get_job_status_args *args;
+    /* Of the active tasks so far: those with the lowest instances, the first of the worst, and the first pending one. */
+    const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
+    uint32_t n_shown;
     struct sched *s;
     struct arena *a;
     struct api_job_status_result *result;
@@ -109,24 +117,37 @@ static enum api_job_state instance_state(const struct sched *s, const struct tas
     return is_available ? API_JOB_STATE_RUNNING : API_JOB_STATE_WAITING;
 }
 
-/* The job has the state of its worst instance. */
-static void judge_active(struct inquiry *q, struct task_list active)
+static void keep_lowest_instances(struct inquiry *q)
+{
+    tasks_sort_by_instance((struct task_list){ q->shown, q->n_shown });
+    if (q->n_shown > LIMIT_STATUS_ROWS) q->n_shown = LIMIT_STATUS_ROWS;
+}
+
+/* The job has the state of its worst instance. The order of the tasks does not matter. */
+static void count_active(struct inquiry *q, const struct task *t)
 {
     struct api_job_status_result *r = q->result;
-    const struct task *worst = NULL;
-    for (uint32_t i = 0; i < active.n; i++) {
-        const struct task *t = active.v[i];
-        if (task_is_available(q->s, t) && (!r->available++ || task_age_ms(q->s, t) < r->steady_ms))
-            r->steady_ms = task_age_ms(q->s, t);
-        if (t->status == API_SCHEDULE_STATUS_PENDING && !r->pending_task_id.p)
-            r->pending_task_id = arena_str(q->a, t->id);
+    r->active++;
+    if (q->n_shown == 2 * LIMIT_STATUS_ROWS) keep_lowest_instances(q);
+    q->shown[q->n_shown++] = t;
 
-        enum api_job_state state = instance_state(q->s, t);
-        if (state <= r->state) continue;
+    if (task_is_available(q->s, t) && (!r->available++ || task_age_ms(q->s, t) < r->steady_ms))
+        r->steady_ms = task_age_ms(q->s, t);
+    if (t->status == API_SCHEDULE_STATUS_PENDING && (!q->pending || t->instance_id < q->pending->instance_id))
+        q->pending = t;
+
+    enum api_job_state state = instance_state(q->s, t);
+    if (state > r->state || (state == r->state && q->worst && t->instance_id < q->worst->instance_id)) {
         r->state = state;
-        worst = t;
+        q->worst = t;
     }
+}
 
+static void judge_active(struct inquiry *q)
+{
+    struct api_job_status_result *r = q->result;
+    const struct task *worst = q->worst;
+    if (q->pending) r->pending_task_id = arena_str(q->a, q->pending->id);
     r->summary = arena_strf(q->a, "%d of %d instance%s %s.", r->available, r->active, r->active == 1 ? "" : "s",
                             r->is_service ? "available" : "running");
     if (!worst) return;
@@ -167,16 +188,18 @@ static int compare_ids(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+static bool is_asked_for(const struct api_get_job_status_args *args, const struct task *t)
+{
+    return !args->n_instances ||
+           bsearch(&t->instance_id, args->instances, args->n_instances, sizeof(int32_t), compare_ids);
+}
+
 static struct api_task_exit *find_last_failure(const struct job *j, const struct api_get_job_status_args *args,
                                                struct arena *a)
 {
     const struct task *t = store_job_last_terminal(j);
-    for (int i = 0; t && i < LIMIT_STATUS_LOOKS; i++, t = store_job_previous(j, t)) {
-        if (!task_has_failed(t)) continue;
-        if (!args->n_instances ||
-            bsearch(&t->instance_id, args->instances, args->n_instances, sizeof(int32_t), compare_ids))
-            return task_exit(t, a);
-    }
+    for (int i = 0; t && i < LIMIT_STATUS_LOOKS; i++, t = store_job_previous(j, t))
+        if (task_has_failed(t) && is_asked_for(args, t)) return task_exit(t, a);
     return NULL;
 }
 
@@ -201,36 +224,74 @@ static void describe_job(struct inquiry *q, const struct job *j)
     }
 }
 
+/* Goes through the image of a large job, or through all tasks of a small one. */
+static bool count_next_batch(struct sched *s, struct batched_read *r)
+{
+    struct inquiry *q = (struct inquiry *)r;
+    if (!r->image) {
+        struct task_list active = job_active_tasks(s, q->args->job, q->args->instances, q->args->n_instances);
+        for (uint32_t i = 0; i < active.n; i++) count_active(q, active.v[i]);
+        return false;
+    }
+
+    const struct config *other = NULL; /* of the last task of another job */
+    for (uint32_t looks = 0, counted = 0; looks < LIMIT_READ_TASK_LOOKS / 4 && counted < LIMIT_READ_ROWS; looks++) {
+        const struct task *t = image_next_task(r->image, &q->at);
+        if (!t) return false;
+        if (t->config == other || !status_in(t->status, TASKS_ACTIVE)) continue;
+        if (!job_key_eq(task_job(t), q->args->job)) {
+            other = t->config;
+        } else if (is_asked_for(q->args, t)) {
+            count_active(q, t);
+            counted++;
+        }
+    }
+    return true;
+}
+
+static void finish_inquiry(struct command *c, struct batched_read *read)
+{
+    struct inquiry *q = (struct inquiry *)read;
+    struct api_job_status_result *r = q->result;
+    q->versions = store_job_versions(c->s->store, q->args->job);
+    keep_lowest_instances(q);
+    r->n_instances = q->n_shown;
+    THRIFT_SET(r, instances, ARENA_ARRAY(q->a, struct api_instance_status, r->n_instances));
+    for (uint32_t i = 0; i < r->n_instances; i++) describe_instance(q, q->shown[i], &r->instances[i]);
+
+    if (r->active)
+        judge_active(q);
+    else
+        judge_inactive(q);
+    command_result(c)->job_status_result = r;
+}
+
+static const struct batched_read_kind inquiry_kind = { count_next_batch, finish_inquiry };
+
 void cmd_get_job_status(struct command *c)
 {
-    const struct api_get_job_status_args *args = command_normal(c, &api_get_job_status_args_desc, c->args);
-    if (!job_is_known(c, args->job)) return;
+    const struct api_get_job_status_args *sent = c->args;
+    if (!job_is_known(c, sent->job)) return;
 
-    struct api_job_status_result *r = ARENA_NEW(c->a, struct api_job_status_result);
-    r->has_state = r->has_is_service = r->has_available = r->has_steady_ms = true;
+    struct inquiry *q = xcalloc(1, sizeof(*q));
+    q->s = c->s;
+    q->a = &q->read.arena;
+    q->ancestor_budget = LIMIT_STATUS_LOOKS;
+    struct api_get_job_status_args *args = thrift_clone(&api_get_job_status_args_desc, sent, q->a);
+    thrift_normalize(&api_get_job_status_args_desc, args, q->a);
+    q->args = args;
+
+    struct api_job_status_result *r = q->result = ARENA_NEW(q->a, struct api_job_status_result);
+    r->has_state = r->has_is_service = r->has_available = r->has_active = r->has_steady_ms = true;
     r->has_awaits_promotion = r->has_runs = r->has_next_runs_ms = true;
-    struct inquiry q = { .s = c->s,
-                         .a = c->a,
-                         .result = r,
-                         .versions = store_job_versions(c->s->store, args->job),
-                         .ancestor_budget = LIMIT_STATUS_LOOKS };
-    const struct api_stored_job_version *current = version_current(&q.versions);
+    struct job_versions versions = store_job_versions(c->s->store, args->job);
+    const struct api_stored_job_version *current = version_current(&versions);
     if (current) THRIFT_SET(r, version, current->info->number);
     const struct job *j = store_job(c->s->store, args->job);
     if (j) {
-        describe_job(&q, j);
-        r->last_failure = find_last_failure(j, args, c->a);
+        describe_job(q, j);
+        r->last_failure = find_last_failure(j, args, q->a);
+        if (j->n_tasks - j->n_terminal > LIMIT_STEP_PINS) q->read.image = image_open(c->s->store, IMAGE_TASKS);
     }
-
-    struct task_list active = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
-    THRIFT_SET(r, active, (int32_t)active.n);
-    r->n_instances = active.n < LIMIT_STATUS_ROWS ? active.n : LIMIT_STATUS_ROWS;
-    THRIFT_SET(r, instances, ARENA_ARRAY(c->a, struct api_instance_status, r->n_instances));
-    for (uint32_t i = 0; i < r->n_instances; i++) describe_instance(&q, active.v[i], &r->instances[i]);
-
-    if (active.n)
-        judge_active(&q, active);
-    else
-        judge_inactive(&q);
-    command_result(c)->job_status_result = r;
+    batched_read_start(c, &q->read, &inquiry_kind);
 }

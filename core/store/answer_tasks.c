@@ -18,8 +18,16 @@ static const void *convert_task(const void *source, uint32_t i, struct arena *a)
     return task;
 }
 
+void answer_tasks_prepare(struct answer_tasks *tasks, struct arena *a)
+{
+    answer_fill *fill = tasks->work.fill;
+    tasks->work.fill = NULL;
+    if (fill) *tasks->work.n_items = fill(tasks->work.arg, tasks, a);
+}
+
 void answer_tasks_complete(struct answer_tasks *tasks, struct arena *a)
 {
+    answer_tasks_prepare(tasks, a);
     if (!tasks->n) return;
     struct api_scheduled_task *array = ARENA_ARRAY(a, struct api_scheduled_task, tasks->n);
     for (uint32_t i = 0; i < tasks->n; i++) array[i] = *(const struct api_scheduled_task *)convert_task(tasks, i, a);
@@ -35,7 +43,7 @@ struct tlazy_list answer_tasks_lazy(const struct answer_tasks *tasks)
 
 size_t answer_tasks_estimate_size(const struct answer_tasks *tasks, size_t enough)
 {
-    size_t size = 0;
+    size_t size = tasks->work.fill ? enough + 1 : 0;
     for (uint32_t i = 0; i < tasks->n && size <= enough; i++) size += task_bytes(tasks->v[i]);
     return size;
 }

@@ -23,7 +23,10 @@ static int save_cron_job(struct store *s, const struct api_save_cron_job *op)
     job_set_cron(j, NULL);
     int err = record_put(s, &s->cron_jobs, j->pub.text, &api_job_configuration_desc, c);
     job_set_cron(j, record_get(&s->cron_jobs, j->pub.text));
-    if (!err) j->pub.cron_saved_ms = op->saved_ms;
+    if (!err) {
+        struct record_row *row = rows_edit(&s->cron_rows, record_of(map_find(&s->cron_jobs, j->pub.text))->row);
+        row->saved_ms = j->pub.cron_saved_ms = op->saved_ms;
+    }
     store_drop_job_if_empty(s, j);
     return err;
 }
@@ -64,6 +67,7 @@ void store_free(struct store *s)
     store_reset(s);
     s->freed = true;
     if (s->images) return; /* the last image calls this again */
+    while (store_has_garbage(s)) store_collect_garbage(s);
     assert(!s->strings.table.n);
     assert(!s->configs.by_value.n);
     free((char *)s->framework_id.p);
@@ -235,77 +239,6 @@ int store_apply(struct store *s, const struct api_op *op)
     return ERR_INVALID;
 }
 
-/* ---------------- snapshots out ---------------- */
-
-/* Shallow copies of a table's objects, as an array in a. */
-static void *list_records(const struct map *table, const struct tdesc *d, uint32_t *ret_n, struct arena *a)
-{
-    uint32_t n = map_count(table), i = 0;
-    char *v = arena_alloc(a, (size_t)d->size * n);
-    for (struct record *r = record_of(table->first); r; r = record_of(r->by_key.next))
-        memcpy(v + (size_t)d->size * i++, r->obj, d->size);
-    *ret_n = n;
-    return v;
-}
-
-static void snapshot_cron(const struct store *s, struct api_snapshot *out, struct arena *a)
-{
-    out->has_cron_jobs = true;
-    out->n_cron_jobs = map_count(&s->cron_jobs);
-    out->cron_jobs = ARENA_ARRAY(a, struct api_stored_cron_job, out->n_cron_jobs);
-    uint32_t i = 0;
-    for (struct record *r = record_of(s->cron_jobs.first); r; r = record_of(r->by_key.next)) {
-        struct api_job_configuration *cron = r->obj;
-        int64_t saved_ms = store_job(s, cron->key)->cron_saved_ms;
-        out->cron_jobs[i++] = (struct api_stored_cron_job){ cron, saved_ms != 0, saved_ms };
-    }
-}
-
-static void snapshot_quotas(const struct store *s, struct api_snapshot *out, struct arena *a)
-{
-    out->has_quota_configurations = true;
-    out->n_quota_configurations = map_count(&s->quotas);
-    out->quota_configurations = ARENA_ARRAY(a, struct api_quota_configuration, out->n_quota_configurations);
-    uint32_t i = 0;
-    for (struct record *r = record_of(s->quotas.first); r; r = record_of(r->by_key.next), i++) {
-        out->quota_configurations[i].role = r->key;
-        out->quota_configurations[i].quota = r->obj;
-    }
-}
-
-/* Only the structs that list the events change in place. */
-static void snapshot_updates(const struct store *s, struct api_snapshot *out, struct arena *a)
-{
-    uint32_t n = HASH_COUNT(s->updates), i = 0;
-    struct api_job_update_details *v = ARENA_ARRAY(a, struct api_job_update_details, n);
-    out->has_job_update_details = true;
-    out->n_job_update_details = n;
-    out->job_update_details = ARENA_ARRAY(a, struct api_stored_job_update_details, n);
-    for (struct update_entry *u = s->updates; u; u = u->hh.next, i++) {
-        v[i] = u->pub;
-        out->job_update_details[i].details = &v[i];
-    }
-}
-
-void store_snapshot_rest(const struct store *s, struct api_snapshot *out, struct arena *a)
-{
-    *out =
-        (struct api_snapshot){ .has_host_attributes = true, .has_tasks = true, .has_host_maintenance_requests = true };
-    out->host_attributes = list_records(&s->hosts, &api_host_attributes_desc, &out->n_host_attributes, a);
-    snapshot_cron(s, out, a);
-    out->scheduler_metadata = ARENA_NEW(a, struct api_scheduler_metadata);
-    out->scheduler_metadata->framework_id = arena_str(a, s->framework_id);
-    out->scheduler_metadata->has_details = true;
-    snapshot_quotas(s, out, a);
-    snapshot_updates(s, out, a);
-    out->host_maintenance_requests =
-        list_records(&s->maintenance, &api_host_maintenance_request_desc, &out->n_host_maintenance_requests, a);
-    out->has_answers = s->answers.first != NULL;
-    out->answers = list_records(&s->answers, &api_kept_answer_desc, &out->n_answers, a);
-    out->has_job_versions = s->job_versions.first != NULL;
-    out->job_versions = list_records(&s->job_versions, &api_stored_job_version_desc, &out->n_job_versions, a);
-}
-
 /* ---------------- reading ---------------- */
 
 struct str store_framework_id(const struct store *s)
@@ -423,7 +356,7 @@ uint64_t store_hash(const struct store *s)
     uint64_t sum = hash_bytes(s->framework_id.p, s->framework_id.n, FRAMEWORK);
     struct arena a = { 0 };
     for (uint32_t i = 0; i < s->versions.n; i++) {
-        const struct task *t = s->versions.v[i];
+        const struct task *t = version_at(&s->versions.tasks, i);
         struct api_scheduled_task api;
         if (!t) continue;
         task_to_api(t, &api, &a);

@@ -90,6 +90,9 @@ struct store *store_new(void);
 void store_free(struct store *s);
 /* Whether an image shows it. */
 bool store_is_shown(const struct store *s);
+/* An old image may have kept more alive than one event-loop iteration can free. Each call frees a batch of the rest. */
+bool store_has_garbage(const struct store *s);
+void store_collect_garbage(struct store *s);
 
 /* Applies one op, or returns ERR_INVALID and changes nothing. The op is only read; it needs no storage form. */
 int store_apply(struct store *s, const struct api_op *op);
@@ -97,8 +100,8 @@ int store_apply(struct store *s, const struct api_op *op);
 void store_reset(struct store *s);
 /* Takes the framework id, which store_reset() leaves alone, from another store, unless s has its own. */
 void store_inherit(struct store *s, const struct store *from);
-/* Sorts the tasks of each job by the time of their last event. Must be called after the tasks of a snapshot have been
- * applied as ops, since they come in the order in which they were created. */
+/* Sorts the job updates, and the tasks of each job, by the time of their last event. Must be called after a snapshot
+ * has been applied as ops, since its tasks come in the order in which they were created. */
 void store_sort_jobs(struct store *s);
 
 /* ---------------- reading tasks ---------------- */
@@ -131,6 +134,13 @@ struct task_list {
 /* The tasks that match all criteria of q, in a. q must be in storage form. The caller applies offset and limit; if one
  * of them is set, the tasks are in the order of store_each_task(), so that pages fit together. */
 struct task_list store_query(const struct store *s, const struct api_task_query *q, struct arena *a);
+/* The same, unless that means looking at more than `max_looks` tasks or jobs: then it returns false. */
+bool store_query_within(const struct store *s, const struct api_task_query *q, uint32_t max_looks,
+                        struct task_list *ret, struct arena *a);
+/* At most so many tasks match. Neither function needs the storage form. */
+uint32_t store_query_bound(const struct store *s, const struct api_task_query *q);
+/* The elements of all its lists. */
+uint32_t store_query_elements(const struct api_task_query *q);
 /* Whether the query selects every task. Offset and limit do not select tasks, but a page of them. */
 bool store_query_is_unlimited(const struct api_task_query *q);
 /* The tasks of a job: first those that have not ended, then the others, each least recently changed first. */
@@ -181,6 +191,7 @@ struct job {
     struct usage used[QUOTA_CLASSES];                   /* by tasks that have not ended */
     const struct api_job_configuration *cron;           /* the template; NULL: not a cron job */
     int64_t cron_saved_ms;                              /* when the template was saved; 0: unknown */
+    int64_t next_run_ms;                                /* store_note_next_run() */
     const struct api_job_update_details *active_update; /* NULL: none */
     uint32_t n_ended_updates;
 };
@@ -204,6 +215,8 @@ const struct task *store_job_last_terminal(const struct job *j);
 /* Changes with what users have asked for: the instances with their configurations, the cron template, and the active
  * update; not when a task fails, moves or is replaced. Every scheduler computes the same one. 0: there is nothing. */
 uint64_t store_job_revision(const struct store *s, const struct api_job_key *key);
+/* For readers: when the cron job runs next, in ms since the epoch; 0: never. Only a leader knows; it is not durable. */
+void store_note_next_run(struct store *s, const struct job *job, int64_t next_ms);
 /* Jobs of the role, or of all roles if it is unset. */
 void store_each_job(const struct store *s, struct str role, bool (*fn)(const struct job *j, void *arg), void *arg);
 
@@ -270,6 +283,11 @@ struct update_list {
 /* The updates that match all criteria of q, in a, the most recently modified first; of these the page that offset and
  * limit select. Values that are not positive are ignored. */
 struct update_list store_updates(const struct store *s, const struct api_job_update_query *q, struct arena *a);
+/* The same, unless that means looking at more than `max_looks` updates or jobs: then it returns false. */
+bool store_updates_within(const struct store *s, const struct api_job_update_query *q, uint32_t max_looks,
+                          struct update_list *ret, struct arena *a);
+/* Whether the update meets the criteria of q. */
+bool update_matches(const struct api_job_update_details *d, const struct api_job_update_query *q);
 
 /* ---------------- hosts ---------------- */
 
@@ -296,10 +314,6 @@ struct str store_framework_id(const struct store *s);
 
 enum store_table { STORE_HOSTS, STORE_CRON_JOBS, STORE_MAINTENANCE, STORE_QUOTAS, STORE_UPDATES, STORE_TABLES };
 uint32_t store_table_size(const struct store *s, enum store_table t);
-
-/* Everything except the tasks as a Snapshot in a; the caller sets the timestamp. It points into the store: valid until
- * the next change, or in an image (core/store/image.h) as long as the image. */
-void store_snapshot_rest(const struct store *s, struct api_snapshot *out, struct arena *a);
 
 /* The shared form of a config, with one more reference; NULL if it cannot be stored (a union without a member). */
 struct config *store_intern_config(struct store *s, const struct api_task_config *api);

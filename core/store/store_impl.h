@@ -5,6 +5,7 @@
 #include "core/base/map.h"
 #include "core/store/instances.h"
 #include "core/store/intern.h"
+#include "core/store/rows.h"
 #include "core/store/store.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
@@ -43,9 +44,12 @@ struct job_entry {
     struct index_list current, ended; /* tasks, least recently changed first, unless: */
     int64_t newest_ms;                /* the latest last event of a task so far */
     bool unsorted;                    /* a task was added whose last event is older */
+    uint64_t instances_hash;          /* the sum of task_revision() */
     struct instances instances;       /* the current ones */
     struct update_entry *updates;     /* oldest first */
     struct map_link by_text;
+    uint32_t row;
+    bool is_outdated; /* its row is */
     char bytes[];
 };
 
@@ -53,6 +57,7 @@ struct role_entry {
     struct role pub;
     struct job_entry *head, *tail;
     uint32_t n_entries;
+    uint32_t row;
     UT_hash_handle hh;
     char bytes[];
 };
@@ -64,6 +69,7 @@ struct record {
     void *obj;
     size_t bytes; /* of its encoding */
     struct map_link by_key;
+    uint32_t row;
 };
 
 struct update_entry {
@@ -79,10 +85,18 @@ struct update_entry {
     struct update_entry *status_prev, *status_next; /* unless there is no event yet */
     int64_t modified_ms;
     struct update_entry *time_prev, *time_next;
+    uint32_t row;
     UT_hash_handle hh;
 };
 
 struct image_entry;
+
+/* What has left the store but is not freed yet (image.c). */
+struct retired_list {
+    struct retired_batch *first, *last;
+};
+
+enum { OUTDATED_JOBS = 64 };
 
 struct store {
     struct intern_pool strings;
@@ -96,6 +110,7 @@ struct store {
     size_t update_bytes;         /* of the job updates */
     size_t record_bytes;         /* of cron templates, quotas and maintenance requests */
     struct image_entry *images;  /* the newest; NULL: there is none */
+    struct retired_list garbage; /* no image shows it any more */
     bool freed;                  /* but images still show it */
     struct map jobs;             /* struct job_entry */
     struct job_entry *found_job; /* the one that store_job_entry() found last, like `found` */
@@ -110,6 +125,10 @@ struct store {
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */
     bool updates_unsorted;
+    struct rows job_rows, role_rows, update_rows, host_rows, quota_rows;
+    struct rows cron_rows, maintenance_rows, answer_rows, job_version_rows;
+    struct job_entry *outdated_jobs[OUTDATED_JOBS];
+    uint32_t n_outdated_jobs;
     struct str framework_id;              /* malloc'ed */
     uint64_t host_changes, other_changes; /* so far */
     uint64_t host_versions;               /* the changes of hosts that were stored before */
@@ -137,6 +156,7 @@ struct job_entry *store_job_entry(const struct store *s, const struct api_job_ke
 struct role_entry *store_role_entry(const struct store *s, struct str name);
 /* Creates the entry where there is none. Who has put nothing into it must drop it. */
 struct job_entry *store_get_job(struct store *s, const struct api_job_key *key);
+/* After something has left the job. */
 void store_drop_job_if_empty(struct store *s, struct job_entry *j);
 /* The present version of a task enters the job, or leaves its job. */
 void job_add_task(struct job_entry *j, struct slot *slot);
@@ -147,6 +167,19 @@ void job_move_task(struct slot *slot, const struct task *old);
 struct index_list *job_list(const struct slot *slot);
 /* NULL: the job has no template any more. */
 void job_set_cron(struct job_entry *j, const struct api_job_configuration *cron);
+
+/* ---- core/store/revision.c ---- */
+/* What the task adds to the revision of its job. */
+uint64_t task_revision(const struct task *t);
+
+/* ---- core/store/job_rows.c ---- */
+/* After each change of the job. */
+void job_row_outdate(struct store *s, struct job_entry *j);
+void job_rows_refresh(struct store *s);
+/* Copies the rows of a role's jobs, and sets their number. Returns NULL if there are more than `max`. */
+struct job_row *store_copy_job_rows(const struct store *s, struct str role, uint32_t max, uint32_t *ret_n,
+                                    struct arena *a);
+void job_row_remove(struct store *s, struct job_entry *j);
 
 /* ---- core/store/store_usage.c ---- */
 struct update_claim update_claim(const struct api_job_update_instructions *in, struct arena *a);
@@ -162,12 +195,17 @@ void job_enter_quota(struct job_entry *j);
 /* store_query() that adds to *cost how many elements of the query and tasks it has looked at, for tests. */
 struct task_list store_query_counted(const struct store *s, const struct api_task_query *q, struct arena *a,
                                      uint64_t *cost);
+/* Single criteria. The second is about role, environment and job name. */
+uint32_t query_statuses(const struct api_task_query *q);
+bool query_has_key_parts(const struct api_task_query *q, const struct api_job_key *key);
+bool query_has_instance(const struct api_task_query *q, int32_t instance_id);
 
 /* ---- core/store/image.c: what leaves the store goes here, since an image may still show it ---- */
 /* Takes over the store's reference. */
 void store_retire_task(struct store *s, const struct task *t);
 /* Takes over the memory. */
 void store_retire_arena(struct store *s, struct arena a);
+void store_retire_block(struct store *s, void *malloced);
 
 /* ---- core/store/store_record.c ---- */
 /* Puts a copy of obj under the key; an existing one keeps its place. ERR_INVALID if it cannot be encoded. */
@@ -194,5 +232,6 @@ void store_clear_updates(struct store *s);
 /* ---- core/store/update_query.c ---- */
 /* After an event of the update. */
 void update_sort_in(struct store *s, struct update_entry *u);
+void store_sort_updates(struct store *s);
 
 #endif

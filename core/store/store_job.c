@@ -20,6 +20,7 @@ static void count_task(struct job_entry *j, const struct task *t, int sign)
     r->n_tasks += (uint32_t)sign;
     j->pub.n_tasks += (uint32_t)sign;
     count_status(&j->pub, t, sign);
+    j->instances_hash += (uint64_t)sign * task_revision(t);
     r->n_jobs += j->pub.n_tasks > 0;
     if (status_in(t->status, TASKS_TERMINAL)) {
         j->pub.n_terminal += (uint32_t)sign;
@@ -51,6 +52,7 @@ void job_move_task(struct slot *slot, const struct task *old)
     add_last(j, slot);
     count_status(&j->pub, old, -1);
     count_status(&j->pub, slot->task, 1);
+    j->instances_hash += task_revision(slot->task) - task_revision(old);
 }
 
 void job_add_task(struct job_entry *j, struct slot *slot)
@@ -105,6 +107,7 @@ static struct role_entry *role_get(struct store *s, struct str name)
     if (name.n) memcpy(r->bytes, name.p, name.n);
     r->pub.name = (struct str){ r->bytes, name.n };
     HASH_ADD_KEYPTR(hh, s->roles, r->bytes, r->pub.name.n, r);
+    rows_add(&s->role_rows, sizeof(struct role_row), &r->row);
     return r;
 }
 
@@ -141,7 +144,8 @@ static void leave_role(struct store *s, struct job_entry *j)
         r->tail = j->prev;
     if (--r->n_entries) return;
     HASH_DEL(s->roles, r);
-    free(r);
+    rows_remove(&s->role_rows, r->row);
+    store_retire_block(s, r);
 }
 
 struct job_entry *store_get_job(struct store *s, const struct api_job_key *key)
@@ -159,17 +163,22 @@ struct job_entry *store_get_job(struct store *s, const struct api_job_key *key)
     arena_release(&a);
     enter_role(j, role_get(s, key->role));
     map_add(&s->jobs, &j->by_text, j->pub.text);
+    rows_add(&s->job_rows, sizeof(struct job_row), &j->row);
     return j;
 }
 
 void store_drop_job_if_empty(struct store *s, struct job_entry *j)
 {
-    if (j->pub.n_tasks || j->pub.cron || j->updates) return;
+    if (j->pub.n_tasks || j->pub.cron || j->updates) {
+        job_row_outdate(s, j);
+        return;
+    }
+    job_row_remove(s, j);
     if (s->found_job == j) s->found_job = NULL;
     leave_role(s, j);
     map_remove(&s->jobs, &j->by_text);
     instances_release(&j->instances);
-    free(j);
+    store_retire_block(s, j);
 }
 
 /* ---------------- reading ---------------- */

@@ -105,7 +105,7 @@ struct search {
     const struct api_task_query *q;
     struct arena *arena;
     uint32_t statuses;
-    struct str role;                /* unset: any */
+    uint32_t max_looks;
     struct pointer_set jobs, hosts; /* the lists of q->job_keys and q->slave_hosts; unset if there are none */
     struct index index;             /* the smallest one */
     uint64_t *marks;                /* of places in the store's versions; NULL: the order is that of the index */
@@ -158,11 +158,9 @@ static void add_job(struct search *f, struct index *i, const struct job_entry *j
     index_add(f, i, j && f->statuses & TASKS_TERMINAL ? &j->ended : NULL);
 }
 
-/* The criteria that name a part of the job key. */
-static bool has_key(const struct search *f, const struct api_job_key *key)
+bool query_has_key_parts(const struct api_task_query *q, const struct api_job_key *key)
 {
-    const struct api_task_query *q = f->q;
-    return (!f->role.p || str_eq(key->role, f->role)) &&
+    return (!q->role.p || str_eq(key->role, q->role) || !has_role(q)) &&
            (!q->environment.p || str_eq(key->environment, q->environment)) &&
            (!q->job_name.p || str_eq(key->name, q->job_name));
 }
@@ -170,11 +168,11 @@ static bool has_key(const struct search *f, const struct api_job_key *key)
 /* Looking at each job of the role pays only if there are fewer of them than tasks to look at. */
 static void propose_role(struct search *f)
 {
-    struct role_entry *r = store_role_entry(f->store, f->role);
-    if (r && r->n_entries >= f->index.n_tasks) return;
+    struct role_entry *r = store_role_entry(f->store, f->q->role);
+    if (r && (r->n_entries >= f->index.n_tasks || r->n_entries > f->max_looks)) return;
     struct index i = index_new(f, BY_JOB, r ? 2 * r->n_entries : 0);
     for (struct job_entry *j = r ? r->head : NULL; j; j = j->next)
-        if (has_key(f, &j->pub.key)) add_job(f, &i, j);
+        if (query_has_key_parts(f->q, &j->pub.key)) add_job(f, &i, j);
     propose(f, i);
 }
 
@@ -205,7 +203,7 @@ static struct pointer_set set_of_lists(struct search *f, const struct index *i)
     return set;
 }
 
-static uint32_t status_set(const struct api_task_query *q)
+uint32_t query_statuses(const struct api_task_query *q)
 {
     uint32_t set = q->n_statuses ? 0 : UINT32_MAX;
     for (uint32_t i = 0; i < q->n_statuses; i++)
@@ -229,9 +227,9 @@ static void choose_index(struct search *f)
         i.proves = &f->hosts;
         propose(f, i);
     }
-    if (f->role.p && q->environment.p && q->job_name.p)
-        propose(f, by_jobs(f, &(struct api_job_key){ f->role, q->environment, q->job_name }, 1));
-    else if (f->role.p)
+    if (has_role(q) && q->environment.p && q->job_name.p)
+        propose(f, by_jobs(f, &(struct api_job_key){ q->role, q->environment, q->job_name }, 1));
+    else if (has_role(q))
         propose_role(f);
 }
 
@@ -244,10 +242,9 @@ static int by_number(const void *a, const void *b)
 }
 
 /* The storage form has sorted them. */
-static bool has_instance(const struct api_task_query *q, const struct slot *slot)
+bool query_has_instance(const struct api_task_query *q, int32_t instance_id)
 {
-    if (!q->n_instance_ids) return true;
-    return bsearch(&slot->task->instance_id, q->instance_ids, q->n_instance_ids, sizeof(int32_t), by_number);
+    return !q->n_instance_ids || bsearch(&instance_id, q->instance_ids, q->n_instance_ids, sizeof(int32_t), by_number);
 }
 
 static bool has_host(const struct search *f, const struct slot *slot)
@@ -264,14 +261,15 @@ static bool has_status(const struct search *f, const struct slot *slot)
 
 static bool has_job(const struct search *f, const struct slot *slot)
 {
-    return has_key(f, &slot->job->pub.key) && (!f->jobs.v || *set_place(&f->jobs, job_list(slot)));
+    return query_has_key_parts(f->q, &slot->job->pub.key) && (!f->jobs.v || *set_place(&f->jobs, job_list(slot)));
 }
 
 /* Most of the time goes into waiting for memory, so the task is read only for a criterion that needs it. */
 static void look_at(struct search *f, const struct slot *slot)
 {
     ++*f->cost;
-    if (!has_status(f, slot) || !has_job(f, slot) || !has_host(f, slot) || !has_instance(f->q, slot)) return;
+    if (!has_status(f, slot) || !has_job(f, slot) || !has_host(f, slot) || !query_has_instance(f->q, slot->instance_id))
+        return;
     if (f->marks)
         f->marks[slot->at / 64] |= UINT64_C(1) << slot->at % 64;
     else
@@ -300,34 +298,50 @@ static void list_marked(struct search *f)
 {
     for (uint32_t w = 0; w <= f->store->versions.n / 64; w++)
         for (uint64_t left = f->marks[w]; left; left &= left - 1)
-            f->found.v[f->found.n++] = f->store->versions.v[64 * w + (uint32_t)__builtin_ctzll(left)];
+            f->found.v[f->found.n++] = version_at(&f->store->versions.tasks, 64 * w + (uint32_t)__builtin_ctzll(left));
 }
 
 static struct task_list all_tasks(const struct store *s, struct arena *a)
 {
     struct task_list out = list_of(a, s->versions.n_tasks);
     for (uint32_t i = 0; i < s->versions.n; i++)
-        if (s->versions.v[i]) out.v[out.n++] = s->versions.v[i];
+        if (version_at(&s->versions.tasks, i)) out.v[out.n++] = version_at(&s->versions.tasks, i);
     return out;
+}
+
+/* Returns false, without a result, if it would take more than f->max_looks. */
+static bool search(struct search *f)
+{
+    const struct store *s = f->store;
+    const struct api_task_query *q = f->q;
+    if (store_query_is_unlimited(q)) {
+        if (s->versions.n > f->max_looks) return false;
+        *f->cost += s->versions.n;
+        f->found = all_tasks(s, f->arena);
+        return true;
+    }
+
+    f->statuses = query_statuses(q);
+    choose_index(f);
+    uint64_t looks = q->n_task_ids ? q->n_task_ids : f->index.n_tasks;
+    if (looks > f->max_looks) return false;
+
+    f->found = list_of(f->arena, looks);
+    if (q->offset > 0 || q->limit > 0) f->marks = ARENA_ARRAY(f->arena, uint64_t, s->versions.n / 64 + 1);
+    if (q->n_task_ids)
+        look_at_ids(f);
+    else
+        look_at_index(f);
+    if (f->marks) list_marked(f);
+    return true;
 }
 
 struct task_list store_query_counted(const struct store *s, const struct api_task_query *q, struct arena *a,
                                      uint64_t *cost)
 {
-    struct search f = { .store = s, .q = q, .arena = a, .statuses = status_set(q), .cost = cost };
-    if (store_query_is_unlimited(q)) {
-        *cost += s->versions.n;
-        return all_tasks(s, a);
-    }
-    if (has_role(q)) f.role = q->role;
-    choose_index(&f);
-    f.found = list_of(a, q->n_task_ids ? q->n_task_ids : f.index.n_tasks);
-    if (q->offset > 0 || q->limit > 0) f.marks = ARENA_ARRAY(a, uint64_t, s->versions.n / 64 + 1);
-    if (q->n_task_ids)
-        look_at_ids(&f);
-    else
-        look_at_index(&f);
-    if (f.marks) list_marked(&f);
+    struct search f = { .store = s, .q = q, .arena = a, .max_looks = UINT32_MAX };
+    f.cost = cost;
+    (void)search(&f);
     return f.found;
 }
 
@@ -335,6 +349,29 @@ struct task_list store_query(const struct store *s, const struct api_task_query 
 {
     uint64_t cost = 0;
     return store_query_counted(s, q, a, &cost);
+}
+
+bool store_query_within(const struct store *s, const struct api_task_query *q, uint32_t max_looks,
+                        struct task_list *ret, struct arena *a)
+{
+    uint64_t cost = 0;
+    struct search f = { .store = s, .q = q, .arena = a, .max_looks = max_looks, .cost = &cost };
+    bool found = search(&f);
+    *ret = f.found;
+    return found;
+}
+
+uint32_t store_query_bound(const struct store *s, const struct api_task_query *q)
+{
+    uint32_t n = 0, statuses = query_statuses(q);
+    for (unsigned i = 0; i < TASK_STATES; i++)
+        if (statuses & STATUS_BIT(i)) n += s->by_status[i].n;
+    return q->n_task_ids && q->n_task_ids < n ? q->n_task_ids : n;
+}
+
+uint32_t store_query_elements(const struct api_task_query *q)
+{
+    return q->n_task_ids + q->n_statuses + q->n_instance_ids + q->n_slave_hosts + q->n_job_keys;
 }
 
 bool store_query_is_unlimited(const struct api_task_query *q)

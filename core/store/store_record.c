@@ -31,6 +31,17 @@ static void count_change(struct store *s, const struct map *table, size_t old_by
     if (table == &s->answers) s->answer_bytes += bytes - old_bytes;
 }
 
+static struct rows *rows_of(struct store *s, const struct map *table)
+{
+    if (table == &s->hosts) return &s->host_rows;
+    if (table == &s->quotas) return &s->quota_rows;
+    if (table == &s->cron_jobs) return &s->cron_rows;
+    if (table == &s->maintenance) return &s->maintenance_rows;
+    if (table == &s->answers) return &s->answer_rows;
+    assert(table == &s->job_versions);
+    return &s->job_version_rows;
+}
+
 int record_put(struct store *s, struct map *table, struct str key, const struct tdesc *d, const void *obj)
 {
     assert(key.p);
@@ -38,6 +49,7 @@ int record_put(struct store *s, struct map *table, struct str key, const struct 
     void *copy = thrift_clone(d, obj, &arena);
     thrift_normalize(d, copy, &arena);
     size_t bytes = encoded_size(d, copy);
+    if (bytes && table == &s->quotas) bytes += key.n; /* the role is not part of the value */
     if (!bytes) {
         arena_release(&arena);
         return ERR_INVALID;
@@ -56,6 +68,9 @@ int record_put(struct store *s, struct map *table, struct str key, const struct 
         map_add(table, &r->by_key, r->key);
     else
         r->by_key.key = r->key;
+    struct rows *rows = rows_of(s, table);
+    if (is_new) rows_add(rows, sizeof(struct record_row), &r->row);
+    *(struct record_row *)rows_edit(rows, r->row) = (struct record_row){ { &r->row }, r->key, r->obj, 0 };
     store_retire_arena(s, old);
     count_change(s, table, r->bytes, bytes);
     r->bytes = bytes;
@@ -67,6 +82,7 @@ void record_remove(struct store *s, struct map *table, struct str key)
     struct record *r = record_of(map_find(table, key));
     if (!r) return;
     map_remove(table, &r->by_key);
+    rows_remove(rows_of(s, table), r->row);
     count_change(s, table, r->bytes, 0);
     store_retire_arena(s, r->arena);
     free(r);

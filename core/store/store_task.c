@@ -193,6 +193,7 @@ void store_add_slots(struct store *s, struct slot **v, uint32_t n)
         job_add_task(job, v[i]);
     }
     if (n > 1) job_enter_quota(job);
+    job_row_outdate(s, job);
 }
 
 /* Most changes leave a task with its job, instance and config, and do not end it. */
@@ -218,6 +219,7 @@ static void replace_version(struct store *s, struct slot *slot, const struct tas
         job_add_task(store_get_job(s, task_job(t)), slot);
         store_drop_job_if_empty(s, old_job);
     }
+    job_row_outdate(s, slot->job);
     retire_version(s, old);
 }
 
@@ -262,7 +264,7 @@ void store_remove_tasks(struct store *s, const struct str *ids, uint32_t n)
 void store_clear_tasks(struct store *s)
 {
     for (uint32_t i = s->versions.n; i-- > 0;)
-        if (s->versions.v[i]) remove_slot(s, s->versions.v[i]->slot);
+        if (version_at(&s->versions.tasks, i)) remove_slot(s, version_at(&s->versions.tasks, i)->slot);
     versions_release(&s->versions);
     table_release(&s->tasks);
 }
@@ -293,12 +295,14 @@ static void sort_by_time(struct index_list *l)
 
 void store_sort_jobs(struct store *s)
 {
+    store_sort_updates(s);
     for (struct map_link *l = s->jobs.first; l; l = l->next) {
         struct job_entry *j = container_of(l, struct job_entry, by_text);
         if (!j->unsorted) continue;
         sort_by_time(&j->current);
         sort_by_time(&j->ended);
         j->unsorted = false;
+        job_row_outdate(s, j);
     }
 }
 
@@ -346,7 +350,7 @@ uint32_t store_host_active(const struct store *s, struct str hostname)
 void store_each_task(const struct store *s, bool (*fn)(const struct task *t, void *arg), void *arg)
 {
     for (uint32_t i = 0; i < s->versions.n; i++)
-        if (s->versions.v[i] && !fn(s->versions.v[i], arg)) return;
+        if (version_at(&s->versions.tasks, i) && !fn(version_at(&s->versions.tasks, i), arg)) return;
 }
 
 struct config *store_intern_config(struct store *s, const struct api_task_config *api)

@@ -119,6 +119,13 @@ static void entry_free(struct store *s, struct update_entry *u)
     free(u);
 }
 
+/* Counts a change of the update, and shows it to later images. */
+static void publish_update(struct store *s, struct update_entry *u)
+{
+    *(struct update_row *)rows_edit(&s->update_rows, u->row) =
+        (struct update_row){ { &u->row }, u->pub, u->key, u->modified_ms, ++s->other_changes };
+}
+
 int store_put_update(struct store *s, const struct api_job_update *update)
 {
     if (!update_valid(update)) return ERR_INVALID;
@@ -140,7 +147,9 @@ int store_put_update(struct store *s, const struct api_job_update *update)
     DL_PREPEND2(s->updates_by_time, u, time_prev, time_next);
     u->job = store_get_job(s, copy->summary->key->job);
     DL_APPEND2(u->job->updates, u, job_prev, job_next);
-    s->other_changes++;
+    job_row_outdate(s, u->job);
+    rows_add(&s->update_rows, sizeof(struct update_row), &u->row);
+    publish_update(s, u);
     return 0;
 }
 
@@ -153,6 +162,7 @@ void store_remove_update(struct store *s, const struct api_job_update_key *key)
     count_updates(u->job);
     store_drop_job_if_empty(s, u->job);
     HASH_DEL(s->updates, u);
+    rows_remove(&s->update_rows, u->row);
     DL_DELETE2(s->updates_by_time, u, time_prev, time_next);
     s->other_changes++;
     entry_free(s, u);
@@ -237,7 +247,8 @@ int store_add_update_event(struct store *s, const struct api_job_update_key *key
     update_sort_in(s, u);
     enter_status(s, u);
     count_updates(u->job);
-    s->other_changes++;
+    job_row_outdate(s, u->job);
+    publish_update(s, u);
     return 0;
 }
 
@@ -257,7 +268,7 @@ int store_add_instance_event(struct store *s, const struct api_job_update_key *k
     add_bytes(s, u, UPDATE_EVENT_BYTES + copy->message.n);
     derive_state(s, u);
     update_sort_in(s, u);
-    s->other_changes++;
+    publish_update(s, u);
     return 0;
 }
 

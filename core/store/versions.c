@@ -6,6 +6,11 @@
 
 enum { CLOSE_FROM = 1024, MOVED_PER_CHANGE = 16 };
 
+static void set_version_at(struct versions *vs, uint32_t at, const struct task *t)
+{
+    *(const struct task **)shared_array_edit(&vs->tasks, sizeof(struct task *), at) = t;
+}
+
 /* A walk that is inside the gap goes on with the task that is moved next. */
 static void leave_gap(const struct versions *vs, uint32_t *at)
 {
@@ -14,13 +19,13 @@ static void leave_gap(const struct versions *vs, uint32_t *at)
 
 static void move_next(struct versions *vs)
 {
-    const struct task *t = vs->v[vs->gap_end];
+    const struct task *t = version_at(&vs->tasks, vs->gap_end);
     for (struct store_walk *w = vs->walks; w; w = w->next) {
         leave_gap(vs, &w->at);
         leave_gap(vs, &w->end);
     }
-    vs->v[vs->gap_end++] = NULL;
-    vs->v[vs->gap] = t;
+    set_version_at(vs, vs->gap_end++, NULL);
+    set_version_at(vs, vs->gap, t);
     t->slot->at = vs->gap++;
 }
 
@@ -42,7 +47,7 @@ static void close_some(struct versions *vs)
         vs->gap = vs->gap_end = 0;
     }
     for (int i = 0; i < MOVED_PER_CHANGE && vs->gap_end < vs->n; i++) {
-        if (vs->v[vs->gap_end])
+        if (version_at(&vs->tasks, vs->gap_end))
             move_next(vs);
         else
             vs->gap_end++;
@@ -59,23 +64,22 @@ void versions_add(struct versions *vs, const struct task *t)
 {
     count_change(vs, t);
     close_some(vs);
-    ARRAY_GROW(vs->v, vs->n + 1, vs->cap);
     t->slot->at = vs->n;
-    vs->v[vs->n++] = t;
+    set_version_at(vs, vs->n++, t);
     vs->n_tasks++;
 }
 
 void versions_replace(struct versions *vs, uint32_t at, const struct task *t)
 {
-    assert(vs->v[at]);
+    assert(version_at(&vs->tasks, at));
     count_change(vs, t);
-    vs->v[at] = t;
+    set_version_at(vs, at, t);
 }
 
 void versions_remove(struct versions *vs, uint32_t at)
 {
-    assert(vs->v[at]);
-    vs->v[at] = NULL;
+    assert(version_at(&vs->tasks, at));
+    set_version_at(vs, at, NULL);
     vs->n_tasks--;
     close_some(vs);
 }
@@ -83,7 +87,7 @@ void versions_remove(struct versions *vs, uint32_t at)
 void versions_release(struct versions *vs)
 {
     assert(!vs->n_tasks);
-    free(vs->v);
+    shared_array_release(&vs->tasks);
     *vs = (struct versions){ .n_changes = vs->n_changes, .walks = vs->walks };
 }
 
@@ -109,7 +113,7 @@ struct task_list store_walk_next(struct store *s, struct store_walk *w, uint32_t
     if (max > visits) max = visits;
     struct task_list found = { .v = ARENA_ARRAY(a, const struct task *, max) };
     for (; visits && found.n < max && !store_walk_is_over(w); visits--) {
-        const struct task *t = s->versions.v[w->at++];
+        const struct task *t = version_at(&s->versions.tasks, w->at++);
         if (t && status_in(t->status, statuses)) found.v[found.n++] = t;
     }
     return found;

@@ -1,6 +1,9 @@
 /* getJobUpdateSummaries, getJobUpdateDetails. */
 #include "core/base/limits.h"
+#include "core/base/map.h"
+#include "core/sched/read.h"
 #include "core/thrift/job_key.h"
+#include "core/update/canary.h"
 #include "core/update/engine.h"
 #include "core/update/update.h"
 
@@ -15,33 +18,68 @@ static struct api_job_update_query *accept(struct command *c, const struct api_j
     return NULL;
 }
 
-/* ---------------- showing ---------------- */
+/* ---------------- finding ---------------- */
 
-static bool is_large(struct update_list l)
+/* What an active update waits for. */
+struct update_wait {
+    struct map_link by_id;
+    struct str text;
+    struct update_wait *next;
+};
+
+struct update_answer {
+    const struct api_job_update_query *query;
+    const struct image *image; /* set: it must still be searched */
+    struct update_list found;
+    struct update_wait *waits;
+    struct api_get_job_update_summaries_result summaries;
+    struct api_get_job_update_details_result details;
+};
+
+/* Only the struct of an update changes in place. An image keeps what it points to. */
+static struct update_list copy_updates(struct update_list l, struct arena *a)
 {
-    size_t bytes = 0;
-    for (uint32_t i = 0; i < l.n && bytes <= LIMIT_COPIED_UPDATE_BYTES; i++) bytes += store_update_bytes(l.v[i]);
-    return bytes > LIMIT_COPIED_UPDATE_BYTES;
+    struct update_list kept = { ARENA_ARRAY(a, const struct api_job_update_details *, l.n), l.n };
+    struct api_job_update_details *copies = ARENA_ARRAY(a, struct api_job_update_details, l.n);
+    for (uint32_t i = 0; i < l.n; i++) {
+        copies[i] = *l.v[i];
+        kept.v[i] = &copies[i];
+    }
+    return kept;
 }
 
-/* The updates as they are now, for as long as the answer lives. Copying many of them would take too long, so an image
- * keeps them. */
-static struct api_job_update_details *keep(struct command *c, struct update_list l)
+/* `q` is in c->a. */
+static struct update_answer *find_updates(struct command *c, const struct api_job_update_query *q, size_t update_bytes)
 {
-    struct api_job_update_details *v = ARENA_ARRAY(c->a, struct api_job_update_details, l.n);
-    bool large = is_large(l);
-    if (large) step_pin_all(&c->s->step);
-    for (uint32_t i = 0; i < l.n; i++)
-        v[i] = large ? *l.v[i]
-                     : *(struct api_job_update_details *)thrift_clone(&api_job_update_details_desc, l.v[i], c->a);
-    return v;
+    struct update_answer *answer = ARENA_NEW(c->a, struct update_answer);
+    struct update_list l;
+    answer->query = q;
+    if (store_updates_within(c->s->store, q, LIMIT_READ_ROWS, &l, &c->s->step.scratch)) {
+        step_image(&c->s->step, 0);
+        answer->found = copy_updates(l, c->a);
+        return answer;
+    }
+    answer->image =
+        read_image(c, IMAGE_UPDATES, q->limit > 0 ? (uint32_t)q->limit : UINT32_MAX, update_bytes + sizeof(void *));
+    return answer;
 }
 
-static struct api_job_update_details *keep_with_waits(struct command *c, struct update_list l)
+static struct update_list found_updates(const struct update_answer *answer, struct arena *a)
 {
-    struct api_job_update_details *v = keep(c, l);
-    for (uint32_t i = 0; i < l.n; i++) v[i].waiting_for = update_waiting_for(c->s, l.v[i], c->a);
-    return v;
+    return answer->image ? image_updates(answer->image, answer->query, a) : answer->found;
+}
+
+/* ---------------- summaries ---------------- */
+
+static uint32_t fill_summaries(void *arg, struct answer_tasks *tasks, struct arena *a)
+{
+    (void)tasks;
+    struct update_answer *answer = arg;
+    struct update_list l = found_updates(answer, a);
+    struct api_get_job_update_summaries_result *r = &answer->summaries;
+    THRIFT_SET(r, update_summaries, ARENA_ARRAY(a, struct api_job_update_summary, l.n));
+    for (uint32_t i = 0; i < l.n; i++) r->update_summaries[i] = *l.v[i]->update->summary;
+    return r->n_update_summaries = l.n;
 }
 
 void cmd_get_job_update_summaries(struct command *c)
@@ -49,28 +87,113 @@ void cmd_get_job_update_summaries(struct command *c)
     const struct api_get_job_update_summaries_args *args = c->args;
     const struct api_job_update_query *q = accept(c, args->job_update_query);
     if (!q) return;
-    struct update_list l = store_updates(c->s->store, q, &c->s->step.scratch);
-    const struct api_job_update_details *v = keep(c, l);
-    struct api_get_job_update_summaries_result *r = ARENA_NEW(c->a, struct api_get_job_update_summaries_result);
-    r->has_update_summaries = true;
-    r->n_update_summaries = l.n;
-    r->update_summaries = ARENA_ARRAY(c->a, struct api_job_update_summary, l.n);
-    for (uint32_t i = 0; i < l.n; i++) r->update_summaries[i] = *v[i].update->summary;
-    command_result(c)->get_job_update_summaries_result = r;
-    command_workload(c, "scheduler_thrift_workload", l.n);
+    struct update_answer *answer = find_updates(c, q, sizeof(struct api_job_update_summary));
+    command_result(c)->get_job_update_summaries_result = &answer->summaries;
+    read_complete(c, fill_summaries, answer, true);
 }
+
+/* ---------------- details ---------------- */
+
+/* Gathers what the active ones among the updates wait for. Only the leader knows that. */
+struct details_read {
+    struct batched_read read;
+    struct api_job_update_query *query;
+    struct update_list few; /* all that match, unless the image has them */
+    bool has_rows;
+    uint32_t at;
+    struct update_wait *waits;
+};
+
+/* Two jobs may have an update with the same id. */
+static struct str update_identity(const struct api_job_update_details *d, struct arena *a)
+{
+    const struct api_job_update_key *key = d->update->summary->key;
+    return arena_strf(a, "%s/%.*s", job_key_text(key->job, a).p, STR_ARG(key->id));
+}
+
+static const struct api_job_update_details *next_candidate(struct details_read *read)
+{
+    if (!read->has_rows) return read->at < read->few.n ? read->few.v[read->at++] : NULL;
+    const struct update_row *row = image_next_row(read->read.image, IMAGE_UPDATES, &read->at);
+    return row ? &row->details : NULL;
+}
+
+static bool gather_waits(struct sched *s, struct batched_read *r)
+{
+    struct details_read *read = (struct details_read *)r;
+    for (uint32_t cost = 0; cost < LIMIT_READ_ROWS; cost++) {
+        const struct api_job_update_details *d = next_candidate(read);
+        if (!d) return false;
+        if (!update_is_active(d) || !update_matches(d, read->query)) continue;
+        const struct api_job_update_details *now = store_update(s->store, d->update->summary->key);
+        if (!now) continue;
+
+        struct update_wait *wait = ARENA_NEW(&r->arena, struct update_wait);
+        *wait = (struct update_wait){ .by_id.key = update_identity(d, &r->arena),
+                                      .text = update_waiting_for(s, now, &r->arena),
+                                      .next = read->waits };
+        read->waits = wait;
+        cost += 2;
+        if (canary_awaits_promotion(now)) /* its report examines the job's tasks */
+            cost +=
+                store_job(s->store, d->update->summary->key->job)->n_tasks / (LIMIT_READ_TASK_LOOKS / LIMIT_READ_ROWS);
+    }
+    return true;
+}
+
+static uint32_t fill_details(void *arg, struct answer_tasks *tasks, struct arena *a)
+{
+    (void)tasks;
+    struct update_answer *answer = arg;
+    struct map waits = { 0 };
+    for (struct update_wait *w = answer->waits; w; w = w->next) map_add(&waits, &w->by_id, w->by_id.key);
+
+    struct update_list l = found_updates(answer, a);
+    struct api_get_job_update_details_result *r = &answer->details;
+    THRIFT_SET(r, details_list, ARENA_ARRAY(a, struct api_job_update_details, l.n));
+    for (uint32_t i = 0; i < l.n; i++) {
+        r->details_list[i] = *l.v[i];
+        if (!update_is_active(l.v[i])) continue;
+        struct arena scratch = { 0 };
+        const struct update_wait *w = (struct update_wait *)map_find(&waits, update_identity(l.v[i], &scratch));
+        if (w) r->details_list[i].waiting_for = w->text;
+        arena_release(&scratch);
+    }
+    table_release(&waits.table);
+    return r->n_details_list = l.n;
+}
+
+static void answer_details(struct command *c, const struct api_job_update_query *q, struct update_wait *waits)
+{
+    struct update_answer *answer = find_updates(c, q, sizeof(struct api_job_update_details));
+    answer->waits = waits;
+    command_result(c)->get_job_update_details_result = &answer->details;
+    read_complete(c, fill_details, answer, true);
+}
+
+static void finish_details(struct command *c, struct batched_read *r)
+{
+    answer_details(c, ((struct details_read *)r)->query, ((struct details_read *)r)->waits);
+}
+
+static const struct batched_read_kind details_read_kind = { gather_waits, finish_details };
 
 static void details_by_query(struct command *c, const struct api_job_update_query *sent)
 {
     const struct api_job_update_query *q = accept(c, sent);
     if (!q) return;
-    struct update_list l = store_updates(c->s->store, q, &c->s->step.scratch);
-    struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);
-    r->has_details_list = true;
-    r->n_details_list = l.n;
-    r->details_list = keep_with_waits(c, l);
-    command_result(c)->get_job_update_details_result = r;
-    command_workload(c, "scheduler_thrift_workload", l.n);
+    if (!c->s->leading) {
+        answer_details(c, q, NULL);
+        return;
+    }
+
+    struct details_read *read = xcalloc(1, sizeof(*read));
+    struct arena *a = &read->read.arena;
+    read->query = thrift_clone(&api_job_update_query_desc, q, a);
+    read->has_rows = !store_updates_within(c->s->store, q, LIMIT_READ_ROWS, &read->few, a);
+    read->read.image = image_open(c->s->store, read->has_rows ? IMAGE_UPDATES : 0);
+    read->few = copy_updates(read->few, a);
+    batched_read_start(c, &read->read, &details_read_kind);
 }
 
 /* The way of older clients. */
@@ -85,7 +208,10 @@ static void details_by_key(struct command *c, const struct api_job_update_key *k
         return;
     }
     struct api_get_job_update_details_result *r = ARENA_NEW(c->a, struct api_get_job_update_details_result);
-    r->details = keep_with_waits(c, (struct update_list){ &d, 1 });
+    step_image(&c->s->step, 0);
+    r->details = ARENA_NEW(c->a, struct api_job_update_details);
+    *r->details = *d;
+    r->details->waiting_for = update_waiting_for(c->s, d, c->a);
     command_result(c)->get_job_update_details_result = r;
     command_note(c, "The key argument is deprecated, use the query argument instead");
 }

@@ -14,6 +14,7 @@ enum batch_result {
 struct batch_page {
     struct exchange x; /* first; the handler sets x.free */
     struct site *site;
+    bool shows_storage; /* only for a leader; streamed once what it shows is durable */
     size_t bytes; /* expected size of the copy, charged to the client before the first batch; copy() may raise it */
     /* Copies one batch, on the loop. It is not called again after the client has gone. */
     enum batch_result (*copy)(struct batch_page *p);

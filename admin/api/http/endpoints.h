@@ -9,6 +9,8 @@
 #include "admin/api/http/site.h"
 #include "admin/api/rpc/exchange.h"
 
+#define PAGE_NOT_READY "Storage is not READY\n"
+
 struct site {
     struct site_config c;
     struct gate *gate;

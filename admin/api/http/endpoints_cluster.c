@@ -1,7 +1,8 @@
 /* Pages about the cluster's resources and hosts: /quotas, /utilization, /maintenance, /massfailure. */
-#include "admin/api/http/endpoints.h"
+#include "admin/api/http/pool_page.h"
 
 #include "admin/server/config/settings.h"
+#include "core/base/map.h"
 #include "core/quota/quota.h"
 #include "core/sched/brake.h"
 
@@ -15,33 +16,37 @@ static void json_str(struct buf *out, struct str s)
 static void write_quota(struct buf *out, struct str role, const struct api_resource_aggregate *quota)
 {
     struct usage u = quota_amount(quota);
-    if (out->len > 1) buf_addc(out, ',');
     json_str(out, role);
     buf_adds(out, ":{\"cpu_cores\":");
     java_double(out, (double)u.cpus / 1000);
     buf_addf(out, ",\"ram_mb\":%lld,\"disk_mb\":%lld}", (long long)u.ram_mb, (long long)u.disk_mb);
 }
 
-static bool write_each_quota(struct str role, const struct api_resource_aggregate *quota, void *out)
+static int write_quotas(struct pool_page *p, struct buf *out)
 {
-    write_quota(out, role, quota);
-    return true;
+    const struct record_row *quota = image_next_row(p->image, IMAGE_QUOTAS, &p->at.row);
+    if (!quota) {
+        buf_addc(out, '}');
+        return 0;
+    }
+    if (p->at.item++) buf_addc(out, ',');
+    write_quota(out, quota->key, quota->value);
+    return 1;
 }
 
 /* All quotas, or that of ?role=. */
 void page_quotas(struct page *p)
 {
-    const struct store *store = sched_store(p->view->sched);
     struct buf text = { 0 };
     buf_addc(p->out, '{');
     if (query_param(p->request->query, "role", &text) == 0) {
         struct str role = { buf_cstr(&text), (uint32_t)text.len };
-        const struct api_resource_aggregate *quota = store_quota(store, role);
+        const struct api_resource_aggregate *quota = store_quota(sched_store(p->view->sched), role);
         if (quota) write_quota(p->out, role, quota);
+        buf_addc(p->out, '}');
     } else {
-        store_each_quota(store, write_each_quota, p->out);
+        page_from_pool(p, (struct pool_page){ .parts = IMAGE_QUOTAS, .write = write_quotas });
     }
-    buf_addc(p->out, '}');
     buf_release(&text);
 }
 
@@ -99,123 +104,167 @@ static void end_row(struct usage_table *t, struct str title, const char *link)
     t->any = false;
 }
 
-static bool add_role(const struct role *r, void *table)
+static int end_table(struct buf *out)
 {
-    add(table, r->active);
-    return true;
+    buf_adds(out, "</table>\n");
+    html_end(out);
+    return 0;
 }
 
-static void write_totals(const struct store *store, struct buf *out)
+static int write_totals(struct pool_page *p, struct buf *out)
 {
     for (int i = 0; i < N_METRICS; i++) {
         struct usage_table t = { .out = out, .metric = &metrics[i] };
-        store_each_role(store, add_role, &t);
+        uint32_t at = 0;
+        for (const struct role_row *row; (row = image_next_row(p->image, IMAGE_ROLES, &at));) add(&t, row->role.active);
         end_row(&t, str_c(metrics[i].title), metrics[i].name);
     }
+    return end_table(out);
 }
 
-static bool write_role(const struct role *r, void *arg)
+/* The data of the next two pages is the index of the metric, in one byte, and the role. */
+static int write_role(struct pool_page *p, struct buf *out)
 {
-    struct usage_table *t = arg;
-    add(t, r->active);
-    if (!t->any) return true;
+    const struct role_row *row = image_next_row(p->image, IMAGE_ROLES, &p->at.row);
+    if (!row) return end_table(out);
+    struct usage_table t = { .out = out, .metric = &metrics[p->data.data[0]] };
+    add(&t, row->role.active);
+    if (!t.any) return 1;
     struct buf link = { 0 };
-    buf_addf(&link, "%s/%.*s", t->metric->name, STR_ARG(r->name));
-    end_row(t, r->name, buf_cstr(&link));
+    buf_addf(&link, "%s/%.*s", t.metric->name, STR_ARG(row->role.name));
+    end_row(&t, row->role.name, buf_cstr(&link));
     buf_release(&link);
-    return true;
+    return 1;
 }
 
-static bool write_job(const struct job *j, void *arg)
+static int write_job(struct pool_page *p, struct buf *out)
 {
-    struct usage_table *t = arg;
-    add(t, j->used);
-    if (t->any) end_row(t, j->key.name, "");
-    return true;
+    const struct job_row *row = image_next_row(p->image, IMAGE_JOBS, &p->at.row);
+    if (!row) return end_table(out);
+    struct str role = { (const char *)p->data.data + 1, (uint32_t)p->data.len - 1 };
+    struct usage_table t = { .out = out, .metric = &metrics[p->data.data[0]] };
+    if (str_eq(row->job.key.role, role)) add(&t, row->job.used);
+    if (t.any) end_row(&t, row->job.key.name, "");
+    return 1;
 }
 
 /* /utilization, /utilization/<metric> by role, /utilization/<metric>/<role> by job. */
 void page_utilization(struct page *p)
 {
-    const struct store *store = sched_store(p->view->sched);
-    const char *slash = p->rest.n ? memchr(p->rest.p, '/', p->rest.n) : NULL;
-    struct str name = { p->rest.p, slash ? (uint32_t)(slash - p->rest.p) : p->rest.n };
-    struct usage_table t = { .out = p->out, .metric = find_metric(name) };
-    if (name.n && !t.metric) {
+    struct str role = p->rest, name = next_part(&role);
+    const struct metric *metric = find_metric(name);
+    if (name.n && !metric) {
         p->status = 400;
         buf_adds(p->out, "Invalid metric type.");
         return;
     }
     html_page(p, "utilization", "Cluster utilization");
     buf_adds(p->out, "<table>\n<tr><th>Type</th><th>CPU</th><th>RAM</th><th>Disk</th></tr>\n");
-    if (!name.n) {
-        write_totals(store, p->out);
-    } else if (!slash) {
-        store_each_role(store, write_role, &t);
-    } else {
-        struct str role = { slash + 1, (uint32_t)(p->rest.p + p->rest.n - slash - 1) };
-        store_each_job(store, role, write_job, &t);
+
+    struct pool_page how = { .parts = IMAGE_ROLES, .write = write_totals };
+    if (name.n) {
+        bool has_role = name.n < p->rest.n;
+        how = (struct pool_page){ .parts = has_role ? IMAGE_JOBS : IMAGE_ROLES,
+                                  .write = has_role ? write_job : write_role };
+        buf_addc(&how.data, (char)(metric - metrics));
+        buf_add_str(&how.data, role);
     }
-    buf_adds(p->out, "</table>\n");
-    html_end(p->out);
+    page_from_pool(p, how);
 }
 
 /* ---------------- /maintenance ---------------- */
 
-struct hosts {
-    struct buf *out;
-    const struct store *store;
-    enum api_maintenance_mode mode;
-    bool any;
+static bool has_mode(const struct record_row *row, enum api_maintenance_mode mode)
+{
+    const struct api_host_attributes *host = row->value;
+    return host->has_mode && host->mode == mode;
+}
+
+struct draining_task {
+    uint32_t host; /* its place among the image's hosts */
+    uint32_t change;
+    const struct task *task; /* NULL: the end of the list */
 };
 
-static void write_host_tasks(const struct store *store, struct str host, struct buf *out)
+struct draining_host {
+    struct map_link by_name; /* first member */
+    uint32_t at;
+};
+
+static int compare_draining_tasks(const void *a, const void *b)
 {
-    struct arena a = { 0 };
-    struct task_list l = store_host_tasks(store, host, &a);
-    bool any = false;
-    for (uint32_t i = 0; i < l.n; i++) {
-        if (!status_in(l.v[i]->status, TASKS_SLAVE_ASSIGNED)) continue;
-        buf_addc(out, any ? ',' : '[');
-        any = true;
-        json_str(out, l.v[i]->id);
+    const struct draining_task *x = a, *y = b;
+    if (x->host != y->host) return x->host < y->host ? -1 : 1;
+    return (x->change > y->change) - (x->change < y->change);
+}
+
+/* By host, the least recently changed first. */
+static struct draining_task *list_draining_tasks(const struct image *image, struct arena *a)
+{
+    struct map hosts = { 0 };
+    uint32_t at = 0, n = 0;
+    for (const struct record_row *row; (row = image_next_row(image, IMAGE_HOSTS, &at));) {
+        if (!has_mode(row, API_MAINTENANCE_MODE_DRAINING)) continue;
+        struct draining_host *host = ARENA_NEW(a, struct draining_host);
+        host->at = at;
+        map_add(&hosts, &host->by_name, row->key);
     }
-    buf_adds(out, any ? "]" : "[]");
-    arena_release(&a);
+
+    uint32_t n_tasks = hosts.first ? image->n : 0;
+    struct draining_task *v = ARENA_ARRAY(a, struct draining_task, n_tasks + 1);
+    for (uint32_t i = 0; i < n_tasks; i++) {
+        const struct task *t = image->tasks[i];
+        const struct map_link *host =
+            status_in(t->status, TASKS_SLAVE_ASSIGNED) ? map_find(&hosts, t->slave_host) : NULL;
+        if (host) v[n++] = (struct draining_task){ ((const struct draining_host *)host)->at, t->change, t };
+    }
+    table_release(&hosts.table);
+    qsort(v, n, sizeof(*v), compare_draining_tasks);
+    return v;
 }
 
-static bool write_host(const struct api_host_attributes *h, void *arg)
+static int write_draining_task(struct pool_page *p, struct buf *out)
 {
-    struct hosts *hosts = arg;
-    bool draining = hosts->mode == API_MAINTENANCE_MODE_DRAINING;
-    if (!h->has_mode || h->mode != hosts->mode) return true;
-    if (draining && !store_host_active(hosts->store, h->host)) return true;
-    if (hosts->any) buf_addc(hosts->out, ',');
-    hosts->any = true;
-    json_str(hosts->out, h->host);
-    if (!draining) return true;
-    buf_addc(hosts->out, ':');
-    write_host_tasks(hosts->store, h->host, hosts->out);
-    return true;
+    if (!p->at.state) p->at.state = list_draining_tasks(p->image, &p->arena);
+    const struct draining_task *v = p->at.state;
+    size_t i = p->at.item++;
+    if (!v[i].task) {
+        buf_adds(out, i ? "]}}" : "}}");
+        return 0;
+    }
+    if (i && v[i - 1].host == v[i].host) {
+        buf_addc(out, ',');
+    } else {
+        if (i) buf_adds(out, "],");
+        json_str(out, v[i].task->slave_host);
+        buf_adds(out, ":[");
+    }
+    json_str(out, v[i].task->id);
+    return 1;
 }
 
-static void write_hosts(struct page *p, enum api_maintenance_mode mode)
+static int write_maintenance(struct pool_page *p, struct buf *out)
 {
-    const struct store *store = sched_store(p->view->sched);
-    struct hosts hosts = { .out = p->out, .store = store, .mode = mode };
-    store_each_host(store, write_host, &hosts);
+    enum { DRAINED, SCHEDULED, DRAINING };
+    struct page_cursor *at = &p->at;
+    if (at->section == DRAINING) return write_draining_task(p, out);
+
+    const struct record_row *host = image_next_row(p->image, IMAGE_HOSTS, &at->row);
+    if (!host) {
+        buf_adds(out, at->section == DRAINED ? "],\"SCHEDULED\":[" : "],\"DRAINING\":{");
+        *at = (struct page_cursor){ .section = at->section + 1 };
+    } else if (has_mode(host, at->section == DRAINED ? API_MAINTENANCE_MODE_DRAINED : API_MAINTENANCE_MODE_SCHEDULED)) {
+        if (at->item++) buf_addc(out, ',');
+        json_str(out, host->key);
+    }
+    return 1;
 }
 
 /* Hosts by mode, and the tasks that draining hosts still have. */
 void page_maintenance(struct page *p)
 {
     buf_adds(p->out, "{\"DRAINED\":[");
-    write_hosts(p, API_MAINTENANCE_MODE_DRAINED);
-    buf_adds(p->out, "],\"SCHEDULED\":[");
-    write_hosts(p, API_MAINTENANCE_MODE_SCHEDULED);
-    buf_adds(p->out, "],\"DRAINING\":{");
-    write_hosts(p, API_MAINTENANCE_MODE_DRAINING);
-    buf_adds(p->out, "}}");
+    page_from_pool(p, (struct pool_page){ .parts = IMAGE_HOSTS | IMAGE_TASKS, .write = write_maintenance });
 }
 
 /* The brake on mass failure (core/sched/brake.h). */

@@ -73,5 +73,5 @@ static int write_targets(struct pool_page *p, struct buf *out)
 
 void page_targets(struct page *p)
 {
-    page_from_image(p, write_targets);
+    page_from_pool(p, (struct pool_page){ .parts = IMAGE_TASKS, .write = write_targets });
 }

@@ -1,5 +1,5 @@
-/* /api/v1/cluster and /api/v1/history: a cluster at a glance. What needs the scheduler's state is written on the loop
- * and has limits; the agents are written in the pool. */
+/* /api/v1/cluster and /api/v1/history: a cluster at a glance. Offers and pending groups are examined on the loop, in
+ * batches; roles and agents are written in the pool, from an image. */
 #include "admin/api/http/endpoints.h"
 
 #include "admin/server/cluster/group_status.h"
@@ -8,6 +8,7 @@
 #include "admin/api/events/digest.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/placement/pending_groups.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/store/image.h"
@@ -69,17 +70,17 @@ static bool has_instance(struct str job, int32_t instance, void *store)
 
 /* The most that an offer has of each resource, and which host offers it. Hosts that are drained do not count. */
 struct most {
-    const struct store *store;
     struct usage free;
-    struct str cpus_host, ram_host, disk_host;
+    struct buf cpus_host, ram_host, disk_host;
     uint32_t n_offers;
 };
 
-static void take_most(int64_t amount, int64_t *most, struct str host, struct str *ret_host)
+static void take_most(int64_t amount, int64_t *most, struct str host, struct buf *ret_host)
 {
     if (amount <= *most) return;
     *most = amount;
-    *ret_host = host;
+    buf_reset(ret_host);
+    buf_add_str(ret_host, host);
 }
 
 /* Whether tasks may be placed there. */
@@ -89,12 +90,11 @@ static bool is_open(const struct store *store, struct str host)
     return !h || !h->has_mode || (h->mode != API_MAINTENANCE_MODE_DRAINING && h->mode != API_MAINTENANCE_MODE_DRAINED);
 }
 
-static void look_at_offer(const struct offer *o, void *arg)
+static void look_at_offer(struct most *m, const struct store *store, const struct offer *o)
 {
-    struct most *m = arg;
     milli sums[RES_KINDS] = { 0 };
     m->n_offers++;
-    if (!is_open(m->store, o->hostname)) return;
+    if (!is_open(store, o->hostname)) return;
     for (uint32_t i = 0; i < o->n_resources; i++) sums[o->resources[i].kind] += o->resources[i].amount;
     take_most(sums[RES_CPUS], &m->free.cpus, o->hostname, &m->cpus_host);
     take_most(sums[RES_RAM_MB] / 1000, &m->free.ram_mb, o->hostname, &m->ram_host);
@@ -103,8 +103,9 @@ static void look_at_offer(const struct offer *o, void *arg)
 
 /* The largest groups of pending tasks so far. */
 struct waiting {
-    const struct store *store;
-    const struct most *most;
+    struct most most;
+    struct cursor cursor;
+    bool has_offers; /* the cursor has gone on to the groups */
     struct group {
         uint32_t n_tasks;
         struct buf json;
@@ -114,49 +115,47 @@ struct waiting {
 
 static void write_most(const struct most *m, struct str reason, struct buf *out)
 {
-    struct str host = m->cpus_host;
-    if (memmem(reason.p, reason.n, "RAM", 3)) host = m->ram_host;
-    if (memmem(reason.p, reason.n, "disk", 4)) host = m->disk_host;
-    if (!host.n) return;
+    const struct buf *host = &m->cpus_host;
+    if (memmem(reason.p, reason.n, "RAM", 3)) host = &m->ram_host;
+    if (memmem(reason.p, reason.n, "disk", 4)) host = &m->disk_host;
+    if (!host->len) return;
     add_usage(out, ",\"most\":", m->free);
     out->len--; /* continue the object */
-    add_string(out, ",\"host\":", host);
+    add_string(out, ",\"host\":", (struct str){ (const char *)host->data, (uint32_t)host->len });
     buf_addc(out, '}');
 }
 
-static void write_group(const struct waiting *w, const struct pending_group *g, struct buf *out)
+static void write_group(const struct waiting *w, const struct store *store, const struct pending_group *g,
+                        struct buf *out)
 {
-    const struct task *t = g->n_task_ids ? store_task(w->store, g->task_ids[0]) : NULL;
-    struct str reason = g->reason; /* "[a, b]" */
-    if (reason.n >= 2) reason = (struct str){ reason.p + 1, reason.n - 2 };
+    const struct task *t = store_task(store, g->first_task_id);
     if (!t) return;
     const struct api_job_key *job = task_job(t);
     add_string(out, "{\"role\":", job->role);
     add_string(out, ",\"environment\":", job->environment);
     add_string(out, ",\"name\":", job->name);
-    buf_addf(out, ",\"tasks\":%u,\"since\":%lld,\"penaltyMs\":%lld", g->n_task_ids, (long long)task_last_event_ms(t),
+    buf_addf(out, ",\"tasks\":%u,\"since\":%lld,\"penaltyMs\":%lld", g->n_tasks, (long long)task_last_event_ms(t),
              (long long)g->penalty_ms);
-    add_string(out, ",\"reason\":", reason);
+    add_string(out, ",\"reason\":", g->reason);
     add_usage(out, ",\"needs\":", t->config->usage);
-    write_most(w->most, reason, out);
+    write_most(&w->most, g->reason, out);
     buf_addc(out, '}');
 }
 
-static void look_at_group(const struct pending_group *g, void *arg)
+static void look_at_group(struct waiting *w, const struct store *store, const struct pending_group *g)
 {
-    struct waiting *w = arg;
     struct group *least = &w->groups[w->n];
     if (w->n == LIMIT_DIGEST_JOBS) {
         least = w->groups;
         for (uint32_t i = 1; i < w->n; i++)
             if (w->groups[i].n_tasks < least->n_tasks) least = &w->groups[i];
-        if (least->n_tasks >= g->n_task_ids) return;
+        if (least->n_tasks >= g->n_tasks) return;
     } else {
         w->n++;
     }
-    least->n_tasks = g->n_task_ids;
+    least->n_tasks = g->n_tasks;
     buf_reset(&least->json);
-    write_group(w, g, &least->json);
+    write_group(w, store, g, &least->json);
 }
 
 static int by_tasks(const void *a, const void *b)
@@ -165,41 +164,49 @@ static int by_tasks(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-static void write_waiting(const struct sched *sched, struct buf *out)
+/* Looks at the next batch of offers, or else of pending groups. Returns whether more remain. */
+static bool survey_waiting(struct waiting *w, const struct sched *sched)
 {
-    struct most most = { .store = sched_store(sched) };
-    placement_each_offer(sched, look_at_offer, &most);
-    struct waiting *w = xcalloc(1, sizeof(*w));
-    w->store = sched_store(sched);
-    w->most = &most;
-    placement_each_group(sched, look_at_group, w);
+    const struct store *store = sched_store(sched);
+    if (!w->has_offers) {
+        for (int i = 0; w->cursor.at && i < LIMIT_READ_ROWS; i++)
+            look_at_offer(&w->most, store, placement_next_offer(&w->cursor));
+        if (w->cursor.at) return true;
+        w->has_offers = true;
+        pending_groups_walk(sched, &w->cursor);
+    }
+
+    struct arena scratch = { 0 };
+    struct pending_groups batch = { 0 };
+    bool has_more = pending_groups_gather(&batch, &w->cursor, ", ", &scratch);
+    for (const struct pending_group *g = batch.first; g; g = g->next) look_at_group(w, store, g);
+    arena_release(&scratch);
+    return has_more;
+}
+
+static void release_waiting(struct waiting *w)
+{
+    cursor_end(&w->cursor);
+    for (uint32_t i = 0; i < w->n; i++) buf_release(&w->groups[i].json);
+    buf_release(&w->most.cpus_host);
+    buf_release(&w->most.ram_host);
+    buf_release(&w->most.disk_host);
+}
+
+static void write_waiting(struct waiting *w, struct buf *out)
+{
     qsort(w->groups, w->n, sizeof(*w->groups), by_tasks);
-    buf_addf(out, ",\"offers\":%u,\"waiting\":[", most.n_offers);
+    buf_addf(out, ",\"offers\":%u,\"waiting\":[", w->most.n_offers);
     bool any = false;
     for (uint32_t i = 0; i < w->n; i++) {
         if (any && w->groups[i].json.len) buf_addc(out, ',');
         any |= w->groups[i].json.len > 0;
         buf_add(out, w->groups[i].json.data, w->groups[i].json.len);
-        buf_release(&w->groups[i].json);
     }
     buf_addc(out, ']');
-    free(w);
 }
 
 /* ---------------- roles ---------------- */
-
-struct roles {
-    const struct role **v;
-    uint32_t n, cap;
-};
-
-static bool add_role(const struct role *r, void *arg)
-{
-    struct roles *roles = arg;
-    ARRAY_GROW(roles->v, roles->n + 1, roles->cap);
-    roles->v[roles->n++] = r;
-    return true;
-}
 
 /* Those that use most of their quota first. */
 static int by_cpus(const void *a, const void *b)
@@ -209,22 +216,31 @@ static int by_cpus(const void *a, const void *b)
     return mine == other ? str_cmp(x->name, y->name) : mine < other ? 1 : -1;
 }
 
-static void write_roles(const struct store *store, struct buf *out)
+static void write_roles(const struct image *image, struct buf *out)
 {
-    struct roles roles = { 0 };
-    store_each_role(store, add_role, &roles);
-    if (roles.n) qsort(roles.v, roles.n, sizeof(const struct role *), by_cpus);
+    uint32_t n = 0, at = 0;
+    const struct role **roles = xmalloc(image_count(image, IMAGE_ROLES) * sizeof(struct role *));
+    for (const struct role_row *row; (row = image_next_row(image, IMAGE_ROLES, &at));) roles[n++] = &row->role;
+    if (n) qsort(roles, n, sizeof(const struct role *), by_cpus);
+    if (n > LIMIT_DIGEST_JOBS) n = LIMIT_DIGEST_JOBS;
+
+    const struct api_resource_aggregate *quotas[LIMIT_DIGEST_JOBS] = { 0 };
+    at = 0;
+    for (const struct record_row *row; (row = image_next_row(image, IMAGE_QUOTAS, &at));)
+        for (uint32_t i = 0; i < n; i++)
+            if (str_eq(row->key, roles[i]->name)) quotas[i] = row->value;
+
     buf_adds(out, ",\"roles\":[");
-    for (uint32_t i = 0; i < roles.n && i < LIMIT_DIGEST_JOBS; i++) {
-        const struct role *r = roles.v[i];
+    for (uint32_t i = 0; i < n; i++) {
+        const struct role *r = roles[i];
         add_string(out, i ? ",{\"role\":" : "{\"role\":", r->name);
         buf_addf(out, ",\"jobs\":%u,\"tasks\":%u", r->n_jobs, r->n_tasks);
-        add_usage(out, ",\"quota\":", quota_amount(store_quota(store, r->name)));
+        add_usage(out, ",\"quota\":", quota_amount(quotas[i]));
         add_usage(out, ",\"used\":", r->used[QUOTA_PROD_SHARED]);
         buf_addc(out, '}');
     }
     buf_addc(out, ']');
-    free(roles.v);
+    free(roles);
 }
 
 /* ---------------- the replicated log ---------------- */
@@ -258,6 +274,8 @@ struct overview {
     struct site *site;
     struct ip client;
     struct agents_waiter waiter;
+    struct waiting waiting;
+    bool has_begun;
     struct image *image;
     struct agent_list *agents; /* NULL: the master could not be asked */
 };
@@ -315,8 +333,8 @@ static void sum_up(const struct overview *o, struct loads *l)
         const struct agent *a = &o->agents->v[i];
         add_load(l, (struct load){ .id = a->id, .host = a->host, .agent = a });
     }
-    for (uint32_t i = 0; i < o->image->n; i++) {
-        const struct task *t = o->image->tasks[i];
+    uint32_t at = 0;
+    for (const struct task *t; (t = image_next_task(o->image, &at));) {
         if (t->slave_id.n && status_in(t->status, TASKS_SLAVE_ASSIGNED))
             add_load(l,
                      (struct load){ .id = t->slave_id, .host = t->slave_host, .used = t->config->usage, .tasks = 1 });
@@ -330,13 +348,15 @@ static int by_host(const void *a, const void *b)
 }
 
 /* Hosts in maintenance, by name. */
-static struct api_host_attributes *find_maintenance(const struct api_snapshot *s, uint32_t *ret_n)
+static struct api_host_attributes *find_maintenance(const struct image *image, uint32_t *ret_n)
 {
-    struct api_host_attributes *v = xcalloc(s->n_host_attributes + 1, sizeof(*v));
+    struct api_host_attributes *v = xcalloc(image_count(image, IMAGE_HOSTS) + 1, sizeof(*v));
+    uint32_t at = 0;
     *ret_n = 0;
-    for (uint32_t i = 0; i < s->n_host_attributes; i++)
-        if (s->host_attributes[i].has_mode && s->host_attributes[i].mode != API_MAINTENANCE_MODE_NONE)
-            v[(*ret_n)++] = s->host_attributes[i];
+    for (const struct record_row *row; (row = image_next_row(image, IMAGE_HOSTS, &at));) {
+        const struct api_host_attributes *host = row->value;
+        if (host->has_mode && host->mode != API_MAINTENANCE_MODE_NONE) v[(*ret_n)++] = *host;
+    }
     if (*ret_n) qsort(v, *ret_n, sizeof(*v), by_host);
     return v;
 }
@@ -372,8 +392,9 @@ static void write_agents(struct exchange *x)
     struct buf *out = &x->answer.body;
     struct loads l = { 0 };
     uint32_t n;
-    struct api_host_attributes *hosts = find_maintenance(&o->image->rest, &n);
+    struct api_host_attributes *hosts = find_maintenance(o->image, &n);
     sum_up(o, &l);
+    write_roles(o->image, out);
     buf_adds(out, ",\"agents\":[");
     for (uint32_t i = 0; i < l.n; i++) {
         struct api_host_attributes key = { .host = l.v[i].host };
@@ -395,6 +416,7 @@ static void free_overview(struct exchange *x)
     struct overview *o = (struct overview *)x;
     image_unref(o->image);
     agents_return(o->agents);
+    release_waiting(&o->waiting);
     free(o);
 }
 
@@ -419,8 +441,7 @@ static void write_state(struct overview *o, const struct view *v, struct buf *ou
     else
         buf_addf(out, "%lld", (long long)(now - (int64_t)age));
     write_tasks(store, out);
-    write_waiting(v->sched, out);
-    write_roles(store, out);
+    write_waiting(&o->waiting, out);
     write_replicas(v, out);
     buf_adds(out, ",\"failing\":");
     digest_write_failing(digest, now, has_instance, (void *)(uintptr_t)store, out);
@@ -438,11 +459,18 @@ static void write_overview(struct exchange *x)
         exchange_send(&o->x);
         return;
     }
+    if (!o->has_begun) placement_walk_offers(view.sched, &o->waiting.cursor);
+    o->has_begun = true;
+    if (survey_waiting(&o->waiting, view.sched)) {
+        page_queue_resume(&o->site->queue, x, o->client, write_overview);
+        return;
+    }
+
     o->x.answer.status = 200;
     write_state(o, &view, &o->x.answer.body);
-    o->image = image_take(sched_store(view.sched), 0);
+    o->image = image_open(sched_store(view.sched), IMAGE_TASKS | IMAGE_HOSTS | IMAGE_ROLES | IMAGE_QUOTAS);
     o->agents = agents_hold(o->site->c.agents);
-    size_t agents_bytes = (size_t)o->image->rest.n_host_attributes * AGENT_BYTES;
+    size_t agents_bytes = (size_t)image_count(o->image, IMAGE_HOSTS) * AGENT_BYTES;
     if (page_charge(x, image_bytes(o->image) + x->answer.body.cap + agents_bytes))
         exchange_offload(x, write_agents, on_written);
 }

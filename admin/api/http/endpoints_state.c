@@ -3,8 +3,10 @@
 
 #include "admin/server/config/settings.h"
 #include "core/base/err.h"
-#include "core/cron/cron.h"
+#include "core/base/limits.h"
+#include "core/cron/schedule.h"
 #include "core/placement/black_holes.h"
+#include "core/placement/pending_groups.h"
 #include "core/placement/placement.h"
 #include "core/store/image.h"
 #include "mesos/driver.h"
@@ -65,9 +67,9 @@ static void write_agent(const struct api_host_attributes *h, struct buf *out)
 
 static int write_hosts(struct pool_page *p, struct buf *out)
 {
-    const struct api_snapshot *state = &p->image->rest;
-    if (p->at.item < state->n_host_attributes) {
-        write_agent(&state->host_attributes[p->at.item++], out);
+    const struct record_row *host = image_next_row(p->image, IMAGE_HOSTS, &p->at.row);
+    if (host) {
+        write_agent(host->value, out);
         return 1;
     }
     buf_adds(out, "</table>\n");
@@ -106,115 +108,138 @@ void page_agents(struct page *p)
     html_page(p, "agents", "Agent Hosts");
     write_black_holes(p->view->sched, p->out);
     buf_adds(p->out, "<table>\n<tr><th>Host</th><th>Agent ID</th><th>Maintenance mode</th><th>Attributes</th></tr>\n");
-    page_from_image(p, write_hosts);
+    page_from_pool(p, (struct pool_page){ .parts = IMAGE_HOSTS, .write = write_hosts });
 }
 
 /* ---------------- /offers ---------------- */
 
-struct offers {
-    struct driver *driver;
-    struct buf data;
+/* As it came from Mesos. */
+struct offer_copy {
+    struct offer_copy *next;
+    size_t n;
+    char packed[];
 };
 
-/* Copies the offer as it came from Mesos, after its length. */
-static void copy_offer(const struct offer *o, void *arg)
+struct offer_copies {
+    struct offer_copy *first, *last;
+};
+
+static bool gather_offers(struct pool_page *p, const struct view *view)
 {
-    struct offers *offers = arg;
-    size_t n = 0;
-    const void *packed = driver_offer(offers->driver, o->id, &n);
-    if (!packed) return; /* the driver no longer has it */
-    buf_add(&offers->data, &n, sizeof(n));
-    buf_add(&offers->data, packed, n);
+    if (!p->copies) {
+        p->copies = ARENA_NEW(&p->gathered, struct offer_copies);
+        placement_walk_offers(view->sched, &p->cursor);
+    }
+    struct offer_copies *offers = p->copies;
+    size_t full = p->gathered.used + LIMIT_STEP_BYTES;
+    for (int i = 0; p->cursor.at && i < LIMIT_READ_ROWS && p->gathered.used < full; i++) {
+        size_t n = 0;
+        const void *packed = driver_offer(view->driver, placement_next_offer(&p->cursor)->id, &n);
+        if (!packed) continue; /* the driver no longer has it */
+        struct offer_copy *copy = arena_alloc(&p->gathered, sizeof(*copy) + n);
+        copy->n = n;
+        memcpy(copy->packed, packed, n);
+        *(offers->first ? &offers->last->next : &offers->first) = copy;
+        offers->last = copy;
+    }
+    return p->cursor.at;
 }
 
 static int write_offers(struct pool_page *p, struct buf *out)
 {
-    size_t at = p->at.item, n;
-    if (at == p->data.len) {
-        buf_adds(out, at ? "]" : "[]");
+    const struct offer_copy *previous = p->at.state;
+    struct offer_copy *offer = previous ? previous->next : ((struct offer_copies *)p->copies)->first;
+    if (!offer) {
+        buf_adds(out, previous ? "]" : "[]");
         return 0;
     }
-    memcpy(&n, p->data.data + at, sizeof(n));
-    buf_addc(out, at ? ',' : '[');
-    driver_write_offer(p->data.data + at + sizeof(n), n, out);
-    p->at.item += sizeof(n) + n;
+    buf_addc(out, previous ? ',' : '[');
+    driver_write_offer((const void *)offer->packed, offer->n, out);
+    p->at.state = offer;
     return 1;
 }
 
 void page_offers(struct page *p)
 {
-    struct offers offers = { .driver = p->view->driver };
-    placement_each_offer(p->view->sched, copy_offer, &offers);
-    page_from_data(p, &offers.data, write_offers);
+    page_from_pool(p, (struct pool_page){ .gather = gather_offers, .write = write_offers });
 }
 
 /* ---------------- /pendingtasks ---------------- */
 
-static void copy_str(struct buf *to, struct str s)
+static bool gather_groups(struct pool_page *p, const struct view *view)
 {
-    buf_add(to, &s.n, sizeof(s.n));
-    buf_add_str(to, s);
+    if (!p->copies) {
+        p->copies = ARENA_NEW(&p->gathered, struct pending_groups);
+        pending_groups_walk(view->sched, &p->cursor);
+    }
+    return pending_groups_gather(p->copies, &p->cursor, ", ", &p->gathered);
 }
 
-static struct str next_str(const struct buf *from, size_t *at)
+struct grouped_task {
+    const struct pending_group *group; /* NULL: the end of the list */
+    uint32_t at;                       /* in the image */
+};
+
+/* Groups of the same job are ordered by the id of their first task. */
+static int compare_grouped_tasks(const void *a, const void *b)
 {
-    struct str s;
-    memcpy(&s.n, from->data + *at, sizeof(s.n));
-    s.p = (const char *)from->data + *at + sizeof(s.n);
-    *at += sizeof(s.n) + s.n;
-    return s;
+    const struct grouped_task *x = a, *y = b;
+    if (x->group == y->group) return (x->at > y->at) - (x->at < y->at);
+    int d = str_cmp(x->group->name, y->group->name);
+    if (!d) d = str_cmp(x->group->first_task_id, y->group->first_task_id);
+    return d ? d : x->group->number < y->group->number ? -1 : 1;
 }
 
-/* There may be very many ids: they are only copied here. */
-static void copy_group(const struct pending_group *g, void *arg)
+static struct grouped_task *list_grouped_tasks(struct pool_page *p)
 {
-    struct buf *to = arg;
-    buf_add(to, &g->penalty_ms, sizeof(g->penalty_ms));
-    buf_add(to, &g->n_task_ids, sizeof(g->n_task_ids));
-    copy_str(to, g->name);
-    copy_str(to, g->reason);
-    for (uint32_t i = 0; i < g->n_task_ids; i++) copy_str(to, g->task_ids[i]);
+    struct map index = pending_groups_index(p->copies);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < p->image->n; i++) n += p->image->tasks[i]->status == API_SCHEDULE_STATUS_PENDING;
+    struct grouped_task *v = ARENA_ARRAY(&p->arena, struct grouped_task, n + 1);
+
+    n = 0;
+    for (uint32_t i = 0; i < p->image->n; i++) {
+        const struct task *t = p->image->tasks[i];
+        const struct pending_group *g =
+            t->status == API_SCHEDULE_STATUS_PENDING ? pending_groups_find(&index, t) : NULL;
+        if (g) v[n++] = (struct grouped_task){ g, i };
+    }
+    table_release(&index.table);
+    qsort(v, n, sizeof(*v), compare_grouped_tasks);
+    return v;
 }
 
-/* Writes a group up to its task ids, and returns their number. */
-static uint32_t begin_group(const struct buf *from, size_t *at, struct buf *out)
+static void begin_group(const struct pending_group *g, struct buf *out)
 {
-    int64_t penalty_ms;
-    uint32_t n;
-    memcpy(&penalty_ms, from->data + *at, sizeof(penalty_ms));
-    memcpy(&n, from->data + *at + sizeof(penalty_ms), sizeof(n));
-    *at += sizeof(penalty_ms) + sizeof(n);
-    buf_addf(out, "{\"penaltyMs\":%lld,\"name\":", (long long)penalty_ms);
-    json_str(out, next_str(from, at));
+    struct buf reason = { 0 };
+    buf_addf(&reason, "[%.*s]", STR_ARG(g->reason));
+    buf_addf(out, "{\"penaltyMs\":%lld,\"name\":", (long long)g->penalty_ms);
+    json_str(out, g->name);
     buf_adds(out, ",\"reason\":");
-    json_str(out, next_str(from, at));
+    json_str(out, (struct str){ buf_cstr(&reason), (uint32_t)reason.len });
     buf_adds(out, ",\"taskIds\":[");
-    return n;
+    buf_release(&reason);
 }
 
 static int write_groups(struct pool_page *p, struct buf *out)
 {
-    struct page_cursor *at = &p->at; /* item: the offset in the data; inner: the ids that the group has left */
-    if (at->item == p->data.len) {
-        buf_adds(out, at->item ? "]" : "[]");
+    if (!p->at.state) p->at.state = list_grouped_tasks(p);
+    size_t i = p->at.item++;
+    const struct grouped_task *v = p->at.state;
+    if (!v[i].group) {
+        buf_adds(out, i ? "]" : "[]");
         return 0;
     }
-    if (at->inner) {
-        json_str(out, next_str(&p->data, &at->item));
-        if (--at->inner) buf_addc(out, ',');
-    } else {
-        buf_addc(out, at->item ? ',' : '[');
-        at->inner = begin_group(&p->data, &at->item, out);
-    }
-    if (!at->inner) buf_adds(out, "]}");
+    buf_addc(out, i ? ',' : '[');
+    if (!i || v[i - 1].group != v[i].group) begin_group(v[i].group, out);
+    json_str(out, p->image->tasks[v[i].at]->id);
+    if (v[i + 1].group != v[i].group) buf_adds(out, "]}");
     return 1;
 }
 
 void page_pendingtasks(struct page *p)
 {
-    struct buf groups = { 0 };
-    placement_each_group(p->view->sched, copy_group, &groups);
-    page_from_data(p, &groups, write_groups);
+    page_from_pool(p, (struct pool_page){ .gather = gather_groups, .parts = IMAGE_TASKS, .write = write_groups });
 }
 
 /* ---------------- /tiers ---------------- */
@@ -237,21 +262,28 @@ void page_tiers(struct page *p)
 
 /* ---------------- /cron ---------------- */
 
-static void write_schedule(struct str job, const struct schedule *schedule, void *arg)
+static int write_schedules(struct pool_page *p, struct buf *out)
 {
-    struct buf *out = arg;
-    if (out->data[out->len - 1] != '{') buf_addc(out, ',');
-    json_str(out, job);
+    const struct job_row *row = image_next_row(p->image, IMAGE_JOBS, &p->at.row);
+    if (!row) {
+        buf_adds(out, "}}");
+        return 0;
+    }
+    struct schedule schedule;
+    if (!row->job.cron || !row->job.next_run_ms || schedule_parse(row->job.cron->cron_schedule, &schedule)) return 1;
+    if (p->at.item++) buf_addc(out, ',');
+    json_str(out, row->job.text);
     buf_adds(out, ":\"");
-    schedule_print(schedule, out);
+    schedule_print(&schedule, out);
     buf_addc(out, '"');
+    return 1;
 }
 
+/* The schedules of all cron jobs that will run. */
 void page_cron(struct page *p)
 {
     buf_adds(p->out, "{\"scheduled\":{");
-    cron_each_schedule(p->view->sched, write_schedule, p->out);
-    buf_adds(p->out, "}}");
+    page_from_pool(p, (struct pool_page){ .parts = IMAGE_JOBS, .write = write_schedules });
 }
 
 /* ---------------- /state ---------------- */
@@ -355,5 +387,5 @@ static int write_state(struct pool_page *p, struct buf *out)
 
 void page_state(struct page *p)
 {
-    page_from_image(p, write_state);
+    page_from_pool(p, (struct pool_page){ .parts = IMAGE_TASKS, .write = write_state });
 }

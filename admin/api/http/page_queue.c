@@ -47,7 +47,8 @@ void page_queue_resume(struct page_queue *q, struct exchange *x, struct ip clien
 bool page_queue_continue(struct page_queue *q)
 {
     q->used_ns = 0;
-    while (q->waiting.n && q->used_ns < LIMIT_PASS_PAGES_NS) {
+    /* A page that resumes meanwhile must not use up the time alone. */
+    for (uint32_t n = q->waiting.n; n && q->used_ns < LIMIT_PASS_PAGES_NS; n--) {
         struct queued_page *page = (struct queued_page *)turns_take(&q->waiting);
         run_timed(q, page->x, page->run);
         free(page);

@@ -1,14 +1,14 @@
 #include "admin/api/http/pool_page.h"
 
-#include "admin/api/rpc/body_stream.h"
 #include "core/sched/sched.h"
-#include "core/store/image.h"
 
 #include <stdlib.h>
 
 static void free_page(struct exchange *x)
 {
     struct pool_page *p = (struct pool_page *)x;
+    cursor_end(&p->cursor);
+    arena_release(&p->gathered);
     image_unref(p->image);
     buf_release(&p->data);
     buf_release(&p->head);
@@ -22,6 +22,7 @@ static int produce_page(struct exchange *x, bool restart, struct buf *out, size_
     if (restart) {
         p->at = (struct page_cursor){ 0 };
         arena_release(&p->arena);
+        if (p->parts & IMAGE_TASKS) image_list_tasks(p->image);
         buf_add(out, p->head.data, p->head.len);
     }
     int more = 1;
@@ -31,44 +32,35 @@ static int produce_page(struct exchange *x, bool restart, struct buf *out, size_
 
 static size_t held_bytes(const struct pool_page *p)
 {
-    size_t working = p->image ? 2 * sizeof(void *) * p->image->n : 0;
-    return image_bytes(p->image) + working + p->data.cap + p->head.cap;
+    size_t working = p->parts & IMAGE_TASKS && p->image ? 3 * sizeof(void *) * image_count(p->image, IMAGE_TASKS) : 0;
+    return image_bytes(p->image) + working + p->gathered.used + p->data.cap + p->head.cap;
 }
 
-static void stream_page(void *page)
+/* Gathers one batch, if the page has any. After the last one, it takes the image. */
+static enum batch_result copy_batch(struct batch_page *batches)
 {
-    struct pool_page *p = page;
-    struct body_source source = { .produce = produce_page, .held_bytes = held_bytes(p) };
-    if (p->x.request) source.client = auth_client(p->site->c.auth, p->x.request);
-    body_stream_send(calls_body_streams(p->site->c.calls), &p->x, source);
+    struct pool_page *p = (struct pool_page *)batches;
+    struct view view;
+    batches->site->c.look(&view, batches->site->c.arg);
+    bool has_more = p->gather && p->gather(p, &view);
+    if (!has_more && p->parts) p->image = image_open(sched_store(view.sched), p->parts);
+    batches->bytes = held_bytes(p);
+    return has_more ? BATCH_MORE : BATCH_STREAM;
 }
 
-static void begin(struct page *page, struct pool_page filled)
+void page_from_pool(struct page *page, struct pool_page how)
 {
     struct pool_page *p = xcalloc(1, sizeof(*p));
-    *p = filled;
-    p->site = page->site;
-    p->x.free = free_page;
-    p->x.answer.content_type = page->content_type;
-    p->x.answer.status = 200;
+    *p = how;
     p->head = *page->out;
     *page->out = (struct buf){ 0 };
-    page->taken = true;
-    exchange_begin(&p->x, page->request, page->site->c.loop);
-    if (!page_charge(&p->x, held_bytes(p) + body_stream_bytes())) return;
-    if (page->shows_storage)
-        page_when_durable(p->site, &p->x, stream_page);
-    else
-        stream_page(p);
-}
-
-void page_from_image(struct page *p, int (*write)(struct pool_page *p, struct buf *out))
-{
-    begin(p, (struct pool_page){ .image = image_take(sched_store(p->view->sched), 0), .write = write });
+    p->batches =
+        (struct batch_page){ .x.free = free_page, .bytes = held_bytes(p), .copy = copy_batch, .produce = produce_page };
+    page_from_batches(page, &p->batches);
 }
 
 void page_from_data(struct page *p, struct buf *data, int (*write)(struct pool_page *p, struct buf *out))
 {
-    begin(p, (struct pool_page){ .data = *data, .write = write });
+    page_from_pool(p, (struct pool_page){ .data = *data, .write = write });
     *data = (struct buf){ 0 };
 }

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NOT_READY "Storage is not READY\n"
 #define UNREAD "Too many responses are waiting to be read.\n"
 
 static void on_let_in(struct http_request *r, struct str user, void *site);
@@ -85,7 +84,7 @@ static void send_page(void *exchange)
 
 void page_when_durable(struct site *s, struct exchange *x, void (*then)(void *x))
 {
-    if (!s->c.when_durable(then, x, s->c.arg)) exchange_send_text(x, 503, NOT_READY);
+    if (!s->c.when_durable(then, x, s->c.arg)) exchange_send_text(x, 503, PAGE_NOT_READY);
 }
 
 void page_send_durable(struct site *s, struct exchange *x)
@@ -202,7 +201,7 @@ static void answer_idle(struct site *s, const struct visit *v)
     const struct route *route = v->route;
     struct buf body = { 0 };
     record(s, v, route->idle ? 200 : 500);
-    buf_adds(&body, route->idle ? route->idle : NOT_READY);
+    buf_adds(&body, route->idle ? route->idle : PAGE_NOT_READY);
     exchange_reply(r, route->idle ? 200 : 500, route->idle ? route->content_type : TYPE_TEXT, &body, s->c.loop);
 }
 

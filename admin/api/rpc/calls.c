@@ -51,6 +51,7 @@ struct rpc_call {
     struct tencoder *encoder;
     struct read_filter *filter; /* NULL: the user sees everything */
     struct arena filtered;      /* the parts of the response that the filter has copied */
+    struct arena built;         /* the response of a large read */
     struct rpc_call *prev, *next;
 };
 
@@ -91,6 +92,7 @@ static void free_call(struct exchange *x)
     if (call->result.release) call->result.release(call->result.arg);
     read_filter_free(call->filter);
     arena_release(&call->filtered);
+    arena_release(&call->built);
     rpc_request_release(&call->request);
     buf_release(&call->body);
     free(call);
@@ -244,6 +246,8 @@ static int produce_response(struct exchange *x, bool restart, struct buf *out, s
     struct rpc_call *call = (struct rpc_call *)x;
     const struct api_response *response = call->result.response;
     if (restart) {
+        answer_tasks_prepare(&call->result.tasks, &call->built);
+        call->encoder->lazy.n = call->result.tasks.n;
         arena_release(&call->filtered);
         response = read_filter_apply(call->filter, &api_response_desc, response, &call->filtered);
     }

@@ -69,6 +69,7 @@ bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_m
 static void in_pool(uv_work_t *w)
 {
     struct backups *b = w->data;
+    image_list(b->head->image);
     b->err = backup_write(b->dir, b->name, b->head->image, &b->cancel, &b->why);
     b->prune_err = backup_prune(b->dir, b->c.max_saved, &b->pruned, &b->prune_why);
 }

@@ -135,12 +135,12 @@ static void on_restored(int err, void *arg)
 
 static int commit(struct recovery *r)
 {
-    if (!r->image) r->image = image_take(r->staged.store, r->staged.timestamp_ms);
+    if (!r->image) r->image = image_open_all(r->staged.store, r->staged.timestamp_ms);
     int err = stream_snapshot_image(r->c.stream, r->image, on_restored, r);
     if (err) return err;
     r->state = RECOVERY_RESTORING;
     snapshots_stop(r->c.snapshots);
-    logline(LOG_WARN, "restoring", "tasks=%u timestamp_ms=%lld framework_id=%.*s", r->image->n,
+    logline(LOG_WARN, "restoring", "tasks=%u timestamp_ms=%lld framework_id=%.*s", image_count(r->image, IMAGE_TASKS),
             (long long)r->staged.timestamp_ms, STR_ARG(store_framework_id(r->staged.store)));
     return 0;
 }

@@ -73,7 +73,7 @@ int snapshot_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg)
 int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg)
 {
     assert(s->backups);
-    struct image *image = image_take(sched_store(s->sched), now_ms(s));
+    struct image *image = image_open_all(sched_store(s->sched), now_ms(s));
     int err = backups_save(s->backups, image, cb, arg);
     image_unref(image);
     return err;

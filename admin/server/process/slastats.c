@@ -74,6 +74,7 @@ static void free_if_closed(struct slastats *s)
 static void in_pool(uv_work_t *w)
 {
     struct slastats *s = w->data;
+    image_list_tasks(s->image);
     sla_measure(&s->memory, s->image, &s->window, &s->next);
 }
 
@@ -97,7 +98,7 @@ static void on_interval(uv_timer_t *t)
     s->window = (struct sla_window){
         .from_ms = now_ms - s->c.interval_ms, .to_ms = now_ms, .production = s->c.production, .others = s->c.others
     };
-    s->image = image_take(s->store, now_ms);
+    s->image = image_open(s->store, IMAGE_TASKS);
     s->began_ns = uv_hrtime();
     s->work.data = s;
     s->working = true;

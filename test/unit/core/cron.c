@@ -109,13 +109,6 @@ static void a_template_takes_the_key_of_a_job(void **state)
     assert_string_equal(SCHEDULE(r, "c", WITH("0 5 * * *", "2")), "INVALID_REQUEST: Job role/prod/c already exists");
 }
 
-static void count_schedule(struct str job, const struct schedule *schedule, void *arg)
-{
-    buf_addf(arg, "%.*s ", STR_ARG(job));
-    schedule_print(schedule, arg);
-    buf_addc(arg, '\n');
-}
-
 static void the_next_run_is_shown(void **state)
 {
     struct rig *r = *state;
@@ -125,8 +118,10 @@ static void the_next_run_is_shown(void **state)
     assert_true(s->has_next_cron_run_ms);
     assert_int_equal(s->next_cron_run_ms, r->now_ms + UNTIL_HALF_PAST);
     struct buf b = { 0 };
-    cron_each_schedule(r->s, count_schedule, &b);
-    assert_string_equal(buf_cstr(&b), "role/prod/c 0,30 * * * *\n");
+    struct schedule schedule;
+    assert_int_equal(schedule_parse(s->job->cron_schedule, &schedule), 0);
+    schedule_print(&schedule, &b);
+    assert_string_equal(buf_cstr(&b), "0,30 * * * *");
     buf_release(&b);
 }
 

@@ -221,7 +221,8 @@ static void it_lists_what_the_store_lists(void **state)
         assert_int_equal(at - i->tasks, i->n);
         image_unref(i);
     }
-    assert_true(s->versions.cap < 10000); /* the holes of deleted tasks were closed */
+    assert_true(shared_array_bytes(&s->versions.tasks) <
+                10000 * sizeof(void *)); /* the holes of deleted tasks were closed */
     store_free(s);
 }
 

@@ -1,4 +1,5 @@
 /* Offers, pending groups and which task goes where. */
+#include "core/placement/pending_groups.h"
 #include "core/placement/placement.h"
 #include "test/lib/sched_rig.h"
 
@@ -238,12 +239,19 @@ struct groups {
     uint32_t n;
 };
 
-static void note_group(const struct pending_group *g, void *arg)
+static void note_groups(struct rig *r, struct groups *s)
 {
-    struct groups *s = arg;
-    s->n++;
-    s->penalty_ms = g->penalty_ms;
-    buf_addf(&s->b, "%.*s x%u %.*s; ", STR_ARG(g->name), g->n_task_ids, STR_ARG(g->reason));
+    struct arena a = { 0 };
+    struct cursor cursor = { 0 };
+    struct pending_groups all = { 0 };
+    pending_groups_walk(r->s, &cursor);
+    assert_false(pending_groups_gather(&all, &cursor, ", ", &a));
+    for (const struct pending_group *g = all.first; g; g = g->next) {
+        s->n++;
+        s->penalty_ms = g->penalty_ms;
+        buf_addf(&s->b, "%.*s x%u [%.*s]; ", STR_ARG(g->name), g->n_tasks, STR_ARG(g->reason));
+    }
+    arena_release(&a);
 }
 
 static void failures_back_off_and_offers_wake(void **state)
@@ -251,13 +259,13 @@ static void failures_back_off_and_offers_wake(void **state)
     struct rig *r = *state;
     rig_create(r, "j", 2, "");
     struct groups g = { 0 };
-    placement_each_group(r->s, note_group, &g);
+    note_groups(r, &g);
     assert_int_equal(g.penalty_ms, 1);
     assert_string_equal(buf_cstr(&g.b), "role/prod/j x2 []; ");
     rig_offer(r, "a", 1, 64, 1, NULL);
     rig_run(r, 10 * MINUTE);
     buf_reset(&g.b);
-    placement_each_group(r->s, note_group, &g);
+    note_groups(r, &g);
     assert_int_equal(g.penalty_ms, MINUTE);
     assert_string_equal(buf_cstr(&g.b), "role/prod/j x2 [Insufficient: RAM, Insufficient: disk]; ");
     rig_clear(r);
@@ -265,7 +273,7 @@ static void failures_back_off_and_offers_wake(void **state)
     rig_run(r, 100);
     rig_expect(r, "launch b: t0 t1\n");
     buf_reset(&g.b);
-    placement_each_group(r->s, note_group, &g);
+    note_groups(r, &g);
     assert_string_equal(buf_cstr(&g.b), "");
     buf_release(&g.b);
 }

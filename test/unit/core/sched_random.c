@@ -1,5 +1,6 @@
 /* Random events from a seed; after each step the rig's checks and the invariants below hold, and when at last every
  * task is killed and every answer given, nothing is left over. */
+#include "core/placement/pending_groups.h"
 #include "core/placement/placement.h"
 #include "test/lib/sched_rig.h"
 
@@ -57,16 +58,30 @@ static bool check_job(const struct job *j, void *arg)
     return true;
 }
 
-static void count_pending(const struct pending_group *g, void *arg)
+static uint32_t count_pending(const struct sched *s)
 {
-    assert_true(g->n_task_ids > 0);
-    *(uint32_t *)arg += g->n_task_ids;
+    struct arena a = { 0 };
+    struct cursor cursor = { 0 };
+    struct pending_groups all = { 0 };
+    uint32_t n = 0;
+    pending_groups_walk(s, &cursor);
+    while (pending_groups_gather(&all, &cursor, ",", &a)) {
+    }
+    for (const struct pending_group *g = all.first; g; g = g->next) {
+        assert_true(g->n_tasks > 0);
+        n += g->n_tasks;
+    }
+    arena_release(&a);
+    return n;
 }
 
-static void count_offer(const struct offer *o, void *arg)
+static uint32_t count_offers(const struct sched *s)
 {
-    (void)o;
-    ++*(uint32_t *)arg;
+    struct cursor cursor = { 0 };
+    uint32_t n = 0;
+    placement_walk_offers(s, &cursor);
+    while (placement_next_offer(&cursor)) n++;
+    return n;
 }
 
 /* What leaves is on record. */
@@ -97,14 +112,12 @@ static void check(struct rig *r)
     struct census c = { .r = r };
     store_each_job(s, (struct str){ 0 }, check_job, &c);
     assert_int_equal(c.tasks, store_task_count(s));
-    uint32_t by_status = 0, pending = 0, offers = 0;
+    uint32_t by_status = 0;
     for (unsigned i = 0; i < TASK_STATES; i++) by_status += store_status_count(s, (enum api_schedule_status)i);
     assert_int_equal(by_status, store_task_count(s));
     assert_int_equal(store_status_count(s, API_SCHEDULE_STATUS_INIT), 0);
-    placement_each_group(r->s, count_pending, &pending);
-    assert_int_equal(pending, store_status_count(s, API_SCHEDULE_STATUS_PENDING));
-    placement_each_offer(r->s, count_offer, &offers);
-    assert_int_equal(offers, HASH_COUNT(r->offers));
+    assert_int_equal(count_pending(r->s), store_status_count(s, API_SCHEDULE_STATUS_PENDING));
+    assert_int_equal(count_offers(r->s), HASH_COUNT(r->offers));
     check_launches(s, &r->update);
     store_each_host(s, check_host, r);
 }

@@ -311,29 +311,27 @@ static void update_state_is_derived_and_sorted(void **state)
     (void)state;
     struct store *s = store_new();
     for (size_t i = 0; i < sizeof good_ops / sizeof *good_ops; i++) assert_int_equal(try_json(s, good_ops[i]), 0);
-    struct arena a = { 0 };
-    struct api_snapshot snap;
-    store_snapshot_rest(s, &snap, &a);
-    assert_int_equal(snap.n_job_update_details, 1);
-    const struct api_job_update_details *d = snap.job_update_details[0].details;
+    struct image *image = image_take(s, 1);
+    assert_int_equal(image->rest.n_job_update_details, 1);
+    const struct api_job_update_details *d = image->rest.job_update_details[0].details;
     assert_int_equal(d->update_events[0].timestamp_ms, 10); /* came last */
     assert_int_equal(d->update->summary->state->status, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED);
     assert_int_equal(d->update->summary->state->created_timestamp_ms, 10);
     assert_int_equal(d->update->summary->state->last_modified_timestamp_ms, 30);
     assert_int_equal(d->update->instructions->settings->update_strategy->queue_strategy->group_size, 3);
-    arena_release(&a);
+    image_unref(image);
     /* An update that is saved again has no events. */
     assert_int_equal(try_json(s, good_ops[9]), 0);
-    store_snapshot_rest(s, &snap, &a);
-    assert_int_equal(snap.job_update_details[0].details->n_update_events, 0);
-    arena_release(&a);
+    image = image_take(s, 1);
+    assert_int_equal(image->rest.job_update_details[0].details->n_update_events, 0);
+    image_unref(image);
     assert_int_equal(
         try_json(s, "{\"removeJobUpdate\":{\"keys\":[{\"job\":{\"role\":\"r\",\"environment\":\"prod\",\"name\":"
                     "\"u\"},\"id\":\"1\"}]}}"),
         0);
-    store_snapshot_rest(s, &snap, &a);
-    assert_int_equal(snap.n_job_update_details, 0);
-    arena_release(&a);
+    image = image_take(s, 1);
+    assert_int_equal(image->rest.n_job_update_details, 0);
+    image_unref(image);
     store_free(s);
 }
 

@@ -446,6 +446,16 @@ static void updates_come_in_pages(void **state)
         assert_int_equal(l.n, q.offset + PAGE <= N ? PAGE : N - q.offset);
         for (uint32_t i = 0; i < l.n; i++) assert_ptr_equal(l.v[i], all.v[(uint32_t)q.offset + i]);
     }
+    struct image *image = image_open(s, IMAGE_UPDATES);
+    struct api_job_update_query same[] = { { .limit = 0 },
+                                           { .offset = 990, .limit = 20 },
+                                           { .role = job.role, .limit = 500 } };
+    for (size_t k = 0; k < sizeof(same) / sizeof(*same); k++) {
+        struct update_list live = store_updates(s, &same[k], &a), shown = image_updates(image, &same[k], &a);
+        assert_int_equal(shown.n, live.n);
+        for (uint32_t i = 0; i < live.n; i++) assert_ptr_equal(shown.v[i]->update, live.v[i]->update);
+    }
+    image_unref(image);
     assert_int_equal(found(s, (struct api_job_update_query){ 0 }, &a), N); /* in order */
     assert_int_equal(store_updates(s, &q, &a).n, 0);
     store_free(s);

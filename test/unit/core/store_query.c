@@ -1,5 +1,6 @@
 /* Task queries: that they find what a plain scan finds, and what they cost. */
 #include "core/base/rng.h"
+#include "core/store/image.h"
 #include "core/store/store_impl.h"
 #include "test/lib/random_value.h"
 
@@ -137,6 +138,13 @@ static void finds_what_a_scan_finds(void **state)
         struct scan scan = { .q = &q, .found = store_query(s, &q, &a) };
         store_each_task(s, compare, &scan);
         assert_int_equal(scan.n, scan.found.n);
+
+        struct image *image = image_open(s, IMAGE_TASKS);
+        q.limit = 1; /* an image always has the order of a page */
+        scan = (struct scan){ .q = &q, .found = image_query(image, &q, store_query_bound(s, &q), &a) };
+        store_each_task(s, compare, &scan);
+        assert_int_equal(scan.n, scan.found.n);
+        image_unref(image);
         arena_release(&a);
     }
     store_free(s);

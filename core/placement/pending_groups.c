@@ -1,0 +1,58 @@
+#include "core/placement/pending_groups.h"
+
+#include "core/base/buf.h"
+#include "core/base/limits.h"
+#include "core/placement/placement_impl.h"
+
+void pending_groups_walk(const struct sched *s, struct cursor *c)
+{
+    struct pending *p = &s->placement->pending;
+    cursor_begin(c, &p->cursors, p->groups, HASH_COUNT(p->groups));
+}
+
+bool pending_groups_gather(struct pending_groups *groups, struct cursor *c, const char *separator, struct arena *a)
+{
+    struct buf reason = { 0 };
+    for (int i = 0; c->at && i < LIMIT_READ_ROWS; i++) {
+        const struct group *g = c->at;
+        cursor_advance(c, g->hh.next);
+        buf_reset(&reason);
+        group_reason(g, separator, &reason);
+
+        struct pending_group *copy = ARENA_NEW(a, struct pending_group);
+        *copy = (struct pending_group){ .name = arena_str(a, g->name),
+                                        .first_task_id = arena_str(a, g->head->id),
+                                        .n_tasks = g->n_tasks,
+                                        .number = groups->n++,
+                                        .penalty_ms = g->penalty_ms,
+                                        .reason = arena_str(a, (struct str){ buf_cstr(&reason), (uint32_t)reason.len }),
+                                        .config_hash = g->config->hash,
+                                        .has_reservation = g->key != g->config };
+        *(groups->first ? &groups->last->next : &groups->first) = copy;
+        groups->last = copy;
+    }
+    buf_release(&reason);
+    return c->at;
+}
+
+/* The address of a config is no key: it may be reused between two batches. */
+static struct str key_of_config(const uint64_t *hash)
+{
+    return (struct str){ (const char *)hash, sizeof(*hash) };
+}
+
+struct map pending_groups_index(const struct pending_groups *groups)
+{
+    struct map index = { 0 };
+    for (struct pending_group *g = groups->first; g; g = g->next) {
+        struct str key = g->has_reservation ? g->first_task_id : key_of_config(&g->config_hash);
+        if (!map_find(&index, key)) map_add(&index, &g->by_key, key);
+    }
+    return index;
+}
+
+const struct pending_group *pending_groups_find(const struct map *index, const struct task *t)
+{
+    const struct map_link *own = map_find(index, t->id);
+    return (const struct pending_group *)(own ? own : map_find(index, key_of_config(&t->config->hash)));
+}
