@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/quota/quota.h"
+#include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
 
 #include <math.h>
@@ -107,6 +108,8 @@ static bool covers_usage(struct command *c, struct str role, const struct api_re
     return false;
 }
 
+enum { QUOTA_BYTES = 64 + LIMIT_IDENTIFIER_BYTES }; /* in a snapshot, at most */
+
 void cmd_set_quota(struct command *c)
 {
     const struct api_set_quota_args *args = c->args;
@@ -116,8 +119,10 @@ void cmd_set_quota(struct command *c)
         command_fail_blank(c);
         return;
     }
+    size_t new_bytes = store_quota(c->s->store, args->owner_role) ? 0 : QUOTA_BYTES;
     if (!command_ready(c) || !role_ok(c, args->owner_role) || !kinds_ok(c, quota) || !values_ok(c, quota) ||
-        !covers_usage(c, args->owner_role, quota) || command_is_dry(c, "set the quota."))
+        !covers_usage(c, args->owner_role, quota) || !long_command_fits(c, new_bytes) ||
+        command_is_dry(c, "set the quota."))
         return;
     struct api_save_quota save = { .role = args->owner_role, .quota = quota };
     step_record(&c->s->step, &(struct api_op){ .save_quota = &save });

@@ -81,11 +81,25 @@ static void compact_partitions(struct api_scheduled_task *d)
     d->n_task_events = n - 2;
 }
 
+/* Partitions that return to different states are not compacted. The events from the first one to the second are dropped
+ * then, except those that tell the task's health. */
+static void drop_oldest_partition(struct api_scheduled_task *d)
+{
+    uint32_t n = d->n_task_events, partitions = 0;
+    d->n_task_events = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct api_task_event e = d->task_events[i];
+        partitions += e.status == API_SCHEDULE_STATUS_PARTITIONED;
+        if (partitions != 1 || is_health_event(e.status, e.message)) d->task_events[d->n_task_events++] = e;
+    }
+}
+
 static void draft_move(struct sched *s, struct api_scheduled_task *d, enum api_schedule_status to, struct str message)
 {
     if (to == API_SCHEDULE_STATUS_PARTITIONED) {
         d->times_partitioned++;
         compact_partitions(d);
+        if (d->n_task_events >= LIMIT_TASK_EVENTS) drop_oldest_partition(d);
     }
     d->status = to;
     d->task_events[d->n_task_events++] = (struct api_task_event){ .has_timestamp = true,

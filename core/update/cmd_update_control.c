@@ -1,4 +1,5 @@
 /* pauseJobUpdate, resumeJobUpdate, promoteJobUpdate, abortJobUpdate, rollbackJobUpdate, pulseJobUpdate. */
+#include "core/base/limits.h"
 #include "core/jobs/checks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/thrift.h"
@@ -47,8 +48,19 @@ void cmd_pause_job_update(struct command *c)
     if (d) change(c, d, update_target(UPDATE_PAUSE, d->update->summary->state->status), args->message);
 }
 
+/* Every cycle of states has a resume or a pulse, so limiting these bounds the events. Stopping is always possible. */
+static bool may_continue(struct command *c, const struct api_job_update_details *d)
+{
+    return d->n_update_events < LIMIT_UPDATE_EVENTS ||
+           command_fail(
+               c, API_RESPONSE_CODE_INVALID_REQUEST,
+               "An update must have fewer than %d state changes to continue (got %u). Abort it, and start a new one.",
+               LIMIT_UPDATE_EVENTS, d->n_update_events);
+}
+
 static void resume(struct command *c, const struct api_job_update_details *d, struct str message)
 {
+    if (update_in(d->update->summary->state->status, UPDATES_PAUSED) && !may_continue(c, d)) return;
     enum update_request r = update_misses_pulse(c->s, d) ? UPDATE_AWAIT_PULSE : UPDATE_RESUME;
     change(c, d, update_target(r, d->update->summary->state->status), message);
 }
@@ -93,7 +105,10 @@ void cmd_pulse_job_update(struct command *c)
         command_fail(c, API_RESPONSE_CODE_ERROR, "Argument cannot be blank");
         return;
     }
-    if (!command_ready(c) || command_is_dry(c, "send a pulse to the update.")) return;
+    if (!command_ready(c)) return;
+    const struct api_job_update_details *d = store_update(c->s->store, args->key);
+    bool is_blocked = d && d->n_update_events && update_in(d->update->summary->state->status, UPDATES_AWAITING_PULSE);
+    if ((is_blocked && !may_continue(c, d)) || command_is_dry(c, "send a pulse to the update.")) return;
     struct api_pulse_job_update_result *r = ARENA_NEW(c->a, struct api_pulse_job_update_result);
     r->has_status = true;
     r->status = update_pulse(c->s, args->key) ? API_JOB_UPDATE_PULSE_STATUS_OK : API_JOB_UPDATE_PULSE_STATUS_FINISHED;

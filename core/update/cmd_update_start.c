@@ -159,6 +159,7 @@ static void start(struct command *c, const struct update_request *r, struct str 
     version_record_baseline(c->s, job);
     version_record(c->s, version);
 
+    update_history_make_room(c->s, job);
     update_begin(c->s, &update, update.summary->user, message);
     command_workload(c, "thrift_workload", r->api->instance_count);
     show_started(c, update.summary);

@@ -10,6 +10,9 @@ extern const struct sched_feature update_feature, update_history_feature;
  * the job may be active. */
 void update_begin(struct sched *s, const struct api_job_update *update, struct str user, struct str message);
 
+/* update_history.c: before an update of the job begins. Removes the oldest ones above LIMIT_JOB_UPDATES. */
+void update_history_make_room(struct sched *s, const struct api_job_key *job);
+
 /* cmd_update_start.c */
 void cmd_start_job_update(struct command *c);
 void cmd_get_job_update_diff(struct command *c);

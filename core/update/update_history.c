@@ -41,6 +41,23 @@ static void prune(struct sched *s, struct api_job_update_key *keys, uint32_t n)
     logline(LOG_INFO, "updates-pruned", "updates=%u", n);
 }
 
+void update_history_make_room(struct sched *s, const struct api_job_key *job)
+{
+    const struct job *j = store_job(s->store, job);
+    int64_t max = s->config.job_update_history_per_job_threshold;
+    if (max < LIMIT_JOB_UPDATES) max = LIMIT_JOB_UPDATES;
+    int64_t surplus = j ? j->n_ended_updates + 1 - max : 0;
+    if (surplus <= 0) return;
+
+    struct api_job_update_query q = { .job_key = (struct api_job_key *)job };
+    struct update_list l = store_updates(s->store, &q, &s->step.scratch);
+    struct api_job_update_key keys[LIMIT_STEP_PRUNED_UPDATES];
+    uint32_t n = 0;
+    for (uint32_t i = l.n; i > 0 && n < surplus && n < LIMIT_STEP_PRUNED_UPDATES; i--)
+        if (update_has_ended(l.v[i - 1])) keys[n++] = *l.v[i - 1]->update->summary->key;
+    prune(s, keys, n);
+}
+
 /* Remembers where the next part begins; NULL: the run is over. */
 static void stop_at(struct update_history *h, const struct api_job_update_details *d)
 {

@@ -198,6 +198,28 @@ OTHER_LIMITS = {"HTTP_BODY_BYTES": "bytes of the body of a request", "HTTP_URL_B
                 "KILL_MESSAGES_BYTES": "bytes of a `killTasks` message above 1 KiB, times the number of tasks",
                 "PREFERENCES": "[preferences](../placement.md) of a task; in a stored job, further ones are ignored",
                 "PREFERRED_VALUES": "values of all preferences of a task; in a stored job, further ones are ignored"}
+STORED_LIMITS = {
+    "STATE_BYTES": ("bytes of all tasks, cron jobs, updates, job versions and quotas",
+                    "A call that would add to them is rejected."),
+    "JOB_VERSIONS": ("versions of a job", "The oldest is dropped."),
+    "JOB_UPDATES": ("completed updates of a job, unless `-job_update_history_per_job_threshold` is higher",
+                    "Starting an update drops the oldest, without waiting for the next pruning."),
+    "UPDATE_EVENTS": ("state changes of an update",
+                      "It can be paused, rolled back and aborted, but not resumed, promoted or continued by a pulse."),
+    "TASK_EVENTS": ("events of a task", "The next partition drops the events of the oldest one."),
+    "KEPT_ANSWERS": ("responses kept for an `Idempotency-Key`", "The oldest is dropped.")}
+STORED = """
+## Stored collections
+
+`-max_tasks_per_job` limits the instances of a job, and `-history_max_per_job_threshold` its terminal tasks
+([flags](flags.md)). A state that is already above a limit still loads.
+
+"""
+
+
+def limit_value(name):
+    value, shift = re.search(rf"#define LIMIT_{name} \(?(\d+)(?:u << (\d+))?", source("core/base/limits.h")).groups("0")
+    return f"{int(value) << int(shift):,}"
 
 
 def limits():
@@ -210,11 +232,10 @@ def limits():
         rows = [[names.get(name, code(name)), f"{int(value):,}"] for name, value in ini[section].items()]
         text += f"## {title}\n\n" + table(["where", "limit"], rows)
 
-    rows = []
-    for name, meaning in OTHER_LIMITS.items():
-        value, shift = re.search(rf"#define LIMIT_{name} \(?(\d+)(?:u << (\d+))?", source("core/base/limits.h")).groups("0")
-        rows.append([meaning, f"{int(value) << int(shift):,}"])
-    return text + "## Other limits\n\n" + table(["what", "limit"], rows)
+    rows = [[meaning, limit_value(name)] for name, meaning in OTHER_LIMITS.items()]
+    text += "## Other limits\n\n" + table(["what", "limit"], rows).rstrip("\n") + "\n"
+    rows = [[meaning, limit_value(name), effect] for name, (meaning, effect) in STORED_LIMITS.items()]
+    return text + STORED + table(["what", "limit", "at the limit"], rows)
 
 
 def main():
