@@ -18,8 +18,9 @@ from table import row
 
 SCALE = float(os.environ.get("LIMITS_SCALE", "1"))
 READ_TASKS = int(os.environ.get("READ_TASKS", "1000000"))
-COLLECTIONS = {"roles": 10000, "quotas": 10000, "jobs": 10000, "cron jobs": 10000, "updates": 2000, "agents": 10000,
-               "pending tasks": 100000, "running tasks": 100000}
+COLLECTIONS = {"roles": 10000, "quotas": 10000, "jobs": 100000, "cron jobs": 100000, "updates": 10000, "agents": 100000,
+               "pending tasks": 1000000, "running tasks": 100000, "instances": 50000, "large configs": 100}
+COLLECTION_MEMORY_MB = 2048
 MB = 1 << 20
 BINARY = "application/vnd.apache.thrift.binary"
 BINARY_CALL = struct.pack(">Ii14sibhbhi3sbb", 0x80010001, 14, b"getTasksStatus", 0, 12, 1, 11, 14, 3, b"www", 0, 0)
@@ -58,7 +59,7 @@ def run(build, _rounds):
 def run_collections(build, _rounds):
     for kind, size in COLLECTIONS.items():
         n = int(size * SCALE)
-        measured = costs.measure_collection(build, kind, n)
+        measured = costs.measure_collection(build, kind, n, COLLECTION_MEMORY_MB)
         report_worst(f"{n:,} {kind}", measured)
         if kind == "roles":
             many, few = (m["removing"].cpu_ns / 1e6 for m in (measured, costs.measure_collection(build, kind, n // 10)))

@@ -2,8 +2,9 @@
 
 It counts work instead of time, and therefore needs the sanitizer build (test/lib/work.h).
 """
+import json
+import time
 import unittest
-from pathlib import Path
 
 import cost_cases
 import costs
@@ -15,6 +16,11 @@ NOISE_WORK = 3_000_000  # timers and status updates that fall into a measurement
 TENFOLD = 20  # the most that ten times the size may cost: n log n passes, n squared does not
 COLLECTIONS = {"roles": 50, "quotas": 50, "jobs": 100, "cron jobs": 100, "updates": 50, "agents": 100,
                "pending tasks": 400, "running tasks": 200}
+# Each collection of the large state is several times what a read may visit on the loop (LIMIT_READ_ROWS).
+LARGE, LARGE_TASKS = 6000, 24000
+READ_WORK = 400_000  # of one iteration: two batches, but not a walk through a collection of the large state
+# They have a test of their own (test_metric_pages.py).
+METRIC_PAGES = ("/vars", "/vars.json", "/metrics", "/graphdata", "/graphdata/")
 
 
 def oversized_backup():
@@ -38,6 +44,40 @@ def oversized_backup():
                                        api.ScheduleStatus.PENDING,
                                        taskEvents=[api.TaskEvent(1, api.ScheduleStatus.PENDING)]))
     return list(configs), encode(storage.Snapshot(timestamp=1, tasks=tasks))
+
+
+def large_backup():
+    """LARGE of each: pending jobs, cron jobs, updates, quotas, hosts. Other jobs have LARGE_TASKS finished tasks."""
+    def config(name):
+        return api.TaskConfig(job=api.JobKey(**costs.key(name)), tier="preemptible", isService=False,
+                              resources=[api.Resource(**r) for r in costs.UNPLACEABLE],
+                              executorConfig=api.ExecutorConfig("CommandExecutor", "true"))
+
+    def task(name, instance, status):
+        return api.ScheduledTask(api.AssignedTask(taskId=f"{name}-{instance}", task=config(name), instanceId=instance),
+                                 status, taskEvents=[api.TaskEvent(now, status)])
+
+    def update(i):
+        summary = api.JobUpdateSummary(api.JobUpdateKey(config(f"job{i}").job, str(i)), "user")
+        instructions = api.JobUpdateInstructions([], api.InstanceTaskConfig(config(f"job{i}"), [api.Range(0, 0)]),
+                                                 api.JobUpdateSettings(updateGroupSize=1))
+        event = api.JobUpdateEvent(api.JobUpdateStatus.ROLL_FORWARD_PAUSED, now + i)
+        return storage.StoredJobUpdateDetails(api.JobUpdateDetails(api.JobUpdate(summary, instructions), [event], []))
+
+    def cron_job(template):
+        return storage.StoredCronJob(api.JobConfiguration(key=template.job, cronSchedule="1 0 1 1 *", taskConfig=template,
+                                                          instanceCount=1))
+
+    now, each = int(time.time() * 1000), range(LARGE)
+    quota = api.ResourceAggregate(resources=[api.Resource(**r) for r in cost_cases.RESOURCES])
+    return encode(storage.Snapshot(
+        timestamp=1,
+        tasks=[*(task(f"job{i}", 0, api.ScheduleStatus.PENDING) for i in each),
+               *(task(f"done{i // 100}", i % 100, api.ScheduleStatus.FINISHED) for i in range(LARGE_TASKS))],
+        cronJobs=[cron_job(config(f"cron{i}")) for i in each],
+        jobUpdateDetails=[update(i) for i in each],
+        quotaConfigurations=[storage.QuotaConfiguration(f"role{i}", quota) for i in each],
+        hostAttributes=[api.HostAttributes(f"old-{i}", [], api.MaintenanceMode.DRAINED, f"S{i}") for i in each]))
 
 
 class CostsTest(unittest.TestCase):
@@ -90,14 +130,58 @@ class CostsTest(unittest.TestCase):
             with self.subTest(kind):
                 self.assert_no_stall(large)
 
+    def test_no_read_walks_a_large_state_on_the_loop(self):
+        backup = large_backup()
+        quiet = ["-stat_sampling_interval=1hrs", "-initial_schedule_penalty=1hrs", "-max_schedule_penalty=1hrs"]
+        with costs.MeteredCluster(agents=3000, flags=quiet) as cluster:
+            cluster.restart_from(backup)
+            cluster.scheduler.start()
+            cluster.wait_evaluated(costs.key(f"job{LARGE - 1}"))
+
+            # A timer may fall into a measurement, so a read counts with its best attempt.
+            worst = {}
+            for _ in range(5):
+                passed = {name for name, work in worst.items() if work <= READ_WORK}
+                cluster.measure_reads(costs.key("job0"), skipped={*METRIC_PAGES, *passed})
+                worst = {name: min(c.worst_work, worst.get(name, c.worst_work)) for name, c in cluster.costs.items()}
+            print("the worst iteration of a read has {1} blocks: {0}".format(*max(worst.items(), key=lambda w: w[1])))
+            self.assertEqual({name: work for name, work in worst.items() if not 0 < work <= READ_WORK}, {})
+
+            def page(path):
+                return json.loads(cluster.scheduler.get(path))
+
+            def result(method, **args):
+                return next(iter(cluster.rpc(method, **args)["result"].values()))
+
+            self.assertEqual([len(page("/quotas")), len(page("/cron")["scheduled"]), len(page("/maintenance")["DRAINED"]),
+                              len(page("/pendingtasks")), len(result("getPendingReason", query={})["reasons"]),
+                              len(result("getJobUpdateDetails", query={})["detailsList"])], [LARGE] * 6)
+            self.assertEqual(len(result("getJobs")["configs"]), 2 * LARGE)
+            self.assertEqual(len(page("/offers")), cluster.scheduler.var("outstanding_offers"))
+            self.assertEqual([t["assignedTask"]["taskId"] for t in cluster.tasks(environment="prod", offset=LARGE, limit=2)],
+                             ["done0-0", "done0-1"])
+
+    def test_a_job_at_its_limit_and_past_it(self):
+        def create(name, n):
+            return cluster.rpc("createJob", description=cost_cases.job(costs.key(name), n, resources=costs.UNPLACEABLE))
+
+        with costs.MeteredCluster() as cluster:
+            with cluster.measure("storing"):
+                self.assertEqual(create("full", costs.TASKS_PER_JOB)["responseCode"], "OK")
+            with cluster.measure("rejecting"):
+                rejected = [create("over", costs.TASKS_PER_JOB + 1),
+                            cluster.rpc("addInstances", key={"jobKey": costs.key("full"), "instanceId": 0}, count=1)]
+            for response in rejected:
+                self.assertEqual(response["responseCode"], "INVALID_REQUEST")
+                self.assertIn(f"between 1 and {costs.TASKS_PER_JOB}", response["details"][0]["message"])
+            self.assertEqual(cluster.scheduler.var("task_store_PENDING"), costs.TASKS_PER_JOB)
+            cluster.measure_reads(costs.key("full"))
+            self.assert_no_stall(cluster.costs)
+
     def test_stored_jobs_above_the_limits_still_run(self):
         names, backup = oversized_backup()
         with costs.MeteredCluster() as cluster:
-            Path(cluster.dir, "backups", "old").write_bytes(backup)
-            cluster.scheduler.rpc("stageRecovery", backupId="old")
-            self.assertEqual(cluster.scheduler.rpc("commitRecovery")["responseCode"], "OK")
-            cluster.scheduler.popen.wait(60)
-
+            cluster.restart_from(backup)
             with cluster.measure("start"):
                 cluster.scheduler.start()
                 wait_until(lambda: cluster.scheduler.var("task_store_RUNNING") == len(names), 120, 0.1)

@@ -20,6 +20,8 @@ READINGS = struct.Struct("4Q")
 MEMORY_MB = 1024
 URL_BYTES = 16384
 PIPELINED = 50
+TASKS_PER_JOB = 4000  # the default of -max_tasks_per_job
+LARGE_CONFIG = {"executorConfig": {"name": "CommandExecutor", "data": "#" * (2 << 20)}}
 FLAGS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true",
          "-enable_mesos_fetcher=true", "-sla_aware_kill_non_prod=true", "-dlog_snapshot_min_size=1000GB",
          "-max_reschedule_task_delay_on_startup=1ms"]
@@ -42,9 +44,9 @@ def sizes(dimension):
 
 
 class MeteredCluster(Cluster):
-    """The scheduler dies if it takes more than MEMORY_MB. `costs` has each measurement by its name."""
+    """The scheduler dies if it takes more than `memory_mb`. `costs` has each measurement by its name."""
 
-    def __init__(self, build=None, agents=50, flags=()):
+    def __init__(self, build=None, agents=50, flags=(), memory_mb=MEMORY_MB):
         super().__init__(build, agents, simulate=True, flags=[*FLAGS, *flags],
                          agent_resources="cpus:1000;mem:1000000;disk:1000000;ports:[20000-32000]",
                          master_flags=["--attributes=rack:%d", "--agent-hostname=host-%d",
@@ -56,8 +58,8 @@ class MeteredCluster(Cluster):
             self.readings = mmap.mmap(f.fileno(), 0)
 
         s = self.scheduler
-        s.env.update(METER_FILE=str(meter), ASAN_OPTIONS=f"hard_rss_limit_mb={MEMORY_MB}:quarantine_size_mb=16")
-        cap = [] if self.build.endswith("asan") else ["prlimit", f"--data={MEMORY_MB << 20}"]
+        s.env.update(METER_FILE=str(meter), ASAN_OPTIONS=f"hard_rss_limit_mb={memory_mb}:quarantine_size_mb=16")
+        cap = [] if self.build.endswith("asan") else ["prlimit", f"--data={memory_mb << 20}"]
         s.argv[:1] = [*cap, f"{self.build}/test/tool_metered"]
         self.connection = http.client.HTTPConnection("127.0.0.1", s.http_port, timeout=120)
 
@@ -160,14 +162,34 @@ class MeteredCluster(Cluster):
                 for n in (len(prefix) + 4, len(prefix) + 40, URL_BYTES, URL_BYTES + 1):
                     yield n, self.measure_page(f"{prefix} with {n} bytes", prefix.ljust(n, "1"))
 
-    def measure_reads(self, job_key):
+    def measure_reads(self, job_key, skipped=()):
         """Every page, every method that reads, and the methods that write the whole state."""
-        for path, _ in pages():
-            self.measure_page(path, path + ("total_consumed" if path == "/utilization/" else ""))
-        for method in (*READS, "snapshot", "performBackup"):
-            args = Requests(job_key).arguments(method)
-            with self.measure(method):
-                self.send(method, {} if method in ("getJobs", "getJobSummary") else args)
+        role = job_key["role"]
+        paths = [path + "total_consumed" if path == "/utilization/" else path for path, _ in pages()]
+        for path in (*paths, f"/utilization/total_consumed/{role}"):
+            if path not in skipped:
+                self.measure_page(path, path)
+
+        calls = {method: (method, Requests(job_key).arguments(method)) for method in (*READS, "snapshot", "performBackup")}
+        for method, args in (("getJobs", {}), ("getJobSummary", {}), ("getClusterStatus", {}),
+                             ("getTasksWithoutConfigs", {"query": {}}),
+                             ("getTasksStatus", {"query": {"role": role, "instanceIds": [0], "limit": 10}}),
+                             ("getPendingReason", {"query": {"jobKeys": [job_key]}}),
+                             ("getJobUpdateSummaries", {"jobUpdateQuery": {"user": "none"}}),
+                             ("getJobUpdateDetails", {"query": {"role": role}}), ("explain", {"job": job_key})):
+            calls[f"{method} with {json.dumps(args)}"] = method, args
+        for name, (method, args) in calls.items():
+            if name not in skipped:
+                with self.measure(name):
+                    self.send(method, args)
+
+    def restart_from(self, backup):
+        """Restores the backup, and waits until the scheduler has stopped. The caller starts it again."""
+        Path(self.dir, "backups", "old").write_bytes(backup)
+        self.scheduler.rpc("stageRecovery", backupId="old")
+        response = self.scheduler.rpc("commitRecovery")
+        assert response["responseCode"] == "OK", response
+        self.scheduler.popen.wait(60)
 
 
 def with_arguments():
@@ -176,10 +198,13 @@ def with_arguments():
 
 def collection_calls(kind, n):
     """The calls that store n things of a kind, and those that remove them."""
-    keys = [key("job0", f"role{i}") if kind in ("roles", "quotas") else key(f"job{i}") for i in range(n)]
+    n_jobs = {"agents": 1, "instances": 1, "pending tasks": -(-n // TASKS_PER_JOB), "running tasks": -(-n // TASKS_PER_JOB)}
+    keys = [key("job0", f"role{i}") if kind in ("roles", "quotas") else key(f"job{i}") for i in range(n_jobs.get(kind, n))]
+    kills = [("killTasks", {"job": k}) for k in keys]
+    if kind == "large configs":
+        return [("createJob", {"description": job(k, 1, resources=UNPLACEABLE, **LARGE_CONFIG)}) for k in keys], kills
     if kind in ("roles", "jobs"):
-        return ([("createJob", {"description": job(k, 1, resources=UNPLACEABLE)}) for k in keys],
-                [("killTasks", {"job": k}) for k in keys])
+        return [("createJob", {"description": job(k, 1, resources=UNPLACEABLE)}) for k in keys], kills
     if kind == "quotas":
         return [("setQuota", Requests(k).arguments("setQuota")) for k in keys], []
     if kind == "cron jobs":
@@ -189,19 +214,20 @@ def collection_calls(kind, n):
         return [("startJobUpdate", {"request": update_request(k)}) for k in keys], []
     if kind == "agents":
         return [("createJob", {"description": job(keys[0])})], []
-    resources = {"pending tasks": UNPLACEABLE, "running tasks": [*RESOURCES, {"namedPort": "http"}]}[kind]
-    return [("createJob", {"description": job(keys[0], n, resources=resources)})], [("killTasks", {"job": keys[0]})]
+    resources = UNPLACEABLE if kind == "pending tasks" else [*RESOURCES, {"namedPort": "http"}]
+    return [("createJob", {"description": job(k, n // len(keys), resources=resources)}) for k in keys], kills
 
 
-def measure_collection(build, kind, n):
+def measure_collection(build, kind, n, memory_mb=MEMORY_MB):
     """The costs of storing n things, of every read with them, and of removing them."""
     store, remove = collection_calls(kind, n)
     agents = n if kind == "agents" else 50
-    with MeteredCluster(build, agents, [f"-max_tasks_per_job={max(n, 4000)}"]) as c:
-        wait_until(lambda: c.scheduler.var("outstanding_offers") == agents, 60)
+    flags = [f"-max_tasks_per_job={n}"] if kind == "instances" else []
+    with MeteredCluster(build, agents, flags, memory_mb) as c:
+        wait_until(lambda: c.scheduler.var("outstanding_offers") == agents, 120)
         with c.measure("storing"):
             c.call_all(store)
-            if kind in ("running tasks", "updates"):
+            if kind in ("running tasks", "instances", "updates"):
                 wait_until(lambda: c.scheduler.var("task_store_RUNNING") == n, 120, 0.2)
         c.measure_reads(key("job0"))
         with c.measure("removing"):
