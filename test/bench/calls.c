@@ -88,6 +88,7 @@ static void delete_tasks(struct bench *b, struct stopwatch *w, uint32_t tasks)
 static void count_tasks(struct direct *d, struct sched_update *u, const struct api_response *r)
 {
     (void)r;
+    answer_tasks_prepare(&u->answer, &u->arena); /* what a large read leaves to the thread pool */
     jmh_require(u->answer.n == ((struct bench *)d)->expected, "the tasks are listed");
 }
 
