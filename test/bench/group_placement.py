@@ -65,7 +65,7 @@ def cpu_s(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-JobsRun = collections.namedtuple("JobsRun", "seconds quality details latencies")
+JobsRun = collections.namedtuple("JobsRun", "seconds quality details latencies cpu_s")
 
 
 def start_jobs(build, scheduler_build, jobs, tasks, agents, pause):
@@ -85,9 +85,10 @@ def start_jobs(build, scheduler_build, jobs, tasks, agents, pause):
         created = time.perf_counter() - start
         wait_until(lambda: running(port) >= jobs * tasks, 200, pause=pause)
         took, latencies = time.perf_counter() - start, probe.stop()
-        details = (f"{created:.1f} s to create them; "
-                   f"CPU: scheduler {cpu_s(c.scheduler.pid):.1f} s, mesos-local {cpu_s(c.master.pid):.1f} s")
-        return JobsRun(took, placement_quality(c, (f"j{i}" for i in range(jobs)), agents), details, latencies)
+        cpu = cpu_s(c.scheduler.pid)
+        details = (f"{created:.1f} s to create them; {c.scheduler.var('scheduler_log_snapshots')} snapshots; "
+                   f"CPU: scheduler {cpu:.1f} s, mesos-local {cpu_s(c.master.pid):.1f} s")
+        return JobsRun(took, placement_quality(c, (f"j{i}" for i in range(jobs)), agents), details, latencies, cpu)
 
 
 def health_row(latencies):
@@ -105,9 +106,21 @@ def run_spread(build, rounds):
     health_row(ours.latencies)
 
 
+def run_launch(build, rounds):
+    """The CPU time of all threads to start a million tasks, alternately with the baseline. Both have default flags."""
+    builds = build, build_release(BASELINE, optimized=True)
+    pairs = [[start_jobs(build, b, 1000, 1000, 5000, 0.5) for b in builds] for _ in range(min(rounds, 3))]
+    ours, old = (statistics.median_low(runs) for runs in zip(*pairs))
+    row("scheduler CPU to start 1,000,000 tasks of 1,000 jobs on 5,000 agents",
+        f"{statistics.median(o.cpu_s for o, _ in pairs):.1f} s", f"{BASELINE}: {statistics.median(b.cpu_s for _, b in pairs):.1f} s",
+        f"{statistics.median(o.cpu_s / b.cpu_s for o, b in pairs):.2f}", "at most 0.67")
+    row("until all RUNNING", f"{ours.seconds:.1f} s; {ours.quality}", f"{BASELINE}: {old.seconds:.1f} s; {old.quality}",
+        f"{ours.seconds / old.seconds:.2f}", "< 50 s")
+    row("of that", ours.details, f"{BASELINE}: {old.details}")
+    health_row(ours.latencies)
+
+
 def run_jobs(build, _rounds):
-    for jobs, tasks, agents, aim_s in ((1000, 1000, 5000, 50), (10000, 100, 100000, 100)):
-        r = start_jobs(build, build, jobs, tasks, agents, aim_s / 100)
-        row(f"{jobs * tasks:,} tasks of {jobs:,} jobs on {agents:,} agents until all RUNNING",
-            f"{r.seconds:.1f} s; {r.quality}", r.details, "", f"< {aim_s} s")
-        health_row(r.latencies)
+    r = start_jobs(build, build, 10000, 100, 100000, 1)
+    row("1,000,000 tasks of 10,000 jobs on 100,000 agents until all RUNNING", f"{r.seconds:.1f} s; {r.quality}", r.details, "", "< 100 s")
+    health_row(r.latencies)
