@@ -6,7 +6,7 @@
 
 static void *arena_take(void *a, size_t n)
 {
-    return arena_alloc(a, n);
+    return arena_alloc_unset(a, n);
 }
 
 static void arena_keep(void *a, void *p)
@@ -37,7 +37,7 @@ void proto_pack(const void *message, struct buf *out)
 
 void *proto_new(const ProtobufCMessageDescriptor *d, struct arena *a)
 {
-    void *m = arena_alloc(a, d->sizeof_message);
+    void *m = arena_alloc_unset(a, d->sizeof_message);
     assert(m != NULL);
     protobuf_c_message_init(d, m);
     return m;

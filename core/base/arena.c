@@ -5,11 +5,20 @@
 
 #include <assert.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* Chunks of up to 1032 bytes come from a cache of malloc(), which is several times as fast. */
-enum { ARENA_ALIGN = 16, ARENA_FIRST = 992, ARENA_CHUNK_MAX = 256 * 1024 };
+enum { ARENA_ALIGN = 16, ARENA_FIRST = 992 };
+/* Chunks double in size, so there are only a few sizes. */
+enum { CHUNK_SIZES = 9, ARENA_CHUNK_MAX = ARENA_FIRST << (CHUNK_SIZES - 1) };
+
+/* Each step and each message takes a few chunks and frees them, which is slow with malloc() above that size. A thread
+ * therefore keeps this many bytes of each size. Sanitizers must see every free(). */
+#ifdef SANITIZED
+enum { SPARE_BYTES = 0 };
+#else
+enum { SPARE_BYTES = ARENA_CHUNK_MAX };
+#endif
 
 struct arena_chunk {
     struct arena_chunk *next;
@@ -19,64 +28,113 @@ struct arena_chunk {
 
 static_assert(sizeof(struct arena_chunk) + ARENA_FIRST <= 1032, "see above");
 
+static _Thread_local struct spare_chunks {
+    struct arena_chunk *first;
+    size_t bytes;
+} spare[CHUNK_SIZES];
+
+/* The smallest of the usual sizes that holds n bytes, or else the largest. */
+static unsigned size_number(size_t n)
+{
+    unsigned number = 0;
+    while (number < CHUNK_SIZES - 1 && (size_t)ARENA_FIRST << number < n) number++;
+    return number;
+}
+
+/* NULL: cap is not one of the usual sizes. */
+static struct spare_chunks *spare_of(size_t cap)
+{
+    unsigned number = size_number(cap);
+    return (size_t)ARENA_FIRST << number == cap ? &spare[number] : NULL;
+}
+
 static struct arena_chunk *chunk_new(size_t cap, struct arena_chunk *next)
 {
-    struct arena_chunk *c = xmalloc(sizeof(*c) + cap);
+    struct spare_chunks *s = spare_of(cap);
+    struct arena_chunk *c = s ? s->first : NULL;
+    if (c) {
+        s->first = c->next;
+        s->bytes -= cap;
+    } else {
+        c = xmalloc(sizeof(*c) + cap);
+    }
     c->len = 0;
     c->cap = cap;
     c->next = next;
     return c;
 }
 
-/* A chunk with room for n bytes. A large allocation gets a chunk of its own, placed second, so that the first one stays
- * in use. */
+static void chunk_free(struct arena_chunk *c)
+{
+    struct spare_chunks *s = spare_of(c->cap);
+    if (!s || s->bytes + c->cap > SPARE_BYTES) {
+        free(c);
+        return;
+    }
+    c->next = s->first;
+    s->first = c;
+    s->bytes += c->cap;
+}
+
+/* A new chunk with room for n bytes. A large allocation gets a chunk of its own, placed second, so that the first one
+ * stays in use. */
 static struct arena_chunk *chunk_for(struct arena *a, size_t n)
 {
     struct arena_chunk *first = a->chunks;
-    if (first && first->cap - first->len >= n) return first;
     if (first && n > ARENA_CHUNK_MAX / 4) return first->next = chunk_new(n, first->next);
-    size_t cap = first ? first->cap * 2 : ARENA_FIRST;
-    if (cap > ARENA_CHUNK_MAX) cap = ARENA_CHUNK_MAX;
+    size_t cap = (size_t)ARENA_FIRST << size_number(first ? first->cap * 2 : 0);
     return a->chunks = chunk_new(cap > n ? cap : n, first);
+}
+
+static size_t padded(size_t n)
+{
+    assert(n <= PTRDIFF_MAX);
+    return n ? (n + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1) : ARENA_ALIGN;
+}
+
+static inline void *take(struct arena *a, size_t n)
+{
+    n = padded(n);
+    if (a->max_bytes && (n > a->max_bytes || a->used > a->max_bytes - n)) return NULL;
+    struct arena_chunk *c = a->chunks;
+    if (!c || c->cap - c->len < n) c = chunk_for(a, n);
+    void *p = c->data + c->len;
+    c->len += n;
+    a->used += n;
+    return p;
+}
+
+void *arena_alloc_unset(struct arena *a, size_t n)
+{
+    return take(a, n);
 }
 
 void *arena_alloc(struct arena *a, size_t n)
 {
-    assert(n <= PTRDIFF_MAX);
-    n = (n + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1);
-    if (n == 0) n = ARENA_ALIGN;
-    if (a->max_bytes && (n > a->max_bytes || a->used > a->max_bytes - n)) return NULL;
-    struct arena_chunk *c = chunk_for(a, n);
-    void *p = c->data + c->len;
-    c->len += n;
-    a->used += n;
-    return memset(p, 0, n);
+    void *p = take(a, n);
+    return p ? memset(p, 0, padded(n)) : NULL;
 }
 
 struct str arena_str(struct arena *a, struct str s)
 {
     if (!s.p) return s;
-    char *p = arena_alloc(a, (size_t)s.n + 1);
+    char *p = take(a, (size_t)s.n + 1);
     if (!p) return (struct str){ 0 };
     if (s.n) memcpy(p, s.p, s.n);
+    p[s.n] = 0;
     return (struct str){ p, s.n };
 }
 
 struct str arena_strf(struct arena *a, const char *fmt, ...)
 {
-    char small[256]; /* longer texts are formatted twice */
+    struct buf text = { 0 };
     va_list ap;
     va_start(ap, fmt);
-    int n = vsnprintf(small, sizeof(small), fmt, ap);
+    buf_vaddf(&text, fmt, ap);
     va_end(ap);
-    assert(n >= 0);
-    if ((size_t)n < sizeof(small)) return arena_str(a, (struct str){ small, (uint32_t)n });
-    char *p = arena_alloc(a, (size_t)n + 1);
-    if (!p) return (struct str){ 0 };
-    va_start(ap, fmt);
-    vsnprintf(p, (size_t)n + 1, fmt, ap);
-    va_end(ap);
-    return (struct str){ p, (uint32_t)n };
+    struct str s = arena_str(a, (struct str){ (const char *)text.data, (uint32_t)text.len });
+    buf_release(&text);
+    return s;
 }
 
 void arena_join(struct arena *a, struct arena *from)
@@ -98,7 +156,7 @@ void arena_release(struct arena *a)
 {
     for (struct arena_chunk *c = a->chunks, *next; c; c = next) {
         next = c->next;
-        free(c);
+        chunk_free(c);
     }
     *a = (struct arena){ .max_bytes = a->max_bytes };
 }

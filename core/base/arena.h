@@ -15,6 +15,8 @@ struct arena {
 
 /* n zeroed bytes, aligned for any type. Returns NULL only if that would exceed max_bytes. */
 void *arena_alloc(struct arena *a, size_t n);
+/* The same without zeroing, for callers that write every byte that they read. */
+void *arena_alloc_unset(struct arena *a, size_t n);
 /* For decoders: n zeroed elements of `size` bytes, not NULL for n = 0. Returns NULL if that exceeds the arena's limit,
  * which is LIMIT_CODEC_ARENA_BYTES if the arena has none. */
 void *decode_alloc(struct arena *a, uint64_t n, size_t size);

@@ -14,13 +14,60 @@ void buf_grow(struct buf *b, size_t n)
     b->cap = cap;
 }
 
+void buf_add_decimal(struct buf *b, int64_t v)
+{
+    char digits[20], *p = digits + sizeof(digits);
+    uint64_t u = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
+    do {
+        *--p = (char)('0' + u % 10);
+        u /= 10;
+    } while (u);
+    if (v < 0) *--p = '-';
+    buf_add(b, p, (size_t)(digits + sizeof(digits) - p));
+}
+
+/* Formats %s, %.*s, %d and %u, several times as fast as vsnprintf(); every change of a task is logged with these.
+ * Returns false at any other conversion, and at a NULL string. */
+static bool add_simple_format(struct buf *b, const char *fmt, va_list ap)
+{
+    for (;;) {
+        const char *conversion = strchrnul(fmt, '%');
+        buf_add(b, fmt, (size_t)(conversion - fmt));
+        if (!*conversion) return true;
+
+        bool has_precision = conversion[1] == '.' && conversion[2] == '*' && conversion[3] == 's';
+        fmt = conversion + (has_precision ? 4 : 2);
+        if (fmt[-1] == 's') {
+            int precision = has_precision ? va_arg(ap, int) : -1;
+            const char *s = va_arg(ap, const char *);
+            if (!s) return false;
+            buf_add(b, s, precision < 0 ? strlen(s) : strnlen(s, (size_t)precision));
+        } else if (fmt[-1] == 'd' || fmt[-1] == 'u') {
+            int v = va_arg(ap, int);
+            buf_add_decimal(b, fmt[-1] == 'd' ? v : (int64_t)(unsigned)v);
+        } else {
+            return false;
+        }
+    }
+}
+
 void buf_vaddf(struct buf *b, const char *fmt, va_list ap)
 {
+    size_t before = b->len;
     va_list again;
+    (void)buf_reserve(b, 128);
     va_copy(again, ap);
-    char *to = (char *)buf_reserve(b, 128);
+    bool is_simple = add_simple_format(b, fmt, again);
+    va_end(again);
+    if (is_simple) {
+        (void)buf_cstr(b);
+        return;
+    }
+
+    b->len = before;
+    va_copy(again, ap);
     size_t room = b->cap - b->len;
-    int n = vsnprintf(to, room, fmt, ap);
+    int n = vsnprintf((char *)b->data + b->len, room, fmt, ap);
     assert(n >= 0);
     if ((size_t)n >= room) vsnprintf((char *)buf_reserve(b, (size_t)n + 1), (size_t)n + 1, fmt, again);
     va_end(again);

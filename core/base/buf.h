@@ -45,6 +45,7 @@ static inline void buf_add_str(struct buf *b, struct str s)
 {
     buf_add(b, s.p, s.n);
 }
+void buf_add_decimal(struct buf *b, int64_t v);
 void buf_addf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void buf_vaddf(struct buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 /* Removes the first n bytes. */

@@ -28,6 +28,16 @@ enum log_level logline_level(void)
     return the_level;
 }
 
+/* In blocks of a fixed size, which the compiler turns into vector instructions. */
+static void replace_control_characters(uint8_t *p, size_t n)
+{
+    enum { BLOCK = 16 };
+    for (; n >= BLOCK; p += BLOCK, n -= BLOCK)
+        for (int i = 0; i < BLOCK; i++) p[i] = p[i] < 0x20 || p[i] == 0x7f ? '?' : p[i];
+    for (; n; p++, n--)
+        if (*p < 0x20 || *p == 0x7f) *p = '?';
+}
+
 void logline(enum log_level level, const char *event, const char *fmt, ...)
 {
     if (!the_sink || level < the_level) return;
@@ -40,8 +50,7 @@ void logline(enum log_level level, const char *event, const char *fmt, ...)
     buf_vaddf(&b, fmt, ap);
     va_end(ap);
     mask_url_credentials(&b);
-    for (size_t i = 0; i < b.len; i++)
-        if (b.data[i] < 0x20 || b.data[i] == 0x7f) b.data[i] = '?';
+    replace_control_characters(b.data, b.len);
     the_sink(level, buf_cstr(&b), the_arg);
     buf_release(&b);
 }

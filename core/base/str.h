@@ -29,7 +29,7 @@ static inline struct str str_c(const char *z)
 static inline bool str_eq(struct str a, struct str b)
 {
     if (!a.p || !b.p) return a.p == b.p;
-    return a.n == b.n && memcmp(a.p, b.p, a.n) == 0;
+    return a.n == b.n && (a.p == b.p || memcmp(a.p, b.p, a.n) == 0);
 }
 
 /* Compares bytes, as memcmp() does. A prefix sorts before the longer string, and an unset string before "". */

@@ -10,14 +10,7 @@
 
 void text_i64(struct buf *out, int64_t v)
 {
-    char digits[20], *p = digits + sizeof(digits);
-    uint64_t u = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
-    do {
-        *--p = (char)('0' + u % 10);
-        u /= 10;
-    } while (u);
-    if (v < 0) *--p = '-';
-    buf_add(out, p, (size_t)(digits + sizeof(digits) - p));
+    buf_add_decimal(out, v);
 }
 
 bool text_parse_i64(struct str s, int64_t *ret)

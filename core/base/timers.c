@@ -5,58 +5,62 @@
 #include <assert.h>
 #include <stdlib.h>
 
-static bool before(const struct timer *a, const struct timer *b)
+/* The heap has a copy of each key, so that sifting does not read the timers, which are all over the memory. */
+struct timer_entry {
+    int64_t due_ms;
+    uint64_t seq;
+    struct timer *timer;
+};
+
+static bool before(const struct timer_entry *a, const struct timer_entry *b)
 {
     return a->due_ms != b->due_ms ? a->due_ms < b->due_ms : a->seq < b->seq;
 }
 
-static void place(struct timers *ts, uint32_t at, struct timer *t)
+static void place(struct timers *ts, uint32_t at, struct timer_entry e)
 {
-    ts->heap[at] = t;
-    t->pos = at + 1;
+    ts->heap[at] = e;
+    e.timer->pos = at + 1;
 }
 
-static void sift_up(struct timers *ts, uint32_t at)
+/* These two put e at the free index `at`, or above or below it. */
+static void sift_up(struct timers *ts, uint32_t at, struct timer_entry e)
 {
-    struct timer *t = ts->heap[at];
-    for (; at && before(t, ts->heap[(at - 1) / 2]); at = (at - 1) / 2) place(ts, at, ts->heap[(at - 1) / 2]);
-    place(ts, at, t);
+    for (; at && before(&e, &ts->heap[(at - 1) / 2]); at = (at - 1) / 2) place(ts, at, ts->heap[(at - 1) / 2]);
+    place(ts, at, e);
 }
 
-static void sift_down(struct timers *ts, uint32_t at)
+static void sift_down(struct timers *ts, uint32_t at, struct timer_entry e)
 {
-    struct timer *t = ts->heap[at];
     for (;;) {
         uint32_t child = 2 * at + 1;
         if (child >= ts->n) break;
-        if (child + 1 < ts->n && before(ts->heap[child + 1], ts->heap[child])) child++;
-        if (!before(ts->heap[child], t)) break;
+        if (child + 1 < ts->n && before(&ts->heap[child + 1], &ts->heap[child])) child++;
+        if (!before(&ts->heap[child], &e)) break;
         place(ts, at, ts->heap[child]);
         at = child;
     }
-    place(ts, at, t);
+    place(ts, at, e);
 }
 
-static void put_first(struct timers *ts, struct timer *t)
+static void put_first(struct timers *ts, struct timer_entry e)
 {
     ts->first_is_free = false;
-    place(ts, 0, t);
-    sift_down(ts, 0);
+    sift_down(ts, 0, e);
 }
 
 void timers_set(struct timers *ts, struct timer *t, int64_t due_ms)
 {
     timers_cancel(ts, t);
     t->due_ms = due_ms;
-    t->seq = ts->seq++;
+    struct timer_entry e = { due_ms, ts->seq++, t };
     if (ts->first_is_free) {
         ts->n++;
-        put_first(ts, t);
+        put_first(ts, e);
         return;
     }
     ARRAY_GROW(ts->heap, ts->n + 1, ts->cap);
-    place(ts, ts->n++, t);
-    sift_up(ts, ts->n - 1);
+    sift_up(ts, ts->n++, e);
 }
 
 void timers_cancel(struct timers *ts, struct timer *t)
@@ -65,21 +69,22 @@ void timers_cancel(struct timers *ts, struct timer *t)
     if (ts->first_is_free) put_first(ts, ts->heap[ts->n]);
     uint32_t at = t->pos - 1;
     assert(at < ts->n);
-    assert(ts->heap[at] == t);
+    assert(ts->heap[at].timer == t);
     t->pos = 0;
-    struct timer *last = ts->heap[--ts->n];
+    struct timer_entry last = ts->heap[--ts->n];
     ts->first_is_free = at == 0 && ts->n > 0;
-    if (last == t || at == 0) return;
-    place(ts, at, last);
-    sift_up(ts, at);
-    sift_down(ts, last->pos - 1);
+    if (last.timer == t || at == 0) return;
+    if (before(&last, &ts->heap[(at - 1) / 2]))
+        sift_up(ts, at, last);
+    else
+        sift_down(ts, at, last);
 }
 
 struct timer *timers_first(const struct timers *ts)
 {
     if (!ts->n) return NULL;
-    if (!ts->first_is_free) return ts->heap[0];
-    return ts->n > 1 && before(ts->heap[2], ts->heap[1]) ? ts->heap[2] : ts->heap[1];
+    if (!ts->first_is_free) return ts->heap[0].timer;
+    return ts->heap[ts->n > 1 && before(&ts->heap[2], &ts->heap[1]) ? 2 : 1].timer;
 }
 
 int64_t timers_next(const struct timers *ts)

@@ -10,12 +10,11 @@
 
 struct timer {
     int64_t due_ms;
-    uint64_t seq;
     uint32_t pos; /* 1 + index in the heap; 0 = not set */
 };
 
 struct timers {
-    struct timer **heap;
+    struct timer_entry *heap;
     uint32_t n, cap;
     uint64_t seq;
     /* The first place of the heap is free. Who has been called by a timer often sets the next one, which then goes

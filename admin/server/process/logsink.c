@@ -4,17 +4,20 @@
 #include "core/base/limits.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 /* Lines below WARN are written by logsink_flush(), once per pass of the loop, or when this many bytes have gathered. */
-enum { GATHER_BYTES = 16 << 10 };
+enum { GATHER_BYTES = 64 << 10 };
 
 static struct {
     int fd;
     bool journal;
+    size_t piece;    /* the most that one write may take */
     struct buf kept; /* whole lines */
     uint64_t dropped;
     time_t second; /* for which `stamp` is valid */
@@ -47,15 +50,13 @@ static void begin_line(struct buf *b, enum log_level level)
     buf_addc(b, ' ');
 }
 
-/* POLLOUT promises that a pipe has room for PIPE_BUF bytes, so a write of that size does not block. */
 static size_t write_some(const uint8_t *p, size_t n, int wait_ms)
 {
-    enum { PIECE = 4096 };
     size_t done = 0;
     while (done < n) {
         struct pollfd pfd = { .fd = sink.fd, .events = POLLOUT };
         if (poll(&pfd, 1, wait_ms) <= 0 || !(pfd.revents & POLLOUT)) break;
-        ssize_t rv = write(sink.fd, p + done, n - done < PIECE ? n - done : PIECE);
+        ssize_t rv = write(sink.fd, p + done, n - done < sink.piece ? n - done : sink.piece);
         if (rv < 0 && errno == EINTR) continue;
         if (rv <= 0) break;
         done += (size_t)rv;
@@ -91,6 +92,10 @@ static void on_line(enum log_level level, const char *line, void *arg)
 
 void logsink_open(int fd, bool journal)
 {
+    /* POLLOUT promises that a pipe has room for PIPE_BUF bytes, so a write of that size does not block. A file has no
+     * reader to wait for. */
+    struct stat st;
+    sink.piece = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? GATHER_BYTES : PIPE_BUF;
     sink.fd = fd;
     sink.journal = journal;
     logline_set_sink(on_line, NULL);

@@ -125,6 +125,30 @@ static void test_buf_addf_around_its_first_guess(void **state)
     }
 }
 
+#define ASSERT_LIKE_PRINTF(...)                                                                                        \
+    do {                                                                                                               \
+        char expected[400] = "before";                                                                                 \
+        struct buf b = { 0 };                                                                                          \
+        (void)snprintf(expected + 6, sizeof(expected) - 6, __VA_ARGS__);                                               \
+        buf_adds(&b, "before");                                                                                        \
+        buf_addf(&b, __VA_ARGS__);                                                                                     \
+        assert_string_equal((char *)b.data, expected);                                                                 \
+        assert_int_equal(b.len, strlen(expected));                                                                     \
+        buf_release(&b);                                                                                               \
+    } while (0)
+
+static void test_buf_addf_is_printf(void **state)
+{
+    (void)state;
+    static const char unterminated[3] = { 'a', 'b', 'c' };
+    ASSERT_LIKE_PRINTF("%s", "");
+    ASSERT_LIKE_PRINTF("%d %d %d %u %u", 0, INT32_MIN, INT32_MAX, 0u, UINT32_MAX);
+    ASSERT_LIKE_PRINTF("[%.*s|%.*s|%.*s|%.*s]", 3, unterminated, 0, "x", 5, "a\0b", -1, "all");
+    ASSERT_LIKE_PRINTF("%s%d%%%s", "a", 1, "b");
+    ASSERT_LIKE_PRINTF("%s %u %5d %.*f %lld %s", "a", 1u, 2, 1, 0.25, -3LL, "z");
+    ASSERT_LIKE_PRINTF("%s %300s", "a", "padded");
+}
+
 static void test_buf_grows_and_keeps_its_content(void **state)
 {
     (void)state;
@@ -365,6 +389,7 @@ int main(void)
         cmocka_unit_test(test_big_endian),
         cmocka_unit_test(test_buf_appends_of_all_kinds),
         cmocka_unit_test(test_buf_addf_around_its_first_guess),
+        cmocka_unit_test(test_buf_addf_is_printf),
         cmocka_unit_test(test_buf_grows_and_keeps_its_content),
         cmocka_unit_test(test_allocations_of_nothing),
         cmocka_unit_test(test_arena_gives_zeroed_aligned_memory),

@@ -38,13 +38,17 @@ static void they_come_in_order_of_time_and_setting(void **state)
 
 enum { MANY = 300 };
 
+static int set_in_round[MANY];
+
 /* The timer that must come next, found the slow way. */
 static struct timer *first_of(struct timer *v)
 {
     struct timer *best = NULL;
     for (int i = 0; i < MANY; i++) {
         if (!timer_is_set(&v[i])) continue;
-        if (!best || v[i].due_ms < best->due_ms || (v[i].due_ms == best->due_ms && v[i].seq < best->seq)) best = &v[i];
+        if (!best || v[i].due_ms < best->due_ms ||
+            (v[i].due_ms == best->due_ms && set_in_round[i] < set_in_round[best - v]))
+            best = &v[i];
     }
     return best;
 }
@@ -60,6 +64,7 @@ static void random_timers_match_a_search(void **state)
     for (int i = 0; i < 20000; i++) {
         struct timer *t = &v[rng_below(&rng, MANY)];
         uint64_t dice = rng_below(&rng, 4);
+        if (dice < 2) set_in_round[t - v] = i;
         if (dice < 2)
             timers_set(&ts, t, (int64_t)rng_below(&rng, 50));
         else if (dice == 2)
