@@ -9,7 +9,9 @@
 
 #include <assert.h>
 
-enum { STRICT_VERSION = 0x8001 };
+#include "api.gen.h"
+
+enum { STRICT_VERSION = 0x8001, WRITTEN_CONFIGS = 7 };
 
 /* ---------------- writing ---------------- */
 
@@ -17,12 +19,16 @@ enum { STRICT_VERSION = 0x8001 };
 struct out {
     uint8_t *p, *end;
     struct buf *b;
+    struct written_config {
+        const void *config; /* NULL: none yet */
+        size_t at, n;       /* its bytes in the buffer */
+    } configs[WRITTEN_CONFIGS];
 };
 
 static struct out out_begin(struct buf *b)
 {
     uint8_t *p = buf_reserve(b, 256);
-    return (struct out){ p, b->data + b->cap, b };
+    return (struct out){ .p = p, .end = b->data + b->cap, .b = b };
 }
 
 static void out_end(struct out *o)
@@ -62,7 +68,7 @@ static void out_field(struct out *o, enum ttype type, int16_t id)
     put_be16(p + 1, (uint16_t)id);
 }
 
-static int out_str(struct out *o, struct str s)
+static inline int out_str(struct out *o, struct str s)
 {
     if (s.n > LIMIT_CODEC_STRING_BYTES) return ERR_TOO_BIG;
     uint8_t *p = out_take(o, 4 + (size_t)s.n);
@@ -73,8 +79,23 @@ static int out_str(struct out *o, struct str s)
 
 static int out_struct(struct out *o, const struct tdesc *d, const void *obj);
 
+/* A config is most of a task's bytes, and the tasks of a job share one, so it is copied from its last occurrence. */
+static int out_config(struct out *o, const void *config)
+{
+    struct written_config *w = &o->configs[(uintptr_t)config % WRITTEN_CONFIGS];
+    if (w->config == config) {
+        uint8_t *to = out_take(o, w->n); /* may move the buffer */
+        memcpy(to, o->b->data + w->at, w->n);
+        return 0;
+    }
+    size_t at = (size_t)(o->p - o->b->data);
+    int err = out_struct(o, &api_task_config_desc, config);
+    *w = (struct written_config){ config, at, (size_t)(o->p - o->b->data) - at };
+    return err;
+}
+
 /* v points to the value, also if it is a struct. */
-static int out_value(struct out *o, const struct ttypedesc *t, const void *v)
+static inline __attribute__((always_inline)) int out_value(struct out *o, const struct ttypedesc *t, const void *v)
 {
     uint64_t bits;
     switch (t->type) {
@@ -98,7 +119,7 @@ static int out_value(struct out *o, const struct ttypedesc *t, const void *v)
     case TT_STRING:
         return out_str(o, *(const struct str *)v);
     case TT_STRUCT:
-        return out_struct(o, t->st, v);
+        return t->st == &api_task_config_desc ? out_config(o, v) : out_struct(o, t->st, v);
     case TT_STOP:
     case TT_MAP:
     case TT_SET:

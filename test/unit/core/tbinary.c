@@ -98,6 +98,31 @@ static void test_round_trip_of_every_struct(void **state)
     }
 }
 
+static void test_tasks_that_share_configs(void **state)
+{
+    (void)state;
+    enum { CONFIGS = 20, TASKS = 500 };
+    struct rng r = { the_seed };
+    struct arena a = { 0 };
+    struct api_task_config *configs[CONFIGS];
+    for (int i = 0; i < CONFIGS; i++) configs[i] = random_value(&r, &api_task_config_desc, &a);
+    struct api_save_tasks save = { .has_tasks = true, .n_tasks = TASKS };
+    save.tasks = ARENA_ARRAY(&a, struct api_scheduled_task, TASKS);
+    for (int i = 0; i < TASKS; i++) {
+        save.tasks[i].assigned_task = ARENA_NEW(&a, struct api_assigned_task);
+        save.tasks[i].assigned_task->task = configs[rng_below(&r, CONFIGS)];
+    }
+
+    struct buf shared = { 0 }, separate = { 0 };
+    buf_adds(&shared, "before");
+    buf_adds(&separate, "before");
+    assert_int_equal(tbinary_write(&shared, &api_save_tasks_desc, &save), 0);
+    assert_int_equal(tbinary_write(&separate, &api_save_tasks_desc, thrift_clone(&api_save_tasks_desc, &save, &a)), 0);
+    assert_bytes(&shared, (const char *)separate.data, separate.len);
+    buf_release(&separate);
+    arena_release(&a);
+}
+
 static void test_every_cut_is_noticed(void **state)
 {
     (void)state;
@@ -315,6 +340,7 @@ int main(void)
         cmocka_unit_test(test_known_bytes),
         cmocka_unit_test(test_messages),
         cmocka_unit_test(test_round_trip_of_every_struct),
+        cmocka_unit_test(test_tasks_that_share_configs),
         cmocka_unit_test(test_every_cut_is_noticed),
         cmocka_unit_test(test_defaults_and_unknown_fields),
         cmocka_unit_test(test_skipping),
