@@ -9,7 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { KEEP_OUT_BYTES = 64 << 10 };
+enum { KEEP_OUT_BYTES = 1 << 20 };
 
 static void handle_closed(struct lp_conn *c)
 {

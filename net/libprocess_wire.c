@@ -80,34 +80,25 @@ enum lp_kind lp_decode(const struct http_request *r, struct lp_message *ret)
     return decode_path(r->path, ret);
 }
 
-/* There is one message for each status update, so nothing is formatted that can be copied. */
 void lp_encode(struct buf *out, const char *from, const struct upid *to, const char *name, const void *body, size_t n,
                bool no_answer)
 {
-    char numbers[64];
     const uint8_t *ip = (const uint8_t *)&to->ip;
-    (void)snprintf(numbers, sizeof(numbers), "%u.%u.%u.%u:%u", ip[0], ip[1], ip[2], ip[3], to->port);
-    const char *const head[] = {
-        "POST /",
-        to->id,
-        to->id[0] ? "/" : "",
-        name,
-        " HTTP/1.1\r\nUser-Agent: libprocess/",
-        from,
-        "\r\nLibprocess-From: ",
-        from,
-        "\r\nConnection: Keep-Alive\r\nHost: ",
-        numbers,
-        no_answer ? "\r\n" NO_ANSWER ": none" : "",
-        n ? "\r\nTransfer-Encoding: chunked\r\n\r\n" : "\r\n\r\n",
-    };
     buf_reserve(out, n + 512);
-    for (size_t i = 0; i < sizeof(head) / sizeof(*head); i++) buf_adds(out, head[i]);
-    if (!n) return;
-    (void)snprintf(numbers, sizeof(numbers), "%zx\r\n", n);
-    buf_adds(out, numbers);
-    buf_add(out, body, n);
-    buf_adds(out, "\r\n0\r\n\r\n");
+    buf_addf(out,
+             "POST /%s%s%s HTTP/1.1\r\nUser-Agent: libprocess/%s\r\nLibprocess-From: %s\r\nConnection: Keep-Alive\r\n"
+             "Host: %u.%u.%u.%u:%u\r\n",
+             to->id, to->id[0] ? "/" : "", name, from, from, ip[0], ip[1], ip[2], ip[3], to->port);
+    if (no_answer) buf_adds(out, NO_ANSWER ": none\r\n");
+    if (n) {
+        buf_adds(out, "Transfer-Encoding: chunked\r\n\r\n");
+        for (int shift = (63 - __builtin_clzll(n)) & ~3; shift >= 0; shift -= 4)
+            buf_addc(out, "0123456789abcdef"[n >> shift & 15]);
+        buf_adds(out, "\r\n");
+        buf_add(out, body, n);
+        buf_adds(out, "\r\n0\r\n");
+    }
+    buf_adds(out, "\r\n");
 }
 
 bool lp_id_sendable(const char *id)

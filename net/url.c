@@ -14,6 +14,10 @@ static int hex(char c)
 int url_decode(struct str in, struct buf *out, bool plus)
 {
     size_t before = out->len;
+    if (!plus && in.n && !memchr(in.p, '%', in.n)) {
+        buf_add_str(out, in);
+        return 0;
+    }
     for (uint32_t i = 0; i < in.n; i++) {
         char c = in.p[i];
         if (c == '%') {
