@@ -226,8 +226,20 @@ static struct choice choose_agent(struct assignment *as)
 
 /* ---------------- placing ---------------- */
 
+/* The tables of tasks are far larger than the CPU cache. Fetches what the next placements will look up. */
+static void fetch_next_tasks(const struct sched *s, const struct pending_task *next)
+{
+    if (!next) return;
+    store_fetch_task_slot(s->store, next->by_id.hash);
+    if (!next->next) return;
+    store_fetch_task_bucket(s->store, next->next->by_id.hash);
+    table_fetch_bucket(&s->placement->pending.by_id, next->next->by_id.hash);
+    __builtin_prefetch(next->next->next);
+}
+
 void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
 {
+    fetch_next_tasks(s, g->unbooked->next);
     const struct task *t = store_task(s->store, g->unbooked->id);
     assert(t && t->status == API_SCHEDULE_STATUS_PENDING);
     assert(t->config == g->config);

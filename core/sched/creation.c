@@ -143,7 +143,7 @@ static enum slice announce_slice(struct sched *s, struct creation *k)
 {
     for (uint32_t i = 0; i < LIMIT_STEP_CHANGED_TASKS && k->announced < k->n; i++) {
         const struct task *t = k->tasks.v[k->announced++];
-        if (store_task(s->store, t->id) == t) task_changed(s, t, API_SCHEDULE_STATUS_INIT, false);
+        if (task_is_present(t)) task_changed(s, t, API_SCHEDULE_STATUS_INIT, false);
     }
     return k->announced < k->n ? SLICE_MORE : SLICE_LAST;
 }

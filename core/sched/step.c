@@ -196,7 +196,10 @@ size_t sched_update_bytes(const struct sched_update *u)
 
 void sched_update_release(struct sched_update *u)
 {
-    for (uint32_t i = 0; i < u->n_pins; i++) task_unref(u->pins[i]);
+    for (uint32_t i = 0; i < u->n_pins; i++) {
+        task_fetch_ahead(u->pins, i, u->n_pins);
+        task_unref(u->pins[i]);
+    }
     if (u->answer.work.workload) stat_add(u->answer.work.workload, *u->answer.work.n_items);
     image_unref(u->image);
     free(u->pins);

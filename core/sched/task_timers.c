@@ -196,7 +196,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     const struct task *t = c->task;
     /* The same event may have changed the task again. */
-    if (c->deleted || !status_in(t->status, TASKS_TIMED) || store_task(s->store, t->id) != t) return;
+    if (c->deleted || !status_in(t->status, TASKS_TIMED) || !task_is_present(t)) return;
     if (status_in(t->status, TASKS_TRANSIENT)) start_transient(s, c);
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) start_partition(s, c);
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) start_throttle(s, c);

@@ -111,6 +111,9 @@ const struct task *store_task(const struct store *s, struct str task_id);
  * for memory only once. */
 enum { STORE_FETCHED_AT_ONCE = 16 };
 void store_fetch_tasks(const struct store *s, const struct str *ids, uint32_t n);
+/* The same for one id with this hash_key(), in two stages: first its bucket, and some time later what that points to. */
+void store_fetch_task_bucket(const struct store *s, uint32_t hash);
+void store_fetch_task_slot(const struct store *s, uint32_t hash);
 /* The same for what a task changes that is assigned to one of these agents and hosts. */
 void store_fetch_agents(const struct store *s, const struct str *agents, const struct str *hosts, uint32_t n);
 /* The same for the first task that store_host_current_tasks() returns for each of these hosts. */

@@ -51,6 +51,16 @@ void store_fetch_tasks(const struct store *s, const struct str *ids, uint32_t n)
     store_fetch_hashed(s, ids, n, hashes);
 }
 
+void store_fetch_task_bucket(const struct store *s, uint32_t hash)
+{
+    table_fetch_bucket(&s->tasks, hash);
+}
+
+void store_fetch_task_slot(const struct store *s, uint32_t hash)
+{
+    (void)table_fetch_entry(&s->tasks, hash);
+}
+
 void store_fetch_agents(const struct store *s, const struct str *agents, const struct str *hosts, uint32_t n)
 {
     struct str names[2 * STORE_FETCHED_AT_ONCE];

@@ -117,6 +117,13 @@ void task_unref(const struct task *t)
     free(m);
 }
 
+void task_fetch_ahead(const struct task *const *tasks, uint32_t at, uint32_t n)
+{
+    enum { AHEAD = 6, LINE = 64, USUAL_BYTES = 6 * LINE };
+    for (int offset = 0; at + AHEAD < n && offset < USUAL_BYTES; offset += LINE)
+        __builtin_prefetch((const char *)tasks[at + AHEAD] + offset);
+}
+
 size_t task_bytes(const struct task *t)
 {
     size_t n = TASK_BYTES_WITHOUT_CONFIG + t->config->n_bytes;

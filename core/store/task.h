@@ -17,6 +17,8 @@ bool task_api_valid(const struct api_scheduled_task *api);
 /* Roughly what the encoding of a task takes; beside its config, at least. */
 #define TASK_BYTES_WITHOUT_CONFIG 400
 size_t task_bytes(const struct task *t);
+/* For a loop over n tasks that has come to the index `at`: has the CPU fetch a task that it will reach soon. */
+void task_fetch_ahead(const struct task *const *tasks, uint32_t at, uint32_t n);
 
 /* The latest event; NULL if there is none, which is so only in INIT. */
 static inline const struct task_event *task_last_event(const struct task *t)

@@ -2,6 +2,7 @@
 
 #include "core/base/endian.h"
 #include "core/base/err.h"
+#include "core/store/task.h"
 #include "core/thrift/thrift.h"
 #include "log/entry/deflate.h"
 
@@ -103,7 +104,10 @@ static void put_task(struct snapshot_writer *w, const struct task *t)
 
 static void make_task_part(struct snapshot_writer *w, const struct image *i, struct task_part *p)
 {
-    for (uint32_t k = p->from; k < p->from + p->n; k++) put_task(w, i->tasks[k]);
+    for (uint32_t k = p->from; k < p->from + p->n; k++) {
+        task_fetch_ahead(i->tasks, k, p->from + p->n);
+        put_task(w, i->tasks[k]);
+    }
     make_part(w, &p->part);
 }
 

@@ -6,6 +6,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+enum { FETCHED_AHEAD = 4 }; /* the oldest events have long left the CPU cache when they are dropped */
+
 /* Events of groups that are not durable yet, or of the large transaction. */
 struct queue {
     struct queued {
@@ -120,6 +122,7 @@ static void drop_oldest(struct events *e)
     e->first = (e->first + 1) % e->max;
     e->n--;
     free(ev);
+    __builtin_prefetch(e->ring[(e->first + FETCHED_AHEAD) % e->max]);
 }
 
 static void publish(struct events *e, struct event *ev, uint64_t position)

@@ -16,27 +16,31 @@ struct draft {
     size_t task_at, task_n, host_at, host_n, message_at, message_n;
 };
 
+/* For the functions that take the name of a field: it is a literal, which the compiler then copies without a call. */
+#define INLINE static inline __attribute__((always_inline))
+
 /* Begins a member. */
-static struct buf *member(struct draft *d, const char *name)
+INLINE struct buf *member(struct draft *d, const char *name)
 {
-    buf_adds(&d->data, d->data.len > 1 ? ",\"" : "\"");
+    if (d->data.len > 1) buf_addc(&d->data, ',');
+    buf_addc(&d->data, '"');
     buf_adds(&d->data, name);
     buf_adds(&d->data, "\":");
     return &d->data;
 }
 
-static void add_number(struct draft *d, const char *name, int64_t v)
+INLINE void add_number(struct draft *d, const char *name, int64_t v)
 {
     text_i64(member(d, name), v);
 }
 
-static void add_text(struct draft *d, const char *name, struct str s)
+INLINE void add_text(struct draft *d, const char *name, struct str s)
 {
     if (s.p) text_json_string(member(d, name), s, false);
 }
 
 /* Also remembers where it is. */
-static void add_part(struct draft *d, const char *name, struct str s, size_t *ret_at, size_t *ret_n)
+INLINE void add_part(struct draft *d, const char *name, struct str s, size_t *ret_at, size_t *ret_n)
 {
     if (!s.p) return;
     *ret_at = member(d, name)->len;
@@ -44,7 +48,7 @@ static void add_part(struct draft *d, const char *name, struct str s, size_t *re
     *ret_n = d->data.len - *ret_at;
 }
 
-static void add_enum(struct draft *d, const char *name, const struct tenum *en, int value)
+INLINE void add_enum(struct draft *d, const char *name, const struct tenum *en, int value)
 {
     const char *text = tenum_name(en, value);
     add_text(d, name, str_c(text ? text : "UNKNOWN"));
