@@ -301,6 +301,8 @@ static void wait_for_offers(struct sched *s, struct group *g, bool placed)
 {
     const struct sched_config *c = &s->config;
     int64_t last = placed ? c->first_schedule_delay : g->penalty_ms;
+    /* New offers wake the group, so retries sooner than the initial penalty would be in vain. */
+    if (!placed && last < c->initial_schedule_penalty) last = 0;
     g->penalty_ms = truncated_backoff(s, last, c->initial_schedule_penalty, c->max_schedule_penalty);
     stat_timer_add(s->placement->count.penalty, g->penalty_ms);
     set_state(s, g, GROUP_WAITING);

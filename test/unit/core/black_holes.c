@@ -184,7 +184,11 @@ static void a_black_hole_does_not_delay_a_large_job(void **state)
     rig_defaults(&trusting);
     trusting.black_hole_jobs = 0;
     int64_t healthy = secs_for_1000_tasks(0, 3, NULL, &failed);
-    int64_t trusted = secs_for_1000_tasks(1, 3, &trusting, &failed);
+    int64_t trusted = 0;
+    enum { SEEDS = 4 }; /* the penalties for flapping are random */
+    for (trusting.seed = 1; trusting.seed <= SEEDS; trusting.seed++)
+        trusted += secs_for_1000_tasks(1, 3, &trusting, &failed);
+    trusted /= SEEDS;
     print_message("%lld s; with a black hole %lld s and %d failures", (long long)healthy, (long long)trusted, failed);
     assert_true(trusted > healthy + 30 && failed > 100);
     int64_t doubted = secs_for_1000_tasks(1, 3, NULL, &failed);

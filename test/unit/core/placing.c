@@ -263,6 +263,8 @@ static void failures_back_off_and_offers_wake(void **state)
     assert_int_equal(g.penalty_ms, 1);
     assert_string_equal(buf_cstr(&g.b), "role/prod/j x2 []; ");
     rig_offer(r, "a", 1, 64, 1, NULL);
+    rig_run(r, 1000); /* the initial penalty */
+    assert_int_equal(stat_get(stats_int(r->stats, "schedule_attempts_fired")), 2);
     rig_run(r, 10 * MINUTE);
     buf_reset(&g.b);
     note_groups(r, &g);

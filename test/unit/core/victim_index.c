@@ -200,7 +200,7 @@ static void the_index_finds_what_a_scan_finds(void **state)
                         : "{\"ownerRole\":\"blue\",\"quota\":{\"resources\":[{\"numCpus\":1e6},{\"ramMb\":1000000},{"
                           "\"diskMb\":1000000}]}}");
     uint32_t looks = 0, found = 0, compared = 0;
-    for (int i = 0; i < ROUNDS; i++) {
+    for (int i = 0; i < ROUNDS || (found <= 50 && i < 20 * ROUNDS); i++) {
         if (i % 10 == 0) victim_index_restart(r.s);
         assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
         something_happens(&r);
