@@ -87,6 +87,7 @@ struct stream {
     struct call *call; /* the election or write in progress */
     struct call *read; /* the read in progress */
     bool ready, failed, closing;
+    bool delayed; /* see stream_delay() */
 
     /* The entry that is being written, which is the head of the queue. */
     struct entry_frames frames;
@@ -373,7 +374,9 @@ static void kick(struct stream *s)
     struct pending *p = s->head;
     if (!p) return;
     if (p->kind == KIND_SNAPSHOT && s->snapshot->in_pool) return; /* later entries must not overtake it */
-    if (p->kind == KIND_TRANSACTION && !p->sealed) seal(s, p);
+    bool is_open = p->kind == KIND_TRANSACTION && !p->sealed;
+    if (is_open && s->delayed && !p->next) return;
+    if (is_open) seal(s, p);
     s->record = 0;
     s->entry_started_ns = uv_hrtime();
     if (p->kind == KIND_SNAPSHOT)
@@ -495,6 +498,12 @@ uint64_t stream_append(struct stream *s, const struct api_op *ops, uint32_t n)
     s->index++;
     kick_later(s);
     return s->index;
+}
+
+void stream_delay(struct stream *s, bool delayed)
+{
+    s->delayed = delayed;
+    if (!delayed) kick_later(s);
 }
 
 /* ---- large transactions ---- */

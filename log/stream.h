@@ -61,6 +61,9 @@ void stream_start(struct stream *s);
  * are encoded before the call returns. With n = 0, returns the index of the last group that was queued. Returns
  * STREAM_NEVER if the stream is closing or has failed, possibly because of these ops. */
 uint64_t stream_append(struct stream *s, const struct api_op *ops, uint32_t n);
+/* While set, the last entry in the queue is not written as long as it has space for more groups. The caller must clear
+ * it soon. */
+void stream_delay(struct stream *s, bool delayed);
 /* A large transaction is atomic, like a group, but it is prepared in parts and compressed in libuv's thread pool while
  * other groups are appended. stream_commit() gives it its place in the log. Only one can be prepared at a time.
  *

@@ -23,6 +23,7 @@
 #include "admin/server/backup/recovery.h"
 #include "admin/server/cluster/master.h"
 #include "admin/server/cluster/standby.h"
+#include "admin/server/commit_delay.h"
 #include "admin/server/config/settings.h"
 #include "admin/api/events/streams.h"
 #include "admin/api/events/webhook.h"
@@ -48,6 +49,7 @@ enum phase {
 
 enum app_timer {
     TIMER_SCHED,    /* sched_timeout() */
+    TIMER_COMMIT,   /* the end of a commit delay */
     TIMER_TICK,     /* statistics */
     TIMER_WATCHDOG, /* systemd's */
     TIMER_STOP,     /* an orderly end that takes too long */
@@ -115,6 +117,7 @@ struct app {
     uint64_t registered_after; /* log index of the step that registered the framework; UINT64_MAX: none */
     struct statuses statuses;  /* of this pass of the loop */
     bool reads_first;          /* TIMER_SCHED was late, and waits for one more pass of the loop */
+    struct commit_delay commit_delay;
     uv_prepare_t end_of_pass;
     uv_idle_t more_to_release; /* active while effects wait only because one pass has done enough */
     struct stat *queue_stat;

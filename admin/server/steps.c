@@ -188,13 +188,34 @@ static void check_registered(struct app *a)
     standby_set_registered(a->standby, stream_durable(a->stream) >= a->registered_after);
 }
 
+static void on_commit_delay(uv_timer_t *t)
+{
+    struct app *a = t->data;
+    commit_delay_expire(&a->commit_delay, pipeline_held_commands(a->pipeline));
+    stream_delay(a->stream, false);
+}
+
+static void after_step(void *arg)
+{
+    struct app *a = arg;
+    arm_sched_timer(a);
+    if (!commit_delay_ends(&a->commit_delay, pipeline_held_commands(a->pipeline))) return;
+    uv_timer_stop(&a->timers[TIMER_COMMIT]);
+    stream_delay(a->stream, false);
+}
+
 void steps_on_durable(uint64_t index, void *app)
 {
     struct app *a = app;
     stat_set(a->queue_stat, (int64_t)stream_queued_bytes(a->stream));
     if (a->phase == PHASE_STOPPING) return;
     events_written(a->events, index, stream_position(a->stream));
+    size_t commands = pipeline_held_commands(a->pipeline);
     pipeline_durable(a->pipeline, index);
+    if (steps_run(a) && commit_delay_begins(&a->commit_delay, commands, pipeline_held_commands(a->pipeline))) {
+        stream_delay(a->stream, true);
+        app_start_timer(a, TIMER_COMMIT, on_commit_delay, COMMIT_DELAY_MS, 0);
+    }
     if (steps_run(a) && !uv_is_active((uv_handle_t *)&a->timers[TIMER_SCHED])) arm_sched_timer(a); /* the log lagged */
     check_registered(a);
 }
@@ -291,7 +312,7 @@ void steps_open(struct app *a)
                        [EFFECT_SECRETS] = to_secret_files },
         .reply = ports_on_reply,
         .charge = ports_on_charge,
-        .stepped = arm_sched_timer,
+        .stepped = after_step,
         .arg = a,
     };
     a->pipeline = pipeline_new(&c);

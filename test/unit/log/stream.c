@@ -286,6 +286,29 @@ static void what_queues_meanwhile_is_one_entry(void **state)
     end(&p);
 }
 
+static void only_the_last_entry_is_delayed(void **state)
+{
+    (void)state;
+    struct process p = { 0 };
+    must_begin(&p);
+    stream_delay(p.stream, true);
+    uint64_t full = 0, last = 0;
+    for (int i = 0; i < 3; i++) {
+        full = save(&p, 1, i, 0);
+        uv_run(&p.loop, UV_RUN_NOWAIT);
+    }
+    assert_int_equal(stat_of(&p, "scheduler_log_bytes_written"), 0);
+
+    last = save(&p, 1, 3, MAX_ENTRY); /* needs an entry of its own */
+    wait_durable(&p, full);
+    assert_int_equal(stat_of(&p, "scheduler_log_entries_written"), 1);
+    stream_delay(p.stream, false);
+    wait_durable(&p, last);
+    restart(&p);
+    assert_int_equal(p.ops_replayed, 4);
+    end(&p);
+}
+
 static void a_group_is_never_split(void **state)
 {
     (void)state;
@@ -704,6 +727,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_FOLDER(what_is_durable_is_replayed),
         WITH_FOLDER(what_queues_meanwhile_is_one_entry),
+        WITH_FOLDER(only_the_last_entry_is_delayed),
         WITH_FOLDER(a_group_is_never_split),
         WITH_FOLDER(a_large_transaction_is_one_entry_or_nothing),
         WITH_FOLDER(a_large_transaction_may_be_refused),
