@@ -1,20 +1,14 @@
-#include "log/stream.h"
+#include "log/stream_internal.h"
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
-#include "log/entry/entry.h"
 #include "log/entry/large.h"
-#include "log/integrity.h"
-#include "log/replay.h"
 #include "log/entry/snapshot.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* The delay before a follower reads what its replica has learned. The replica writes it to disk within LOCAL_LAZY_MS
- * anyway; reading it at once would cost an additional sync. */
-#define FOLLOW_DELAY_MS 50
 /* An upper bound for the bytes of a transaction besides its ops. */
 #define TRANSACTION_OVERHEAD 32
 
@@ -22,20 +16,6 @@
  * SNAPSHOT_ROUNDS is left. */
 #define SNAPSHOT_FEW_TASKS 5000
 #define SNAPSHOT_ROUNDS 6
-
-enum kind { KIND_TRANSACTION, KIND_SNAPSHOT, KIND_DROPPED /* a snapshot that was too large */ };
-
-struct snapshot;
-
-/* A queued entry. */
-struct pending {
-    struct pending *next;
-    enum kind kind;
-    bool sealed; /* no more ops may be added */
-    struct entry_transaction t;
-    struct entry_frames frames; /* of a large transaction; others are framed when they are written */
-    uint64_t last;              /* the last index that becomes durable with this entry */
-};
 
 /* A large transaction that is being prepared. If the stream is closed while a pool thread uses it, after_packing()
  * frees it. */
@@ -71,60 +51,6 @@ struct snapshot {
     void *arg;
 };
 
-/* A request to the log, with the record that it borrows. It may outlive the stream. */
-struct call {
-    struct log_req req;
-    struct stream *stream; /* NULL: closed */
-    struct buf record;
-};
-
-struct stream {
-    struct stream_config c;
-    bool cut_off;
-    struct pending *head, *tail;
-    size_t queued;
-    uint64_t index, durable;
-    struct call *call; /* the election or write in progress */
-    struct call *read; /* the read in progress */
-    bool ready, failed, closing;
-    bool delayed; /* see stream_delay() */
-
-    /* The entry that is being written, which is the head of the queue. */
-    struct entry_frames frames;
-    size_t record;
-    uint64_t first_position, last_position; /* of the records so far */
-    uint64_t entry_started_ns;
-
-    struct log_tail unsnapshotted;
-    void (*on_growth)(void *arg);
-    void *growth_arg;
-
-    struct snapshot *snapshot; /* NULL if none is in progress */
-    struct large *large;       /* NULL if none is being prepared */
-
-    bool following, elected;
-    bool listens;            /* the log calls on_learned(), also after this process has become the writer */
-    bool elect_after_replay; /* see stream_start() */
-    uint64_t next;           /* the first position that has not been read */
-    uint64_t applied;        /* all positions before this one have been applied */
-    uint64_t applying;       /* the first position after the batch that is being applied */
-    uint64_t last;           /* the last position to replay; set by the election */
-    uv_timer_t follow;
-    struct replay *replay;
-    struct buf why; /* why replay failed */
-
-    uv_check_t check; /* starts a write at the end of a loop iteration, with all ops queued by then */
-    uv_idle_t idle;   /* keeps the loop from blocking before that */
-    int handles;
-    void (*close_cb)(void *arg);
-    void *close_arg;
-
-    struct {
-        struct stat *bytes_written, *entries_written, *snapshots, *unsnapshotted, *queued, *lag;
-        struct stat_timer *append, *deflate, *snapshot, *persist, *truncate, *hold;
-    } st;
-};
-
 static void kick(struct stream *s);
 
 static void add_stat(struct stat *st, int64_t n)
@@ -155,20 +81,6 @@ static void stats_init(struct stream *s)
     s->st.truncate = stats_timer(st, "scheduler_log_native_truncate_before", "nanos");
 }
 
-static void on_applied(int err, const char *why, void *arg);
-
-static struct store *on_snapshot(struct store *state, void *arg)
-{
-    struct stream *s = arg;
-    return s->c.on_snapshot(state, s->c.arg);
-}
-
-static int on_op(const struct api_op *op, void *arg)
-{
-    struct stream *s = arg;
-    return s->c.on_op(op, s->c.arg);
-}
-
 static void on_check(uv_check_t *h)
 {
     struct stream *s = h->data;
@@ -182,8 +94,7 @@ static void on_idle(uv_idle_t *h)
     (void)h;
 }
 
-/* Calls kick() at the end of this loop iteration. */
-static void kick_later(struct stream *s)
+void stream_kick_later(struct stream *s)
 {
     if (s->closing || uv_is_active((uv_handle_t *)&s->check)) return;
     uv_check_start(&s->check, on_check);
@@ -203,20 +114,14 @@ int stream_new(const struct stream_config *c, struct stream **ret)
     uv_timer_init(c->loop, &s->follow);
     s->check.data = s->idle.data = s->follow.data = s;
     stats_init(s);
-    struct replay_config rc = { .loop = c->loop,
-                                .stats = c->stats,
-                                .on_snapshot = on_snapshot,
-                                .on_op = on_op,
-                                .on_applied = on_applied,
-                                .arg = s };
-    s->replay = replay_new(&rc);
+    stream_replay_init(s);
     *ret = s;
     return 0;
 }
 
 /* ---- requests to the log ---- */
 
-static struct call *call_in(struct stream *s, struct call **slot, void (*cb)(struct log_req *r, int err))
+struct call *stream_call_in(struct stream *s, struct call **slot, void (*cb)(struct log_req *r, int err))
 {
     assert(!*slot);
     struct call *c = xcalloc(1, sizeof(*c));
@@ -229,11 +134,10 @@ static struct call *call_in(struct stream *s, struct call **slot, void (*cb)(str
 
 static struct call *call_new(struct stream *s, void (*cb)(struct log_req *r, int err))
 {
-    return call_in(s, &s->call, cb);
+    return stream_call_in(s, &s->call, cb);
 }
 
-/* Frees the call. Returns its stream, or NULL if that has been closed or has failed. */
-static struct stream *call_end(struct log_req *r, uint64_t *ret_position)
+struct stream *stream_call_end(struct log_req *r, uint64_t *ret_position)
 {
     struct call *c = r->data;
     struct stream *s = c->stream;
@@ -329,8 +233,7 @@ static void drop_queue(struct stream *s, int err)
     if (s->snapshot) snapshot_drop(s, err);
 }
 
-/* Reports the failure, which is the last callback. */
-static void fail(struct stream *s, int err, const char *what)
+void stream_fail(struct stream *s, int err, const char *what)
 {
     if (s->failed || s->closing) return;
     s->failed = true;
@@ -390,7 +293,7 @@ static void kick(struct stream *s)
 
 static void on_truncated(struct log_req *r, int err)
 {
-    struct stream *s = call_end(r, NULL);
+    struct stream *s = stream_call_end(r, NULL);
     if (!s) return;
     struct snapshot *n = s->snapshot;
     s->snapshot = NULL;
@@ -402,9 +305,9 @@ static void on_truncated(struct log_req *r, int err)
     snapshot_free(n);
     if (s->closing) return;
     if (err)
-        fail(s, err, "truncating the log failed");
+        stream_fail(s, err, "truncating the log failed");
     else
-        kick_later(s);
+        stream_kick_later(s);
 }
 
 static void snapshot_written(struct stream *s)
@@ -423,7 +326,7 @@ static void transaction_written(struct stream *s)
     add_stat(s->st.unsnapshotted, 1);
     if (s->on_growth) s->on_growth(s->growth_arg);
     pop(s);
-    kick_later(s);
+    stream_kick_later(s);
 }
 
 static void entry_written(struct stream *s)
@@ -442,10 +345,10 @@ static void entry_written(struct stream *s)
 static void on_appended(struct log_req *r, int err)
 {
     uint64_t position;
-    struct stream *s = call_end(r, &position);
+    struct stream *s = stream_call_end(r, &position);
     if (!s) return;
     if (err) {
-        fail(s, err, "writing to the log failed");
+        stream_fail(s, err, "writing to the log failed");
         return;
     }
     if (s->record == 0) s->first_position = position;
@@ -492,18 +395,18 @@ uint64_t stream_append(struct stream *s, const struct api_op *ops, uint32_t n)
     int err = add_group(s, open_transaction(s), ops, n);
     if (!err && s->queued > s->c.max_queued_bytes) err = ERR_FULL;
     if (err) {
-        fail(s, err, "an operation cannot be logged");
+        stream_fail(s, err, "an operation cannot be logged");
         return STREAM_NEVER;
     }
     s->index++;
-    kick_later(s);
+    stream_kick_later(s);
     return s->index;
 }
 
 void stream_delay(struct stream *s, bool delayed)
 {
     s->delayed = delayed;
-    if (!delayed) kick_later(s);
+    if (!delayed) stream_kick_later(s);
 }
 
 /* ---- large transactions ---- */
@@ -570,7 +473,7 @@ uint64_t stream_commit(struct stream *s)
     l->entry = (struct buf){ 0 };
     large_drop(s);
     count_queued(s, 0, p->t.bytes.len);
-    kick_later(s);
+    stream_kick_later(s);
     return s->index;
 }
 
@@ -629,7 +532,7 @@ static void give_up_snapshot(struct stream *s, int err)
     for (struct pending *p = s->head; p; p = p->next)
         if (p->kind == KIND_SNAPSHOT) p->kind = KIND_DROPPED;
     snapshot_drop(s, err);
-    kick_later(s);
+    stream_kick_later(s);
 }
 
 static void after_encode(uv_work_t *w, int status)
@@ -643,10 +546,10 @@ static void after_encode(uv_work_t *w, int status)
     } else if (n->err == ERR_TOO_BIG && n->store) {
         give_up_snapshot(s, n->err);
     } else if (n->err) {
-        fail(s, n->err, "the snapshot cannot be encoded");
+        stream_fail(s, n->err, "the snapshot cannot be encoded");
     } else if (n->last) {
         if (s->st.deflate) stat_timer_add(s->st.deflate, (int64_t)n->encoding_ns);
-        kick_later(s);
+        stream_kick_later(s);
     } else {
         encode_round(s);
     }
@@ -711,179 +614,6 @@ int stream_snapshot(struct stream *s, const struct store *store, void (*cb)(int 
     s->snapshot->tasks = (uint32_t)store_task_count(store); /* a large store takes more than one round */
     encode_round(s);
     return 0;
-}
-
-/* ---- replay ---- */
-
-static void count_lag(struct stream *s)
-{
-    if (s->st.lag) stat_set(s->st.lag, (int64_t)stream_lag(s));
-}
-
-static void replayed(struct stream *s)
-{
-    replay_end(s->replay);
-    s->unsnapshotted = replay_tail(s->replay);
-    s->ready = true;
-    s->following = false;
-    count_lag(s);
-    kick_later(s);
-    s->c.on_ready(s->c.arg);
-}
-
-static void read_on(struct stream *s);
-static void elect(struct stream *s);
-
-static bool batch_full(const struct stream *s)
-{
-    return replay_gathered(s->replay) > REPLAY_BATCH_BYTES;
-}
-
-/* Ends the read when the batch is full. The next read continues after this entry. */
-static int on_entry(uint64_t position, const void *bytes, size_t n, void *arg)
-{
-    struct stream *s = ((struct call *)arg)->stream;
-    if (!s) return ERR_CLOSED;
-    replay_add(s->replay, position, bytes, n);
-    s->next = position + 1;
-    return batch_full(s);
-}
-
-/* The log was truncated during the read. What is left begins with a snapshot, so nothing is missing. */
-static bool truncated_during_read(const struct stream *s, int err)
-{
-    return (err == ERR_NOT_FOUND || err == ERR_INVALID) && s->next < log_begin(s->c.log);
-}
-
-static void on_read(struct log_req *r, int err)
-{
-    uint64_t to = r->position;
-    struct stream *s = call_end(r, NULL);
-    if (!s) return;
-    if (err && !truncated_during_read(s, err)) {
-        fail(s, err, "replaying the log failed");
-        return;
-    }
-    if (!err && !batch_full(s) && s->next <= to) s->next = to + 1; /* the rest of the range has no entries */
-    read_on(s);
-}
-
-static void on_applied(int err, const char *why, void *arg)
-{
-    struct stream *s = arg;
-    if (err) {
-        buf_adds(&s->why, why);
-        fail(s, err, "replaying the log failed");
-        return;
-    }
-    s->applied = s->applying; /* even if the next read is still in progress */
-    read_on(s);
-}
-
-static void read_up_to(struct stream *s, uint64_t last)
-{
-    struct call *c = call_in(s, &s->read, on_read);
-    c->req.position = last;
-    log_read(s->c.log, &c->req, s->next, last, on_entry, c);
-}
-
-/* Continues the replay: starts to apply the batch that has been read, and to read the next one. */
-static void read_on(struct stream *s)
-{
-    uint64_t begin = log_begin(s->c.log);
-    if (s->read || s->failed || s->closing) return;
-    if (!replay_busy(s->replay)) {
-        s->applied = replay_gathered(s->replay) ? s->applying : s->next;
-        s->applying = s->next;
-        if (replay_gathered(s->replay)) replay_begin(s->replay);
-    }
-    if (s->next < begin) s->next = begin;
-    count_lag(s);
-    uint64_t end = s->elected ? s->last + 1 : log_known(s->c.log, s->next);
-    if (s->next < end && !replay_gathered(s->replay))
-        read_up_to(s, end - 1);
-    else if (s->next >= end && s->elected && !replay_busy(s->replay))
-        replayed(s);
-    else if (s->next >= end && s->elect_after_replay && !replay_busy(s->replay))
-        elect(s);
-}
-
-/* ---- following ---- */
-
-static void on_follow(uv_timer_t *t)
-{
-    read_on(t->data);
-}
-
-static void on_learned(void *arg)
-{
-    struct stream *s = arg;
-    if (s->failed || s->closing) return;
-    int err = log_failure(s->c.log);
-    if (err && !s->call) { /* a pending request reports the error itself */
-        fail(s, err, "storing the log failed");
-        return;
-    }
-    if (!s->following || s->elected) return;
-    count_lag(s);
-    if (!uv_is_active((uv_handle_t *)&s->follow)) uv_timer_start(&s->follow, on_follow, FOLLOW_DELAY_MS, 0);
-}
-
-void stream_follow(struct stream *s)
-{
-    assert(!s->following);
-    assert(!s->call);
-    assert(!s->ready);
-    s->following = s->listens = true;
-    log_follow(s->c.log, on_learned, s);
-}
-
-uint64_t stream_lag(const struct stream *s)
-{
-    uint64_t begin = log_begin(s->c.log), heard = log_heard(s->c.log);
-    uint64_t first = s->applied > begin ? s->applied : begin;
-    if (s->ready) return 0;
-    return heard > first ? heard - first : s->cut_off;
-}
-
-void stream_set_cut_off(struct stream *s, bool cut_off)
-{
-    s->cut_off = cut_off;
-    count_lag(s);
-}
-
-/* ---- taking over ---- */
-
-static void on_elected(struct log_req *r, int err)
-{
-    uint64_t last;
-    struct stream *s = call_end(r, &last);
-    if (!s) return;
-    if (err) {
-        fail(s, err, "this process could not become the log's writer");
-        return;
-    }
-    s->elected = true;
-    s->last = last;
-    uv_timer_stop(&s->follow);
-    read_on(s);
-}
-
-static void elect(struct stream *s)
-{
-    s->elect_after_replay = false;
-    log_elect(s->c.log, &call_new(s, on_elected)->req);
-}
-
-/* An election stores a promise. A process that has not followed the log replays it first, so that a log that cannot be
- * replayed is rejected unchanged. */
-void stream_start(struct stream *s)
-{
-    s->elect_after_replay = !s->following;
-    if (s->following)
-        elect(s);
-    else
-        read_on(s);
 }
 
 /* ---- closing ---- */

@@ -1,0 +1,95 @@
+/* What a struct stream consists of.
+ *
+ *   stream.c          the queue of entries, large transactions and snapshots, and their writing
+ *   stream_replay.c   reading: following another writer, the election, and the replay after it */
+#ifndef AURORA_LOG_STREAM_INTERNAL_H
+#define AURORA_LOG_STREAM_INTERNAL_H
+
+#include "log/entry/entry.h"
+#include "log/integrity.h"
+#include "log/replay.h"
+#include "log/stream.h"
+
+enum kind { KIND_TRANSACTION, KIND_SNAPSHOT, KIND_DROPPED /* a snapshot that was too large */ };
+
+struct large;
+struct snapshot;
+
+/* A queued entry. */
+struct pending {
+    struct pending *next;
+    enum kind kind;
+    bool sealed; /* no more ops may be added */
+    struct entry_transaction t;
+    struct entry_frames frames; /* of a large transaction; others are framed when they are written */
+    uint64_t last;              /* the last index that becomes durable with this entry */
+};
+
+/* A request to the log, with the record that it borrows. It may outlive the stream. */
+struct call {
+    struct log_req req;
+    struct stream *stream; /* NULL: closed */
+    struct buf record;
+};
+
+struct stream {
+    struct stream_config c;
+    bool cut_off;
+    struct pending *head, *tail;
+    size_t queued;
+    uint64_t index, durable;
+    struct call *call; /* the election or write in progress */
+    struct call *read; /* the read in progress */
+    bool ready, failed, closing;
+    bool delayed; /* see stream_delay() */
+
+    /* The entry that is being written, which is the head of the queue. */
+    struct entry_frames frames;
+    size_t record;
+    uint64_t first_position, last_position; /* of the records so far */
+    uint64_t entry_started_ns;
+
+    struct log_tail unsnapshotted;
+    void (*on_growth)(void *arg);
+    void *growth_arg;
+
+    struct snapshot *snapshot; /* NULL if none is in progress */
+    struct large *large;       /* NULL if none is being prepared */
+
+    bool following, elected;
+    bool listens;            /* the log calls on_learned(), also after this process has become the writer */
+    bool elect_after_replay; /* see stream_start() */
+    uint64_t next;           /* the first position that has not been read */
+    uint64_t applied;        /* all positions before this one have been applied */
+    uint64_t applying;       /* the first position after the batch that is being applied */
+    uint64_t last;           /* the last position to replay; set by the election */
+    uv_timer_t follow;
+    struct replay *replay;
+    struct buf why; /* why replay failed */
+
+    uv_check_t check; /* starts a write at the end of a loop iteration, with all ops queued by then */
+    uv_idle_t idle;   /* keeps the loop from blocking before that */
+    int handles;
+    void (*close_cb)(void *arg);
+    void *close_arg;
+
+    struct {
+        struct stat *bytes_written, *entries_written, *snapshots, *unsnapshotted, *queued, *lag;
+        struct stat_timer *append, *deflate, *snapshot, *persist, *truncate, *hold;
+    } st;
+};
+
+/* stream.c */
+/* Creates a call and puts it into *slot, which is s->call or s->read. */
+struct call *stream_call_in(struct stream *s, struct call **slot, void (*cb)(struct log_req *r, int err));
+/* Frees the call. Returns its stream, or NULL if that has been closed or has failed. */
+struct stream *stream_call_end(struct log_req *r, uint64_t *ret_position);
+/* Reports the failure, which is the last callback. */
+void stream_fail(struct stream *s, int err, const char *what);
+/* Starts the next write at the end of this loop iteration. */
+void stream_kick_later(struct stream *s);
+
+/* stream_replay.c */
+void stream_replay_init(struct stream *s);
+
+#endif
