@@ -68,7 +68,7 @@ def run(build, rounds):
     what = f"durable job submissions per second (p99), {SERVERS} servers, {CLIENTS} clients"
     if program:
         version = subprocess.check_output([program, "version"], text=True).splitlines()[0]
-        ratio = median([o["per_second"] / t["per_second"] for o, t in zip(ours, theirs)])
+        ratio = median([o["per_second"] / t["per_second"] for o, t in zip(ours, theirs, strict=True)])
         row(what, summary(ours), f"{version}: {summary(theirs)}", f"{ratio:.1f}", ">= 15")
     else:
         row(what, summary(ours), "not compared: NOMAD is not set")

@@ -48,5 +48,5 @@ class Nomad:
             views = [s.get("/v1/agent/self")["stats"]["raft"] for s in self.servers]
             level = all(v["num_peers"] == str(len(views) - 1) and v["commit_index"] == views[0]["commit_index"] != "0"
                         for v in views)
-            return level and next((s for s, v in zip(self.servers, views) if v["state"] == "Leader"), None)
+            return level and next((s for s, v in zip(self.servers, views, strict=True) if v["state"] == "Leader"), None)
         return wait_until(find, 120, what="a Nomad server leads")
