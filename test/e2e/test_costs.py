@@ -65,8 +65,8 @@ def large_backup():
         return storage.StoredJobUpdateDetails(api.JobUpdateDetails(api.JobUpdate(summary, instructions), [event], []))
 
     def cron_job(template):
-        return storage.StoredCronJob(api.JobConfiguration(key=template.job, cronSchedule="1 0 1 1 *", taskConfig=template,
-                                                          instanceCount=1))
+        return storage.StoredCronJob(api.JobConfiguration(key=template.job, cronSchedule="1 0 1 1 *",
+                                                          taskConfig=template, instanceCount=1))
 
     now, each = int(time.time() * 1000), range(LARGE)
     quota = api.ResourceAggregate(resources=[api.Resource(**r) for r in cost_cases.RESOURCES])
@@ -153,13 +153,14 @@ class CostsTest(unittest.TestCase):
             def result(method, **args):
                 return next(iter(cluster.rpc(method, **args)["result"].values()))
 
-            self.assertEqual([len(page("/quotas")), len(page("/cron")["scheduled"]), len(page("/maintenance")["DRAINED"]),
-                              len(page("/pendingtasks")), len(result("getPendingReason", query={})["reasons"]),
-                              len(result("getJobUpdateDetails", query={})["detailsList"])], [LARGE] * 6)
+            for listed in (page("/quotas"), page("/cron")["scheduled"], page("/maintenance")["DRAINED"],
+                           page("/pendingtasks"), result("getPendingReason", query={})["reasons"],
+                           result("getJobUpdateDetails", query={})["detailsList"]):
+                self.assertEqual(len(listed), LARGE)
             self.assertEqual(len(result("getJobs")["configs"]), 2 * LARGE)
             self.assertEqual(len(page("/offers")), cluster.scheduler.var("outstanding_offers"))
-            self.assertEqual([t["assignedTask"]["taskId"] for t in cluster.tasks(environment="prod", offset=LARGE, limit=2)],
-                             ["done0-0", "done0-1"])
+            finished = cluster.tasks(environment="prod", offset=LARGE, limit=2)
+            self.assertEqual([t["assignedTask"]["taskId"] for t in finished], ["done0-0", "done0-1"])
 
     def test_a_job_at_its_limit_and_past_it(self):
         def create(name, n):

@@ -7,6 +7,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import math
 import mmap
 import socket
 import struct
@@ -170,7 +171,8 @@ class MeteredCluster(Cluster):
             if path not in skipped:
                 self.measure_page(path, path)
 
-        calls = {method: (method, Requests(job_key).arguments(method)) for method in (*READS, "snapshot", "performBackup")}
+        usual = Requests(job_key)
+        calls = {method: (method, usual.arguments(method)) for method in (*READS, "snapshot", "performBackup")}
         for method, args in (("getJobs", {}), ("getJobSummary", {}), ("getClusterStatus", {}),
                              ("getTasksWithoutConfigs", {"query": {}}),
                              ("getTasksStatus", {"query": {"role": role, "instanceIds": [0], "limit": 10}}),
@@ -198,8 +200,8 @@ def with_arguments():
 
 def collection_calls(kind, n):
     """The calls that store n things of a kind, and those that remove them."""
-    n_jobs = {"agents": 1, "instances": 1, "pending tasks": -(-n // TASKS_PER_JOB), "running tasks": -(-n // TASKS_PER_JOB)}
-    keys = [key("job0", f"role{i}") if kind in ("roles", "quotas") else key(f"job{i}") for i in range(n_jobs.get(kind, n))]
+    n_jobs = 1 if kind in ("agents", "instances") else math.ceil(n / TASKS_PER_JOB) if kind.endswith("tasks") else n
+    keys = [key("job0", f"role{i}") if kind in ("roles", "quotas") else key(f"job{i}") for i in range(n_jobs)]
     kills = [("killTasks", {"job": k}) for k in keys]
     if kind == "large configs":
         return [("createJob", {"description": job(k, 1, resources=UNPLACEABLE, **LARGE_CONFIG)}) for k in keys], kills
