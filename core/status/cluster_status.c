@@ -21,7 +21,10 @@ static struct api_job_attention *add_entry(struct survey *v, const struct job *j
         return NULL;
     }
     struct api_job_attention *entry = &v->result->attention[v->result->n_attention++];
-    entry->job = thrift_clone(&api_job_key_desc, &j->key, &v->read.arena);
+    struct arena *a = &v->read.arena;
+    entry->job = ARENA_NEW(a, struct api_job_key);
+    *entry->job =
+        (struct api_job_key){ arena_str(a, j->key.role), arena_str(a, j->key.environment), arena_str(a, j->key.name) };
     THRIFT_SET(entry, state, state);
     return entry;
 }
