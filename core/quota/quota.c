@@ -1,6 +1,7 @@
 #include "core/quota/quota.h"
 
 #include "core/base/buf.h"
+#include "core/base/map.h"
 #include "core/sched/long_command.h"
 #include "core/sched/update_configs.h"
 
@@ -58,11 +59,33 @@ static bool add_promises(const struct job *j, void *arg)
     return true;
 }
 
+/* The same sum from the tasks that are being killed, for a role with more jobs than that. */
+static void add_promises_by_task(struct promises *p, struct str role)
+{
+    struct arena a = { 0 };
+    struct map seen = { 0 };
+    struct task_list killing = store_status_tasks(p->s->store, ST(KILLING), &a);
+    for (uint32_t i = 0; i < killing.n; i++) {
+        if (!str_eq(task_job(killing.v[i])->role, role)) continue;
+        const struct job *j = store_job(p->s->store, task_job(killing.v[i]));
+        if (map_find(&seen, j->text)) continue;
+        map_add(&seen, ARENA_NEW(&a, struct map_link), j->text);
+        (void)add_promises(j, p);
+    }
+    table_release(&seen.table);
+    arena_release(&a);
+}
+
 /* What the store does not count yet: jobs that are being created, and replacements. */
 static struct usage promised(const struct sched *s, struct str role, enum quota_class class)
 {
     struct promises p = { s, creations_usage(s, role, class) };
-    if (class == QUOTA_PROD_SHARED && store_status_count(s->store, API_SCHEDULE_STATUS_KILLING))
+    const struct role *r = store_role(s->store, role);
+    uint32_t n_killing = store_status_count(s->store, API_SCHEDULE_STATUS_KILLING);
+    if (class != QUOTA_PROD_SHARED || !r || !n_killing) return p.sum;
+    if (n_killing < r->n_jobs)
+        add_promises_by_task(&p, role);
+    else
         store_each_job(s->store, role, add_promises, &p);
     return p.sum;
 }

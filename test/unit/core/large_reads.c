@@ -322,6 +322,21 @@ static void a_large_job_in_a_mass_failure(void **state)
     rig_release(&r);
 }
 
+/* Quota looks for the replacements that updates owe to tasks that are being killed. */
+static void quota_does_not_visit_every_job(void **state)
+{
+    (void)state;
+    struct rig r;
+    rig_init_follower(&r, NULL);
+    replay_pending_jobs(&r, JOBS);
+    replay_task(&r, "web", 0, API_SCHEDULE_STATUS_KILLING);
+    rig_lead(&r);
+    for (int i = 0; i < 2; i++) /* the first call creates metrics */
+        assert_string_equal(rig_answer(&r, rig_call_json(&r, "getQuota", "{\"ownerRole\":\"role\"}")), "OK");
+    assert_true(r.work < JOBS);
+    rig_release(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +347,7 @@ int main(void)
         cmocka_unit_test(groups_may_end_between_batches),
         cmocka_unit_test(batched_reads_have_a_limit),
         cmocka_unit_test(a_large_job_in_a_mass_failure),
+        cmocka_unit_test(quota_does_not_visit_every_job),
     };
     return cmocka_run_group_tests(tests, set_up_pending_jobs, rig_tear_down);
 }
