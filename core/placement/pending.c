@@ -118,6 +118,7 @@ void pending_new_tiers(struct sched *s)
         request_init(&g->request, g->config->api, &s->config);
         offer_need_init(&g->need, &g->request, g->config->api);
         turns_served(g);
+        g->known_upto = 0;
         group_look_again(s, g);
     }
 }

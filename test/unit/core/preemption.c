@@ -432,6 +432,21 @@ static void new_settings_of_tiers_apply_at_once(void **state)
     expect(r, "kill t0\n");
 }
 
+static void new_settings_of_tiers_apply_to_held_offers(void **state)
+{
+    static struct tier_setting revocable[] = { { STR("preemptible"), true, true }, { STR("preferred"), false, false } },
+                               usual[] = { { STR("preemptible"), true, false }, { STR("preferred"), false, false } };
+    struct rig *r = *state;
+    set_tiers(r, revocable);
+    rig_offer(r, "a", 10, 10000, 10000, NULL);
+    rig_create(r, "j", 1, "");
+    rig_run(r, 1000);
+    assert_int_equal(r->launched, 0);
+    set_tiers(r, usual);
+    rig_run(r, 100);
+    assert_int_equal(r->launched, 1);
+}
+
 /* ---------------- many ---------------- */
 
 /* The rig fails a step that does too much. */
@@ -483,6 +498,7 @@ int main(void)
         PREEMPTION_TEST(the_reservation_ends),
         PREEMPTION_TEST(not_before_the_offers_are_in),
         PREEMPTION_TEST(new_settings_of_tiers_apply_at_once),
+        PREEMPTION_TEST(new_settings_of_tiers_apply_to_held_offers),
         PREEMPTION_TEST(a_search_takes_many_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
