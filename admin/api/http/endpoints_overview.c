@@ -111,6 +111,7 @@ struct waiting {
         struct buf json;
     } groups[LIMIT_DIGEST_JOBS];
     uint32_t n;
+    uint32_t least_tasks; /* no group in a full list has fewer */
 };
 
 static void write_most(const struct most *m, struct str reason, struct buf *out)
@@ -146,9 +147,11 @@ static void look_at_group(struct waiting *w, const struct store *store, const st
 {
     struct group *least = &w->groups[w->n];
     if (w->n == LIMIT_DIGEST_JOBS) {
+        if (g->n_tasks <= w->least_tasks) return;
         least = w->groups;
         for (uint32_t i = 1; i < w->n; i++)
             if (w->groups[i].n_tasks < least->n_tasks) least = &w->groups[i];
+        w->least_tasks = least->n_tasks;
         if (least->n_tasks >= g->n_tasks) return;
     } else {
         w->n++;
