@@ -75,8 +75,8 @@ static struct api_job_stats stats_of(const struct job *j)
                                    .pending_task_count = count_in(j, pending) };
 }
 
-/* A job without a template is shown with the owner and the config of the task that tells most about it. Returns false if
- * there is nothing to show. */
+/* A job without a template is shown with the owner and the config of the task that tells most about it. Returns false
+ * if there is nothing to show. */
 static bool describe_job(const struct job_answer *answer, const struct job_row *row, uint32_t n_tasks,
                          struct api_job_configuration *out)
 {

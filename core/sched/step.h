@@ -39,8 +39,8 @@ uint32_t step_room(const struct step *st, size_t task_bytes);
 /* Keeps this version of the task for as long as the update lives. */
 const struct task *step_pin(struct step *st, const struct task *t);
 
-/* Keeps all that is stored now for as long as the update lives. `parts` is a set of enum image_part, which may be empty;
- * the step must not have changed the store since its first call. */
+/* Keeps all that is stored now for as long as the update lives. `parts` is a set of enum image_part, which may be
+ * empty; the step must not have changed the store since its first call. */
 struct image *step_image(struct step *st, unsigned parts);
 
 /* Saves a task and returns its new version. `api` must be valid. It may share memory with the version that it replaces,

@@ -28,7 +28,7 @@ struct inquiry {
     struct batched_read read; /* has an image if the job is large */
     uint32_t at;              /* in the image */
     const struct api_get_job_status_args *args;
-    /* Of the active tasks so far: those with the lowest instances, the first of the worst, and the first pending one. */
+    /* Of the active tasks so far: those with the lowest instances, the first of the worst, the first pending one. */
     const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
     uint32_t n_shown;
     struct sched *s;

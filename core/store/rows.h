@@ -1,6 +1,6 @@
-/* What images show of jobs, roles, job updates and the records of the small tables: one row for each, in the order in which they were
- * first stored. The rows are in a shared array, so an image need not visit them. A removed row leaves a hole; once half
- * of a table is holes, each addition and removal closes a few of them. */
+/* What images show of jobs, roles, job updates and the records of the small tables: one row for each, in the order in
+ * which they were first stored. The rows are in a shared array, so an image need not visit them. A removed row leaves a
+ * hole; once half of a table is holes, each addition and removal closes a few of them. */
 #ifndef AURORA_CORE_STORE_ROWS_H
 #define AURORA_CORE_STORE_ROWS_H
 

@@ -111,7 +111,7 @@ const struct task *store_task(const struct store *s, struct str task_id);
  * for memory only once. */
 enum { STORE_FETCHED_AT_ONCE = 16 };
 void store_fetch_tasks(const struct store *s, const struct str *ids, uint32_t n);
-/* The same for one id with this hash_key(), in two stages: first its bucket, and some time later what that points to. */
+/* The same for one id with this hash_key(), in two stages: its bucket, and some time later what that points to. */
 void store_fetch_task_bucket(const struct store *s, uint32_t hash);
 void store_fetch_task_slot(const struct store *s, uint32_t hash);
 /* The same for what a task changes that is assigned to one of these agents and hosts. */
@@ -274,9 +274,7 @@ bool update_is_active(const struct api_job_update_details *d);
 bool update_has_ended(const struct api_job_update_details *d);
 /* Of its job, how many updates that have ended were created later. d must have events. */
 uint32_t store_newer_updates(const struct api_job_update_details *d);
-/* Roughly the size of its encoding. */
-size_t store_update_bytes(const struct api_job_update_details *d);
-#define UPDATE_EVENT_BYTES 50 /* without its message */
+#define UPDATE_EVENT_BYTES 50 /* roughly the size of its encoding, without its message */
 /* Settings from before the strategies existed get the one that they meant. */
 void update_backfill_strategy(struct api_job_update_settings *s, struct arena *a);
 struct update_list {

@@ -304,8 +304,3 @@ uint32_t store_newer_updates(const struct api_job_update_details *d)
     }
     return n;
 }
-
-size_t store_update_bytes(const struct api_job_update_details *d)
-{
-    return container_of(d, struct update_entry, pub)->bytes;
-}

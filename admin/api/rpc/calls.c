@@ -34,6 +34,7 @@ struct rpc_call {
     struct calls *calls;
     struct rpc_request request;
     enum call_state state;
+    struct turns *queue; /* in which it waits or has waited; NULL: none */
     struct turn turn; /* while it is ready */
     bool is_valid;    /* the arguments could be read */
     bool may_write;   /* not sent by a page of another origin */
@@ -59,6 +60,7 @@ struct calls {
     struct calls_config c;
     struct rpc_call *running, *ready;
     struct turns starting;
+    struct turns urgent; /* those that go before `starting`, but have found the iteration too long already */
     struct body_streams streams;
     uint64_t pass; /* uv_now() of the pass of the loop, and the time that calls have taken in it */
     uint64_t pass_ns;
@@ -88,7 +90,7 @@ static void free_call(struct exchange *x)
 {
     struct rpc_call *call = (struct rpc_call *)x;
     DL_DELETE(*list_of(call), call);
-    turns_remove(&call->calls->starting, &call->turn);
+    turns_remove(call->queue, &call->turn);
     if (call->result.release) call->result.release(call->result.arg);
     read_filter_free(call->filter);
     arena_release(&call->filtered);
@@ -228,6 +230,12 @@ static bool has_time(struct calls *s)
     if (s->pass != now) s->pass_ns = 0;
     s->pass = now;
     return s->pass_ns < LIMIT_PASS_CALLS_NS;
+}
+
+/* Urgent calls get as much time again. */
+static bool has_urgent_time(struct calls *s)
+{
+    return has_time(s) || s->pass_ns < 2 * (uint64_t)LIMIT_PASS_CALLS_NS;
 }
 
 static bool is_overdrawn(const struct rpc_call *call)
@@ -472,27 +480,30 @@ static void start(struct rpc_call *call)
     uint32_t n;
     const struct turn *waiting = turns_of(&s->starting, call->client, &n);
     bool urgent = call->request.method->urgent;
-    if (goes_first(call, waiting) || (!s->starting.n && has_time(s))) {
+    bool is_first = goes_first(call, waiting);
+    if (!s->urgent.n && (is_first ? has_urgent_time(s) : !s->starting.n && has_time(s))) {
         run_timed(call);
     } else if (!urgent && (n >= LIMIT_CLIENT_CALLS || s->starting.n >= LIMIT_WAITING_CALLS)) {
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many requests are queued");
     } else {
         set_state(call, CALL_READY);
-        turns_add(&s->starting, &call->turn, call->client);
+        call->queue = is_first ? &s->urgent : &s->starting;
+        turns_add(call->queue, &call->turn, call->client);
     }
 }
 
 /* Nobody waits for the answer of a call that only reads, if the client has gone. */
 bool calls_continue(struct calls *s)
 {
-    while (s->starting.n && has_time(s)) {
+    while (s->urgent.n && has_urgent_time(s)) run_timed(call_of(turns_take(&s->urgent)));
+    while (!s->urgent.n && s->starting.n && has_time(s)) {
         struct rpc_call *call = call_of(turns_take(&s->starting));
         if (call->x.request || call->request.method->writes)
             run_timed(call);
         else
             exchange_send(&call->x);
     }
-    return s->starting.n > 0;
+    return s->starting.n || s->urgent.n;
 }
 
 /* The first call of this connection that is being decoded or waits for one that is, or NULL. */

@@ -147,6 +147,25 @@ static void calls_of_a_connection_keep_their_order(void **state)
     peer_close(&p);
 }
 
+static void urgent_calls_do_not_block_the_loop(void **state)
+{
+    struct fixture *f = *state;
+    struct peer p = peer_open(&f->loop, http_server_port(f->server));
+    struct buf b = { 0 };
+    for (uint32_t i = 1; i <= 4; i++) add_kill(&b, i, 0);
+    add_small(&b, "getJobs");
+    add_kill(&b, 5, 0);
+    f->stands = true;
+    assert_true(send_buf(&p, &b));
+    assert_true(RUN_UNTIL(&f->loop, f->ran.len));
+    assert_null(strstr(buf_cstr(&f->ran), "killTasks:3"));
+
+    f->stands = false;
+    assert_true(RUN_UNTIL(&f->loop, peer_count(&p, "HTTP/1.1 ") == 6));
+    assert_string_equal(buf_cstr(&f->ran), "killTasks:1 killTasks:2 killTasks:3 killTasks:4 getJobs:0 killTasks:5 ");
+    peer_close(&p);
+}
+
 static void hold_thread(uv_work_t *w)
 {
     uv_sem_wait(&((struct fixture *)w->data)->released);
@@ -377,6 +396,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CALLS_TEST(calls_of_a_connection_keep_their_order),
+        CALLS_TEST(urgent_calls_do_not_block_the_loop),
         CALLS_TEST(others_go_on_beside_a_large_body),
         CALLS_TEST(a_client_goes_before_its_body_is_decoded),
         CALLS_TEST(too_many_large_bodies_are_refused),
