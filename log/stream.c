@@ -229,6 +229,7 @@ static void large_drop(struct stream *s)
 static void drop_queue(struct stream *s, int err)
 {
     while (s->head) pop(s);
+    entry_checksum_release(&s->checksum);
     if (s->large) large_drop(s);
     if (s->snapshot) snapshot_drop(s, err);
 }
@@ -286,8 +287,10 @@ static void kick(struct stream *s)
         s->frames = s->snapshot->frames;
     else if (p->frames.records)
         s->frames = p->frames;
-    else
-        entry_frames_init(&s->frames, p->t.bytes.data, p->t.bytes.len, s->c.max_entry_bytes);
+    else if (!entry_frames_step(&s->frames, &s->checksum, p->t.bytes.data, p->t.bytes.len, s->c.max_entry_bytes)) {
+        stream_kick_later(s);
+        return;
+    }
     append_record(s);
 }
 

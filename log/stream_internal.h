@@ -45,6 +45,7 @@ struct stream {
 
     /* The entry that is being written, which is the head of the queue. */
     struct entry_frames frames;
+    struct entry_checksum checksum; /* while `frames` is being computed */
     size_t record;
     uint64_t first_position, last_position; /* of the records so far */
     uint64_t entry_started_ns;

@@ -38,13 +38,38 @@ static void put_i32(struct buf *out, uint32_t v)
 
 /* ---- frames ---- */
 
-void entry_frames_init(struct entry_frames *f, const void *entry, size_t n, size_t max)
+void entry_checksum_release(struct entry_checksum *sum)
+{
+    EVP_MD_CTX_free(sum->md5);
+    *sum = (struct entry_checksum){ 0 };
+}
+
+bool entry_frames_step(struct entry_frames *f, struct entry_checksum *sum, const void *entry, size_t n, size_t max)
 {
     assert(max > 0);
-    *f = (struct entry_frames){ .entry = entry, .n = n, .max = max, .records = 1 };
-    if (n <= max) return;
-    f->records = 1 + (n + max - 1) / max;
-    md5(entry, n, f->md5);
+    if (n <= max) {
+        *f = (struct entry_frames){ .entry = entry, .n = n, .max = max, .records = 1 };
+        return true;
+    }
+
+    bool ok = sum->md5 || ((sum->md5 = EVP_MD_CTX_new()) && EVP_DigestInit_ex(sum->md5, EVP_md5(), NULL));
+    size_t step = n - sum->at < ENTRY_CHECKSUM_STEP ? n - sum->at : ENTRY_CHECKSUM_STEP;
+    ok = ok && EVP_DigestUpdate(sum->md5, (const uint8_t *)entry + sum->at, step);
+    assert(ok);
+    sum->at += step;
+    if (sum->at < n) return false;
+
+    *f = (struct entry_frames){ .entry = entry, .n = n, .max = max, .records = 1 + (n + max - 1) / max };
+    ok = EVP_DigestFinal_ex(sum->md5, f->md5, NULL);
+    assert(ok);
+    entry_checksum_release(sum);
+    return true;
+}
+
+void entry_frames_init(struct entry_frames *f, const void *entry, size_t n, size_t max)
+{
+    struct entry_checksum sum = { 0 };
+    while (!entry_frames_step(f, &sum, entry, n, max)) continue;
 }
 
 void entry_frames_record(const struct entry_frames *f, size_t i, struct buf *out)

@@ -22,6 +22,16 @@ struct entry_frames {
 };
 
 void entry_frames_init(struct entry_frames *f, const void *entry, size_t n, size_t max);
+/* The same in steps, for the event loop: each call adds at most ENTRY_CHECKSUM_STEP bytes to the checksum. Returns true
+ * when *f is set. `sum` is zeroed before the first call, and again after the last. */
+#define ENTRY_CHECKSUM_STEP ((size_t)1 << 20)
+struct entry_checksum {
+    struct evp_md_ctx_st *md5;
+    size_t at;
+};
+bool entry_frames_step(struct entry_frames *f, struct entry_checksum *sum, const void *entry, size_t n, size_t max);
+/* Abandons the steps. */
+void entry_checksum_release(struct entry_checksum *sum);
 /* Writes the record i < records to out, replacing what was there. */
 void entry_frames_record(const struct entry_frames *f, size_t i, struct buf *out);
 

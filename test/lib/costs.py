@@ -21,6 +21,7 @@ READINGS = struct.Struct("4Q")
 MEMORY_MB = 1024
 URL_BYTES = 16384
 PIPELINED = 50
+PIPELINED_BYTES = 16 << 20  # more would exceed the memory limit of one client
 TASKS_PER_JOB = 4000  # the default of -max_tasks_per_job
 LARGE_CONFIG = {"executorConfig": {"name": "CommandExecutor", "data": "#" * (2 << 20)}}
 FLAGS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true",
@@ -77,8 +78,9 @@ class MeteredCluster(Cluster):
 
     def call_all(self, calls):
         """Sends pairs of method and arguments, pipelined. Each must succeed."""
-        for start in range(0, len(calls), PIPELINED):
-            batch = [(method, json.dumps(args)) for method, args in calls[start:start + PIPELINED]]
+        n = min(PIPELINED, 1 + PIPELINED_BYTES // len(json.dumps(calls[:1])))
+        for start in range(0, len(calls), n):
+            batch = [(method, json.dumps(args)) for method, args in calls[start:start + n]]
             with socket.create_connection(("127.0.0.1", self.scheduler.http_port), 120) as sock:
                 sock.sendall("".join(f"POST /api/v1/{method} HTTP/1.1\r\nHost: x\r\nContent-Length: {len(body)}\r\n\r\n"
                                      + body for method, body in batch).encode())

@@ -4,6 +4,7 @@
 #include "log/stream.h"
 
 #include "core/base/err.h"
+#include "log/entry/entry.h"
 #include "log/log.h"
 #include "test/lib/random_value.h"
 
@@ -307,6 +308,23 @@ static void only_the_last_entry_is_delayed(void **state)
     restart(&p);
     assert_int_equal(p.ops_replayed, 4);
     end(&p);
+}
+
+static void a_large_checksum_takes_several_iterations(void **state)
+{
+    (void)state;
+    struct process p = { 0 };
+    must_begin(&p);
+    save(&p, 1, 0, 3 * ENTRY_CHECKSUM_STEP);
+    uv_run(&p.loop, UV_RUN_NOWAIT);
+    assert_int_equal(stat_of(&p, "scheduler_log_bytes_written"), 0);
+    wait_durable(&p, save(&p, 1, 1, 0));
+    restart(&p);
+    assert_int_equal(p.ops_replayed, 2);
+
+    save(&p, 1, 2, 3 * ENTRY_CHECKSUM_STEP);
+    uv_run(&p.loop, UV_RUN_NOWAIT);
+    end(&p); /* in the middle of it */
 }
 
 static void a_group_is_never_split(void **state)
@@ -728,6 +746,7 @@ int main(void)
         WITH_FOLDER(what_is_durable_is_replayed),
         WITH_FOLDER(what_queues_meanwhile_is_one_entry),
         WITH_FOLDER(only_the_last_entry_is_delayed),
+        WITH_FOLDER(a_large_checksum_takes_several_iterations),
         WITH_FOLDER(a_group_is_never_split),
         WITH_FOLDER(a_large_transaction_is_one_entry_or_nothing),
         WITH_FOLDER(a_large_transaction_may_be_refused),
