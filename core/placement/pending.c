@@ -85,9 +85,7 @@ void pending_wake(struct sched *s)
 
 static struct group *group_find(const struct sched *s, const void *key)
 {
-    struct group *g;
-    HASH_FIND(hh, s->placement->pending.groups, &key, sizeof(void *), g);
-    return g;
+    return group_of(map_find(&s->placement->pending.groups, (struct str){ (const char *)&key, sizeof(key) }));
 }
 
 static struct group *group_new(struct sched *s, struct config *config, struct reservation *r, int64_t delay_ms)
@@ -107,14 +105,14 @@ static struct group *group_new(struct sched *s, struct config *config, struct re
     g->penalty_ms = delay_ms;
     turns_join(s, g);
     DL_APPEND(s->placement->pending.lists[GROUP_DELAYED], g);
-    HASH_ADD_KEYPTR(hh, s->placement->pending.groups, &g->key, sizeof(void *), g);
+    map_add(&s->placement->pending.groups, &g->by_key, (struct str){ (const char *)&g->key, sizeof(g->key) });
     pending_try_after(s, g, delay_ms);
     return g;
 }
 
 void pending_new_tiers(struct sched *s)
 {
-    for (struct group *g = s->placement->pending.groups; g; g = g->hh.next) {
+    for (struct group *g = group_of(s->placement->pending.groups.first); g; g = group_of(g->by_key.next)) {
         request_init(&g->request, g->config->api, &s->config);
         offer_need_init(&g->need, &g->request, g->config->api);
         turns_served(g);
@@ -133,8 +131,8 @@ static void group_free(struct sched *s, struct group *g)
     secrets_forget_group(s, g);
     turns_leave(s, g);
     DL_DELETE(s->placement->pending.lists[g->state], g);
-    cursors_skip(s->placement->pending.cursors, g, g->hh.next);
-    HASH_DEL(s->placement->pending.groups, g);
+    cursors_skip(s->placement->pending.cursors, g, group_of(g->by_key.next));
+    map_remove(&s->placement->pending.groups, &g->by_key);
     config_unref(g->config);
     arena_release(&g->arena);
     free(g);
@@ -196,7 +194,7 @@ void pending_release_tasks(struct sched *s, struct group *g)
 
 void pending_clear(struct sched *s)
 {
-    while (s->placement->pending.groups) pending_remove(s, s->placement->pending.groups->head->id);
+    for (struct group *g; (g = group_of(s->placement->pending.groups.first));) pending_remove(s, g->head->id);
     assert(!s->placement->pending.by_id.n);
     table_release(&s->placement->pending.by_id);
     sched_timer_cancel(s, &s->placement->pending.round);

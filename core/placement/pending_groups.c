@@ -7,7 +7,7 @@
 void pending_groups_walk(const struct sched *s, struct cursor *c)
 {
     struct pending *p = &s->placement->pending;
-    cursor_begin(c, &p->cursors, p->groups, HASH_COUNT(p->groups));
+    cursor_begin(c, &p->cursors, group_of(p->groups.first), map_count(&p->groups));
 }
 
 bool pending_groups_gather(struct pending_groups *groups, struct cursor *c, const char *separator, struct arena *a)
@@ -15,7 +15,7 @@ bool pending_groups_gather(struct pending_groups *groups, struct cursor *c, cons
     struct buf reason = { 0 };
     for (int i = 0; c->at && i < LIMIT_READ_ROWS; i++) {
         const struct group *g = c->at;
-        cursor_advance(c, g->hh.next);
+        cursor_advance(c, group_of(g->by_key.next));
         buf_reset(&reason);
         group_reason(g, separator, &reason);
 

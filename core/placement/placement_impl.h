@@ -270,6 +270,7 @@ enum group_state {
 
 /* Pending tasks of one config. A task whose instance has a reserved agent has a group of its own. */
 struct group {
+    struct map_link by_key;
     const void *key;                 /* the config, or the reservation of the only task */
     struct config *config;           /* counted */
     struct reservation *reservation; /* NULL: none */
@@ -301,8 +302,13 @@ struct group {
     struct group_search search;
     struct group_secrets secrets;
     struct arena arena;
-    UT_hash_handle hh; /* by key */
 };
+
+/* NULL for NULL, the end of the map. */
+static inline struct group *group_of(struct map_link *by_key)
+{
+    return (struct group *)by_key;
+}
 
 /* A token bucket. A token pays for one look at one offer. A group that has placed a task pays nothing: only attempts
  * that achieve nothing are slowed down. */
@@ -312,7 +318,7 @@ struct limiter {
 };
 
 struct pending {
-    struct group *groups;
+    struct map groups;
     struct cursor *cursors; /* in `groups` */
     struct table by_id;     /* struct pending_task */
     struct group *lists[GROUP_STATES];

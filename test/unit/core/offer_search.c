@@ -184,11 +184,12 @@ static void the_index_finds_what_a_scan_finds(void **state)
     for (int i = 0; i < CHANGES; i++) {
         change(&t);
         rig_run(t.r, SECOND);
-        const struct group *g = t.r->s->placement->pending.groups;
-        for (int skip = below(&t, 20); g && skip; skip--) g = g->hh.next;
+        const struct group *g = group_of(t.r->s->placement->pending.groups.first);
+        for (int skip = below(&t, 20); g && skip; skip--) g = group_of(g->by_key.next);
         if (g) check_waiting(&t, g);
     }
-    for (const struct group *g = t.r->s->placement->pending.groups; g; g = g->hh.next) check_waiting(&t, g);
+    for (const struct group *g = group_of(t.r->s->placement->pending.groups.first); g; g = group_of(g->by_key.next))
+        check_waiting(&t, g);
     print_message("%d jobs, %d placed alone, %d waiting\n", t.jobs, t.placed_alone, t.waiting);
     assert_true(t.placed_alone > 10);
     assert_true(t.waiting > 30);

@@ -42,7 +42,7 @@ static struct str agent_name(uint32_t i)
 static void create(struct rig *r)
 {
     static int jobs;
-    if (HASH_COUNT(r->s->placement->pending.groups) >= GROUPS) return;
+    if (map_count(&r->s->placement->pending.groups) >= GROUPS) return;
     char json[1024];
     const char *role = PICK("red", "blue");
     snprintf(
@@ -93,8 +93,8 @@ static void report(struct rig *r)
 
 static void end_job(struct rig *r)
 {
-    struct group *g = r->s->placement->pending.groups;
-    for (uint32_t n = below(GROUPS); g && n; n--) g = g->hh.next;
+    struct group *g = group_of(r->s->placement->pending.groups.first);
+    for (uint32_t n = below(GROUPS); g && n; n--) g = group_of(g->by_key.next);
     if (!g) return;
     char json[256];
     const struct api_job_key *k = g->config->api->job;
@@ -204,8 +204,8 @@ static void the_index_finds_what_a_scan_finds(void **state)
         if (i % 10 == 0) victim_index_restart(r.s);
         assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
         something_happens(&r);
-        struct group *g = r.s->placement->pending.groups;
-        for (uint32_t n = below(GROUPS); g && n; n--) g = g->hh.next;
+        struct group *g = group_of(r.s->placement->pending.groups.first);
+        for (uint32_t n = below(GROUPS); g && n; n--) g = group_of(g->by_key.next);
         if (!g) continue;
         found += compare(&r, g);
         compared++;
@@ -232,7 +232,7 @@ static void a_change_between_the_fill_and_the_first_look_counts(void **state)
     assert_true(victim_index_fill(r.s, &looks, UINT32_MAX));
 
     rig_offer(&r, "a0", 1, 128, 64, NULL); /* enough, together with the victim's CPU */
-    assert_non_null(victim_index_next(r.s, r.s->placement->pending.groups, NULL, &looks, UINT32_MAX));
+    assert_non_null(victim_index_next(r.s, group_of(r.s->placement->pending.groups.first), NULL, &looks, UINT32_MAX));
     rig_release(&r);
 }
 
