@@ -94,14 +94,17 @@ static void drop_tasks(struct kill *k)
     k->n = k->at = 0;
 }
 
-/* Collects the tasks to be killed. Returns false if there are none. */
+/* Collects the tasks to be killed. Those without an agent come first, so that they are not launched meanwhile. Returns
+ * false if there are none. */
 static bool collect_tasks(struct sched *s, struct kill *k)
 {
     struct task_list l = job_active_tasks(s, k->args->job, k->args->instances, k->args->n_instances);
     drop_tasks(k);
     k->tasks = xmalloc(l.n * sizeof(struct task *));
     for (uint32_t i = 0; i < l.n; i++)
-        if (!task_is_leaving(l.v[i])) k->tasks[k->n++] = task_ref(l.v[i]);
+        if (!l.v[i]->slave_id.p && !task_is_leaving(l.v[i])) k->tasks[k->n++] = task_ref(l.v[i]);
+    for (uint32_t i = 0; i < l.n; i++)
+        if (l.v[i]->slave_id.p && !task_is_leaving(l.v[i])) k->tasks[k->n++] = task_ref(l.v[i]);
     k->killed_before = k->killed;
     return k->n;
 }
@@ -123,7 +126,8 @@ static enum slice kill_slice(struct sched *s, struct long_command *l)
     do {
         for (; k->at < k->n; k->at++) {
             const struct task *t = k->tasks[k->at];
-            if (long_command_slice_full(s, task_bytes(t) + k->message.n)) return SLICE_MORE;
+            bool is_deleted = task_is_present(t) && status_in(t->status, ST(PENDING) | ST(THROTTLED));
+            if (long_command_slice_full(s, is_deleted ? t->id.n + 1 : task_bytes(t) + k->message.n)) return SLICE_MORE;
             kill_one(s, k, t);
         }
     } while ((!k->tasks || k->killed > k->killed_before) && collect_tasks(s, k));

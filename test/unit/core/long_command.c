@@ -114,6 +114,26 @@ static void a_kill_with_a_long_message(void **state)
     assert_int_equal(store_status_count(sched_store(r->s), API_SCHEDULE_STATUS_KILLING), TASKS);
 }
 
+static void a_job_starts_no_task_while_it_is_killed(void **state)
+{
+    enum { TASKS = 30, PLACED = 10 };
+    struct rig *r = *state;
+    assert_string_equal(create(r, TASKS, LIMIT_STEP_BYTES / 3), "OK");
+    rig_offer(r, "small", PLACED, PLACED * 128, PLACED * 64, NULL);
+    rig_run(r, 1000);
+    assert_int_equal(r->launched, PLACED);
+
+    struct api_job_key key = { STR("role"), STR("prod"), STR("big") };
+    assert_null(rig_call(r, "killTasks", &(struct api_kill_tasks_args){ .job = &key }));
+    rig_offer(r, "large", TASKS, TASKS * 128, TASKS * 64, NULL);
+    for (int i = 0; i < 100; i++) { /* each step takes time, so that placement is due in between */
+        r->now_ms++;
+        rig_step(r, &(struct sched_event){ .type = EV_TIMER });
+    }
+    assert_int_equal(store_status_count(sched_store(r->s), API_SCHEDULE_STATUS_KILLING), PLACED);
+    assert_int_equal(store_task_count(sched_store(r->s)), PLACED);
+}
+
 static void a_restart_of_many_tasks(void **state)
 {
     struct rig *r = *state;
@@ -174,6 +194,7 @@ int main(void)
         RIG_TEST(a_kill_of_many_tasks),
         RIG_TEST(no_task_escapes_a_kill),
         RIG_TEST(a_kill_with_a_long_message),
+        RIG_TEST(a_job_starts_no_task_while_it_is_killed),
         RIG_TEST(a_restart_of_many_tasks),
         RIG_TEST(the_loss_of_large_tasks_takes_several_steps),
         RIG_TEST(large_tasks_are_placed_in_several_steps),
