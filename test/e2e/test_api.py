@@ -55,12 +55,31 @@ class ApiTest(unittest.TestCase):
         status = self.cluster.scheduler.request("POST", "/apibeta/createJob", json.dumps(self.hello))[0]
         self.assertEqual(status, 200)
 
+    def test_missing_arguments(self):
+        need_none = {"getJobSummary", "getJobs", "getClusterStatus"}
+        take_job_files = {"planJob", "applyJob"}
+        methods = json.loads(self.cluster.scheduler.request("GET", "/api/v1")[2])
+        cases = [(m["name"], {}, m["arguments"][0]) for m in methods if m["arguments"] and m["name"] not in need_none | take_job_files]
+        self.assertGreater(len(cases), 40)
+        job = self.hello["description"]["key"]
+        cases += [("restartShards", {"job": job}, "shardIds"), ("setQuota", {"ownerRole": "a"}, "quota"),
+                  ("forceTaskState", {"taskId": "a"}, "status"), ("killTasks", {"job": {"role": "a"}}, "job.environment"),
+                  ("pauseJobUpdate", {"key": {"job": job}}, "key.id"), ("addInstances", {"key": {}, "count": 1}, "key.jobKey")]
+        for method, args, name in cases:
+            with self.subTest(method=method, args=args):
+                status, _, answer = self.ask("POST", method, json.dumps(args))
+                self.assertEqual((status, answer["responseCode"]), (400, "INVALID_REQUEST"))
+                self.assertIn(name, answer["details"][0]["message"])
+        for method in need_none:
+            self.assertEqual(self.ask("POST", method, "{}")[0], 200)
+        self.assertEqual(json.loads(self.cluster.scheduler.request("POST", "/apibeta/killTasks", "{}")[2])["responseCode"], "ERROR")
+
     def test_safe_changes(self):
         kill = json.dumps({"job": self.hello["description"]["key"]})
         status, _, answer = self.ask("POST", "killTasks?dryRun", kill)
         self.assertEqual((status, answer["details"]), (200, [{"message": "Dry run: this would kill 1 task."}]))
         status, _, answer = self.ask("POST", "killTasks?dryrun", kill)
-        self.assertEqual((status, answer["details"]), (400, [{"message": "Parameter dryrun is unknown or given twice."}]))
+        self.assertEqual((status, answer["details"]), (400, [{"message": "Parameter dryrun is unknown."}]))
         _, _, answer = self.ask("GET", "getConfigSummary?job=www-data/prod/hello")
         status, _, answer = self.ask("POST", f"killTasks?dryRun&revision={answer['revision']}", kill)
         self.assertEqual(status, 200)

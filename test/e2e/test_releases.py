@@ -105,8 +105,10 @@ class ReleasesTest(unittest.TestCase):
 class InterfaceTest(unittest.TestCase):
     # Where releases contradict each other: the flags that docs/upgrading.md names.
     FLAGS = {"e575142": ["-api_v1_errors_as_200"]}
-    # Wrong results that a later release corrected: /state has Aurora's form of resources since d9c16ad.
-    CORRECTED = {"e575142": ("field /state .taskConfigs.*.resources[].",)}
+    # Wrong results that a later release corrected: /state has Aurora's form of resources since d9c16ad, and a call
+    # without a required argument fails with INVALID_REQUEST instead of ERROR (docs/upgrading.md).
+    NO_ARGUMENT = ("call getTasksStatus no-query ", "call killTasks no-key ")
+    CORRECTED = {"e575142": ("field /state .taskConfigs.*.resources[].", *NO_ARGUMENT), "d9c16ad": NO_ARGUMENT}
 
     def test_the_interface_only_grows(self):
         for commit in RELEASES:

@@ -427,8 +427,8 @@ class ServedTest(unittest.TestCase):
         refused("num_cpus must be greater than 0.0", taskConfig=description(resources=[{"numCpus": 0.0}])["taskConfig"])
         refused("Configuration for executor 'x' doesn't exist.",
                 taskConfig=description(executorConfig={"name": "x", "data": ""})["taskConfig"])
-        for method in ("killTasks", "restartShards"):
-            answer = self.cluster.rpc(method, job={"role": "", "environment": "", "name": ""})
+        for method, args in (("killTasks", {}), ("restartShards", {"shardIds": [0]})):
+            answer = self.cluster.rpc(method, job={"role": "", "environment": "", "name": ""}, **args)
             self.assertEqual(answer["responseCode"], "ERROR", answer)
         self.assertEqual(self.cluster.tasks(jobName="hello"), [])
 

@@ -5,6 +5,7 @@
 #include "admin/api/rpc/body_stream.h"
 #include "admin/api/rpc/dry_run.h"
 #include "admin/api/rpc/origin.h"
+#include "admin/api/rpc/required.h"
 #include "admin/api/rpc/turns.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -429,6 +430,16 @@ static bool may_run(struct rpc_call *call)
     return verdict == AUTH_ALLOWED;
 }
 
+static bool has_arguments(struct rpc_call *call)
+{
+    struct buf why = { 0 };
+    const struct rpc_request *q = &call->request;
+    bool lacks = q->form == RPC_V1 && rpc_lacks_argument(q->method, q->args, &why);
+    if (lacks) rpc_call_refuse(call, API_RESPONSE_CODE_INVALID_REQUEST, buf_cstr(&why));
+    buf_release(&why);
+    return !lacks;
+}
+
 /* ---------------- turns ---------------- */
 
 /* The answer is there already. Thrift and /apibeta send it with the status 200, which is no outcome of a failure. */
@@ -438,7 +449,7 @@ static void refuse_invalid(struct rpc_call *call)
     (void)snprintf(status, sizeof(status), "%d", call->x.answer.status);
     struct str outcome = call->x.answer.status == 200 ? STR("INVALID_REQUEST") : str_c(status);
     if (call->request.method && call->request.method->writes)
-        record(call, outcome, STR("The arguments cannot be read."));
+        record(call, outcome, STR("The arguments are malformed or invalid."));
     exchange_send(&call->x);
 }
 
@@ -450,7 +461,7 @@ static void run(struct rpc_call *call)
         refuse_invalid(call);
     else if (!call->request.method->writes && is_overdrawn(call))
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, UNREAD);
-    else if (may_run(call))
+    else if (may_run(call) && has_arguments(call))
         call->calls->c.run(call, call->calls->c.arg);
 }
 

@@ -175,6 +175,13 @@ static void write_args(const struct tdesc *args, struct params *p, struct buf *o
     buf_addc(out, '}');
 }
 
+static bool was_used(const struct params *p, struct str name)
+{
+    for (uint32_t i = 0; i < p->n; i++)
+        if (p->v[i].used && str_eq(p->v[i].name, name)) return true;
+    return false;
+}
+
 int query_to_json(const struct tdesc *args, struct str query, struct buf *out, struct buf *why)
 {
     struct params p = { 0 };
@@ -185,7 +192,8 @@ int query_to_json(const struct tdesc *args, struct str query, struct buf *out, s
     if (!err) write_args(args, &p, out);
     for (uint32_t i = 0; i < p.n && !err; i++) {
         if (p.v[i].used || str_eq(p.v[i].name, STR("_"))) continue; /* clients add "_" to bypass caches */
-        buf_addf(why, "Parameter %.*s is unknown or given twice.", STR_ARG(p.v[i].name));
+        buf_addf(why, "Parameter %.*s is %s.", STR_ARG(p.v[i].name),
+                 was_used(&p, p.v[i].name) ? "given twice" : "unknown");
         err = ERR_INVALID;
     }
     arena_release(&p.arena);

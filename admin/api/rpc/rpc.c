@@ -248,22 +248,6 @@ static bool selects_nothing(const struct rpc_request *q, struct buf *why)
     return true;
 }
 
-/* Aurora responds to a call without its job with ERROR and no message. On /api/v1 it is the caller's mistake. */
-static bool lacks_job(const struct rpc_request *q, struct buf *why)
-{
-    const struct tdesc *d = q->method->idl->args;
-    if (q->form != RPC_V1 || d == &api_explain_args_desc) return false; /* explain also takes a key or a task */
-
-    for (uint32_t i = 0; i < d->n_fields; i++) {
-        const struct tfield *f = &d->fields[i];
-        bool is_job = f->type.st == &api_job_configuration_desc || f->type.st == &api_job_update_request_desc;
-        if (!is_job || tfield_is_set(f, q->args)) continue;
-        buf_addf(why, "%s: is missing", f->name);
-        return true;
-    }
-    return false;
-}
-
 /* People need not repeat the key of a job in its task. */
 static void complete_job(const struct rpc_request *q)
 {
@@ -287,7 +271,7 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
     if (!err && q->form == RPC_BETA && q->method->writes && dry_run_is_in_body(body))
         return rpc_reject(q, server, STR("An argument is unknown. Did you mean ?dryRun in the URL?"), a);
     if (!err && q->form == RPC_V1) complete_job(q);
-    if (!err && !selects_nothing(q, &detail) && !lacks_job(q, &detail)) return true;
+    if (!err && !selects_nothing(q, &detail)) return true;
     explain_json(q->form, body, detail.len ? buf_cstr(&detail) : err_str(err), &text);
     buf_release(&detail);
     return answer_error(q->form, 400, server, &text, a);

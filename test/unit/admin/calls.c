@@ -23,12 +23,14 @@ struct fixture {
     uv_prepare_t end_of_pass;
     bool stands; /* calls that wait for their turn are not started */
     bool closed;
+    bool lenient; /* serve as /apibeta, which runs calls without arguments */
 };
 
 static void on_request(struct http_request *r, void *arg)
 {
     struct fixture *f = arg;
-    calls_serve(f->calls, r, RPC_V1, (struct str){ r->path.p + 1, r->path.n - 1 }, (struct str){ 0 });
+    calls_serve(f->calls, r, f->lenient ? RPC_BETA : RPC_V1, (struct str){ r->path.p + 1, r->path.n - 1 },
+                (struct str){ 0 });
 }
 
 /* Takes all the time that calls have in one pass of the loop. */
@@ -274,7 +276,7 @@ static void clients_take_turns(void **state)
     f->stands = true;
     struct peer greedy = ask(f, 1, "getJobs", 5);
     let_arrive(f);
-    struct peer modest = ask(f, 2, "getQuota", 1), operator= peer_open(&f->loop, http_server_port(f->server));
+    struct peer modest = ask(f, 2, "getJobSummary", 1), operator= peer_open(&f->loop, http_server_port(f->server));
     struct buf b = { 0 };
     let_arrive(f);
     add_kill(&b, 1, 0);
@@ -285,8 +287,8 @@ static void clients_take_turns(void **state)
     assert_string_equal(buf_cstr(&f->ran), "getJobs:0 killTasks:1 ");
     f->stands = false;
     assert_true(RUN_UNTIL(&f->loop, peer_count(&greedy, "HTTP/1.1 200") == 6));
-    assert_string_equal(buf_cstr(&f->ran), "getJobs:0 killTasks:1 getJobs:0 getQuota:0 getJobs:0 getJobs:0 getJobs:0 "
-                                           "killTasks:2 ");
+    assert_string_equal(buf_cstr(&f->ran), "getJobs:0 killTasks:1 getJobs:0 getJobSummary:0 getJobs:0 getJobs:0 "
+                                           "getJobs:0 killTasks:2 ");
     peer_close(&greedy);
     peer_close(&modest);
     peer_close(&operator);
@@ -295,7 +297,7 @@ static void clients_take_turns(void **state)
 static void only_calls_that_stop_something_skip_the_queue(void **state)
 {
     struct fixture *f = *state;
-    f->stands = true;
+    f->stands = f->lenient = true;
     struct peer greedy = ask(f, 1, "getJobs", 2);
     let_arrive(f);
     for (int i = 0; i < API_METHODS; i++) {

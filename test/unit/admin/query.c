@@ -23,12 +23,12 @@ static void test_arguments(void **state)
 {
     (void)state;
     expect("getTierConfigs", "", 0, "{}");
-    expect("getTierConfigs", "a=1", ERR_INVALID, "Parameter a is unknown or given twice.");
+    expect("getTierConfigs", "a=1", ERR_INVALID, "Parameter a is unknown.");
     expect("getJobs", "ownerRole=w%22w+w", 0, "{\"ownerRole\":\"w\\\"w w\"}");
     expect("getJobs", "ownerRole=7", 0, "{\"ownerRole\":\"7\"}");
     expect("getJobs", "ownerRole=%2", ERR_INVALID, "The query has an invalid percent escape.");
     expect("getJobs", "&ownerRole&", 0, "{\"ownerRole\":\"\"}");
-    expect("getJobs", "ownerRole=a&ownerRole=b", ERR_INVALID, "Parameter ownerRole is unknown or given twice.");
+    expect("getJobs", "ownerRole=a&ownerRole=b", ERR_INVALID, "Parameter ownerRole is given twice.");
     expect("explain", "taskId=t", 0, "{\"taskId\":\"t\"}");
 }
 

@@ -1,0 +1,62 @@
+#include "admin/api/rpc/required.h"
+
+#include "core/thrift/value.h"
+
+/* Besides these, only "message" may be left out. */
+static const char *const optional_argument[API_METHODS] = {
+    [API_METHOD_GET_JOB_SUMMARY] = "role",    [API_METHOD_GET_JOBS] = "ownerRole",
+    [API_METHOD_GET_CLUSTER_STATUS] = "role", [API_METHOD_GET_JOB_STATUS] = "instances",
+    [API_METHOD_KILL_TASKS] = "instances",    [API_METHOD_REVERT_JOB] = "version",
+};
+
+static bool is_optional(const struct method *m, const char *argument)
+{
+    const char *optional = optional_argument[method_id(m)];
+    return strcmp(argument, "message") == 0 || (optional && strcmp(argument, optional) == 0);
+}
+
+static bool is_key(const struct tdesc *d)
+{
+    return d == &api_job_key_desc || d == &api_job_update_key_desc || d == &api_instance_key_desc;
+}
+
+/* Appends the path of what is missing of the member f. A number in a key defaults to 0. */
+/* NOLINTNEXTLINE(misc-no-recursion): keys are two levels deep */
+static bool add_missing(const struct tfield *f, const void *obj, struct buf *path)
+{
+    size_t before = path->len;
+    buf_addf(path, "%s%s", before ? "." : "", f->name);
+    if (!tfield_is_set(f, obj)) return true;
+
+    const struct tdesc *d = f->type.st;
+    for (uint32_t i = 0; is_key(d) && i < d->n_fields; i++)
+        if (d->fields[i].type.type != TT_I32 && add_missing(&d->fields[i], tfield_value(f, obj), path)) return true;
+    path->len = before;
+    return false;
+}
+
+static bool find_missing(const struct method *m, const void *args, struct buf *name)
+{
+    /* These take alternatives, such as a job file for a body, and say themselves what is missing. */
+    enum api_method id = method_id(m);
+    if (id == API_METHOD_EXPLAIN || id == API_METHOD_PLAN_JOB || id == API_METHOD_APPLY_JOB) return false;
+    const struct tdesc *d = m->idl->args;
+    if (id == API_METHOD_GET_JOB_UPDATE_DETAILS) {
+        const struct api_get_job_update_details_args *either = args;
+        if (!either->key && !either->query) buf_adds(name, "key or query");
+        return name->len > 0;
+    }
+
+    for (uint32_t i = 0; i < d->n_fields; i++)
+        if (!is_optional(m, d->fields[i].name) && add_missing(&d->fields[i], args, name)) return true;
+    return false;
+}
+
+bool rpc_lacks_argument(const struct method *m, const void *args, struct buf *why)
+{
+    struct buf name = { 0 };
+    bool lacks = find_missing(m, args, &name);
+    if (lacks) buf_addf(why, "%s: is missing", buf_cstr(&name));
+    buf_release(&name);
+    return lacks;
+}
