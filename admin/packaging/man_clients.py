@@ -49,8 +49,9 @@ The command failed, or
 was rejected.
 .TP
 .B 6
-There is no such job, update or instance. For a missing job, job scale and job revert exit with 10, and job killall and
-job endpoints with 0.
+There is no such job, update or instance, or job kill names no instances. Some commands treat a missing job as
+nothing to do, and exit with 0: job kill, killall, restart, list, endpoints and status \\-\\-json, cron deschedule, and sla.
+cron start, and job restart with a missing instance, exit with 10.
 .TP
 .B 7
 The scheduler is unreachable. The command was not retried, because it may have been executed.
@@ -62,7 +63,7 @@ The scheduler was unreachable for 10 minutes, or tasks did not change in time.
 The scheduler rejected the request.
 .TP
 .B 20
-An update did not succeed.
+An update did not succeed, or a response with HTTP status 200 was not a scheduler's.
 .TP
 .B 30
 Authentication failed.

@@ -181,8 +181,18 @@ static const char *pattern_text(void)
     return arena_strf(&client.arena, "%s/%s/%s/%s", pattern.cluster, pattern.role, pattern.environment, pattern.name).p;
 }
 
+static enum status no_such_instances(void)
+{
+    struct buf list = { 0 };
+    instances_text(&list, selection.instances, selection.n_instances);
+    enum status st = fail(STATUS_PARAMETER, "%s has no instance %s.", pattern_text(), buf_cstr(&list));
+    buf_release(&list);
+    return st;
+}
+
 static enum status nothing_found(void)
 {
+    if (!client.json && selection.has_instances) return no_such_instances();
     if (!client.json) return fail(STATUS_PARAMETER, "Found no jobs matching %s", pattern_text());
     struct buf out = { 0 };
     buf_addf(&out, "{\"jobspec\":\"%s\",\"error\":\"No matching jobs found\"}", pattern_text());

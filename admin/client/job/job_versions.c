@@ -54,6 +54,15 @@ const struct verb job_history = {
     .run = history,
 };
 
+/* A missing job has no response code of its own, but is the only reason to reject a request for the history. */
+static bool job_is_missing(struct cluster *c)
+{
+    struct api_response *r;
+    struct api_get_job_history_args args = { &o.key.job };
+    return !rpc_call(c, API_METHOD_GET_JOB_HISTORY, &args, RPC_ONCE, &client.arena, &r) &&
+           r->response_code == API_RESPONSE_CODE_INVALID_REQUEST;
+}
+
 static enum status change_and_follow(enum api_method method, const void *args, bool stops_job)
 {
     struct rollout rollout = { .key = &o.key, .stops_job = stops_job };
@@ -61,6 +70,7 @@ static enum status change_and_follow(enum api_method method, const void *args, b
     enum status st = cluster_find(o.key.cluster, &rollout.cluster);
     if (!st) st = rpc_wait_ready(rollout.cluster);
     if (!st) st = rpc_ask(rollout.cluster, method, args, RPC_ONCE, &client.arena, &r);
+    if (st == STATUS_REFUSED && job_is_missing(rollout.cluster)) return STATUS_PARAMETER;
     if (st) return st;
 
     if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);

@@ -99,6 +99,16 @@ bool cluster_has_default(void)
     return lookup(DEFAULT_CLUSTER) != NULL;
 }
 
+static struct {
+    const char *name, *why;
+} mistaken;
+
+void cluster_explain_unknown(const char *name, const char *why)
+{
+    mistaken.name = name;
+    mistaken.why = why;
+}
+
 enum status cluster_find(const char *name, struct cluster **ret)
 {
     struct cluster *c = lookup(name);
@@ -110,6 +120,7 @@ enum status cluster_find(const char *name, struct cluster **ret)
         *ret = c;
         return STATUS_OK;
     }
+    if (mistaken.name && strcmp(name, mistaken.name) == 0) return fail(STATUS_CONFIG, "%s", mistaken.why);
     return fail(STATUS_CONFIG, "Unknown cluster: %s. clusters.json has %s.", name, cluster_names());
 }
 

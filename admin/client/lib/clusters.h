@@ -46,6 +46,8 @@ const char *cluster_name(uint32_t i);
 const char *cluster_names(void);
 /* Whether a key may leave the cluster out. */
 bool cluster_has_default(void);
+/* `name` was probably not meant as a cluster: cluster_find() then fails with `why`. */
+void cluster_explain_unknown(const char *name, const char *why);
 
 /* Whether clusters.json says how to find its scheduler. */
 bool cluster_has_address(const struct cluster *c);

@@ -71,6 +71,9 @@ bool parse_job_key(const char *text, void *to, struct buf *why)
     struct parts p = { 0 };
     bool ok = split(text, &p);
     if (ok && p.n == 3 && lacks_cluster(&p)) insert_cluster(&p);
+    if (ok && p.n == 4 && lacks_cluster(&p) && is_instance_list(p.v[3]))
+        cluster_explain_unknown(
+            p.v[0], arena_strf(&client.arena, "'%s' names instances, but this command takes a whole job.", text).p);
     if (ok && p.n == 4) return key_from(&p, text, to, why);
     buf_addf(why, "'%s' is not a job key, such as devcluster/www-data/prod/hello", text);
     return false;

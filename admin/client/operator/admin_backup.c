@@ -267,8 +267,8 @@ static enum status preview(void)
         print_buf(&out);
         return STATUS_OK;
     }
-    print_part("killed, because they are not in the backup", &killed);
-    print_part("started again, because they have terminated since the backup", &started);
+    print_part("killed (not in the backup)", &killed);
+    print_part("started again (terminated since the backup)", &started);
     return STATUS_OK;
 }
 

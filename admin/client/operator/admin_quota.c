@@ -35,7 +35,7 @@ static bool parse_cpus(const char *text, void *to, struct buf *why)
 static const struct option options[] = {
     GROUP(admin_options),
     ARGUMENT("ROLE", parse_text, &o.role, "the role"),
-    ARGUMENT("CPU", parse_cpus, &o.cpus, "processors"),
+    ARGUMENT("CPU", parse_cpus, &o.cpus, "CPUs, such as 2.5"),
     ARGUMENT("RAM", parse_size, &o.ram_mb, "memory, such as 4GB"),
     ARGUMENT("DISK", parse_size, &o.disk_mb, "disk, such as 100GB"),
     OPTIONS_END,
