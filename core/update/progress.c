@@ -62,11 +62,22 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
         buf_adds(out, sla_verdict_text(i->gate));
     else if (t && !task_is_available(s, t))
         describe_unavailable(s, t, out);
-    else if (is_watched(s, i))
-        buf_addf(out, "must stay healthy for %g s", i->updater->settings->min_wait_in_instance_running_ms / 1000.0);
     else
         buf_adds(out, "is being changed");
     buf_addc(out, '.');
+}
+
+static bool waits_for_watch(const struct sched *s, const struct instance *i)
+{
+    const struct task *t = instance_task(s, i);
+    return i->gate == SLA_ALLOWS && (!t || task_is_available(s, t)) && is_watched(s, i);
+}
+
+static void describe_watched(const struct updater *u, const int32_t *ids, int n, struct buf *out)
+{
+    buf_addf(out, "%s%s %d", out->len ? " " : "", n > 1 ? "Instances" : "Instance", ids[0]);
+    for (int k = 1; k < n; k++) buf_addf(out, "%s%d", k + 1 < n ? ", " : " and ", ids[k]);
+    buf_addf(out, " must stay healthy for %g s.", u->settings->min_wait_in_instance_running_ms / 1000.0);
 }
 
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a)
@@ -77,8 +88,15 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
 
     struct buf out = { 0 };
     int64_t n = 0;
-    for (const struct instance *i = u->working; i && n < DESCRIBED_INSTANCES; i = i->working_next, n++)
-        describe_instance(s, i, &out);
+    int32_t watched[DESCRIBED_INSTANCES];
+    int n_watched = 0;
+    for (const struct instance *i = u->working; i && n < DESCRIBED_INSTANCES; i = i->working_next, n++) {
+        if (waits_for_watch(s, i))
+            watched[n_watched++] = i->id;
+        else
+            describe_instance(s, i, &out);
+    }
+    if (n_watched) describe_watched(u, watched, n_watched, &out);
     if (n < u->n_working) buf_addf(&out, " %lld instances are in progress.", (long long)u->n_working);
 
     struct str text = arena_str(a, str_c(buf_cstr(&out)));

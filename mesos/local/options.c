@@ -81,7 +81,7 @@ static bool store(const struct option *o, const char *value, struct options *to,
         *(const char **)at = value;
         break;
     case PORT:
-        ok = parse_number(value, 65535, &v);
+        ok = parse_number(value, UINT16_MAX, &v);
         if (ok) *(uint16_t *)at = (uint16_t)v;
         break;
     case COUNT:
@@ -103,6 +103,8 @@ static bool store(const struct option *o, const char *value, struct options *to,
         break;
     }
     if (!ok) buf_addf(err_text, "--%s: invalid value '%s'", o->name, value);
+    if (!ok && (o->kind == PORT || o->kind == COUNT))
+        buf_addf(err_text, "; must be from 0 to %d", o->kind == PORT ? UINT16_MAX : LIMIT_LOCAL_AGENTS);
     return ok;
 }
 

@@ -90,6 +90,22 @@ class DailyWorkTest(unittest.TestCase):
         self.aurora("cron deschedule KEY")
         wait_until(lambda: "result" not in self.cluster.rpc("getJobHistory", job=self.key), 30, what="the pruning")
 
+    def test_missing_job_or_instance(self):
+        for command, status in (("job history KEY", 6), ("job scale KEY 1", 6), ("job revert KEY", 6), ("job status KEY", 6),
+                                ("job restart KEY", 0), ("job kill KEY/0", 0), ("cron start KEY", 10)):
+            with self.subTest(command=command):
+                self.aurora(command, status=status)
+        self.aurora("job run KEY", service(1))
+        self.assertIn("has no instance 9.", self.aurora("job status KEY/9", status=6))
+        self.assertIn("takes a whole job", self.aurora("job killall KEY/0", status=3))
+
+    def test_watched_instances_share_a_sentence(self):
+        self.aurora("job run KEY", service(1, 3, batch=3))
+        self.aurora("update start KEY", service(2, 3, batch=3, watch="600s"))
+        wait_until(lambda: self.status().get("updateWaitingFor") == "Instances 0, 1 and 2 must stay healthy for 600 s.", 30,
+                   what="all are watched")
+        self.aurora("update abort KEY")
+
     def test_scale(self):
         self.aurora("job run KEY", service(1))
         (first,) = self.instances("taskId")

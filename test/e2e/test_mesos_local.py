@@ -527,8 +527,10 @@ class CommandLine(unittest.TestCase):
 
     def test_errors(self):
         for flags, text in [(["--nonsense"], "unknown option --nonsense"), (["stray"], "'stray' is not an option"),
-                            (["--port=70000"], "--port: invalid value '70000'"), (["--port"], "--port needs a value"),
-                            (["--agents=-1"], "--agents: invalid value '-1'"),
+                            (["--port=70000"], "--port: invalid value '70000'; must be from 0 to 65535"),
+                            (["--port"], "--port needs a value"),
+                            (["--agents=-1"], "--agents: invalid value '-1'; must be from 0 to 100000"),
+                            (["--agents=100001"], "--agents: invalid value '100001'; must be from 0 to 100000"),
                             (["--allocation-interval=0"], "--allocation-interval must be more than 0"),
                             (["--agent-resources=cpus"], "cannot parse resource 'cpus'"),
                             (["--script=lifetime=x"], "cannot parse 'lifetime=x' of a simulation"),

@@ -6,7 +6,7 @@ const char *flag_warning(const struct flags *f, enum flag_id id, struct buf *out
     const struct flag *fl = &flag_table[id];
     if (!f->v[id].given || fl->effect == EFFECT_OF_ACTS || fl->effect == EFFECT_OF_REFUSED) return NULL;
     buf_reset(out);
-    buf_addf(out, "flag -%s has no effect: %s", fl->name, fl->help);
+    buf_addf(out, "-%s has no effect: %s", fl->name, fl->help);
     return buf_cstr(out);
 }
 

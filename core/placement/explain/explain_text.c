@@ -262,7 +262,7 @@ static void add_next_attempt(struct sched *s, struct str task_id, struct buf *ou
     if (g->reservation) buf_adds(out, " An agent is reserved for it.");
     int64_t wait_ms = sched_timer_is_set(&g->timer) ? g->timer.timer.due_ms - s->mono_ms : 0;
     if (wait_ms > 1000)
-        buf_addf(out, " The next attempt is in %lld s at the latest.", (long long)(wait_ms + 999) / 1000);
+        buf_addf(out, " The scheduler tries to place it within %lld s.", (long long)(wait_ms + 999) / 1000);
 }
 
 static struct str summary(struct sched *s, const struct explanation *e, const struct obstacle_list *l, struct arena *a)
@@ -270,6 +270,8 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
     struct buf b = { 0 };
     if (!e->agents)
         buf_adds(&b, "There are no agents: Mesos offers nothing, and no task runs.");
+    else if (e->fitting && e->task_id.p)
+        buf_addf(&b, "The task is waiting to be placed; %u of %u agents have room for it.", e->fitting, e->agents);
     else if (e->fitting)
         buf_addf(&b, "%u of %u agents can start the task now.", e->fitting, e->agents);
     else

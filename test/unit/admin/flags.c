@@ -228,7 +228,7 @@ static void test_warnings(void **state)
     struct buf b = { 0 };
     assert_int_equal(PARSE(&f, REQUIRED, "-zk_use_curator", "-http_port=1"), 0);
     assert_string_equal(flag_warning(&f, FLAG_zk_use_curator, &b),
-                        "flag -zk_use_curator has no effect: there is only one ZooKeeper client");
+                        "-zk_use_curator has no effect: there is only one ZooKeeper client");
     assert_null(flag_warning(&f, FLAG_http_port, &b));
     assert_null(flag_warning(&f, FLAG_backup_dir, &b));
     buf_release(&b);
