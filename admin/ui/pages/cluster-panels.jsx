@@ -103,7 +103,7 @@ function Why({ w }) {
 }
 
 const MODES = {
-    DRAINING: ["stopping", "drains"],
+    DRAINING: ["stopping", "is being drained"],
     DRAINED: ["killed", "is drained"],
     SCHEDULED: ["waiting", "is due for maintenance"],
     NONE: ["done", "takes tasks"],

@@ -24,8 +24,8 @@ const waitText = (w) => {
 /** How much of the missing resource the best agent has. */
 export function mostFree({ reason, most }) {
     if (!most) return null;
-    if (/CPU/.test(reason)) return `the most free on one agent is ${number(most.cpus)}`;
-    if (/RAM/.test(reason)) return `the most free on one agent is ${megabytes(most.ramMb)}`;
+    if (/CPU/.test(reason)) return `no agent has more than ${number(most.cpus)} CPUs free`;
+    if (/RAM/.test(reason)) return `no agent has more than ${megabytes(most.ramMb)} free`;
     return null;
 }
 
@@ -73,7 +73,7 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
             icon: "waiting",
             job: w,
             what: waitText(w),
-            why: sentence(mostFree(w) ?? explain(w.reason)) + (mostFree(w) && w.most.host ? `, on ${w.most.host}` : ""),
+            why: sentence(mostFree(w) ?? explain(w.reason)) + (mostFree(w) && w.most.host ? `; ${w.most.host} has the most` : ""),
             since: w.since,
             open: ["See why", jobUrl(w)],
         }));

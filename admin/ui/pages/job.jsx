@@ -87,10 +87,10 @@ function Answer({ data, instances, counts, summary, ended, config }) {
     const said = [
         config?.isService ? [failed, "is failing", "are failing"] : [failed, "has failed", "have failed"],
         [lost, "is lost", "are lost"],
-        [waiting, "waits", "wait"],
-        [starting, "starts", "start"],
-        [stopping, "stops", "stop"],
-        [running, "runs", "run"],
+        [waiting, "is waiting", "are waiting"],
+        [starting, "is starting", "are starting"],
+        [stopping, "is stopping", "are stopping"],
+        [running, "is running", "are running"],
         [done, "has finished", "have finished"],
         [killed, "was killed", "were killed"],
     ].filter(([n]) => n);
