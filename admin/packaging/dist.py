@@ -44,7 +44,7 @@ def main(prefix, out):
         package, text = licence(library)
         files[f"lib/{os.path.basename(library)}"] = os.path.realpath(library)
         files[f"lib/licences/{package}"] = text
-    for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md"):
+    for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "core/thrift/idl/api.thrift"):
         files[path] = os.path.join(ROOT, path)
     with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z:
         for name, path in sorted(files.items()):

@@ -31,10 +31,6 @@ def say(text=""):
     print(text, flush=True)
 
 
-def short_path(path):
-    return min(path, os.path.relpath(path), key=len)
-
-
 def port_or_free(wanted):
     """The wanted port, so that URLs stay the same from run to run; another one if it is taken."""
     for port in (wanted, 0):
@@ -135,7 +131,7 @@ class Run:
                       lambda: json.loads(get(self.http, "/vars.json")).get("framework_registered") == 1)
 
     def submit(self):
-        cmd = ["curl", "-sS", "-X", "POST", "--data-binary", f"@{short_path(HELLO)}",
+        cmd = ["curl", "-sS", "-X", "POST", "--data-binary", f"@{HELLO}",
                f"http://127.0.0.1:{self.http}/api/v1/createJob"]
         say(f"\n$ {shlex.join(cmd)}")
         out = subprocess.run(cmd, check=True, stdout=subprocess.PIPE).stdout.decode()
@@ -190,7 +186,7 @@ class Run:
 
     def print_urls(self):
         base, key = f"http://127.0.0.1:{self.http}", "/".join(JOB.values())
-        aurora = f"{short_path(self.build)}/aurora"
+        aurora = shlex.quote(f"{self.build}/aurora")
         if self.http != 8081:
             aurora = f"AURORA_URL={base} {aurora}"
         say(f"""
@@ -203,9 +199,8 @@ Or talk to the scheduler from another terminal:
   {aurora} job killall {key}
 
   the cluster  {base}/scheduler
-  statistics   {base}/vars
-  logs         {short_path(self.folder)}/*.log
-""")
+  metrics      {base}/vars
+  logs         {self.folder}/*.log""")
 
     def stop_all(self):
         for p in reversed(self.processes):  # the scheduler first
@@ -213,9 +208,10 @@ Or talk to the scheduler from another terminal:
 
 
 def main():
-    ap = argparse.ArgumentParser(description=__doc__.split("\n")[0])
-    ap.add_argument("--build", default="build")
-    ap.add_argument("--directory", help="where state and process logs are kept")
+    ap = argparse.ArgumentParser(prog=os.environ.get("AURORA_TRIAL_NAME"),
+                                 description="Starts a trial cluster on this machine, and runs an example job until Ctrl-C.")
+    ap.add_argument("--build", default="build", metavar="DIR", help="where the programs are")
+    ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
@@ -226,6 +222,7 @@ def main():
         run.submit()
         run.show_output(run.follow())
         run.print_urls()
+        say(f"  secrets      {run.folder}/secrets/ROLE/NAME\n")
         say("Ctrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)

@@ -187,6 +187,7 @@ def main():
         say("\nThe earlier job, as the new leader reports it:")
         run.follow()
         run.print_urls()
+        say()
         say("Ctrl-C stops everything.")
         while not a.once:
             time.sleep(0.5)

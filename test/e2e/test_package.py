@@ -8,6 +8,7 @@ import tempfile
 import unittest
 import urllib.request
 import zipfile
+from pathlib import Path
 
 from cluster import Process, free_port
 from tree import ROOT, make
@@ -87,6 +88,12 @@ class PackageTest(unittest.TestCase):
         os.chmod(self.dir, 0o755)  # the example job runs as its role
         trial = subprocess.check_output([f"{home}/bin/aurora-trial", "--once", f"--directory={self.dir}/trial"], cwd="/", text=True)
         self.assertIn("Its own output", trial)
+        self.assertIn(f" {self.dir}/trial/secrets/", trial)
+        self.assertIn(f" {home}/bin/aurora job status", trial)
+        self.assertRegex(subprocess.check_output([f"{home}/bin/aurora-trial", "--help"], text=True), "^usage: aurora-trial ")
+        links = [(page, link) for page in Path(home).rglob("*.md") for link in re.findall(r"\]\(([^)\s#:]+)[)#]", page.read_text())]
+        self.assertGreater(len(links), 100)
+        self.assertEqual([(page.name, link) for page, link in links if not (page.parent / link).exists()], [])
 
         port, script = free_port(), os.path.join(self.dir, "aurora.sh")
         with open(script, "w", encoding="utf-8") as f:
