@@ -223,7 +223,9 @@ def observe(build, flags=()):
         c.wait_statuses(["RUNNING"] * 2, jobName="web")
         wait_until(lambda: all(t["status"] == "RUNNING" for t in c.tasks(jobName="rolled")), 60, what="the update")
         wait_for_samples(c)
-        facts |= observe_calls(c, CALLS) | observe_metrics(c) | observe_pages(c)
+        facts |= observe_calls(c, CALLS)
+        wait_until(lambda: c.scheduler.var("task_exit_REASON_RECONCILIATION"), 60, what="the reconciliation")
+        facts |= observe_metrics(c) | observe_pages(c)
         if os.path.exists(f"{build}/aurora"):
             facts |= observe_clients(c)
         return facts | observe_exits(c)
