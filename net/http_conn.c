@@ -2,6 +2,8 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/base/logline.h"
+#include "net/addr.h"
 #include "net/tls.h"
 
 #include <assert.h>
@@ -391,13 +393,25 @@ void conn_update(struct http_conn *c)
     update_wait(c);
 }
 
-void conn_expired(struct http_conn *c)
+/* A client that reads a byte now and then would hold the memory of its response for ever. */
+static bool reads_enough(struct http_conn *c)
 {
     uint64_t before = c->wait_mark;
+    c->wait_mark = channel_acknowledged(&c->ch);
+    if (c->wait_mark - before >= LIMIT_HTTP_READ_BYTES) return true;
+
+    char peer[ADDR_TEXT_MAX];
+    logline(LOG_INFO, "slow-client-closed", "peer=%s read_bytes=%llu min_bytes=%u period_ms=%llu",
+            addr_text(&c->ch.peer, peer), (unsigned long long)(c->wait_mark - before), LIMIT_HTTP_READ_BYTES,
+            (unsigned long long)c->server->cfg.idle_ms);
+    return false;
+}
+
+void conn_expired(struct http_conn *c)
+{
     switch (c->wait) {
     case WAIT_WRITE:
-        c->wait_mark = channel_acknowledged(&c->ch);
-        if (c->wait_mark - before < LIMIT_HTTP_READ_BYTES) break;
+        if (!reads_enough(c)) break;
         server_wait(c, WAIT_WRITE);
         return;
     case WAIT_RESERVE:

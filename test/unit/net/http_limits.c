@@ -1,5 +1,6 @@
 /* What the HTTP server does with clients that are slow, too many, or take too much. */
 #include "core/base/limits.h"
+#include "core/base/logline.h"
 #include "test/lib/http_fixture.h"
 
 static void time_outs(void **state)
@@ -279,6 +280,12 @@ static void idle_connections_make_room(void **state)
     stop(f);
 }
 
+static void count_slow_clients(enum log_level level, const char *line, void *count)
+{
+    (void)level;
+    *(int *)count += strstr(line, "slow-client-closed peer=127.0.0.1:") && strstr(line, " min_bytes=1048576 ");
+}
+
 /* A byte now and then is not enough. */
 static void reader_that_trickles_is_dropped(void **state)
 {
@@ -287,12 +294,16 @@ static void reader_that_trickles_is_dropped(void **state)
     struct fixture *f = start((struct http_server_config){ .idle_ms = IDLE_MS });
     struct peer p = join(f);
     char piece[16 << 10];
+    static int logged;
+    logline_set_sink(count_slow_clients, &logged);
     assert_true(peer_send(&p, "GET /big/30000000 HTTP/1.1\r\nHost: x\r\n\r\n"));
     for (uint64_t next = 0; !f->n_closed; uv_run(&f->loop, UV_RUN_NOWAIT)) {
         if (uv_hrtime() < next) continue;
         next = uv_hrtime() + IDLE_MS * UINT64_C(1000000) / 20;
         assert_int_not_equal(recv(p.fd, piece, sizeof(piece), MSG_DONTWAIT), 0);
     }
+    logline_set_sink(NULL, NULL);
+    assert_int_equal(logged, 1);
     peer_close(&p);
     stop(f);
 }
