@@ -1,6 +1,7 @@
 #include "net/tls.h"
 
 #include "core/base/err.h"
+#include "core/base/logline.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -30,9 +31,10 @@ static const char *error_text(void)
 }
 
 /* OpenSSL would ask at the terminal. */
-static int no_password(char *out, int n, int writing, void *arg)
+static int no_password(char *out, int n, int writing, void *was_asked)
 {
-    (void)out, (void)n, (void)writing, (void)arg;
+    (void)out, (void)n, (void)writing;
+    if (was_asked) *(bool *)was_asked = true;
     return -1;
 }
 
@@ -48,8 +50,17 @@ static int load_own(SSL_CTX *ctx, const struct tls_config *c, struct buf *err_te
     SSL_CTX_set_default_passwd_cb(ctx, no_password);
     if (SSL_CTX_use_certificate_chain_file(ctx, c->cert_file) != 1)
         return bad_file(err_text, "certificate", c->cert_file);
-    if (SSL_CTX_use_PrivateKey_file(ctx, c->key_file, SSL_FILETYPE_PEM) != 1)
-        return bad_file(err_text, "key", c->key_file);
+
+    bool has_password = false;
+    SSL_CTX_set_default_passwd_cb_userdata(ctx, &has_password);
+    int rv = SSL_CTX_use_PrivateKey_file(ctx, c->key_file, SSL_FILETYPE_PEM);
+    SSL_CTX_set_default_passwd_cb_userdata(ctx, NULL);
+    if (rv != 1 && has_password) {
+        ERR_clear_error();
+        buf_addf(err_text, "cannot use the key %s: it has a password; remove that with 'openssl pkey'", c->key_file);
+        return ERR_INVALID;
+    }
+    if (rv != 1) return bad_file(err_text, "key", c->key_file);
     /* OpenSSL keeps one pair per key type, so loading a key of another type than the certificate's succeeds. */
     if (SSL_CTX_check_private_key(ctx) == 1) return 0;
     ERR_clear_error();
@@ -97,6 +108,19 @@ static int load(const struct tls_config *c, SSL_CTX **ret, struct buf *err_text)
     return err;
 }
 
+static bool has_expired(const SSL_CTX *ctx)
+{
+    const X509 *cert = SSL_CTX_get0_certificate(ctx);
+    return cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
+}
+
+/* No error, since peers that do not verify the certificate can still connect. */
+static void warn_if_expired(const struct tls *t)
+{
+    if (has_expired(t->ctx))
+        logline(LOG_WARN, "certificate-expired", "file=%s", log_value(str_c(t->cfg.cert_file)).text);
+}
+
 static const char *copy(const char *text)
 {
     return text ? xstrdup(text) : NULL;
@@ -117,6 +141,7 @@ int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
     t->cfg.ca_dir = copy(c->ca_dir);
     t->cfg.ciphers = copy(c->ciphers);
     t->cfg.curves = copy(c->curves);
+    warn_if_expired(t);
     *ret = t;
     return 0;
 }
@@ -125,7 +150,13 @@ int tls_load(struct tls *t, struct buf *err_text)
 {
     SSL_CTX_free(t->next);
     t->next = NULL;
-    return load(&t->cfg, &t->next, err_text);
+    int err = load(&t->cfg, &t->next, err_text);
+    if (err || !has_expired(t->next) || has_expired(t->ctx)) return err;
+
+    SSL_CTX_free(t->next);
+    t->next = NULL;
+    buf_addf(err_text, "cannot use the certificate %s: it has expired", t->cfg.cert_file);
+    return ERR_INVALID;
 }
 
 void tls_renew(struct tls *t)
@@ -134,6 +165,7 @@ void tls_renew(struct tls *t)
     SSL_CTX_free(t->ctx);
     t->ctx = t->next;
     t->next = NULL;
+    warn_if_expired(t);
 }
 
 void tls_free(struct tls *t)

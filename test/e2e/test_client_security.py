@@ -58,10 +58,18 @@ class ClientSecurityTest(unittest.TestCase):
 
     def test_certificate_errors_are_not_retried(self):
         for line in ("job list local/www", "events", "job endpoints --watch www/prod/a", "job killall www/prod/a"):
-            for env in ({}, {"SSL_CERT_FILE": "/nonexistent"}):
+            for env, hint in (({}, "ca_file"), ({"SSL_CERT_FILE": "/nonexistent"}, "Correct SSL_CERT_FILE")):
                 done = aurora(self.c, line, self.url, **env)
                 self.assertEqual(done.returncode, 30, line)
-                self.assertIn("ca_file", done.stdout)
+                self.assertIn(hint, done.stdout)
+
+    def test_an_expired_certificate(self):
+        (cert, key), port = self.ca.issue("expired", days=-1), free_port()
+        with Cluster(simulate=True, flags=[f"-https_port={port}", f"-tls_cert={cert}", f"-tls_key={key}"]) as c:
+            self.assertIn(f"WARN certificate-expired file={cert}", c.scheduler.log)
+            done = aurora(c, "job list local/www", f"https://127.0.0.1:{port}", SSL_CERT_FILE=self.ca.cert)
+        self.assertIn("expired", done.stdout)
+        self.assertNotIn("ca_file", done.stdout)
 
     def test_no_password_after_a_downgrade(self):
         password = login("root")["Authorization"]

@@ -10,7 +10,7 @@ import subprocess
 import time
 import unittest
 
-from certs import Authority
+from certs import Authority, openssl
 from cluster import Cluster, free_port, wait_until
 
 DEADLINE_S = 60
@@ -131,6 +131,11 @@ class HttpsTest(unittest.TestCase):
             with open(self.cert, "w", encoding="utf-8") as f:
                 f.write("nonsense")
             self.hang_up(f"ERROR reload-failed file={self.cert}")
+            self.assertEqual(self.serial(), new)
+            _, key = self.ca.issue("scheduler", days=-1)
+            self.hang_up(f"{self.cert}: it has expired")
+            openssl("genpkey", "-algorithm", "ed25519", "-aes256", "-pass", "pass:example", "-out", key)
+            self.hang_up(f"{key}: it has a password")
             self.assertEqual(self.serial(), new)
             kept.sendall(b"GET /health HTTP/1.1\r\nHost: x\r\n\r\n")
             self.assertIn(b"200 OK", kept.recv(PIECE))

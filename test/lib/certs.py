@@ -19,10 +19,10 @@ class Authority:
     def path(self, name, ending):
         return os.path.join(self.folder, f"{name}.{ending}")
 
-    def issue(self, name, names="DNS:localhost,IP:127.0.0.1", stem=None):
+    def issue(self, name, names="DNS:localhost,IP:127.0.0.1", stem=None, days=365):
         """Writes name.pem and name.key, or those of the stem, in place of old ones, and returns their paths."""
         request, cert, key = (self.path(stem or name, e) for e in ("csr", "pem", "key"))
         openssl("req", *self.new_key, "-nodes", "-subj", f"/CN={name}", "-addext", f"subjectAltName={names}", "-keyout", key, "-out", request)
-        openssl("x509", "-req", "-in", request, "-CA", self.cert, "-CAkey", self.key, "-CAcreateserial", "-days", "365",
+        openssl("x509", "-req", "-in", request, "-CA", self.cert, "-CAkey", self.key, "-CAcreateserial", "-days", str(days),
                 "-copy_extensions", "copy", "-out", cert)
         return cert, key

@@ -88,19 +88,40 @@ static void set_behaviour(CURL *h, struct http_exchange *x, char *error)
     curl_easy_setopt(h, CURLOPT_WRITEDATA, x);
 }
 
-/* The variables are those that Aurora's Python client and curl read. */
+/* The path of the CAs to trust and the name of its setting; NULL: those of the system. The variables are those that
+ * Aurora's Python client and curl read. */
+static const char *trusted_cas(const struct cluster *c, const char **ret_setting)
+{
+    static const char *const settings[] = { "\"ca_file\" in clusters.json", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
+                                            "SSL_CERT_FILE", "SSL_CERT_DIR" };
+    for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++) {
+        const char *path = i ? getenv(settings[i]) : c->ca_file;
+        *ret_setting = settings[i];
+        if (path && *path) return path;
+    }
+    return NULL;
+}
+
 static void set_trusted_cas(CURL *h, const struct cluster *c)
 {
-    const char *const paths[] = { c->ca_file, getenv("REQUESTS_CA_BUNDLE"), getenv("CURL_CA_BUNDLE"),
-                                  getenv("SSL_CERT_FILE"), getenv("SSL_CERT_DIR") };
-    for (size_t i = 0; i < sizeof(paths) / sizeof(*paths); i++) {
-        if (!paths[i] || !*paths[i]) continue;
-        struct stat info;
-        if (stat(paths[i], &info) == 0 && S_ISDIR(info.st_mode))
-            curl_easy_setopt(h, CURLOPT_CAPATH, paths[i]);
-        else
-            curl_easy_setopt(h, CURLOPT_CAINFO, paths[i]);
-        return;
+    struct stat info;
+    const char *setting, *path = trusted_cas(c, &setting);
+    if (!path) return;
+    if (stat(path, &info) == 0 && S_ISDIR(info.st_mode))
+        curl_easy_setopt(h, CURLOPT_CAPATH, path);
+    else
+        curl_easy_setopt(h, CURLOPT_CAINFO, path);
+}
+
+/* Another CA is no remedy for a certificate that is out of date or has the wrong name. curl tells these cases apart only
+ * in its message. */
+static void add_ca_hint(struct http_exchange *x, CURLcode code, const char *message)
+{
+    const char *setting;
+    if (code == CURLE_SSL_CACERT_BADFILE) {
+        if (trusted_cas(x->cluster, &setting)) buf_addf(&x->error, ". Correct %s", setting);
+    } else if (!strstr(message, "expired") && !strstr(message, "not yet valid") && !strstr(message, "subject name")) {
+        buf_adds(&x->error, ". To trust a private CA, set \"ca_file\" in clusters.json or SSL_CERT_FILE");
     }
 }
 
@@ -171,8 +192,7 @@ void http_run(struct http_exchange *x)
     else
         buf_addf(&x->error, "%s: %s", base, *t.error ? t.error : curl_easy_strerror(code));
     x->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
-    if (x->is_untrusted)
-        buf_adds(&x->error, ". To trust a private CA, set \"ca_file\" in clusters.json or SSL_CERT_FILE");
+    if (x->is_untrusted) add_ca_hint(x, code, t.error);
 }
 
 void http_release(struct http_exchange *x)
