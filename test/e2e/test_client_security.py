@@ -104,6 +104,18 @@ class ClientSecurityTest(unittest.TestCase):
             self.assertIn(r"\u007f§", text)
         self.assertIn(json.dumps(CONTROLS), json.dumps(json.loads(aurora(self.c, line + " --json").stdout)))
 
+    def test_a_message_forges_no_line(self):
+        text = "a\u202eb\u2066c\u2026\n9  RUNNING  fake"
+        description = job("forged", isService=True, metadata=[{"key": "k", "value": text}])
+        run_job(self.c, job("forged", isService=True))
+        succeed(self.c, "applyJob", request={"description": description, "message": text})
+        unmet = {"name": text, "constraint": {"value": {"values": [text]}}}
+        succeed(self.c, "createJob", description=job("stuck", constraints=[unmet]))
+        for line in ("job history www/prod/forged", "job status www/prod/stuck"):
+            shown = aurora(self.c, line).stdout
+            self.assertIn("a\\u202eb\\u2066c\u2026 9  RUNNING  fake", shown)
+            self.assertNotIn("\n9  RUNNING", shown)
+
     def test_no_subcommand_prints_control_characters(self):
         text = CONTROLS + "\tend"
         with Cluster(simulate=True, master_flags=[f"--agent-hostname=h{CONTROLS}"]) as c:
@@ -132,6 +144,7 @@ class ClientSecurityTest(unittest.TestCase):
 
             os.chmod(write(c.dir, "ssh", "#!/bin/sh\necho started\n"), 0o755)
             self.assertIn("is not a valid user and host", aurora(c, "task ssh local/www/prod/web").stdout)
+            self.assertIn(ESCAPED, aurora(c, "task run local/www/prod/web true").stdout)
 
     def test_task_output_is_unchanged_only_in_pipes(self):
         run_job(self.c, job("loud", command=r"printf '\033[2J\n'; exec sleep 1000"))

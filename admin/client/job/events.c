@@ -72,7 +72,10 @@ static void print_event(struct str kind, const struct node *e)
     if (role.p && host.n) buf_addf(&out, " on %.*s", STR_ARG(host));
     if (update.n) buf_addf(&out, " in update %.*s", STR_ARG(update));
     if (message.n) buf_addf(&out, ": %.*s", STR_ARG(message));
-    print_buf(&out);
+    struct buf line = { 0 };
+    add_one_line(&line, (struct str){ buf_cstr(&out), (uint32_t)out.len });
+    print_buf(&line);
+    buf_release(&out);
     buf_release(&subject);
 }
 

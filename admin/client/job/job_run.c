@@ -83,7 +83,8 @@ static void print_plan(const struct api_plan_job_result *p)
     if (place && place->needed) {
         printf("Placement: capacity for %d of %s.\n", place->placeable, plural((uint64_t)place->needed, "instance"));
         for (uint32_t i = 0; i < place->n_obstacles; i++)
-            printf("  %s (%s)\n", place->obstacles[i].reason.p, plural((uint64_t)place->obstacles[i].agents, "agent"));
+            printf("  %s (%s)\n", one_line(place->obstacles[i].reason),
+                   plural((uint64_t)place->obstacles[i].agents, "agent"));
     }
 
     if (!p->quota) {

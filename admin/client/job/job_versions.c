@@ -20,9 +20,9 @@ static const struct option job_options[] = {
 static void print_version(const struct api_job_version *v, bool is_current)
 {
     printf("Version %d%s, %s", v->number, is_current ? " (current)" : "", time_text(v->timestamp_ms));
-    if (v->user.n) printf(", by %s", v->user.p);
+    if (v->user.n) printf(", by %s", one_line(v->user));
     if (v->has_failure) printf(", %s", update_status_text(v->failure));
-    printf("%s%.*s\n", v->message.n ? ": " : "", STR_ARG(v->message));
+    printf("%s%s\n", v->message.n ? ": " : "", one_line(v->message));
     print_field_changes(v->changes, v->n_changes);
 }
 

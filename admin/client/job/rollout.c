@@ -85,7 +85,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         buf_addc(&out, '}');
     } else {
         diagnosis_add_exit(&out, r->cluster, o->exit);
-        buf_adds(&out, o->message);
+        add_one_line(&out, str_c(o->message));
     }
 
     if (o->failed && !client.json)
@@ -138,12 +138,23 @@ enum status rollout_follow(const struct rollout *r)
     }
 }
 
+/* Further lines of the value are indented, so that they cannot pass for other output. */
+static void print_value(char sign, struct str field, struct str value)
+{
+    printf("  %c %s: ", sign, one_line(field));
+    for (uint32_t i = 0; i < value.n; i++) {
+        (void)fputc(value.p[i], stdout);
+        if (value.p[i] == '\n') printf("      ");
+    }
+    printf("\n");
+}
+
 void print_field_changes(const struct api_field_diff *fields, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++) {
         const struct api_field_diff *f = &fields[i];
         if (f->before.p && f->after.p && str_eq(f->before, f->after)) continue;
-        if (f->before.p) printf("  - %s: %s\n", f->field.p, f->before.p);
-        if (f->after.p) printf("  + %s: %s\n", f->field.p, f->after.p);
+        if (f->before.p) print_value('-', f->field, f->before);
+        if (f->after.p) print_value('+', f->field, f->after);
     }
 }

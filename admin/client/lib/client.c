@@ -1,5 +1,6 @@
 #include "admin/client/lib/client.h"
 
+#include "admin/client/lib/terminal.h"
 #include "core/base/mask.h"
 
 #include <stdarg.h>
@@ -17,7 +18,7 @@ static void print(const char *prefix, const char *fmt, va_list ap)
     mask_url_credentials(&text);
     buf_addc(&text, '\n');
     fflush(stdout);
-    fwrite(text.data, 1, text.len, stderr);
+    terminal_write_message(&text);
     buf_release(&text);
 }
 

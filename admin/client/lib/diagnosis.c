@@ -45,11 +45,14 @@ static const struct api_explain_result *explain_pending(struct cluster *c, const
 void diagnosis_add_line(struct buf *out, const char *label, struct str text)
 {
     unsigned indent = (unsigned)strlen(label);
+    struct buf line = { 0 };
+    add_one_line(&line, text);
     buf_adds(out, label);
     if (text.n && output_is_terminal())
-        add_wrapped(out, text.p, indent, indent, output_width());
+        add_wrapped(out, buf_cstr(&line), indent, indent, output_width());
     else
-        buf_addf(out, "%.*s\n", STR_ARG(text));
+        buf_addf(out, "%s\n", buf_cstr(&line));
+    buf_release(&line);
 }
 
 void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_job_status_result *status)
@@ -64,8 +67,8 @@ void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_
 void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_task_exit *e)
 {
     if (!e) return;
-    buf_addf(out, "Instance %d terminated at %s: %.*s\n", e->instance_id, time_text(e->timestamp_ms),
-             STR_ARG(e->message));
+    buf_addf(out, "Instance %d terminated at %s: %s\n", e->instance_id, time_text(e->timestamp_ms),
+             one_line(e->message));
 
     struct buf tail = { 0 };
     output_tail(c, e->task_id, TAIL_LINES, &tail);

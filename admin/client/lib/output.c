@@ -58,6 +58,20 @@ void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned in
     buf_addc(out, '\n');
 }
 
+void add_one_line(struct buf *out, struct str text)
+{
+    for (const char *p = text.p; text.n--; p++) buf_add(out, *p == '\n' || *p == '\r' ? " " : p, 1);
+}
+
+const char *one_line(struct str text)
+{
+    struct buf line = { 0 };
+    add_one_line(&line, text);
+    const char *copy = arena_str(&client.arena, str_c(buf_cstr(&line))).p;
+    buf_release(&line);
+    return copy;
+}
+
 void add_coloured(struct buf *out, enum colour c, const char *text)
 {
     static const char *const codes[] = {

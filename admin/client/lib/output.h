@@ -15,6 +15,10 @@ bool output_has_colours(void);
 unsigned output_width(void);
 /* Appends text, broken into lines; each but the first begins with `indent` blanks. */
 void add_wrapped(struct buf *out, const char *text, unsigned column, unsigned indent, unsigned width);
+/* Appends another user's text with blanks for its line ends, so that it cannot forge a line of the output. */
+void add_one_line(struct buf *out, struct str text);
+/* The same in client.arena. */
+const char *one_line(struct str text);
 /* Appends the text in this colour, if there are colours. */
 void add_coloured(struct buf *out, enum colour c, const char *text);
 /* The colour of a task's state. */

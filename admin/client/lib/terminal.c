@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { MARK_BYTES = 17, C1_LEAD = 0xc2, DEL = 0x7f };
+enum { MARK_BYTES = 17, C1_LEAD = 0xc2, LAYOUT_LEAD = 0xe2, DEL = 0x7f };
 
 /* The byte after this mark passes the filter. The mark is random and never printed, so no text can forge it. */
 static uint8_t mark[MARK_BYTES] = { 1 };
@@ -16,6 +16,22 @@ static struct filtered_stream {
     struct buf pending; /* the start of a mark or a character that the next write completes */
 } streams[] = { { .fd = STDOUT_FILENO }, { .fd = STDERR_FILENO } };
 
+/* The code point if the text begins with a line or paragraph separator, or with a character that reorders the text
+ * after it (a bidirectional embedding, override or isolate). Otherwise 0. */
+static unsigned layout_control(const uint8_t *text, size_t n)
+{
+    if (n < 3 || text[0] != LAYOUT_LEAD || (text[1] & 0xc0) != 0x80 || (text[2] & 0xc0) != 0x80) return 0;
+    unsigned code = 0x2000U | (text[1] & 0x3fU) << 6 | (text[2] & 0x3fU);
+    return (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) ? code : 0;
+}
+
+/* Whether only the next write can tell if these last bytes are a control character. */
+static bool is_incomplete(const uint8_t *text, size_t n)
+{
+    if (n == 1) return text[0] == C1_LEAD || text[0] == LAYOUT_LEAD || text[0] == '\r';
+    return n == 2 && text[0] == LAYOUT_LEAD && (text[1] & 0xfe) == 0x80;
+}
+
 /* Returns how many bytes it has consumed. */
 static size_t escape_controls(const uint8_t *text, size_t n, struct buf *out)
 {
@@ -24,11 +40,15 @@ static size_t escape_controls(const uint8_t *text, size_t n, struct buf *out)
         uint8_t c = text[i];
         size_t left = n - i;
         bool is_marked = c == mark[0] && memcmp(text + i, mark, left < MARK_BYTES ? left : MARK_BYTES) == 0;
-        if (is_marked ? left <= MARK_BYTES : left == 1 && (c == C1_LEAD || c == '\r')) break;
+        if (is_marked ? left <= MARK_BYTES : is_incomplete(text + i, left)) break;
 
+        unsigned layout = layout_control(text + i, left);
         if (is_marked) {
             i += MARK_BYTES;
             buf_add(out, text + i, 1);
+        } else if (layout) {
+            buf_addf(out, "\\u%04x", layout);
+            i += 2;
         } else if (c == C1_LEAD && (text[i + 1] & 0xe0) == 0x80) {
             buf_addf(out, "\\u%04x", text[++i]);
         } else if ((c >= ' ' && c != DEL) || c == '\t' || c == '\n' || (c == '\r' && text[i + 1] == '\n')) {
@@ -76,6 +96,15 @@ void terminal_protect(void)
 void terminal_allow_raw_pipes(void)
 {
     for (size_t i = 0; i < sizeof(streams) / sizeof(*streams); i++) streams[i].is_raw = !isatty(streams[i].fd);
+}
+
+void terminal_write_message(const struct buf *text)
+{
+    struct filtered_stream *s = &streams[1];
+    bool was_raw = s->is_raw;
+    s->is_raw = false;
+    (void)fwrite(text->data, 1, text->len, stderr);
+    s->is_raw = was_raw;
 }
 
 void terminal_add_control(struct buf *out, const char *sequence)

@@ -137,7 +137,7 @@ static void print_reason(const struct api_job_update_details *d)
 {
     uint32_t i = d->n_update_events;
     while (i && !d->update_events[i - 1].message.n) i--;
-    if (i) fail(STATUS_OK, "%.*s", STR_ARG(d->update_events[i - 1].message));
+    if (i) fail(STATUS_OK, "%s", one_line(d->update_events[i - 1].message));
 }
 
 /* ---- waiting ---- */
