@@ -49,6 +49,8 @@ struct http_request {
     bool is_thrift; /* sent without HTTP; see http_server_config.thrift_as */
     uint64_t id;    /* unique in this server; see http_find() */
     void *user;     /* for the handler; NULL at first */
+    /* If the handler sets it, any response has it as Access-Control-Allow-Origin. It must outlast the request. */
+    struct str allow_origin;
 };
 
 /* The value of the last header with that name, or unset. */

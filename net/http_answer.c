@@ -111,6 +111,7 @@ static void add_head(struct buf *b, struct request *r, int status, const char *c
     buf_adds(b, server_date(s));
     buf_add(b, "\r\n", 2);
     if (content_type) add_header(b, "Content-Type", str_c(content_type));
+    if (r->pub.allow_origin.p) add_header(b, "Access-Control-Allow-Origin", r->pub.allow_origin);
     for (uint32_t i = 0; i < n_headers; i++) add_header(b, headers[i].name.p, headers[i].value);
     server_count(s, status, r->start_ns);
 }

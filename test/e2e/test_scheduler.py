@@ -265,6 +265,9 @@ class ServedTest(unittest.TestCase):
             _, headers, _ = self.http.call("OPTIONS", path)
             self.assertEqual(headers["Access-Control-Allow-Origin"], "http://ui.example")
             self.assertEqual(self.http.call("POST", path, "{}")[1]["Access-Control-Allow-Origin"], "http://ui.example")
+        for page in ("", "/openapi.json", "/cluster", "/history", "/targets", "/usage?task=none", "/files"):
+            headers = self.http.call("GET", "/api/v1" + page)[1]
+            self.assertEqual(headers.get_all("Access-Control-Allow-Origin"), ["http://ui.example"], page)
         self.assertIsNone(self.http.call("GET", "/vars")[1]["Access-Control-Allow-Origin"])
 
     def test_pages_of_other_origins_may_not_write(self):

@@ -69,11 +69,8 @@ void page_apibeta(struct page *p)
 
 void page_events(struct page *p)
 {
-    struct http_header headers[CORS_HEADERS];
-    struct str origin = http_request_header(p->request, "Origin");
-    uint32_t n = calls_cors_headers(p->site->c.calls, headers);
-    if (!n && elsewhere_is(p->view->lead, origin))
-        headers[n++] = (struct http_header){ STR("Access-Control-Allow-Origin"), origin };
-    streams_serve(p->site->c.streams, p->request, headers, n);
+    struct http_header allowed = { STR("Access-Control-Allow-Origin"), http_request_header(p->request, "Origin") };
+    bool from_peer = !p->request->allow_origin.p && elsewhere_is(p->view->lead, allowed.value);
+    streams_serve(p->site->c.streams, p->request, &allowed, from_peer ? 1 : 0);
     p->taken = true;
 }

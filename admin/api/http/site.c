@@ -250,6 +250,15 @@ static bool refuse_dry_run(struct site *s, const struct visit *v)
     return true;
 }
 
+/* -enable_cors_for covers the pages of /api/v1 as it does the calls. answer_methods() adds the headers by itself. */
+static void allow_other_origin(const struct site *s, const struct visit *v)
+{
+    struct http_header headers[CORS_HEADERS];
+    struct str path = str_c(v->route->path);
+    if (cut_prefix(&path, "/api/v1") && allows(v->route, v->request->method) && calls_cors_headers(s->c.calls, headers))
+        v->request->allow_origin = headers[0].value;
+}
+
 static void serve_page(struct site *s, const struct visit *v, const struct view *view)
 {
     struct http_request *r = v->request;
@@ -317,6 +326,7 @@ static void serve(struct site *s, struct http_request *r, struct str path, struc
     s->c.look(&view, s->c.arg);
     if (view.lead && !calls_accept_stale(r, path) && redirect_request(view.lead, s->c.loop, r, path)) return;
     v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
+    if (v.route) allow_other_origin(s, &v);
     if (v.route && (site_is_health_check(r) || is_change(r, v.route)))
         serve_page(s, &v, &view);
     else if (v.route)
