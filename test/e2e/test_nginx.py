@@ -56,6 +56,9 @@ class NginxTest(unittest.TestCase):
         headers = self.ask(self.follower, "GET", "/scheduler", {"Host": self.follower}).headers
         self.assertEqual(headers["Location"], f"https://{self.leader}:443/scheduler")
 
+    def test_the_longest_url(self):
+        self.assertEqual(self.ask(self.leader, "GET", "/health?".ljust(16384, "x"), {}).status, 200)
+
     def test_followers_keep_reads_private(self):
         for path in ("/api/v1/getJobs?stale", "/api/v1/events", "/vars"):
             statuses = [self.ask(self.follower, "GET", path, login(user)).status for user in (None, "owner")]
