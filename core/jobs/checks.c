@@ -94,7 +94,10 @@ static uint32_t utf16_length(struct str s)
 
 bool audit_message_ok(struct command *c, struct str message)
 {
-    return utf16_length(message) <= LIMIT_AUDIT_MESSAGE || command_fail_blank(c);
+    size_t n = utf16_length(message);
+    return n <= LIMIT_AUDIT_MESSAGE ||
+           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "message: must have at most %d characters (got %zu)",
+                        LIMIT_AUDIT_MESSAGE, n);
 }
 
 bool job_is_settled(struct command *c, const struct api_job_key *key)

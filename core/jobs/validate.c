@@ -18,9 +18,16 @@ static const struct tier_setting *tier_named(const struct sched_config *c, struc
     return NULL;
 }
 
+static bool check_length(struct validation *v, const char *field, struct str name)
+{
+    return name.n <= LIMIT_IDENTIFIER_BYTES ||
+           FAIL(v, "%s: must have at most %d bytes (got %u)", field, LIMIT_IDENTIFIER_BYTES, name.n);
+}
+
 /* `production` follows from the tier, whatever the client sent. */
 static bool check_tier(struct validation *v, struct api_task_config *t)
 {
+    if (!check_length(v, "tier", t->tier)) return false;
     if (t->tier.p && !identifier_valid(t->tier))
         return FAIL(v, "Tier contains illegal characters: %.*s", STR_ARG(t->tier));
     if (!t->tier.p) t->tier = arena_str(v->arena, v->config->default_tier);
@@ -271,6 +278,7 @@ bool validate_job(struct validation *v, struct api_job_configuration *job)
     if (job->instance_count <= 0) return FAIL(v, "Instance count must be positive.");
     if (!check_key(v, job->key)) return false;
     if (!validate_environment(v, job->key)) return false;
+    if (job->owner && !check_length(v, "owner.user", job->owner->user)) return false;
     if (job->owner && !identifier_valid(job->owner->user))
         return FAIL(v, "Job user contains illegal characters: %s", job->owner->user.p ? job->owner->user.p : "null");
     if (!validate_task(v, job->task_config, job->instance_count)) return false;

@@ -53,10 +53,24 @@ static void index_values(struct policy *p, struct preference *to, struct str lis
     qsort(to->values, to->n_values, sizeof(*to->values), by_hash);
 }
 
+static bool is_preference(const struct api_metadata *m)
+{
+    const uint32_t n = sizeof(PREFERENCE_KEY) - 1;
+    return m->key.n > n && memcmp(m->key.p, PREFERENCE_KEY, n) == 0 && m->value.n;
+}
+
+size_t policy_count_values(const struct api_task_config *config)
+{
+    size_t n = 0;
+    for (uint32_t i = 0; i < config->n_metadata; i++)
+        if (is_preference(&config->metadata[i])) n += count_values(config->metadata[i].value, UINT32_MAX);
+    return n;
+}
+
 static void prefer(struct policy *p, const struct api_metadata *m, struct arena *a)
 {
     const uint32_t n = sizeof(PREFERENCE_KEY) - 1;
-    if (m->key.n <= n || memcmp(m->key.p, PREFERENCE_KEY, n) != 0 || !m->value.n) return;
+    if (!is_preference(m)) return;
     if (p->n_preferences == LIMIT_PREFERENCES) {
         p->n_dropped++;
         p->exceeds_limits = true;

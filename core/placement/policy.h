@@ -28,6 +28,8 @@ struct policy {
 /* The preferences are in `a` and point into the config. */
 void policy_init(struct policy *p, const struct api_task_config *config, const struct sched_config *sc,
                  struct arena *a);
+/* The values of all preferences, including those beyond the limits. */
+size_t policy_count_values(const struct api_task_config *config);
 /* Only the tasks of the job on an agent matter: spread.c. */
 static inline bool policy_takes_first(const struct policy *p)
 {

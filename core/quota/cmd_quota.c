@@ -62,8 +62,11 @@ static struct str aggregate_text(const struct api_resource_aggregate *a, struct 
 /* No job can have another role. */
 static bool role_ok(struct command *c, struct str role)
 {
-    return identifier_valid(role) || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid role name: %.*s",
-                                                  STR_ARG(utf8_cut(role, LIMIT_IDENTIFIER_BYTES)));
+    if (role.n > LIMIT_IDENTIFIER_BYTES)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "ownerRole: must have at most %d bytes (got %u)",
+                            LIMIT_IDENTIFIER_BYTES, role.n);
+    return identifier_valid(role) ||
+           command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Invalid role name: %.*s", STR_ARG(role));
 }
 
 static bool kinds_ok(struct command *c, const struct api_resource_aggregate *quota)

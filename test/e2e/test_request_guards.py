@@ -111,6 +111,7 @@ class RequestGuardsTest(unittest.TestCase):
             return job(metadata=[{"key": f"aurora.prefer.{i}", "value": ",".join("v" * values)} for i in range(keys)])
         self.assertEqual(self.cluster.rpc("explain", description=preferring(100, 100))["responseCode"], "OK")
         self.assert_rejected("got 101", "explain", description=preferring(101, 1))
+        self.assert_rejected("(got 10002 values)", "explain", description=preferring(2, 5001))
         for description in (preferring(101, 1), preferring(1, 10001)):
             self.assert_rejected("metadata: must have at most 100 aurora.prefer", "explain", description=description)
 

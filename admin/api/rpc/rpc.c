@@ -297,8 +297,8 @@ static bool check_preferences(struct request_check *check, const struct api_task
         return false;
     }
     (void)snprintf(check->rule, sizeof(check->rule),
-                   "must have at most %d aurora.prefer entries, with at most %d values in total", LIMIT_PREFERENCES,
-                   LIMIT_PREFERRED_VALUES);
+                   "must have at most %d aurora.prefer entries, with at most %d values in total (got %zu values)",
+                   LIMIT_PREFERENCES, LIMIT_PREFERRED_VALUES, policy_count_values(config));
     return false;
 }
 

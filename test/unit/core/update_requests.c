@@ -136,8 +136,9 @@ static void the_message_has_a_limit(void **state)
                  task("web", SERVICE));
         for (int i = 0; i < n; i++) buf_adds(&b, "\xc3\xa9");
         buf_adds(&b, "\"}");
-        assert_string_equal(rig_answer(r, rig_call_json(r, "startJobUpdate", buf_cstr(&b))),
-                            n > LIMIT_AUDIT_MESSAGE ? "ERROR: " : "OK");
+        assert_string_equal(
+            rig_answer(r, rig_call_json(r, "startJobUpdate", buf_cstr(&b))),
+            n > LIMIT_AUDIT_MESSAGE ? "INVALID_REQUEST: message: must have at most 1024 characters (got 1025)" : "OK");
         buf_release(&b);
     }
 }

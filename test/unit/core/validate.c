@@ -128,7 +128,7 @@ static void identifiers_end_at_their_limit(void **state)
     tier[255] = 'a';
     tier[256] = 0;
     json = arena_strf(&arena, TASK(",\"tier\":\"%s\""), tier);
-    expect_task(json.p, arena_strf(&arena, "Tier contains illegal characters: %s", tier).p);
+    expect_task(json.p, "tier: must have at most 255 bytes (got 256)");
 }
 
 static void task_level_checks(void **state)
