@@ -71,6 +71,27 @@ class RequestGuardsTest(unittest.TestCase):
                     self.assertRegex(self.post(f"{prefix}/addInstances", json.dumps(body)), "INVALID_REQUEST|ERROR")
         self.assertIn('"OK"', self.post("/apibeta/snapshot", '{"dryRun": false, "other": {"dryRun": true}}'))
 
+    def test_a_misspelt_revision_never_runs(self):
+        arguments = json.dumps({"job": KEY})
+        for path, body in (("/api/v1/killTasks", arguments), ("/apibeta/killTasks", arguments),
+                           ("/api", tjson("killTasks", {"4": TJSON_KEY})), ("/api", binary_kill(SET, 1))):
+            for query in ("Revision=1", "revison=3", "rev=1", "ifRevision=1", "a=1?revision=1", "revision%20=1"):
+                self.assertIn("is unknown", self.post(f"{path}?{query}", body), (path, query))
+            self.assertRegex(self.post(f"{path}?revision=%zz", body), "malformed|invalid percent escape")
+        self.assertIn("JOB_UPDATING_ERROR", self.post("/apibeta/killTasks?revision=1", arguments))
+        self.assertIn("Dry run", self.post("/apibeta/killTasks?version=1&region=a&dryRun", arguments))
+        body = json.dumps({"key": {"jobKey": KEY, "instanceId": 0}, "count": 1, "revision": "1"})
+        self.assertIn("?revision in the URL", self.post("/apibeta/addInstances", body))
+
+    def test_long_names_and_messages(self):
+        name, rule = "x" * 256, ": must have at most 255 bytes (got 256)"
+        self.assert_rejected("owner.user" + rule, "createJob", description=job() | {"owner": {"user": name}})
+        quota = {"resources": [{"numCpus": 1}, {"ramMb": 1}, {"diskMb": 1}]}
+        self.assert_rejected("ownerRole" + rule, "setQuota", ownerRole=name, quota=quota)
+        self.assertEqual(self.cluster.rpc("setQuota", ownerRole=name[1:], quota=quota)["responseCode"], "OK")
+        self.assert_rejected("message: must have at most 1024 characters (got 1025)", "pauseJobUpdate",
+                             key={"job": KEY, "id": "a"}, message="x" * 1025)
+
     def test_a_field_of_the_wrong_type_is_not_skipped(self):
         a_list = {"lst": ["i32", 1, 0]}
         for body, message in (

@@ -602,6 +602,9 @@ void calls_serve(struct calls *s, struct http_request *r, enum rpc_form form, st
         known = rpc_use_query(q, !str_eq(r->method, STR("POST")), r->query, &s->c.server, &call->x.answer);
     if (known && q->method->writes && dry_run_of_query(r->query) == DRY_RUN_MISSPELT)
         known = rpc_reject(q, &s->c.server, STR("A parameter is unknown. Did you mean dryRun?"), &call->x.answer);
+    if (known && q->method->writes && revision_is_misspelt(r->query))
+        known = rpc_reject(q, &s->c.server, STR("A parameter is unknown or malformed. Did you mean revision?"),
+                           &call->x.answer);
     if (known)
         decode(call, r);
     else

@@ -37,6 +37,34 @@ static bool resembles_dry_run(struct str name, struct str value)
     return resembles;
 }
 
+static bool resembles_revision(struct str name, struct str value)
+{
+    struct buf scratch = { 0 };
+    const char *letters = letters_of(name, &scratch);
+    bool resembles = strcmp(letters, "rev") == 0 || strstr(letters, "revision") ||
+                     is_within_edits(letters, "revision", MAX_TYPOS) || strstr(letters_of(value, &scratch), "revision");
+    buf_release(&scratch);
+    return resembles;
+}
+
+bool revision_is_misspelt(struct str query)
+{
+    bool found = false;
+    struct buf decoded = { 0 };
+    while (query.n && !found) {
+        struct str value = str_cut(&query, '&'), name = str_cut(&value, '=');
+        buf_reset(&decoded);
+        if (str_eq(name, STR("revision"))) {
+            found = url_decode(value, &decoded, true) != 0;
+            continue;
+        }
+        if (url_decode(name, &decoded, true) == 0) name = (struct str){ buf_cstr(&decoded), (uint32_t)decoded.len };
+        found = resembles_revision(name, value);
+    }
+    buf_release(&decoded);
+    return found;
+}
+
 enum dry_run dry_run_of_query(struct str query)
 {
     enum dry_run result = DRY_RUN_OFF;
@@ -56,17 +84,19 @@ enum dry_run dry_run_of_query(struct str query)
     return result;
 }
 
-bool dry_run_is_in_body(struct str body)
+const char *option_in_body(struct str body)
 {
     struct arena names = { 0 };
     struct jsonin in = {
         .p = (const uint8_t *)body.p, .end = (const uint8_t *)body.p + body.n, .a = &names, .gson = true
     };
     struct str name;
-    bool found = false, more = jsonin_accept(&in, '{');
+    const char *found = NULL;
+    bool more = jsonin_accept(&in, '{');
     while (more && !found && jsonin_borrow_string(&in, &name) == 0 && jsonin_accept(&in, ':')) {
         bool is_false = jsonin_accept_word(&in, STR("false"));
-        found = !is_false && resembles_dry_run(name, STR(""));
+        if (!is_false && resembles_dry_run(name, STR(""))) found = "dryRun";
+        if (resembles_revision(name, STR(""))) found = "revision";
         more = (is_false || jsonin_skip(&in) == 0) && jsonin_accept(&in, ',');
     }
     arena_release(&names);

@@ -1,5 +1,5 @@
-/* The parameter ?dryRun. A caller who meant it must never get the real call. /api, /apibeta and the pages ignore
- * unknown parameters, as Aurora does, so those that resemble dryRun are recognized here. */
+/* The parameters ?dryRun and ?revision. A caller who meant one must never get the call without it. /api, /apibeta and
+ * the pages ignore unknown parameters, as Aurora does, so those that resemble the two are recognized here. */
 #ifndef AURORA_ADMIN_API_RPC_DRY_RUN_H
 #define AURORA_ADMIN_API_RPC_DRY_RUN_H
 
@@ -12,7 +12,9 @@ enum dry_run {
 };
 
 enum dry_run dry_run_of_query(struct str query);
-/* Whether the JSON arguments of /apibeta have a member that resembles dryRun and is not false. */
-bool dry_run_is_in_body(struct str body);
+/* Also true if the value of ?revision cannot be decoded. */
+bool revision_is_misspelt(struct str query);
+/* "dryRun" or "revision" if a member of the JSON arguments of /apibeta resembles it, or NULL. dryRun may be false. */
+const char *option_in_body(struct str body);
 
 #endif

@@ -268,8 +268,10 @@ static bool read_json_args(struct rpc_request *q, const struct api_server_info *
         buf_release(&detail);
         return false;
     }
-    if (!err && q->form == RPC_BETA && q->method->writes && dry_run_is_in_body(body))
-        return rpc_reject(q, server, STR("An argument is unknown. Did you mean ?dryRun in the URL?"), a);
+    const char *option = !err && q->form == RPC_BETA && q->method->writes ? option_in_body(body) : NULL;
+    if (option)
+        return rpc_reject(q, server,
+                          arena_strf(&q->arena, "An argument is unknown. Did you mean ?%s in the URL?", option), a);
     if (!err && q->form == RPC_V1) complete_job(q);
     if (!err && !selects_nothing(q, &detail)) return true;
     explain_json(q->form, body, detail.len ? buf_cstr(&detail) : err_str(err), &text);
