@@ -54,6 +54,12 @@ class AuditTest(unittest.TestCase):
                               ("/apibeta/killTasks", {"job": KEY, "instances": [0] * 100001}))
         self.assertEqual([re.search(r"outcome=(\S+)", line)[1] for line in lines], ["INVALID_REQUEST"] * 2)
 
+    def test_a_rejection_has_the_message_of_the_response(self):
+        for path, args, message in (("/apibeta/snapshot?dryrun", {}, "Did you mean dryRun?"),
+                                    ("/api/v1/snapshot?dryrun", {}, "Parameter dryrun is unknown"),
+                                    ("/api/v1/killTasks", {"job": KEY, "instances": [0] * 100001}, "(got 100001)")):
+            self.assertIn(message, self.lines_of((path, args))[0])
+
     def test_a_read_with_wrong_credentials(self):
         line, = self.lines_of(("/api/v1/getJobs", None), headers=login("owner", "wrong"))
         self.assertIn(" user=owner address=127.0.0.1 method=/api/v1/getJobs outcome=401 ", line)
@@ -66,6 +72,8 @@ class AuditTest(unittest.TestCase):
                 ("pruneTasks", {"query": query}, fields), ("deleteRecoveryTasks", {"query": query}, fields),
                 ("abortJobUpdate", {"key": {"job": KEY, "id": "u1"}}, "job=www/prod/a update=u1"),
                 ("restartShards", {"job": KEY, "shardIds": [3]}, "job=www/prod/a instances=3"),
+                ("scaleJob", {"job": KEY, "instances": 2}, "count=2"),
+                ("addInstances", {"key": {"jobKey": KEY, "instanceId": 0}, "count": 3}, "count=3"),
                 ("stageRecovery", {"backupId": "b1"}, "backup=b1"),
                 *((method, {"hosts": {"hostNames": ["h"]}}, "hosts=h")
                   for method in ("startMaintenance", "slaDrainHosts", "endMaintenance"))):

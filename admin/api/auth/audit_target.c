@@ -29,6 +29,7 @@ static const char *audit_key(const struct tfield *f)
         { "backupId", "backup" },
         { "id", "update" },
     };
+    if (f->type.type == TT_I32 && (strcmp(f->name, "instances") == 0 || strcmp(f->name, "count") == 0)) return "count";
     for (size_t i = 0; i < sizeof(keys) / sizeof(*keys); i++)
         if (strcmp(f->name, keys[i][0]) == 0) return keys[i][1];
     return NULL;

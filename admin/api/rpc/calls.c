@@ -36,10 +36,10 @@ struct rpc_call {
     struct rpc_request request;
     enum call_state state;
     struct turns *queue; /* in which it waits or has waited; NULL: none */
-    struct turn turn; /* while it is ready */
-    bool is_valid;    /* the arguments could be read */
-    bool may_write;   /* not sent by a page of another origin */
-    struct str user;  /* unset: nobody has logged in */
+    struct turn turn;    /* while it is ready */
+    bool is_valid;       /* the arguments could be read */
+    bool may_write;      /* not sent by a page of another origin */
+    struct str user;     /* unset: nobody has logged in */
     struct ip client;
     struct call_options options;
     bool accepts_stale;
@@ -448,8 +448,7 @@ static void refuse_invalid(struct rpc_call *call)
     char status[12];
     (void)snprintf(status, sizeof(status), "%d", call->x.answer.status);
     struct str outcome = call->x.answer.status == 200 ? STR("INVALID_REQUEST") : str_c(status);
-    if (call->request.method && call->request.method->writes)
-        record(call, outcome, STR("The arguments are malformed or invalid."));
+    if (call->request.method && call->request.method->writes) record(call, outcome, str_c(call->x.answer.rejection));
     exchange_send(&call->x);
 }
 

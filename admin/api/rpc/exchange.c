@@ -180,7 +180,7 @@ struct exchange *exchange_new(struct http_request *r, int status, const char *co
 {
     struct exchange *x = xcalloc(1, sizeof(*x));
     x->free = free_exchange;
-    x->answer = (struct rpc_answer){ status, content_type, *body };
+    x->answer = (struct rpc_answer){ .status = status, .content_type = content_type, .body = *body };
     *body = (struct buf){ 0 };
     exchange_begin(x, r, loop);
     return x;

@@ -56,11 +56,17 @@ static bool has_slash(struct str type)
     return type.n && memchr(type.p, '/', type.n);
 }
 
+static void note_rejection(struct rpc_answer *a, struct str message)
+{
+    (void)snprintf(a->rejection, sizeof(a->rejection), "%.*s", STR_ARG(message));
+}
+
 static bool answer_text(struct rpc_answer *a, int status, const char *fmt, struct str what)
 {
     a->status = status;
     a->content_type = TYPE_TEXT;
     buf_addf(&a->body, fmt, STR_ARG(what));
+    note_rejection(a, str_c(buf_cstr(&a->body)));
     return false;
 }
 
@@ -79,6 +85,7 @@ static bool answer_exception(const struct rpc_request *q, const char *message, e
                              struct rpc_answer *a)
 {
     write_exception(q, message, type, a);
+    note_rejection(a, str_c(message));
     return false;
 }
 
@@ -124,6 +131,7 @@ bool rpc_reject(const struct rpc_request *q, const struct api_server_info *serve
                                      .n_details = 1,
                                      .details = &detail };
     rpc_write(q, &response, a);
+    note_rejection(a, message);
     return false;
 }
 
@@ -199,6 +207,7 @@ static bool answer_error(enum rpc_form form, int status, const struct api_server
     enum api_response_code code = form == RPC_BETA ? API_RESPONSE_CODE_ERROR : API_RESPONSE_CODE_INVALID_REQUEST;
     rpc_write_error(form, status, code, form == RPC_BETA ? NULL : server,
                     (struct str){ buf_cstr(message), (uint32_t)message->len }, a);
+    note_rejection(a, str_c(buf_cstr(message)));
     buf_release(message);
     return false;
 }

@@ -9,6 +9,7 @@
 #ifndef AURORA_ADMIN_API_RPC_RPC_H
 #define AURORA_ADMIN_API_RPC_RPC_H
 
+#include "core/base/limits.h"
 #include "core/methods.h"
 #include "core/thrift/encoder.h"
 
@@ -41,6 +42,7 @@ struct rpc_answer {
     int status;
     const char *content_type;
     struct buf body;
+    char rejection[LIMIT_LOG_VALUE_BYTES + 2]; /* the start of the message of a rejected request, for the audit log */
 };
 
 /* Thrift errors inside the protocol. */
