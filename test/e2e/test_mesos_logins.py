@@ -1,6 +1,7 @@
 """The scheduler logs in at the HTTP endpoints of the master and of agents, each with its own credentials."""
 import http.server
 import json
+import re
 import threading
 import unittest
 
@@ -12,7 +13,7 @@ class MesosLoginsTest(unittest.TestCase):
     def test_output_of_a_task(self):
         c = self.enterContext(Cluster(simulate=True, start=False))
         for kind, secret in (("master", "letmein"), ("agent", "other")):
-            path = write(c.dir, kind, manual_block("properties").replace("letmein", secret))
+            path = write(c.dir, kind, re.sub("secret=.*", f"secret={secret}", manual_block("properties")))
             c.scheduler.argv.append(f"-mesos_{kind}_http_authentication_file={path}")
         c.start()
         task, logins = run_job(c, job("a")), set()
