@@ -98,6 +98,7 @@ static void free_call(struct exchange *x)
     arena_release(&call->built);
     rpc_request_release(&call->request);
     buf_release(&call->body);
+    buf_release(&x->answer.body); /* of an invalid call that still waits at the exit */
     free(call);
 }
 
