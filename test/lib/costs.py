@@ -236,4 +236,6 @@ def measure_collection(build, kind, n, memory_mb=MEMORY_MB):
         c.measure_reads(key("job0"))
         with c.measure("removing"):
             c.call_all(remove)
+            if kind in ("running tasks", "instances"):  # a small kill responds before its status updates come
+                wait_until(lambda: c.scheduler.var("task_store_KILLING") == 0, 120, 0.2)
         return c.costs
