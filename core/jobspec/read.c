@@ -86,7 +86,8 @@ static void check_repeated_keys(const struct node *object, struct jobspec_report
 static void check_unbound_names(const struct node *n, struct str text, bool runs_thermos, struct jobspec_report *report)
 {
     while (text.n) {
-        const char *end = text.p + text.n, *from = memmem(text.p, text.n, "{{", 2);
+        const char *end = text.p + text.n, *brace = memchr(text.p, '{', text.n); /* much faster than memmem() */
+        const char *from = brace ? memmem(brace, (size_t)(end - brace), "{{", 2) : NULL;
         const char *to = from ? memmem(from, (size_t)(end - from), "}}", 2) : NULL;
         if (!to) return;
 

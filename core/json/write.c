@@ -42,9 +42,12 @@ static void new_line(struct buf *out, unsigned indent)
 /* The length of the string that begins at p. */
 static uint32_t string_length(const char *p, const char *end)
 {
-    const char *q = p + 1;
-    while (q < end && *q != '"') q += *q == '\\' ? 2 : 1;
-    return (uint32_t)((q < end ? q + 1 : end) - p);
+    for (const char *q = p + 1; (q = memchr(q, '"', (size_t)(end - q))); q++) {
+        const char *escapes = q;
+        while (escapes[-1] == '\\') escapes--;
+        if ((q - escapes) % 2 == 0) return (uint32_t)(q + 1 - p);
+    }
+    return (uint32_t)(end - p);
 }
 
 static bool is_empty_container(const char *p, const char *end)

@@ -134,6 +134,7 @@ static void test_layouts(void **state)
     layout(json, LAYOUT_COMPACT, "{\"a b\":[1,{},[]],\"c\":\"{,\\\":\"}");
     layout(json, LAYOUT_PYTHON, "{\"a b\": [1, {}, []], \"c\": \"{,\\\":\"}");
     layout(json, LAYOUT_PRETTY, "{\n  \"a b\": [\n    1,\n    {},\n    []\n  ],\n  \"c\": \"{,\\\":\"\n}");
+    layout("[\"a\\\\\" , \"\\\\\\\" b\" , \"\" ]", LAYOUT_COMPACT, "[\"a\\\\\",\"\\\\\\\" b\",\"\"]");
 }
 
 static int release(void **state)
