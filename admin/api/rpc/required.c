@@ -20,18 +20,29 @@ static bool is_key(const struct tdesc *d)
     return d == &api_job_key_desc || d == &api_job_update_key_desc || d == &api_instance_key_desc;
 }
 
-/* Appends the path of what is missing of the member f. A number in a key defaults to 0. */
-/* NOLINTNEXTLINE(misc-no-recursion): keys are two levels deep */
+/* A number in a key defaults to 0. */
+static const struct tfield *missing_member(const struct tdesc *d, const void *key)
+{
+    for (uint32_t i = 0; i < d->n_fields; i++)
+        if (d->fields[i].type.type != TT_I32 && !tfield_is_set(&d->fields[i], key)) return &d->fields[i];
+    return NULL;
+}
+
+/* Writes the path of what is missing of the argument f to an empty buffer. */
 static bool add_missing(const struct tfield *f, const void *obj, struct buf *path)
 {
-    size_t before = path->len;
-    buf_addf(path, "%s%s", before ? "." : "", f->name);
+    buf_adds(path, f->name);
     if (!tfield_is_set(f, obj)) return true;
 
-    const struct tdesc *d = f->type.st;
-    for (uint32_t i = 0; is_key(d) && i < d->n_fields; i++)
-        if (d->fields[i].type.type != TT_I32 && add_missing(&d->fields[i], tfield_value(f, obj), path)) return true;
-    path->len = before;
+    while (is_key(f->type.st)) {
+        const struct tdesc *d = f->type.st;
+        obj = tfield_value(f, obj);
+        const struct tfield *missing = missing_member(d, obj);
+        f = missing ? missing : &d->fields[0]; /* the other keys begin with a job key */
+        buf_addf(path, ".%s", f->name);
+        if (missing) return true;
+    }
+    buf_reset(path);
     return false;
 }
 

@@ -113,8 +113,8 @@ static void set_trusted_cas(CURL *h, const struct cluster *c)
         curl_easy_setopt(h, CURLOPT_CAINFO, path);
 }
 
-/* Another CA is no remedy for a certificate that is out of date or has the wrong name. curl tells these cases apart only
- * in its message. */
+/* Another CA is no remedy for a certificate that is out of date or has the wrong name. curl tells these cases apart
+ * only in its message. */
 static void add_ca_hint(struct http_exchange *x, CURLcode code, const char *message)
 {
     const char *setting;
