@@ -91,7 +91,8 @@ class DailyWorkTest(unittest.TestCase):
         wait_until(lambda: "result" not in self.cluster.rpc("getJobHistory", job=self.key), 30, what="the pruning")
 
     def test_missing_job_or_instance(self):
-        for command, status in (("job history KEY", 6), ("job scale KEY 1", 6), ("job revert KEY", 6), ("job status KEY", 6),
+        for command, status in (("job history KEY", 6), ("job scale KEY 1", 6), ("job revert KEY", 6),
+                                ("job status KEY", 6),
                                 ("job restart KEY", 0), ("job kill KEY/0", 0), ("cron start KEY", 10)):
             with self.subTest(command=command):
                 self.aurora(command, status=status)
@@ -102,7 +103,8 @@ class DailyWorkTest(unittest.TestCase):
     def test_watched_instances_share_a_sentence(self):
         self.aurora("job run KEY", service(1, 3, batch=3))
         self.aurora("update start KEY", service(2, 3, batch=3, watch="600s"))
-        wait_until(lambda: self.status().get("updateWaitingFor") == "Instances 0, 1 and 2 must stay healthy for 600 s.", 30,
+        watched = "Instances 0, 1 and 2 must stay healthy for 600 s."
+        wait_until(lambda: self.status().get("updateWaitingFor") == watched, 30,
                    what="all are watched")
         self.aurora("update abort KEY")
 
