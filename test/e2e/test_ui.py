@@ -292,10 +292,10 @@ class UserActions(Case):
 class WithoutScheduler(Case):
     def test_restart(self):
         """Without its scheduler a page keeps what it shows, and says how old that is."""
-        browser.open("/scheduler/maps/prod/tile-cache", "3 run")
+        browser.open("/scheduler/maps/prod/tile-cache", "3 are running")
         scene.scheduler.kill9()
         browser.wait("Reconnecting, as of")
-        self.assertIn("3 run", browser.text())
+        self.assertIn("3 are running", browser.text())
         scene.scheduler.start()
         browser.wait_gone("Reconnecting")
         browser.errors()  # the browser itself notes each failed connection
