@@ -218,7 +218,8 @@ static void a_message_may_have_1024_characters(void **state)
     buf_adds(&message, "\xc3\xa4.x");
     struct api_pause_job_update_args args = { .key = l.v[0]->update->summary->key,
                                               .message = { buf_cstr(&message), (uint32_t)message.len } };
-    assert_string_equal(rig_answer(r, rig_call(r, "pauseJobUpdate", &args)), "ERROR: ");
+    assert_string_equal(rig_answer(r, rig_call(r, "pauseJobUpdate", &args)),
+                        "INVALID_REQUEST: message: must have at most 1024 characters (got 1025)");
     args.message.n--;
     assert_string_equal(rig_answer(r, rig_call(r, "pauseJobUpdate", &args)), "OK");
     buf_release(&message);

@@ -119,7 +119,7 @@ static void test_options(void **state)
     assert_string_equal(o.ip, "127.0.0.1");
     argv[1] = (char *)"--agents=100001";
     assert_int_equal(options_parse(2, argv, &o, &err), ERR_MALFORMED);
-    assert_string_equal(buf_cstr(&err), "--agents: invalid value '100001'");
+    assert_string_equal(buf_cstr(&err), "--agents: invalid value '100001'; must be from 0 to 100000");
     buf_release(&err);
 }
 
