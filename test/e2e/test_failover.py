@@ -199,6 +199,7 @@ class MesosTest(InLab):
         last = self.lab.line()[-1]
         self.lab.heal(self.lab.master, last)
         self.lab.leader([last])
+        until(lambda: self.lab.exits[self.exits:], "the old leader exits")
         self.assertEqual(self.lab.exits[self.exits:], [(self.leader.name, 0)])
         self.assertEqual(last.rpc("createJob", description=service("web", 1))["responseCode"], "OK")
         until(lambda: last.var("task_store_RUNNING") == 1, "the job runs")
