@@ -81,6 +81,10 @@ uint64_t log_promised(const struct log *l);
 void log_read(struct log *l, struct log_req *r, uint64_t from, uint64_t to,
               int (*on_entry)(uint64_t position, const void *bytes, size_t n, void *arg), void *arg);
 
+/* The caller has yet to read the positions from `unread` on; UINT64_MAX: none. If this replica knows all of them, a
+ * truncation leaves them until they have been read, or until the next truncation. */
+void log_keep_from(struct log *l, uint64_t unread);
+
 /* The first position that has not been truncated. */
 uint64_t log_begin(const struct log *l);
 /* The first position from `from` on that this replica does not know. */

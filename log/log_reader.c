@@ -123,6 +123,13 @@ void log_read(struct log *l, struct log_req *r, uint64_t from, uint64_t to,
         read_slice(l);
 }
 
+void log_keep_from(struct log *l, uint64_t unread)
+{
+    struct message truncation;
+    if (!replica_keep_from(&l->replica, unread, &truncation)) return;
+    if (local_deliver(l->local, &truncation, (struct local_origin){ 0 }) == 0) log_run(l);
+}
+
 void log_reader_init(struct log *l)
 {
     uv_timer_init(l->c.loop, &l->reader.timer);

@@ -645,6 +645,7 @@ void stream_close(struct stream *s, void (*cb)(void *arg), void *arg)
     s->close_arg = arg;
     abandon_calls(s);
     if (s->listens) log_unfollow(s->c.log);
+    log_keep_from(s->c.log, UINT64_MAX);
     drop_queue(s, ERR_CLOSED);
     s->handles = 4;
     replay_close(s->replay, on_part_closed, s);

@@ -76,6 +76,8 @@ uint64_t stream_durable(const struct stream *s);
 /* The log's position of the entry that on_snapshot, on_op or on_durable is about. Every process that reads or writes
  * the entry sees the same one. */
 uint64_t stream_position(const struct stream *s);
+/* During on_snapshot: whether entries before the snapshot were truncated before this process could read them. */
+bool stream_has_skipped(const struct stream *s);
 size_t stream_queued_bytes(const struct stream *s);
 /* What decides when a snapshot is due. Valid after on_ready, and includes what earlier writers have written. */
 struct stream_growth {

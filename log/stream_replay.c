@@ -19,6 +19,7 @@ static void replayed(struct stream *s)
     s->unsnapshotted = replay_tail(s->replay);
     s->ready = true;
     s->following = false;
+    log_keep_from(s->c.log, UINT64_MAX);
     count_lag(s);
     stream_kick_later(s);
     s->c.on_ready(s->c.arg);
@@ -90,7 +91,8 @@ static void read_on(struct stream *s)
         s->applying = s->next;
         if (replay_gathered(s->replay)) replay_begin(s->replay);
     }
-    if (s->next < begin) s->next = begin;
+    if (s->next < begin) s->next = s->skipped_to = begin;
+    log_keep_from(s->c.log, s->next);
     count_lag(s);
     uint64_t end = s->elected ? s->last + 1 : log_known(s->c.log, s->next);
     if (s->next < end && !replay_gathered(s->replay))
@@ -184,7 +186,14 @@ void stream_start(struct stream *s)
 static struct store *on_snapshot(struct store *state, void *arg)
 {
     struct stream *s = arg;
-    return s->c.on_snapshot(state, s->c.arg);
+    struct store *unused = s->c.on_snapshot(state, s->c.arg);
+    if (replay_position(s->replay) >= s->skipped_to) s->skipped_to = 0;
+    return unused;
+}
+
+bool stream_has_skipped(const struct stream *s)
+{
+    return s->skipped_to != 0;
 }
 
 static int on_op(const struct api_op *op, void *arg)

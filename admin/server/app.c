@@ -182,7 +182,7 @@ static void on_leading(void *arg)
 
 /* ---------------- storage ---------------- */
 
-/* Another process's snapshot has the state that this one knows, too, unless it has missed something, or a backup was
+/* Another process's snapshot has the state that this one knows, too, unless it has skipped entries, or a backup was
  * restored. */
 static bool looks_known(const struct store *known, const struct store *state)
 {
@@ -192,7 +192,8 @@ static bool looks_known(const struct store *known, const struct store *state)
 static struct store *on_snapshot(struct store *state, void *arg)
 {
     struct app *a = arg;
-    if (!looks_known(sched_store(a->sched), state)) events_break(a->events, stream_position(a->stream));
+    if (stream_has_skipped(a->stream) || !looks_known(sched_store(a->sched), state))
+        events_break(a->events, stream_position(a->stream));
     a->changed_ms = app_now_ms(NULL);
     return sched_replace_store(a->sched, state);
 }

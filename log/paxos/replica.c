@@ -4,7 +4,7 @@
 
 void replica_init(struct replica *r)
 {
-    *r = (struct replica){ .status = REPLICA_EMPTY };
+    *r = (struct replica){ .status = REPLICA_EMPTY, .unread = UINT64_MAX };
     iset_add(&r->holes, 0, 1);
 }
 
@@ -24,6 +24,27 @@ static bool raise_begin(struct replica *r, uint64_t begin)
     return true;
 }
 
+/* Returns whether that moved `begin`. To the others, a replica that keeps the positions looks like one that has not
+ * learned the truncation yet. */
+static bool truncate_or_postpone(struct replica *r, const struct action *a)
+{
+    bool another_waits = r->postponed.type != ACTION_NONE && r->postponed.position != a->position;
+    bool is_wanted = r->unread < a->to && replica_next_missing(r, r->unread, a->to - 1) == UINT64_MAX;
+    if (another_waits || !is_wanted) return raise_begin(r, a->to);
+    r->postponed = *a;
+    r->postponed.bytes = NULL;
+    return false;
+}
+
+bool replica_keep_from(struct replica *r, uint64_t unread, struct message *ret)
+{
+    r->unread = unread;
+    if (r->postponed.type == ACTION_NONE || unread < r->postponed.to) return false;
+    *ret = (struct message){ .kind = MESSAGE_LEARNED, .has_action = true, .action = r->postponed };
+    r->postponed = (struct action){ 0 };
+    return true;
+}
+
 /* Enters a record into the sets. Returns whether that moved `begin`. */
 static bool note(struct replica *r, const struct action *a)
 {
@@ -40,7 +61,7 @@ static bool note(struct replica *r, const struct action *a)
             iset_add(&r->unlearned, p, p + 1);
     }
     if (!a->learned) return false;
-    if (a->type == ACTION_TRUNCATE) return raise_begin(r, a->to);
+    if (a->type == ACTION_TRUNCATE) return truncate_or_postpone(r, a);
     return a->type == ACTION_NOP && a->tombstone && raise_begin(r, p + 1);
 }
 
@@ -237,9 +258,14 @@ static void on_chosen(struct replica *r, const struct message *m, struct replica
     bool accepted = r->accepted.proposal == m->proposal && r->accepted.position == m->position;
     if (!m->proposal || !accepted || m->position < r->begin) return;
     out->store_learned = true;
-    out->action = (struct action){
-        .position = m->position, .has_learned = true, .learned = true, .type = r->accepted.type, .to = r->accepted.to
-    };
+    out->action = (struct action){ .position = m->position,
+                                   .promised = m->proposal,
+                                   .has_performed = true,
+                                   .performed = m->proposal,
+                                   .has_learned = true,
+                                   .learned = true,
+                                   .type = r->accepted.type,
+                                   .to = r->accepted.to };
     out->purge = note(r, &out->action);
 }
 

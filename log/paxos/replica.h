@@ -20,7 +20,9 @@ struct replica {
         uint64_t position, proposal; /* proposal 0: none since the start */
         enum action_type type;
         uint64_t to;
-    } accepted; /* the last write */
+    } accepted;              /* the last write */
+    uint64_t unread;         /* see replica_keep_from() */
+    struct action postponed; /* a learned truncation that has not moved `begin` yet; ACTION_NONE: there is none */
 };
 
 struct replica_output {
@@ -51,6 +53,11 @@ void replica_step(struct replica *r, const struct message *request, const struct
 void replica_set_status(struct replica *r, enum replica_status status, struct replica_output *out);
 /* The same, and adopts a promise, which must not be lower than the replica's own. */
 void replica_set_metadata(struct replica *r, enum replica_status status, uint64_t promised, struct replica_output *out);
+
+/* A reader still wants the positions from `unread` on; UINT64_MAX: none, as after replica_init(). A truncation is
+ * learned as always, but while the reader can get all that it removes, `begin` stays. Only one truncation waits.
+ * Returns true if that wait is over: *ret is then a learned message, which the caller must step. */
+bool replica_keep_from(struct replica *r, uint64_t unread, struct message *ret);
 
 /* Whether this replica has not learned the position. Positions below `begin` are never missing. */
 bool replica_missing(const struct replica *r, uint64_t position);

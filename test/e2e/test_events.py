@@ -1,4 +1,5 @@
 """/api/v1/events: the same events at every scheduler, without a gap after a fail-over, whatever single clients do."""
+import contextlib
 import json
 import socket
 import threading
@@ -7,6 +8,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 from events import Stream
+from network import Network, both
 
 DEADLINE_S = 60
 STREAMS, TASKS = 1000, 50
@@ -31,6 +33,19 @@ def changes(events):
 
 def is_task(job, status):
     return lambda name, data: name == "task" and data.get("name") == job and data.get("status") == status
+
+
+def runs_or_reset(job):
+    return lambda name, data: name == "reset" or is_task(job, "RUNNING")(name, data)
+
+
+def wait_in_step(c):
+    """A standby that joins after the first snapshot begins with a reset. Waits until that is over."""
+    def in_step(standby):
+        now = standby.replica()
+        return now["lag"] == 0 and now["heard"] == c.scheduler.replica()["known"]
+    for standby in c.followers():
+        wait_until(lambda s=standby: in_step(s), DEADLINE_S, what="the standby has applied the log")
 
 
 class OneSchedulerTest(unittest.TestCase):
@@ -139,6 +154,7 @@ class FailOverTest(unittest.TestCase):
                      master_flags=["--allocation-interval=100ms"]) as c:
             dead, witness = c.scheduler, c.followers()[0]
             other = c.followers()[1]
+            wait_in_step(c)
             with Stream(dead.http_port, "?kind=task") as s, Stream(witness.http_port, "?kind=task") as w:
                 self.assertTrue(next(s)[1]["leads"])
                 hello = next(w)[1]
@@ -151,6 +167,7 @@ class FailOverTest(unittest.TestCase):
                 seen = w.until(lambda name, data: name == "leader" and data["leader"] == f"http://127.0.0.1:{c.scheduler.http_port}")
                 while sum(is_task("after", "RUNNING")(*e[:2]) for e in seen) < 5:
                     seen += w.until(is_task("after", "RUNNING"))
+                self.assertNotIn("reset", [e[0] for e in seen])
                 everything = changes(seen)
             with Stream(other.http_port, "?kind=task", last_id=mine[-1][2]) as s:
                 while mine[-1][2] != everything[-1][2]:
@@ -159,6 +176,52 @@ class FailOverTest(unittest.TestCase):
                     if name == "task":
                         mine.append((name, data, ident))
             self.assertEqual(mine, everything)
+
+
+class StandbyTest(unittest.TestCase):
+    ROUNDS = 10
+
+    def test_snapshots_cost_no_events(self):
+        """The log is truncated right after each change, sooner than a standby reads it."""
+        with Cluster(agents=1, simulate=True, schedulers=3, master_flags=["--allocation-interval=100ms"]) as c:
+            wait_in_step(c)
+            with contextlib.ExitStack() as stack:
+                streams = [stack.enter_context(Stream(s.http_port, "?kind=task")) for s in c.schedulers]
+                for n in range(self.ROUNDS):
+                    create(c, f"job{n}", 1)
+                    self.assertEqual(c.rpc("snapshot")["responseCode"], "OK")
+                    seen = [s.until(runs_or_reset(f"job{n}")) for s in streams]
+                    for events in seen:
+                        self.assertEqual([e[1].get("status") for e in events if e[0] in ("task", "reset")],
+                                         ["PENDING", "ASSIGNED", "STARTING", "RUNNING"])
+                        self.assertEqual(changes(events), changes(seen[0]))
+            for standby in c.followers():
+                wait_until(lambda s=standby: s.replica()["begin"] == c.scheduler.replica()["begin"] > 0, DEADLINE_S,
+                           what="the standby truncates its log too")
+
+    def test_a_gap_is_never_silent(self):
+        """A standby misses a change that leaves the state as large as it was, and gets only the next snapshot."""
+        net = Network()
+        self.addCleanup(net.close)
+        with Cluster(agents=1, simulate=True, schedulers=3, net=net, master_flags=["--allocation-interval=100ms"]) as c:
+            create(c, "first", 1)
+            c.wait_statuses(["RUNNING"])
+            wait_in_step(c)
+            away = c.followers()[0]
+            names = {s: f"s{i}" for i, s in enumerate(c.schedulers)}
+            host = c.tasks()[0]["assignedTask"]["slaveHost"]
+            with Stream(away.http_port) as s:
+                next(s)
+                net.cut(*(way for other in names if other is not away for way in both(names[away], names[other])))
+                self.assertEqual(c.rpc("startMaintenance", hosts={"hostNames": [host]})["responseCode"], "OK")
+                self.assertEqual(c.rpc("snapshot")["responseCode"], "OK")
+                wait_until(lambda: c.followers()[1].replica()["begin"] > 0, DEADLINE_S, what="the log is truncated")
+                net.heal(reset=True)
+                wait_until(lambda: away.replica()["begin"] > 0 and away.replica()["lag"] == 0, DEADLINE_S,
+                           what="the standby has caught up")
+                create(c, "later", 1)
+                seen = s.until(lambda name, _: name in ("reset", "task", "host"))
+                self.assertEqual(seen[-1][0], "reset")
 
 
 if __name__ == "__main__":

@@ -397,6 +397,63 @@ static void a_truncation_is_learned_by_its_number(void **state)
     buf_release(&answer);
 }
 
+static void learn(struct member *m, uint64_t position, enum action_type type, uint64_t to)
+{
+    struct buf answer = { 0 };
+    struct action a = { .position = position, .has_learned = true, .learned = true, .type = type, .to = to };
+    member_step(m, &(struct message){ .kind = MESSAGE_LEARNED, .has_action = true, .action = a }, &answer);
+    buf_release(&answer);
+}
+
+/* Positions 0 to 4 are learned, except `hole`. The reader is at 2, and position 5 truncates up to 4. */
+static void truncate_under_reader(struct member *m, uint64_t hole)
+{
+    struct message release;
+    member_init(m, REPLICA_VOTING);
+    for (uint64_t p = 0; p < 5; p++)
+        if (p != hole) learn(m, p, ACTION_NOP, 0);
+    assert_false(replica_keep_from(&m->r, 2, &release));
+    learn(m, 5, ACTION_TRUNCATE, 4);
+    assert_false(replica_missing(&m->r, 5));
+}
+
+static void a_truncation_waits_for_the_reader(void **state)
+{
+    (void)state;
+    struct member m;
+    struct message release;
+    struct buf answer = { 0 };
+    truncate_under_reader(&m, POSITIONS);
+    learn(&m, 5, ACTION_TRUNCATE, 4);
+    assert_false(replica_keep_from(&m.r, 3, &release));
+    assert_int_equal(m.r.begin, 0);
+    assert_non_null(m.disk[3]);
+    assert_true(replica_keep_from(&m.r, 4, &release));
+    member_step(&m, &release, &answer);
+    assert_int_equal(m.r.begin, 4);
+    assert_null(m.disk[3]);
+    assert_false(replica_keep_from(&m.r, 5, &release));
+    member_restart(&m);
+    member_release(&m);
+    buf_release(&answer);
+}
+
+static void a_truncation_does_not_wait_in_vain_or_twice(void **state)
+{
+    (void)state;
+    struct member m;
+    truncate_under_reader(&m, 3);
+    assert_int_equal(m.r.begin, 4);
+    member_release(&m);
+
+    truncate_under_reader(&m, POSITIONS);
+    learn(&m, 6, ACTION_NOP, 0);
+    learn(&m, 7, ACTION_TRUNCATE, 6);
+    assert_int_equal(m.r.begin, 6);
+    member_restart(&m);
+    member_release(&m);
+}
+
 /* ---- random ---- */
 
 static struct message random_request(struct rng *g, const struct replica *r)
@@ -500,6 +557,8 @@ int main(void)
         cmocka_unit_test(a_lower_write_replaces_nothing_bound),
         cmocka_unit_test(the_last_write_is_learned_by_its_number),
         cmocka_unit_test(a_truncation_is_learned_by_its_number),
+        cmocka_unit_test(a_truncation_waits_for_the_reader),
+        cmocka_unit_test(a_truncation_does_not_wait_in_vain_or_twice),
         cmocka_unit_test(random_requests_and_restarts),
         cmocka_unit_test(interval_sets),
     };
