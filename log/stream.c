@@ -362,11 +362,20 @@ static void on_appended(struct log_req *r, int err)
         entry_written(s);
 }
 
-/* Returns the entry that takes the next ops: the last one in the queue if it is not sealed, else a new one. */
+static bool exceeds_record(const struct stream *s, const struct pending *p)
+{
+    return p->t.bytes.len + TRANSACTION_OVERHEAD > s->c.max_entry_bytes;
+}
+
+/* Returns the entry that takes the next ops: the last one in the queue if it is neither sealed nor full, else a new
+ * one. */
 static struct pending *open_transaction(struct stream *s)
 {
     struct pending *p = s->tail;
-    if (p && p->kind == KIND_TRANSACTION && !p->sealed) return p;
+    if (p && p->kind == KIND_TRANSACTION && !p->sealed) {
+        if (!exceeds_record(s, p)) return p;
+        seal(s, p);
+    }
     p = push(s, KIND_TRANSACTION);
     entry_transaction_begin(&p->t);
     count_queued(s, 0, p->t.bytes.len);
@@ -380,7 +389,7 @@ static int add_group(struct stream *s, struct pending *p, const struct api_op *o
     uint32_t n_before = p->t.n_ops;
     int err = 0;
     for (uint32_t i = 0; i < n && !err; i++) err = entry_transaction_op(&p->t, &ops[i]);
-    bool too_much = err == ERR_TOO_BIG || p->t.bytes.len + TRANSACTION_OVERHEAD > s->c.max_entry_bytes;
+    bool too_much = err == ERR_TOO_BIG || exceeds_record(s, p);
     if (err || (too_much && n_before)) entry_transaction_rewind(&p->t, before, n_before);
     if (too_much && n_before) {
         seal(s, p);

@@ -4,12 +4,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { LONG_BYTES = 1 << 20 };
+
 void buf_grow(struct buf *b, size_t n)
 {
     assert(b->len <= b->cap);
     assert(n <= SIZE_MAX / 4 && b->len <= SIZE_MAX / 4);
     size_t cap = b->cap ? b->cap : 64;
     while (cap - b->len < n) cap *= 2;
+    /* After a long string, doubling may ask for four times its size, and malloc then maps new pages for each buffer. */
+    if (n >= LONG_BYTES && cap > 2 * b->cap) cap = b->len + n + (b->len + n) / 4;
     b->data = xrealloc(b->data, cap);
     b->cap = cap;
 }

@@ -77,7 +77,8 @@ static void follow_clock(struct sched *s)
 {
     bool set_back = s->wall_ms < s->cron->looked_ms - CLOCK_DIFFERENCE_MS;
     s->cron->looked_ms = s->wall_ms;
-    for (struct cron_job *j = set_back ? s->cron->jobs : NULL; j; j = j->hh.next) set_next(s, j, s->wall_ms);
+    for (struct map_link *l = set_back ? s->cron->jobs.first : NULL; l; l = l->next)
+        set_next(s, container_of(l, struct cron_job, by_text), s->wall_ms);
 }
 
 /* The clock may have been set since the time was computed. If no time has passed since the latest run, which may be an
@@ -106,16 +107,15 @@ static void on_tick(struct sched *s, struct sched_timer *t)
 
 struct cron_job *cron_job_find(const struct sched *s, struct str job)
 {
-    struct cron_job *j;
-    HASH_FIND(hh, s->cron->jobs, job.p, job.n, j);
-    return j;
+    struct map_link *l = map_find(&s->cron->jobs, job);
+    return l ? container_of(l, struct cron_job, by_text) : NULL;
 }
 
 static struct cron_job *add_job(struct sched *s, struct str text)
 {
     struct cron_job *j = xcalloc(1, sizeof(*j) + text.n + 1);
     memcpy(j->text, text.p, text.n);
-    HASH_ADD_KEYPTR(hh, s->cron->jobs, j->text, text.n, j);
+    map_add(&s->cron->jobs, &j->by_text, (struct str){ j->text, text.n });
     return j;
 }
 
@@ -143,7 +143,7 @@ void cron_job_remove(struct sched *s, struct cron_job *j)
 {
     timers_cancel(&s->cron->times, &j->next);
     sched_timer_cancel(s, &j->waiting);
-    HASH_DEL(s->cron->jobs, j);
+    map_remove(&s->cron->jobs, &j->by_text);
     free(j);
 }
 
@@ -214,7 +214,7 @@ static void init(struct sched *s)
 
 static void release(struct sched *s)
 {
-    while (s->cron->jobs) cron_job_remove(s, s->cron->jobs);
+    while (s->cron->jobs.first) cron_job_remove(s, container_of(s->cron->jobs.first, struct cron_job, by_text));
     timers_release(&s->cron->times);
     sched_timer_cancel(s, &s->cron->tick);
     arena_release(&s->cron->zone_arena);

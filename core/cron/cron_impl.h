@@ -2,7 +2,7 @@
 #ifndef AURORA_CORE_CRON_CRON_IMPL_H
 #define AURORA_CORE_CRON_CRON_IMPL_H
 
-#include "core/base/hash.h"
+#include "core/base/map.h"
 #include "core/cron/cron.h"
 
 /* There is one for each stored template while this process leads. */
@@ -14,7 +14,7 @@ struct cron_job {
     /* Set while a run waits for the tasks of an earlier one to end, which it has killed. */
     struct sched_timer waiting;
     int64_t backoff_ms;
-    UT_hash_handle hh; /* by text: role/environment/name */
+    struct map_link by_text; /* role/environment/name */
     char text[];
 };
 
@@ -29,7 +29,7 @@ enum cron_counter {
 };
 
 struct cron {
-    struct cron_job *jobs;
+    struct map jobs;
     struct timers times;     /* on the wall clock */
     struct sched_timer tick; /* when to look at them */
     int64_t looked_ms;       /* the wall clock at the last look */

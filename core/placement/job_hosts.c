@@ -13,9 +13,8 @@
 
 static struct job_hosts *find(const struct sched *s, struct str job)
 {
-    struct job_hosts *j;
-    HASH_FIND(hh, s->placement->job_hosts, job.p, job.n, j);
-    return j;
+    struct map_link *l = map_find(&s->placement->job_hosts, job);
+    return l ? container_of(l, struct job_hosts, by_name) : NULL;
 }
 
 static uint32_t tasks_on_agents(const struct job *job)
@@ -31,7 +30,7 @@ static struct job_hosts *job_hosts_new(struct sched *s, const struct group *g)
     struct job_hosts *j = xcalloc(1, sizeof(*j) + g->name.n + 1);
     memcpy(j->name, g->name.p, g->name.n);
     j->is_stale = true;
-    HASH_ADD_KEYPTR(hh, s->placement->job_hosts, j->name, g->name.n, j);
+    map_add(&s->placement->job_hosts, &j->by_name, (struct str){ j->name, g->name.n });
 
     const struct job *job = store_job(s->store, g->config->api->job);
     j->has_all_agents = !tasks_on_agents(job);
@@ -62,7 +61,7 @@ static void drop_if_unused(struct sched *s, struct job_hosts *j)
 {
     if (j->groups || j->is_large || (j->n_tasks && !j->is_stale)) return;
     set_stale(s, j, true);
-    HASH_DEL(s->placement->job_hosts, j);
+    map_remove(&s->placement->job_hosts, &j->by_name);
     aggregate_release(&j->tasks);
     agent_counts_release(&j->per_agent);
     free(j);
@@ -124,13 +123,14 @@ void job_hosts_forget_group(struct sched *s, struct group *g)
 
 void job_hosts_release(struct sched *s)
 {
-    for (struct job_hosts *j = s->placement->job_hosts, *next; j; j = next) {
-        next = j->hh.next;
+    for (struct map_link *l = s->placement->job_hosts.first, *next; l; l = next) {
+        struct job_hosts *j = container_of(l, struct job_hosts, by_name);
+        next = l->next;
         set_stale(s, j, true); /* it does not matter any more what runs */
         j->is_large = false;
         drop_if_unused(s, j);
     }
-    assert(!s->placement->job_hosts);
+    assert(!s->placement->job_hosts.first);
 }
 
 /* ---------------- changes ---------------- */
@@ -178,7 +178,7 @@ void job_hosts_on_unbooked(struct sched *s, const struct booking *b, bool cancel
 
 void job_hosts_on_gone(struct sched *s, const struct task *t)
 {
-    if (!s->placement->job_hosts) return;
+    if (!s->placement->job_hosts.first) return;
     struct job_hosts *j = find(s, job_key_text(task_job(t), &s->step.scratch));
     if (!j) return;
     const struct api_host_attributes *host = store_host(s->store, t->slave_host);

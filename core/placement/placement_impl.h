@@ -213,7 +213,7 @@ struct job_hosts {
     uint32_t n_tasks;
     bool is_stale;        /* `tasks` and n_tasks must be counted before they are used */
     struct group *groups; /* those that need it */
-    UT_hash_handle hh;    /* by name */
+    struct map_link by_name;
     char name[];
 };
 
@@ -362,7 +362,7 @@ struct placement {
     struct reservations reservations;
     struct pending pending;
     struct turns turns;
-    struct job_hosts *job_hosts;
+    struct map job_hosts;
     int32_t jobs_by_attribute; /* job_hosts that are not stale */
     struct victim_index victim_index;
     const struct task *last_gone; /* in this step; a counted reference, or NULL */

@@ -232,13 +232,27 @@ static struct creation *creation_new(struct sched *s, struct config *config, int
     return k;
 }
 
+/* The config may have megabytes. It is not copied if the creation holds it anyway. */
+static struct api_stored_job_version *copy_version(struct creation *k, const struct api_stored_job_version *version)
+{
+    struct api_job_configuration job = *version->job;
+    struct api_stored_job_version rest = *version;
+    bool is_held = job.task_config == k->config->api;
+    if (is_held) job.task_config = NULL;
+    rest.job = &job;
+
+    struct api_stored_job_version *copy = thrift_clone(&api_stored_job_version_desc, &rest, &k->arena);
+    if (is_held) copy->job->task_config = version->job->task_config;
+    return copy;
+}
+
 void creation_start(struct command *c, struct config *config, int32_t first, uint32_t n,
                     const struct api_stored_job_version *version)
 {
     if (!long_command_fits(c, bytes_of(n)) || command_is_dry(c, "create %s.", command_count(c, n, "instance"))) return;
     struct creation *k = creation_new(c->s, config, first, n);
     if (version) {
-        k->version = thrift_clone(&api_stored_job_version_desc, version, &k->arena);
+        k->version = copy_version(k, version);
         version_record_baseline(c->s, version->job->key);
     }
     long_command_start(c, &k->l, &creation_kind);

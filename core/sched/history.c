@@ -4,7 +4,7 @@
  *
  * Tasks end in the order of time, so a queue per job has the oldest at its head, and each task costs the same however
  * many the job has. */
-#include "core/base/hash.h"
+#include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/base/table.h"
 #include "core/sched/sched_impl.h"
@@ -28,11 +28,11 @@ struct job_history {
     struct ended_task *head, *tail;
     struct api_job_key key; /* in `arena` */
     struct arena arena;
-    UT_hash_handle hh; /* by the key's text */
+    struct map_link by_text; /* of the key */
 };
 
 struct history {
-    struct job_history *jobs;
+    struct map jobs;
     struct table tasks; /* by id */
 };
 
@@ -58,14 +58,14 @@ static void forget(struct sched *s, struct ended_task *e)
     free(e);
     if (j->head) return;
     sched_timer_cancel(s, &j->timer);
-    HASH_DEL(s->history->jobs, j);
+    map_remove(&s->history->jobs, &j->by_text);
     arena_release(&j->arena);
     free(j);
 }
 
 static void history_release(struct sched *s)
 {
-    while (s->history->jobs) forget(s, s->history->jobs->head);
+    while (s->history->jobs.first) forget(s, container_of(s->history->jobs.first, struct job_history, by_text)->head);
     table_release(&s->history->tasks);
     free(s->history);
 }
@@ -108,16 +108,14 @@ static void on_surplus(struct sched *s, struct sched_timer *t)
 
 static struct job_history *job_history_of(struct sched *s, const struct api_job_key *key)
 {
-    struct job_history *j;
     struct str text = job_key_text(key, &s->step.scratch);
-    HASH_FIND(hh, s->history->jobs, text.p, text.n, j);
-    if (j) return j;
-    j = xcalloc(1, sizeof(*j));
+    struct map_link *known = map_find(&s->history->jobs, text);
+    if (known) return container_of(known, struct job_history, by_text);
+    struct job_history *j = xcalloc(1, sizeof(*j));
     j->key = (struct api_job_key){ .role = arena_str(&j->arena, key->role),
                                    .environment = arena_str(&j->arena, key->environment),
                                    .name = arena_str(&j->arena, key->name) };
-    text = arena_str(&j->arena, text);
-    HASH_ADD_KEYPTR(hh, s->history->jobs, text.p, text.n, j);
+    map_add(&s->history->jobs, &j->by_text, arena_str(&j->arena, text));
     return j;
 }
 

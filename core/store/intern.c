@@ -73,6 +73,8 @@ void intern_fetch(const struct intern_pool *pool, const struct str *v, uint32_t 
 
 /* ---- configs ---- */
 
+enum { KEPT_ENCODING_BYTES = 64 << 10 };
+
 static uint32_t hash_address(const struct api_task_config *api)
 {
     return hash_key(&api, sizeof(void *));
@@ -86,17 +88,25 @@ static struct config *known_by_address(const struct config_pool *pool, const str
     return l ? &container_of(l, struct config_entry, by_api)->pub : NULL;
 }
 
-static struct config_entry *find_encoded(const struct config_pool *pool, const struct buf *b, uint32_t hash)
+static bool is_equal(const struct config_entry *e, const struct api_task_config *api, const struct buf *encoded)
+{
+    if (e->pub.n_bytes != encoded->len) return false;
+    if (!e->encoded.len) return thrift_compare(&api_task_config_desc, e->pub.api, api) == 0;
+    return memcmp(e->encoded.data, encoded->data, encoded->len) == 0;
+}
+
+static struct config_entry *find_equal(const struct config_pool *pool, const struct api_task_config *api,
+                                       const struct buf *encoded, uint32_t hash)
 {
     struct table_link *l = table_first(&pool->by_value, hash);
     for (; l; l = table_next(l)) {
         struct config_entry *e = container_of(l, struct config_entry, by_value);
-        if (e->encoded.len == b->len && memcmp(e->encoded.data, b->data, b->len) == 0) return e;
+        if (is_equal(e, api, encoded)) return e;
     }
     return NULL;
 }
 
-static struct config_entry *entry_new(struct config_pool *pool, struct arena arena, struct buf encoded, uint32_t hash,
+static struct config_entry *entry_new(struct config_pool *pool, struct arena arena, struct buf encoded, uint64_t hash,
                                       const struct api_task_config *api)
 {
     struct config_entry *e = xcalloc(1, sizeof(*e));
@@ -104,13 +114,14 @@ static struct config_entry *entry_new(struct config_pool *pool, struct arena are
     e->arena = arena;
     e->encoded = encoded;
     e->pub.api = api;
-    e->pub.hash = hash_bytes(encoded.data, encoded.len, 0);
+    e->pub.hash = hash;
     e->pub.quota_class = config_quota_class(api);
     e->pub.usage = config_usage(api);
     e->pub.n_bytes = (uint32_t)encoded.len;
     pool->bytes += encoded.len;
-    table_add(&pool->by_value, &e->by_value, hash);
+    table_add(&pool->by_value, &e->by_value, (uint32_t)hash);
     table_add(&pool->by_api, &e->by_api, hash_address(api));
+    if (encoded.len > KEPT_ENCODING_BYTES) buf_release(&e->encoded);
     return e;
 }
 
@@ -132,8 +143,8 @@ struct config *config_intern(struct config_pool *pool, const struct api_task_con
         buf_release(&encoded);
         return NULL;
     }
-    uint32_t hash = hash_key(encoded.data, encoded.len);
-    struct config_entry *e = find_encoded(pool, &encoded, hash);
+    uint64_t hash = hash_long(encoded.data, encoded.len);
+    struct config_entry *e = find_equal(pool, copy, &encoded, (uint32_t)hash);
     if (e) {
         arena_release(&arena);
         buf_release(&encoded);

@@ -276,7 +276,7 @@ uint32_t store_table_size(const struct store *s, enum store_table t)
                                           [STORE_CRON_JOBS] = &s->cron_jobs,
                                           [STORE_MAINTENANCE] = &s->maintenance,
                                           [STORE_QUOTAS] = &s->quotas };
-    return t == STORE_UPDATES ? HASH_COUNT(s->updates) : map_count(records[t]);
+    return t == STORE_UPDATES ? map_count(&s->updates) : map_count(records[t]);
 }
 
 const struct api_host_attributes *store_host(const struct store *s, struct str hostname)
@@ -363,7 +363,7 @@ uint64_t store_hash(const struct store *s)
         sum += hash_struct(TASK, t->id, &api_scheduled_task_desc, &api);
         arena_release(&a);
     }
-    for (struct update_entry *u = s->updates; u; u = u->hh.next)
+    for (struct update_entry *u = update_of(s->updates.first); u; u = update_of(u->by_key.next))
         sum += hash_struct(UPDATE, u->key, &api_job_update_details_desc, &u->pub);
     sum += hash_records(ANSWER, &s->answers, &api_kept_answer_desc);
     sum += hash_records(HOST, &s->hosts, &api_host_attributes_desc);

@@ -86,7 +86,7 @@ struct update_entry {
     int64_t modified_ms;
     struct update_entry *time_prev, *time_next;
     uint32_t row;
-    UT_hash_handle hh;
+    struct map_link by_key;
 };
 
 struct image_entry;
@@ -121,7 +121,7 @@ struct store {
     struct map answers;                               /* struct record: to calls that may be repeated; oldest first */
     size_t answer_bytes;
     struct map job_versions; /* struct record */
-    struct update_entry *updates;
+    struct map updates;
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */
     bool updates_unsorted;
@@ -218,8 +218,6 @@ static inline struct record *record_of(struct map_link *l)
 {
     return l ? container_of(l, struct record, by_key) : NULL;
 }
-/* The size of obj, in storage form, when it is written; 0 if it cannot be: a union without a member. */
-size_t encoded_size(const struct tdesc *d, const void *obj);
 
 /* ---- core/store/store_update.c ---- */
 int store_put_update(struct store *s, const struct api_job_update *update);
@@ -228,6 +226,10 @@ int store_add_instance_event(struct store *s, const struct api_job_update_key *k
                              const struct api_job_instance_update_event *e);
 void store_remove_update(struct store *s, const struct api_job_update_key *key);
 void store_clear_updates(struct store *s);
+static inline struct update_entry *update_of(struct map_link *l)
+{
+    return l ? container_of(l, struct update_entry, by_key) : NULL;
+}
 
 /* ---- core/store/update_query.c ---- */
 /* After an event of the update. */

@@ -10,15 +10,6 @@ void *record_get(const struct map *table, struct str key)
     return r ? r->obj : NULL;
 }
 
-size_t encoded_size(const struct tdesc *d, const void *obj)
-{
-    struct buf b = { 0 };
-    int err = tbinary_write(&b, d, obj);
-    size_t n = b.len;
-    buf_release(&b);
-    return err ? 0 : n;
-}
-
 static void count_change(struct store *s, const struct map *table, size_t old_bytes, size_t bytes)
 {
     if (table == &s->hosts) {
@@ -48,7 +39,7 @@ int record_put(struct store *s, struct map *table, struct str key, const struct 
     struct arena arena = { 0 };
     void *copy = thrift_clone(d, obj, &arena);
     thrift_normalize(d, copy, &arena);
-    size_t bytes = encoded_size(d, copy);
+    size_t bytes = tbinary_size(d, copy);
     if (bytes && table == &s->quotas) bytes += key.n; /* the role is not part of the value */
     if (!bytes) {
         arena_release(&arena);

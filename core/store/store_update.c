@@ -22,8 +22,7 @@ static struct update_entry *update_find(const struct store *s, const struct api_
 {
     struct arena a = { 0 };
     struct str text = update_key_text(key, &a);
-    struct update_entry *u = NULL;
-    if (text.p) HASH_FIND(hh, s->updates, text.p, text.n, u);
+    struct update_entry *u = update_of(map_find(&s->updates, text));
     arena_release(&a);
     return u;
 }
@@ -135,7 +134,7 @@ int store_put_update(struct store *s, const struct api_job_update *update)
     u->key = update_key_text(copy->summary->key, &u->arena);
     update_backfill_strategy(copy->instructions->settings, &u->arena);
     thrift_normalize(&api_job_update_desc, copy, &u->arena);
-    size_t bytes = u->key.p ? encoded_size(&api_job_update_desc, copy) : 0;
+    size_t bytes = u->key.p ? tbinary_size(&api_job_update_desc, copy) : 0;
     if (!bytes) {
         entry_free(s, u);
         return ERR_INVALID;
@@ -143,7 +142,7 @@ int store_put_update(struct store *s, const struct api_job_update *update)
     u->claim = update_claim(copy->instructions, &u->arena);
     add_bytes(s, u, bytes);
     store_remove_update(s, copy->summary->key);
-    HASH_ADD_KEYPTR(hh, s->updates, u->key.p, u->key.n, u);
+    map_add(&s->updates, &u->by_key, u->key);
     DL_PREPEND2(s->updates_by_time, u, time_prev, time_next);
     u->job = store_get_job(s, copy->summary->key->job);
     DL_APPEND2(u->job->updates, u, job_prev, job_next);
@@ -161,7 +160,7 @@ void store_remove_update(struct store *s, const struct api_job_update_key *key)
     DL_DELETE2(u->job->updates, u, job_prev, job_next);
     count_updates(u->job);
     store_drop_job_if_empty(s, u->job);
-    HASH_DEL(s->updates, u);
+    map_remove(&s->updates, &u->by_key);
     rows_remove(&s->update_rows, u->row);
     DL_DELETE2(s->updates_by_time, u, time_prev, time_next);
     s->other_changes++;
@@ -170,7 +169,7 @@ void store_remove_update(struct store *s, const struct api_job_update_key *key)
 
 void store_clear_updates(struct store *s)
 {
-    while (s->updates) store_remove_update(s, s->updates->pub.update->summary->key);
+    while (s->updates.first) store_remove_update(s, update_of(s->updates.first)->pub.update->summary->key);
 }
 
 /* ---------------- events ---------------- */
@@ -282,7 +281,8 @@ const struct api_job_update_details *store_update(const struct store *s, const s
 
 const struct api_job_update_details *store_next_update(const struct store *s, const struct api_job_update_details *d)
 {
-    const struct update_entry *u = d ? container_of(d, struct update_entry, pub)->hh.next : s->updates;
+    const struct update_entry *u =
+        update_of(d ? container_of(d, struct update_entry, pub)->by_key.next : s->updates.first);
     return u ? &u->pub : NULL;
 }
 

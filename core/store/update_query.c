@@ -44,7 +44,7 @@ void store_sort_updates(struct store *s)
 {
     if (!s->updates_unsorted) return;
     uint32_t n = 0;
-    struct dated_update *v = xmalloc(HASH_COUNT(s->updates) * sizeof(*v));
+    struct dated_update *v = xmalloc(map_count(&s->updates) * sizeof(*v));
     for (struct update_entry *u = s->updates_by_time; u; u = u->time_next, n++)
         v[n] = (struct dated_update){ u->modified_ms, n, u };
     qsort(v, n, sizeof(*v), oldest_first);
@@ -135,7 +135,7 @@ static void look_at_statuses(struct found_updates *f, const struct store *s)
 /* Finds them in their order, until there are enough. */
 static void look_at_latest(struct found_updates *f, const struct store *s)
 {
-    if (s->updates_unsorted) f->looks_left -= HASH_COUNT(s->updates);
+    if (s->updates_unsorted) f->looks_left -= map_count(&s->updates);
     if (f->looks_left < 0) return;
     store_sort_updates((struct store *)s); /* the content stays the same */
     const struct update_entry *first = s->updates_by_time, *u = first;

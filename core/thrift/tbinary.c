@@ -11,7 +11,7 @@
 
 #include "api.gen.h"
 
-enum { STRICT_VERSION = 0x8001, WRITTEN_CONFIGS = 7 };
+enum { STRICT_VERSION = 0x8001, WRITTEN_CONFIGS = 7, LONG_STRING_BYTES = 4096 };
 
 /* ---------------- writing ---------------- */
 
@@ -19,6 +19,7 @@ enum { STRICT_VERSION = 0x8001, WRITTEN_CONFIGS = 7 };
 struct out {
     uint8_t *p, *end;
     struct buf *b;
+    size_t *left_out; /* if set, only the size is wanted: the bytes of long strings are added to it instead */
     struct written_config {
         const void *config; /* NULL: none yet */
         size_t at, n;       /* its bytes in the buffer */
@@ -70,7 +71,13 @@ static void out_field(struct out *o, enum ttype type, int16_t id)
 
 static inline int out_str(struct out *o, struct str s)
 {
-    if (s.n > LIMIT_CODEC_STRING_BYTES) return ERR_TOO_BIG;
+    if (s.n > LONG_STRING_BYTES) {
+        if (s.n > LIMIT_CODEC_STRING_BYTES) return ERR_TOO_BIG;
+        if (o->left_out) {
+            *o->left_out += 4 + (size_t)s.n;
+            return 0;
+        }
+    }
     uint8_t *p = out_take(o, 4 + (size_t)s.n);
     put_be32(p, s.n);
     if (s.n) memcpy(p + 4, s.p, s.n);
@@ -83,7 +90,7 @@ static int out_struct(struct out *o, const struct tdesc *d, const void *obj);
 static int out_config(struct out *o, const void *config)
 {
     struct written_config *w = &o->configs[(uintptr_t)config % WRITTEN_CONFIGS];
-    if (w->config == config) {
+    if (w->config == config && !o->left_out) {
         uint8_t *to = out_take(o, w->n); /* may move the buffer */
         memcpy(to, o->b->data + w->at, w->n);
         return 0;
@@ -176,6 +183,19 @@ int tbinary_write(struct buf *b, const struct tdesc *d, const void *obj)
     out_end(&o);
     if (err < 0) b->len = start;
     return err;
+}
+
+size_t tbinary_size(const struct tdesc *d, const void *obj)
+{
+    struct buf b = { 0 };
+    size_t n = 0;
+    struct out o = out_begin(&b);
+    o.left_out = &n;
+    int err = out_struct(&o, d, obj);
+    out_end(&o);
+    n += b.len;
+    buf_release(&b);
+    return err ? 0 : n;
 }
 
 static void out_message(struct out *o, struct str name, enum tmessage_type type, int32_t seqid)

@@ -130,6 +130,8 @@ struct str thrift_describe(const struct tdesc *d, const void *obj, struct arena 
  * struct are an error. Readers return ERR_MALFORMED, ERR_TRUNCATED, ERR_TOO_BIG or ERR_TOO_DEEP. */
 int tbinary_write(struct buf *out, const struct tdesc *d, const void *obj);
 int tbinary_read(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a, size_t *ret_used);
+/* The number of bytes that tbinary_write() would write; 0 if it would fail. */
+size_t tbinary_size(const struct tdesc *d, const void *obj);
 /* The size of the value of any type (enum ttype) at the beginning of the input. Fails as the readers do. */
 int tbinary_skip(const void *data, size_t n, unsigned type, size_t *ret_used);
 int tjson_write(struct buf *out, const struct tdesc *d, const void *obj);

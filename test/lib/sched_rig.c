@@ -254,7 +254,8 @@ void rig_step(struct rig *r, struct sched_event *ev)
     keep_prepared(r);
     for (uint32_t i = 0; i < r->update.n_ops; i++) mirror_op(r, &r->update.ops[i]);
     /* The more there is, the longer it takes to compare it. */
-    uint64_t stored = store_task_count(r->mirror) + store_table_size(r->mirror, STORE_HOSTS);
+    uint64_t stored = store_task_count(r->mirror) + store_table_size(r->mirror, STORE_HOSTS) +
+                      store_table_size(r->mirror, STORE_CRON_JOBS);
     if (stored < 500 || r->steps % (stored / 8) == 0)
         assert_int_equal(store_hash(sched_store(r->s)), store_hash(r->mirror));
     for (uint32_t i = 0; i < r->update.n_ops; i++) name_new_tasks(r, &r->update.ops[i]);

@@ -536,6 +536,22 @@ static void no_minute_runs_twice_whoever_leads(void **state)
     }
 }
 
+/* A table that moves all its entries when it grows makes one call in thousands expensive. */
+static void scheduling_costs_the_same_among_many_jobs(void **state)
+{
+    enum { EARLY = 300, JOBS = 5000 };
+    struct rig *r = *state;
+    uint64_t most_early = 0;
+    for (int i = 0; i < JOBS; i++) {
+        struct buf b = { 0 };
+        buf_addf(&b, TEMPLATE("c%04d", WITH("1 0 1 1 *", "1")), i, i);
+        assert_string_equal(put(r, "scheduleCronJob", "description", buf_cstr(&b)), "OK");
+        buf_release(&b);
+        if (i < EARLY && r->work > most_early) most_early = r->work;
+        assert_in_range(r->work, 0, most_early + most_early / 4);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +574,7 @@ int main(void)
         cmocka_unit_test(the_next_leader_goes_on_with_a_run),
         RIG_TEST(the_next_leader_repeats_no_ended_run),
         cmocka_unit_test(no_minute_runs_twice_whoever_leads),
+        RIG_TEST(scheduling_costs_the_same_among_many_jobs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -145,6 +145,29 @@ static void equal_configs_are_one(void **state)
     store_free(s);
 }
 
+static void large_configs_are_compared_to_their_last_byte(void **state)
+{
+    (void)state;
+    enum { BYTES = 1 << 20 };
+    struct store *s = store_new();
+    struct config *interned[3];
+    struct api_executor_config executors[3];
+    struct api_task_config configs[3];
+    for (int i = 0; i < 3; i++) {
+        char *data = xcalloc(1, BYTES);
+        data[BYTES - 1] = i == 2 ? 'b' : 'a';
+        executors[i] = (struct api_executor_config){ .data = { data, BYTES } };
+        configs[i] = (struct api_task_config){ .executor_config = &executors[i] };
+        interned[i] = store_intern_config(s, &configs[i]);
+        free(data);
+    }
+    assert_ptr_equal(interned[0], interned[1]);
+    assert_ptr_not_equal(interned[0], interned[2]);
+    assert_int_not_equal(interned[0]->hash, interned[2]->hash);
+    for (int i = 0; i < 3; i++) config_unref(interned[i]);
+    store_free(s);
+}
+
 static void versions_outlive_their_place(void **state)
 {
     (void)state;
@@ -451,6 +474,7 @@ int main(void)
         cmocka_unit_test(queries_use_every_field),
         cmocka_unit_test(indexes_follow_changes),
         cmocka_unit_test(equal_configs_are_one),
+        cmocka_unit_test(large_configs_are_compared_to_their_last_byte),
         cmocka_unit_test(versions_outlive_their_place),
         cmocka_unit_test(every_op_is_kept_or_refused_whole),
         cmocka_unit_test(snapshot_gives_the_same_state),

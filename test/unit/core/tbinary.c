@@ -333,6 +333,25 @@ static void test_skipping(void **state)
     assert_int_equal(tbinary_skip(NULL, 0, TT_BOOL, &used), ERR_TRUNCATED);
 }
 
+static void test_size_without_writing(void **state)
+{
+    (void)state;
+    static const char text[100000];
+    static const uint32_t lengths[] = { 0, 4096, 4097, sizeof(text) };
+    for (size_t i = 0; i < sizeof(lengths) / sizeof(*lengths); i++) {
+        struct api_executor_config executor = { .data = { text, lengths[i] } };
+        struct api_task_config config = { .executor_config = &executor };
+        struct api_assigned_task assigned = { .task = &config };
+        struct api_scheduled_task tasks[] = { { .assigned_task = &assigned }, { .assigned_task = &assigned } };
+        struct api_save_tasks save = { .has_tasks = true, .n_tasks = 2, .tasks = tasks };
+        struct buf b = { 0 };
+        assert_int_equal(tbinary_write(&b, &api_save_tasks_desc, &save), 0);
+        assert_int_equal(tbinary_size(&api_save_tasks_desc, &save), b.len);
+        buf_release(&b);
+    }
+    assert_int_equal(tbinary_size(&api_op_desc, &(struct api_op){ 0 }), 0);
+}
+
 int main(void)
 {
     the_seed = random_seed("build/asan/test/core_tbinary");
@@ -341,6 +360,7 @@ int main(void)
         cmocka_unit_test(test_messages),
         cmocka_unit_test(test_round_trip_of_every_struct),
         cmocka_unit_test(test_tasks_that_share_configs),
+        cmocka_unit_test(test_size_without_writing),
         cmocka_unit_test(test_every_cut_is_noticed),
         cmocka_unit_test(test_defaults_and_unknown_fields),
         cmocka_unit_test(test_skipping),
