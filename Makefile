@@ -344,7 +344,7 @@ install: all ## install programs, service, settings, man pages, completion and e
 	    install -Dm644 admin/packaging/aurora-scheduler.default $(DESTDIR)/etc/default/aurora-scheduler
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man8 $(B)/man/aurora-scheduler.8 $(B)/man/recovery-tool.8
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/man/man1 $(addprefix $(B)/man/,aurora.1 aurora_admin.1 mesos-local.1)
-	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler README.md CHANGELOG.md CONTRIBUTING.md NOTICE
+	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler README.md CHANGELOG.md CONTRIBUTING.md LICENSE NOTICE
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/core/thrift/idl core/thrift/idl/api.thrift
 	install -Dm644 -t $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/examples $(filter-out %.py,$(wildcard docs/examples/*))
 	chmod 755 $(DESTDIR)$(PREFIX)/share/doc/aurora-scheduler/examples/scheduler.sh
