@@ -336,11 +336,45 @@ static enum http_wait waits_for(const struct http_conn *c)
     return c->requests || !reading ? WAIT_NONE : WAIT_IDLE;
 }
 
+/* Whether the client has read at the minimum rate in the last period_ms, since it had acknowledged *mark bytes. Moves
+ * the mark. A client that reads a byte now and then would hold the memory of its response for ever. */
+static bool reads_enough(struct http_conn *c, uint64_t *mark, uint64_t period_ms)
+{
+    uint64_t before = *mark;
+    uint64_t min_bytes = LIMIT_HTTP_READ_BYTES * period_ms / c->server->cfg.idle_ms;
+    *mark = channel_acknowledged(&c->ch);
+    if (*mark - before >= min_bytes) return true;
+
+    char peer[ADDR_TEXT_MAX];
+    logline(LOG_INFO, "slow-client-closed", "peer=%s read_bytes=%llu min_bytes=%llu period_ms=%llu",
+            addr_text(&c->ch.peer, peer), (unsigned long long)(*mark - before), (unsigned long long)min_bytes,
+            (unsigned long long)period_ms);
+    return false;
+}
+
+/* Adds the write that has just completed to the time spent waiting for the client. A streamed response is many short
+ * writes, none of which reaches the timeout alone. A write that outlasted the timeout was delayed by the event loop. */
+static void count_write_wait(struct http_conn *c)
+{
+    uint64_t ms = uv_now(c->server->loop) - c->wait_since;
+    if (!c->waited_ms) c->waited_mark = c->wait_mark;
+    c->waited_ms = ms < c->server->cfg.idle_ms ? c->waited_ms + ms : 0;
+}
+
 /* A time-out keeps running while its reason stays the same, except that each request restarts the idle time. */
 static void update_wait(struct http_conn *c)
 {
     enum http_wait wait = waits_for(c);
     if (wait == c->wait && wait != WAIT_IDLE) return;
+    if (c->wait == WAIT_WRITE) count_write_wait(c);
+
+    if (wait == WAIT_WRITE && c->waited_ms >= c->server->cfg.idle_ms) {
+        if (!reads_enough(c, &c->waited_mark, c->waited_ms)) {
+            conn_close(c);
+            return;
+        }
+        c->waited_ms = 0;
+    }
     if (wait == WAIT_WRITE) c->wait_mark = channel_acknowledged(&c->ch);
     server_wait(c, wait);
 }
@@ -393,25 +427,11 @@ void conn_update(struct http_conn *c)
     update_wait(c);
 }
 
-/* A client that reads a byte now and then would hold the memory of its response for ever. */
-static bool reads_enough(struct http_conn *c)
-{
-    uint64_t before = c->wait_mark;
-    c->wait_mark = channel_acknowledged(&c->ch);
-    if (c->wait_mark - before >= LIMIT_HTTP_READ_BYTES) return true;
-
-    char peer[ADDR_TEXT_MAX];
-    logline(LOG_INFO, "slow-client-closed", "peer=%s read_bytes=%llu min_bytes=%u period_ms=%llu",
-            addr_text(&c->ch.peer, peer), (unsigned long long)(c->wait_mark - before), LIMIT_HTTP_READ_BYTES,
-            (unsigned long long)c->server->cfg.idle_ms);
-    return false;
-}
-
 void conn_expired(struct http_conn *c)
 {
     switch (c->wait) {
     case WAIT_WRITE:
-        if (!reads_enough(c)) break;
+        if (!reads_enough(c, &c->wait_mark, c->server->cfg.idle_ms)) break;
         server_wait(c, WAIT_WRITE);
         return;
     case WAIT_RESERVE:
