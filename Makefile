@@ -301,7 +301,7 @@ PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-
     liblmdb-dev libcjson-dev libpcre2-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
     $(PKG_CURL) libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
-    libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
+    libfaketime libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema openapi-specification \
     unzip jq systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
