@@ -2,6 +2,7 @@
 import json
 import os
 import random
+import re
 import signal
 import socket
 import ssl
@@ -11,6 +12,7 @@ import unittest
 from certs import Authority
 from checker import SEED, Client, World, check
 from cluster import Cluster, wait_until
+from secured import MANUAL
 
 DEADLINE_S = 60
 # What Mesos accepts unless LIBPROCESS_SSL_CIPHERS says otherwise. All of them need an RSA key.
@@ -167,6 +169,18 @@ class MasterTest(unittest.TestCase):
             self.assertEqual(c.scheduler.var("framework_registered"), 0)
             c.scheduler.kill9()
             c.master.stop()
+
+    def test_a_master_that_cannot_connect_back(self):
+        """The master accepts any client, and rejects the name in the scheduler's certificate when it connects."""
+        c = self.cluster()
+        c.master.env = variables(*self.own, CA_FILE=self.ca.cert, VERIFY_SERVER_CERT="true", VERIFY_IPADD="true")
+        c.master.tls = client(self.ca)
+        c.scheduler.env.update(variables(*self.ca.issue("misnamed", "DNS:other.test")))
+        c.master.start()
+        c.scheduler.start(active=False)
+        wait_until(lambda: "WARN mesos-silent " in c.scheduler.log, DEADLINE_S, what="the warning")
+        self.assertIn(re.search(r"\| `(.*)` \| The master cannot connect", MANUAL)[1], c.scheduler.log)
+        self.assertIn("mismatch", c.master.log)
 
     def test_as_mesos_is_configured(self):
         """A server with the versions and ciphers of Mesos hears from the scheduler."""
