@@ -59,6 +59,10 @@ class NginxTest(unittest.TestCase):
     def test_the_longest_url(self):
         self.assertEqual(self.ask(self.leader, "GET", "/health?".ljust(16384, "x"), {}).status, 200)
 
+    def test_the_largest_request(self):
+        body = b"{}".ljust(32 << 20)
+        self.assertEqual(self.ask(self.leader, "POST", "/api/v1/getJobs", login("root"), body).status, 200)
+
     def test_followers_keep_reads_private(self):
         for path in ("/api/v1/getJobs?stale", "/api/v1/events", "/vars"):
             statuses = [self.ask(self.follower, "GET", path, login(user)).status for user in (None, "owner")]
@@ -88,6 +92,17 @@ class NginxTest(unittest.TestCase):
             response = self.ask(self.leader, "POST", "/api/v1/snapshot", login("root") | {"Origin": origin}, "{}")
             self.assertEqual(response.status, status)
         wait_until(lambda: "user=root address=127.0.0.7 method=snapshot" in self.c.scheduler.log, DEADLINE_S)
+
+    def test_a_browser_keeps_a_login_per_host(self):
+        browser = Browser(flags=["--ignore-certificate-errors"])
+        self.addCleanup(browser.close)
+
+        def shows_metrics(host, credentials=""):
+            browser.driver.get(f"https://{credentials}{host}:{self.port}/vars")
+            return "framework_registered" in browser.driver.page_source
+        self.assertEqual([shows_metrics(self.leader, "owner:pw-owner@"), shows_metrics(self.leader),
+                          shows_metrics(self.follower), shows_metrics(self.follower, "owner:pw-owner@")],
+                         [True, True, False, True])
 
     def test_web_interface_writes(self):
         run_job(self.c, job("toy", isService=True))
