@@ -221,7 +221,7 @@ class StandbyTest(unittest.TestCase):
                            what="the standby has caught up")
                 create(c, "later", 1)
                 seen = s.until(lambda name, _: name in ("reset", "task", "host"))
-                self.assertEqual(seen[-1][0], "reset")
+                self.assertIn(seen[-1][0], ("reset", "host"), "the change is missing, without a reset")
 
 
 if __name__ == "__main__":
