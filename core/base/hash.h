@@ -3,8 +3,6 @@
 #ifndef AURORA_CORE_BASE_HASH_H
 #define AURORA_CORE_BASE_HASH_H
 
-#include "core/base/endian.h"
-
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,15 +45,6 @@ static inline uint64_t hash_bytes(const void *data, size_t n, uint64_t seed)
     uint64_t h = 0xcbf29ce484222325u ^ seed;
     for (size_t i = 0; i < n; i++) h = (h ^ p[i]) * 0x100000001b3u;
     return h;
-}
-
-/* The same on every machine, like hash_bytes(), but eight bytes at a time: for values that may have megabytes. */
-static inline uint64_t hash_long(const void *data, size_t n)
-{
-    const uint8_t *p = data;
-    uint64_t h = n;
-    for (; n >= sizeof(h); n -= sizeof(h), p += sizeof(h)) h = hash_word(h, get_le64(p));
-    return hash_word(hash_bytes(p, n, h), 0);
 }
 
 #endif

@@ -106,7 +106,7 @@ static struct config_entry *find_equal(const struct config_pool *pool, const str
     return NULL;
 }
 
-static struct config_entry *entry_new(struct config_pool *pool, struct arena arena, struct buf encoded, uint64_t hash,
+static struct config_entry *entry_new(struct config_pool *pool, struct arena arena, struct buf encoded, uint32_t hash,
                                       const struct api_task_config *api)
 {
     struct config_entry *e = xcalloc(1, sizeof(*e));
@@ -114,12 +114,12 @@ static struct config_entry *entry_new(struct config_pool *pool, struct arena are
     e->arena = arena;
     e->encoded = encoded;
     e->pub.api = api;
-    e->pub.hash = hash;
+    e->pub.hash = hash_bytes(encoded.data, encoded.len, 0); /* in revisions, which clients keep across upgrades */
     e->pub.quota_class = config_quota_class(api);
     e->pub.usage = config_usage(api);
     e->pub.n_bytes = (uint32_t)encoded.len;
     pool->bytes += encoded.len;
-    table_add(&pool->by_value, &e->by_value, (uint32_t)hash);
+    table_add(&pool->by_value, &e->by_value, hash);
     table_add(&pool->by_api, &e->by_api, hash_address(api));
     if (encoded.len > KEPT_ENCODING_BYTES) buf_release(&e->encoded);
     return e;
@@ -143,8 +143,8 @@ struct config *config_intern(struct config_pool *pool, const struct api_task_con
         buf_release(&encoded);
         return NULL;
     }
-    uint64_t hash = hash_long(encoded.data, encoded.len);
-    struct config_entry *e = find_equal(pool, copy, &encoded, (uint32_t)hash);
+    uint32_t hash = hash_key(encoded.data, encoded.len);
+    struct config_entry *e = find_equal(pool, copy, &encoded, hash);
     if (e) {
         arena_release(&arena);
         buf_release(&encoded);

@@ -137,6 +137,19 @@ class StoredDataTest(unittest.TestCase):
         c.wait_statuses(["KILLED"] * 2, jobName=f"{prefix}1")
         return self.tasks(c)
 
+    def test_a_revision_outlives_an_upgrade(self):
+        """A client reads a job from the old leader, and sends its change to the new one."""
+        for commit in RELEASES[1:]:  # the first has no revisions
+            with self.subTest(commit), Cluster(agents=3, simulate=True, start=False) as c:
+                s = c.scheduler
+                new, s.argv[0] = s.argv[0], f"{build_release(commit)}/aurora-scheduler"
+                c.start()
+                revision = c.rpc("createJob", description=job("web"))["revision"]
+                s.stop()
+                s.argv[0] = new
+                s.start()
+                self.ok(c, f"killTasks?revision={revision}", job=key("web"))
+
     def check_upgrade(self, commit, end):
         with Cluster(agents=3, simulate=True, start=False) as c:
             s, log = c.scheduler, f"{c.dir}/log"

@@ -145,7 +145,7 @@ static void equal_configs_are_one(void **state)
     store_free(s);
 }
 
-static void large_configs_are_compared_to_their_last_byte(void **state)
+static void equal_large_configs_are_one(void **state)
 {
     (void)state;
     enum { BYTES = 1 << 20 };
@@ -474,7 +474,7 @@ int main(void)
         cmocka_unit_test(queries_use_every_field),
         cmocka_unit_test(indexes_follow_changes),
         cmocka_unit_test(equal_configs_are_one),
-        cmocka_unit_test(large_configs_are_compared_to_their_last_byte),
+        cmocka_unit_test(equal_large_configs_are_one),
         cmocka_unit_test(versions_outlive_their_place),
         cmocka_unit_test(every_op_is_kept_or_refused_whole),
         cmocka_unit_test(snapshot_gives_the_same_state),
