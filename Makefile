@@ -55,7 +55,7 @@ PROTOS := $(wildcard mesos/*.proto log/*.proto)
 PROTO_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 PROTO_H := $(PROTO_C:.c=.h)
 IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
-GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(PROTO_H)
+GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
 # What /vars says about the build. The date is that of the commit, so that two builds of a commit are equal.
 BUILD_INFO := $(shell git log -1 --format='%H %cd' --date=format:'%Y-%m-%d %H:%M:%S' 2>/dev/null || echo unknown - -)
 # The commit that changes the file VERSION is the release 1.2.0, with the tag v1.2.0. Later builds add their distance from it and their
@@ -112,6 +112,12 @@ $(GEN)/api.gen.c: $(GEN)/api.gen.h ;
 $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@mkdir -p $(@D)
 	@protoc-c -I. --c_out=$(GEN) $<
+
+# Each script NAME.sh becomes the string SCRIPT_NAME.
+$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*.sh) mesos/local/agent/fetch.sh
+	@mkdir -p $(@D)
+	@for script in $(filter %.sh,$^); do \
+	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; done > $@
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)
@@ -229,11 +235,12 @@ test-all: deps-test ## also under sanitizers, with long fault runs and earlier r
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_client_follow,test_commands,test_containers,test_daily_work,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
-test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin
+MESOS_TESTS := test_availability,test_client_follow,test_commands,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
+test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	+@$(SUBMAKE) all
-	@TEST_MESOS_BIN="$(MESOS_BIN)" $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS))"
+	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
+	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS))"
 tsan: deps-test ## run the whole program under ThreadSanitizer
 	+@$(SUBMAKE) MODE=tsan all
 	@$(PYTHON) test/run.py --build build/tsan --only e2e --match test_threads
@@ -303,14 +310,14 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 # ---- Debian packages ----
 PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-dev protobuf-c-compiler $(PKG_ZOOKEEPER) \
     liblmdb-dev libcjson-dev libpcre2-dev libyaml-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
-    $(PKG_CURL) libldns-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
+    $(PKG_CURL) libldns-dev libarchive-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
     libfaketime libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema python3-venv openapi-specification \
     zsh fish unzip jq spin systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
     podman containernetworking-plugins iptables busybox-static \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
-PKGS_TEST += bind9-dnsutils dnsmasq-base redis-server python3-redis
+PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless

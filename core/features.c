@@ -29,7 +29,7 @@ const struct sched_feature *const sched_features[] = {
     &task_timers_feature,
     &kills_feature,
     &members_feature,
-    &files_key_feature,
+    &downloads_feature,
     &brake_feature,
     &history_feature,
     &reconcile_feature,

@@ -2,9 +2,8 @@
 
 #include "mesos/proto.h"
 
-#include "core/base/logline.h"
 #include "core/base/text.h"
-#include "core/thrift/command_script.h"
+#include "core/launch/script.h"
 #include "core/thrift/job_key.h"
 
 /* ---------------- environment ---------------- */
@@ -17,18 +16,18 @@ static void add_variable(Mesos__Environment *e, struct str name, struct str valu
     e->variables[e->n_variables++] = v;
 }
 
-static int32_t listen_port(const struct assigned_port *p, const struct api_command_task *c)
+static int32_t listen_port(const struct task *t, const struct assigned_port *p)
 {
-    return c ? command_task_listen_port(c, p->name, p->port) : p->port;
+    return command_task_listen_port(launch_command(config_plan(t->config)), p->name, p->port);
 }
 
 /* Agents do not tell a command its ports. Thermos knows them from the AssignedTask, which a command does not get.
  * PORT0, PORT1, ... and PORTS are the names that Marathon uses. */
-static void add_ports(Mesos__Environment *e, const struct task *t, const struct api_command_task *c, struct arena *a)
+static void add_ports(Mesos__Environment *e, const struct task *t, struct arena *a)
 {
     struct buf all = { 0 };
     for (uint32_t i = 0; i < t->n_ports; i++) {
-        struct str port = arena_strf(a, "%d", listen_port(&t->ports[i], c));
+        struct str port = arena_strf(a, "%d", listen_port(t, &t->ports[i]));
         add_variable(e, arena_strf(a, "PORT%u", i), port, a);
         add_variable(e, command_task_port_variable(t->ports[i].name, a), port, a);
         buf_addf(&all, "%s%.*s", i ? "," : "", STR_ARG(port));
@@ -46,28 +45,28 @@ static void add_identity(Mesos__Environment *e, const struct task *t, struct are
     add_variable(e, STR("AURORA_HOST"), t->slave_host.p ? t->slave_host : STR(""), a);
 }
 
-Mesos__Environment *command_environment(const struct task *t, const struct api_command_task *c, struct arena *a)
+/* With the ports, and with capacity for n more variables. */
+static Mesos__Environment *environment_new(const struct task *t, size_t n, struct arena *a)
 {
-    uint32_t n = c ? c->n_environment : 0;
-    if (!t->n_ports && !c) return NULL;
     Mesos__Environment *m = proto_new(&mesos__environment__descriptor, a);
-    m->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, 2 * (size_t)t->n_ports + 1 + IDENTITY_VARIABLES + n);
-    add_ports(m, t, c, a);
-    if (c) add_identity(m, t, a);
-    for (uint32_t i = 0; i < n; i++) add_variable(m, c->environment_keys[i], c->environment[i], a);
+    m->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, 2 * (size_t)t->n_ports + 1 + n);
+    add_ports(m, t, a);
     return m;
 }
 
-/* ---------------- executors that run as root ---------------- */
-
-void command_keep_from_root(const struct task *t, struct api_command_task *c)
+Mesos__Environment *command_port_environment(const struct task *t, struct arena *a)
 {
-    c->n_environment = 0;
+    return t->n_ports ? environment_new(t, 0, a) : NULL;
+}
 
-    if (!c->health_check || !c->health_check->command.p) return;
-    /* Without any check, the scheduler would wait forever for the task to become healthy. */
-    c->health_check->command = STR("exit 0");
-    logline(LOG_WARN, "health-check-disabled", "task=%s reason=command-check-with-image", log_value(t->id).text);
+Mesos__Environment *command_environment(const struct process *p, struct arena *a)
+{
+    const struct api_command_task *c = &p->planned->command;
+    uint32_t n = p->plan->variables == VARIABLES_FROM_MESOS ? c->n_environment : 0;
+    Mesos__Environment *m = environment_new(p->task, (size_t)IDENTITY_VARIABLES + n, a);
+    add_identity(m, p->task, a);
+    for (uint32_t i = 0; i < n; i++) add_variable(m, c->environment_keys[i], c->environment[i], a);
+    return m;
 }
 
 /* ---------------- secrets ---------------- */
@@ -86,8 +85,9 @@ static Mesos__Environment__Variable *secret_variable(struct str name, struct str
     return v;
 }
 
-void command_add_secrets(Mesos__CommandInfo *m, struct secret_list secrets, bool keep_from_root, struct arena *a)
+void command_add_secrets(Mesos__CommandInfo *m, const struct process *p, struct arena *a)
 {
+    struct secret_list secrets = p->planned->secrets;
     if (!secrets.n) return;
 
     /* A new list, because the health check shares the old one, and the master publishes health checks in /state. */
@@ -97,8 +97,12 @@ void command_add_secrets(Mesos__CommandInfo *m, struct secret_list secrets, bool
     for (size_t i = 0; i < plain->n_variables; i++) e->variables[e->n_variables++] = plain->variables[i];
 
     for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++) {
-        struct str name = keep_from_root ? arena_strf(a, COMMAND_SECRET_PREFIX "%s", s->variable.p) : s->variable;
-        e->variables[e->n_variables++] = secret_variable(name, s->value, a);
+        const struct secret *read = secret_list_find(p->secrets, s->name);
+        if (!read) continue;
+
+        struct str name = s->variable;
+        if (p->plan->variables == VARIABLES_FROM_SCRIPT) name = arena_strf(a, SCRIPT_SECRET_PREFIX "%s", name.p);
+        e->variables[e->n_variables++] = secret_variable(name, read->value, a);
     }
 }
 
@@ -120,7 +124,7 @@ static uint32_t port_number(const struct task *t, const struct api_command_task 
     int64_t number;
     if (!command_task_port(c->health_check, &port)) return 0;
     for (uint32_t i = 0; i < t->n_ports; i++)
-        if (str_eq(t->ports[i].name, port)) return (uint32_t)listen_port(&t->ports[i], c);
+        if (str_eq(t->ports[i].name, port)) return (uint32_t)listen_port(t, &t->ports[i]);
     return text_parse_i64(port, &number) ? (uint32_t)number : 0;
 }
 
@@ -155,14 +159,16 @@ static void set_times(Mesos__HealthCheck *m, const struct api_health_check *h)
     m->consecutive_failures = (uint32_t)h->max_consecutive_failures + 1;
 }
 
-Mesos__HealthCheck *command_health_check(const struct task *t, const struct api_command_task *c,
+Mesos__HealthCheck *command_health_check(const struct process *p, struct str script,
                                          const Mesos__CommandInfo *task_command, struct arena *a)
 {
+    const struct task *t = p->task;
+    const struct api_command_task *c = &p->planned->command;
     const struct api_health_check *h = c->health_check;
     if (!h) return NULL;
     Mesos__HealthCheck *m = proto_new(&mesos__health_check__descriptor, a);
     m->has_type = true;
-    if (h->command.p) set_command(m, command_check_script(t->config->api, h->command, a), task_command, a);
+    if (h->command.p) set_command(m, script, task_command, a);
     if (h->http) set_http(m, h->http, port_number(t, c), a);
     if (h->tcp) {
         m->type = MESOS__HEALTH_CHECK__TYPE__TCP;

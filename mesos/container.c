@@ -1,9 +1,9 @@
 #include "mesos/container.h"
 
 #include "mesos/proto.h"
-#include "mesos/task_files.h"
 
-#include "core/thrift/command_task.h"
+#include "core/launch/sandbox.h"
+#include "core/thrift/task_data.h"
 
 #include <assert.h>
 
@@ -167,19 +167,35 @@ static void mount_file(Mesos__ContainerInfo *m, struct str source, struct str ta
     m->volumes[m->n_volumes++] = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__SELF, source, target, a);
 }
 
-void container_add_mounts(Mesos__ContainerInfo *m, const struct api_command_task *c, struct arena *a)
+/* Mesos mounts a persistent volume only in the sandbox, which for a task group is that of the executor. */
+static Mesos__Volume *data_volume(const struct launch_plan *plan, struct arena *a)
 {
-    make_room_for_volumes(m, c->n_volumes + (size_t)2 * c->n_files, a);
+    Mesos__Volume *v;
+    if (plan->kind == LAUNCH_GROUP)
+        v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR(DATA_DIRECTORY), plan->data_mount, a);
+    else
+        v = volume(&(struct api_volume){ .container_path = plan->data_mount, .host_path = STR(DATA_DIRECTORY) }, a);
+    v->mode = MESOS__VOLUME__MODE__RW;
+    return v;
+}
+
+void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct arena *a)
+{
+    const struct api_command_task *c = launch_command(plan);
+    make_room_for_volumes(m, c->n_volumes + (size_t)2 * c->n_files + 1, a);
     for (uint32_t i = 0; i < c->n_volumes; i++) m->volumes[m->n_volumes++] = volume(&c->volumes[i], a);
     for (uint32_t i = 0; i < c->n_files; i++)
-        if (c->files[i].mount.p) mount_file(m, task_files_mount_source(i, a), c->files[i].mount, a);
+        if (c->files[i].mount.p) mount_file(m, sandbox_mount_source(i, a), c->files[i].mount, a);
+
+    if (plan->has_data && plan->data_mount.p) m->volumes[m->n_volumes++] = data_volume(plan, a);
+    if (launch_needs_volume_group(plan)) container_add_parameter(m, STR("group-add"), STR(VOLUME_GROUP_ID), a);
 }
 
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a)
 {
     if (!m || !m->mesos->image) return;
-    Mesos__Volume *v =
-        sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR("shared"), STR("shared"), a);
+    Mesos__Volume *v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR(SHARED_DIRECTORY),
+                                      STR(SHARED_DIRECTORY), a);
     v->mode = MESOS__VOLUME__MODE__RW;
     make_room_for_volumes(m, 1, a);
     m->volumes[m->n_volumes++] = v;

@@ -22,8 +22,8 @@ Mesos__ContainerInfo *container_with_image(struct str name, struct arena *a);
 Mesos__ContainerInfo *container_of_task(Mesos__TaskInfo *info, struct arena *a);
 
 void container_add_parameter(Mesos__ContainerInfo *docker, struct str key, struct str value, struct arena *a);
-/* Mounts the volumes and the files of c. */
-void container_add_mounts(Mesos__ContainerInfo *m, const struct api_command_task *c, struct arena *a);
+/* Mounts what the main process has beyond Aurora's container: Docker's volumes, files, and the persistent volume. */
+void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct arena *a);
 /* Gives a member with an image the directory `shared`. Others get a link from their script: a fetched archive could
  * replace the mount point by a link, and root would mount over any directory of the host. m may be NULL. */
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a);

@@ -250,7 +250,7 @@ static void build_launch(struct driver *d, const struct effect *e, const Mesos__
         int err = task_info_build(lt, offer, &c, a, &info, &why);
         if (!err) {
             Mesos__Offer__Operation__LaunchGroup *group = group_build(info, lt, offer, &c, a);
-            volume_attach(group ? group->task_group->tasks[0] : info, lt, offer, group != NULL, a);
+            volume_attach(info, lt, offer, a);
             if (group)
                 l->groups[l->n_groups++] = group;
             else

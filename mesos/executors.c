@@ -313,8 +313,9 @@ int executors_new(const struct executors_config *c, struct executors **ret, stru
     struct executors *e = xcalloc(1, sizeof(*e));
     struct executor command = { .name = STR(EXECUTOR_COMMAND),
                                 .task_prefix = STR(""),
-                                .allow_root = c->allow_root_jobs,
-                                .as_executor_user = c->commands_as_executor_user };
+                                .policy = { .allow_root = c->allow_root_jobs,
+                                            .as_executor_user = c->commands_as_executor_user,
+                                            .trust_archives = c->trust_fetched_archives } };
     int err = add(e, &command, err_text);
     assert(!err);
     err = add_thermos(e, c, err_text);

@@ -9,6 +9,7 @@
 
 #include "core/base/arena.h"
 #include "core/base/buf.h"
+#include "core/launch/plan.h"
 #include "core/sched/sched.h"
 
 #include "mesos/mesos.pb-c.h"
@@ -22,15 +23,14 @@ struct executor {
     const Mesos__ExecutorInfo *info; /* without the id; NULL for CommandExecutor */
     Mesos__Volume **volumes;         /* mounted in every container of this executor */
     size_t n_volumes;
-    bool allow_root;       /* CommandExecutor only: -allow_root_jobs */
-    bool as_executor_user; /* CommandExecutor only: -command_user=EXECUTOR_USER */
+    struct launch_policy policy;
 };
 
 /* The values of flags. A string is unset if its flag is absent. */
 struct executors_config {
     struct str thermos_executor_path, thermos_executor_flags;
     struct str thermos_executor_resources; /* URIs, separated by commas */
-    bool thermos_home_in_sandbox, allow_root_jobs, commands_as_executor_user;
+    bool thermos_home_in_sandbox, allow_root_jobs, commands_as_executor_user, trust_fetched_archives;
     milli thermos_cpus, thermos_ram_mb;
     struct str global_container_mounts; /* host:container:ro or :rw, separated by commas; for AuroraExecutor */
     struct str custom_executor_config;  /* content of the file */

@@ -1,4 +1,4 @@
-/* The LAUNCH_GROUP of an instance that runs as a task group (core/thrift/task_group.h). */
+/* The LAUNCH_GROUP of an instance that runs as a task group (core/launch/task_group.h). */
 #ifndef AURORA_MESOS_GROUP_H
 #define AURORA_MESOS_GROUP_H
 

@@ -1,15 +1,18 @@
-/* How Mesos starts one process of a task of CommandExecutor: the main process or a sidecar. */
+/* One process of a launch plan, the main process or a sidecar, in the terms of Mesos. */
 #ifndef AURORA_MESOS_PROCESS_H
 #define AURORA_MESOS_PROCESS_H
 
-#include "mesos/executors.h"
-#include "mesos/task_files.h"
+#include "core/launch/plan.h"
+#include "core/store/store.h"
+
+#include "mesos/mesos.pb-c.h"
 
 struct process {
     const struct task *task;
-    const struct executor *executor;
-    const struct api_command_task *command; /* of a sidecar: with the ports and the sidecars of the instance */
-    struct secret_list secrets;             /* its secret variables, with values */
+    const struct launch_plan *plan;
+    const struct launch_process *planned; /* one of plan->processes */
+    const struct launch_policy *policy;
+    struct secret_list secrets; /* plan->secrets, with values */
 };
 
 /* Sets the command, the kill policy and the health check. info->container must be set before: a Docker container gets

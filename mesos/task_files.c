@@ -5,33 +5,37 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/store/task.h"
-#include "core/thrift/command_task.h"
 
+#include <archive.h>
+#include <archive_entry.h>
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 
-#define ARCHIVE_FILE HIDDEN_FILE_PREFIX "files.tar"
-
-static bool has_docker_secrets(const struct api_task_config *task, struct arena *a)
-{
-    return task->container && task->container->docker && task_secrets(task, a).n;
-}
-
-bool task_files_needed(const struct api_task_config *task, const struct api_command_task *c, struct arena *a)
-{
-    return task_is_extended(task) && (c->n_files || has_docker_secrets(task, a));
-}
+/* Where the fetcher stores each archive. */
+static const char *const archive_names[] = {
+    [ARCHIVE_OF_SECRETS] = HIDDEN_FILE_PREFIX "secrets.tar",
+    [ARCHIVE_OF_FILES] = HIDDEN_FILE_PREFIX "files.tar",
+};
 
 /* ---------------- the URL ---------------- */
 
-static struct str token_of(struct str key, struct str task_id, struct arena *a)
+/* Release 0.3.0 gives the token of a bare task id all files, secrets included. A task with secrets must therefore not
+ * use that token, which would open them after a rollback. Task ids have no slash. */
+static struct str signed_text(const struct task *t, enum task_archive which, struct arena *a)
+{
+    if (!config_plan(t->config)->has_secret_files) return t->id;
+    return arena_strf(a, "%.*s/%s", STR_ARG(t->id), archive_names[which]);
+}
+
+static struct str token_of(struct str key, const struct task *t, enum task_archive which, struct arena *a)
 {
     assert(key.n > 0);
+    struct str text = signed_text(t, which, a);
     uint8_t mac[SHA256_DIGEST_LENGTH];
-    const uint8_t *made = HMAC(EVP_sha256(), key.p, (int)key.n, (const uint8_t *)task_id.p, task_id.n, mac, NULL);
+    const uint8_t *made = HMAC(EVP_sha256(), key.p, (int)key.n, (const uint8_t *)text.p, text.n, mac, NULL);
     assert(made != NULL);
 
     char *hex = ARENA_ARRAY(a, char, 2 * sizeof(mac) + 1);
@@ -39,89 +43,103 @@ static struct str token_of(struct str key, struct str task_id, struct arena *a)
     return str_c(hex);
 }
 
-Mesos__CommandInfo__URI *task_files_uri(struct task_files_source from, struct str task_id, struct arena *a)
+Mesos__CommandInfo__URI *task_files_uri(struct task_files_source from, const struct task *t, enum task_archive which,
+                                        struct arena *a)
 {
-    struct str token = token_of(from.key, task_id, a);
-    struct str url = arena_strf(a, "%.*s" TASK_FILES_ROUTE "%.*s/%s", STR_ARG(from.origin), STR_ARG(task_id), token.p);
+    struct str token = token_of(from.key, t, which, a);
+    struct str url = arena_strf(a, "%.*s" TASK_FILES_ROUTE "%.*s/%s", STR_ARG(from.origin), STR_ARG(t->id), token.p);
 
     Mesos__CommandInfo__URI *u = proto_new(&mesos__command_info__uri__descriptor, a);
     u->value = proto_str(url, a);
     u->has_extract = u->extract = true;
-    u->output_file = proto_str(STR(ARCHIVE_FILE), a);
+    u->output_file = proto_str(str_c(archive_names[which]), a);
     return u;
 }
 
-bool task_files_token_valid(struct str key, struct str task_id, struct str token)
+static bool token_is_for(struct str key, const struct task *t, enum task_archive which, struct str token)
 {
-    if (!key.n) return false;
     struct arena a = { 0 };
-    struct str expected = token_of(key, task_id, &a);
+    struct str expected = token_of(key, t, which, &a);
     bool valid = token.n == expected.n && CRYPTO_memcmp(token.p, expected.p, expected.n) == 0;
     arena_release(&a);
     return valid;
 }
 
-/* ---------------- the ustar format ---------------- */
+bool task_files_of_token(struct str key, const struct task *t, struct str token, enum task_archive *ret)
+{
+    if (!key.n) return false;
+    *ret = ARCHIVE_OF_FILES;
+    if (token_is_for(key, t, *ret, token)) return true;
+    *ret = ARCHIVE_OF_SECRETS;
+    return token_is_for(key, t, *ret, token);
+}
 
-enum { BLOCK = 512 };
+/* ---------------- writing an archive ---------------- */
 
-struct tar_header {
-    char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], checksum[8], type, link[100], magic[6], version[2],
-        rest[247];
-};
-static_assert(sizeof(struct tar_header) == BLOCK, "a header is one block");
-
-struct archive {
+struct writer {
+    struct archive *tar;
     struct buf *out;
     int64_t mtime;
+    int err; /* the first one */
 };
 
-static void add_zeros(struct buf *out, size_t n)
+struct entry {
+    struct str name, content;
+    struct str link_to; /* unset: a regular file */
+    int32_t mode;
+    int64_t mtime; /* 0: that of the writer */
+};
+
+static la_ssize_t append_bytes(struct archive *tar, void *out, const void *bytes, size_t n)
 {
-    memset(buf_reserve(out, n), 0, n);
-    buf_commit(out, n);
+    (void)tar;
+    buf_add(out, bytes, n);
+    return (la_ssize_t)n;
 }
 
-static void put_octal(char *field, size_t size, uint64_t value)
+static struct writer writer_open(struct buf *out, int64_t mtime)
 {
-    for (size_t i = size - 1; i-- > 0; value >>= 3) field[i] = (char)('0' + (value & 7));
+    struct writer w = { archive_write_new(), out, mtime, 0 };
+    assert(w.tar != NULL);
+    bool ok = archive_write_set_format_pax_restricted(w.tar) == ARCHIVE_OK &&
+              archive_write_set_bytes_in_last_block(w.tar, 1) == ARCHIVE_OK &&
+              archive_write_open(w.tar, out, NULL, append_bytes, NULL) == ARCHIVE_OK;
+    if (!ok) w.err = ERR_IO;
+    return w;
 }
 
-/* Validation has limited the name to the size of its field. */
-static void add_file(const struct archive *tar, struct str name, int32_t mode, struct str content)
+/* The names are terminated by NUL. */
+static void add_entry(struct writer *w, struct entry e)
 {
-    struct tar_header h = { .type = '0', .magic = "ustar", .version = { '0', '0' } };
-    memcpy(h.name, name.p, name.n < sizeof(h.name) ? name.n : sizeof(h.name));
-    put_octal(h.mode, sizeof(h.mode), (uint64_t)mode & 0777);
-    put_octal(h.uid, sizeof(h.uid), 0);
-    put_octal(h.gid, sizeof(h.gid), 0);
-    put_octal(h.size, sizeof(h.size), content.n);
-    put_octal(h.mtime, sizeof(h.mtime), (uint64_t)tar->mtime);
+    if (w->err) return;
+    struct archive_entry *header = archive_entry_new();
+    assert(header != NULL);
+    archive_entry_copy_pathname(header, e.name.p);
+    archive_entry_set_mode(header, AE_IFREG | ((unsigned)e.mode & 0777));
+    archive_entry_set_mtime(header, e.mtime ? e.mtime : w->mtime, 0);
+    archive_entry_set_size(header, e.content.n);
+    if (e.link_to.p) archive_entry_copy_hardlink(header, e.link_to.p);
 
-    uint64_t sum = sizeof(h.checksum) * ' ';
-    for (size_t i = 0; i < sizeof(h); i++) sum += ((const uint8_t *)&h)[i];
-    put_octal(h.checksum, sizeof(h.checksum), sum);
+    if (archive_write_header(w->tar, header) != ARCHIVE_OK) w->err = ERR_IO;
+    if (!w->err && e.content.n && archive_write_data(w->tar, e.content.p, e.content.n) != e.content.n) w->err = ERR_IO;
+    archive_entry_free(header);
+}
 
-    buf_add(tar->out, &h, sizeof(h));
-    buf_add_str(tar->out, content);
-    add_zeros(tar->out, (BLOCK - content.n % BLOCK) % BLOCK);
+static int writer_close(struct writer *w)
+{
+    if (archive_write_free(w->tar) != ARCHIVE_OK && !w->err) w->err = ERR_IO;
+    return w->err;
 }
 
 /* ---------------- the content ---------------- */
 
-struct str task_files_mount_source(uint32_t index, struct arena *a)
-{
-    return arena_strf(a, HIDDEN_FILE_PREFIX "mount-%u", index);
-}
-
-struct placeholder_values task_placeholder_values(const struct task *t, const struct api_command_task *c,
-                                                  struct arena *a)
+struct placeholder_values task_placeholder_values(const struct task *t, struct arena *a)
 {
     struct placeholder_port *ports = ARENA_ARRAY(a, struct placeholder_port, t->n_ports);
     for (uint32_t i = 0; i < t->n_ports; i++)
         ports[i] = (struct placeholder_port){ t->ports[i].name, t->ports[i].port };
     return (struct placeholder_values){ .job = task_job(t),
-                                        .command = c,
+                                        .command = launch_command(config_plan(t->config)),
                                         .instance = t->instance_id,
                                         .host = t->slave_host,
                                         .ports = ports,
@@ -138,45 +156,89 @@ static uint64_t expanded_bytes(const struct api_task_file *f, const struct place
     return bytes;
 }
 
-static int add_job_files(const struct archive *tar, const struct placeholder_values *values, struct arena *a)
+static struct str hidden_name(uint32_t index, struct arena *a)
 {
-    for (uint32_t i = 0; i < values->command->n_files; i++) {
-        const struct api_task_file *f = &values->command->files[i];
-        uint64_t copies = f->mount.p ? 2 : 1;
-        if (tar->out->len + copies * expanded_bytes(f, values, a) > LIMIT_TASK_ARCHIVE_BYTES) return ERR_TOO_BIG;
-
-        struct str text = f->is_template ? placeholders_expand(f->text, values, a) : f->text;
-        int32_t mode = f->has_mode ? f->mode : 0644;
-        add_file(tar, f->path, mode, text);
-        if (f->mount.p) add_file(tar, task_files_mount_source(i, a), mode, text);
-    }
-    return 0;
+    return arena_strf(a, HIDDEN_FILE_PREFIX "secret-%u", index);
 }
 
-static void add_docker_secrets(const struct archive *tar, struct secret_list variables)
+static int32_t mode_of(const struct launch_file *planned)
+{
+    int32_t mode = planned->file->has_mode ? planned->file->mode : 0644;
+    return planned->is_secret ? mode & SECRET_MODE_MASK : mode;
+}
+
+/* Adds the content of a file, and its copy for a mount. */
+static void add_content(struct writer *w, const struct launch_plan *plan, uint32_t index,
+                        const struct placeholder_values *values, struct arena *a)
+{
+    const struct launch_file *planned = &plan->files[index];
+    const struct api_task_file *f = planned->file;
+    uint64_t copies = f->mount.p ? 2 : 1;
+    if (w->out->len + copies * expanded_bytes(f, values, a) > LIMIT_TASK_ARCHIVE_BYTES) w->err = ERR_TOO_BIG;
+    if (w->err) return;
+
+    struct entry e = { .name = f->path, .content = f->text, .mode = mode_of(planned) };
+    if (f->is_template) e.content = placeholders_expand(f->text, values, a);
+    if (planned->is_secret) e.name = hidden_name(index, a);
+    add_entry(w, e);
+    if (!f->mount.p) return;
+
+    e.name = sandbox_mount_source(index, a);
+    if (planned->is_secret && plan->user == USER_OF_IMAGE) {
+        e.mode = mode_of(&(struct launch_file){ .file = f });
+        e.mtime = SECRET_MOUNT_MTIME;
+    }
+    add_entry(w, e);
+}
+
+static void add_docker_secrets(struct writer *w, struct secret_list secrets)
 {
     struct buf lines = { 0 };
-    for (uint32_t i = 0; i < variables.n; i++)
-        buf_addf(&lines, "%.*s=%.*s\n", STR_ARG(variables.v[i].variable), STR_ARG(variables.v[i].value));
-    add_file(tar, STR(DOCKER_SECRETS_FILE), 0600, str_c(buf_cstr(&lines)));
+    for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++)
+        if (s->variable.p) buf_addf(&lines, "%.*s=%.*s\n", STR_ARG(s->variable), STR_ARG(s->value));
+    add_entry(w, (struct entry){ .name = STR(DOCKER_SECRETS_FILE), .content = str_c(buf_cstr(&lines)), .mode = 0600 });
     buf_release(&lines);
 }
 
-int task_files_write(struct buf *out, const struct task *t, struct secret_list secrets)
+static void add_secrets(struct writer *w, const struct launch_plan *plan, const struct placeholder_values *values,
+                        struct arena *a)
+{
+    for (uint32_t i = 0; i < plan->n_files; i++)
+        if (plan->files[i].is_secret) add_content(w, plan, i, values, a);
+    if (plan->has_secrets_file) add_docker_secrets(w, values->secrets);
+}
+
+static void add_files(struct writer *w, const struct launch_plan *plan, const struct placeholder_values *values,
+                      struct arena *a)
+{
+    assert(values->secrets.n == 0);
+    for (uint32_t i = 0; i < plan->n_files; i++) {
+        const struct launch_file *planned = &plan->files[i];
+        if (!planned->is_secret) {
+            add_content(w, plan, i, values, a);
+            continue;
+        }
+        add_entry(
+            w, (struct entry){ .name = planned->file->path, .link_to = hidden_name(i, a), .mode = mode_of(planned) });
+    }
+}
+
+int task_files_write(struct buf *out, const struct task *t, enum task_archive which, struct secret_list secrets)
 {
     struct arena a = { 0 };
-    struct api_command_task c;
-    command_task_read_extended(t->config->api, &a, &c);
-    struct placeholder_values values = task_placeholder_values(t, &c, &a);
-    values.secrets = secrets;
+    const struct launch_plan *plan = config_plan(t->config);
+    struct placeholder_values values = task_placeholder_values(t, &a);
+    struct writer w = writer_open(out, task_last_event_ms(t) / 1000);
 
-    struct archive tar = { out, task_last_event_ms(t) / 1000 };
-    int err = add_job_files(&tar, &values, &a);
-    if (has_docker_secrets(t->config->api, &a)) add_docker_secrets(&tar, secret_list_variables(secrets));
+    if (which == ARCHIVE_OF_SECRETS) {
+        values.secrets = secrets;
+        add_secrets(&w, plan, &values, &a);
+    } else {
+        add_files(&w, plan, &values, &a);
+    }
 
     /* The fetcher leaves the archive in the sandbox, so its last entry replaces it. */
-    add_file(&tar, STR(ARCHIVE_FILE), 0600, STR(""));
-    add_zeros(out, (size_t)2 * BLOCK);
+    add_entry(&w, (struct entry){ .name = str_c(archive_names[which]), .mode = 0600 });
     arena_release(&a);
-    return err;
+    return writer_close(&w);
 }

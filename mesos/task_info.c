@@ -7,8 +7,6 @@
 
 #include "core/base/err.h"
 #include "core/store/store.h"
-#include "core/thrift/command_script.h"
-#include "core/thrift/task_group.h"
 
 #include <assert.h>
 
@@ -19,7 +17,7 @@ struct builder {
     const struct task_info_config *c;
     struct arena *a;
     Mesos__TaskInfo *info;
-    struct api_command_task command; /* zeroed unless the task is one of CommandExecutor */
+    const struct launch_plan *plan;
 };
 
 /* ---------------- resources ---------------- */
@@ -117,35 +115,44 @@ static void set_discovery(struct builder *b)
     m->name = proto_str(name, b->a);
     m->environment = proto_str(job->environment, b->a);
     m->location = proto_str(b->c->cluster_name, b->a);
-    if (b->task->n_ports) m->ports = discovery_ports(b->task, &b->command, b->a);
+    if (b->task->n_ports) m->ports = discovery_ports(b->task, launch_command(b->plan), b->a);
     b->info->discovery = m;
 }
 
 /* ---------------- what runs ---------------- */
 
-/* A copy of base, which may be NULL, with the URIs of the task appended. It has room for one more. */
-static Mesos__CommandInfo *command_with_uris(const Mesos__CommandInfo *base, const struct builder *b)
+static Mesos__CommandInfo__URI *uri_of_job(const struct builder *b, const struct executor *x, uint32_t index)
 {
-    const struct api_task_config *c = b->config;
+    const struct api_mesos_fetcher_uri *from = &b->config->mesos_fetcher_uris[index];
+    struct launch_fetch fetch = launch_fetch(b->plan, &x->policy, index);
+    bool script_needs_it = fetch.sha256.p || fetch.unpacker == UNPACK_BY_SCRIPT;
+
+    Mesos__CommandInfo__URI *u = proto_new(&mesos__command_info__uri__descriptor, b->a);
+    u->value = proto_str(from->value, b->a);
+    u->has_executable = u->has_extract = u->has_cache = true;
+    u->executable = false;
+    u->extract = fetch.unpacker == UNPACK_BY_MESOS;
+    u->cache = from->cache;
+    u->output_file = proto_str(script_needs_it ? fetch.name : from->output_file, b->a);
+    return u;
+}
+
+/* A copy of base with the URIs of the task appended. */
+static Mesos__CommandInfo *command_with_uris(const Mesos__CommandInfo *base, const struct executor *x,
+                                             const struct builder *b)
+{
     Mesos__CommandInfo *m = proto_new(&mesos__command_info__descriptor, b->a);
     if (base) *m = *base;
-    Mesos__CommandInfo__URI **uris =
-        ARENA_ARRAY(b->a, Mesos__CommandInfo__URI *, m->n_uris + c->n_mesos_fetcher_uris + 1);
-    for (size_t i = 0; i < m->n_uris; i++) uris[i] = m->uris[i];
-    for (uint32_t i = 0; i < c->n_mesos_fetcher_uris; i++) {
-        const struct api_mesos_fetcher_uri *from = &c->mesos_fetcher_uris[i];
-        Mesos__CommandInfo__URI *u = proto_new(&mesos__command_info__uri__descriptor, b->a);
-        u->value = proto_str(from->value, b->a);
-        u->has_executable = u->has_extract = u->has_cache = true;
-        u->executable = false;
-        bool is_verified = fetch_checksum(&b->command, from).p != NULL;
-        u->extract = from->extract && !is_verified;
-        u->cache = from->cache;
-        u->output_file = proto_str(is_verified ? fetch_file_name(from) : from->output_file, b->a);
-        uris[m->n_uris + i] = u;
-    }
-    m->uris = uris;
-    m->n_uris += c->n_mesos_fetcher_uris;
+    Mesos__CommandInfo__URI **own = m->uris;
+    m->uris = ARENA_ARRAY(b->a, Mesos__CommandInfo__URI *, m->n_uris + b->config->n_mesos_fetcher_uris + 2);
+    for (size_t i = 0; i < m->n_uris; i++) m->uris[i] = own[i];
+
+    /* The secrets come first, so that their URL is used up at once. The files come last, and replace those of an
+     * archive. */
+    if (b->plan->has_secret_files)
+        m->uris[m->n_uris++] = task_files_uri(b->c->files, b->task, ARCHIVE_OF_SECRETS, b->a);
+    for (uint32_t i = 0; i < b->config->n_mesos_fetcher_uris; i++) m->uris[m->n_uris++] = uri_of_job(b, x, i);
+    if (b->plan->n_files) m->uris[m->n_uris++] = task_files_uri(b->c->files, b->task, ARCHIVE_OF_FILES, b->a);
     return m;
 }
 
@@ -178,7 +185,7 @@ static void set_executor(struct builder *b, const struct executor *x, Mesos__Res
     m->source = proto_str(source, b->a);
     m->labels = labels_new(1, b->a);
     m->labels->labels[m->labels->n_labels++] = label(STR("source"), source, b->a);
-    m->command = command_with_uris(x->info->command, b);
+    m->command = command_with_uris(x->info->command, x, b);
     m->resources = resources;
     m->n_resources = n;
     Mesos__ContainerInfo *container = container_for_executor(b->config->container, x, b->a);
@@ -206,35 +213,29 @@ static void set_limits(Mesos__TaskInfo *info, const struct api_resource_limits *
 /* The network of a group belongs to its executor. */
 static void set_container(struct builder *b)
 {
-    const struct api_command_task *c = &b->command;
+    const struct api_command_task *c = launch_command(b->plan);
     b->info->container = container_for_command(b->config->container, b->a);
-    if (b->info->container && task_is_extended(b->config)) container_add_mounts(b->info->container, c, b->a);
-    if (command_task_maps_ports(c) && !task_runs_as_group(b->config, c))
+    if (b->info->container) container_add_mounts(b->info->container, b->plan, b->a);
+    if (command_task_maps_ports(c) && b->plan->kind != LAUNCH_GROUP)
         container_map_ports(container_of_task(b->info, b->a), b->task, c, b->c->cni_network, b->a);
 }
 
-static int set_main_process(struct builder *b, const struct executor *x, struct secret_list secrets,
-                            const char **ret_why)
+static void set_main_process(struct builder *b, const struct executor *x, struct secret_list secrets)
 {
-    /* The task was accepted with this data, or is from a time when all data was a command. */
-    if (command_task_read(b->config->executor_config->data, b->a, &b->command, NULL)) {
-        *ret_why = "The job has fields that this release of the scheduler does not know.";
-        if (task_is_extended(b->config)) return ERR_UNSUPPORTED;
-        b->command = (struct api_command_task){ .command = b->config->executor_config->data };
-    }
-    struct process p = { b->task, x, &b->command, secrets };
-    bool has_files = task_files_needed(b->config, &b->command, b->a);
-    *ret_why = has_files && !b->c->files.key.p ? "The scheduler has no key for files." : NULL;
-    if (*ret_why) return ERR_UNSUPPORTED;
-
+    const struct api_command_task *c = launch_command(b->plan);
     set_container(b);
-    process_describe(b->info, &p, b->a);
-    if (b->command.limits) set_limits(b->info, b->command.limits, b->a);
+    process_describe(b->info, &(struct process){ b->task, b->plan, &b->plan->processes[0], &x->policy, secrets }, b->a);
+    if (c->limits) set_limits(b->info, c->limits, b->a);
+    b->info->command = command_with_uris(b->info->command, x, b);
+}
 
-    /* The files come last, so that no fetched archive replaces them. */
-    Mesos__CommandInfo *m = b->info->command = command_with_uris(b->info->command, b);
-    if (has_files) m->uris[m->n_uris++] = task_files_uri(b->c->files, b->task->id, b->a);
-    return 0;
+/* Why this scheduler cannot start a job that it or another release has stored, or NULL. */
+static const char *why_unsupported(const struct builder *b, const struct executor *x)
+{
+    if (b->plan->is_unreadable) return "The job has fields that this release of the scheduler does not know.";
+    if ((b->plan->n_files || b->plan->has_secret_files) && !b->c->files.key.p)
+        return "The scheduler has no key for files.";
+    return launch_fetch_problem(b->plan, &x->policy, b->a);
 }
 
 /* The Docker image defines what to run. */
@@ -243,23 +244,30 @@ static void set_image_command(struct builder *b)
     b->info->command = proto_new(&mesos__command_info__descriptor, b->a);
     b->info->command->has_shell = true;
     b->info->command->shell = false;
-    b->info->command->environment = command_environment(b->task, NULL, b->a);
+    b->info->command->environment = command_port_environment(b->task, b->a);
     b->info->container = container_for_command(b->config->container, b->a);
 }
 
 static int set_what_runs(struct builder *b, const struct launch_task *lt, const char **ret_why)
 {
-    const struct api_executor_config *ec = b->config->executor_config;
-    if (!ec) {
-        bool docker = b->config->container && b->config->container->docker;
-        *ret_why = "the task has neither an executor nor a Docker image";
-        if (docker) set_image_command(b);
-        return docker ? 0 : ERR_INVALID;
+    if (b->plan->kind == LAUNCH_BARE_DOCKER) {
+        set_image_command(b);
+        return 0;
     }
+
+    const struct api_executor_config *ec = b->config->executor_config;
+    *ret_why = "the task has neither an executor nor a Docker image";
+    if (!ec) return ERR_INVALID;
     const struct executor *x = executors_find(b->c->executors, ec->name);
     *ret_why = "the executor of the task is not configured";
     if (!x) return ERR_INVALID;
-    if (!x->info) return set_main_process(b, x, secret_list_variables(lt->secrets), ret_why);
+    *ret_why = why_unsupported(b, x);
+    if (*ret_why) return ERR_UNSUPPORTED;
+
+    if (launch_runs_command(b->plan)) {
+        set_main_process(b, x, lt->secrets);
+        return 0;
+    }
     Mesos__Resource **resources;
     size_t n;
     *ret_why = "a resource of the executor is not in the offer";
@@ -283,6 +291,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
 {
     const struct task *t = lt->task;
     struct builder b = { .task = t, .config = t->config->api, .offer = offer, .c = c, .a = a };
+    b.plan = config_plan(t->config);
     assert(b.config->job != NULL);
     b.info = proto_new(&mesos__task_info__descriptor, a);
     *ret_why = "the task has no tier";

@@ -2,6 +2,8 @@
 
 #include "mesos/proto.h"
 
+#include "core/launch/script.h"
+#include "core/launch/task_members.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -51,48 +53,12 @@ static Mesos__Volume *volume_at(struct str container_path, struct arena *a)
     return v;
 }
 
-/* Mesos mounts a persistent volume only in the sandbox, which for a task group is that of the executor. */
-static Mesos__Volume *mount_in_image(struct str mount, bool in_group, struct arena *a)
-{
-    Mesos__Volume *v = volume_at(mount, a);
-    if (!in_group) {
-        v->host_path = proto_str(STR(DATA_DIRECTORY), a);
-        return v;
-    }
-    v->source = proto_new(&mesos__volume__source__descriptor, a);
-    v->source->has_type = true;
-    v->source->type = MESOS__VOLUME__SOURCE__TYPE__SANDBOX_PATH;
-    v->source->sandbox_path = proto_new(&mesos__volume__source__sandbox_path__descriptor, a);
-    v->source->sandbox_path->has_type = true;
-    v->source->sandbox_path->type = MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT;
-    v->source->sandbox_path->path = proto_str(STR(DATA_DIRECTORY), a);
-    return v;
-}
-
-/* The volume of a group is in the executor's sandbox. An agent without the isolator volume/sandbox_path silently omits
- * it from the member's, where the command would then write its data. With an image, that isolator is always on. */
-static void link_in_member(Mesos__CommandInfo *command, struct arena *a)
-{
-    static const char link[] = "(cd -P \"$MESOS_SANDBOX\" && { [ ! -d ../../data ] || [ data -ef ../../data ] || ln "
-                               "-sT ../../data data; }) || exit; ";
-    command->value = proto_str(arena_strf(a, "%s%s", link, command->value), a);
-}
-
-void volume_attach(Mesos__TaskInfo *info, const struct launch_task *lt, const Mesos__Offer *offer, bool in_group,
-                   struct arena *a)
+void volume_attach(Mesos__TaskInfo *info, const struct launch_task *lt, const Mesos__Offer *offer, struct arena *a)
 {
     if (!lt->volume) return;
     assert(lt->volume->index < offer->n_resources);
     info->resources = with_room((void *)info->resources, info->n_resources, 1, a);
     info->resources[info->n_resources++] = offer->resources[lt->volume->index];
-
-    struct str mount = task_option(lt->task->config->api, OPTION_DATA_MOUNT);
-    Mesos__ContainerInfo *container = info->container;
-    bool has_image = container && container->mesos && container->mesos->image;
-    if (in_group && !has_image && info->command->shell) link_in_member(info->command, a);
-    if (!mount.p || !container) return;
-    container->volumes = with_room((void *)container->volumes, container->n_volumes, 1, a);
-    container->volumes[container->n_volumes++] = mount_in_image(mount, in_group, a);
 }
 
 /* ---------------- operations ---------------- */
@@ -173,12 +139,34 @@ static Mesos__Offer__Operation *operation(Mesos__Offer__Operation__Type type, Me
     return op;
 }
 
+/* A task that has only the new volume. Mesos offers the volume when it has ended, so no instance starts before. */
+static Mesos__Offer__Operation *launch_of_opener(Mesos__Resource *volume, const Mesos__Offer *offer, struct arena *a)
+{
+    Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
+    info->task_id = proto_new(&mesos__task_id__descriptor, a);
+    info->task_id->value = proto_str(arena_strf(a, VOLUME_OPENER_PREFIX "%s", volume->disk->persistence->id), a);
+    info->name = info->task_id->value;
+    info->slave_id = offer->slave_id;
+    info->resources = ARENA_NEW(a, Mesos__Resource *);
+    info->resources[info->n_resources++] = volume;
+    info->command = proto_new(&mesos__command_info__descriptor, a);
+    info->command->value = proto_str(script_of_volume_opener(), a);
+
+    Mesos__Offer__Operation *op = proto_new(&mesos__offer__operation__descriptor, a);
+    op->has_type = true;
+    op->type = MESOS__OFFER__OPERATION__TYPE__LAUNCH;
+    op->launch = proto_new(&mesos__offer__operation__launch__descriptor, a);
+    op->launch->task_infos = ARENA_NEW(a, Mesos__TaskInfo *);
+    op->launch->task_infos[op->launch->n_task_infos++] = info;
+    return op;
+}
+
 void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_operations, const struct effect *e,
                            const Mesos__Offer *offer, struct str role, struct str principal, struct arena *a)
 {
     size_t n = *n_operations;
     if (!offer || !e->launch.n_volume_operations) return;
-    Mesos__Offer__Operation **ops = with_room((void *)*operations, n, 2 * (size_t)e->launch.n_volume_operations, a);
+    Mesos__Offer__Operation **ops = with_room((void *)*operations, n, 3 * (size_t)e->launch.n_volume_operations, a);
 
     for (uint32_t i = 0; i < e->launch.n_volume_operations; i++) {
         const struct volume_operation *wanted = &e->launch.volume_operations[i];
@@ -188,8 +176,9 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         if (wanted->creates) {
             Mesos__Resource *disk = reserved_disk(offered, &wanted->volume, role, principal, a);
             ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__RESERVE, disk, a);
-            ops[n++] =
-                operation(MESOS__OFFER__OPERATION__TYPE__CREATE, with_persistence(disk, wanted->volume.id, a), a);
+            Mesos__Resource *volume = with_persistence(disk, wanted->volume.id, a);
+            ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__CREATE, volume, a);
+            if (wanted->opens) ops[n++] = launch_of_opener(volume, offer, a);
             continue;
         }
         if (wanted->volume.is_created) ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__DESTROY, offered, a);

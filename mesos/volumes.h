@@ -13,8 +13,7 @@
 bool volume_from_resource(const Mesos__Resource *r, struct offer_volume *ret);
 
 /* Adds the volume of a task, if it has one, to the TaskInfo of its main process. */
-void volume_attach(Mesos__TaskInfo *info, const struct launch_task *lt, const Mesos__Offer *offer, bool in_group,
-                   struct arena *a);
+void volume_attach(Mesos__TaskInfo *info, const struct launch_task *lt, const Mesos__Offer *offer, struct arena *a);
 
 /* Appends the volume operations of an EFFECT_LAUNCH. `principal` may be unset. */
 void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_operations, const struct effect *e,

@@ -14,14 +14,14 @@ MODULES = {
     "net": dict(may={"core", "net"}, libs={"uv", "llhttp", "openssl", "uthash"}),
     "log": dict(may={"core", "log"}, libs={"uv", "lmdb", "protobuf-c", "openssl", "zlib", "uthash"}),
     "zk": dict(may={"core", "zk"}, libs={"uv", "zookeeper", "cjson"}),
-    "mesos": dict(may={"core", "net", "mesos"}, libs={"uv", "protobuf-c", "openssl", "cjson", "uthash"}),
+    "mesos": dict(may={"core", "net", "mesos"}, libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},
                   libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl"}),
 }
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
 SUBFOLDERS = {
-    "core": ["base", "json", "thrift", "jobspec", "store", "sched", "record", "volumes", "placement", "quota", "jobs", "sla", "cron",
+    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "record", "volumes", "placement", "quota", "jobs", "sla", "cron",
              "update", "per_agent", "maintenance", "deploy", "status"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["local/master", "local/agent", "local"],
@@ -35,7 +35,8 @@ UI_FOLDERS = ["lib", "parts", "pages"]
 SHARED_HEADERS = {"log/log.h", "admin/client/verbs.h"}
 LIB_OF = [(r"uv\.h|uv/", "uv"), (r"llhttp\.h", "llhttp"), (r"yaml\.h", "yaml"), (r"lmdb\.h", "lmdb"), (r"protobuf-c/", "protobuf-c"),
           (r"zookeeper/", "zookeeper"), (r"cjson/", "cjson"), (r"openssl/", "openssl"), (r"zlib\.h", "zlib"),
-          (r"systemd/", "systemd"), (r"ldns/", "ldns"), (r"curl/", "curl"), (r"uthash\.h|utlist\.h|utarray\.h", "uthash")]
+          (r"systemd/", "systemd"), (r"ldns/", "ldns"), (r"curl/", "curl"), (r"archive(_entry)?\.h", "archive"),
+          (r"uthash\.h|utlist\.h|utarray\.h", "uthash")]
 # Folders of other modules that are as pure as the core.
 PURE_FOLDERS = {"log/paxos"}
 # Functions and variables that a lower subfolder uses although a higher one defines them, with the reason.

@@ -32,6 +32,12 @@ static inline bool str_eq(struct str a, struct str b)
     return a.n == b.n && (a.p == b.p || memcmp(a.p, b.p, a.n) == 0);
 }
 
+static inline bool str_has_prefix(struct str s, const char *prefix)
+{
+    size_t n = strlen(prefix);
+    return s.n >= n && memcmp(s.p, prefix, n) == 0;
+}
+
 /* Compares bytes, as memcmp() does. A prefix sorts before the longer string, and an unset string before "". */
 static inline int str_cmp(struct str a, struct str b)
 {

@@ -7,7 +7,9 @@
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobspec/jobspec.h"
+#include "core/launch/plan.h"
 #include "core/record/record.h"
+#include "core/sched/group_support.h"
 #include "core/sla/surge.h"
 #include "core/store/job_names.h"
 #include "core/thrift/job_key.h"
@@ -43,8 +45,36 @@ static enum api_deploy_action choose_action(struct deployment *d, struct command
     return d->diff.added.n ? API_DEPLOY_ACTION_UPDATE : API_DEPLOY_ACTION_NONE;
 }
 
-/* Aurora's calls reject these jobs unless a flag admits them. A job file should run with the default flags. */
-static const struct api_deploy_request *runnable_with_flags(struct command *c, const struct api_deploy_request *sent)
+/* The config of the job's schedule, or else of an instance. NULL if it has neither. */
+static const struct api_task_config *present_config(struct command *c, const struct api_job_key *key)
+{
+    if (!key || !job_key_valid(key)) return NULL;
+    const struct api_job_configuration *template = store_cron_job(c->s->store, key);
+    if (template) return template->task_config;
+
+    struct task_list tasks = update_present_tasks(c->s, key);
+    return tasks.n ? tasks.v[0]->config->api : NULL;
+}
+
+/* Two kinds of job have two stored forms (jobspec.h). A file means the extended one, which runs with the default
+ * flags. The other remains for a job that has it, so that nothing restarts, and for a group that cannot run more. */
+static void choose_stored_form(struct command *c, struct api_task_config *task)
+{
+    struct api_task_config extended = *task;
+    jobspec_extend_bare_docker(&extended, c->a);
+    jobspec_extend_image_check(&extended, c->a);
+    if (extended.executor_config == task->executor_config) return;
+
+    const struct launch_plan *plain = launch_plan_make(task, c->a);
+    const struct api_task_config *present = present_config(c, task->job);
+    const struct launch_plan *now = present ? launch_plan_make(present, c->a) : NULL;
+    bool has_plain_form = now && now->kind == plain->kind && now->check_is_root == plain->check_is_root;
+    bool is_admitted = plain->check_is_root ? c->s->config.allow_root_jobs : !c->s->config.require_docker_use_executor;
+    if (is_admitted && (has_plain_form || !sched_group_supports(c->s, GROUP_FEATURES_0_3))) return;
+    *task = extended;
+}
+
+static const struct api_deploy_request *in_stored_form(struct command *c, const struct api_deploy_request *sent)
 {
     if (!sent || !sent->description || !sent->description->task_config) return sent;
     struct api_deploy_request *request = ARENA_NEW(c->a, struct api_deploy_request);
@@ -56,8 +86,7 @@ static const struct api_deploy_request *runnable_with_flags(struct command *c, c
     request->description = job;
     job->task_config = task;
 
-    if (c->s->config.require_docker_use_executor) jobspec_extend_bare_docker(task, c->a);
-    if (!c->s->config.allow_root_jobs) jobspec_extend_image_check(task, c->a);
+    choose_stored_form(c, task);
     return request;
 }
 
@@ -103,7 +132,7 @@ static void warn_of_namesake(const struct deployment *d, struct command *c)
 
 bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request)
 {
-    request = runnable_with_flags(c, request);
+    request = in_stored_form(c, request);
     *d = (struct deployment){ .request = request };
     if (!request || !request->description) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The request has no job file.");

@@ -2,11 +2,11 @@
 
 #include "core/base/buf.h"
 #include "core/base/text.h"
-#include "core/jobs/launch_size.h"
+#include "core/launch/sandbox.h"
+#include "core/launch/size.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
-#include "core/thrift/task_group.h"
 
 #include <assert.h>
 
@@ -61,21 +61,26 @@ static bool port_ok(const struct api_task_config *t, struct str port)
     return text_parse_i64(port, &number) ? number >= 1 && number <= 65535 : task_config_has_port(t, port);
 }
 
+static struct launch_policy policy_of(const struct sched_config *c)
+{
+    return (struct launch_policy){ .allow_root = c->allow_root_jobs, .trust_archives = c->trust_fetched_archives };
+}
+
 static bool check_command(struct validation *v, const struct api_task_config *t)
 {
+    const struct launch_plan *plan = launch_plan_make(t, v->arena);
+    struct launch_policy policy = policy_of(v->config);
     struct api_command_task task;
     struct buf why = { 0 };
     struct str port, data = t->executor_config->data;
     if (command_task_read(data, v->arena, &task, &why) == 0 && task.health_check &&
         command_task_port(task.health_check, &port) && !port_ok(t, port))
         buf_addf(&why, "healthCheck: the task has no port '%.*s'", STR_ARG(port));
-    if (!why.len && !task.command.p && !command_task_has_root_executor(t))
-        buf_adds(&why, "command is required without an image");
-    if (!why.len && task.health_check && task.health_check->command.p && command_task_has_root_executor(t) &&
-        !v->config->allow_root_jobs && !task_runs_as_group(t, &task))
+    if (!why.len && !task.command.p && !plan->has_image) buf_adds(&why, "command is required without an image");
+    if (!why.len && plan->check_is_root && !policy.allow_root)
         buf_adds(&why, "healthCheck.command is not allowed with an image, because Mesos would run it as root; use an "
                        "HTTP or TCP check (healthCheck.http, healthCheck.tcp)");
-    const char *too_large = why.len ? NULL : launch_size_error(t, &task, v->config->allow_root_jobs, v->arena);
+    const char *too_large = why.len ? NULL : launch_size_error(plan, &policy, v->arena);
     if (too_large) buf_adds(&why, too_large);
     bool ok = !why.len || FAIL(v, "Invalid data for executor 'CommandExecutor': %s", buf_cstr(&why));
     buf_release(&why);
@@ -204,7 +209,11 @@ static bool check_features(struct validation *v, const struct api_task_config *t
         return FAIL(v, "Mesos Fetcher for individual jobs is disabled in this cluster.");
     if (t->container && t->container->mesos && t->container->mesos->n_volumes && !v->config->allow_container_volumes)
         return FAIL(v, "This scheduler is configured to disallow container volumes.");
-    return true;
+    if (!t->n_mesos_fetcher_uris) return true;
+
+    struct launch_policy policy = policy_of(v->config);
+    const char *problem = launch_fetch_problem(launch_plan_make(t, v->arena), &policy, v->arena);
+    return !problem || FAIL(v, "%s", problem);
 }
 
 /* ---------------- the SLA policy ---------------- */

@@ -2,31 +2,15 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
 #include "core/sched/read.h"
-#include "core/thrift/command_script.h"
-#include "core/thrift/command_task.h"
-#include "core/thrift/task_group.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
 
 /* ---------------- jobs with `data` ---------------- */
-
-/* An absolute path below the root, without empty, "." or ".." parts. Docker separates its options by ':' and ','. */
-static bool is_mount_point(struct str path)
-{
-    if (path.n < 2 || path.p[0] != '/' || path.p[path.n - 1] == '/') return false;
-    for (uint32_t i = 0; i < path.n; i++)
-        if ((unsigned char)path.p[i] < ' ' || path.p[i] == ':' || path.p[i] == ',') return false;
-
-    for (struct str rest = { path.p + 1, path.n - 1 }; rest.n;) {
-        struct str part = str_cut(&rest, '/');
-        if (!part.n || str_eq(part, STR(".")) || str_eq(part, STR(".."))) return false;
-    }
-    return true;
-}
 
 /* Adopted volumes may differ in size, so one of the wanted size is enough. */
 static bool size_is_unchanged(struct command *c, const struct api_task_config *task)
@@ -45,20 +29,6 @@ static bool size_is_unchanged(struct command *c, const struct api_task_config *t
                             (long long)other->size_mb, task_data_mb(task));
 }
 
-/* In a task group, root mounts the volume at `data` after the fetch. An archive could make that a link to a directory
- * of the agent, which only an image hides. */
-static bool may_redirect_mount(const struct api_task_config *task, struct arena *a)
-{
-    struct api_command_task command;
-    if (command_task_has_root_executor(task) || !command_task_read_extended(task, a, &command) ||
-        !task_runs_as_group(task, &command))
-        return false;
-    for (uint32_t i = 0; i < task->n_mesos_fetcher_uris; i++)
-        if (task->mesos_fetcher_uris[i].extract && !fetch_checksum(&command, &task->mesos_fetcher_uris[i]).p)
-            return true;
-    return false;
-}
-
 bool data_accept(struct command *c, const struct api_task_config *task)
 {
     struct str size = task_option(task, OPTION_DATA_SIZE), mount = task_option(task, OPTION_DATA_MOUNT);
@@ -68,18 +38,14 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     if (!task_data_mb(task)) return REJECT(c, "Metadata \"" OPTION_DATA_SIZE "\" must be a positive number of MB.");
     if (!c->s->config.has_mesos_role)
         return REJECT(c, "Field \"data\" requires the scheduler's flag -mesos_role: Mesos reserves disk for a role.");
-    if (mount.p && !command_task_has_root_executor(task))
+    if (mount.p && !launch_plan_make(task, c->a)->has_image)
         return REJECT(c, "Field \"data.mount\" requires \"image\" or \"docker\". Without one, the volume is the "
                          "directory \"" DATA_DIRECTORY "\" of the sandbox.");
-    if (mount.p && !is_mount_point(mount))
-        return REJECT(c,
-                      "Field \"data.mount\" must be an absolute path such as \"/data\", without \"..\", ':' or ',' "
-                      "(got \"%.*s\").",
+
+    const char *problem = mount.p ? mount_point_problem(mount, MOUNT_OF_SANDBOX) : NULL;
+    if (problem)
+        return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));
-    if (may_redirect_mount(task, c->a))
-        return REJECT(c,
-                      "Field \"data\" with \"sidecars\" or \"secrets\" cannot be combined with an archive in \"fetch\" "
-                      "that Mesos unpacks. Give its \"sha256\", so that the task unpacks it, or use \"image\".");
     return size_is_unchanged(c, task);
 }
 

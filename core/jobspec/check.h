@@ -3,18 +3,18 @@
 #define AURORA_CORE_JOBSPEC_CHECK_H
 
 #include "core/jobspec/field.h"
+#include "core/launch/plan.h"
 
 struct checked_task {
+    const struct launch_plan *plan;
     const struct api_task_config *task;
     const struct api_command_task *command;
     struct jobspec_report *report;
-    bool is_docker, has_image;                      /* of the main process; has_image includes Docker's */
     uint32_t n_placeholders, n_secret_placeholders; /* so far */
 };
 
 /* check_processes.c */
-bool check_extended_task(const struct api_task_config *task, const struct api_command_task *command,
-                         struct jobspec_report *report);
+bool check_extended_task(const struct launch_plan *plan, struct jobspec_report *report);
 enum placeholder_context { IN_ARGUMENT, IN_TEMPLATE, IN_PLAIN_FILE };
 /* `where` starts the messages. */
 bool check_placeholders(struct checked_task *t, const char *where, struct str text, enum placeholder_context context);

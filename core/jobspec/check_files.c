@@ -1,36 +1,7 @@
 /* The rules for what a task gets into its sandbox and its container: files, checksums and Docker's volumes. */
 #include "core/jobspec/check.h"
 #include "core/thrift/task_data.h"
-#include "core/thrift/task_members.h"
-
-/* Whether one path is the other, or a directory above it. */
-static bool paths_overlap(struct str a, struct str b)
-{
-    struct str shorter = a.n < b.n ? a : b, longer = a.n < b.n ? b : a;
-    return shorter.n && memcmp(a.p, b.p, shorter.n) == 0 && (a.n == b.n || longer.p[shorter.n] == '/');
-}
-
-/* For a path without a leading slash. Mesos's fetcher cannot unpack other names than ASCII. */
-static const char *path_problem(struct str path)
-{
-    for (uint32_t i = 0; i < path.n; i++)
-        if ((unsigned char)path.p[i] < ' ' || (unsigned char)path.p[i] > '~' || path.p[i] == '\\')
-            return "must consist of printable ASCII characters other than \\";
-    if (!path.n || path.p[path.n - 1] == '/') return "must end with the name of a file";
-    while (path.n) {
-        struct str part = str_cut(&path, '/');
-        if (!part.n || str_eq(part, STR(".")) || str_eq(part, STR("..")))
-            return "must not contain \"..\", \".\" or \"//\"";
-    }
-    return NULL;
-}
-
-static struct str fetched_name(const struct api_mesos_fetcher_uri *uri)
-{
-    if (uri->output_file.n) return uri->output_file;
-    const char *slash = uri->value.n ? memrchr(uri->value.p, '/', uri->value.n) : NULL;
-    return slash ? (struct str){ slash + 1, uri->value.n - (uint32_t)(slash + 1 - uri->value.p) } : uri->value;
-}
+#include "core/launch/sandbox.h"
 
 static bool paths_overlap_volumes(struct str path, const struct api_volume *volumes, uint32_t n)
 {
@@ -43,15 +14,15 @@ static bool paths_overlap_volumes(struct str path, const struct api_volume *volu
 static const char *other_user(const struct checked_task *t, struct str path)
 {
     const struct api_mesos_container *mesos = t->task->container ? t->task->container->mesos : NULL;
-    struct str prefix = STR(HIDDEN_FILE_PREFIX);
     if (paths_overlap(path, STR("stdout")) || paths_overlap(path, STR("stderr"))) return "the output of the task";
-    if (path.n >= prefix.n && memcmp(path.p, prefix.p, prefix.n) == 0) return "the scheduler's own files";
+    if (str_has_prefix(path, HIDDEN_FILE_PREFIX)) return "the scheduler's own files";
     if (paths_overlap(path, STR("containers"))) return "the directory of Mesos's nested containers";
-    if (t->command->n_sidecars && paths_overlap(path, STR("shared"))) return "the directory that sidecars share";
-    if (task_data_mb(t->task) && paths_overlap(path, STR("data"))) return "the volume of \"data\"";
+    if (t->command->n_sidecars && paths_overlap(path, STR(SHARED_DIRECTORY)))
+        return "the directory that sidecars share";
+    if (t->plan->has_data && paths_overlap(path, STR(DATA_DIRECTORY))) return "the volume of \"data\"";
     if (mesos && paths_overlap_volumes(path, mesos->volumes, mesos->n_volumes)) return "one of \"volumes\"";
     for (uint32_t i = 0; i < t->task->n_mesos_fetcher_uris; i++)
-        if (paths_overlap(path, fetched_name(&t->task->mesos_fetcher_uris[i]))) return "a file of \"fetch\"";
+        if (paths_overlap(path, fetch_file_name(&t->task->mesos_fetcher_uris[i]))) return "a file of \"fetch\"";
     return NULL;
 }
 
@@ -65,7 +36,7 @@ static bool check_path(const struct checked_task *t, const struct api_task_file 
     if (file->path.n > LIMIT_TASK_FILE_PATH_BYTES)
         return report_error(r, NULL, "files: %s must have at most %d bytes (got %u)", name, LIMIT_TASK_FILE_PATH_BYTES,
                             file->path.n);
-    const char *problem = path_problem(file->path);
+    const char *problem = sandbox_path_problem(file->path);
     if (problem) return report_error(r, NULL, "files: %s %s", name, problem);
 
     const char *other = other_user(t, file->path);
@@ -74,31 +45,21 @@ static bool check_path(const struct checked_task *t, const struct api_task_file 
     return !other || report_error(r, NULL, "files: %s collides with %s; choose another path", name, other);
 }
 
-/* Docker reads a colon or a comma as the start of an option. */
-static const char *mount_problem(struct str path)
-{
-    if (!path.n || path.p[0] != '/') return "must be an absolute path";
-    if (memchr(path.p, ':', path.n) || memchr(path.p, ',', path.n)) return "must not contain ':' or ','";
-    if (paths_overlap(path, STR("/mnt/mesos/sandbox"))) return "must be outside the sandbox, /mnt/mesos/sandbox";
-    if (paths_overlap(path, STR("/proc")) || paths_overlap(path, STR("/sys"))) return "must be outside /proc and /sys";
-    return path_problem((struct str){ path.p + 1, path.n - 1 });
-}
-
 static bool check_mount(const struct checked_task *t, const struct api_task_file *file)
 {
     struct jobspec_report *r = t->report;
     const char *name = report_quote(r, file->path);
-    if (!t->has_image)
+    if (!t->plan->has_image)
         return report_error(r, NULL,
                             "files: \"mount\" of %s requires \"image\" or \"docker\"; a command finds the "
                             "file in its working directory",
                             name);
 
-    const char *problem = mount_problem(file->mount);
+    const char *problem = mount_point_problem(file->mount, MOUNT_OF_SANDBOX);
     for (const struct api_task_file *earlier = t->command->files; !problem && earlier < file; earlier++)
         if (paths_overlap(earlier->mount, file->mount)) problem = "collides with that of another file";
     /* The mount point would stay in the volume, as an empty file that belongs to root. */
-    if (!problem && paths_overlap(task_option(t->task, OPTION_DATA_MOUNT), file->mount))
+    if (!problem && paths_overlap(t->plan->data_mount, file->mount))
         problem = "must be outside \"data.mount\"; mount it elsewhere, such as in /etc, and let the command read or "
                   "copy it from there";
     return !problem ||
@@ -164,13 +125,13 @@ bool check_docker_volumes(const struct checked_task *t)
 {
     const struct api_command_task *c = t->command;
     struct jobspec_report *r = t->report;
-    if (c->n_volumes && !t->is_docker)
+    if (c->n_volumes && !t->plan->in_docker)
         return report_error(r, NULL, "CommandTask.volumes requires a Docker container; use container.mesos.volumes");
 
     for (uint32_t i = 0; i < c->n_volumes; i++) {
         const struct str paths[] = { c->volumes[i].host_path, c->volumes[i].container_path };
         for (size_t k = 0; k < 2; k++)
-            if (!paths[k].n || paths[k].p[0] != '/' || strcspn(paths[k].p, ":") != paths[k].n)
+            if (mount_point_problem(paths[k], MOUNT_OF_HOST))
                 return report_error(r, NULL,
                                     "volumes: with \"docker\", both paths must be absolute and have no ':' "
                                     "(got %s); \"data\" is a volume that the scheduler creates",

@@ -1,6 +1,6 @@
 /* The rules for fixed and mapped ports. */
 #include "core/jobspec/check.h"
-#include "core/thrift/placeholders.h"
+#include "core/launch/placeholders.h"
 
 enum { FIRST_UNPRIVILEGED_PORT = 1024 };
 
@@ -35,7 +35,7 @@ static bool check_port(const struct checked_task *t, const struct api_port_detai
     }
 
     int32_t listens = command_task_listen_port(t->command, port->name, port->host);
-    if (listens && listens < FIRST_UNPRIVILEGED_PORT && !t->is_docker && !str_eq(t->task->job->role, STR("root")))
+    if (listens && listens < FIRST_UNPRIVILEGED_PORT && !t->plan->in_docker && !str_eq(t->task->job->role, STR("root")))
         report_warning(r, NULL,
                        "ports: the task runs as its role, which usually cannot listen on port %d; let it listen on "
                        "a \"container\" port from 1024, or use \"docker\"",
@@ -57,7 +57,7 @@ static bool check_own_network(const struct checked_task *t)
                                 report_quote(r, name));
     }
 
-    const struct api_docker_container *docker = t->is_docker ? t->task->container->docker : NULL;
+    const struct api_docker_container *docker = t->plan->in_docker ? t->task->container->docker : NULL;
     for (uint32_t i = 0; docker && i < docker->n_parameters; i++)
         if (str_eq(docker->parameters[i].name, STR("net")) || str_eq(docker->parameters[i].name, STR("network")))
             return report_error(r, NULL,

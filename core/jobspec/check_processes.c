@@ -1,7 +1,7 @@
 /* The rules for the processes of an extended task: arguments, placeholders, sidecars and their resources. */
 #include "core/jobspec/check.h"
-#include "core/thrift/placeholders.h"
-#include "core/thrift/task_group.h"
+#include "core/launch/placeholders.h"
+#include "core/launch/task_group.h"
 
 #include <ctype.h>
 
@@ -133,7 +133,7 @@ static bool check_sidecar(struct checked_task *t, const struct api_sidecar *s)
 static bool check_sidecars(struct checked_task *t)
 {
     const struct api_command_task *c = t->command;
-    if (c->n_sidecars && t->is_docker)
+    if (c->n_sidecars && t->plan->in_docker)
         return report_error(t->report, NULL,
                             "sidecars cannot be combined with \"docker\", because a Mesos task group "
                             "cannot contain Docker containers; use \"image\"");
@@ -175,27 +175,23 @@ static bool check_resources(const struct checked_task *t)
 
 static bool check_docker_entrypoint(const struct checked_task *t)
 {
-    const struct api_docker_container *docker = t->is_docker ? t->task->container->docker : NULL;
+    const struct api_docker_container *docker = t->plan->in_docker ? t->task->container->docker : NULL;
     for (uint32_t i = 0; docker && t->command->n_entrypoint && i < docker->n_parameters; i++)
         if (str_eq(docker->parameters[i].name, STR("entrypoint")))
             return report_error(t->report, NULL, "\"entrypoint\" is also in \"docker.parameters\"; remove it there");
     return true;
 }
 
-bool check_extended_task(const struct api_task_config *task, const struct api_command_task *command,
-                         struct jobspec_report *report)
+bool check_extended_task(const struct launch_plan *plan, struct jobspec_report *report)
 {
-    struct checked_task t = { .task = task,
-                              .command = command,
-                              .report = report,
-                              .is_docker = task->container && task->container->docker,
-                              .has_image = command_task_has_root_executor(task) };
-    if (!check_port_details(&t) || !check_process(&t, "", command, t.has_image) || !check_docker_entrypoint(&t) ||
+    const struct api_command_task *command = launch_command(plan);
+    struct checked_task t = { .plan = plan, .task = plan->task, .command = command, .report = report };
+    if (!check_port_details(&t) || !check_process(&t, "", command, plan->has_image) || !check_docker_entrypoint(&t) ||
         !check_sidecars(&t) || !check_resources(&t) || !check_files(&t) || !check_checksums(&t) ||
         !check_docker_volumes(&t))
         return false;
 
-    return task_all_secrets(task, report->arena).n <= LIMIT_TASK_SECRETS ||
+    return plan->secrets.n <= LIMIT_TASK_SECRETS ||
            report_error(report, NULL, "a job must use at most %d secrets, with those of its files and sidecars",
                         LIMIT_TASK_SECRETS);
 }

@@ -74,8 +74,8 @@ const char *jobspec_newer_field(const struct api_task_config *task, struct arena
 /* Gives a task of CommandExecutor the executor name that its fields call for (core/thrift/command_task.h), whichever
  * of the two it had. A Docker task without an executor gets one if it needs it. Returns jobspec_newer_field(). */
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a);
-/* Two kinds of job have no new field, but run with default flags only as extended tasks. Where a flag admits them, they
- * stay as earlier releases stored them; elsewhere these functions convert them. Each ignores other tasks. */
+/* Two kinds of job have no new field, but run with default flags only as extended tasks. These functions convert them,
+ * and ignore other tasks. Aurora's calls store them unconverted, where a flag admits that. */
 /* A Docker image without an executor. */
 void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a);
 /* A command check in an image of the Mesos containerizer, which runs as the role only in a task group. */

@@ -1,6 +1,7 @@
 /* Which jobs an older leader would run wrongly, and the executor name that keeps it from launching them. */
 #include "core/jobspec/field.h"
-#include "core/thrift/task_group.h"
+#include "core/launch/plan.h"
+#include "core/launch/task_group.h"
 #include "core/thrift/value.h"
 
 /* The last field of CommandTask that 0.2.0 knows. */
@@ -73,14 +74,11 @@ void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a)
 
 void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
 {
-    struct api_command_task command;
-    if (!executor_runs_command(task->executor_config) || !command_task_has_root_executor(task) ||
-        task->container->docker || command_task_read(task->executor_config->data, a, &command, NULL) != 0 ||
-        !command.health_check || !command.health_check->command.p || jobspec_newer_field(task, a))
-        return;
+    const struct launch_plan *plan = launch_plan_make(task, a);
+    if (plan->kind != LAUNCH_IMAGE || !plan->check_is_root || jobspec_newer_field(task, a)) return;
 
     /* The name follows from the data, and an empty list of sidecars is enough for that. */
     struct str object = str_trim(task->executor_config->data);
     set_extended_data(task, arena_strf(a, "%.*s,\"sidecars\":[]}", (int)object.n - 1, object.p), a);
-    group_add_overhead(task, &command, 1, a);
+    group_add_overhead(task, launch_command(plan), 1, a);
 }

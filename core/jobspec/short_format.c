@@ -1,6 +1,6 @@
 /* The short format beyond its table: rules that involve several fields, and the data of CommandExecutor. */
 #include "core/jobspec/field.h"
-#include "core/thrift/task_group.h"
+#include "core/launch/task_group.h"
 
 /* ---- groups ---- */
 

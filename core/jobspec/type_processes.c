@@ -1,6 +1,6 @@
 /* Field types for what runs besides a shell command: `args`, `entrypoint` and `sidecars`. */
 #include "core/jobspec/field.h"
-#include "core/thrift/task_secrets.h"
+#include "core/launch/task_secrets.h"
 #include "core/thrift/value.h"
 
 /* ---- args and entrypoint ---- */

@@ -1,6 +1,6 @@
 /* The field `secrets`, and the rules for secrets in a task of any origin. */
 #include "core/jobspec/field.h"
-#include "core/thrift/task_secrets.h"
+#include "core/launch/task_secrets.h"
 
 static void read_secrets(struct draft *d, const struct field *f, const struct node *n)
 {

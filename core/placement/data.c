@@ -1,6 +1,7 @@
 #include "core/placement/data.h"
 
 #include "core/base/limits.h"
+#include "core/launch/sandbox.h"
 #include "core/placement/assignment.h"
 #include "core/placement/black_holes.h"
 #include "core/thrift/job_key.h"
@@ -139,6 +140,7 @@ static void request_creation(struct sched *s, struct group *g, const struct api_
 
     struct volume_operation *op = ARENA_NEW(a, struct volume_operation);
     op->creates = true;
+    op->opens = launch_needs_volume_group(config_plan(g->config));
     op->volume = (struct offer_volume){
         .index = disk->res.index,
         .size = v->size_mb * MILLI,

@@ -109,7 +109,7 @@ static struct group *group_new(struct sched *s, const struct task *t, struct res
     g->filter_cost = filter_cost(config->api);
     policy_init(&g->policy, config->api, &s->config, &g->arena);
     g->counts_hosts = config_has_limit_constraint(config->api) || policy_counts(&g->policy);
-    g->secrets.list = task_all_secrets(config->api, &g->secrets.arena);
+    g->secrets.list = secret_list_copy(config_plan(config)->secrets, &g->secrets.arena);
     g->penalty_ms = delay_ms;
     turns_join(s, g);
     if (config->is_per_agent) pinned_join(s, g, t);

@@ -26,7 +26,7 @@ static void start_next_read(struct sched *s)
     struct secret_read *request = ARENA_NEW(a, struct secret_read);
     request->id = ++reads->id;
     request->role = arena_str(a, r->task->job->role);
-    request->secrets = task_all_secrets(r->task, a);
+    request->secrets = secret_list_copy(launch_plan_make(r->task, &s->step.scratch)->secrets, a);
     step_effect(&s->step, EFFECT_SECRETS)->secrets = request;
 
     reads->reading = r;
@@ -65,7 +65,8 @@ void secrets_on_read(struct sched *s, const struct secret_read *result)
     struct secret_request *r = reads->reading;
     if (r) {
         struct secret_read checked = *result;
-        if (!checked.error.p) checked.error = task_secrets_problem(r->task, checked.secrets, &s->step.scratch);
+        struct arena *a = &s->step.scratch;
+        if (!checked.error.p) checked.error = launch_secrets_problem(launch_plan_make(r->task, a), checked.secrets, a);
         secrets_cancel(s, r);
         r->done(s, r, &checked);
     }

@@ -5,6 +5,7 @@
 #ifndef AURORA_CORE_PLACEMENT_SECRETS_H
 #define AURORA_CORE_PLACEMENT_SECRETS_H
 
+#include "core/launch/plan.h"
 #include "core/sched/sched_impl.h"
 
 struct group;

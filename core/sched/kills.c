@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/json/jsonin.h"
+#include "core/launch/plan.h"
 #include "core/thrift/availability_options.h"
 #include "core/thrift/command_task.h"
 
@@ -61,11 +62,11 @@ int64_t kill_grace_ms(struct sched *s, const struct task *t)
 {
     const struct api_executor_config *x = t->config->api->executor_config;
     if (!x || !x->data.n) return 0;
-    s->step.bytes += x->data.n; /* bounds what one step parses */
 
-    struct api_command_task command;
-    if (!command_task_read(x->data, &s->step.scratch, &command, NULL) && command.has_kill_grace_secs)
-        return (int64_t)(command.kill_grace_secs * 1000);
+    const struct api_command_task *command = launch_command(config_plan(t->config));
+    if (command->has_kill_grace_secs) return (int64_t)(command->kill_grace_secs * 1000);
+
+    s->step.bytes += x->data.n; /* bounds what one step parses */
     return thermos_grace_secs(x->data, &s->step.scratch) * 1000;
 }
 

@@ -1,15 +1,23 @@
 #include "core/sched/launch_failures.h"
 
+#include "core/launch/sandbox.h"
+#include "core/launch/script.h"
 #include "core/sched/status.h"
-#include "core/thrift/command_script.h"
-#include "core/thrift/task_group.h"
 
 #define FETCH_FAILED "Failed to fetch all URIs"
 /* All that the executor of a group may report after a failed fetch. */
 #define MEMBER_DESTROYED "Command terminated with signal Killed"
 #define FILES_ADVICE "For files, the agent must reach the scheduler (-task_files_url) and trust its certificate."
 
-enum condition { ALWAYS, WITH_FILES, WITH_CHECKSUMS, DOCKER_STARTING, GROUP_ASSIGNED, DOCKER_ASSIGNED, GROUP_FETCHING };
+enum condition {
+    ALWAYS,
+    WITH_FILES,
+    SCRIPT_FETCHING,
+    DOCKER_STARTING,
+    GROUP_ASSIGNED,
+    DOCKER_ASSIGNED,
+    GROUP_FETCHING
+};
 
 static const struct {
     const char *words; /* in Mesos's message */
@@ -32,8 +40,9 @@ static const struct {
     { FETCH_FAILED, WITH_FILES, "A download failed; see stderr. " FILES_ADVICE },
     { MEMBER_DESTROYED, GROUP_FETCHING,
       "The task was killed while it started, probably because a download failed; see stderr. " FILES_ADVICE },
-    { "exited with status " COMMAND_CHECKSUM_STATUS, WITH_CHECKSUMS,
-      "A fetched file does not have its sha256, or could not be checked or unpacked; see stderr." },
+    { "exited with status " SCRIPT_FETCH_STATUS, SCRIPT_FETCHING,
+      "A fetched file does not have its sha256, or could not be checked or unpacked; see stderr. An image needs "
+      "sha256sum, tar or unzip for that." },
 };
 
 static bool contains(struct str text, const char *words)
@@ -44,38 +53,46 @@ static bool contains(struct str text, const char *words)
     return false;
 }
 
-static bool holds(enum condition condition, const struct task *t, struct arena *a)
+static bool script_handles_fetches(const struct launch_plan *plan, const struct launch_policy *policy)
 {
-    const struct api_task_config *config = t->config->api;
-    bool is_docker = config->container && config->container->docker;
-    struct api_command_task c;
-    command_task_read_extended(config, a, &c);
+    for (uint32_t i = 0; i < plan->task->n_mesos_fetcher_uris; i++) {
+        struct launch_fetch fetch = launch_fetch(plan, policy, i);
+        if (fetch.sha256.p || fetch.unpacker == UNPACK_BY_SCRIPT) return true;
+    }
+    return false;
+}
 
+static bool holds(enum condition condition, const struct task *t)
+{
+    const struct launch_plan *plan = config_plan(t->config);
     switch (condition) {
     case WITH_FILES:
-        return c.n_files || (is_docker && task_secrets(config, a).n);
-    case WITH_CHECKSUMS:
-        return c.n_checksums > 0;
+        return plan->n_files || plan->has_secret_files;
+    case SCRIPT_FETCHING:
+        return script_handles_fetches(plan, &(struct launch_policy){ 0 });
     case DOCKER_STARTING:
-        return is_docker && !task_has_run(t);
+        return plan->in_docker && !task_has_run(t);
     case DOCKER_ASSIGNED:
-        return is_docker && t->status == API_SCHEDULE_STATUS_ASSIGNED;
+        return plan->in_docker && t->status == API_SCHEDULE_STATUS_ASSIGNED;
     case GROUP_ASSIGNED:
-        return task_runs_as_group(config, &c) && t->status == API_SCHEDULE_STATUS_ASSIGNED;
+        return plan->kind == LAUNCH_GROUP && t->status == API_SCHEDULE_STATUS_ASSIGNED;
     case GROUP_FETCHING:
-        return task_runs_as_group(config, &c) && !task_has_run(t) && (c.n_files || config->n_mesos_fetcher_uris);
+        return plan->kind == LAUNCH_GROUP && !task_has_run(t) && (plan->n_files || plan->task->n_mesos_fetcher_uris);
     case ALWAYS:
         break;
     }
     return true;
 }
 
-const char *launch_advice(const struct status_update *u, const struct task *t, struct arena *a)
+const char *launch_advice(const struct status_update *u, const struct task *t)
 {
-    if (!task_is_extended(t->config->api) || (u->state != MESOS_FAILED && u->state != MESOS_LOST)) return NULL;
+    if (u->state != MESOS_FAILED && u->state != MESOS_LOST) return NULL;
+
+    /* Other jobs keep Aurora's messages. */
+    if (!task_is_extended(t->config->api) && !holds(SCRIPT_FETCHING, t)) return NULL;
     if (str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"))) return NULL;
     for (size_t i = 0; i < sizeof(known_failures) / sizeof(*known_failures); i++)
-        if (contains(u->message, known_failures[i].words) && holds(known_failures[i].condition, t, a))
+        if (contains(u->message, known_failures[i].words) && holds(known_failures[i].condition, t))
             return known_failures[i].advice;
     return NULL;
 }
@@ -83,12 +100,12 @@ const char *launch_advice(const struct status_update *u, const struct task *t, s
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
     if (!task_is_extended(t->config->api)) return false;
-    bool was_destroyed = str_eq(u->message, STR(MEMBER_DESTROYED)) && holds(GROUP_FETCHING, t, &s->step.scratch);
+    bool was_destroyed = str_eq(u->message, STR(MEMBER_DESTROYED)) && holds(GROUP_FETCHING, t);
     if (!was_destroyed && !contains(u->message, FETCH_FAILED)) return false;
 
     int64_t leading_since_ms = s->wall_ms - (s->mono_ms - s->leading_ms);
     for (uint32_t i = 0; i < t->n_events; i++)
         if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED)
-            return t->events[i].timestamp_ms < leading_since_ms - 1 && holds(WITH_FILES, t, &s->step.scratch);
+            return t->events[i].timestamp_ms < leading_since_ms - 1 && holds(WITH_FILES, t);
     return false;
 }

@@ -5,7 +5,7 @@
 #include "core/sched/sched_impl.h"
 
 /* Sentences that name the likely remedy, such as a flag of the agent. NULL if there is none. */
-const char *launch_advice(const struct status_update *u, const struct task *t, struct arena *a);
+const char *launch_advice(const struct status_update *u, const struct task *t);
 /* Whether the agent could not fetch the task's files from the previous leader, which is not the task's fault. */
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t);
 

@@ -7,8 +7,8 @@
 #include "core/sched/status.h"
 #include "core/sched/stop_cause.h"
 #include "core/sched/tasks.h"
-#include "core/thrift/task_group.h"
-#include "core/thrift/task_members.h"
+#include "core/launch/plan.h"
+#include "core/launch/task_members.h"
 
 #include <assert.h>
 
@@ -75,10 +75,9 @@ static struct member member_new(struct str task_id, struct str sidecar, const st
 /* NULL if the updates of the task need no folding. */
 static struct instance *instance_new(struct sched *s, const struct task *t)
 {
-    const struct api_task_config *config = t->config->api;
-    struct api_command_task c;
-    s->step.bytes += config->executor_config->data.n; /* bounds what one step parses */
-    if (!command_task_read_extended(config, &s->step.scratch, &c) || !task_runs_as_group(config, &c)) return NULL;
+    const struct launch_plan *plan = config_plan(t->config);
+    if (plan->kind != LAUNCH_GROUP) return NULL;
+    const struct api_command_task c = *launch_command(plan);
     if (!c.n_sidecars && !(c.health_check && c.health_check->command.p)) return NULL;
 
     struct instance *in = xcalloc(1, sizeof(*in));

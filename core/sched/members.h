@@ -1,4 +1,4 @@
-/* Folds the status updates of the members of a task group (core/thrift/task_members.h) into those of one Aurora task.
+/* Folds the status updates of the members of a task group (core/launch/task_members.h) into those of one Aurora task.
  *
  *   - The task runs when all members run and have passed their first check, and is unhealthy while one of them is.
  *   - When one member has ended, the others are killed. The task ends with the last, so its resources and its volume

@@ -19,7 +19,7 @@
 #include "core/sched/offer.h"
 #include "core/sched/settings.h"
 #include "core/store/answer_tasks.h"
-#include "core/thrift/task_secrets.h"
+#include "core/launch/task_secrets.h"
 
 #include "api.gen.h"
 
@@ -189,6 +189,7 @@ struct launch_task {
 struct volume_operation {
     /* RESERVE and CREATE, from the unreserved entry `volume.index`. False: DESTROY, if it is created, and UNRESERVE. */
     bool creates;
+    bool opens; /* after CREATE, let Docker's users write it: launch_needs_volume_group() */
     struct offer_volume volume;
 };
 

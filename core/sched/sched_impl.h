@@ -53,7 +53,7 @@ struct sched_feature {
 };
 extern const struct sched_feature *const sched_features[]; /* ends with NULL */
 extern const struct sched_feature task_timers_feature, history_feature, reconcile_feature, task_stats_feature,
-    brake_feature, files_key_feature;
+    brake_feature, downloads_feature;
 
 /* ---------------- timers ---------------- */
 
@@ -139,6 +139,7 @@ struct sched {
     struct task_timer *task_timers; /* those that are set */
     struct stray *strays;
     struct members *members;
+    struct downloads *downloads;
     struct placement *placement;
     struct reconcile *reconcile;
     struct history *history;

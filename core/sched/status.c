@@ -2,6 +2,7 @@
  * is durable, like every effect. */
 #include "core/base/logline.h"
 #include "core/base/stats.h"
+#include "core/launch/plan.h"
 #include "core/sched/brake.h"
 #include "core/sched/kills.h"
 #include "core/sched/launch_failures.h"
@@ -13,7 +14,7 @@
 #include "core/sched/time_limit.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/task_messages.h"
-#include "core/thrift/task_members.h"
+#include "core/launch/task_members.h"
 
 static const enum api_schedule_status meaning[MESOS_STATES] = {
     [MESOS_STAGING] = API_SCHEDULE_STATUS_STARTING,
@@ -49,21 +50,9 @@ static const char *source_name(int source)
     return source >= 0 && source < STATUS_SOURCES ? names[source] : NULL;
 }
 
-static bool runs_command(const struct sched *s, const struct task *t)
+static bool has_health_check(const struct task *t)
 {
-    const struct api_executor_config *x = t->config->api->executor_config;
-    for (uint32_t i = 0; x && i < s->config.n_executors; i++)
-        if (str_eq(s->config.executors[i].name, executor_configured_name(x->name)))
-            return s->config.executors[i].runs_as_role;
-    return false;
-}
-
-static bool has_health_check(struct sched *s, const struct task *t)
-{
-    struct api_command_task task;
-    return runs_command(s, t) &&
-           command_task_read(t->config->api->executor_config->data, &s->step.scratch, &task, NULL) == 0 &&
-           task.health_check;
+    return launch_command(config_plan(t->config))->health_check != NULL;
 }
 
 bool task_has_run(const struct task *t)
@@ -105,7 +94,7 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     const struct task *t = store_task(s->store, u->task_id);
     if (!t) return o;
     o.message = status_message(u, t, sidecar, &s->step.scratch);
-    if (u->state == MESOS_RUNNING && u->health != HEALTH_GOOD && !task_has_run(t) && has_health_check(s, t))
+    if (u->state == MESOS_RUNNING && u->health != HEALTH_GOOD && !task_has_run(t) && has_health_check(t))
         o.to = API_SCHEDULE_STATUS_STARTING;
     if (u->state == MESOS_KILLED && u->health == HEALTH_BAD && status_stop_cause(u) != STOP_PLATFORM &&
         status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))) {
@@ -211,6 +200,19 @@ void status_acknowledge(struct sched *s, const struct status_update *u)
     memcpy(e->ack.uuid, u->uuid, sizeof e->ack.uuid);
 }
 
+/* The task that opens a volume is not stored and ends by itself. Mesos offers the volume after that. */
+static bool take_update_of_opener(struct sched *s, const struct status_update *u)
+{
+    if (!str_has_prefix(u->task_id, VOLUME_OPENER_PREFIX)) return false;
+    bool is_known = u->state >= 0 && u->state < MESOS_STATES;
+    if (is_known && status_in(meaning[u->state], ST(FAILED) | ST(KILLED) | ST(LOST)))
+        logline(LOG_WARN, "volume-not-opened",
+                "task=%s why=%s advice=\"the agent needs setfacl and the Mesos containerizer\"",
+                log_value(u->task_id).text, log_value(u->message).text);
+    status_acknowledge(s, u);
+    return true;
+}
+
 static void fetch_tasks(const struct sched *s, const struct status_update *v, uint32_t n)
 {
     struct str ids[STORE_FETCHED_AT_ONCE];
@@ -225,7 +227,8 @@ uint32_t status_updates(struct sched *s, const struct status_update *v, uint32_t
     for (; i < n && !step_full(&s->step); i++) {
         if (i % STORE_FETCHED_AT_ONCE == 0 && n > 1) fetch_tasks(s, &v[i], n - i);
         count_receipt(s, &v[i]);
-        if (!members_take_update(s, &v[i]) && status_apply(s, &v[i], (struct str){ 0 })) status_acknowledge(s, &v[i]);
+        if (take_update_of_opener(s, &v[i]) || members_take_update(s, &v[i])) continue;
+        if (status_apply(s, &v[i], (struct str){ 0 })) status_acknowledge(s, &v[i]);
     }
     return i;
 }

@@ -2,8 +2,9 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/plan.h"
 #include "core/sched/launch_failures.h"
-#include "core/thrift/task_group.h"
+#include "core/launch/task_group.h"
 
 #include <assert.h>
 
@@ -15,13 +16,12 @@ static bool ends_with(struct str text, struct str end)
 /* Mesos reports the container's limit, which includes the executor's share, and appends all of memory.stat. */
 static struct str out_of_memory(const struct task *t, struct str sidecar, struct arena *a)
 {
-    const struct api_task_config *config = t->config->api;
-    struct api_command_task c;
-    command_task_read_extended(config, a, &c);
-    bool has_limit = !sidecar.p && c.limits && c.limits->has_ram_mb;
-    int64_t ram_mb = has_limit ? c.limits->ram_mb : group_main_share(config, &c).ram_mb;
-    for (uint32_t i = 0; i < c.n_sidecars; i++)
-        if (str_eq(c.sidecars[i].name, sidecar)) ram_mb = c.sidecars[i].ram_mb;
+    const struct launch_plan *plan = config_plan(t->config);
+    const struct api_command_task *c = launch_command(plan);
+    bool has_limit = !sidecar.p && c->limits && c->limits->has_ram_mb;
+    int64_t ram_mb = has_limit ? c->limits->ram_mb : group_main_share(plan->task, c).ram_mb;
+    for (uint32_t i = 0; i < c->n_sidecars; i++)
+        if (str_eq(c->sidecars[i].name, sidecar)) ram_mb = c->sidecars[i].ram_mb;
     return arena_strf(a, "Memory limit exceeded: the task ran out of memory (%s: %lld MB).",
                       has_limit ? "limits.ram" : "ram", (long long)ram_mb);
 }
@@ -37,7 +37,7 @@ struct str status_message(const struct status_update *u, const struct task *t, s
     if (!u->message.p && str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK")))
         return STR("Task used more disk than requested.");
 
-    const char *advice = launch_advice(u, t, a);
+    const char *advice = launch_advice(u, t);
     if (advice) {
         struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
         return arena_strf(a, "%s Mesos reports: %.*s", advice, STR_ARG(text));

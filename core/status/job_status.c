@@ -1,6 +1,7 @@
 /* getJobStatus. */
 #include "core/cron/cron.h"
 #include "core/jobs/checks.h"
+#include "core/launch/plan.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/pending_groups.h"
 #include "core/record/record.h"
@@ -57,11 +58,7 @@ static struct config_facts facts_of_config(struct inquiry *q, const struct confi
         facts.version = v->info->number;
         if (v->info->failure != API_JOB_UPDATE_STATUS_ROLLED_BACK) break;
     }
-    const struct api_executor_config *executor = config->api->executor_config;
-    struct api_command_task command;
-    facts.has_health_check = executor_runs_command(executor) &&
-                             command_task_read(executor->data, &q->s->step.scratch, &command, NULL) == 0 &&
-                             command.health_check;
+    facts.has_health_check = launch_command(config_plan(config))->health_check != NULL;
     q->config_bytes += config->n_bytes;
     return q->configs[q->n_configs++] = facts;
 }

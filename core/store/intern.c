@@ -1,6 +1,7 @@
 #include "core/store/intern.h"
 
 #include "core/base/buf.h"
+#include "core/launch/plan.h"
 #include "core/store/store_impl.h"
 #include "core/thrift/job_options.h"
 
@@ -158,6 +159,13 @@ struct config *config_intern(struct config_pool *pool, const struct api_task_con
     pool->last_api = api;
     pool->last = &e->pub;
     return config_ref(&e->pub);
+}
+
+const struct launch_plan *config_plan(const struct config *c)
+{
+    struct config_entry *e = config_entry((struct config *)c);
+    if (!e->plan) e->plan = launch_plan_make(c->api, &e->arena);
+    return e->plan;
 }
 
 struct config *config_ref(struct config *c)

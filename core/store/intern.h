@@ -59,8 +59,9 @@ struct config_entry {
     struct table_link by_value; /* by encoded */
     struct table_link by_api;   /* by the address of pub.api, to find a config that we gave out without encoding it */
     struct config_pool *pool;
-    struct arena arena; /* pub.api */
-    struct buf encoded; /* TBinary of the storage form, for fast comparisons; empty if that is large */
+    struct arena arena;             /* pub.api */
+    const struct launch_plan *plan; /* in the arena; NULL before config_plan() */
+    struct buf encoded;             /* TBinary of the storage form, for fast comparisons; empty if that is large */
 };
 
 struct config_pool {

@@ -47,6 +47,9 @@ struct config {
     const struct config_ports *ports; /* core/store/config_ports.h; NULL: none has details */
 };
 
+/* core/launch/plan.h. It is made at the first call, so only the loop's thread may ask for it. */
+const struct launch_plan *config_plan(const struct config *c);
+
 struct task_event {
     int64_t timestamp_ms;
     enum api_schedule_status status;

@@ -174,12 +174,6 @@ int32_t command_task_listen_port(const struct api_command_task *c, struct str na
     return details && details->has_container ? details->container : host_port;
 }
 
-bool command_task_has_root_executor(const struct api_task_config *t)
-{
-    const struct api_container *c = t->container;
-    return c && (c->docker || (c->mesos && c->mesos->image));
-}
-
 bool task_config_has_port(const struct api_task_config *t, struct str name)
 {
     for (uint32_t i = 0; i < t->n_resources; i++)

@@ -55,8 +55,5 @@ bool task_config_has_port(const struct api_task_config *t, struct str name);
 struct str command_task_port_variable(struct str name, struct arena *a);
 /* The port of an HTTP or TCP check: the name of a port of the task, or a number. */
 bool command_task_port(const struct api_health_check *h, struct str *ret_port);
-/* True for a task with an image of any kind. Mesos runs its executor as root on the host. That process inherits the
- * task's environment, and starts command checks without changing to the task's user. */
-bool command_task_has_root_executor(const struct api_task_config *t);
 
 #endif

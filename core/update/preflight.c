@@ -31,7 +31,7 @@ bool preflight_passes(struct sched *s, struct updater *u)
     if (u->preflight.has_passed || u->preflight.request.task) return u->preflight.has_passed;
 
     const struct api_instance_task_config *desired = u->details->update->instructions->desired_state;
-    u->preflight.has_passed = !u->forward || !desired || !task_all_secrets(desired->task, &s->step.scratch).n;
+    u->preflight.has_passed = !u->forward || !desired || !launch_plan_make(desired->task, &s->step.scratch)->secrets.n;
     if (u->preflight.has_passed) return true;
 
     u->preflight.request = (struct secret_request){ .task = desired->task, .done = on_secrets };

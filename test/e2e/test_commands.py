@@ -112,7 +112,7 @@ class CommandTest(unittest.TestCase):
 
     def test_other_launches_that_are_too_large(self):
         for fields in ({"image": "debian", "env": {"V": '"' * 40000}},
-                       {"docker": {"image": "debian"}, "env": {"A": "x" * 70000, "B": "x" * 70000}},
+                       {"docker": {"image": "debian"}, "env": {"A": "x" * LAUNCH_BYTES}},
                        {"health": {"command": "#" * LAUNCH_BYTES}}):
             message = self.rejection(self.apply("large", "true", **fields))
             self.assertIn(f"at most {LAUNCH_BYTES} bytes at launch", message)

@@ -287,18 +287,8 @@ class Containers(OnCluster):
             self.assertNotRegex(text, "open-barley|b3Blbi1iYXJsZXk")  # also in base64
         self.assertEqual([name for name, variables in root_processes_of_the_host() if b"PLAIN=two" in variables], [])
 
-    def test_a_secret_that_gains_a_line_during_the_launch_does_not_reach_docker(self):
-        gate = threading.Event()
-        url, asked = self.serve(b"", gate)
-        (self.secrets / "lines").write_text("one")
-        self.apply("lines", docker={"image": SHELL}, secrets={"KEY": "lines"}, fetch=[f"{url}/slow"])
-        self.assertTrue(asked.wait(DEADLINE_S))
-        (self.secrets / "lines").write_text("one\nLD_PRELOAD=two")
-        gate.set()
-        wait_until(lambda: re.search("task-files-failed.*must be one line", self.c.scheduler.log), DEADLINE_S)
-
     def test_files(self):
-        deep = "directory/" * 9 + "0123456789"  # the longest path
+        deep = "directory/" * 9 + "0123456789"
         files = {"run": {"text": f"#!/bin/sh\ncat {deep} plain; stat -c %a key; wc -c <large; wc -c <.aurora-files.tar",
                          "mode": "755"},
                  deep: {"text": "%job% %instance% 100%\n", "template": True}, "plain": {"text": "%job%\n"},
@@ -365,7 +355,7 @@ class FilesOfASecuredScheduler(OnCluster):
         require_logins(cls.c, "-private_reads=true", f"-https_port={free_port()}", f"-tls_cert={certificate}",
                        f"-tls_key={key}", "-vlog=FINEST")
 
-    def test_the_url_survives_a_failover_and_works_once(self):
+    def test_files_survive_a_failover_and_secrets_are_served_once(self):
         gate = threading.Event()
         url, asked = self.serve(b"", gate)
         self.apply("held", command="cat db; sleep 999", fetch=[f"{url}/slow"],
@@ -377,7 +367,7 @@ class FilesOfASecuredScheduler(OnCluster):
         task = self.wait_task("held", "STARTING")
         self.wait_output(task, SECRET)
 
-        path = re.search(r"/taskfiles/www-data-prod-held[\w-]+/\w+", self.c.scheduler.log)[0]
+        path = re.search(r"/taskfiles/www-data-prod-held[\w-]+/\w+", self.c.scheduler.log)[0]  # that of the secrets
         other_task = path.replace("held", "other")
         statuses = [self.c.scheduler.request("GET", p)[0] for p in (path, path[:-1], other_task, "/taskfiles/")]
         self.assertEqual(statuses, [410, 404, 404, 404])

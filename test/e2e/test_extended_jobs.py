@@ -166,20 +166,35 @@ class Plans(Case):
         other = JOB | {"job": "www/prod/other", "ports": {"p": {"host": 31007}}}
         self.assertIn("Port 31007 is in use by www/prod/web (1 agent)", self.aurora("job", "plan", job=other))
 
-    def test_images_that_need_an_executor_get_one_only_where_the_flags_demand_it(self):
-        bare = {"job": "www/prod/web", "docker": {"image": "a"}}
-        checked = {"job": "www/prod/checked", "image": "a:1", "command": "x", "health": {"command": "y"}}
-        admitting = ["-require_docker_use_executor=false", "-allow_root_jobs=true"]
-        for flags, names in [([], ["CommandExecutorV2"] * 2), (admitting, [None, "CommandExecutor"])]:
-            self.start("-allowed_container_types=MESOS,DOCKER", *flags)
-            for job, name in zip([bare, checked], names, strict=True):
-                self.call("applyJob", job)
-                key = KEY | {"name": job["job"].split("/")[2]}
-                task = self.c.tasks(jobName=key["name"])[0]["assignedTask"]["task"]
-                self.assertEqual(name, task.get("executorConfig", {}).get("name"))
-                exported = self.export(key)
-                self.assertEqual(0.1, exported["cpus"])
-                self.assertEqual(["NONE"] * 2, [self.call("planJob", same)["action"] for same in (job, exported)])
+    def test_no_flag_changes_what_a_file_means(self):
+        """Two kinds of job have two stored forms. A new job gets the extended one, and a job keeps the one it has."""
+        def files(suffix):
+            return [{"job": f"www/prod/bare{suffix}", "docker": {"image": "a"}},
+                    {"job": f"www/prod/checked{suffix}", "image": "a:1", "command": "x", "health": {"command": "y"}}]
+
+        def check(job, name):
+            key = KEY | {"name": job["job"].split("/")[2]}
+            task = self.c.tasks(jobName=key["name"])[0]["assignedTask"]["task"]
+            self.assertEqual(name, task.get("executorConfig", {}).get("name"))
+            exported = self.export(key)
+            self.assertEqual(0.1, exported["cpus"])
+            self.assertEqual(["NONE"] * 2, [self.call("planJob", same)["action"] for same in (job, exported)])
+
+        self.start("-allowed_container_types=MESOS,DOCKER")
+        for job in files("-before"):
+            self.call("applyJob", job)
+            check(job, "CommandExecutorV2")
+
+        self.c.scheduler.stop()
+        self.c.scheduler.argv += ["-require_docker_use_executor=false", "-allow_root_jobs=true"]
+        self.c.scheduler.start()
+        for job in files("-after"):
+            self.call("applyJob", job)
+        for job in files("-before") + files("-after"):
+            check(job, "CommandExecutorV2")
+        for job, name in zip(files("-plain"), [None, "CommandExecutor"], strict=True):
+            self.aurora("job", "create", job["job"], job=job)
+            check(job, name)
 
     def test_export_and_key_order_change_nothing(self):
         print(f"SEED={SEED}")

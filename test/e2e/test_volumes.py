@@ -229,12 +229,12 @@ class VolumesTest(VolumeCase):
         for fields, text in [({"data": {}}, '"data.size" is required'),
                              ({"update": {"surge": 1}}, 'with "data"'),
                              ({"instances": "per agent"}, '"data". Use'),
-                             ({"secrets": {"A": "a"}, "fetch": ["file:///a.tgz"]}, "that Mesos unpacks"),
+                             ({"fetch": ["file:///data"]}, "outside the volume"),
                              ({"data": {"size": 0}}, "at least 1"),
                              ({"data": {"size": 1, "mount": "/data"}}, 'requires "image" or "docker"'),
                              ({"data": {"size": 1, "mount": "data"}, "image": "redis"}, "absolute path"),
-                             ({"data": {"size": 1, "mount": "/a/../b"}, "image": "redis"}, "absolute path"),
-                             ({"data": {"size": 1, "mount": "/a:/b"}, "image": "redis"}, "absolute path")]:
+                             ({"data": {"size": 1, "mount": "/a/../b"}, "image": "redis"}, 'not contain ".."'),
+                             ({"data": {"size": 1, "mount": "/a:/b"}, "image": "redis"}, "not contain ':'")]:
             self.assertIn(text, self.rejection(database(1, **fields)))
         self.assertIn("disk quota exceeded", self.rejection(database(1, tier="preferred")))
 

@@ -17,6 +17,7 @@ from tree import ROOT
 
 GUIDE = Path(ROOT, "docs/containers.md").read_text(encoding="utf-8")
 CGROUPS = Path("/sys/fs/cgroup")
+HAS_CGROUPS_V2 = (CGROUPS / "cgroup.controllers").exists()
 AGENT_IP = "10.76.0.1"  # tasks in a network of their own cannot reach the loopback
 PLAIN_AGENT = ("--launcher=", "--no-switch_user", "--executor_environment_variables=", "--ip=", "--hostname=",
                "--agent_subsystems=")
@@ -28,15 +29,17 @@ def guide_blocks(language: str) -> list[str]:
 
 def remove_cgroups(root: str) -> None:
     """Everything that the agent has started is in its cgroups."""
+    root = root if HAS_CGROUPS_V2 else f"*/{root}"
+
     def is_empty() -> bool:
-        pids = [pid for path in CGROUPS.glob(f"*/{root}/**/cgroup.procs") for pid in path.read_text().split()]
+        pids = [pid for path in CGROUPS.glob(f"{root}/**/cgroup.procs") for pid in path.read_text().split()]
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
         return not pids
 
     wait_until(is_empty, 60, what="the agent's processes end")
-    for directory in sorted(CGROUPS.glob(f"*/{root}/**"), reverse=True):
+    for directory in sorted(CGROUPS.glob(f"{root}/**"), reverse=True):
         with contextlib.suppress(OSError):
             directory.rmdir()
 
@@ -61,6 +64,9 @@ def container_agents(c: Cluster, engine: Engine, images: list[str], without: tup
 
     helpers = launcher_directory(Path(os.environ["TEST_MESOS_BIN"]).resolve())
     flags = guide_blocks("text")[0].replace("/etc/mesos/cni", str(networks)).replace("/usr/libexec/mesos", str(helpers))
+    if not HAS_CGROUPS_V2:
+        flags = flags.replace("cpu,memory,container_exec", "container_exec")
+        subprocess.run(["umount", CGROUPS / "unified"], capture_output=True, check=False)  # the fork aborts beside it
     roots = [f"{Path(c.dir).name}-{agent.name}" for agent in c.master.agents]
     for agent, root in zip(c.master.agents, roots, strict=True):
         agent.env = {}

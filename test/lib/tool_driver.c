@@ -7,6 +7,7 @@
  * With `restart` it prints "restart the master now" and waits for the loss of the master and its return. */
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "core/store/intern.h"
 #include "core/store/store.h"
 #include "mesos/driver.h"
 #include "mesos/executors.h"
@@ -37,8 +38,8 @@ static const struct str task_id = STR("tool-task"), unknown_id = STR("tool-unkno
 static struct api_job_key job = { STR("tool"), STR("test"), STR("sleep") };
 static struct api_executor_config command = { STR(EXECUTOR_COMMAND), STR("echo started; sleep 1000") };
 static struct api_task_config task_config = { .job = &job, .executor_config = &command };
-static struct config config = { .api = &task_config, .refs = 1 };
-static struct task task = { .refs = 1, .config = &config, .id = STR("tool-task") };
+static struct config_entry config = { .pub = { .api = &task_config, .refs = 1 } };
+static struct task task = { .refs = 1, .config = &config.pub, .id = STR("tool-task") };
 static char agent[256];
 
 static int64_t now_ms(void *arg)

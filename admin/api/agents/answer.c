@@ -1,7 +1,9 @@
 /* The answers of agents about files, and ours. */
 #include "admin/api/agents/sandbox.h"
 #include "admin/api/agents/task_place.h"
+#include "core/base/err.h"
 #include "core/base/text.h"
+#include "core/launch/sandbox.h"
 
 #include <cjson/cJSON.h>
 
@@ -177,4 +179,28 @@ bool sandbox_write_list(struct str json, struct buf *out)
     buf_addc(out, ']');
     cJSON_Delete(list);
     return ok;
+}
+
+static int check_entry(const cJSON *e)
+{
+    enum { OTHERS_READ = 7 }; /* the position in "-rw-r--r--" */
+    const char *mode = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "mode"));
+    if (!mode || strlen(mode) <= OTHERS_READ) return ERR_MALFORMED;
+
+    /* The agent will say that a directory cannot be read. */
+    if (*mode == 'd') return 0;
+    return sandbox_file_is_private(mode[OTHERS_READ] == 'r', (int64_t)member_number(e, "mtime")) ? ERR_REFUSED : 0;
+}
+
+int sandbox_check_entry(struct str json, struct str name)
+{
+    cJSON *list = cJSON_ParseWithLength(json.p, json.n);
+    int err = cJSON_IsArray(list) ? ERR_NOT_FOUND : ERR_MALFORMED;
+    for (const cJSON *e = cJSON_IsArray(list) ? list->child : NULL; e && err == ERR_NOT_FOUND; e = e->next) {
+        const char *path = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "path"));
+        const char *slash = path ? strrchr(path, '/') : NULL;
+        if (slash && str_eq(str_c(slash + 1), name)) err = check_entry(e);
+    }
+    cJSON_Delete(list);
+    return err;
 }

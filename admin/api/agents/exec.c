@@ -6,7 +6,7 @@
 #include "core/base/text.h"
 #include "core/base/uuid.h"
 #include "core/store/store.h"
-#include "core/thrift/session_script.h"
+#include "core/launch/script.h"
 #include "net/http_client.h"
 #include "net/recordio.h"
 
@@ -341,7 +341,7 @@ void execs_input(struct execs *e, struct http_request *r, const struct exec_inpu
 
 /* ---------------- the start ---------------- */
 
-static void launch_command(struct session *s)
+static void start_command(struct session *s)
 {
     agent_write_launch(&s->calls[CALL_OUTPUT].body, buf_cstr(&s->container), s->q.script, s->q.unix_user,
                        s->q.terminal);
@@ -355,7 +355,7 @@ static void on_reaper_output(struct http_call *c, struct str part)
     if (s->has_reaper) return;
     s->has_reaper = true;
     if (s->request)
-        launch_command(s);
+        start_command(s);
     else
         cancel_call(s, CALL_REAPER);
 }
@@ -367,13 +367,13 @@ static void on_reaper_end(struct http_call *c, int err)
     if (!s->has_reaper) fail_session(s, 502, describe_failure(s, c, err));
 }
 
-/* Before the command, so that it is there whenever the connection is lost: core/thrift/session_script.h. */
+/* Before the command, so that it is there whenever the connection is lost: core/launch/script.h. */
 static void launch_reaper(struct session *s, const char *parent)
 {
     struct str container = arena_strf(&s->arena, "{\"value\":\"%s-reaper\",\"parent\":%s}", s->name, parent);
-    s->q.script = session_script_marked(s->q.script, s->name, &s->arena);
-    agent_write_launch(&s->calls[CALL_REAPER].body, container.p, session_script_reaper(s->name, &s->arena),
-                       s->q.unix_user, (struct window_size){ 0 });
+    s->q.script = script_with_mark(s->q.script, s->name, &s->arena);
+    agent_write_launch(&s->calls[CALL_REAPER].body, container.p, script_of_reaper(s->name, &s->arena), s->q.unix_user,
+                       (struct window_size){ 0 });
     call_agent(s, CALL_REAPER, on_reaper_end, on_reaper_output);
 }
 
@@ -395,7 +395,7 @@ static void on_tasks(struct http_call *c, int err)
     else if (s->q.in_docker)
         launch_reaper(s, buf_cstr(&parent));
     else
-        launch_command(s);
+        start_command(s);
     buf_release(&parent);
 }
 

@@ -152,12 +152,29 @@ static uint32_t piece_bytes(const struct reader *r)
     return r->q.want == SANDBOX_DOWNLOAD || (r->tail && r->q.own) ? LIMIT_SANDBOX_PIECE_BYTES : r->q.length;
 }
 
+/* Splits the path of the query at its last slash. */
+static struct str directory_of(const struct reader *r, struct str *ret_name)
+{
+    const char *slash = memrchr(r->q.path.p, '/', r->q.path.n);
+    assert(slash != NULL);
+    uint32_t n = (uint32_t)(slash - r->q.path.p);
+    *ret_name = (struct str){ slash + 1, r->q.path.n - n - 1 };
+    return (struct str){ r->q.path.p, n };
+}
+
 static void write_target(struct reader *r)
 {
     struct buf *t = &r->target;
     buf_reset(t);
     if (r->q.want == SANDBOX_USAGE) {
         buf_adds(t, "/monitor/statistics");
+        return;
+    }
+
+    /* An agent tells the status of a file only in the list of its directory. It follows links there, too. */
+    if (r->q.unless_private) {
+        buf_adds(t, "/files/browse?path=");
+        url_encode(directory_of(r, &(struct str){ 0 }), t);
         return;
     }
     buf_adds(t, r->q.want == SANDBOX_LIST ? "/files/browse?path=" : "/files/read?path=");
@@ -281,12 +298,31 @@ static void on_usage(struct reader *r, struct str body)
              err == ERR_NOT_FOUND ? "The task is not running" : "The agent's response cannot be parsed");
 }
 
+static void on_status_of_file(struct reader *r, struct str list)
+{
+    struct str name;
+    (void)directory_of(r, &name);
+    int err = sandbox_check_entry(list, name);
+    if (err == ERR_REFUSED) {
+        fail(r, 403, SANDBOX_FILE_IS_PRIVATE);
+    } else if (err == ERR_NOT_FOUND) {
+        fail(r, 404, r->q.not_found);
+    } else if (err) {
+        fail(r, 502, "The agent's response cannot be parsed");
+    } else {
+        r->q.unless_private = false;
+        ask(r);
+    }
+}
+
 static void on_success(struct reader *r, struct str body)
 {
     struct buf data = { 0 };
     int64_t offset;
     if (r->q.want == SANDBOX_USAGE)
         on_usage(r, body);
+    else if (r->q.unless_private)
+        on_status_of_file(r, body);
     else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
         reply(r);
     else if (r->q.want == SANDBOX_LIST || !sandbox_read_piece(body, &data, &offset) || offset < 0)
@@ -303,6 +339,8 @@ static void on_answer(struct http_call *c, int err)
     struct reader *r = c->data;
     if (!r->x.request || r->s->closing) {
         fail(r, 503, "The scheduler is shutting down");
+    } else if (err == ERR_TOO_BIG && r->q.unless_private) {
+        fail(r, 502, "The task has secret files, and the directory has too many entries to tell them from others");
     } else if (err == ERR_TOO_BIG) {
         fail(r, 502,
              r->q.want == SANDBOX_LIST ? "The directory has too many files to list. They can be read by name"
@@ -321,7 +359,7 @@ static void on_answer(struct http_call *c, int err)
         r->q.path = r->q.other_path;
         r->q.other_path = (struct str){ 0 };
         ask(r);
-    } else if (c->status == 404) {
+    } else if (c->status == 404 || (c->status == 400 && r->q.unless_private)) {
         fail(r, 404, r->q.not_found);
     } else if (c->status == 400) {
         fail(r, 400, r->q.want == SANDBOX_LIST ? "The path is not a directory" : "The path is a directory");

@@ -8,6 +8,9 @@
 #include "admin/api/agents/own_output.h"
 #include "admin/api/rpc/exchange.h"
 
+#define SANDBOX_FILE_IS_PRIVATE                                                                                        \
+    "The file may contain secrets. Only 'aurora task exec' can read it (permission task:exec)"
+
 struct sandbox;
 
 enum sandbox_want {
@@ -25,6 +28,7 @@ struct sandbox_query {
     struct str other_path; /* read instead if there is no such path; may be unset */
     int64_t offset;        /* of the piece; -1: the last one, from the start of a line */
     bool own;              /* omit the records of Mesos from the piece (own_output.h) */
+    bool unless_private;   /* first look at the file's status, and deny access if it may have a secret */
     uint32_t length;       /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
     const char *not_found; /* the error if the agent has no such file; static */
 };
@@ -54,6 +58,8 @@ void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 /* Calls fn for each executor with the same fields, each after a comma. cpuLimit is only an enforced limit. */
 int usage_each_executor(struct str json, void (*fn)(struct str executor, struct str fields, void *arg), void *arg);
+/* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(); ERR_NOT_FOUND; ERR_MALFORMED. */
+int sandbox_check_entry(struct str json, struct str name);
 /* Turns the list of a folder into ours. */
 bool sandbox_write_list(struct str json, struct buf *out);
 

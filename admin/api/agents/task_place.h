@@ -1,16 +1,16 @@
-/* Where a process of a task is on its agent, and how a command runs beside it. It follows from the task's config, in
- * the same way as its launch (mesos/task_info.h). */
+/* Where a process of a task is on its agent, and how a command runs beside it. It follows from the task's launch
+ * plan. */
 #ifndef AURORA_ADMIN_API_AGENTS_TASK_PLACE_H
 #define AURORA_ADMIN_API_AGENTS_TASK_PLACE_H
 
+#include "core/store/store.h"
 #include "mesos/executors.h"
 
 struct task_place {
-    const struct task *task;
+    const struct launch_plan *plan;
+    const struct launch_process *process;
     const struct executor *executor; /* NULL: Docker's own, or one that is no longer configured */
-    struct api_command_task command; /* of the process; zero with another executor */
     struct str executor_id, mesos_task_id;
-    bool in_group, in_docker;
 };
 
 /* Everything is in the arena. Returns NULL, or why there is no such sidecar. */
@@ -18,9 +18,12 @@ const char *task_place_find(const struct task *t, struct str sidecar, const stru
                             struct arena *a, struct task_place *ret);
 struct str task_executor_id(const struct task *t, const struct executors *executors, struct arena *a);
 
-/* The path of the sandbox in the agent's file API, with a slash at the end. */
+/* The path of the process's sandbox in the agent's file API, with a slash at the end. */
 struct str task_place_sandbox(const struct task_place *p, struct str framework_id, struct arena *a);
-/* Whether a path in the sandbox may hold values of secrets, and therefore is never served. */
+/* The same for its executor. They differ in a task group. */
+struct str task_place_executor_sandbox(const struct task_place *p, struct str framework_id, struct arena *a);
+/* Whether the scheduler has put a secret or a file of its own at this path, which is therefore never served. Other
+ * names of such a file are recognized by its status: sandbox_file_is_private(). */
 bool task_place_hides(const struct task_place *p, struct str path);
 /* Whether a directory entry is one of the scheduler's own. It is hidden wherever it is. */
 bool sandbox_name_is_internal(struct str name);

@@ -139,7 +139,7 @@ static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, 
     q->mesos_task_id = place.mesos_task_id;
     q->unix_user = task_place_user(&place, p->site->c.executor_user);
     q->terminal = r.terminal;
-    q->in_docker = place.in_docker;
+    q->in_docker = place.plan->in_docker;
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/sched/downloads.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
@@ -69,7 +70,14 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
         return;
     }
     if (task_place_hides(&place, name)) {
-        refuse(p, 403, "The file may contain secrets. Only 'aurora task exec' can read it (permission task:exec)");
+        refuse(p, 403, SANDBOX_FILE_IS_PRIVATE);
+        return;
+    }
+
+    /* The fetcher logs the URL of the task's secrets. Nobody may see it while it works. */
+    bool reads_file = q.want == SANDBOX_PIECE || q.want == SANDBOX_DOWNLOAD;
+    if (reads_file && download_of_secrets_is_open(p->view->sched, t->id)) {
+        refuse(p, 404, "There is no such file. The task has not started yet");
         return;
     }
 
@@ -78,11 +86,12 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
 
     /* A member of a group that could not be launched has no sandbox. The executor's log has the cause. */
     bool is_output = str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"));
-    if (place.in_group && status_in(t->status, TASKS_TERMINAL) && is_output) {
-        place.in_group = false;
-        sandbox = task_place_sandbox(&place, sched_framework_id(p->view->sched), a);
+    if (place.plan->kind == LAUNCH_GROUP && status_in(t->status, TASKS_TERMINAL) && is_output) {
+        sandbox = task_place_executor_sandbox(&place, sched_framework_id(p->view->sched), a);
         q.other_path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
     }
+    /* The mode of the output is the agent's choice. */
+    q.unless_private = reads_file && place.plan->has_secret_files && !is_output;
     q.client = auth_client(p->site->c.auth, p->request);
     q.own = page_number(p, "own", 0, 1) && str_eq(name, STR("stderr"));
     q.agent_id = t->slave_id;

@@ -6,7 +6,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/update/updates.h"
-#include "core/thrift/task_members.h"
+#include "core/launch/task_members.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
-#include "core/thrift/task_members.h"
+#include "core/launch/task_members.h"
 
 #include <stdio.h>
 

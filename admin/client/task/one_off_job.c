@@ -4,7 +4,7 @@
 #include "admin/client/lib/http.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
-#include "core/thrift/command_script.h"
+#include "core/launch/script.h"
 
 #include <errno.h>
 #include <fcntl.h>

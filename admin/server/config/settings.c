@@ -202,6 +202,7 @@ static int set_executors(struct settings *s, const struct flags *f, struct buf *
         .thermos_executor_resources = flag_str(f, FLAG_thermos_executor_resources),
         .thermos_home_in_sandbox = flag_bool(f, FLAG_thermos_home_in_sandbox),
         .allow_root_jobs = flag_bool(f, FLAG_allow_root_jobs),
+        .trust_fetched_archives = flag_bool(f, FLAG_trust_fetched_archives),
         .commands_as_executor_user = str_eq(flag_str(f, FLAG_command_user), STR("EXECUTOR_USER")),
         .thermos_cpus = (milli)(flag_double(f, FLAG_thermos_executor_cpu) * 1000 + 0.5),
         .thermos_ram_mb = flag_bytes(f, FLAG_thermos_executor_ram) / (1 << 20) * 1000,

@@ -60,7 +60,7 @@ function policyText(policy) {
     return `as ${policy.coordinatorSlaPolicy?.coordinatorUrl} says`;
 }
 
-/** Then the resources exceed those of the job file: see core/thrift/task_group.h. */
+/** Then the resources exceed those of the job file: see core/launch/task_group.h. */
 const runsAsGroup = (c, task) =>
     !!task &&
     c.executorConfig.name === "CommandExecutorV2" &&

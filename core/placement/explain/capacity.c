@@ -284,7 +284,7 @@ void capacity_start(struct command *c, struct config *config, uint32_t starting,
     if (chain.taken) x->chain.taken = thrift_clone(&api_agent_claims_desc, chain.taken, &x->arena);
     x->replaces_in_place = chain.extras > 0 || task_data_mb(config->api);
     x->secrets = (struct secret_request){ .task = config->api, .done = on_secrets };
-    x->lacks_secrets = task_all_secrets(config->api, &x->arena).n > 0;
+    x->lacks_secrets = config_plan(config)->secrets.n > 0;
 
     x->kept = ARENA_ARRAY(&x->arena, int32_t, kept.n);
     bool has_limits = config_has_limit_constraint(config->api);

@@ -192,6 +192,10 @@ static bool add_parameters(const struct translation *t, bool as_role)
     for (size_t i = 0; i < d->n_parameters; i++) {
         const char *key = d->parameters[i]->key;
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
+
+        /* A confined container has a volume only as its owner. */
+        bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
+        if (t->is_confined && is_volume_group) continue;
         if (t->is_confined && !is_one_of(key, harmless)) return refuse_confined(t, "the Docker parameter ", key);
         if (as_role && strcmp(key, "user") == 0) return refuse_confined(t, "a volume with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);
@@ -284,7 +288,12 @@ static bool translate_docker(const struct translation *t, bool leaves_sandbox)
         buf_adds(t->err_text, "Shell specified but no command value provided");
         return false;
     }
-    if (as_role) add_sandbox_user(t);
+    if (as_role) {
+        add_sandbox_user(t);
+        run_complain(t->run, "mesos-local",
+                     "a trial runs a container with \"volumes\" or \"data\" as the job's role; a real agent runs it as "
+                     "the image's USER, or as root");
+    }
     if (t->is_confined && !as_role && !confine_image_user(t)) return false;
     if (c->shell) {
         WORDS_ADD(&t->out->options, "--entrypoint=/bin/sh");

@@ -8,8 +8,7 @@
 
 #include "mesos/local/agent/run.h"
 
-/* In the sandbox of the executor of every group. */
-#define SHARED_DIRECTORY "shared"
+#include "core/launch/sandbox.h"
 
 /* Before anything runs in the sandbox: creates the directories that a group shares, and the links to them. For
  * `volumes`, see struct run. False, with a reason in err_text. */

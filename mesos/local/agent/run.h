@@ -46,5 +46,7 @@ struct run *runner_runs(struct runner *r);
 struct run *runner_find(struct runner *r, const char *container_id);
 /* The id that Mesos gives to the task's container. The task must have a sandbox. */
 const char *run_container_id(const struct run *run);
+/* Appends a line to the task's stderr. */
+void run_complain(const struct run *run, const char *what, const char *detail);
 
 #endif

@@ -170,8 +170,7 @@ static void set_out_of_memory(struct run *run, uint64_t used_bytes)
     buf_release(&text);
 }
 
-/* Appends a line to the task's stderr. */
-static void complain(const struct run *run, const char *what, const char *detail)
+void run_complain(const struct run *run, const char *what, const char *detail)
 {
     int fd = sandbox_open_output(&run->sandbox, "stderr");
     if (fd < 0) return;
@@ -267,7 +266,7 @@ static void spawn_failed(struct run *run, const char *program, int err)
 {
     struct buf what = { 0 };
     buf_addf(&what, "Failed to launch command '%s'", program);
-    complain(run, buf_cstr(&what), uv_strerror(err));
+    run_complain(run, buf_cstr(&what), uv_strerror(err));
     buf_release(&what);
     report(run, MESOS__TASK_STATE__TASK_RUNNING, -1, NULL);
     set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, -1,
@@ -348,7 +347,8 @@ static void on_container_end(const struct container_end *end, void *arg)
     }
     /* The Docker containerizer reports nothing but the status. */
     bool is_docker = task_info_is_docker(run->info);
-    if (end->out_of_memory && is_docker) complain(run, "mesos-local", "the container has exceeded its memory limit");
+    if (end->out_of_memory && is_docker)
+        run_complain(run, "mesos-local", "the container has exceeded its memory limit");
     if (end->out_of_memory && !is_docker && !run->killed) set_out_of_memory(run, run->limits.memory_bytes);
 
     /* An engine does not distinguish a signal from a status. These two are taken for the signals that we have sent. */

@@ -1,6 +1,6 @@
 #include "mesos/local/agent/session.h"
 
-#include "core/thrift/session_script.h"
+#include "core/launch/script.h"
 #include "mesos/local/agent/container.h"
 
 #include <assert.h>
@@ -184,9 +184,9 @@ static void add_command(struct session *s, struct words *argv)
     if (run->container) container_exec_words(run->container, true, s->c.terminal.ws_row > 0, argv);
     if (run->container && !is_docker) {
         const char *mark = arena_strf(&a, "%020llu", (unsigned long long)uv_hrtime()).p;
-        script = session_script_marked(script, mark, &a);
+        script = script_with_mark(script, mark, &a);
         container_exec_words(run->container, false, false, &s->reaper_argv);
-        WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", session_script_reaper(mark, &a).p);
+        WORDS_ADD(&s->reaper_argv, "/bin/sh", "-c", script_of_reaper(mark, &a).p);
     }
     WORDS_ADD(argv, "/bin/sh", "-c", script.p);
     arena_release(&a);

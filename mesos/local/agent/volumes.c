@@ -87,6 +87,13 @@ void volumes_checkpoint(const char *work_dir, uint32_t agent, const Mesos__Offer
 
 /* ---------------- tasks ---------------- */
 
+/* An agent sets the mode only once. */
+static bool make_volume(char *path)
+{
+    if (access(path, F_OK) == 0) return true;
+    return make_folders(path) == 0 && chmod(path, 0750) == 0;
+}
+
 int volumes_link(const char *work_dir, const struct task *t, const Mesos__TaskInfo *info, const struct sandbox *sandbox,
                  struct words *found, struct buf *err_text)
 {
@@ -97,7 +104,7 @@ int volumes_link(const char *work_dir, const struct task *t, const Mesos__TaskIn
         const char *name = path ? info->resources[i]->disk->volume->container_path : NULL;
         if (!name || strchr(name, '/')) continue; /* Mesos skips such a volume, too */
 
-        if (make_folders(path) || chmod(path, 0750) || (sandbox->has_user && chown(path, sandbox->uid, sandbox->gid)) ||
+        if (!make_volume(path) || (sandbox->has_user && chown(path, sandbox->uid, sandbox->gid)) ||
             (!task_info_image(info) && symlink(path, arena_strf(&a, "%s/%s", sandbox->path, name).p))) {
             buf_addf(err_text, "Failed to link persistent volume '%s': %s", path, strerror(errno));
             err = ERR_IO;

@@ -1,7 +1,7 @@
 /* The fields that need 0.3: how they are stored, exported and checked. The cases use ' for ". */
 #include "core/jobspec/jobspec.h"
-#include "core/thrift/placeholders.h"
-#include "core/thrift/task_group.h"
+#include "core/launch/placeholders.h"
+#include "core/launch/task_group.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "core/sched/availability.h"
 #include "core/sched/status.h"
 #include "core/store/task.h"
-#include "core/thrift/task_members.h"
+#include "core/launch/task_members.h"
 #include "test/lib/random_value.h"
 #include "test/lib/sched_rig.h"
 

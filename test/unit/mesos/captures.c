@@ -17,6 +17,7 @@
  *     framework messages to executors
  *   relink: all after the first return             The recorded scheduler breaks the rules on purpose.
  *   master-failover                                One master after the other is replayed, at the same address. */
+#include "core/store/intern.h"
 #include "core/store/store.h"
 #include "mesos/proto.h"
 #include "test/lib/mesos_master.h"
@@ -332,11 +333,15 @@ static void describe_resources(struct buf *b, Mesos__Resource *const *v, size_t 
 }
 
 /* The recorded scheduler sent the bare command. */
-static const char *after_preamble(const char *script)
+static const char *after_preamble(const char *script, struct arena *a)
 {
-    static const char end[] = "trap aurora_stop TERM; ";
-    const char *at = strstr(script, end);
-    return at ? at + strlen(end) : script;
+    const char *call = strstr(script, "\naurora_run ");
+    if (!call) return script;
+
+    const char *word = strchr(call, '\'') + 1;
+    char *command = ARENA_ARRAY(a, char, strlen(word)), *end = command;
+    for (; word[1]; word += *word == '\'' ? 4 : 1) *end++ = *word;
+    return command;
 }
 
 static struct str describe_accept(struct replay *r, const Mesos__Scheduler__Call *c)
@@ -351,7 +356,8 @@ static struct str describe_accept(struct replay *r, const Mesos__Scheduler__Call
             const Mesos__TaskInfo *t = m->operations[i]->launch->task_infos[k];
             buf_addf(&b, "%s@%s", t->task_id->value, t->slave_id->value);
             describe_resources(&b, t->resources, t->n_resources);
-            if (t->command) buf_addf(&b, " runs %s shell=%d", after_preamble(t->command->value), t->command->shell);
+            if (t->command)
+                buf_addf(&b, " runs %s shell=%d", after_preamble(t->command->value, &r->a), t->command->shell);
             if (t->executor) {
                 buf_addf(&b, " executor %s runs %s", t->executor->executor_id->value, t->executor->command->value);
                 describe_resources(&b, t->executor->resources, t->executor->n_resources);
@@ -429,10 +435,10 @@ static struct config *config_of(struct replay *r, const Mesos__TaskInfo *t)
     tc->executor_config = ARENA_NEW(&r->a, struct api_executor_config);
     tc->executor_config->name = t->executor ? STR("custom") : STR("CommandExecutor");
     tc->executor_config->data = str_c(t->command ? t->command->value : "");
-    struct config *c = ARENA_NEW(&r->a, struct config);
-    c->api = tc;
-    c->refs = 1;
-    return c;
+    struct config_entry *c = ARENA_NEW(&r->a, struct config_entry);
+    c->pub = (struct config){ .api = tc, .refs = 1 };
+    c->plan = launch_plan_make(tc, &r->a);
+    return &c->pub;
 }
 
 static struct launch_task launch_task_of(struct replay *r, const Mesos__Offer *offer, const Mesos__TaskInfo *t)

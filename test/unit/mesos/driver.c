@@ -2,6 +2,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/store/intern.h"
 #include "core/store/store.h"
 #include "mesos/driver_internal.h"
 #include "mesos/proto.h"
@@ -263,12 +264,12 @@ static void rescind(struct test_master *m, const char *id)
 static struct api_job_key job = { STR("r"), STR("e"), STR("n") };
 static struct api_executor_config executor = { STR("CommandExecutor"), STR("true") };
 static struct api_task_config task_config = { .job = &job, .executor_config = &executor };
-static struct config config = { .api = &task_config, .refs = 1 };
+static struct config_entry config = { .pub = { .api = &task_config, .refs = 1 } };
 static const struct carve cpu_carve = { .index = 1, .kind = RES_CPUS, .amount = 100 };
 
 static struct task task_named(const char *id)
 {
-    return (struct task){ .refs = 1, .config = &config, .id = str_c(id), .slave_id = STR("S1") };
+    return (struct task){ .refs = 1, .config = &config.pub, .id = str_c(id), .slave_id = STR("S1") };
 }
 
 static void launch(struct test_master *m, const char *offer_id, const struct task *tasks, uint32_t n)
@@ -321,9 +322,10 @@ static void test_a_task_that_cannot_be_built_is_lost(void **state)
     test_master_expect(m, "offers O1@S1\n");
     struct api_executor_config unknown = { STR("unknown"), STR("") };
     struct api_task_config odd = { .job = &job, .executor_config = &unknown };
-    struct config odd_config = { .api = &odd, .refs = 1 };
+    static struct config_entry odd_config; /* keeps the memory of its plan */
+    odd_config.pub = (struct config){ .api = &odd, .refs = 1 };
     struct task tasks[] = { task_named("a"), task_named("odd") };
-    tasks[1].config = &odd_config;
+    tasks[1].config = &odd_config.pub;
     launch(m, "O1", tasks, 2);
     test_master_expect(m, "status odd TASK_LOST REASON_INVALID_OFFERS ack=0\nACCEPT O1 tasks=a refuse=5\n");
     test_master_offer(m, "O2", "S1");

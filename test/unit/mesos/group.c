@@ -1,6 +1,7 @@
 /* The division of an instance among the members of a task group and their executor. */
 #include "core/thrift/command_task.h"
 #include "mesos/group.h"
+#include "core/store/intern.h"
 #include "test/lib/mesos_offers.h"
 
 #include <setjmp.h>
@@ -24,10 +25,13 @@ static Mesos__Offer__Operation__LaunchGroup *launch(bool as_executor_user, struc
 {
     struct api_job_key key = { .role = STR("www"), .environment = STR("prod"), .name = STR("web") };
     struct api_executor_config executor = { .name = COMMAND_EXECUTOR_V2, .data = str_c(job) };
-    struct api_task_config api = { .job = &key, .executor_config = &executor };
-    struct config config = { .api = &api };
+    struct api_task_config api = { .job = &key,
+                                   .executor_config = &executor,
+                                   .n_metadata = 1,
+                                   .metadata = &(struct api_metadata){ STR("aurora.secret.DB"), STR("first") } };
+    struct config_entry config = { .pub = { .api = &api }, .plan = launch_plan_make(&api, a) };
     struct assigned_port port = { STR("dns"), 31005 };
-    struct task task = { .config = &config, .id = STR("T"), .slave_host = STR("h"), .ports = &port, .n_ports = 1 };
+    struct task task = { .config = &config.pub, .id = STR("T"), .slave_host = STR("h"), .ports = &port, .n_ports = 1 };
     struct secret secrets[] = { { STR("DB"), STR("first"), STR("1") }, { .name = STR("second"), .value = STR("2") } };
     struct launch_task lt = { .task = &task,
                               .tier = STR("preferred"),

@@ -3,6 +3,7 @@
 #include "core/store/store.h"
 #include "core/thrift/thrift.h"
 #include "mesos/task_info.h"
+#include "core/store/intern.h"
 #include "test/lib/mesos_offers.h"
 
 #include <setjmp.h>
@@ -24,7 +25,7 @@ struct fixture {
     struct api_task_config config;
     struct api_job_key job;
     struct api_executor_config executor;
-    struct config interned;
+    struct config_entry interned;
     struct task task;
     struct launch_task lt;
     Mesos__Offer *offer;
@@ -50,12 +51,12 @@ static void set_up_task(struct fixture *f)
     f->executor = (struct api_executor_config){ .name = STR("mine"), .data = STR("{}") };
     f->config.job = &f->job;
     f->config.executor_config = &f->executor;
-    f->interned.api = &f->config;
+    f->interned.pub.api = &f->config;
     f->task = (struct task){
         .refs = 1,
         .status = API_SCHEDULE_STATUS_ASSIGNED,
         .instance_id = 7,
-        .config = &f->interned,
+        .config = &f->interned.pub,
         .id = STR("www-prod-hello-7-abc"),
         .slave_id = STR("S1"),
         .slave_host = STR("host-1"),
@@ -96,6 +97,7 @@ static int tear_down(void **state)
 
 static void build(struct fixture *f)
 {
+    f->interned.plan = launch_plan_make(&f->config, &f->a);
     assert_int_equal(task_info_build(&f->lt, f->offer, &f->c, &f->a, &f->info, &f->why), 0);
     /* Unpacking fails if a required field is missing. */
     struct buf b = { 0 };
@@ -206,13 +208,13 @@ static void test_executor_data_is_the_assigned_task(void **state)
     assert_true(at.task->has_priority); /* the stored form contains defaults */
 }
 
-/* A script ends with the job's command, after the preamble. */
+/* The last line of a script has the job's command as one word. */
 static void assert_script(const char *script, const char *command)
 {
-    size_t n = strlen(script), tail = strlen(command) + 2;
-    assert_true(n > tail);
-    assert_memory_equal(script + n - tail, "; ", 2);
-    assert_string_equal(script + n - tail + 2, command);
+    const char *word = strchr(strrchr(script, '\n'), '\'');
+    assert_non_null(word);
+    assert_memory_equal(word + 1, command, strlen(command));
+    assert_int_equal(word[1 + strlen(command)], '\'');
 }
 
 static void test_command_task(void **state)
@@ -398,6 +400,8 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
     struct api_container containers[] = { { .mesos = &(struct api_mesos_container){ .image = &image } },
                                           { .docker = &(struct api_docker_container){ .image = STR("nginx") } } };
     f->executor.name = STR("CommandExecutor");
+    f->config.metadata = &(struct api_metadata){ STR("aurora.secret.TOKEN"), STR("name") };
+    f->config.n_metadata = 1;
     f->lt.secrets = (struct secret_list){ &(struct secret){ STR("TOKEN"), STR("name"), STR("hidden") }, 1 };
     for (int i = 0; i < 4; i++) {
         f->config.container = &containers[i % 2];
@@ -412,9 +416,16 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
             assert_true(strncmp(name, "PORT", 4) == 0 || strncmp(name, "AURORA_", 7) == 0);
         }
         assert_null(strstr(command->value, "hidden"));
+        assert_string_equal(f->info->health_check->command->value, "exit 0");
+        if (f->config.container->docker) {
+            const Mesos__ContainerInfo__DockerInfo *docker = f->info->container->docker;
+            assert_int_equal(docker->n_parameters, 2);
+            assert_string_equal(docker->parameters[0]->key, "env");
+            assert_string_equal(docker->parameters[0]->value, "A=it's $(id) `id` \\ \n;");
+            continue;
+        }
         assert_int_equal(f->info->health_check->command->environment->n_variables + 1,
                          command->environment->n_variables);
-        assert_script(f->info->health_check->command->value, "exit 0");
 
         char output[100] = "";
         FILE *shell = popen(command->value, "r");
@@ -456,6 +467,7 @@ static void test_an_executor_ignores_volumes_without_an_image(void **state)
 
 static void assert_impossible(struct fixture *f, const char *why)
 {
+    f->interned.plan = launch_plan_make(&f->config, &f->a);
     assert_int_equal(task_info_build(&f->lt, f->offer, &f->c, &f->a, &f->info, &f->why), ERR_INVALID);
     assert_string_equal(f->why, why);
     assert_null(f->info);

@@ -5,10 +5,10 @@
 
 #include "core/base/arena.h"
 
-/* Of the files that the scheduler puts into a sandbox for its own purposes. They may contain secrets. */
-#define HIDDEN_FILE_PREFIX ".aurora-"
 /* Begins the message of a task that a sidecar has ended. The sidecar's name and a colon follow. */
 #define MESSAGE_SIDECAR "Sidecar "
+/* Begins the id of the short Mesos task that opens a new volume to Docker's users. The volume's id follows. */
+#define VOLUME_OPENER_PREFIX "aurora-volume."
 
 /* With an unset sidecar, the id of the main process. */
 static inline struct str member_task_id(struct str task_id, struct str sidecar, struct arena *a)

@@ -16,9 +16,6 @@ struct group_share {
 /* The least that Mesos accepts for its default executor. */
 #define GROUP_EXECUTOR_SHARE ((struct group_share){ .milli_cpus = 10, .ram_mb = 32, .disk_mb = 1 })
 
-/* True for an extended task of the Mesos containerizer with sidecars, an image, or secrets in variables. */
-bool task_runs_as_group(const struct api_task_config *task, const struct api_command_task *command);
-
 struct group_share group_sidecar_share(const struct api_sidecar *sidecar);
 /* The parts of the executor and of all sidecars; zero unless the task runs as a group. */
 struct group_share group_overhead(const struct api_task_config *task, const struct api_command_task *command);

@@ -6,7 +6,7 @@
 #ifndef AURORA_CORE_THRIFT_PLACEHOLDERS_H
 #define AURORA_CORE_THRIFT_PLACEHOLDERS_H
 
-#include "core/thrift/task_secrets.h"
+#include "core/launch/task_secrets.h"
 
 enum placeholder_kind {
     PLACEHOLDER_HOST,

@@ -1,4 +1,4 @@
-#include "core/thrift/placeholders.h"
+#include "core/launch/placeholders.h"
 
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"

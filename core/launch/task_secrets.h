@@ -28,12 +28,6 @@ bool secret_name_valid(struct str name);
 bool secret_from_metadata(const struct api_metadata *m, struct secret *ret);
 /* At most LIMIT_TASK_SECRETS, without values. */
 struct secret_list task_secrets(const struct api_task_config *task, struct arena *a);
-/* All that a launch needs: task_secrets(), and then the other names in sidecars and template files. */
-struct secret_list task_all_secrets(const struct api_task_config *task, struct arena *a);
-/* Why the task cannot start with these values of task_all_secrets(), for the job's users. Unset if it can. */
-struct str task_secrets_problem(const struct api_task_config *task, struct secret_list all, struct arena *a);
-/* The part of such a list that the main process gets as variables. */
-struct secret_list secret_list_variables(struct secret_list all);
 /* The entry for the secret of this name, or NULL. */
 const struct secret *secret_list_find(struct secret_list list, struct str name);
 struct secret_list secret_list_copy(struct secret_list from, struct arena *a);

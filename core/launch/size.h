@@ -1,12 +1,11 @@
 /* Whether an agent can start a command. Mesos passes the command and its environment from process to process as JSON in
  * a single argument, which Linux limits to LIMIT_LAUNCH_BYTES. */
-#ifndef AURORA_CORE_JOBS_LAUNCH_SIZE_H
-#define AURORA_CORE_JOBS_LAUNCH_SIZE_H
+#ifndef AURORA_CORE_LAUNCH_SIZE_H
+#define AURORA_CORE_LAUNCH_SIZE_H
 
-#include "core/thrift/command_task.h"
+#include "core/launch/plan.h"
 
 /* NULL if the task fits; otherwise the error, in the arena. The values of secrets are unknown, and are not counted. */
-const char *launch_size_error(const struct api_task_config *task, const struct api_command_task *command,
-                              bool allow_root, struct arena *a);
+const char *launch_size_error(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a);
 
 #endif

@@ -1,6 +1,6 @@
 /* The script of a task in a Docker container, where only the first process gets the signal.
- * test/e2e/test_commands.py has the other tasks. */
-#include "core/thrift/command_script.h"
+ * test/e2e/test_launch_commands.py has all kinds of launch, but no bash. */
+#include "core/launch/script.h"
 
 #include <setjmp.h>
 #include <signal.h>
@@ -19,11 +19,13 @@
 static int run_in_docker(const char *shell, const char *command, bool stop, char output[100])
 {
     struct arena a = { 0 };
-    struct api_task_config task = { .job = &(struct api_job_key){ .role = STR("www") },
-                                    .container = &(struct api_container){
-                                        .docker = &(struct api_docker_container){ .image = STR("debian") } } };
-    struct api_command_task c = { .command = str_c(command), .has_kill_grace_secs = true, .kill_grace_secs = 60 };
-    struct str script = command_script(&task, &c, (struct secret_list){ 0 }, true, &a);
+    struct api_task_config task = {
+        .job = &(struct api_job_key){ .role = STR("www") },
+        .container = &(struct api_container){ .docker = &(struct api_docker_container){ .image = STR("debian") } },
+        .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, str_c(command) }
+    };
+    const struct launch_plan *plan = launch_plan_make(&task, &a);
+    struct str script = script_of_process(plan, &plan->processes[0], &(struct launch_policy){ 0 }, &a);
 
     int ends[2], status;
     assert_int_equal(pipe(ends), 0);
@@ -31,6 +33,8 @@ static int run_in_docker(const char *shell, const char *command, bool stop, char
     assert_true(pid >= 0);
     if (pid == 0) {
         setsid();
+        (void)signal(SIGINT, SIG_DFL); /* a shell may have started the test in the background */
+        (void)signal(SIGQUIT, SIG_DFL);
         dup2(ends[1], STDOUT_FILENO);
         execl(shell, "sh", "-c", script.p, (char *)NULL);
         _exit(127);
@@ -62,6 +66,8 @@ static void the_signal_is_forwarded(void **state)
                                "exec " SERVER " | (trap '' TERM; cat)",
                                "true | exec " SERVER,
                                "exec " SERVER " & wait",
+                               "if false; then exec true; fi; " SERVER "; sleep 60",
+                               "bash -c 'set -m; \"$0\" \"$@\" & wait' " SERVER,
                                "(cd /; exec " SERVER "); sleep 60",
                                "cat >/dev/null <<E\nexec it\nE\n" SERVER "; sleep 60",
                                ": <<A <<- 'B' && true\nA\nexec it\n\tB\n" SERVER "; sleep 60",
@@ -84,23 +90,34 @@ static void the_exit_status_is_kept(void **state)
     assert_string_equal(output, "it's\n");
 }
 
-static void exec_keeps_the_first_process(void **state)
+static void only_a_leading_exec_is_the_first_process(void **state)
+{
+    (void)state;
+    const struct {
+        const char *command;
+        bool is_first;
+    } cases[] = { { PARENT, true },
+                  { "\n " PARENT " 2>&1", true },
+                  { "exec sh -c 'cd / && exec sh -c \"echo \\$PPID\"' || true", true },
+                  { PARENT " | cat", false },
+                  { PARENT " & wait", false },
+                  { "exec 2>&1; " PARENT, false },
+                  { "true; " PARENT, false } };
+    char output[100];
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        run_in_docker("/bin/sh", cases[i].command, false, output);
+        assert_int_equal(strtol(output, NULL, 10) == getpid(), cases[i].is_first);
+    }
+}
+
+static void interrupts_are_not_ignored(void **state)
 {
     (void)state;
     char output[100];
-    const char *commands[] = { "cd / && " PARENT,
-                               "false || " PARENT " 2>&1",
-                               "# it's next\n" PARENT,
-                               ": $(echo ';') \"it's\" '\\' \\'\n\n{ " PARENT "; }",
-                               "true | true; true & " PARENT,
-                               ": <<-\"E\"; true\nit's (\n\tE\n" PARENT,
-                               ": $((1 << 2))\n" PARENT,
-                               "if true; then " PARENT "; fi",
-                               "if false; then :; else " PARENT "; fi",
-                               "for i in 1; do " PARENT "; done" };
-    for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
-        run_in_docker("/bin/sh", commands[i], false, output);
-        assert_int_equal(strtol(output, NULL, 10), getpid());
+    const char *shells[] = { "/bin/sh", "/bin/bash" };
+    for (size_t i = 0; i < 2; i++) {
+        run_in_docker(shells[i], "trap 'echo got' INT QUIT; kill -INT $$; kill -QUIT $$; echo on", false, output);
+        assert_string_equal(output, "got\ngot\non\n");
     }
 }
 
@@ -109,7 +126,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_signal_is_forwarded),
         cmocka_unit_test(the_exit_status_is_kept),
-        cmocka_unit_test(exec_keeps_the_first_process),
+        cmocka_unit_test(only_a_leading_exec_is_the_first_process),
+        cmocka_unit_test(interrupts_are_not_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
-#include "core/thrift/task_group.h"
+#include "core/launch/task_group.h"
 
-#include "core/thrift/task_secrets.h"
+#include "core/launch/plan.h"
 
 #include <math.h>
 
@@ -8,20 +8,6 @@
 static int64_t bounded(double amount)
 {
     return amount > 0 ? llround(fmin(amount, 1e15)) : 0;
-}
-
-static bool has_secret_variables(const struct api_task_config *task)
-{
-    for (uint32_t i = 0; i < task->n_metadata; i++)
-        if (secret_from_metadata(&task->metadata[i], &(struct secret){ 0 })) return true;
-    return false;
-}
-
-bool task_runs_as_group(const struct api_task_config *task, const struct api_command_task *command)
-{
-    const struct api_container *c = task->container;
-    if (!task_is_extended(task) || (c && c->docker)) return false;
-    return command->n_sidecars || (c && c->mesos && c->mesos->image) || has_secret_variables(task);
 }
 
 struct group_share group_sidecar_share(const struct api_sidecar *sidecar)
@@ -32,7 +18,7 @@ struct group_share group_sidecar_share(const struct api_sidecar *sidecar)
 
 struct group_share group_overhead(const struct api_task_config *task, const struct api_command_task *command)
 {
-    if (!task_runs_as_group(task, command)) return (struct group_share){ 0 };
+    if (launch_kind_of(task, command) != LAUNCH_GROUP) return (struct group_share){ 0 };
     struct group_share sum = GROUP_EXECUTOR_SHARE;
     for (uint32_t i = 0; i < command->n_sidecars; i++) {
         struct group_share share = group_sidecar_share(&command->sidecars[i]);
@@ -57,7 +43,7 @@ struct group_share group_main_share(const struct api_task_config *task, const st
 
 void group_add_overhead(struct api_task_config *task, const struct api_command_task *command, int sign, struct arena *a)
 {
-    if (!task_runs_as_group(task, command)) return;
+    if (launch_kind_of(task, command) != LAUNCH_GROUP) return;
     struct group_share others = group_overhead(task, command);
     struct api_resource *resources = ARENA_ARRAY(a, struct api_resource, task->n_resources);
     for (uint32_t i = 0; i < task->n_resources; i++) {

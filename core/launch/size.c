@@ -1,7 +1,7 @@
-#include "core/jobs/launch_size.h"
+#include "core/launch/size.h"
 
 #include "core/base/limits.h"
-#include "core/thrift/command_script.h"
+#include "core/launch/script.h"
 
 #include <assert.h>
 
@@ -30,12 +30,13 @@ static uint64_t escaped_bytes(struct str s, unsigned depth)
     return bytes;
 }
 
-static uint64_t environment_bytes(const struct api_task_config *task, const struct api_command_task *command,
-                                  bool keep_from_root, unsigned depth)
+static uint64_t environment_bytes(const struct launch_plan *plan, const struct api_command_task *command,
+                                  unsigned depth)
 {
+    const struct api_task_config *task = plan->task;
     assert(depth >= 1);
     uint64_t bytes = 0, frame = escaped_bytes(VARIABLE_JSON, depth - 1);
-    for (uint32_t i = 0; !keep_from_root && i < command->n_environment; i++)
+    for (uint32_t i = 0; plan->variables == VARIABLES_FROM_MESOS && i < command->n_environment; i++)
         bytes +=
             frame + escaped_bytes(command->environment_keys[i], depth) + escaped_bytes(command->environment[i], depth);
     for (uint32_t i = 0; i < task->n_resources; i++)
@@ -45,14 +46,15 @@ static uint64_t environment_bytes(const struct api_task_config *task, const stru
 
 /* The argument has the CommandInfo, and the environment once more. With an image, the CommandInfo is itself a JSON
  * string within it. */
-static uint64_t mesos_argument_bytes(const struct api_task_config *task, const struct api_command_task *command,
-                                     struct str script, bool keep_from_root)
+static uint64_t mesos_argument_bytes(const struct launch_plan *plan, const struct api_command_task *command,
+                                     struct str script)
 {
-    unsigned depth = command_task_has_root_executor(task) ? 2 : 1;
+    const struct api_task_config *task = plan->task;
+    unsigned depth = plan->has_image ? 2 : 1;
     uint64_t key_bytes = (uint64_t)task->job->role.n + task->job->environment.n + task->job->name.n;
     uint64_t bytes = AGENT_BYTES + JOB_KEY_COPIES * key_bytes + escaped_bytes(script, depth);
-    bytes += environment_bytes(task, command, keep_from_root, depth);
-    bytes += environment_bytes(task, command, keep_from_root, 1);
+    bytes += environment_bytes(plan, command, depth);
+    bytes += environment_bytes(plan, command, 1);
     for (uint32_t i = 0; i < task->n_mesos_fetcher_uris; i++) {
         const struct api_mesos_fetcher_uri *uri = &task->mesos_fetcher_uris[i];
         bytes += escaped_bytes(URI_JSON, depth - 1) + escaped_bytes(uri->value, depth) +
@@ -86,23 +88,22 @@ static struct str joined_arguments(const struct api_command_task *command, struc
     return text;
 }
 
-static uint64_t launch_bytes(const struct api_task_config *task, const struct api_command_task *command,
-                             bool allow_root, struct arena *a)
+static uint64_t launch_bytes(const struct launch_plan *plan, const struct launch_process *process,
+                             const struct launch_policy *policy, struct arena *a)
 {
     /* A request may have megabytes of it, which are not worth copying and scanning on the loop. */
+    const struct api_command_task *command = &process->command;
     if (command->command.n > 2 * LIMIT_LAUNCH_BYTES) return command->command.n;
 
-    bool keep_from_root = !allow_root && command->command.p && command_task_has_root_executor(task);
-    struct str script = command->command.p ? command_script(task, command, task_secrets(task, a), keep_from_root, a)
-                                           : joined_arguments(command, a);
-    if (task->container && task->container->docker) return docker_argument_bytes(command, script);
-    return mesos_argument_bytes(task, command, script, keep_from_root);
+    struct str script = command->command.p ? script_of_process(plan, process, policy, a) : joined_arguments(command, a);
+    if (plan->in_docker) return docker_argument_bytes(command, script);
+    return mesos_argument_bytes(plan, command, script);
 }
 
-const char *launch_size_error(const struct api_task_config *task, const struct api_command_task *command,
-                              bool allow_root, struct arena *a)
+static const char *process_size_error(const struct launch_plan *plan, const struct launch_process *process,
+                                      const struct launch_policy *policy, struct arena *a)
 {
-    uint64_t bytes = launch_bytes(task, command, allow_root, a);
+    uint64_t bytes = launch_bytes(plan, process, policy, a);
     if (bytes > LIMIT_LAUNCH_BYTES)
         return arena_strf(a,
                           "command and environment must have at most %u bytes at launch, where Mesos encodes them and "
@@ -110,17 +111,21 @@ const char *launch_size_error(const struct api_task_config *task, const struct a
                           LIMIT_LAUNCH_BYTES, (unsigned long long)bytes)
             .p;
 
-    const struct api_health_check *check = command->health_check;
-    bytes = check && check->command.p ? command_check_script(task, check->command, a).n + 1 : 0;
+    const struct api_health_check *check = process->command.health_check;
+    bytes = check && check->command.p ? script_of_check(plan, process, a).n + 1 : 0;
     if (bytes > LIMIT_LAUNCH_BYTES)
         return arena_strf(a, "healthCheck.command must have at most %u bytes at launch (got %llu)", LIMIT_LAUNCH_BYTES,
                           (unsigned long long)bytes)
             .p;
-
-    for (uint32_t i = 0; i < command->n_sidecars && i < LIMIT_TASK_SIDECARS; i++) {
-        struct api_command_task process = command_task_of_sidecar(&command->sidecars[i]);
-        const char *error = launch_size_error(task, &process, true, a);
-        if (error) return arena_strf(a, "sidecars[%u]: %s", i, error).p;
-    }
     return NULL;
+}
+
+const char *launch_size_error(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a)
+{
+    const char *error = process_size_error(plan, &plan->processes[0], policy, a);
+    for (uint32_t i = 1; !error && i < plan->n_processes && i <= LIMIT_TASK_SIDECARS; i++) {
+        error = process_size_error(plan, &plan->processes[i], policy, a);
+        if (error) error = arena_strf(a, "sidecars[%u]: %s", i - 1, error).p;
+    }
+    return error;
 }

@@ -1,0 +1,53 @@
+/* The rules for mount points and for paths in the sandbox. */
+#include "core/launch/sandbox.h"
+
+#define SANDBOX_IN_IMAGE "/mnt/mesos/sandbox"
+
+bool paths_overlap(struct str a, struct str b)
+{
+    if (a.n > b.n) return paths_overlap(b, a);
+    return a.n && memcmp(a.p, b.p, a.n) == 0 && (a.n == b.n || b.p[a.n] == '/');
+}
+
+/* For a path without a leading slash. With one spelling for each path, overlaps can be found by comparing. */
+static const char *spelling_problem(struct str path)
+{
+    if (!path.n || path.p[path.n - 1] == '/') return "must end with the name of a file or directory";
+    while (path.n) {
+        struct str name = str_cut(&path, '/');
+        if (!name.n || str_eq(name, STR(".")) || str_eq(name, STR("..")))
+            return "must not contain \"..\", \".\" or \"//\"";
+    }
+    return NULL;
+}
+
+const char *sandbox_path_problem(struct str path)
+{
+    /* Mesos's fetcher cannot unpack other names. */
+    for (uint32_t i = 0; i < path.n; i++)
+        if ((unsigned char)path.p[i] < ' ' || (unsigned char)path.p[i] > '~' || path.p[i] == '\\')
+            return "must consist of printable ASCII characters other than \\";
+    return spelling_problem(path);
+}
+
+const char *mount_point_problem(struct str path, enum mount_source source)
+{
+    if (!path.n || path.p[0] != '/') return "must be an absolute path";
+
+    /* Docker reads a colon as the start of an option. */
+    if (memchr(path.p, ':', path.n) || memchr(path.p, 0, path.n)) return "must not contain ':' or NUL";
+
+    /* The operator has allowed these with a flag, and they are how a monitor gets the host's /sys. */
+    if (source == MOUNT_OF_HOST) return NULL;
+
+    for (uint32_t i = 0; i < path.n; i++)
+        if ((unsigned char)path.p[i] < ' ' || path.p[i] == ',') return "must not contain ',' or control characters";
+    if (paths_overlap(path, STR(SANDBOX_IN_IMAGE))) return "must be outside the sandbox, " SANDBOX_IN_IMAGE;
+    if (paths_overlap(path, STR("/proc")) || paths_overlap(path, STR("/sys"))) return "must be outside /proc and /sys";
+    return spelling_problem((struct str){ path.p + 1, path.n - 1 });
+}
+
+struct str sandbox_mount_source(uint32_t index, struct arena *a)
+{
+    return arena_strf(a, HIDDEN_FILE_PREFIX "mount-%u", index);
+}

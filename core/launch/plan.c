@@ -1,0 +1,202 @@
+#include "core/launch/plan.h"
+
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/launch/placeholders.h"
+#include "core/thrift/task_data.h"
+
+#include <assert.h>
+
+/* ---------------- the kind of launch ---------------- */
+
+static bool has_docker(const struct api_task_config *task)
+{
+    return task->container && task->container->docker;
+}
+
+static bool has_mesos_image(const struct api_task_config *task)
+{
+    return task->container && task->container->mesos && task->container->mesos->image;
+}
+
+static bool has_secret_variables(const struct api_task_config *task)
+{
+    for (uint32_t i = 0; i < task->n_metadata; i++)
+        if (secret_from_metadata(&task->metadata[i], &(struct secret){ 0 })) return true;
+    return false;
+}
+
+/* A group has resources of its own in the stored config, so this rule cannot change after a release. */
+static bool is_group(const struct api_task_config *task, const struct api_command_task *command)
+{
+    /* A job that 0.2.0 could run keeps its launch. */
+    if (!task_is_extended(task)) return false;
+
+    /* Only a group has several processes, and only there is no executor that is root, or shows secrets to ps. */
+    return command->n_sidecars || has_mesos_image(task) || has_secret_variables(task);
+}
+
+enum launch_kind launch_kind_of(const struct api_task_config *task, const struct api_command_task *command)
+{
+    if (!task->executor_config && has_docker(task)) return LAUNCH_BARE_DOCKER;
+    if (!executor_runs_command(task->executor_config)) return LAUNCH_EXECUTOR;
+    if (has_docker(task)) return LAUNCH_DOCKER;
+    if (is_group(task, command)) return LAUNCH_GROUP;
+    if (has_mesos_image(task)) return LAUNCH_IMAGE;
+    return LAUNCH_HOST;
+}
+
+/* What follows from each kind. An executor is given the config, and its row only says whose processes it starts. */
+static const struct {
+    enum launch_user user;
+    enum launch_variables variables;
+    enum launch_stop stop;
+    bool executor_is_root;
+} traits[] = {
+    [LAUNCH_EXECUTOR] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_ALL, false },
+    [LAUNCH_BARE_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_MESOS, STOP_SIGNALS_FIRST, true },
+    [LAUNCH_HOST] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_ALL, false },
+    [LAUNCH_IMAGE] = { USER_ROLE, VARIABLES_FROM_SCRIPT, STOP_SIGNALS_ALL, true },
+    [LAUNCH_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_DOCKER, STOP_SIGNALS_FIRST, true },
+    [LAUNCH_GROUP] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_FIRST, false },
+};
+
+/* ---------------- processes ---------------- */
+
+static struct api_command_task read_command(struct launch_plan *plan, struct arena *a)
+{
+    const struct api_executor_config *executor = plan->task->executor_config;
+    struct api_command_task command = { 0 };
+    if (!executor_runs_command(executor)) return command;
+    if (command_task_read(executor->data, a, &command, NULL) == 0) return command;
+
+    if (task_is_extended(plan->task)) {
+        plan->is_unreadable = true;
+        return (struct api_command_task){ 0 };
+    }
+
+    /* The task is from a time when all data was a command. */
+    return (struct api_command_task){ .command = executor->data };
+}
+
+static struct launch_process sidecar_process(const struct api_sidecar *sidecar, struct arena *a)
+{
+    struct secret_list secrets = { ARENA_ARRAY(a, struct secret, sidecar->n_secrets), sidecar->n_secrets };
+    for (uint32_t i = 0; i < secrets.n; i++)
+        secrets.v[i] = (struct secret){ .variable = sidecar->secrets_keys[i], .name = sidecar->secrets[i] };
+
+    return (struct launch_process){ .sidecar = sidecar->name,
+                                    .command = command_task_of_sidecar(sidecar),
+                                    .secrets = secrets,
+                                    .has_image = sidecar->image.p != NULL };
+}
+
+static void plan_processes(struct launch_plan *plan, const struct api_command_task *command, struct arena *a)
+{
+    plan->processes = ARENA_ARRAY(a, struct launch_process, (size_t)command->n_sidecars + 1);
+    plan->processes[plan->n_processes++] = (struct launch_process){ .command = *command,
+                                                                    .secrets = task_secrets(plan->task, a),
+                                                                    .has_image = plan->has_image };
+    for (uint32_t i = 0; i < command->n_sidecars; i++)
+        plan->processes[plan->n_processes++] = sidecar_process(&command->sidecars[i], a);
+}
+
+const struct launch_process *launch_process_named(const struct launch_plan *plan, struct str sidecar)
+{
+    if (!sidecar.n) return &plan->processes[0];
+    for (uint32_t i = 1; i < plan->n_processes; i++)
+        if (str_eq(plan->processes[i].sidecar, sidecar)) return &plan->processes[i];
+    return NULL;
+}
+
+/* ---------------- secrets and files ---------------- */
+
+/* One entry beyond the limit lets validation see that it is exceeded. */
+static void add_secret(struct secret_list *all, struct str name)
+{
+    if (all->n <= LIMIT_TASK_SECRETS && secret_name_valid(name) && !secret_list_find(*all, name))
+        all->v[all->n++] = (struct secret){ .name = name };
+}
+
+static struct launch_file plan_file(const struct api_task_file *file, struct secret_list *all)
+{
+    struct launch_file planned = { .file = file };
+    struct placeholder p;
+    for (struct str rest = file->text; file->is_template && placeholder_next(&rest, &p);) {
+        if (p.kind != PLACEHOLDER_SECRET) continue;
+        planned.is_secret = true;
+        add_secret(all, p.name);
+    }
+    return planned;
+}
+
+static void plan_secrets_and_files(struct launch_plan *plan, struct arena *a)
+{
+    const struct api_command_task *command = launch_command(plan);
+    struct secret_list variables = plan->processes[0].secrets;
+    struct secret found[LIMIT_TASK_SECRETS + 1];
+    struct secret_list all = { found, variables.n };
+    assert(variables.n <= LIMIT_TASK_SECRETS);
+
+    for (uint32_t i = 0; i < variables.n; i++) found[i] = variables.v[i];
+    for (uint32_t i = 1; i < plan->n_processes; i++)
+        for (uint32_t k = 0; k < plan->processes[i].secrets.n; k++)
+            add_secret(&all, plan->processes[i].secrets.v[k].name);
+
+    plan->has_secrets_file = plan->variables == VARIABLES_FROM_DOCKER && task_is_extended(plan->task) && variables.n;
+    plan->has_secret_files = plan->has_secrets_file;
+    plan->n_files = command->n_files;
+    plan->files = ARENA_ARRAY(a, struct launch_file, command->n_files);
+    for (uint32_t i = 0; i < command->n_files; i++) {
+        plan->files[i] = plan_file(&command->files[i], &all);
+        plan->has_secret_files |= plan->files[i].is_secret;
+    }
+    plan->secrets = secret_list_copy(all, a);
+}
+
+static bool is_line_of_text(struct str s)
+{
+    for (size_t at = 0, n; at < s.n; at += n) {
+        n = utf8_length((const uint8_t *)s.p + at, s.n - at);
+        if (!n || s.p[at] == '\n' || s.p[at] == '\r') return false;
+    }
+    return true;
+}
+
+struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a)
+{
+    if (!plan->has_secrets_file) return (struct str){ 0 };
+
+    /* Docker reads one variable from each line of that file. */
+    for (const struct secret *s = values.v; s < values.v + values.n; s++)
+        if (s->variable.p && !is_line_of_text(s->value))
+            return arena_strf(a,
+                              "Secret %.*s/%.*s must be one line of UTF-8 to be a variable with \"docker\" (a template "
+                              "in \"files\" can hold it)",
+                              STR_ARG(plan->task->job->role), STR_ARG(s->name));
+    return (struct str){ 0 };
+}
+
+/* ---------------- the plan ---------------- */
+
+const struct launch_plan *launch_plan_make(const struct api_task_config *task, struct arena *a)
+{
+    struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
+    plan->task = task;
+    plan->in_docker = has_docker(task);
+    plan->has_image = plan->in_docker || has_mesos_image(task);
+    plan->has_data = task_data_mb(task) > 0;
+    plan->data_mount = task_option(task, OPTION_DATA_MOUNT);
+
+    struct api_command_task command = read_command(plan, a);
+    plan->kind = launch_kind_of(task, &command);
+    plan->user = traits[plan->kind].user;
+    plan->variables = traits[plan->kind].variables;
+    plan->stop = traits[plan->kind].stop;
+    plan->check_is_root =
+        traits[plan->kind].executor_is_root && command.health_check && command.health_check->command.p;
+
+    plan_processes(plan, &command, a);
+    plan_secrets_and_files(plan, a);
+    return plan;
+}

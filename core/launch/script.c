@@ -1,0 +1,271 @@
+#include "core/launch/script.h"
+
+#include "core/base/text.h"
+#include "core/launch/sandbox.h"
+#include "core/thrift/task_data.h"
+
+#include "scripts.gen.h"
+
+#include <assert.h>
+#include <limits.h>
+#include <math.h>
+
+enum { USUAL_BYTES = 4000 }; /* of a script */
+
+/* After `/bin/sh -c COMMAND`: that shell gets the script's $0, unless it has that anyway. */
+#define OWN_NAME " ${0#/bin/sh}"
+
+void add_shell_word(struct buf *out, const char *before, struct str word)
+{
+    buf_adds(out, before);
+    buf_addc(out, '\'');
+    for (const char *quote; word.n && (quote = memchr(word.p, '\'', word.n));) {
+        uint32_t n = (uint32_t)(quote - word.p) + 1;
+        buf_add(out, word.p, n);
+        buf_adds(out, "\\''");
+        word = (struct str){ quote + 1, word.n - n };
+    }
+    buf_add_str(out, word);
+    buf_addc(out, '\'');
+}
+
+static struct buf begin_script(const struct launch_plan *plan)
+{
+    struct buf script = { 0 };
+    (void)buf_reserve(&script, USUAL_BYTES);
+    add_shell_word(&script, SCRIPT_ACCOUNT "aurora_account ", plan->task->job->role);
+    buf_addc(&script, '\n');
+    return script;
+}
+
+static struct str finish_script(struct buf *script, struct arena *a)
+{
+    struct str text = arena_str(a, (struct str){ buf_cstr(script), (uint32_t)script->len });
+    buf_release(script);
+    return text;
+}
+
+/* ---------------- the sandbox ---------------- */
+
+static void add_kept_path(struct buf *kept, struct str path)
+{
+    buf_add_str(kept, path);
+    buf_adds(kept, "//");
+}
+
+/* The paths that an archive must not write, in the form of scripts/fetched.sh. */
+static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
+{
+    struct buf kept = { 0 };
+    buf_adds(&kept, "//stdout//stderr//");
+    if (plan->has_data) add_kept_path(&kept, STR(DATA_DIRECTORY));
+    if (launch_has_sidecars(plan)) add_kept_path(&kept, STR(SHARED_DIRECTORY));
+    for (uint32_t i = 0; i < plan->n_files; i++) add_kept_path(&kept, plan->files[i].file->path);
+
+    const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
+    for (uint32_t i = 0; mesos && i < mesos->n_volumes; i++) add_kept_path(&kept, mesos->volumes[i].container_path);
+    return finish_script(&kept, a);
+}
+
+/* Each file is verified just before it is unpacked, since an earlier archive could replace it. */
+static void add_fetches(struct buf *out, const struct launch_plan *plan, const struct launch_policy *policy,
+                        struct arena *a)
+{
+    bool has_functions = false;
+    for (uint32_t i = 0; i < plan->task->n_mesos_fetcher_uris; i++) {
+        struct launch_fetch fetch = launch_fetch(plan, policy, i);
+        if (!fetch.sha256.p && fetch.unpacker != UNPACK_BY_SCRIPT) continue;
+
+        if (!has_functions) {
+            add_shell_word(out, SCRIPT_FETCHED "aurora_kept=", kept_paths(plan, a));
+            buf_addc(out, '\n');
+            has_functions = true;
+        }
+        if (fetch.sha256.p) {
+            add_shell_word(out, "aurora_verify ", fetch.name);
+            add_shell_word(out, " ", fetch.sha256);
+            buf_adds(out, " || exit " SCRIPT_FETCH_STATUS "\n");
+        }
+        if (fetch.unpacker == UNPACK_BY_SCRIPT) {
+            add_shell_word(out, "aurora_unpack ", fetch.name);
+            buf_adds(out, " \"$aurora_kept\" || exit " SCRIPT_FETCH_STATUS "\n");
+        }
+    }
+}
+
+static void add_sandbox(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
+                        const struct launch_policy *policy, struct arena *a)
+{
+    if (launch_has_sidecars(plan)) buf_adds(out, SCRIPT_LINK_SHARED);
+    if (process->sidecar.p) return;
+
+    if (plan->kind == LAUNCH_GROUP && plan->has_data && !process->has_image) buf_adds(out, SCRIPT_LINK_DATA);
+    add_fetches(out, plan, policy, a);
+}
+
+/* ---------------- variables ---------------- */
+
+static bool shell_can_export_all(const struct api_command_task *c)
+{
+    for (uint32_t i = 0; i < c->n_environment; i++)
+        if (!variable_name_valid(c->environment_keys[i])) return false;
+    return true;
+}
+
+static void add_assignments(struct buf *out, const struct api_command_task *c, struct arena *a)
+{
+    for (uint32_t i = 0; i < c->n_environment; i++)
+        add_shell_word(out, " ",
+                       arena_strf(a, "%.*s=%.*s", STR_ARG(c->environment_keys[i]), STR_ARG(c->environment[i])));
+}
+
+/* Appends `rest`, which runs with the variables that the executor must not have. `command` keeps a read-only
+ * variable, such as bash's UID, from ending the shell. */
+static void add_with_variables(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
+                               struct str rest, struct arena *a)
+{
+    for (uint32_t i = 0; plan->variables == VARIABLES_FROM_SCRIPT && i < process->secrets.n; i++) {
+        struct str name = process->secrets.v[i].variable;
+        assert(variable_name_valid(name));
+        buf_addf(out, "command export \"%.*s=$" SCRIPT_SECRET_PREFIX "%.*s\"; unset " SCRIPT_SECRET_PREFIX "%.*s\n",
+                 STR_ARG(name), STR_ARG(name), STR_ARG(name));
+    }
+
+    const struct api_command_task *c = &process->command;
+    if (!c->n_environment) {
+        buf_add_str(out, rest);
+    } else if (shell_can_export_all(c)) {
+        buf_adds(out, "command export");
+        add_assignments(out, c, a);
+        buf_addc(out, '\n');
+        buf_add_str(out, rest);
+    } else {
+        /* An image need not have env(1), so it is the last resort. */
+        buf_adds(out, "exec env --");
+        add_assignments(out, c, a);
+        add_shell_word(out, " /bin/sh -c ", rest);
+        buf_adds(out, OWN_NAME);
+    }
+}
+
+/* Ends the script with `last`, and releases that. */
+static struct str finish_with(struct buf *script, struct buf *last, const struct launch_plan *plan,
+                              const struct launch_process *process, bool exports, struct arena *a)
+{
+    struct str rest = { buf_cstr(last), (uint32_t)last->len };
+    if (exports)
+        add_with_variables(script, plan, process, rest, a);
+    else
+        buf_add_str(script, rest);
+    buf_release(last);
+    return finish_script(script, a);
+}
+
+/* ---------------- the scripts of a process ---------------- */
+
+/* A second more than the grace period, in tenths. */
+static int linger_ticks(const struct api_command_task *command)
+{
+    double grace_secs = command->has_kill_grace_secs ? command->kill_grace_secs : COMMAND_TASK_DEFAULT_GRACE_SECS;
+    assert(grace_secs >= 0);
+    return (int)lrint(fmin(grace_secs * 10 + 10, INT_MAX));
+}
+
+/* Some programs must be process 1 of their container. A command that begins with `exec PROGRAM` can be that without
+ * losing a signal, unless the `exec` is part of a pipeline or in the background. Any doubt counts against it. */
+static bool is_only_exec(struct str command)
+{
+    command = str_trim(command);
+    if (!str_has_prefix(command, "exec ")) return false;
+
+    /* `exec 2>&1` only redirects. */
+    struct str rest = str_trim((struct str){ command.p + STR("exec ").n, command.n - STR("exec ").n });
+    assert(rest.n > 0);
+    if (strchr("0123456789<>", rest.p[0])) return false;
+
+    for (uint32_t i = 1; i < rest.n; i++) {
+        if (rest.p[i] != '|' && rest.p[i] != '&') continue;
+        bool is_doubled = rest.p[i - 1] == rest.p[i] || (i + 1 < rest.n && rest.p[i + 1] == rest.p[i]);
+        if (!is_doubled && rest.p[i - 1] != '>') return false;
+    }
+    return true;
+}
+
+static void add_exec_of_shell(struct buf *out, struct str command)
+{
+    add_shell_word(out, "exec /bin/sh -c ", command);
+    buf_adds(out, OWN_NAME);
+}
+
+static void add_run(struct buf *out, const struct launch_plan *plan, const struct api_command_task *c)
+{
+    if (plan->in_docker && is_only_exec(c->command)) {
+        add_exec_of_shell(out, c->command);
+        return;
+    }
+
+    if (plan->stop == STOP_SIGNALS_ALL)
+        buf_add_str(out, STR(SCRIPT_ENDING SCRIPT_OUTLAST));
+    else
+        buf_add_str(out, STR(SCRIPT_ENDING SCRIPT_FORWARD));
+    buf_addf(out, "aurora_run %d", linger_ticks(c));
+    add_shell_word(out, " ", c->command);
+}
+
+struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,
+                             const struct launch_policy *policy, struct arena *a)
+{
+    assert(launch_runs_command(plan));
+    assert(process->command.command.p);
+    struct buf script = begin_script(plan), run = { 0 };
+    add_sandbox(&script, plan, process, policy, a);
+    add_run(&run, plan, &process->command);
+    return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
+}
+
+struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a)
+{
+    const struct api_health_check *check = process->command.health_check;
+    assert(check && check->command.p);
+    struct buf script = begin_script(plan), run = { 0 };
+    add_exec_of_shell(&run, check->command);
+    return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
+}
+
+struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
+                             const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a)
+{
+    struct buf script = begin_script(plan), run = { 0 };
+    if (terminal_type.n) {
+        add_shell_word(&run, "export TERM=", terminal_type);
+        buf_addc(&run, '\n');
+    }
+    buf_adds(&run, n_words ? "exec" : SCRIPT_SESSION);
+    for (uint32_t i = 0; i < n_words; i++) add_shell_word(&run, " ", words[i]);
+
+    /* A session inherits the variables of its container, but not what a script has added. Docker's containers of
+     * earlier releases had theirs from a script, too. */
+    return finish_with(&script, &run, plan, process, plan->variables != VARIABLES_FROM_MESOS, a);
+}
+
+/* ---------------- other scripts ---------------- */
+
+struct str script_with_mark(struct str script, const char *mark, struct arena *a)
+{
+    return arena_strf(a, "export AURORA_SESSION=%s; %.*s", mark, STR_ARG(script));
+}
+
+struct str script_of_reaper(const char *mark, struct arena *a)
+{
+    return arena_strf(a, "%saurora_reap %s", SCRIPT_REAPER, mark);
+}
+
+struct str script_of_group_executor(void)
+{
+    return STR(SCRIPT_GROUP_EXECUTOR);
+}
+
+struct str script_of_volume_opener(void)
+{
+    return STR(SCRIPT_OPEN_VOLUME "aurora_open_volume " VOLUME_GROUP_ID);
+}

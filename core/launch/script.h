@@ -1,0 +1,37 @@
+/* The shell scripts that Mesos runs for the scheduler, put together from scripts/. They are made for each launch and
+ * never stored, so a change restarts no job. They need a POSIX shell; without id(1) and sleep(1) they still run the
+ * command. The user's text appears only as a quoted word. */
+#ifndef AURORA_CORE_LAUNCH_SCRIPT_H
+#define AURORA_CORE_LAUNCH_SCRIPT_H
+
+#include "core/launch/plan.h"
+
+/* With VARIABLES_FROM_SCRIPT, a secret reaches the shell under this prefix, so that a job cannot set LD_PRELOAD for an
+ * executor that is root. */
+#define SCRIPT_SECRET_PREFIX "AURORA_SECRET_"
+/* The exit status of a script whose fetched files could not be verified or unpacked. */
+#define SCRIPT_FETCH_STATUS "97"
+
+/* Appends `before` as it is, and the word in quotes, so that a shell reads it literally. */
+void add_shell_word(struct buf *out, const char *before, struct str word);
+
+/* Prepares the sandbox, runs the command of the process in a shell of its own, and gives it its grace period. */
+struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,
+                             const struct launch_policy *policy, struct arena *a);
+/* Runs the command check of the process, with the same variables. */
+struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a);
+/* Runs the words literally beside the process, with its variables; without words, a shell. terminal_type may be unset. */
+struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
+                             const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a);
+
+/* The script with a mark that its programs inherit. A mark consists of letters, digits and dashes. */
+struct str script_with_mark(struct str script, const char *mark, struct arena *a);
+/* Kills the processes with that mark when its own input ends. */
+struct str script_of_reaper(const char *mark, struct arena *a);
+
+/* The command of a task group's executor. */
+struct str script_of_group_executor(void);
+/* Opens the volume in its sandbox to VOLUME_GROUP_ID. */
+struct str script_of_volume_opener(void);
+
+#endif

@@ -1,0 +1,44 @@
+# shellcheck shell=sh
+# Verifies and unpacks fetched files, as the task's user and after everything has been mounted.
+
+# $1: a file in the sandbox. $2: the sha256 that it must have.
+aurora_verify() (
+    cd "$MESOS_SANDBOX" && sum=$(sha256sum <"./$1") || exit
+    [ "${sum%% *}" != "$2" ] || exit 0
+    printf '%s has the sha256 %s, not %s\n' "$1" "${sum%% *}" "$2" >&2
+    exit 1
+)
+
+# Moves the entries of the directory $1 into the sandbox, except for the paths in $2. Directories are merged.
+aurora_move() (
+    for from in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+        [ -e "$from" ] || [ -L "$from" ] || continue
+        to=${from#*/}
+        case $2 in *"//$to//"*)
+            printf 'Not unpacked, because the task has its own: %s\n' "$to" >&2
+            continue
+            ;;
+        esac
+
+        if [ -L "./$to" ] || [ ! -d "./$to" ]; then
+            rm -f "./$to" && mv "$from" "./$to" || exit
+        elif [ -d "$from" ] && [ ! -L "$from" ]; then
+            aurora_move "$from" "$2" || exit
+        else
+            printf 'An archive cannot replace the directory %s\n' "$to" >&2
+            exit 1
+        fi
+    done
+)
+
+# $1: an archive in the sandbox, in one of the formats that Mesos's fetcher knows.
+# $2: the paths that it must not write, such as volumes, each between two pairs of slashes.
+aurora_unpack() (
+    cd "$MESOS_SANDBOX" && mkdir .aurora-unpacked && cd .aurora-unpacked || exit
+    case $1 in
+    *.zip) unzip -oq "../$1" ;;
+    *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar -xof "../$1" ;;
+    *) name=${1##*/} && gunzip <"../$1" >"./${name%.gz}" ;;
+    esac || exit
+    cd .. && aurora_move .aurora-unpacked "$2" && rm -rf .aurora-unpacked
+)

@@ -1,0 +1,52 @@
+#include "core/launch/task_secrets.h"
+
+#include "core/base/limits.h"
+#include "core/thrift/job_key.h"
+
+#include <ctype.h>
+
+bool variable_name_valid(struct str name)
+{
+    for (uint32_t i = 0; i < name.n; i++)
+        if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_') return false;
+    return name.n && !isdigit((unsigned char)name.p[0]);
+}
+
+bool secret_name_valid(struct str name)
+{
+    return identifier_valid(name) && name.p[0] != '.';
+}
+
+bool secret_from_metadata(const struct api_metadata *m, struct secret *ret)
+{
+    struct str prefix = STR(SECRET_OPTION_PREFIX);
+    if (m->key.n <= prefix.n || memcmp(m->key.p, prefix.p, prefix.n) != 0) return false;
+    *ret = (struct secret){ .variable = { m->key.p + prefix.n, m->key.n - prefix.n }, .name = m->value };
+    return ret->variable.n <= LIMIT_IDENTIFIER_BYTES && variable_name_valid(ret->variable) &&
+           secret_name_valid(ret->name);
+}
+
+struct secret_list task_secrets(const struct api_task_config *task, struct arena *a)
+{
+    struct secret found[LIMIT_TASK_SECRETS];
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < task->n_metadata && n < LIMIT_TASK_SECRETS; i++)
+        if (secret_from_metadata(&task->metadata[i], &found[n])) n++;
+    return secret_list_copy((struct secret_list){ found, n }, a);
+}
+
+const struct secret *secret_list_find(struct secret_list list, struct str name)
+{
+    for (uint32_t i = 0; i < list.n; i++)
+        if (str_eq(list.v[i].name, name)) return &list.v[i];
+    return NULL;
+}
+
+struct secret_list secret_list_copy(struct secret_list from, struct arena *a)
+{
+    struct secret_list copy = { from.n ? ARENA_ARRAY(a, struct secret, from.n) : NULL, from.n };
+    for (uint32_t i = 0; i < from.n; i++)
+        copy.v[i] = (struct secret){ arena_str(a, from.v[i].variable), arena_str(a, from.v[i].name),
+                                     arena_str(a, from.v[i].value) };
+    return copy;
+}
