@@ -1,0 +1,79 @@
+"""Runs a command on a host with cgroups v2, as root: test/cgroups_v2.py COMMAND ARGUMENT...
+
+If this machine has them, that is this machine. Otherwise it is a guest of Debian's user-mode-linux, which sees this
+machine's files read-only, has empty directories for temporary ones, and no network beyond its own loopback.
+"""
+import os
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
+MEMORY = "6G"
+PASSED_ON = ("PATH", "BUILD", "PYTHONPATH", "TEST_MESOS_BIN", "TEST_TIER", "MESOS_BIN", "SEED")
+
+# What systemd would do. The guest's kernel cannot find its modules by itself, so those for networks are loaded here.
+INIT = """#!/bin/sh
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+mount -t proc proc /proc
+mount -t sysfs sysfs /sys
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+echo +cpu +memory +pids >/sys/fs/cgroup/cgroup.subtree_control
+mkdir -p /dev/pts /dev/shm
+mount -t devpts -o ptmxmode=666 devpts /dev/pts
+ln -s /proc/self/fd /dev/fd
+for directory in /dev/shm /run /tmp /var/tmp /var/lib/cni /var/lib/containers /etc/docker; do
+    mount -t tmpfs tmpfs $directory
+done
+mkdir -p /run/shared /run/root/lib
+mount -t hostfs -o {shared} hostfs /run/shared
+ln -s {modules} /run/root/lib/modules
+modprobe --dirname=/run/root --all bridge br_netfilter veth nf_tables nft_compat nft_chain_nat xt_nat xt_tcpudp \\
+    xt_MASQUERADE xt_addrtype xt_conntrack xt_comment
+hostname localhost
+ip link set lo up
+cd {directory} && env {variables} {command} </dev/null >>/run/shared/output 2>&1
+echo $? >/run/shared/status
+echo o >/proc/sysrq-trigger
+sleep 60
+"""
+
+
+def run_in_guest(command: list[str]) -> int:
+    if not shutil.which(KERNEL):
+        sys.exit("This machine has cgroups v1. Install the package user-mode-linux to test with v2.")
+    for directory in ("/var/lib/cni", "/var/lib/containers", "/etc/docker"):
+        os.makedirs(directory, exist_ok=True)
+
+    # The guest mounts its own /tmp and /run, so its first program is not kept there.
+    with tempfile.TemporaryDirectory(dir="/var/cache") as shared:
+        init, output, status = Path(shared, "init"), Path(shared, "output"), Path(shared, "status")
+        variables = [f"{name}={os.environ[name]}" for name in PASSED_ON if name in os.environ]
+        init.write_text(INIT.format(shared=shared, modules=MODULES, directory=shlex.quote(os.getcwd()),
+                                    variables=shlex.join(variables), command=shlex.join(command)))
+        init.chmod(0o755)
+        output.touch()
+
+        argv = ["unshare", "--net", "--mount", KERNEL, f"mem={MEMORY}", "root=/dev/root", "rootfstype=hostfs", "ro",
+                f"init={init}", f"uml_dir={shared}", "con=null", "con0=null,fd:1"]
+        with open(Path(shared, "console"), "w") as console:
+            guest = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=console, stderr=console,
+                                     env=dict(os.environ, TMPDIR="/dev/shm"))
+        follower = subprocess.Popen(["tail", "--follow", "--lines=+1", f"--pid={guest.pid}", output])
+        try:
+            guest.wait()
+        finally:
+            guest.terminate()
+            follower.wait()
+        if not status.exists():
+            sys.exit("The guest has failed:\n" + Path(shared, "console").read_text(errors="replace")[-3000:])
+        return int(status.read_text())
+
+
+if __name__ == "__main__":
+    if os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
+        os.execvp(sys.argv[1], sys.argv[1:])
+    sys.exit(run_in_guest(sys.argv[1:]))
