@@ -6,7 +6,7 @@ import subprocess
 
 from tree import ROOT, make
 
-RELEASES = ["e575142", "d9c16ad", "679e382"]  # oldest first: 0.0.1, 0.1.0 and 0.2.0 in the manual
+RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd"]  # oldest first: 0.0.1, 0.1.0, 0.2.0 and 0.3.0 in the manual
 
 
 def build_release(commit, optimized=False):
