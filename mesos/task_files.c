@@ -179,15 +179,15 @@ static void add_content(struct writer *w, const struct launch_plan *plan, uint32
 
     struct entry e = { .name = f->path, .content = f->text, .mode = mode_of(planned) };
     if (f->is_template) e.content = placeholders_expand(f->text, values, a);
-    if (planned->is_secret) e.name = hidden_name(index, a);
+    if (planned->is_secret) {
+        e.name = hidden_name(index, a);
+        e.mtime = SECRET_MTIME;
+    }
     add_entry(w, e);
     if (!f->mount.p) return;
 
     e.name = sandbox_mount_source(index, a);
-    if (planned->is_secret && plan->user == USER_OF_IMAGE) {
-        e.mode = mode_of(&(struct launch_file){ .file = f });
-        e.mtime = SECRET_MOUNT_MTIME;
-    }
+    if (plan->user == USER_OF_IMAGE) e.mode = mode_of(&(struct launch_file){ .file = f });
     add_entry(w, e);
 }
 
@@ -218,8 +218,9 @@ static void add_files(struct writer *w, const struct launch_plan *plan, const st
             add_content(w, plan, i, values, a);
             continue;
         }
-        add_entry(
-            w, (struct entry){ .name = planned->file->path, .link_to = hidden_name(i, a), .mode = mode_of(planned) });
+        struct entry link = { .name = planned->file->path, .link_to = hidden_name(i, a), .mtime = SECRET_MTIME };
+        link.mode = mode_of(planned);
+        add_entry(w, link);
     }
 }
 

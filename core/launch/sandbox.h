@@ -61,13 +61,17 @@ static inline bool launch_needs_volume_group(const struct launch_plan *plan)
 
 /* A file with a secret has no permissions for others. Links to it share its mode, and most copies inherit it. */
 enum { SECRET_MODE_MASK = 0770 };
-/* Docker's user may be any, so a file that is mounted there keeps its mode, and has this time instead. */
-enum { SECRET_MOUNT_MTIME = 1 };
+/* It also has this time. That alone marks a file that is mounted under Docker, whose user may be any. */
+enum { SECRET_MTIME = 1 };
 
 /* Whether a file with this status may have a secret, in the sandbox of a task with plan->has_secret_files. */
-static inline bool sandbox_file_is_private(bool others_may_read, int64_t mtime)
+static inline bool sandbox_file_is_private(struct str name, bool others_may_read, int64_t mtime)
 {
-    return !others_may_read || mtime == SECRET_MOUNT_MTIME;
+    if (mtime == SECRET_MTIME) return true;
+
+    /* The mode of the output is the agent's choice. */
+    if (str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"))) return false;
+    return !others_may_read;
 }
 
 #endif

@@ -205,7 +205,10 @@ static bool take_update_of_opener(struct sched *s, const struct status_update *u
 {
     if (!str_has_prefix(u->task_id, VOLUME_OPENER_PREFIX)) return false;
     bool is_known = u->state >= 0 && u->state < MESOS_STATES;
-    if (is_known && status_in(meaning[u->state], ST(FAILED) | ST(KILLED) | ST(LOST)))
+
+    /* The master rejects the task of a retried creation while the first one holds the volume. */
+    bool is_retry = str_eq(u->reason_name, STR("REASON_TASK_INVALID"));
+    if (is_known && !is_retry && status_in(meaning[u->state], ST(FAILED) | ST(KILLED) | ST(LOST)))
         logline(LOG_WARN, "volume-not-opened",
                 "task=%s why=%s advice=\"the agent needs setfacl and the Mesos containerizer\"",
                 log_value(u->task_id).text, log_value(u->message).text);

@@ -88,9 +88,8 @@ class Commands(test_containers.OnCluster):
     def test_docker_sends_the_stop_signal_of_the_image(self):
         names = ("INT", "QUIT", "USR1", "WINCH", "37")
         for name in names:
-            image = test_containers.ENGINE.add_image(f"localhost/stop:{name}", cmd=["/bin/sh"])
-            container = test_containers.ENGINE.run("create", f"--stop-signal={name}", image).strip()
-            test_containers.ENGINE.run("commit", *["--format=docker"] * (not test_containers.IS_REAL), container, image)
+            image = test_containers.ENGINE.add_image(f"localhost/stop:{name}", cmd=["/bin/sh"],
+                                                     settings=(f"STOPSIGNAL {name}",))
             self.apply(f"stop-{name}", docker={"image": image}, stop="2m",
                        command=f"trap 'echo got {name}; exit' {name}; (echo ready; exec sleep 600) & wait")
         tasks = {name: self.wait_task(f"stop-{name}", "RUNNING") for name in names}

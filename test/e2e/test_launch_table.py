@@ -239,7 +239,7 @@ class Sandbox(OnAgents):
 
     def test_no_other_name_of_a_secret_file_is_served(self):
         make_names = ("ln -s v1 current; ln -s v1/app link; ln v1/app hard; cp v1/app copy; sed -i s/=/:/ v1/app; "
-                      "mv moved elsewhere; ln -sf v1/app stdout; "
+                      "mv moved elsewhere; ln -sf hard stdout; "
                       "for f in .aurora-*; do ln -s $f our$f; done; ls -A >new; mv new list; ")
         template = {"text": "password=%secret:db%", "template": True}
         for row in ("command", "command+sidecar", "image+command", "docker+command"):

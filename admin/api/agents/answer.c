@@ -181,7 +181,7 @@ bool sandbox_write_list(struct str json, struct buf *out)
     return ok;
 }
 
-static int check_entry(const cJSON *e)
+static int check_entry(const cJSON *e, struct str name)
 {
     enum { OTHERS_READ = 7 }; /* the position in "-rw-r--r--" */
     const char *mode = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "mode"));
@@ -189,7 +189,8 @@ static int check_entry(const cJSON *e)
 
     /* The agent will say that a directory cannot be read. */
     if (*mode == 'd') return 0;
-    return sandbox_file_is_private(mode[OTHERS_READ] == 'r', (int64_t)member_number(e, "mtime")) ? ERR_REFUSED : 0;
+    int64_t mtime = (int64_t)member_number(e, "mtime");
+    return sandbox_file_is_private(name, mode[OTHERS_READ] == 'r', mtime) ? ERR_REFUSED : 0;
 }
 
 int sandbox_check_entry(struct str json, struct str name)
@@ -199,7 +200,7 @@ int sandbox_check_entry(struct str json, struct str name)
     for (const cJSON *e = cJSON_IsArray(list) ? list->child : NULL; e && err == ERR_NOT_FOUND; e = e->next) {
         const char *path = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "path"));
         const char *slash = path ? strrchr(path, '/') : NULL;
-        if (slash && str_eq(str_c(slash + 1), name)) err = check_entry(e);
+        if (slash && str_eq(str_c(slash + 1), name)) err = check_entry(e, name);
     }
     cJSON_Delete(list);
     return err;

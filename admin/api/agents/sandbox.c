@@ -298,6 +298,17 @@ static void on_usage(struct reader *r, struct str body)
              err == ERR_NOT_FOUND ? "The task is not running" : "The agent's response cannot be parsed");
 }
 
+static void on_not_found(struct reader *r)
+{
+    if (!r->q.other_path.p || r->streaming) {
+        fail(r, 404, r->q.not_found);
+        return;
+    }
+    r->q.path = r->q.other_path;
+    r->q.other_path = (struct str){ 0 };
+    ask(r);
+}
+
 static void on_status_of_file(struct reader *r, struct str list)
 {
     struct str name;
@@ -306,7 +317,7 @@ static void on_status_of_file(struct reader *r, struct str list)
     if (err == ERR_REFUSED) {
         fail(r, 403, SANDBOX_FILE_IS_PRIVATE);
     } else if (err == ERR_NOT_FOUND) {
-        fail(r, 404, r->q.not_found);
+        on_not_found(r);
     } else if (err) {
         fail(r, 502, "The agent's response cannot be parsed");
     } else {
@@ -355,12 +366,8 @@ static void on_answer(struct http_call *c, int err)
         fail(r, 502, "The agent requires a valid login (flag -mesos_agent_http_authentication_file)");
     } else if (c->ret_body.n && memmem(c->ret_body.p, c->ret_body.n, LEAVES_SANDBOX, strlen(LEAVES_SANDBOX))) {
         fail(r, 400, "The path leads out of the sandbox, or is not a regular file");
-    } else if (c->status == 404 && r->q.other_path.p && !r->streaming) {
-        r->q.path = r->q.other_path;
-        r->q.other_path = (struct str){ 0 };
-        ask(r);
     } else if (c->status == 404 || (c->status == 400 && r->q.unless_private)) {
-        fail(r, 404, r->q.not_found);
+        on_not_found(r);
     } else if (c->status == 400) {
         fail(r, 400, r->q.want == SANDBOX_LIST ? "The path is not a directory" : "The path is a directory");
     } else {

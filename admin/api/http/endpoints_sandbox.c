@@ -90,8 +90,7 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
         sandbox = task_place_executor_sandbox(&place, sched_framework_id(p->view->sched), a);
         q.other_path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
     }
-    /* The mode of the output is the agent's choice. */
-    q.unless_private = reads_file && place.plan->has_secret_files && !is_output;
+    q.unless_private = reads_file && place.plan->has_secret_files;
     q.client = auth_client(p->site->c.auth, p->request);
     q.own = page_number(p, "own", 0, 1) && str_eq(name, STR("stderr"));
     q.agent_id = t->slave_id;
