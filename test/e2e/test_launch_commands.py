@@ -91,7 +91,7 @@ class Commands(test_containers.OnCluster):
             image = test_containers.ENGINE.add_image(f"localhost/stop:{name}", cmd=["/bin/sh"],
                                                      settings=(f"STOPSIGNAL {name}",))
             self.apply(f"stop-{name}", docker={"image": image}, stop="2m",
-                       command=f"trap 'echo got {name}; exit' {name}; (echo ready; exec sleep 600) & wait")
+                       command=f"trap 'echo got {name}; kill $!; exit' {name}; (echo ready; exec sleep 600) & wait")
         tasks = {name: self.wait_task(f"stop-{name}", "RUNNING") for name in names}
         for task in tasks.values():
             self.wait_output(task, "ready")

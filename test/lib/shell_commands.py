@@ -72,7 +72,15 @@ def stop(process, signals_all):
     wait_until(has_drained, 60, what="the other processes exit")
 
 
+def stop_passing_on_ignored_signals():
+    """A test that runs in the background, or under nohup, ignores some. Unlike that, a handler is not inherited."""
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+
+
 def run_directly(shell, command, signals_all):
+    stop_passing_on_ignored_signals()
     with tempfile.NamedTemporaryFile("r") as out, tempfile.NamedTemporaryFile("r") as err:
         process = subprocess.Popen(["sh", "-c", command], executable=shell, stdin=subprocess.DEVNULL, stdout=out,
                                    stderr=err, cwd="/", env={"PATH": "/usr/bin:/bin"}, start_new_session=True)
