@@ -8,6 +8,7 @@
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
+#include "core/record/instances.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/sla/surge.h"
@@ -24,7 +25,7 @@ static enum api_deploy_action choose_action(struct deployment *d, struct command
         return template && jobspec_job_equivalent(template, d->job) ? API_DEPLOY_ACTION_NONE
                                                                     : API_DEPLOY_ACTION_SCHEDULE;
 
-    struct diff_request wanted = { .present = update_present_tasks(c->s, d->job->key),
+    struct diff_request wanted = { .present = job_instance_tasks(c->s, d->job->key),
                                    .config = d->config,
                                    .count = d->job->instance_count,
                                    .store = c->s->store };
@@ -32,6 +33,7 @@ static enum api_deploy_action choose_action(struct deployment *d, struct command
         wanted.scope = d->settings->update_only_these_instances;
         wanted.n_scope = d->settings->n_update_only_these_instances;
     }
+    diff_request_keep(&wanted, c->kept);
     diff_compute(&wanted, c->a, &d->diff);
     if (!job_exists(c->s, d->job->key)) return API_DEPLOY_ACTION_CREATE;
     if (template || d->diff.changed.n || d->diff.removed.n) return API_DEPLOY_ACTION_UPDATE;
@@ -52,7 +54,7 @@ static const struct api_task_config *present_config(struct command *c, const str
     const struct api_job_configuration *template = store_cron_job(c->s->store, key);
     if (template) return template->task_config;
 
-    struct task_list tasks = update_present_tasks(c->s, key);
+    struct task_list tasks = job_instance_tasks(c->s, key);
     return tasks.n ? tasks.v[0]->config->api : NULL;
 }
 
@@ -152,7 +154,8 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     d->config = config_accept(c, d->job->task_config);
     if (!d->config) return false;
     d->action = choose_action(d, c);
-    d->pinned = stranded_check(c, d->config, d->job->instance_count, d->diff.unchanged);
+    int32_t end = c->kept ? instance_set_end(c->kept) : d->job->instance_count;
+    d->pinned = stranded_check(c, d->config, end, d->diff.unchanged);
     if (!d->diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->diff))
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
     if (c->s->config.has_dns) warn_of_namesake(d, c);

@@ -35,11 +35,13 @@ void deployment_delegate(struct command *c, const struct api_deploy_request *req
                          void (*handler)(struct command *c), const void *args);
 
 /* history.c: deploys `job` as applyJob would, at the pace and with the deadline of a stored release, which may be NULL.
- * `keeps_release`: the job only changes its size or starts again, which makes no new release. */
+ * `keeps_release`: the job only changes its size or starts again, which makes no new release. If `like` is set, the job
+ * gets the instances of that record, whatever its own count. */
 void deployment_of_release(struct command *c, struct api_job_configuration job,
-                           const struct api_stored_job_version *release, struct str message, bool keeps_release);
+                           const struct api_stored_job_version *release, const struct api_job_record *like,
+                           struct str message, bool keeps_release);
 
-/* stop.c: starts a job that has neither instances nor a schedule, with this many instances. */
+/* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);
 void job_stop(struct command *c, const struct api_job_key *key, struct str message);
 

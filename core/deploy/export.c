@@ -3,11 +3,11 @@
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
+#include "core/jobs/ranges.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
 #include "core/sla/surge.h"
 #include "core/thrift/job_key.h"
-#include "core/update/request.h"
 
 /* A file has one config and consecutive instances. For any other job, a warning says what applying it would change. */
 static struct api_job_configuration describe_active_job(struct command *c, struct task_list active, int32_t batch_size)
@@ -86,11 +86,13 @@ static void write_with_update(struct command *c, struct api_job_configuration *j
 static bool describe_job(struct command *c, const struct api_job_record *record, struct api_job_configuration *ret)
 {
     const struct api_job_key *key = record->key;
-    struct task_list active = update_present_tasks(c->s, key);
+    struct task_list active = job_instance_tasks(c->s, key);
     *ret = record_job(c->s, record);
     if (!ret->task_config && !active.n)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s does not exist.", job_key_text(key, c->a).p);
 
+    if (!active.n && record->n_instance_ids && !record->per_agent)
+        command_warn(c, STR("the instance numbers have gaps; 'aurora job start' keeps them, but this file does not"));
     if (record->goal == API_JOB_GOAL_STOPPED)
         command_warn(c, STR("the job is stopped; applying this file starts it again"));
     else if (record->per_agent && record->goal == API_JOB_GOAL_RUNNING)
@@ -125,7 +127,7 @@ static void export_job(struct command *c, const struct api_job_key *key, int32_t
     struct api_job_configuration job;
     if (!(version ? describe_version(c, key, version, &job) : describe_job(c, record, &job))) return;
 
-    bool omits_update = !with_update && update_present_tasks(c->s, key).n;
+    bool omits_update = !with_update && job_instance_tasks(c->s, key).n;
     int32_t surge = omits_update ? surge_of_job(c->s, store_job(c->s->store, key)) : 0;
     if (surge)
         command_warn(

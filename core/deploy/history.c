@@ -166,9 +166,25 @@ static struct str surge_to_keep(struct command *c, const struct api_job_configur
     return present ? arena_strf(c->a, "%d", present) : (struct str){ 0 };
 }
 
-void deployment_of_release(struct command *c, struct api_job_configuration job,
-                           const struct api_stored_job_version *release, struct str message, bool keeps_release)
+/* Only a service has ids of its own, and those of a job with one instance per agent mean something else. */
+static bool can_keep_ids(const struct api_job_record *r, const struct api_job_configuration *job)
 {
+    if (r->kind != API_JOB_KIND_SERVICE || !job->task_config->is_service || job->cron_schedule.n) return false;
+    return r->per_agent == task_is_per_agent(job->task_config);
+}
+
+void deployment_of_release(struct command *c, struct api_job_configuration job,
+                           const struct api_stored_job_version *release, const struct api_job_record *like,
+                           struct str message, bool keeps_release)
+{
+    struct instance_set kept = { 0 };
+    if (like) job.instance_count = like->instances;
+    if (like && can_keep_ids(like, &job)) {
+        kept = record_instances(like, c->a);
+        job.instance_count = kept.count;
+        c->kept = &kept;
+    }
+
     /* Everything is copied, because the deployment may replace what the store has. */
     struct api_deploy_request request = { .description = thrift_clone(&api_job_configuration_desc, &job, c->a),
                                           .message = message };
@@ -186,6 +202,7 @@ void deployment_of_release(struct command *c, struct api_job_configuration job,
     c->release = keeps_release && release && release_matches(release, &job) ? release->info->number : 0;
     deployment_apply(c, &request);
     c->release = 0;
+    c->kept = NULL;
 }
 
 void cmd_revert_job(struct command *c)
@@ -196,12 +213,11 @@ void cmd_revert_job(struct command *c)
     const struct api_stored_job_version *v = choose_version(c, args, record);
     if (!v) return;
 
-    struct api_job_configuration job = *v->job;
-    if (!args->version && record->instances) job.instance_count = record->instances;
+    bool keeps_size = !args->version && record->instances;
     struct str message = arena_strf(c->a, REVERT_MESSAGE "%d%s%.*s", v->info->number, args->message.n ? ": " : "",
                                     STR_ARG(args->message));
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
-    deployment_of_release(c, job, v, message, false);
+    deployment_of_release(c, *v->job, v, keeps_size ? record : NULL, message, false);
     if (c->response->response_code == API_RESPONSE_CODE_OK) command_note(c, message.p);
 }

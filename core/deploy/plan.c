@@ -118,6 +118,18 @@ static void check_quota_for_extras(const struct deployment *d, struct api_plan_j
         plan->extras_obstacle = STR("The role's quota does not cover the extra instances.");
 }
 
+/* Applying an unchanged file does nothing to any other kind of job. */
+static void warn_of_another_run(const struct deployment *d, struct command *c)
+{
+    if (d->action != API_DEPLOY_ACTION_CREATE || d->job->task_config->is_service) return;
+    const struct api_job_record *r = record_load(c->s, d->job->key, c->a);
+    if (!r->has_goal || r->kind != API_JOB_KIND_BATCH || r->instances != d->job->instance_count) return;
+
+    const struct api_task_config *last = record_job(c->s, r).task_config;
+    if (last && jobspec_task_equivalent(last, d->config->api))
+        command_warn(c, STR("the batch job is unchanged and has run before; applying the file will run it again"));
+}
+
 static void finish_plan_of_extras(struct command *c, struct api_placement_plan *placement)
 {
     struct api_plan_job_result *plan = c->response->result->plan_job_result;
@@ -156,6 +168,7 @@ void cmd_plan_job(struct command *c)
     plan->rejection = find_rejection(&d, c);
     plan->quota = plan_quota(&d, c, plan->added);
     add_diffs(&d, c, plan);
+    warn_of_another_run(&d, c);
 
     /* The job may change while the agents are examined. The revision must be that of the diff. */
     command_fix_revision(c);
@@ -165,7 +178,7 @@ void cmd_plan_job(struct command *c)
         /* The most that runs at a time: the added instances and the extras, while every present one still does. */
         THRIFT_SET(plan, extra, chain.extras);
         check_quota_for_extras(&d, plan);
-        capacity_start(c, d.config, (uint32_t)(plan->added + plan->extra), update_present_tasks(c->s, d.job->key),
+        capacity_start(c, d.config, (uint32_t)(plan->added + plan->extra), job_instance_tasks(c->s, d.job->key),
                        d.pinned, chain, finish_plan_of_extras);
     } else {
         capacity_start(c, d.config, starting, d.diff.unchanged, d.pinned, chain, finish_plan);

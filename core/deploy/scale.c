@@ -8,7 +8,6 @@
 #include "core/jobs/per_agent_jobs.h"
 #include "core/record/record.h"
 #include "core/thrift/job_key.h"
-#include "core/update/request.h"
 
 /* Kills the instances from `count` on. */
 static void remove_instances(struct command *c, struct task_list present, int32_t count, struct str message)
@@ -31,7 +30,7 @@ static void deploy_size(struct command *c, struct api_job_configuration job, int
     job = *(struct api_job_configuration *)thrift_clone(&api_job_configuration_desc, &job, c->a);
     job.instance_count = count;
     int32_t release = record_load(c->s, job.key, c->a)->release;
-    deployment_of_release(c, job, store_job_version(c->s->store, job.key, release), message, true);
+    deployment_of_release(c, job, store_job_version(c->s->store, job.key, release), NULL, message, true);
 }
 
 static void scale_running_service(struct command *c, struct task_list present, int32_t count, struct str message)
@@ -79,7 +78,7 @@ void cmd_scale_job(struct command *c)
     }
 
     const struct api_job_record *r = record_load(c->s, args->job, c->a);
-    struct task_list present = update_present_tasks(c->s, args->job);
+    struct task_list present = job_instance_tasks(c->s, args->job);
     const char *obstacle = find_obstacle(store_job(c->s->store, args->job), r, present, args->instances);
     if (obstacle) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(args->job, c->a).p, obstacle);

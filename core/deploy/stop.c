@@ -7,7 +7,6 @@
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
-#include "core/update/request.h"
 
 static bool reject(struct command *c, const struct api_job_key *key, const char *obstacle)
 {
@@ -33,7 +32,7 @@ static bool may_stop(struct command *c, const struct api_job_record *r)
 
 static void warn_of_several_versions(struct command *c, const struct api_job_record *r)
 {
-    struct task_list present = update_present_tasks(c->s, r->key);
+    struct task_list present = job_instance_tasks(c->s, r->key);
     for (uint32_t i = 1; i < present.n && r->kind == API_JOB_KIND_SERVICE; i++) {
         if (present.v[i]->config == present.v[0]->config) continue;
         command_warn(c, STR("the instances have several versions; all will start as the job's current one"));
@@ -110,7 +109,7 @@ void job_resume(struct command *c, const struct api_job_record *r, int32_t insta
         return;
     }
     THRIFT_SET(&job, instance_count, instances);
-    deployment_of_release(c, job, release, STR("Started"), true);
+    deployment_of_release(c, job, release, instances ? NULL : r, STR("Started"), true);
 }
 
 void cmd_start_job(struct command *c)
@@ -128,6 +127,6 @@ void cmd_start_job(struct command *c)
     } else if (job_exists(c->s, key)) {
         reject(c, key, "has instances that are still active. Retry when they have terminated");
     } else {
-        job_resume(c, r, r->instances);
+        job_resume(c, r, 0);
     }
 }

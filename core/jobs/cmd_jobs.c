@@ -13,11 +13,22 @@
 
 #include <assert.h>
 
+/* In the step's scratch memory. */
+static const int32_t *list_ids(struct sched *s, const struct instance_set *set)
+{
+    int32_t *ids = ARENA_ARRAY(&s->step.scratch, int32_t, (size_t)set->count), n = 0;
+    for (uint32_t i = 0; i < set->n; i++)
+        for (int64_t id = set->v[i].first; id <= set->v[i].last; id++) ids[n++] = (int32_t)id;
+    assert(n == set->count);
+    return ids;
+}
+
 static void insert_instances(struct command *c, const struct api_job_configuration *job)
 {
     struct config *config = config_accept(c, job->task_config);
     if (!config) return;
     struct new_instances wanted = { .config = config, .n = (uint32_t)job->instance_count };
+    if (c->kept && instance_set_end(c->kept) != c->kept->count) wanted.ids = list_ids(c->s, c->kept);
     if (creation_may_start(c, wanted.n)) {
         struct release release = release_begin(c, release_draft(c, job_of_tasks(config->api, job->instance_count)));
         wanted.release = release.number;
@@ -42,11 +53,12 @@ void cmd_create_job(struct command *c)
         if (job_is_new(c, job->key)) per_agent_deploy(c, job->task_config);
         return;
     }
-    if (!job_is_new(c, job->key) || !job_size_ok(c, job->instance_count) ||
-        !quota_allows_instances(c, job->task_config, job->instance_count,
-                                (struct api_range){ .last = job->instance_count - 1 }))
-        return;
-    insert_instances(c, job);
+    if (!job_is_new(c, job->key) || !job_size_ok(c, job->instance_count)) return;
+
+    struct instance_set all = { &(struct api_range){ .last = job->instance_count - 1 }, 1, job->instance_count };
+    const struct instance_set *ids = c->kept ? c->kept : &all;
+    assert(ids->count == job->instance_count);
+    if (quota_allows_instances(c, job->task_config, ids->count, ids->v, ids->n)) insert_instances(c, job);
 }
 
 /* ---------------- addInstances ---------------- */
@@ -57,7 +69,7 @@ static bool job_may_grow(struct command *c, const struct job *job, const struct 
     /* The cluster's rules may have changed. A job that is too small for its SLA policy must be allowed to grow. */
     if (!task_accept(c, command_normal(c, &api_task_config_desc, config->api), INT32_MAX)) return false;
     int64_t active = job->n_tasks - job->n_terminal;
-    return job_size_ok(c, active + count) && quota_allows_instances(c, config->api, count, ids);
+    return job_size_ok(c, active + count) && quota_allows_instances(c, config->api, count, &ids, 1);
 }
 
 static void grow_job(struct command *c, const struct new_instances *wanted)
@@ -229,7 +241,7 @@ void cmd_kill_tasks(struct command *c)
     const struct api_kill_tasks_args *args = command_normal(c, &api_kill_tasks_args_desc, c->args);
     if (!command_key_ok(c, args->job) || !job_may_change(c, args->job)) return;
     const struct job *job = store_job(c->s->store, args->job);
-    if (args->n_instances && job && job_follows_agents(job) && !job_is_counted(c, args->job)) return;
+    if (args->n_instances && job && job_follows_agents(job) && !per_agent_kill_ok(c, args)) return;
     size_t n = job ? job->n_tasks - job->n_terminal : 0;
     if (args->n_instances && args->n_instances < n) n = args->n_instances;
     if (args->message.n > LIMIT_AUDIT_MESSAGE && n * args->message.n > LIMIT_KILL_MESSAGES_BYTES) {
@@ -244,6 +256,7 @@ void cmd_kill_tasks(struct command *c)
     release_settle(c->s, args->job);
     struct kill *k = kill_new(args, "kill-tasks");
     if (!c->deployment) k->scope = args->n_instances ? KILL_OF_INSTANCES : KILL_OF_JOB;
+    record_kill_begins(c->s, args->job, k->scope);
     k->message = arena_strf(&k->arena, "Killed by %.*s%s%.*s", STR_ARG(user), args->message.p ? ".\n" : "",
                             STR_ARG(args->message));
     long_command_start(c, &k->l, &kill_kind);

@@ -35,6 +35,21 @@ bool job_is_counted(struct command *c, const struct api_job_key *key)
                         job_key_text(key, c->a).p);
 }
 
+bool per_agent_kill_ok(struct command *c, const struct api_kill_tasks_args *args)
+{
+    struct task_list named = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
+    int32_t n_killed = 0;
+    for (uint32_t i = 0; i < named.n; i++) n_killed += task_is_instance(c->s, named.v[i]);
+    if (n_killed && n_killed == job_size(c->s, store_job(c->s->store, args->job))) return true;
+
+    /* Only Aurora's interface has clients that cannot kill a job in any other way. Their first batch looks like the
+     * kill of single instances. */
+    bool is_api_v1 = c->ev->command.options.explains_arguments;
+    if (is_api_v1) return job_is_counted(c, args->job);
+    command_warn(c, STR("the job has one instance per agent; killed instances return in 5 minutes unless all follow"));
+    return true;
+}
+
 bool per_agent_has_release(const struct sched *s, const struct api_task_config *task)
 {
     const struct job *j = store_job(s->store, task->job);
@@ -46,6 +61,10 @@ void per_agent_deploy(struct command *c, const struct api_task_config *task)
 {
     if (!job_may_change(c, task->job) || !job_is_settled(c, task->job)) return;
     uint32_t missing = roster_count_missing(c->s, task);
+
+    /* A job that was running at the limit of its quota or size starts again with what it had. */
+    if (c->kept && (uint32_t)c->kept->count < missing) missing = (uint32_t)c->kept->count;
+
     int64_t size = (int64_t)missing + job_size(c->s, store_job(c->s->store, task->job));
     if (size > c->s->config.max_tasks_per_job) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
@@ -56,8 +75,7 @@ void per_agent_deploy(struct command *c, const struct api_task_config *task)
 
     /* The job is nothing but its release until it has instances, so that must fit, with the one that it replaces. */
     size_t bytes = 3 * tbinary_size(&api_task_config_desc, task) + (size_t)(missing + 10) * TASK_BYTES_WITHOUT_CONFIG;
-    if (!quota_allows_instances(c, task, missing, (struct api_range){ .last = -1 }) || !long_command_fits(c, bytes))
-        return;
+    if (!quota_allows_instances(c, task, missing, NULL, 0) || !long_command_fits(c, bytes)) return;
     if (command_is_dry(c, "create %s.", command_count(c, missing, "instance"))) return;
-    record_deployed_per_agent(c->s, task->job, release_begin(c, release_draft(c, job_of_tasks(task, 1))));
+    record_deployed_per_agent(c->s, task->job, c->kept, release_begin(c, release_draft(c, job_of_tasks(task, 1))));
 }

@@ -10,6 +10,8 @@
 bool per_agent_mode_ok(struct command *c, const struct api_task_config *task);
 /* Returns false, with an error in the response, if the job has one instance per agent. */
 bool job_is_counted(struct command *c, const struct api_job_key *key);
+/* The same for a kill that names instances of such a job, unless it is, or may begin, the kill of all. */
+bool per_agent_kill_ok(struct command *c, const struct api_kill_tasks_args *args);
 /* Whether the job is running, and its release has this task. */
 bool per_agent_has_release(const struct sched *s, const struct api_task_config *task);
 /* Makes the valid task the job's release, for a job that has no instance to restart. */

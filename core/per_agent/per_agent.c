@@ -131,15 +131,28 @@ static void remove_instance(struct sched *s, const struct task *t, const char *w
 
 static const char *find_obstacle(const struct sched *s, const struct job *j, const struct config *config)
 {
+    if (record_awaits_more_kills(s, j->record)) return "a client has killed instances within the last 5 minutes";
     if (job_present(j) >= s->config.max_tasks_per_job) return "the job has reached -max_tasks_per_job";
     if (!quota_has_room(s, config, 1)) return "the role's quota is used up";
     return state_has_room(s, TASK_BYTES_WITHOUT_CONFIG) ? NULL : "the scheduler's state is full";
+}
+
+/* After a start, the agents that had an instance come first: the quota may not cover more. */
+static bool must_wait_for_others(const struct sched *s, const struct follower *f, const struct api_job_record *r,
+                                 const struct api_host_attributes *host)
+{
+    if (f->was_scanned || !r->n_instance_ids || s->wall_ms - r->changed_ms > OFFER_MS) return false;
+    return !record_has_instance(r, host_number(host));
 }
 
 static void add_instance(struct sched *s, struct follower *f, const struct job *j,
                          const struct api_host_attributes *host)
 {
     if (!roster_wants(s, f->config->api, host)) return;
+    if (must_wait_for_others(s, f, j->record, host)) {
+        visit_later(s, host->host);
+        return;
+    }
     const char *obstacle = find_obstacle(s, j, f->config);
     if (obstacle) {
         if (!per_agent_falls_short(s, j)) job_changed(s, f->key);

@@ -1,6 +1,7 @@
 /* A volume keeps its instance on one agent for good. So a new one must respect the job's limit constraints and fixed
  * ports together with the volumes of its siblings, also of those that are not running now. */
 #include "core/placement/placement_impl.h"
+#include "core/record/instances.h"
 #include "core/store/config_ports.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
@@ -9,7 +10,7 @@
 static bool is_wanted(const struct store *store, const struct job *j, const struct api_persistent_volume *v)
 {
     return job_key_eq(v->job, &j->key) && store_instance_volume(store, v->job, v->instance) == v &&
-           (store_job_instance(j, v->instance) || (j->record && v->instance < j->record->instances));
+           (store_job_instance(j, v->instance) || (j->record && record_has_instance(j->record, v->instance)));
 }
 
 static const struct sibling_volumes *count_siblings(struct sched *s, struct group *g, const struct job *j)

@@ -127,12 +127,13 @@ static bool suffices(struct command *c, struct str role, struct usage wanted)
     return ok;
 }
 
-bool quota_allows_instances(struct command *c, const struct api_task_config *task, int64_t n, struct api_range ids)
+bool quota_allows_instances(struct command *c, const struct api_task_config *task, int64_t n,
+                            const struct api_range *ids, uint32_t n_ids)
 {
     if (config_quota_class(task) != QUOTA_PROD_SHARED) return true;
     struct usage wanted = quota_used(c->s, task->job->role, QUOTA_PROD_SHARED);
     usage_add(&wanted, config_usage_of(task, n), 1);
-    usage_add(&wanted, idle_volumes_reused(c->s->store, task, &ids, 1), -1);
+    usage_add(&wanted, idle_volumes_reused(c->s->store, task, ids, n_ids), -1);
     return suffices(c, task->job->role, wanted);
 }
 

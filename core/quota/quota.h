@@ -8,7 +8,8 @@
 #include "core/sched/command.h"
 
 /* For `n` more instances of a job that is not a cron job. They are those of `ids` that have no active task. */
-bool quota_allows_instances(struct command *c, const struct api_task_config *task, int64_t n, struct api_range ids);
+bool quota_allows_instances(struct command *c, const struct api_task_config *task, int64_t n,
+                            const struct api_range *ids, uint32_t n_ids);
 /* For the update of a job, which takes the place of one that is in progress. */
 bool quota_allows_update(struct command *c, const struct api_job_update *update);
 /* For a new cron template, which takes the place of the job's present one. */

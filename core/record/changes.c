@@ -5,12 +5,23 @@
 
 #include <assert.h>
 
+/* Aurora's client waits 254 s at most for the tasks of one batch before it kills the next. */
+enum { NEXT_KILL_MS = 5 * 60 * 1000 };
+
 static struct api_job_record *edit_record(struct sched *s, const struct api_job_key *key)
 {
     return record_as_stored(s, key, &s->step.scratch);
 }
 
 /* ---------------- instances ---------------- */
+
+static void forget_kills(struct api_job_record *r)
+{
+    r->instances_before_kills = 0;
+    r->has_instance_ids_before_kills = r->has_killed_ms = false;
+    r->n_instance_ids_before_kills = 0;
+    r->killed_ms = 0;
+}
 
 static void begin_run(struct sched *s, struct api_job_record *r)
 {
@@ -30,17 +41,20 @@ void record_on_instances_created(struct sched *s, const struct config *config, u
     assert(j && j->n_tasks - j->n_terminal >= n);
     struct api_job_record *r = edit_record(s, &j->key);
     bool are_added = j->n_tasks - j->n_terminal > n, is_service = config->api->is_service;
-    r->instances_before_kills = 0;
+    forget_kills(r);
     r->has_per_agent = r->per_agent = false;
     if (r->launched_ms < s->wall_ms) r->launched_ms = s->wall_ms;
 
     /* A large cron run is created over several steps, during which its job cannot be descheduled. */
     if (j->cron) {
         record_set_goal(r, API_JOB_KIND_CRON, API_JOB_GOAL_RUNNING, s->wall_ms);
-        r->instances = j->cron->instance_count;
+        record_set_count(r, j->cron->instance_count);
     } else {
         record_set_goal(r, is_service ? API_JOB_KIND_SERVICE : API_JOB_KIND_BATCH, API_JOB_GOAL_RUNNING, s->wall_ms);
-        r->instances = is_service ? job_size(s, j) : (are_added ? r->instances : 0) + (int32_t)n;
+        if (is_service)
+            record_set_instances(r, job_instances(s, j, &s->step.scratch));
+        else
+            record_set_count(r, (are_added ? r->instances : 0) + (int32_t)n);
         if (!are_added || release) release_adopt(r, release, s->wall_ms);
     }
 
@@ -48,6 +62,22 @@ void record_on_instances_created(struct sched *s, const struct config *config, u
         begin_run(s, r);
         r->runs[0].started_ms = task_last_event_ms(store_job_latest_task(j)); /* a large job was prepared earlier */
     }
+    record_store(s, r);
+}
+
+bool record_awaits_more_kills(const struct sched *s, const struct api_job_record *r)
+{
+    return r->killed_ms && r->killed_ms > s->wall_ms - NEXT_KILL_MS && r->killed_ms < s->wall_ms + NEXT_KILL_MS;
+}
+
+void record_kill_begins(struct sched *s, const struct api_job_key *key, enum kill_scope scope)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !job_follows_agents(j)) return;
+
+    struct api_job_record *r = edit_record(s, key);
+    if (!record_awaits_more_kills(s, r)) record_set_instances(r, job_instances(s, j, &s->step.scratch));
+    if (scope == KILL_OF_INSTANCES) THRIFT_SET(r, killed_ms, s->wall_ms);
     record_store(s, r);
 }
 
@@ -59,23 +89,34 @@ void record_killed(struct sched *s, const struct api_job_key *key, bool killed_a
 
     int32_t size = job_size(s, j);
     if (size && j->record->kind == API_JOB_KIND_BATCH) return; /* its run has the news */
+    if (size && j->record->per_agent) return;                  /* the killed instances return unless all follow */
 
     struct api_job_record *r = edit_record(s, key);
-    if (scope != KILL_OF_INSTANCES || r->kind != API_JOB_KIND_SERVICE)
-        r->instances_before_kills = 0;
-    else if (!r->instances_before_kills)
+    if (scope != KILL_OF_INSTANCES || r->kind != API_JOB_KIND_SERVICE || r->per_agent) {
+        forget_kills(r);
+    } else if (!r->instances_before_kills) {
         r->instances_before_kills = r->instances;
+        r->has_instance_ids_before_kills = r->has_instance_ids;
+        r->instance_ids_before_kills = r->instance_ids;
+        r->n_instance_ids_before_kills = r->n_instance_ids;
+    }
 
-    /* An ended job keeps its size, for an export or a start, although `job killall` kills it in batches. A batch job
-     * always does: its completed instances still count. */
-    if (!size) {
-        record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
-        if (r->instances_before_kills) r->instances = r->instances_before_kills;
-    } else {
+    if (size) {
         /* Of a job with several versions, only another one may be left. */
         struct job_versions all = store_job_versions(s->store, key);
         if (all.n > 1) r->release = release_of_tasks(j, &all);
-        r->instances = size;
+        record_set_instances(r, job_instances(s, j, &s->step.scratch));
+    } else {
+        record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
+    }
+
+    /* An ended job keeps its instances, for an export or a start, although `job killall` kills it in batches. A batch
+     * job always does: its completed instances still count. */
+    if (!size && r->instances_before_kills) {
+        r->instances = r->instances_before_kills;
+        r->has_instance_ids = r->has_instance_ids_before_kills;
+        r->instance_ids = r->instance_ids_before_kills;
+        r->n_instance_ids = r->n_instance_ids_before_kills;
     }
     record_store(s, r);
 }
@@ -96,7 +137,7 @@ void record_scheduled(struct sched *s, const struct api_job_configuration *templ
     struct api_job_record *r = edit_record(s, template->key);
     record_set_goal(r, API_JOB_KIND_CRON, API_JOB_GOAL_RUNNING, s->wall_ms);
     release_adopt(r, release.number, s->wall_ms);
-    r->instances = template->instance_count;
+    record_set_count(r, template->instance_count);
     r->has_per_agent = r->per_agent = false;
     record_store(s, r);
 }
@@ -111,43 +152,71 @@ void record_descheduled(struct sched *s, const struct api_job_key *key)
 
 /* ---------------- updates ---------------- */
 
-void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances, struct release release)
+static void adopt_service(struct sched *s, struct api_job_record *r, int32_t instances, const struct instance_set *kept,
+                          struct release release)
 {
     if (release.version) release_store(s, release.version);
-    struct api_job_record *r = edit_record(s, key);
     record_set_goal(r, API_JOB_KIND_SERVICE, API_JOB_GOAL_RUNNING, s->wall_ms);
     release_adopt(r, release.number, s->wall_ms);
-    r->instances = instances;
-    r->instances_before_kills = 0;
+    record_set_count(r, instances);
+    forget_kills(r);
     record_set_per_agent(s, r);
+    if (kept) record_set_instances(r, *kept);
+}
+
+void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
+                         const struct instance_set *kept, struct release release)
+{
+    struct api_job_record *r = edit_record(s, key);
+    struct api_idle_job idle = { .has_goal = true,
+                                 .goal = r->goal,
+                                 .has_kind = true,
+                                 .kind = r->kind,
+                                 .release = r->release,
+                                 .instances = r->instances,
+                                 .has_instance_ids = r->has_instance_ids,
+                                 .n_instance_ids = r->n_instance_ids,
+                                 .instance_ids = r->instance_ids,
+                                 .stopped = r->stopped };
+    r->before_update = r->has_goal && r->goal != API_JOB_GOAL_RUNNING ? &idle : NULL;
+    adopt_service(s, r, instances, kept, release);
     record_store(s, r);
 }
 
-/* It is like an update that has no instance to restart. */
-void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, struct release release)
+void record_undo_update(const struct sched *s, struct api_job_record *r)
 {
-    record_update_began(s, key, 1, release);
+    const struct api_idle_job *idle = r->before_update;
+    assert(idle);
+    r->before_update = NULL;
+    record_set_goal(r, idle->kind, idle->goal, s->wall_ms);
+    r->release = store_job_version(s->store, r->key, idle->release) ? idle->release : 0;
+    r->instances = idle->instances;
+    r->has_instance_ids = idle->has_instance_ids;
+    r->n_instance_ids = idle->n_instance_ids;
+    r->instance_ids = idle->instance_ids;
+    r->stopped = idle->stopped;
+    record_set_per_agent(s, r);
+}
+
+/* It is like an update that has no instance to restart. */
+void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
+                               struct release release)
+{
     struct api_job_record *r = edit_record(s, key);
+    adopt_service(s, r, 1, kept, release);
     THRIFT_SET(r, converges, true);
     record_store(s, r);
 }
 
-/* Such a job goes on even if no agent is eligible, so its tasks may not tell which release is left. */
+/* Such a job goes on even if no agent is eligible, so its tasks do not tell which release is left. */
 static void settle_per_agent(struct sched *s, struct api_job_record *r, enum api_job_update_status status)
 {
-    const struct api_stored_job_version *v = store_job_version(s->store, r->key, r->release);
-    struct job_versions all = store_job_versions(s->store, r->key);
-    int32_t replaced = v && store_job_version(s->store, r->key, v->replaced) ? v->replaced : 0;
-    int32_t of_tasks = release_of_tasks(store_job(s->store, r->key), &all);
-    bool is_rolled_back = status == API_JOB_UPDATE_STATUS_ROLLED_BACK;
-
-    THRIFT_SET(r, converges, is_rolled_back || status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD);
-    if (status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD)
+    bool has_succeeded = status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
+    THRIFT_SET(r, converges, has_succeeded || status == API_JOB_UPDATE_STATUS_ROLLED_BACK);
+    if (has_succeeded)
         (void)release_prove(s, r, PROOF_SO_FAR, NULL);
-    else if (replaced && (is_rolled_back || !of_tasks))
-        r->release = replaced;
-    else if (of_tasks)
-        r->release = of_tasks;
+    else
+        release_leave_failed(s, r);
     record_store(s, r);
 }
 
@@ -180,14 +249,23 @@ void record_update_changed(struct sched *s, const struct api_job_update_details 
     if (!has_succeeded) mark_failed_version(s, update, status);
 
     struct api_job_record *r = record_load(s, update->job, &s->step.scratch);
-    if (!r->has_goal || r->kind != API_JOB_KIND_SERVICE) return;
+    if (!r->has_goal || r->kind != API_JOB_KIND_SERVICE || r->goal == API_JOB_GOAL_STOPPED) return;
+
+    /* A job that was stopped, and has no instance now either, is as it was. */
+    int32_t size = job_size(s, j);
+    if (r->before_update && !size && !has_succeeded) {
+        record_undo_update(s, r);
+        record_store(s, r);
+        return;
+    }
+    r->before_update = NULL;
+
     if (r->per_agent) {
         settle_per_agent(s, r, status);
         return;
     }
-    int32_t size = job_size(s, j);
     if (size)
-        r->instances = size;
+        record_set_instances(r, job_instances(s, j, &s->step.scratch));
     else
         record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
 

@@ -2,6 +2,8 @@
  * earlier leader may have changed the job without its record. After an ordinary failover it changes nothing. */
 #include "core/record/record_impl.h"
 
+#include "core/sched/read.h"
+
 #include <assert.h>
 
 enum {
@@ -17,6 +19,7 @@ struct derivation {
     struct job_versions versions;
     uint32_t n_new_versions; /* the newest ones, which the record does not know */
     bool has_new_run;
+    struct arena *a;
 };
 
 /* ---------------- the wanted state ---------------- */
@@ -40,11 +43,18 @@ static void set_goal(struct derivation *d, enum api_job_kind kind, enum api_job_
     record_set_goal(d->r, kind, goal, d->s->wall_ms);
 }
 
+/* The release must be known. */
+static void take_instances_of_tasks(struct derivation *d)
+{
+    record_set_per_agent(d->s, d->r);
+    if (!d->r->per_agent) record_set_instances(d->r, job_instances(d->s, d->job, d->a));
+}
+
 static void derive_cron_job(struct derivation *d)
 {
     const struct api_job_configuration *template = d->job->cron;
     set_goal(d, API_JOB_KIND_CRON, API_JOB_GOAL_RUNNING);
-    d->r->instances = template->instance_count > 0 ? template->instance_count : 0;
+    record_set_count(d->r, template->instance_count > 0 ? template->instance_count : 0);
     if (!release_holds(d, template)) d->r->release = newest_matching_release(d, template);
 }
 
@@ -57,7 +67,8 @@ static void derive_updating_service(struct derivation *d)
 
     if (d->versions.n && str_eq(d->versions.v[0]->info->update_id, update->summary->key->id)) {
         r->release = d->versions.v[0]->info->number;
-        r->instances = d->versions.v[0]->job->instance_count;
+        int32_t count = d->versions.v[0]->job->instance_count;
+        if (d->n_new_versions || r->instances != count) record_set_count(r, count);
         return;
     }
     /* It only scales the job, or Java Aurora has started it. */
@@ -65,15 +76,15 @@ static void derive_updating_service(struct derivation *d)
     struct api_job_configuration job = desired ? job_of_tasks(desired->task, 0) : (struct api_job_configuration){ 0 };
     if (is_on_record && (!desired || release_holds(d, &job))) return;
     r->release = desired ? newest_matching_release(d, &job) : release_of_tasks(d->job, &d->versions);
-    r->instances = job_size(d->s, d->job);
+    take_instances_of_tasks(d);
 }
 
 static void derive_running_service(struct derivation *d, const struct task *latest)
 {
     struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
     set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_RUNNING);
-    d->r->instances = job_size(d->s, d->job);
     if (!release_holds(d, &job)) d->r->release = release_of_tasks(d->job, &d->versions);
+    take_instances_of_tasks(d);
 }
 
 /* One more than the highest instance id among the tasks that had not terminated before `since_ms`. */
@@ -99,7 +110,7 @@ static void derive_batch_job(struct derivation *d, const struct task *latest)
         set_goal(d, API_JOB_KIND_CRON, API_JOB_GOAL_ENDED);
         if (!d->n_new_versions) return;
         r->release = d->versions.v[0]->info->number;
-        r->instances = d->versions.v[0]->job->instance_count;
+        record_set_count(r, d->versions.v[0]->job->instance_count);
         return;
     }
     if (r->has_goal && r->kind == API_JOB_KIND_BATCH && !d->has_new_run && !d->n_new_versions &&
@@ -112,7 +123,7 @@ static void derive_batch_job(struct derivation *d, const struct task *latest)
         newest && !store_job_previous(d->job, NULL) && task_last_event_ms(latest) < newest->info->timestamp_ms;
     set_goal(d, API_JOB_KIND_BATCH, left_no_trace ? API_JOB_GOAL_ENDED : API_JOB_GOAL_RUNNING);
     r->release = left_no_trace ? newest->info->number : newest_matching_release(d, &job);
-    r->instances = left_no_trace ? 0 : instance_count_since(d->job, r->n_runs ? r->runs[0].started_ms : 0);
+    record_set_count(r, left_no_trace ? 0 : instance_count_since(d->job, r->n_runs ? r->runs[0].started_ms : 0));
     if (newest && r->release == newest->info->number && r->instances < newest->job->instance_count)
         r->instances = newest->job->instance_count; /* the tasks of the last instances may have been pruned */
 }
@@ -132,13 +143,14 @@ static void derive_ended_job(struct derivation *d, const struct task *latest)
         bool has_stopped = status_in(latest->status, TASKS_TERMINAL) && latest->n_events > 1;
         set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_ENDED);
         r->release = newest_matching_release(d, &job);
-        r->instances = instance_count_since(d->job, has_stopped ? latest->events[latest->n_events - 2].timestamp_ms
-                                                                : task_last_event_ms(latest));
+        int64_t stopped_ms =
+            has_stopped ? latest->events[latest->n_events - 2].timestamp_ms : task_last_event_ms(latest);
+        record_set_count(r, instance_count_since(d->job, stopped_ms));
     } else if (newest) {
         enum api_job_kind kind = newest->job->task_config->is_service ? API_JOB_KIND_SERVICE : API_JOB_KIND_BATCH;
         set_goal(d, newest->job->cron_schedule.n ? API_JOB_KIND_CRON : kind, API_JOB_GOAL_ENDED);
         r->release = newest->info->number;
-        r->instances = newest->job->instance_count;
+        record_set_count(r, newest->job->instance_count);
     }
 }
 
@@ -153,23 +165,78 @@ static bool is_still_stopped(const struct derivation *d)
     return !job_size(d->s, d->job) || (!was_complete && d->s->wall_ms - r->changed_ms < RESUME_STOP_MS);
 }
 
-static void derive_wanted_state(struct derivation *d)
+/* Release 0.3.0 stores only the number of instances. The tasks that the stop has killed tell which they were. */
+static void recover_stopped_instances(struct derivation *d)
+{
+    struct api_job_record *r = d->r;
+    if (r->kind != API_JOB_KIND_SERVICE || r->per_agent || r->n_instance_ids) return;
+
+    uint32_t looks = d->job->n_tasks < LIMIT_RECORD_LOOKS ? d->job->n_tasks : LIMIT_RECORD_LOOKS;
+    struct task_list killed = { ARENA_ARRAY(d->a, const struct task *, looks), 0 };
+    for (const struct task *t = job_next_older(d->job, NULL); t && looks--; t = job_next_older(d->job, t)) {
+        bool was_active = status_in(t->status, TASKS_ACTIVE) || task_last_event_ms(t) >= r->changed_ms;
+        if (was_active && !t->is_extra) killed.v[killed.n++] = t;
+    }
+    tasks_sort_by_instance(killed);
+
+    /* With another number, some were pending or have been pruned. */
+    struct instance_set set = instances_of_tasks(killed, d->a);
+    if (set.count == r->instances) record_set_instances(r, set);
+}
+
+/* An older leader may have completed the update of a job that was stopped. Returns whether it is stopped again. */
+static bool derive_undone_update(struct derivation *d)
+{
+    struct api_job_record *r = d->r;
+    if (!r->before_update || (d->job->active_update && !d->n_new_versions)) return false;
+
+    bool has_failed = d->versions.n && d->versions.v[0]->info->has_failure;
+    if (d->n_new_versions || d->has_new_run || d->job->cron || !has_failed || job_size(d->s, d->job)) {
+        r->before_update = NULL;
+        return false;
+    }
+    record_undo_update(d->s, r);
+    return true;
+}
+
+/* The instances of such a job come and go with the agents, so they say nothing against its record. */
+static bool still_follows_agents(const struct derivation *d, const struct task *latest)
 {
     const struct job *j = d->job;
-    const struct task *latest = j ? store_job_latest_task(j) : NULL;
-    if (is_still_stopped(d)) return;
-    while (latest && latest->is_extra) latest = job_next_older(j, latest);
+    if (!j || !job_follows_agents(j)) return false;
 
-    /* The instances of such a job come and go with the agents, so they say nothing against its record. */
-    if (j && job_follows_agents(j) && !d->n_new_versions && !j->cron && !j->active_update &&
-        (!latest || !job_size(d->s, j) || latest->config->is_per_agent))
-        return;
+    /* An older leader has deployed something else. */
+    if (d->n_new_versions || j->cron || j->active_update) return false;
 
-    /* Tasks that had terminated when the record was last changed may be those of an earlier job with this key. */
+    if (!latest || !job_size(d->s, j)) return true;
+    return latest->config->is_per_agent;
+}
+
+/* A task that had terminated when the record was last changed may be that of an earlier job with this key. */
+static bool precedes_record(const struct derivation *d, const struct task *t)
+{
     const struct api_job_record *r = d->r;
-    if (latest && r->has_goal && !d->n_new_versions && !d->has_new_run && status_in(latest->status, TASKS_TERMINAL) &&
-        task_last_event_ms(latest) <= (r->launched_ms > r->changed_ms ? r->launched_ms : r->changed_ms))
-        latest = NULL;
+    if (!status_in(t->status, TASKS_TERMINAL)) return false;
+
+    /* The record is missing or outdated, so its times mean nothing. */
+    if (!r->has_goal || d->n_new_versions || d->has_new_run) return false;
+
+    return task_last_event_ms(t) <= r->launched_ms || task_last_event_ms(t) <= r->changed_ms;
+}
+
+static void derive_wanted_state(struct derivation *d)
+{
+    if (derive_undone_update(d)) return;
+    if (is_still_stopped(d)) {
+        recover_stopped_instances(d);
+        return;
+    }
+
+    const struct job *j = d->job;
+    const struct task *latest = j ? store_job_latest_task(j) : NULL;
+    while (latest && latest->is_extra) latest = job_next_older(j, latest);
+    if (still_follows_agents(d, latest)) return;
+    if (latest && precedes_record(d, latest)) latest = NULL;
 
     if (j && j->cron)
         derive_cron_job(d);
@@ -255,7 +322,7 @@ static void derive_releases(struct derivation *d)
 
 void record_derive(const struct sched *s, struct api_job_record *r, bool may_close_run, struct arena *a)
 {
-    struct derivation d = { s, store_job(s->store, r->key), r, store_job_versions(s->store, r->key), 0, false };
+    struct derivation d = { s, store_job(s->store, r->key), r, store_job_versions(s->store, r->key), 0, false, a };
     for (uint32_t i = 0; i < d.versions.n; i++) {
         const struct api_job_version *info = d.versions.v[i]->info;
         if (info->number > r->newest_release || info->timestamp_ms > r->newest_release_ms) d.n_new_versions = i + 1;
@@ -271,5 +338,6 @@ void record_derive(const struct sched *s, struct api_job_record *r, bool may_clo
     derive_wanted_state(&d);
     derive_releases(&d);
     record_set_per_agent(s, r);
+    if (r->per_agent && !(d.job && d.job->active_update)) release_leave_failed(s, r);
     if (d.has_new_run && r->runs[0].is_open) r->runs[0].release = r->release;
 }

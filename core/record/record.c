@@ -3,27 +3,11 @@
 
 #include "core/sched/group_support.h"
 #include "core/sched/long_command.h"
-#include "core/sched/update_configs.h"
 #include "core/thrift/job_options.h"
 
 #include <assert.h>
 
 /* ---------------- the job ---------------- */
-
-int32_t job_size(const struct sched *s, const struct job *j)
-{
-    if (!j) return 0;
-    uint32_t size = job_present(j);
-
-    /* An update replaces most of the tasks that it kills, but not those of the instances that it removes. */
-    uint32_t killed_by_updates = j->n_in[API_SCHEDULE_STATUS_KILLING] - j->n_leaving;
-    for (const struct task *t = store_job_previous(j, NULL); t && killed_by_updates; t = store_job_previous(j, t)) {
-        if (t->status != API_SCHEDULE_STATUS_KILLING || task_is_leaving(t)) continue;
-        killed_by_updates--;
-        size -= !replacement_config(s, t);
-    }
-    return (int32_t)size;
-}
 
 struct api_job_configuration job_of_tasks(const struct api_task_config *task, int32_t n)
 {
@@ -107,7 +91,8 @@ static void append_record(struct sched *s, const struct api_job_record *r, struc
     struct api_save_job_record save = { .record = (struct api_job_record *)r };
     if (sched_group_supports(s, GROUP_FEATURES_0_3)) save.announcement = announcement;
     THRIFT_SET(&save, timestamp_ms, s->wall_ms);
-    if (r->stopped) s->step.bytes += tbinary_size(&api_job_configuration_desc, r->stopped); /* the rest is small */
+    if (r->stopped || r->before_update || r->n_instance_ids || r->n_instance_ids_before_kills) /* the rest is small */
+        s->step.bytes += tbinary_size(&api_job_record_desc, r);
     step_record(&s->step, &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .job_record = &save } });
 }
 
@@ -137,9 +122,11 @@ void record_store(struct sched *s, const struct api_job_record *r)
 /* Compares in the storage form, in which every number is set and the set is sorted. */
 static bool equals_stored_record(const struct job *j, const struct api_job_record *r, struct arena *a)
 {
-    if (!j || !j->record || r->stopped != j->record->stopped) return false;
+    if (!j || !j->record || r->stopped != j->record->stopped || r->before_update != j->record->before_update)
+        return false;
     struct api_job_record stored = *j->record, derived = *r;
     stored.stopped = derived.stopped = NULL; /* it may have megabytes */
+    stored.before_update = derived.before_update = NULL;
     struct api_job_record *copy = thrift_clone(&api_job_record_desc, &derived, a);
     thrift_normalize(&api_job_record_desc, copy, a);
     return thrift_compare(&api_job_record_desc, &stored, copy) == 0;

@@ -1,7 +1,7 @@
 /* The job record: what users have asked for, and what came of it. Each job has one in the store (JobRecord in
  * storage.thrift), with
  *
- *   the wanted state   its kind, its goal (running, stopped or ended), its release and its number of instances
+ *   the wanted state   its kind, its goal (running, stopped or ended), its release and its instances (instances.h)
  *   its releases       the stored versions (core/store/job_versions.h), and which of them became available
  *   its last runs      of a batch or cron job, each with an outcome that never changes once the run is over
  *
@@ -11,6 +11,7 @@
 #ifndef AURORA_CORE_RECORD_RECORD_H
 #define AURORA_CORE_RECORD_RECORD_H
 
+#include "core/record/instances.h"
 #include "core/sched/command.h"
 #include "core/store/job_records.h"
 #include "core/store/job_versions.h"
@@ -28,8 +29,6 @@ void record_check(struct sched *s, const struct api_job_key *key);
 /* Removes the record and the releases. */
 void record_remove_job(struct sched *s, const struct api_job_key *key);
 
-/* The active instances of a job, without those that are being removed. */
-int32_t job_size(const struct sched *s, const struct job *j);
 /* A job of n such tasks, unless it has one per agent. It points to the task. */
 struct api_job_configuration job_of_tasks(const struct api_task_config *task, int32_t n);
 /* The job that the record stands for, with its number of instances. task_config is NULL if nothing of it is left. */
@@ -51,13 +50,19 @@ enum kill_scope {
     KILL_OF_INSTANCES,
     KILL_OF_JOB, /* it ends a stopped job too */
 };
+/* Precedes the kill: a job with one instance per agent has its instances on record only from here on. */
+void record_kill_begins(struct sched *s, const struct api_job_key *key, enum kill_scope scope);
+/* Whether a client may be killing all instances of such a job, batch by batch. None is started meanwhile. */
+bool record_awaits_more_kills(const struct sched *s, const struct api_job_record *r);
 void record_killed(struct sched *s, const struct api_job_key *key, bool killed_any, enum kill_scope scope);
 /* `job` is what startJob will start; NULL if the state has no room for it. */
 void record_stopped(struct sched *s, const struct api_job_key *key, const struct api_job_configuration *job);
-/* The job has one instance per agent, and gets this release without an update. */
-void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, struct release release);
+/* The job has one instance per agent, and gets this release without an update. `kept` is command.kept, also below. */
+void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
+                               struct release release);
 /* Precedes the update's first event. */
-void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances, struct release release);
+void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
+                         const struct instance_set *kept, struct release release);
 void record_update_changed(struct sched *s, const struct api_job_update_details *d);
 
 /* ---------------- releases: releases.c ---------------- */

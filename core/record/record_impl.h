@@ -31,6 +31,13 @@ void record_check_during_change(struct sched *s, const struct job *j);
 void record_set_per_agent(const struct sched *s, struct api_job_record *r);
 void record_set_goal(struct api_job_record *r, enum api_job_kind kind, enum api_job_goal goal, int64_t now_ms);
 
+/* ---- instances.c ---- */
+/* The instances are 0 to count - 1. */
+void record_set_count(struct api_job_record *r, int32_t count);
+/* The record points into the set. Its `perAgent` must be right already. */
+void record_set_instances(struct api_job_record *r, struct instance_set set);
+struct instance_set instances_of_tasks(struct task_list sorted, struct arena *a);
+
 /* ---- derive.c ---- */
 /* Corrects whatever the tasks, the template and the versions contradict. A true record stays as it is. */
 void record_derive(const struct sched *s, struct api_job_record *r, bool may_close_run, struct arena *a);
@@ -44,6 +51,8 @@ const struct task *job_next_older(const struct job *j, const struct task *t);
 
 /* ---- changes.c ---- */
 void record_on_instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t release);
+/* The job returns to `beforeUpdate`, which must be set. */
+void record_undo_update(const struct sched *s, struct api_job_record *r);
 
 /* ---- releases.c ---- */
 void release_store(struct sched *s, const struct api_stored_job_version *v);
@@ -55,6 +64,9 @@ void release_set_available(struct api_job_record *r, int32_t number);
 void release_adopt(struct api_job_record *r, int32_t number, int64_t now_ms);
 /* The release that the active tasks have: the newest good one among them, or else the newest. 0: none. */
 int32_t release_of_tasks(const struct job *j, const struct job_versions *all);
+/* New agents get the release of a job with one instance per agent. If its update has not succeeded, the last good one
+ * takes its place. */
+void release_leave_failed(const struct sched *s, struct api_job_record *r);
 
 /* ---- runs.c ---- */
 /* Adds a run as the newest, and drops the oldest if there are too many. */

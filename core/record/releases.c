@@ -5,6 +5,7 @@
 #include "core/sched/long_command.h"
 #include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
 
 #include <assert.h>
 
@@ -49,6 +50,23 @@ int32_t release_of_tasks(const struct job *j, const struct job_versions *all)
             if (!failed) failed = all->v[v]->info->number;
         }
     return failed;
+}
+
+static bool is_good_per_agent(const struct api_stored_job_version *v)
+{
+    return v && !v->info->has_failure && task_is_per_agent(v->job->task_config);
+}
+
+void release_leave_failed(const struct sched *s, struct api_job_record *r)
+{
+    assert(r->per_agent);
+    const struct api_stored_job_version *own = store_job_version(s->store, r->key, r->release);
+    if (!own || !own->info->has_failure) return;
+
+    const struct api_stored_job_version *good = store_job_version(s->store, r->key, own->replaced);
+    struct job_versions all = store_job_versions(s->store, r->key);
+    for (uint32_t i = 0; i < all.n && !is_good_per_agent(good); i++) good = all.v[i];
+    if (is_good_per_agent(good)) r->release = good->info->number;
 }
 
 /* ---------------- availability ---------------- */

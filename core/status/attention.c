@@ -21,7 +21,7 @@ static bool is_plainly_running(const struct job_row *row)
 {
     const struct job *j = &row->job;
     return j->n_tasks && j->n_in[API_SCHEDULE_STATUS_RUNNING] + j->n_in[API_SCHEDULE_STATUS_KILLED] == j->n_tasks &&
-           j->n_in[API_SCHEDULE_STATUS_RUNNING] && !j->n_unhealthy && !j->cron && !row->has_idle_update;
+           j->n_in[API_SCHEDULE_STATUS_RUNNING] && !j->n_unhealthy && !j->cron && !row->has_update;
 }
 
 static int compare_ids(const void *a, const void *b)

@@ -14,13 +14,29 @@ void store_note_record_checked(const struct job *j)
     ((struct job *)j)->record_is_checked = true;
 }
 
+static bool ids_ascend(const struct api_range *v, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (v[i].first < 0 || v[i].first > v[i].last || (i && v[i].first <= v[i - 1].last)) return false;
+    return true;
+}
+
+/* `job` may be NULL. */
+static bool can_start(const struct api_job_configuration *job, const struct api_job_key *key)
+{
+    return !job || (job->task_config && job_key_valid(job->key) && job_key_eq(job->key, key));
+}
+
 /* What readers rely on without looking. */
 static bool record_is_valid(const struct api_job_record *r)
 {
     if (!r || !job_key_valid(r->key) || r->instances < 0 || r->release < 0 || r->newest_release < 0) return false;
-    if (r->stopped &&
-        !(r->stopped->task_config && job_key_valid(r->stopped->key) && job_key_eq(r->stopped->key, r->key)))
-        return false;
+    if (!can_start(r->stopped, r->key) || !ids_ascend(r->instance_ids, r->n_instance_ids)) return false;
+    if (!ids_ascend(r->instance_ids_before_kills, r->n_instance_ids_before_kills)) return false;
+
+    const struct api_idle_job *idle = r->before_update;
+    if (idle && (idle->instances < 0 || idle->release < 0 || !can_start(idle->stopped, r->key))) return false;
+    if (idle && !ids_ascend(idle->instance_ids, idle->n_instance_ids)) return false;
 
     uint32_t n_open = 0;
     for (uint32_t i = 0; i < r->n_runs; i++) {

@@ -8,7 +8,7 @@ static void fill_job_row(struct job_row *row, const struct job_entry *j)
     row->job = j->pub;
     row->job.active_update = NULL;
     row->latest = store_job_latest_task(&j->pub);
-    row->has_idle_update = update && !update_in(update->update->summary->state->status, UPDATES_ROLLING);
+    row->has_update = update != NULL;
 }
 
 static void refresh_role_row(struct store *s, const struct role_entry *r)

@@ -16,7 +16,7 @@ struct job_row {
     struct row row;
     struct job job;            /* without active_update */
     const struct task *latest; /* store_job_latest_task() */
-    bool has_idle_update;      /* its active update is paused, or waits for a pulse */
+    bool has_update;           /* an active one */
 };
 
 struct role_row {

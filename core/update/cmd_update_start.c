@@ -176,7 +176,7 @@ static void start(struct command *c, struct update_request *r, struct str messag
     version->settings = r->api->settings;
     version->n_metadata = r->api->n_metadata;
     THRIFT_SET(version, metadata, r->api->metadata);
-    record_update_began(c->s, job, r->api->instance_count, release_begin(c, version));
+    record_update_began(c->s, job, r->api->instance_count, r->kept, release_begin(c, version));
 
     update_history_make_room(c->s, job);
     update_begin(c->s, &update, update.summary->user, message);

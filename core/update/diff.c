@@ -111,6 +111,14 @@ static void present(struct walk *w, const struct task *t)
     if (l == &d->changed) ranges_add(&d->replacements, t->instance_id, t->instance_id, w->a);
 }
 
+void diff_request_keep(struct diff_request *r, const struct instance_set *kept)
+{
+    if (!kept || r->config->is_per_agent || instance_set_end(kept) == kept->count) return;
+    r->count = instance_set_end(kept);
+    r->scope = kept->v;
+    r->n_scope = kept->n;
+}
+
 void diff_compute(const struct diff_request *r, struct arena *a, struct diff *ret)
 {
     diff_compute_carrying(r, NULL, NULL, a, ret);

@@ -4,6 +4,7 @@
 #define AURORA_CORE_UPDATE_DIFF_H
 
 #include "core/jobs/ranges.h"
+#include "core/record/instances.h"
 
 /* The instances 0 to count - 1 must have this config, and there must be no others. */
 struct diff_request {
@@ -29,6 +30,8 @@ struct diff {
     struct config *equivalent;  /* a present config that differs from the requested one only in form, or NULL */
 };
 
+/* Requests these instances in place of 0 to count - 1. `kept` may be NULL. */
+void diff_request_keep(struct diff_request *r, const struct instance_set *kept);
 void diff_compute(const struct diff_request *r, struct arena *a, struct diff *ret);
 /* The same, but tasks that have the config count as changed if is_carried() says so: core/update/carryover.h. */
 typedef bool (*diff_carry_fn)(const struct task *t, void *arg);

@@ -195,8 +195,7 @@ static int64_t planned_size(struct sched *s, struct active_update *a, const stru
     a->planned_size = update_turned_back(a->details) ? plan.total - plan.end[PLAN_CREATE] : plan.end[PLAN_CHANGE];
     for (const struct task *t = store_job_previous(j, NULL); t; t = store_job_previous(j, t)) {
         s->step.sla_looks++;
-        if (t->is_extra || plan_range_of(&plan, t->instance_id)) continue;
-        a->planned_size += t->status != API_SCHEDULE_STATUS_KILLING || replacement_config(s, t);
+        a->planned_size += !plan_range_of(&plan, t->instance_id) && task_is_instance(s, t);
     }
     return a->planned_size;
 }

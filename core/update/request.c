@@ -101,25 +101,16 @@ static bool job_ok(struct command *c, const struct api_job_update_request *r, co
                        : command_fail_argument(c, "request.settings: is missing", (struct str){ 0 });
 }
 
-/* A task that is being killed does not count as present. If an earlier update will replace it, the instance still
- * belongs to the job, and a rollback must keep it: the diff lists it as changed or removed. */
-struct task_list update_present_tasks(struct sched *s, const struct api_job_key *job)
-{
-    struct task_list all = job_active_tasks(s, job, NULL, 0), present = { all.v, 0 };
-    for (uint32_t i = 0; i < all.n; i++)
-        if (!all.v[i]->is_extra && (all.v[i]->status != API_SCHEDULE_STATUS_KILLING || replacement_config(s, all.v[i])))
-            present.v[present.n++] = all.v[i];
-    return present;
-}
-
 struct diff_request update_request_diff(struct sched *s, const struct update_request *r)
 {
-    return (struct diff_request){ .present = update_present_tasks(s, r->api->task_config->job),
-                                  .config = r->config,
-                                  .count = r->api->instance_count,
-                                  .store = s->store,
-                                  .scope = r->api->settings->update_only_these_instances,
-                                  .n_scope = r->api->settings->n_update_only_these_instances };
+    struct diff_request d = { .present = job_instance_tasks(s, r->api->task_config->job),
+                              .config = r->config,
+                              .count = r->api->instance_count,
+                              .store = s->store,
+                              .scope = r->api->settings->update_only_these_instances,
+                              .n_scope = r->api->settings->n_update_only_these_instances };
+    diff_request_keep(&d, r->kept);
+    return d;
 }
 
 bool update_request_compare(struct update_request *r, struct command *c, const char *why_no_cron)
@@ -146,7 +137,7 @@ bool update_request_compare(struct update_request *r, struct command *c, const c
 
 bool update_request_init(struct update_request *r, struct command *c, const struct api_job_update_request *sent)
 {
-    *r = (struct update_request){ .api = command_normal(c, &api_job_update_request_desc, sent) };
+    *r = (struct update_request){ .api = command_normal(c, &api_job_update_request_desc, sent), .kept = c->kept };
     return (r->api && r->api->task_config) ||
            command_fail_argument(c, "request.taskConfig: is missing", (struct str){ 0 });
 }

@@ -9,6 +9,7 @@
 struct update_request {
     struct api_job_update_request *api; /* the client's, in storage form */
     struct config *config;              /* the task that it asks for; a counted reference */
+    const struct instance_set *kept;    /* command.kept */
     struct diff diff;                   /* what has to change */
 };
 
@@ -25,8 +26,6 @@ void update_request_release(struct update_request *r);
 /* What to compare for a request whose config is known. */
 struct diff_request update_request_diff(struct sched *s, const struct update_request *r);
 
-/* The tasks that an update compares with its request, by instance, in the step's scratch memory. */
-struct task_list update_present_tasks(struct sched *s, const struct api_job_key *job);
 /* Whether the job has one instance per agent, and would have none after the change. */
 bool update_leaves_no_agent(const struct sched *s, const struct config *config, const struct diff *d);
 

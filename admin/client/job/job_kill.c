@@ -139,13 +139,13 @@ static enum status kill_selected(struct cluster *c)
         fail(STATUS_OK, "No tasks to kill found for job %s", o.key.text);
         return STATUS_OK;
     }
-    /* Single instances of a job with one per agent would only be started again. */
-    bool is_indivisible = !o.key.has_instances && task_is_per_agent(active.v[0].assigned_task->task);
-    if (o.dry_run) {
+    /* Single instances of a job with one per agent would only be started again. A dry run rejects their kill. */
+    bool is_indivisible = task_is_per_agent(active.v[0].assigned_task->task);
+    if (o.dry_run || (is_indivisible && o.key.has_instances)) {
         struct api_kill_tasks_args args = request(is_indivisible ? &o.key : &k);
         st = rpc_try(c, API_METHOD_KILL_TASKS, &args);
-        if (!st) print_instances_plan("kill", &k);
-        return st;
+        if (!st && o.dry_run) print_instances_plan("kill", &k);
+        if (st || o.dry_run) return st;
     }
     return o.no_batching || is_indivisible ? kill_at_once(c) : kill_in_batches(c, &k);
 }

@@ -74,6 +74,16 @@ struct StoredRun {
   7: optional api.TaskExit lastExit
 }
 
+/** The fields of JobRecord that an update replaces, for a job that was stopped or had ended. */
+struct IdleJob {
+  1: JobGoal goal
+  2: JobKind kind
+  3: i32 release
+  4: i32 instances
+  5: optional list<api.Range> instanceIds
+  6: optional api.JobConfiguration stopped
+}
+
 /** See core/record/record.h. */
 struct JobRecord {
   1: api.JobKey key
@@ -99,10 +109,18 @@ struct JobRecord {
   14: optional api.JobReason reason
   /** Its size before users began to kill single instances; 0: none was killed since the size was last set. */
   15: i32 instancesBeforeKills
+  /** Of a service, in ascending order; unset: 0 to instances - 1. With perAgent, those that it had when it was killed. */
+  16: optional list<api.Range> instanceIds
+  /** The same for instancesBeforeKills. */
+  17: optional list<api.Range> instanceIdsBeforeKills
+  /** Set during an update of a job that had no instances. It returns to this state if the update leaves none. */
+  18: optional IdleJob beforeUpdate
   /** Its release has one instance per agent. `instances` is then 1. */
   20: optional bool perAgent
   /** Of such a job: every instance should have the release, which is not so after an update has stopped halfway. */
   21: optional bool converges
+  /** Of such a job: when a client last killed some of its instances. */
+  22: optional i64 killedMs
 }
 
 struct SaveJobRecord {

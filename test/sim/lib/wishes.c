@@ -45,10 +45,27 @@ int wished_previous(const struct wished_service *w)
 
 /* ---------------- services: deploys ---------------- */
 
-static void fill(struct wished_service *w, int version, int size)
+static unsigned first_ids(int size)
 {
     assert(size > 0 && size <= WISH_INSTANCES);
-    for (int i = 0; i < WISH_INSTANCES; i++) w->on[i] = i < size ? version : 0;
+    return (1u << size) - 1;
+}
+
+static unsigned ids_of_file(struct wish_file file)
+{
+    return file.ids ? file.ids : first_ids(file.size);
+}
+
+static unsigned present_ids(const struct wished_service *w)
+{
+    unsigned ids = 0;
+    for (int i = 0; i < WISH_INSTANCES; i++) ids |= (unsigned)(w->on[i] != 0) << i;
+    return ids;
+}
+
+static void fill(struct wished_service *w, int version, unsigned ids)
+{
+    for (int i = 0; i < WISH_INSTANCES; i++) w->on[i] = ids >> i & 1 ? version : 0;
     w->life = LIFE_RUNNING;
 }
 
@@ -76,7 +93,7 @@ bool wish_run(struct wished_service *w, struct wish_file file)
 {
     if (w->is_updating) return false;
     struct wished_service goal = *w;
-    fill(&goal, file.version, file.size);
+    fill(&goal, file.version, ids_of_file(file));
     if (memcmp(goal.on, w->on, sizeof(w->on)) == 0) return true;
 
     assert(w->n_releases < WISH_RELEASES);
@@ -84,18 +101,17 @@ bool wish_run(struct wished_service *w, struct wish_file file)
     w->releases[w->n_releases++] = (struct wish_release){ .file = file };
     w->is_updating = w->life == LIFE_RUNNING;
     memcpy(w->before, w->on, sizeof(w->on));
-    if (!w->is_updating) fill(w, file.version, file.size);
+    if (!w->is_updating) fill(w, file.version, ids_of_file(file));
     return true;
 }
 
 /* The first instance to try a version is one that already has it, or else a new one, or else the lowest. */
 static int first_to_try(const struct wished_service *w, struct wish_file file)
 {
-    for (int i = 0; i < file.size; i++)
-        if (w->on[i] == file.version) return i;
-    for (int i = 0; i < file.size; i++)
-        if (!w->on[i]) return i;
-    return 0;
+    unsigned ids = ids_of_file(file);
+    for (int i = 0; i < WISH_INSTANCES; i++)
+        if (ids >> i & 1 && w->on[i] == file.version) return i;
+    return __builtin_ctz(ids & ~present_ids(w) ? ids & ~present_ids(w) : ids);
 }
 
 void wish_roll(struct wished_service *w)
@@ -120,7 +136,7 @@ void wish_roll(struct wished_service *w)
 
 void wish_promote(struct wished_service *w)
 {
-    fill(w, w->releases[w->current].file.version, w->releases[w->current].file.size);
+    fill(w, w->releases[w->current].file.version, ids_of_file(w->releases[w->current].file));
     end_update(w, false);
 }
 
@@ -142,7 +158,11 @@ bool wish_revert(struct wished_service *w, int release)
     if (w->life == LIFE_UNKNOWN || chosen < 0) return false;
     struct wish_file file = w->releases[chosen].file;
     file.has_canary = false;
-    if (release < 0) file.size = w->life == LIFE_RUNNING ? wished_size(w) : w->idle_size;
+    file.ids = 0;
+    if (release < 0) {
+        file.ids = w->life == LIFE_RUNNING ? present_ids(w) : w->idle_ids;
+        file.size = __builtin_popcount(file.ids);
+    }
     return wish_run(w, file);
 }
 
@@ -150,28 +170,28 @@ bool wish_revert(struct wished_service *w, int release)
 
 static void remove_all(struct wished_service *w, enum wish_life life)
 {
-    if (w->life == LIFE_RUNNING) w->idle_size = wished_size(w);
+    if (w->life == LIFE_RUNNING) w->idle_ids = present_ids(w);
     memset(w->on, 0, sizeof(w->on));
     w->life = life;
 }
 
 /* A job that was killed with a failed release starts as the last one that did not fail. */
-static bool start_with(struct wished_service *w, int size)
+static bool start_with(struct wished_service *w, unsigned ids)
 {
     if (w->life == LIFE_ENDED && w->releases[w->current].has_failed) {
         w->current = w->n_releases - 1;
         while (w->releases[w->current].has_failed) w->current--; /* the first one was a creation */
     }
-    fill(w, w->releases[w->current].file.version, size);
+    fill(w, w->releases[w->current].file.version, ids);
     return true;
 }
 
 bool wish_scale(struct wished_service *w, int size)
 {
     if (w->life == LIFE_UNKNOWN || w->is_updating || wished_is_mixed(w)) return false;
-    if (w->life != LIFE_RUNNING) return !size || start_with(w, size);
+    if (w->life != LIFE_RUNNING) return !size || start_with(w, first_ids(size));
     if (!size) return wish_stop(w);
-    fill(w, w->releases[w->current].file.version, size);
+    fill(w, w->releases[w->current].file.version, first_ids(size));
     return true;
 }
 
@@ -185,7 +205,7 @@ bool wish_stop(struct wished_service *w)
 bool wish_start(struct wished_service *w)
 {
     if (w->life == LIFE_UNKNOWN || w->is_updating) return false;
-    return w->life == LIFE_RUNNING || start_with(w, w->idle_size);
+    return w->life == LIFE_RUNNING || start_with(w, w->idle_ids);
 }
 
 bool wish_kill(struct wished_service *w, int instance)

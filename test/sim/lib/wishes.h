@@ -27,6 +27,7 @@ static inline bool version_is_broken(int version)
 struct wish_file {
     int version, size, batch;
     bool has_canary, rolls_back;
+    unsigned ids; /* of a start or a revert, as bits; 0: the first `size` */
 };
 
 struct wish_release {
@@ -37,7 +38,7 @@ struct wish_release {
 struct wished_service {
     enum wish_life life;
     int on[WISH_INSTANCES]; /* the version of each instance; 0: there is none */
-    int idle_size;          /* what a stopped or ended job starts with */
+    unsigned idle_ids;      /* what a stopped or ended job starts with, as bits */
     struct wish_release releases[WISH_RELEASES];
     int n_releases, current; /* the second is an index */
     bool is_updating, awaits_promotion;
