@@ -3,6 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/placement/explain/bound_fit.h"
 #include "core/placement/filter.h"
 #include "core/placement/roster.h"
 #include "core/quota/quota.h"
@@ -145,10 +146,17 @@ static bool must_wait_for_others(const struct sched *s, const struct follower *f
     return !record_has_instance(r, host_number(host));
 }
 
+/* An update adds the instances of the agents that it makes eligible, at its own pace. */
+static bool is_left_to_update(const struct job *j, int32_t number)
+{
+    const struct api_job_update_details *d = j->active_update;
+    return d && !update_turned_back(d) && update_config_after(d, number) && !update_config_before(d, number);
+}
+
 static void add_instance(struct sched *s, struct follower *f, const struct job *j,
                          const struct api_host_attributes *host)
 {
-    if (!roster_wants(s, f->config->api, host)) return;
+    if (!roster_wants(s, f->config->api, host) || is_left_to_update(j, host_number(host))) return;
     if (must_wait_for_others(s, f, j->record, host)) {
         visit_later(s, host->host);
         return;
@@ -204,11 +212,16 @@ static void stop_for_release(struct sched *s, const struct task *t)
     remove_instance(s, t, "Killed to get the job's current version.");
 }
 
-static void catch_up(struct sched *s, struct follower *f, const struct task *t, struct str host)
+static void catch_up(struct sched *s, struct follower *f, const struct task *t, const struct api_host_attributes *host)
 {
-    visit_later(s, host);
+    visit_later(s, host->host);
     if (f->replacing >= 0) return;
+
+    /* The old version is better than none. */
     const struct api_task_config *config = f->config->api;
+    struct bound_question successor = { .config = f->config, .instance = t->instance_id };
+    if (filter_host(host, config) && bound_lacks_room(s, &successor)) return;
+
     sla_ask(s, &(struct sla_question){ .task = t,
                                        .policy = config->sla_policy,
                                        .max_unavailable = max_unavailable_of(config),
@@ -240,7 +253,7 @@ static void visit(struct sched *s, struct follower *f, const struct api_host_att
         /* Nothing runs, so nothing is lost. The deletion brings the next visit. */
         remove_instance(s, t, "Replaced by the job's current version.");
     } else if (t->config != f->config && j->record->converges && !j->active_update && host_is_in_service(host)) {
-        catch_up(s, f, t, host->host);
+        catch_up(s, f, t, host);
     }
 }
 

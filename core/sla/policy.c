@@ -2,6 +2,7 @@
 #include "core/sla/sla_impl.h"
 
 #include "core/base/limits.h"
+#include "core/placement/explain/bound_fit.h"
 #include "core/sched/availability.h"
 
 #include <assert.h>
@@ -15,10 +16,17 @@ bool sla_policy_complete(const struct api_sla_policy *p)
     return p->coordinator_sla_policy && p->coordinator_sla_policy->coordinator_url.n;
 }
 
-/* A task that an update kills is replaced in the step in which it terminates, so every instance has a task. */
-static int64_t present_instances(const struct job *j)
+/* A task that an update kills is replaced in the step in which it terminates, so every instance has a task. That of a
+ * full agent does not count in a job with one instance per agent: no other agent could take it, and no wait helps. */
+static int64_t present_instances(struct sched *s, const struct job *j)
 {
-    return job_present(j);
+    int64_t n = job_present(j);
+    uint32_t pending = job_follows_agents(j) ? j->n_in[API_SCHEDULE_STATUS_PENDING] : 0;
+    for (const struct task *t = NULL; pending && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        pending -= t->status == API_SCHEDULE_STATUS_PENDING;
+        n -= bound_is_crowded_out(s, t);
+    }
+    return n;
 }
 
 void sla_set_goal_source(struct sched *s, sla_goal_fn goal_of)
@@ -35,7 +43,7 @@ static struct sla_goal goal_of(struct sched *s, const struct job *j)
 int64_t sla_job_size(struct sched *s, const struct job *j)
 {
     struct sla_goal goal = goal_of(s, j);
-    return goal.final_size >= 0 ? goal.size : present_instances(j);
+    return goal.final_size >= 0 ? goal.size : present_instances(s, j);
 }
 
 bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p)
@@ -45,7 +53,7 @@ bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_
 
     const struct job *j = store_job(s->store, task_job(t));
     int64_t least = s->config.min_required_instances_for_sla_check;
-    return present_instances(j) >= least || goal_of(s, j).final_size >= least;
+    return job_present(j) >= least || goal_of(s, j).final_size >= least;
 }
 
 /* How many of `size` tasks must run while one is stopped. A policy that would allow none to be stopped allows one. */
@@ -127,7 +135,7 @@ int64_t sla_outage_began_ms(struct sched *s, const struct task *t)
 
 bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms)
 {
-    if (job_has_available(s, j, present_instances(j), -1)) return false;
+    if (job_has_available(s, j, present_instances(s, j), -1)) return false;
     int64_t healthy = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
     if (!job_has_available(s, j, healthy, -1)) return true; /* some are reported lost, which has no timestamp */
 

@@ -31,7 +31,7 @@ bool canary_has_passed(const struct api_job_update_details *d)
     if (canary_limit(d) || canary_awaits_promotion(d)) return false;
     for (uint32_t i = 0; i < d->n_instance_events; i++) {
         const struct api_job_instance_update_event *e = &d->instance_events[i];
-        if (e->action == API_JOB_UPDATE_ACTION_INSTANCE_UPDATED && !str_eq(e->message, AGENT_HAS_LEFT) &&
+        if (e->action == API_JOB_UPDATE_ACTION_INSTANCE_UPDATED && !instance_event_is_skip(e) &&
             update_config_after(d, e->instance_id))
             return true;
     }

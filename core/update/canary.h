@@ -9,6 +9,12 @@
 #define MESSAGE_CANARY_PAUSE "The canaries have passed their watch. Promote the update or roll it back."
 /* Of the last event of an instance that has not shown whether the version works. Stored too. */
 #define AGENT_HAS_LEFT STR("Its agent has left, or is being drained.")
+#define AGENT_IS_FULL STR("Its agent has no room for it. It gets the version when there is room.")
+
+static inline bool instance_event_is_skip(const struct api_job_instance_update_event *e)
+{
+    return str_eq(e->message, AGENT_HAS_LEFT) || str_eq(e->message, AGENT_IS_FULL);
+}
 
 /* Whether the update's version may go to instances that the update does not watch: one has passed its watch, and no
  * promotion is due. */

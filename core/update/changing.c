@@ -1,4 +1,5 @@
 /* Replaces, adds and removes the task of one instance, as far as its SLA policy allows. */
+#include "core/placement/explain/bound_fit.h"
 #include "core/placement/placement.h"
 #include "core/placement/roster.h"
 #include "core/quota/quota.h"
@@ -156,12 +157,15 @@ bool instance_has_no_agent(const struct sched *s, const struct instance *i, cons
 {
     if (!i->target || !i->target->is_per_agent || (t && t->config == i->target)) return false;
     const struct api_host_attributes *host = store_numbered_host(s->store, i->id);
-    if (t && !t->slave_id.p && host && roster_presence(s, host) == AGENT_UNHEARD) return false; /* it may be full */
+    bool is_unheard = host && roster_presence(s, host) == AGENT_UNHEARD;
+    if (is_unheard && t && !t->slave_id.p) return false;           /* it may be full */
+    if (is_unheard && !t && !bound_offers_are_in(s)) return false; /* its first offer may be on its way */
     return !roster_wants(s, i->target->api, host);
 }
 
-enum instance_verdict instance_needs(const struct sched *s, struct instance *i, const struct task *t)
+enum instance_verdict instance_needs(struct sched *s, struct instance *i, const struct task *t)
 {
+    i->lacks_room = false;
     if (is_restored(i, t) || instance_has_no_agent(s, i, t)) return INSTANCE_DONE;
     struct instance_facts f = { .target = i->target, .task = t };
     f.max_failures = i->updater->settings->max_per_instance_failures;
@@ -169,7 +173,11 @@ enum instance_verdict instance_needs(const struct sched *s, struct instance *i, 
         f.failures = instance_failures(s->store, t, failures_since(s, i), f.max_failures);
         f.stable = s->mono_ms >= stable_at(s, i, t);
     }
-    return instance_judge(&f);
+
+    enum instance_verdict v = instance_judge(&f);
+    i->lacks_room = room_is_missing(s, i, t, v);
+    if (i->lacks_room && room_excuses(s, i)) return INSTANCE_DONE;
+    return v;
 }
 
 static void kill_instance(struct sched *s, struct instance *i, const struct task *t)
@@ -202,10 +210,14 @@ static bool is_displaced(struct sched *s, const struct instance *i, const struct
     return gained > 0 && gained >= lost;
 }
 
-static void wait_for_restored(struct sched *s, struct instance *i, const struct task *t)
+/* No change of the task tells that its place has been taken, so the instance is looked at from time to time. */
+static void wait_for_pending(struct sched *s, struct instance *i, const struct task *t)
 {
+    bool is_rollback = !i->updater->forward;
+    if (!is_rollback && !t->config->is_per_agent) return;
+
     int64_t delay_ms = DISPLACED_MS + sla_retry_ms(SLA_WAITS_FOR_REPLACEMENT, i->updater->n_working);
-    if (task_age_ms(s, t) >= DISPLACED_MS && is_displaced(s, i, store_job(s->store, task_job(t))))
+    if (is_rollback && task_age_ms(s, t) >= DISPLACED_MS && is_displaced(s, i, store_job(s->store, task_job(t))))
         instance_end(s, i, false);
     else
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
@@ -219,7 +231,7 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
     switch (v) {
     case INSTANCE_WAIT:
         if (status_in(t->status, TASKS_STOPPING)) progress_await_shutdown(s, i, t);
-        if (!i->updater->forward && t->status == API_SCHEDULE_STATUS_PENDING) wait_for_restored(s, i, t);
+        if (t->status == API_SCHEDULE_STATUS_PENDING) wait_for_pending(s, i, t);
         return;
     case INSTANCE_WATCH:
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, stable_at(s, i, t) - s->mono_ms, on_timer);
@@ -245,9 +257,9 @@ void updater_may_stop(struct sched *s, struct updater *u, const struct task *t)
     if (!i || !i->working) return;
     const struct task *present = instance_task(s, i);
     if (!present || !str_eq(present->id, t->id) || instance_needs(s, i, present) != INSTANCE_KILL) return;
-    /* While a coordinator was being asked, another job may have taken the quota, or an extra may have failed. */
+    /* While a coordinator was being asked, another job may have taken the quota or the room, or an extra may have failed. */
     struct surge_terms surge = extras_terms(i);
-    if (!quota_allows_step(s, store_job(s->store, task_job(t)), present, i->target) ||
+    if (i->lacks_room || !quota_allows_step(s, store_job(s->store, task_job(t)), present, i->target) ||
         !surge_covers(s, present, &surge)) {
         instance_changed(s, i);
         return;

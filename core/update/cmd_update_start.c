@@ -178,6 +178,7 @@ static void start(struct command *c, struct update_request *r, struct str messag
     THRIFT_SET(version, metadata, r->api->metadata);
     record_update_began(c->s, job, r->api->instance_count, r->kept, release_begin(c, version));
 
+    new_agents_number(c->s, &r->new_agents);
     update_history_make_room(c->s, job);
     update_begin(c->s, &update, update.summary->user, message);
     command_workload(c, "thrift_workload", r->api->instance_count);

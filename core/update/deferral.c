@@ -3,7 +3,9 @@
  * An update is admitted if its initial and its final state fit, but a state in between may not: on the way from 10 x 1
  * CPU to 2 x 5 CPUs, the usual order passes through 18. An instance that would exceed the quota is therefore deferred,
  * with its old task still running, and resumes as soon as later steps have freed enough. With quota to spare the order
- * is the usual one. Nothing is stored: a new updater meets the same instances again. */
+ * is the usual one. Nothing is stored: a new updater meets the same instances again.
+ *
+ * An instance whose agent has no room for its next task is deferred in the same way (room.c). */
 #include "core/quota/quota.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
@@ -14,6 +16,8 @@ enum { QUOTA_POLL_MS = 2000 };
 
 static bool step_fits(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
 {
+    if (v == INSTANCE_DONE) return true;
+    if (i->lacks_room) return false;
     if (v != INSTANCE_ADD && v != INSTANCE_KILL) return true;
     return quota_allows_step(s, store_job(s->store, i->updater->details->update->summary->key->job), t, i->target);
 }
@@ -25,15 +29,18 @@ bool deferral_postpones(struct sched *s, struct instance *i, const struct task *
         DL_DELETE2(u->deferred, i, working_prev, working_next);
         u->n_deferred--;
         u->n_deferred_additions -= i->is_deferred_addition;
+        u->n_deferred_for_room -= i->is_deferred_for_room;
     }
     i->is_deferred = !step_fits(s, i, t, v);
     i->is_deferred_addition = i->is_deferred && v == INSTANCE_ADD;
+    i->is_deferred_for_room = i->is_deferred && i->lacks_room;
     if (!i->is_deferred) return false;
 
     if (i->working) instance_stop_working(s, i);
     DL_APPEND2(u->deferred, i, working_prev, working_next);
     u->n_deferred++;
     u->n_deferred_additions += i->is_deferred_addition;
+    u->n_deferred_for_room += i->is_deferred_for_room;
     return true;
 }
 
@@ -44,10 +51,16 @@ static void on_poll(struct sched *s, struct sched_timer *t)
     update_wake(s, u->owner);
 }
 
+/* Whether only deferred instances can let the plan go on. */
+static bool plan_is_blocked(const struct updater *u)
+{
+    return u->at == u->plan.total || (u->n_deferred_for_room && removals_must_wait(u));
+}
+
 /* Deferred instances form batches of their own, between those of the plan. */
 static bool has_free_slot(struct updater *u)
 {
-    if (u->at < u->group_end) return false;
+    if (u->at < u->group_end && !plan_is_blocked(u)) return false;
     if (!u->n_working) u->deferred_slots = u->strategy.sizes[0];
     return u->strategy.waits ? u->deferred_slots > 0 : u->n_working < u->strategy.sizes[0];
 }
@@ -73,7 +86,7 @@ enum updater_progress deferral_resume(struct sched *s, struct updater *u)
     /* When the update has nothing else to do, it tries each deferred instance, and then waits for other jobs to shrink
      * or for more quota. */
     u->deferred_slots = 0;
-    if (u->n_working || u->at < u->plan.total) return UPDATER_WAITS;
+    if (u->n_working || !plan_is_blocked(u)) return UPDATER_WAITS;
     if (++u->n_retried < u->n_deferred) return UPDATER_BUSY;
     sched_timer_set(s, &u->quota_poll, TIMER_NEEDS_FRAMEWORK, QUOTA_POLL_MS, on_poll);
     return UPDATER_WAITS;

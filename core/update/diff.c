@@ -16,6 +16,7 @@ struct walk {
     struct map verdicts;
     diff_carry_fn is_carried; /* may be NULL */
     void *arg;
+    uint32_t next_addition; /* index in request->additions */
 };
 
 /* Whether a present config is equivalent to the requested one. Each is compared only once. */
@@ -40,11 +41,25 @@ static void add(struct walk *w, struct ranges *r, int64_t first, int64_t last)
     if (first <= last) ranges_add(r, (int32_t)first, (int32_t)last, w->a);
 }
 
+static void add_new_agents(struct walk *w, int64_t first, int64_t last)
+{
+    for (; w->next_addition < w->request->n_additions; w->next_addition++) {
+        int32_t id = w->request->additions[w->next_addition];
+        if (id > last) return;
+        if (id < first) continue;
+        add(w, &w->diff->added, id, id);
+        add(w, &w->diff->replacements, id, id);
+    }
+}
+
 /* The ids from `first` to `last` are in the scope, and not present. */
 static void absent_in_scope(struct walk *w, int64_t first, int64_t last)
 {
     struct diff *d = w->diff;
-    if (w->request->config->is_per_agent) return;
+    if (w->request->config->is_per_agent) {
+        add_new_agents(w, first, last);
+        return;
+    }
     int64_t end = most(w->request->count, 0) - 1; /* requested are 0 to end */
     add(w, &d->out_of_reach, first, least(last, -1));
     add(w, &d->added, most(first, 0), least(last, end));

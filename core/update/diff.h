@@ -11,12 +11,14 @@ struct diff_request {
     struct task_list present; /* the active tasks of the job, in ascending order of instances */
     const struct config *config;
     int32_t count;
-    /* For a config with one instance per agent: the present instances whose hosts it admits are requested. Missing and
-     * pending ones are left to core/per_agent, so that a full agent does not block the update. */
+    /* For a config with one instance per agent: the present instances whose hosts it admits are requested, and so are
+     * the additions (new_agents.h). Other missing ones, and pending ones, are left to core/per_agent. */
     const struct store *store;
     /* Only these instances may change; none: all. In ascending order and disjoint. */
     const struct api_range *scope;
     uint32_t n_scope;
+    const int32_t *additions; /* in ascending order */
+    uint32_t n_additions;
 };
 
 struct diff {

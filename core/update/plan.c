@@ -144,7 +144,7 @@ const struct plan_range *plan_group_next(struct plan_group *g, const struct plan
     int64_t least = INT64_MAX;
     int from = 0;
     for (int part = 0; part < PLAN_PARTS; part++) {
-        if (g->at[part] == g->end[part]) continue;
+        if (g->at[part] == g->end[part] || (part == PLAN_REMOVE && next)) continue;
         const struct plan_range *r = plan_find(p, g->at[part]);
         int64_t id = r->first + (g->at[part] - r->at);
         if (id >= least) continue;

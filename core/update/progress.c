@@ -136,6 +136,8 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     const struct instance *canary = u->working || !u->canaries ? NULL : unavailable_canary(s, u);
     if (canary)
         return arena_strf(a, "Canary instance %d %s.", canary->id, task_why_unavailable(s, instance_task(s, canary)));
+    if (!u->working && u->n_deferred_for_room)
+        return arena_str(a, (struct str){ (const char *)u->room.obstacle.data, (uint32_t)u->room.obstacle.len });
     if (!u->working && u->deferred)
         return arena_strf(a, "Instance %d needs more quota than the role has left.", u->deferred->id);
     if (sched_timer_is_set(&u->extras.retire)) return STR("The extra instances are shutting down.");

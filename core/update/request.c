@@ -107,6 +107,8 @@ struct diff_request update_request_diff(struct sched *s, const struct update_req
                               .config = r->config,
                               .count = r->api->instance_count,
                               .store = s->store,
+                              .additions = r->new_agents.numbers,
+                              .n_additions = r->new_agents.n,
                               .scope = r->api->settings->update_only_these_instances,
                               .n_scope = r->api->settings->n_update_only_these_instances };
     diff_request_keep(&d, r->kept);
@@ -123,6 +125,11 @@ bool update_request_compare(struct update_request *r, struct command *c, const c
                             "The task configuration contains a union without a value.");
     struct diff_request d = update_request_diff(c->s, r);
     diff_compute(&d, c->a, &r->diff);
+    r->new_agents = new_agents_find(c->s, r->config, &r->diff, c->a);
+    if (r->new_agents.n) {
+        d = update_request_diff(c->s, r);
+        diff_compute(&d, c->a, &r->diff);
+    }
 
     /* New instances get the form that the others have, so that the job keeps a single config. */
     if (r->diff.equivalent) {

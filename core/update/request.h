@@ -4,13 +4,14 @@
 #define AURORA_CORE_UPDATE_REQUEST_H
 
 #include "core/sched/command.h"
-#include "core/update/diff.h"
+#include "core/update/new_agents.h"
 
 struct update_request {
     struct api_job_update_request *api; /* the client's, in storage form */
     struct config *config;              /* the task that it asks for; a counted reference */
     const struct instance_set *kept;    /* command.kept */
-    struct diff diff;                   /* what has to change */
+    struct new_agents new_agents;
+    struct diff diff; /* what has to change */
 };
 
 /* These checks answer the command and return false if the request is not valid. */

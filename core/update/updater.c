@@ -115,6 +115,7 @@ void updater_free(struct sched *s, struct updater *u)
     extras_release(s, u);
     while (u->instances) instance_drop(s, u->instances);
     if (u->target) config_unref(u->target);
+    buf_release(&u->room.obstacle);
     arena_release(&u->arena);
     free(u);
 }
@@ -156,7 +157,8 @@ const struct instance *unavailable_canary(const struct sched *s, const struct up
 
 static void set_ended(struct updater *u, struct instance *i, bool failed)
 {
-    if (is_canary(u, i) && !i->was_skipped) u->n_good_canaries += !failed - (i->ended && !i->failed);
+    const struct plan_range *r = plan_range_of(&u->plan, i->id);
+    if (r && r->after && !i->was_skipped) u->n_passed += !failed - (i->ended && !i->failed);
     u->n_failed += failed - i->failed;
     i->failed = failed;
     u->n_ended += !i->ended;
@@ -176,7 +178,7 @@ static void read_event(struct updater *u, const struct api_job_instance_update_e
     }
     if (e->action != u->actions->working && e->action != u->actions->done && e->action != u->actions->failed) return;
     if (!i->began_ms) i->began_ms = e->timestamp_ms;
-    i->was_skipped |= str_eq(e->message, AGENT_HAS_LEFT);
+    i->was_skipped |= instance_event_is_skip(e);
     i->checks_sla |= str_eq(e->message, SLA_CHECKING);
     i->recent |= e->timestamp_ms > u->resumed_ms;
     u->any_began |= i->recent;
@@ -213,9 +215,11 @@ void instance_end(struct sched *s, struct instance *i, bool failed)
 {
     struct updater *u = i->updater;
     /* The new version may be what has taken the agent down, so such an instance is no canary. */
-    i->was_skipped |= !failed && instance_has_no_agent(s, i, instance_task(s, i));
-    instance_event(s, i, failed ? u->actions->failed : u->actions->done,
-                   i->was_skipped ? AGENT_HAS_LEFT : (struct str){ 0 });
+    struct str why_skipped = { 0 };
+    if (!failed && i->lacks_room) why_skipped = AGENT_IS_FULL;
+    if (!failed && instance_has_no_agent(s, i, instance_task(s, i))) why_skipped = AGENT_HAS_LEFT;
+    i->was_skipped |= why_skipped.p != NULL;
+    instance_event(s, i, failed ? u->actions->failed : u->actions->done, why_skipped);
     set_ended(u, i, failed);
     if (i->target && i->target->is_per_agent) job_changed(s, i->target->api->job); /* for canary_has_passed() */
     if (!i->working) return;
@@ -404,10 +408,24 @@ static enum updater_progress wait_or_make_way(struct sched *s, struct updater *u
 
 /* A removal is over quickly and frees its place in the batch. Next to the first new task, removals could therefore stop
  * all other instances before that task has shown whether the version works. */
-static bool removals_must_wait(const struct updater *u)
+bool removals_must_wait(const struct updater *u)
 {
-    bool is_first_watch = u->plan.end[PLAN_CHANGE] && u->n_working && u->n_ended == u->n_failed;
-    return u->forward && u->at >= u->plan.end[PLAN_CHANGE] && is_first_watch;
+    if (!u->forward || u->at < u->plan.end[PLAN_CHANGE] || !u->plan.end[PLAN_CHANGE]) return false;
+    if (u->n_passed) return false;
+    return u->n_working || u->n_deferred_for_room;
+}
+
+/* Whether no further instance may begin before the promotion. */
+static bool has_all_canaries(const struct sched *s, const struct updater *u)
+{
+    if (!u->canaries || u->n_ended >= u->plan.total) return false;
+
+    /* A failed canary that the update tolerates is replaced by the next instance. */
+    if (u->n_passed + u->n_working >= u->canaries) return true;
+
+    /* Agents have left or are full, and only removals remain. */
+    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    return job_follows_agents(j) && u->n_passed && u->at >= u->plan.end[PLAN_CHANGE] && u->at < u->plan.total;
 }
 
 enum updater_progress updater_work(struct sched *s, struct updater *u)
@@ -430,10 +448,11 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
     }
     if (u->n_carried) return wait_or_make_way(s, u);
 
-    /* A failed canary that the update tolerates is replaced by the next instance. */
-    if (u->canaries && u->n_good_canaries + u->n_working >= u->canaries && u->n_ended < u->plan.total) {
-        if (!u->n_working && !unavailable_canary(s, u)) return UPDATER_CANARIES_DONE;
-        return wait_or_make_way(s, u);
+    if (has_all_canaries(s, u)) {
+        if (u->n_working || unavailable_canary(s, u)) return wait_or_make_way(s, u);
+
+        /* The extras have the new version too, so they would be further canaries. */
+        return extras_retire(s, u) ? UPDATER_WAITS : UPDATER_CANARIES_DONE;
     }
 
     enum updater_progress resumed = deferral_resume(s, u);

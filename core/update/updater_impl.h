@@ -1,6 +1,6 @@
 /* Inside an updater: updater.c decides which instance has its turn, changing.c carries out what it needs, and
  * progress.c notices and explains when nothing happens. preflight.c holds back a version that cannot start, and
- * deferral.c and crowding.c change the order when quota or capacity is short. */
+ * deferral.c, room.c and crowding.c change the order when quota or capacity is short. */
 #ifndef AURORA_CORE_UPDATE_UPDATER_IMPL_H
 #define AURORA_CORE_UPDATE_UPDATER_IMPL_H
 
@@ -27,12 +27,13 @@ struct instance {
     int32_t id;
     uint32_t saved;                              /* actions of the stored events, as bits */
     bool ended, failed;                          /* according to these events */
-    bool was_skipped;                            /* it has ended without a task of the new version: AGENT_HAS_LEFT */
+    bool was_skipped;                            /* it has ended without a task of the new version */
     bool recent;                                 /* it has got one of them since the update was last resumed */
     bool checks_sla;                             /* one of them says so */
     int64_t began_ms;                            /* the first of this direction; 0: none */
     bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
-    bool working, is_deferred, is_deferred_addition;
+    bool working, is_deferred, is_deferred_addition, is_deferred_for_room;
+    bool lacks_room;       /* room_is_missing(), as of the last instance_needs() */
     enum sla_verdict gate; /* what keeps its task from being stopped */
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
@@ -63,8 +64,8 @@ struct updater {
     bool group_began;          /* an instance of this group has been changed */
     bool any_began;            /* an instance has been changed since the last resume */
     int64_t n_working, n_ended, n_failed;
+    int64_t n_passed; /* instances that have passed their watch, and not failed since */
     int32_t canaries; /* canary_limit(); 0 in a rollback */
-    int32_t n_good_canaries;
     int32_t last_failed;
     int64_t n_gated;             /* working instances that the gate holds back */
     int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */
@@ -85,6 +86,10 @@ struct updater {
         bool is_due;
         bool was_found; /* since then, an old task has been found in the way of a new one */
     } crowding;
+    struct {
+        struct buf obstacle;                   /* a sentence on the instance that was last found to lack room */
+        bool has_looked_for_proof, was_proven; /* by an instance that had the version before this update */
+    } room;
     int32_t surge; /* surge_of_update() */
     struct {
         struct config *version; /* the desired one, once it has been needed; a reference */
@@ -95,8 +100,8 @@ struct updater {
         struct sched_timer retire;
     } extras;
     struct instance *instances, *changed, *working;
-    struct instance *deferred; /* waiting for quota */
-    int64_t n_deferred, n_deferred_additions, n_retried;
+    struct instance *deferred; /* waiting for quota, or for room on their agents */
+    int64_t n_deferred, n_deferred_additions, n_deferred_for_room, n_retried;
     int64_t deferred_slots; /* left in the batch of deferred instances that is being started */
     struct sched_timer quota_poll;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */
@@ -118,6 +123,8 @@ void instance_stop_working(struct sched *s, struct instance *i);
 void instance_end(struct sched *s, struct instance *i, bool failed);
 /* A canary that has passed its watch, but is not available now; NULL: none. */
 const struct instance *unavailable_canary(const struct sched *s, const struct updater *u);
+/* Whether the next instances are removals, which may not begin yet. */
+bool removals_must_wait(const struct updater *u);
 /* The instance must be looked at again. */
 void instance_changed(struct sched *s, struct instance *i);
 /* Stores an action once for each instance, however often the update is interrupted. */
@@ -126,7 +133,7 @@ void instance_event(struct sched *s, struct instance *i, enum api_job_update_act
 /* ---- changing.c ---- */
 /* Its present task; NULL: none. */
 const struct task *instance_task(const struct sched *s, const struct instance *i);
-enum instance_verdict instance_needs(const struct sched *s, struct instance *i, const struct task *t);
+enum instance_verdict instance_needs(struct sched *s, struct instance *i, const struct task *t);
 /* Whether the job has one instance per agent, and this one needs nothing because its agent has left or is being
  * drained. If the agent returns, core/per_agent catches up. */
 bool instance_has_no_agent(const struct sched *s, const struct instance *i, const struct task *t);
@@ -138,10 +145,16 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t);
 
 /* ---- deferral.c ---- */
-/* Defers the instance, and returns true, if acting on the verdict would exceed the quota. */
+/* Defers the instance, and returns true, if acting on the verdict would exceed the quota or lacks room. */
 bool deferral_postpones(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
 /* Tries one deferred instance. UPDATER_WAITS: none can begin now. */
 enum updater_progress deferral_resume(struct sched *s, struct updater *u);
+
+/* ---- room.c ---- */
+/* Whether the verdict leads to a task that does not fit on the only agent where it can run. */
+bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v);
+/* Whether the update may go on without such an instance. */
+bool room_excuses(struct sched *s, const struct instance *i);
 
 /* ---- extras.c ---- */
 struct surge_terms extras_terms(const struct instance *i);

@@ -90,10 +90,10 @@ static void a_full_agent_counts_also_for_a_new_leader(void **state)
     assert_non_null(strstr(reasons->result->get_pending_reason_result->reasons[0].reason.p, "disk on host-a1"));
 
     /* It blocks no update, and gets the new version all the same. */
+    rig_offer(&r, "a2", 3, 1000, 1000, NULL);
     assert_string_equal(deploy(&r, "applyJob", 2, ""), "OK");
     rig_run(&r, SECOND);
     rig_status(&r, "t2", RIG_KILLED);
-    rig_offer(&r, "a2", 4, 1000, 1000, NULL);
     rig_run(&r, SECOND);
     rig_status(&r, "t3", RIG_RUNNING);
     rig_run(&r, 5 * SECOND);

@@ -148,7 +148,7 @@ static void random_requests(void **state)
             l.v[l.n++] = t;
         }
         if (rng_below(&g, 3) == 0) scope.n = 0;
-        struct diff_request r = { l, &configs[0], (int32_t)rng_below(&g, IDS + 1), NULL, scope.v, scope.n };
+        struct diff_request r = { l, &configs[0], (int32_t)rng_below(&g, IDS + 1), NULL, scope.v, scope.n, NULL, 0 };
         struct diff d;
         diff_compute(&r, &a, &d);
         for (int32_t id = 0; id < IDS; id++) {

@@ -1,0 +1,77 @@
+/* Instances that can run on only one agent, when that agent has no room for their next task.
+ *
+ * Such an instance keeps its present task and is deferred (deferral.c). One with a volume stays so until there is room
+ * or the update fails. One of a job with one instance per agent is skipped as soon as the version is known to work,
+ * and core/per_agent catches up later. */
+#include "core/placement/explain/bound_fit.h"
+#include "core/sched/availability.h"
+#include "core/update/updater_impl.h"
+
+#include <assert.h>
+
+/* A blocker_fn. If the room of a surplus instance is needed, crowding.c stops that one early. */
+static bool is_surplus(const struct task *t, void *updater)
+{
+    const struct updater *u = updater;
+    const struct plan_range *r = plan_range_of(&u->plan, t->instance_id);
+    return r && !(u->forward ? r->after : r->before);
+}
+
+static bool next_task_lacks_room(struct sched *s, const struct instance *i)
+{
+    struct updater *u = i->updater;
+    struct buf why = { 0 };
+    bool lacks_room = bound_lacks_room(s, &(struct bound_question){ i->target, i->id, is_surplus, u, &why });
+    if (lacks_room) {
+        buf_reset(&u->room.obstacle);
+        buf_addf(&u->room.obstacle, "The next task of instance %d does not fit %s.", i->id, buf_cstr(&why));
+    }
+    buf_release(&why);
+    return lacks_room;
+}
+
+static bool version_is_proven(struct sched *s, const struct instance *i)
+{
+    struct updater *u = i->updater;
+    if (!u->forward || u->n_passed) return true;
+    if (u->room.has_looked_for_proof) return u->room.was_proven;
+
+    /* An earlier attempt may have updated the other instances. */
+    u->room.has_looked_for_proof = true;
+    const struct job *j = store_job(s->store, i->target->api->job);
+    for (const struct task *t = NULL; !u->room.was_proven && (t = store_job_previous(j, t)); s->step.sla_looks++)
+        u->room.was_proven = t->config == i->target && !plan_range_of(&u->plan, t->instance_id) &&
+                             task_is_available(s, t) &&
+                             task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms;
+    return u->room.was_proven;
+}
+
+static bool is_serving_or_starting(const struct task *t)
+{
+    return status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t);
+}
+
+bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
+{
+    if (!i->target) return false;
+
+    /* Nothing is lost by replacing an instance that is down. */
+    if (v == INSTANCE_KILL) return is_serving_or_starting(t) && next_task_lacks_room(s, i);
+
+    /* Other jobs want all their instances, so the update waits for a pending one. */
+    if (!i->target->is_per_agent) return false;
+
+    if (v == INSTANCE_ADD) return next_task_lacks_room(s, i);
+    if (v != INSTANCE_WAIT || t->config != i->target) return false;
+
+    /* The update has taken this instance down. It risks no other one for a version that has run nowhere. */
+    if (i->range->before && !version_is_proven(s, i)) return false;
+
+    return bound_is_crowded_out(s, t) && next_task_lacks_room(s, i);
+}
+
+bool room_excuses(struct sched *s, const struct instance *i)
+{
+    assert(i->lacks_room);
+    return i->target->is_per_agent && bound_offers_are_in(s) && version_is_proven(s, i);
+}
