@@ -161,9 +161,7 @@ static struct str surge_to_keep(struct command *c, const struct api_job_configur
     struct str own =
         metadata_value(release ? release->metadata : NULL, release ? release->n_metadata : 0, STR(OPTION_SURGE));
     if (own.p) return arena_str(c->a, own);
-    const struct job *j = store_job(c->s->store, job->key);
-    int32_t present = j && surge_applies(job->task_config) ? surge_of_job(c->s, j) : 0;
-    return present ? arena_strf(c->a, "%d", present) : (struct str){ 0 };
+    return surge_to_inherit(c, job->task_config);
 }
 
 /* Only a service has ids of its own, and those of a job with one instance per agent mean something else. */

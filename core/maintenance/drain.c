@@ -6,6 +6,7 @@
  * Hosts take turns, and a step deals with a limited number of tasks. */
 #include "core/base/hash.h"
 #include "core/base/limits.h"
+#include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/sched/availability.h"
@@ -40,7 +41,13 @@ struct maintenance {
     uint32_t n, at;
     struct sched_timer work;
     struct stat *missing_request;
+    struct map held_jobs;
 };
+
+struct map *maintenance_held_jobs(const struct sched *s)
+{
+    return &s->maintenance->held_jobs;
+}
 
 static struct draining_host *host_named(const struct maintenance *m, struct str name)
 {
@@ -100,7 +107,7 @@ void maintenance_stop_task(struct sched *s, const struct task *t)
 
 struct surge_terms maintenance_surge(struct sched *s, const struct task *t)
 {
-    int32_t most = t->config->api->is_service ? surge_of_job(s, store_job(s->store, task_job(t))) : 0;
+    int32_t most = surge_applies(t->config->api) ? surge_of_job(s, store_job(s->store, task_job(t))) : 0;
     struct surge_terms terms = { .n = most > 0, .config = t->config };
     if (most <= 1) return terms;
 
@@ -188,18 +195,22 @@ static void drain_task(struct sched *s, struct draining_host *h, const struct ta
     if (h->held_back) task_unref(h->held_back);
     h->held_back = task_ref(t);
     h->verdict = verdict;
+    held_jobs_note(s, t, verdict, verdict == SLA_WAITS_FOR_POLICY && sla_uptime_wait_ms(s, t, q.policy));
 }
 
 struct str maintenance_waiting_for(const struct sched *s, struct str host, struct arena *a)
 {
-    enum { RECENT_TASKS = 20 };
     const struct draining_host *h = host_named(s->maintenance, host);
     const struct task *t = h && h->held_back ? store_task(s->store, h->held_back->id) : NULL;
     if (!t || !status_in(t->status, TASKS_TO_DRAIN)) return (struct str){ 0 };
+    return maintenance_explain_wait(s, t, h->verdict, a);
+}
 
+struct str maintenance_explain_wait(const struct sched *s, const struct task *t, enum sla_verdict v, struct arena *a)
+{
+    enum { RECENT_TASKS = 20 };
     const struct job *j = store_job(s->store, task_job(t));
-    struct str text =
-        arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), sla_verdict_text(h->verdict));
+    struct str text = arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), sla_verdict_text(v));
 
     struct buf extra = { 0 };
     if (surge_describe(s, j, &extra)) {
@@ -371,6 +382,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->maintenance->hosts) forget_host(s, s->maintenance->hosts);
+    held_jobs_release(s);
     sched_timer_cancel(s, &s->maintenance->work);
     free(s->maintenance);
 }

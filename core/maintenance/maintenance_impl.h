@@ -17,6 +17,8 @@ void maintenance_drain(struct sched *s, const struct api_host_maintenance_reques
 void maintenance_end(struct sched *s, struct str host, enum api_maintenance_mode mode);
 /* Why the drain of the host cannot stop a task, in sentences; unset if nothing holds it back. */
 struct str maintenance_waiting_for(const struct sched *s, struct str host, struct arena *a);
+/* The same for one task that the gate has held back. */
+struct str maintenance_explain_wait(const struct sched *s, const struct task *t, enum sla_verdict v, struct arena *a);
 
 /* Stops a task, which begins anew on another host. */
 void maintenance_stop_task(struct sched *s, const struct task *t);
@@ -24,6 +26,13 @@ void maintenance_stop_task(struct sched *s, const struct task *t);
 struct surge_terms maintenance_surge(struct sched *s, const struct task *t);
 /* In this state a task can be stopped; in others it is on its way out. */
 #define TASKS_TO_DRAIN (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))
+
+/* held_jobs.c */
+/* Its table, which the feature owns. */
+struct map *maintenance_held_jobs(const struct sched *s);
+/* The gate has not let a drain stop the task. `is_timed`: it will by itself, after the duration of an SLA policy. */
+void held_jobs_note(struct sched *s, const struct task *t, enum sla_verdict verdict, bool is_timed);
+void held_jobs_release(struct sched *s);
 
 /* announced.c */
 /* Handles EV_INVERSE_OFFERS. */

@@ -66,6 +66,7 @@ struct assignment *assignment_begin(struct sched *s, struct group *g)
     as->group = g;
     as->known_end = offers_after(o, g->known_upto);
     as->match_at = offers_after(o, g->vetoed_upto);
+    if (!g->pin.host.p) placed_extras_count(&as->extras, s->store, store_job(s->store, g->config->api->job));
     spread_resume(as);
     return as;
 }
@@ -88,6 +89,7 @@ bool assignment_has_match(const struct assignment *as)
 uint32_t assignment_end(struct assignment *as)
 {
     spread_suspend(as, !as->is_exhausted);
+    placed_extras_release(&as->extras);
     return assignment_spent(as);
 }
 
@@ -146,7 +148,7 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
 uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o)
 {
     as->tests++;
-    return group_tasks_on(as->s, as->group, o, &as->tests);
+    return placed_extras_deduct(&as->extras, o->key, group_tasks_on(as->s, as->group, o, &as->tests));
 }
 
 /* The first held offer that fits; NULL: none, or the evaluation is interrupted. */

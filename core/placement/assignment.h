@@ -3,6 +3,7 @@
 #define AURORA_CORE_PLACEMENT_ASSIGNMENT_H
 
 #include "core/base/limits.h"
+#include "core/placement/placed_extras.h"
 #include "core/placement/placement_impl.h"
 
 /* So many tests of index nodes take as long as one run of the filter. */
@@ -32,6 +33,7 @@ struct assignment {
     struct held_offer *best;  /* of the last search of best.c; NULL: none yet */
     uint32_t best_at;
     struct points best_points;
+    struct placed_extras extras;
     uint32_t looks, tests; /* runs of the filter, and tests of index nodes */
     bool is_interrupted;   /* by the budget of the step */
     bool is_exhausted;     /* no agent takes the next task */
@@ -54,7 +56,7 @@ uint32_t assignment_seek_held(struct assignment *as, uint32_t from);
 /* The same, including agents that the next task may book. */
 uint32_t assignment_seek_any(struct assignment *as, uint32_t from);
 enum fit assignment_fit(struct assignment *as, struct held_offer *o);
-/* Tasks of the group's job that are on the agent or have booked it. */
+/* Tasks of the group's job that are on the agent or have booked it, without its extras. */
 uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o);
 
 /* spread.c */

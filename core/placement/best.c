@@ -10,7 +10,8 @@ static struct points points_of(struct assignment *as, struct held_offer *o)
     struct sched *s = as->s;
     struct group *g = as->group;
     as->tests += TESTS_PER_LOOK / 4 + g->policy.n_preferences / 4;
-    struct points p = policy_points(&g->policy, &o->traits, offer_host(s, o), group_aggregate(s, g), &s->config);
+    struct points p =
+        policy_points(&g->policy, &o->traits, offer_host(s, o), group_aggregate(s, g), &as->extras.hosts, &s->config);
     if (o->rank == OFFER_POSTPONED) p.v[POINT_POSTPONED] = 1 + o->mode + (o->doubted ? SUSPECT_POINTS : 0);
     if (g->policy.kind != PLACE_PACK) p.v[POINT_SIBLINGS] = assignment_siblings(as, o);
     p.v[POINT_WAITS] = !(o->traits.takes & TAKES_LAUNCHES);

@@ -127,13 +127,14 @@ static bool is_met(const struct preference *p, const struct api_host_attributes 
 }
 
 /* A host without the attribute comes last. */
-static int64_t count_on(const struct api_host_attributes *host, struct str attribute, const struct aggregate *job)
+static int64_t count_on(const struct api_host_attributes *host, struct str attribute, const struct aggregate *job,
+                        const struct aggregate *extras)
 {
     struct attribute_values a = host_attribute(host, attribute);
     if (!a.n) return INT64_MAX;
     int64_t most = 0;
     for (uint32_t i = 0; i < a.n; i++) {
-        int64_t n = aggregate_get(job, attribute, a.v[i]);
+        int64_t n = aggregate_get(job, attribute, a.v[i]) - aggregate_get(extras, attribute, a.v[i]);
         if (n > most) most = n;
     }
     return most;
@@ -151,12 +152,12 @@ static int64_t size_by(enum offer_key key, const struct offer_traits *agent, con
 
 struct points policy_points(const struct policy *p, const struct offer_traits *agent,
                             const struct api_host_attributes *host, const struct aggregate *job,
-                            const struct sched_config *sc)
+                            const struct aggregate *extras, const struct sched_config *sc)
 {
     struct points r = { { 0 } };
     for (uint32_t i = 0; i < p->n_preferences; i++) r.v[POINT_PREFERENCES] += !is_met(&p->preferences[i], host);
-    if (p->kind == PLACE_SPREAD_HOSTS) r.v[POINT_POLICY] = count_on(host, STR("host"), job);
-    if (p->kind == PLACE_SPREAD_RACKS) r.v[POINT_POLICY] = count_on(host, STR("rack"), job);
+    if (p->kind == PLACE_SPREAD_HOSTS) r.v[POINT_POLICY] = count_on(host, STR("host"), job, extras);
+    if (p->kind == PLACE_SPREAD_RACKS) r.v[POINT_POLICY] = count_on(host, STR("rack"), job, extras);
     for (uint32_t i = 0; p->kind == PLACE_PACK && i < sc->n_offer_order; i++)
         r.v[POINT_POLICY + i] = size_by(sc->offer_order[i], agent, sc);
     return r;

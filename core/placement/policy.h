@@ -53,10 +53,10 @@ enum {
 struct points {
     int64_t v[POLICY_POINTS];
 };
-/* Sets the points for preferences and policy. */
+/* Sets the points for preferences and policy. `extras` are the part of `job` that does not count. */
 struct points policy_points(const struct policy *p, const struct offer_traits *agent,
                             const struct api_host_attributes *host, const struct aggregate *job,
-                            const struct sched_config *sc);
+                            const struct aggregate *extras, const struct sched_config *sc);
 int points_cmp(const struct points *a, const struct points *b);
 /* No offer can be better. */
 bool points_none(const struct points *p);

@@ -3,6 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/placement/explain/blockers.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -10,6 +11,7 @@
 #include "core/sched/group_support.h"
 #include "core/sched/tasks.h"
 #include "core/sla/sla_impl.h"
+#include "core/store/update_status.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 
@@ -17,7 +19,7 @@
 
 enum {
     REVIEW_MS = 1000,
-    STUCK_MS = 10 * 1000,        /* after which a pending extra is taken to fit nowhere */
+    STUCK_MS = 10 * 1000,        /* after which a pending task is taken to fit nowhere */
     PATIENCE_MS = 5 * 60 * 1000, /* with an instance that has an agent, but does not become available */
     TAKEOVER_MS = 15 * 1000,     /* after a registration, until drains have asked for their extras again */
 };
@@ -84,6 +86,14 @@ bool surge_request_ok(struct command *c, const struct api_task_config *task, con
     return !obstacle || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "update.surge %s.", obstacle);
 }
 
+struct str surge_to_inherit(struct command *c, const struct api_task_config *task)
+{
+    const struct job *j = store_job(c->s->store, task->job);
+    int32_t surge = j && surge_applies(task) ? surge_of_job(c->s, j) : 0;
+    if (!surge || !sched_group_supports(c->s, GROUP_FEATURES_0_3)) return (struct str){ 0 };
+    return arena_strf(c->a, "%d", surge);
+}
+
 /* ---------------- what the job has ---------------- */
 
 struct task_list surge_extras(struct sched *s, const struct job *j)
@@ -137,11 +147,14 @@ static struct census take_census(struct sched *s, const struct job *j, const str
     return c;
 }
 
-/* A pending extra would take the resources that the stopped task frees, which its replacement needs. */
 static enum sla_verdict judge(const struct census *c, const struct task *t)
 {
-    if (c->covering > c->down && (t->is_extra || !c->pending)) return SLA_ALLOWS;
-    return c->covering && !c->pending ? SLA_WAITS_FOR_REPLACEMENT : SLA_WAITS_FOR_EXTRA;
+    /* A pending extra would take the resources that the stopped task frees, which its replacement needs. */
+    if (c->pending && !t->is_extra) return SLA_WAITS_FOR_EXTRA;
+
+    if (c->covering > c->down) return SLA_ALLOWS;
+    if (!c->covering || c->pending) return SLA_WAITS_FOR_EXTRA;
+    return SLA_WAITS_FOR_REPLACEMENT;
 }
 
 bool surge_covers(struct sched *s, const struct task *t, const struct surge_terms *terms)
@@ -179,31 +192,53 @@ static void remove_broken(struct sched *s, const struct job *j, const struct con
     }
 }
 
+/* How many more extras the terms want and allow. */
+static int32_t count_missing(const struct job *j, const struct census *c, const struct surge_terms *terms)
+{
+    int32_t limit = terms->limit_with_others ? terms->limit_with_others : terms->n;
+    int32_t wanted = terms->n - c->own, allowed = limit - (int32_t)j->n_extra;
+    return wanted < allowed ? wanted : allowed;
+}
+
+static void start_extras(struct sched *s, const struct job *j, struct config *config, int32_t n, int32_t highest)
+{
+    for (int64_t id = first_extra_number(j, highest); n && id <= INT32_MAX && !step_full(&s->step); id++) {
+        if (store_job_instance(j, (int32_t)id)) continue;
+        task_insert_extra(s, config, (int32_t)id);
+        n--;
+    }
+}
+
 enum sla_verdict surge_ask(struct sched *s, const struct task *t, const struct surge_terms *terms)
 {
     assert(terms->n > 0 && terms->n <= LIMIT_SURGE);
+    assert(surge_applies(terms->config->api));
     if (t->is_extra) return surge_covers(s, t, terms) ? SLA_ALLOWS : SLA_WAITS_FOR_REPLACEMENT;
+
     const struct job *j = store_job(s->store, task_job(t));
     if (!j->active_update) remove_broken(s, j, terms->config);
     struct census c = take_census(s, j, terms);
     enum sla_verdict verdict = judge(&c, t);
     if (verdict == SLA_ALLOWS || c.own >= terms->n) return verdict;
-    int32_t room = (terms->limit_with_others ? terms->limit_with_others : terms->n) - (int32_t)j->n_extra;
-    int32_t missing = terms->n - c.own < room ? terms->n - c.own : room;
 
     /* An instance whose replacement is pending gets the next free resources. */
     if (c.covering && j->n_in[API_SCHEDULE_STATUS_PENDING]) return verdict;
-    if (missing <= 0 || !quota_has_room(s, terms->config, missing)) {
-        if (c.spare) surge_remove(s, c.spare);
-        return missing <= 0 || c.spare || (j->n_extra && !c.covering) ? verdict : SLA_WAITS_FOR_QUOTA;
+
+    int32_t missing = count_missing(j, &c, terms);
+    if (missing > 0 && quota_has_room(s, terms->config, missing)) {
+        start_extras(s, j, terms->config, missing, c.highest);
+        return SLA_WAITS_FOR_EXTRA;
     }
 
-    for (int64_t id = first_extra_number(j, c.highest); missing && id <= INT32_MAX && !step_full(&s->step); id++) {
-        if (store_job_instance(j, (int32_t)id)) continue;
-        task_insert_extra(s, terms->config, (int32_t)id);
-        missing--;
+    /* An extra of another version has the place or the quota. */
+    if (c.spare) {
+        surge_remove(s, c.spare);
+        return verdict;
     }
-    return SLA_WAITS_FOR_EXTRA;
+
+    /* The quota is not the cause while the job has all its extras, or has some that are on their way. */
+    if (missing <= 0 || (j->n_extra && !c.covering)) return verdict;
+    return SLA_WAITS_FOR_QUOTA;
 }
 
 /* ---------------- removing extras ---------------- */
@@ -240,6 +275,37 @@ static void remove_surplus(struct sched *s, const struct job *j)
         if (!task_is_available(s, extras.v[i]) || needed-- <= 0) surge_remove(s, extras.v[i]);
 }
 
+/* A blocker_fn. */
+static bool is_extra(const struct task *t, void *unused)
+{
+    (void)unused;
+    return t->is_extra;
+}
+
+/* An extra that stands in for a pending instance may have the only place where that instance fits, as with a fixed
+ * port or a limit constraint. Neither would ever change, so the extra goes first. */
+static void give_way_to_instance(struct sched *s, const struct job *j)
+{
+    if (!j->n_in[API_SCHEDULE_STATUS_PENDING] || s->mono_ms - sched_connected_since(s) < STUCK_MS) return;
+
+    const struct task *stuck = NULL;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        /* The place of this one is about to become free. */
+        if (status_in(t->status, TASKS_STOPPING)) return;
+
+        bool is_waiting = !t->is_extra && t->status == API_SCHEDULE_STATUS_PENDING;
+        if (!stuck && is_waiting && task_age_ms(s, t) > STUCK_MS && blockers_hold_back(s, t)) stuck = t;
+    }
+    if (!stuck) return;
+
+    /* The same for an extra that has just given way. */
+    const struct task *ended = store_job_last_terminal(j);
+    if (ended && task_age_ms(s, ended) < STUCK_MS) return;
+
+    const struct task *extra = blockers_find(s, stuck, is_extra, NULL);
+    if (extra && blockers_reserve(s, stuck, extra)) surge_remove(s, extra);
+}
+
 bool surge_retire(struct sched *s, const struct job *j)
 {
     if (!j->n_extra || drain_wants_extras(s, find(s, j))) return false;
@@ -260,6 +326,13 @@ static void forget_job(struct sched *s, struct surging_job *w)
     free(w);
 }
 
+/* A paused update may stay so for days, and its extras would add to its canaries. */
+static bool update_wants_extras(const struct job *j)
+{
+    const struct api_job_update_details *d = j->active_update;
+    return d && surge_of_update(d) && !update_in(d->update->summary->state->status, UPDATES_PAUSED);
+}
+
 static void on_review(struct sched *s, struct sched_timer *t)
 {
     struct surging_job *w = container_of(t, struct surging_job, review);
@@ -271,8 +344,11 @@ static void on_review(struct sched *s, struct sched_timer *t)
 
     bool is_busy = s->step.sla_looks >= LIMIT_STEP_SLA_LOOKS || s->step.n_changes >= LIMIT_STEP_CHANGED_TASKS;
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, is_busy ? 1 : REVIEW_MS, on_review);
-    bool is_wanted = (j->active_update && surge_of_update(j->active_update)) || drain_wants_extras(s, w);
-    if (!is_busy && (!is_wanted || !job_present(j))) remove_surplus(s, j);
+    if (is_busy) return;
+
+    bool is_wanted = update_wants_extras(j) || drain_wants_extras(s, w);
+    if (!is_wanted || !job_present(j)) remove_surplus(s, j);
+    give_way_to_instance(s, j);
 }
 
 static struct surging_job *watch_job(struct sched *s, const struct job *j)

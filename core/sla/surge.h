@@ -5,7 +5,7 @@
  * part of the job's size or verdict, and a new leader finds it in the store.
  *
  * Extras are removed in one place, whatever became of their update or drain: when nothing wants them any more, and no
- * regular instance that may still become available depends on them. */
+ * regular instance that may still become available depends on them; or when they have the only place of one. */
 #ifndef AURORA_CORE_SLA_SURGE_H
 #define AURORA_CORE_SLA_SURGE_H
 
@@ -22,6 +22,8 @@ bool surge_applies(const struct api_task_config *task);
 /* Checks the option in the metadata of a request. Returns false with an error in the response. */
 bool surge_request_ok(struct command *c, const struct api_task_config *task, const struct api_metadata *metadata,
                       uint32_t n_metadata);
+/* The job's surge as the option's value, for a request that does not say; unset if there is none that it could have. */
+struct str surge_to_inherit(struct command *c, const struct api_task_config *task);
 
 /* Whether the extras cover the available task now. Changes nothing. */
 bool surge_covers(struct sched *s, const struct task *t, const struct surge_terms *terms);
@@ -35,7 +37,7 @@ bool surge_gave_up_on(struct sched *s, const struct task *t);
 /* The job's active extras, in the step's scratch memory. Visits all its tasks unless it has none. */
 struct task_list surge_extras(struct sched *s, const struct job *j);
 void surge_remove(struct sched *s, const struct task *extra);
-/* For an update that is about to complete: removes the extras that it can. Returns whether some are shutting down. */
+/* For an update that is about to complete or pause: removes the extras that it can. Returns whether some are shutting down. */
 bool surge_retire(struct sched *s, const struct job *j);
 /* Appends a sentence about an extra that is not available, if there is one. Returns whether there is. */
 bool surge_describe(const struct sched *s, const struct job *j, struct buf *out);

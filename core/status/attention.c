@@ -1,6 +1,7 @@
 /* Finds the jobs that need attention. An image fixes which jobs are examined; each is judged as it is now. */
 #include "core/status/status.h"
 
+#include "core/maintenance/held_jobs.h"
 #include "core/record/record.h"
 #include "core/sched/brake.h"
 
@@ -17,9 +18,11 @@ void attention_begin(struct attention_search *search, struct image *image, struc
 }
 
 /* Most jobs are like this, and their row says so. */
-static bool is_plainly_running(const struct job_row *row)
+static bool is_plainly_running(const struct sched *s, const struct job_row *row)
 {
     const struct job *j = &row->job;
+    if (drain_waits_for_job(s, j->text)) return false;
+    if (row->latest && row->latest->config->is_per_agent) return false; /* it may lack instances */
     return j->n_tasks && j->n_in[API_SCHEDULE_STATUS_RUNNING] + j->n_in[API_SCHEDULE_STATUS_KILLED] == j->n_tasks &&
            j->n_in[API_SCHEDULE_STATUS_RUNNING] && !j->n_unhealthy && !j->cron && !row->has_update;
 }
@@ -77,7 +80,7 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
     for (uint32_t cost = 0; cost < LIMIT_READ_ROWS; cost++) {
         const struct job_row *row = job_rows_next_any(&search->jobs);
         if (!row) return false;
-        if (!job_rows_has(&search->jobs, row) || (is_plainly_running(row) && !brake.waiting)) continue;
+        if (!job_rows_has(&search->jobs, row) || (is_plainly_running(s, row) && !brake.waiting)) continue;
         const struct job *j = store_job(s->store, &row->job.key);
         if (j) cost += examine_job(search, s, j);
     }

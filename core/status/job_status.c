@@ -207,6 +207,7 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
         summarize_active(q);
     else
         summarize_inactive(q, record);
+    if (r->active && v.holdup != HOLDUP_NONE) r->summary = arena_strf(q->a, "%s %s", r->summary.p, r->reason.p);
 }
 
 /* ---------------- the job ---------------- */

@@ -24,6 +24,9 @@ struct instance_verdict {
 /* Of an active task. */
 struct instance_verdict instance_verdict(const struct sched *s, const struct task *t);
 
+/* What keeps a job from its next state while its instances may all be available. Its reason is then PENDING. */
+enum holdup { HOLDUP_NONE, HOLDUP_EXTRA_CRASHES, HOLDUP_UPDATE, HOLDUP_DRAIN };
+
 struct verdict {
     enum api_job_state state;
     enum api_job_reason reason;
@@ -36,6 +39,8 @@ struct verdict {
     int32_t n_crashes;
     int64_t since_ms;
     const struct task *culprit; /* the task that crashed last, or else an unhealthy one */
+    enum holdup holdup;
+    const struct task *crashed_extra; /* terminal; for HOLDUP_EXTRA_CRASHES */
 };
 /* `j` is NULL if only versions of the job are stored. */
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret);

@@ -2,6 +2,7 @@
  * record gives it. The store's counters and the latest terminal tasks decide, so the size of a job hardly matters. */
 #include "core/status/status.h"
 
+#include "core/maintenance/held_jobs.h"
 #include "core/per_agent/per_agent.h"
 #include "core/record/record.h"
 #include "core/sched/availability.h"
@@ -150,6 +151,39 @@ static enum api_job_reason reason_of_update(const struct api_job_update_details 
     return update_in(status, UPDATES_ROLLING) ? API_JOB_REASON_AVAILABLE : API_JOB_REASON_AWAITING_PULSE;
 }
 
+/* The last crash of an extra instance that has not recovered, or NULL. */
+static const struct task *find_crashed_extra(const struct sched *s, const struct job *j)
+{
+    uint32_t left = j->n_extra;
+    for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra) {
+        const struct task *crash = t->is_extra ? instance_verdict(s, t).last_crash : NULL;
+        if (crash) return crash;
+    }
+    return NULL;
+}
+
+/* These have no reason of their own, because earlier releases and their clients would not know it. */
+static void find_holdup(const struct sched *s, const struct job *j, struct verdict *v)
+{
+    bool is_rolling = j->active_update && reason_of_update(j->active_update) == API_JOB_REASON_AVAILABLE;
+    if (!is_rolling && !j->n_extra && !drain_waits_for_job(s, j->text)) return;
+
+    /* A holdup begins and ends without a change of a task. */
+    if (!v->expires_ms || v->expires_ms > RECOVERY_MS) v->expires_ms = RECOVERY_MS;
+
+    /* The trouble of a regular instance is the likely cause, and says more. */
+    if (v->reason >= API_JOB_REASON_PENDING) return;
+
+    v->crashed_extra = find_crashed_extra(s, j);
+    if (v->crashed_extra)
+        v->holdup = HOLDUP_EXTRA_CRASHES;
+    else if (update_is_stuck(s, j))
+        v->holdup = HOLDUP_UPDATE;
+    else if (drain_is_stuck(s, j))
+        v->holdup = HOLDUP_DRAIN;
+    if (v->holdup != HOLDUP_NONE) note_instances(v, API_JOB_REASON_PENDING, 1);
+}
+
 static void judge_instances(const struct sched *s, const struct job *j, struct verdict *v)
 {
     const struct task *latest = store_job_previous(j, NULL);
@@ -181,6 +215,7 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
     if (latest && j->n_tasks - j->n_terminal == j->n_extra) note_instances(v, API_JOB_REASON_STOPPING, j->n_extra);
     if (is_service) find_crashes(s, j, v);
     find_unavailable(s, j, is_service, v);
+    find_holdup(s, j, v);
     /* These end without a change of a task. */
     if (job_follows_agents(j) && (!latest || per_agent_falls_short(s, j)) && !v->expires_ms)
         v->expires_ms = RECOVERY_MS;
@@ -252,6 +287,18 @@ bool reason_needs_attention(enum api_job_reason reason)
 
 /* ---------------- words ---------------- */
 
+static struct str holdup_text(const struct sched *s, const struct job *j, const struct verdict *v, struct arena *a)
+{
+    if (v->holdup == HOLDUP_DRAIN) return drain_stuck_text(s, j, a);
+    if (v->holdup == HOLDUP_EXTRA_CRASHES)
+        return arena_strf(a, "Extra instance %d has crashed. Last exit: %s", v->crashed_extra->instance_id,
+                          task_exit(v->crashed_extra, a)->message.p);
+
+    assert(v->holdup == HOLDUP_UPDATE);
+    struct str waiting_for = update_waiting_for(s, j->active_update, a);
+    return arena_strf(a, "The update is stuck.%s%.*s", waiting_for.n ? " " : "", STR_ARG(waiting_for));
+}
+
 struct str verdict_text(const struct sched *s, const struct job *j, const struct api_job_record *r,
                         const struct verdict *v, struct arena *a)
 {
@@ -279,6 +326,7 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
         [API_JOB_REASON_STOPPED] = { NULL, "The job is stopped." },
         [API_JOB_REASON_ENDED] = { NULL, "No instance is active." },
     };
+    if (v->holdup != HOLDUP_NONE && v->reason == API_JOB_REASON_PENDING) return holdup_text(s, j, v, a);
     if (v->reason >= API_JOB_REASON_UPDATE_PAUSED && v->reason <= API_JOB_REASON_AWAITING_PULSE) {
         struct str waiting_for = update_waiting_for(s, j->active_update, a);
         return waiting_for.p ? waiting_for : STR("The update is not rolling.");

@@ -7,6 +7,8 @@
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/sched/read.h"
+#include "core/sla/surge.h"
+#include "core/thrift/job_options.h"
 #include "core/update/carryover.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
@@ -141,6 +143,19 @@ static bool no_active_update(struct command *c, const struct api_job_key *key)
                         "ROLL_BACK_PAUSED, ROLL_FORWARD_AWAITING_PULSE, ROLL_BACK_AWAITING_PULSE]");
 }
 
+/* Aurora's clients and those of earlier releases cannot ask for surge. A job file can, so applyJob takes it as it is. */
+static void keep_surge(struct command *c, struct api_job_update_request *api)
+{
+    if (c->deployment || metadata_value(api->metadata, api->n_metadata, STR(OPTION_SURGE)).p) return;
+    struct str surge = surge_to_inherit(c, api->task_config);
+    if (!surge.p) return;
+
+    struct api_metadata *all = ARENA_ARRAY(c->a, struct api_metadata, api->n_metadata + 1);
+    for (uint32_t i = 0; i < api->n_metadata; i++) all[i] = api->metadata[i];
+    all[api->n_metadata++] = (struct api_metadata){ STR(OPTION_SURGE), surge };
+    THRIFT_SET(api, metadata, all);
+}
+
 static void start(struct command *c, struct update_request *r, struct str message)
 {
     const struct api_job_key *job = r->api->task_config->job;
@@ -162,6 +177,7 @@ static void start(struct command *c, struct update_request *r, struct str messag
         return;
     }
     carryover_adjust_request(c, r);
+    keep_surge(c, r->api);
     struct config_groups initial = initial_state(c, &r->diff);
     if (!job_size_ok(c, r->api->instance_count) || !update_fits(c, r, &initial)) return;
     struct api_job_update update = { summary(c, r), instructions(c, r, &initial) };

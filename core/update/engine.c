@@ -219,6 +219,12 @@ struct str update_waiting_for(const struct sched *s, const struct api_job_update
     return updater_waiting_for(s, active->updater, a);
 }
 
+bool update_is_stuck(const struct sched *s, const struct job *j)
+{
+    const struct active_update *a = j->active_update ? find(s, &j->key) : NULL;
+    return a && a->updater && updater_is_stuck(s, a->updater);
+}
+
 /* ---------------- work ---------------- */
 
 static void change(struct sched *s, const struct active_update *a, enum api_job_update_status status,

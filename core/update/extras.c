@@ -25,6 +25,9 @@ struct surge_terms extras_terms(const struct instance *i)
     const struct updater *u = i->updater;
     if (!u->surge || !i->target) return (struct surge_terms){ 0 };
 
+    /* A rollback may return to a version with `data`. */
+    if (!surge_applies(i->target->api)) return (struct surge_terms){ 0 };
+
     int64_t n = u->plan.end[PLAN_CHANGE] - u->plan.end[PLAN_CREATE];
     if (u->canaries && u->canaries < n) n = u->canaries;
     if (n < 1) n = 1;
@@ -70,14 +73,18 @@ void extras_review(struct sched *s, struct updater *u)
     if (n_failed > u->extras.n_failed) u->extras.n_failed = n_failed;
 }
 
-bool extras_are_watched(const struct sched *s, const struct updater *u)
+bool extras_are_younger(const struct sched *s, const struct updater *u, int64_t ms)
 {
     const struct job *j = job_of_update(s, u);
     uint32_t left = u->forward ? j->n_extra : 0;
     for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra)
-        if (t->is_extra && task_is_available(s, t) && task_age_ms(s, t) < u->settings->min_wait_in_instance_running_ms)
-            return true;
+        if (t->is_extra && task_is_available(s, t) && task_age_ms(s, t) < ms) return true;
     return false;
+}
+
+bool extras_are_watched(const struct sched *s, const struct updater *u)
+{
+    return extras_are_younger(s, u, u->settings->min_wait_in_instance_running_ms);
 }
 
 bool extras_adopt(struct sched *s, const struct instance *i)

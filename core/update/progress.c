@@ -3,6 +3,7 @@
 #include "core/placement/placement.h"
 #include "core/sched/availability.h"
 #include "core/sched/kills.h"
+#include "core/sla/stall.h"
 #include "core/sla/surge.h"
 #include "core/thrift/job_options.h"
 #include "core/update/engine.h"
@@ -42,7 +43,6 @@ void progress_await_shutdown(struct sched *s, struct instance *i, const struct t
 /* The gate is asked with a backoff, so its consent may come that much later. */
 void progress_await_uptime(struct sched *s, struct instance *i, const struct sla_question *q)
 {
-    if (!sched_timer_is_set(&i->updater->deadline)) return;
     int64_t uptime_ms = sla_uptime_wait_ms(s, q->task, q->policy);
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->sla_delay;
 }
@@ -89,6 +89,20 @@ void progress_made(struct sched *s, struct updater *u)
     u->deadline_passed = u->deadline_extended = false;
     u->progress_ms = u->deadline_from_ms = s->mono_ms;
     if (ms) sched_timer_set(s, &u->deadline, TIMER_NEEDS_FRAMEWORK, ms, on_deadline);
+}
+
+bool updater_is_stuck(const struct sched *s, const struct updater *u)
+{
+    if (s->mono_ms - u->progress_ms < STALL_MS) return false;
+    if (!job_has_stalled(s, store_job(s->store, u->details->update->summary->key->job))) return false;
+
+    /* A watch, and the duration of an SLA policy, end by themselves. */
+    for (const struct instance *i = u->working; i; i = i->working_next)
+        if (is_watched(s, i) || i->wait_ends_ms > s->mono_ms) return false;
+
+    /* So does the watch of an extra, after which the gate is asked again. */
+    int64_t watch_ms = u->settings->min_wait_in_instance_running_ms;
+    return !extras_are_younger(s, u, watch_ms + STALL_MS);
 }
 
 /* ---------------- explanations ---------------- */

@@ -29,6 +29,8 @@ enum updater_progress updater_work(struct sched *s, struct updater *u);
 struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a);
 /* Describes the first few instances in progress; unset if there are none. */
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a);
+/* Whether it has made no progress for a while, and is in no wait that ends by itself: core/sla/stall.h. */
+bool updater_is_stuck(const struct sched *s, const struct updater *u);
 /* How many instances the job should have now, for its availability limits. */
 int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int64_t final_size);
 

@@ -160,6 +160,8 @@ bool room_excuses(struct sched *s, const struct instance *i);
 struct surge_terms extras_terms(const struct instance *i);
 /* Counts the failures of the extras, and removes those that are of no use in this direction. */
 void extras_review(struct sched *s, struct updater *u);
+/* Whether an extra has been available for less than this time. False in a rollback, which does not watch them. */
+bool extras_are_younger(const struct sched *s, const struct updater *u, int64_t ms);
 /* Whether an extra is available, but has not passed its watch. */
 bool extras_are_watched(const struct sched *s, const struct updater *u);
 /* An extra that a drain or an earlier update has left may have the number of an instance that this update adds. It then

@@ -97,3 +97,11 @@ const struct task *blockers_find(struct sched *s, const struct task *pending, bl
     aggregate_release(&x.staying);
     return found;
 }
+
+bool blockers_reserve(struct sched *s, const struct task *pending, const struct task *blocker)
+{
+    struct group *g = pending_find(s, pending->id)->group;
+    if (g->reservation || !preemption_may_use(s, blocker->slave_id)) return false;
+    reserve_for_group(s, g, blocker->slave_id, blocker->slave_host);
+    return true;
+}

@@ -12,5 +12,8 @@ typedef bool (*blocker_fn)(const struct task *t, void *arg);
  * pending task would then fit, or NULL. In a large job it tries a random sample of the agents. Visits all tasks of the
  * job, and adds its work to step.sla_looks. */
 const struct task *blockers_find(struct sched *s, const struct task *pending, blocker_fn will_stop, void *arg);
+/* Keeps the blocker's agent for the pending task, as after a preemption. Returns false, and the blocker had better
+ * stay, if the agent is kept for another task. */
+bool blockers_reserve(struct sched *s, const struct task *pending, const struct task *blocker);
 
 #endif

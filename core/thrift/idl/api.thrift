@@ -855,6 +855,7 @@ enum JobReason {
   UPDATE_PAUSED = 4,
   AWAITING_PROMOTION = 5,
   AWAITING_PULSE = 6,
+  /** An instance waits for an agent, an update or a drain is stuck, or an extra instance has crashed. */
   PENDING = 7,
   /** The agent is unreachable, or Mesos reports the task lost in a mass failure. */
   UNREACHABLE = 8,

@@ -1,0 +1,502 @@
+/* Single cases of updates and drains on the agents of lib/allocator.h: one instance per agent, surge, stop and start,
+ * and what needs attention. Seeds vary the timing, and odd seeds have a failover in the middle. The scheduler is used
+ * through its JSON interface only. */
+#include "test/sim/lib/scenario.h"
+#include "test/sim/lib/seeds.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+enum { SECOND = 1000, MINUTE = 60 * SECOND, CPUS = 4, BROKEN = 3 };
+
+#define PER_AGENT "{'key':'aurora.per_agent','value':'true'}"
+#define ONE_DOWN "{'key':'aurora.max_unavailable','value':'1'}"
+#define IN_RACK(n) "{'name':'rack','constraint':{'value':{'values':['r" #n "']}}}"
+#define ONE_PER_HOST "{'name':'host','constraint':{'limit':{'limit':1}}}"
+#define OPTION(name, n) "{'key':'aurora." name "','value':'" #n "'}"
+#define EXPECT(c, holds) scenario_require(&(c)->x, holds, "line %d: %s; agents: %s", __LINE__, #holds, versions(c))
+#define EXPECT_VERSIONS(c, text) EXPECT(c, strcmp(versions(c), text) == 0)
+
+struct cluster {
+    struct scenario x; /* first member */
+    bool has_failover;
+    int least; /* processes of the job that must serve at every tick */
+};
+
+/* The job j0, or another one of the same role. */
+struct file {
+    int job, version, instances, cpus, batch, watch_ms;
+    bool is_preemptible;
+    const char *metadata, *where, *options;
+};
+
+static void check_tick(struct scenario *x)
+{
+    int serving = 0;
+    for (const struct launched *p = x->m->launches; p < x->m->launches + x->m->n_launches; p++)
+        serving += !p->job && process_serves(p);
+    scenario_require(x, serving >= ((struct cluster *)x)->least, "only %d instances serve", serving);
+}
+
+static void start(struct cluster *c, int agents, uint64_t seed)
+{
+    struct sched_config config;
+    scenario_config(&config);
+    c->x.m = allocator_new(seed, &config, agents, CPUS);
+    c->x.m->max_kill_ms = 1000;
+    scenario_set_quota(&c->x, 100);
+}
+
+static void run(struct cluster *c, int64_t ms)
+{
+    scenario_run(&c->x, ms);
+}
+
+static void run_with_failover(struct cluster *c, int64_t ms)
+{
+    run(c, allocator_draw(c->x.m, 0, 5 * SECOND));
+    if (c->has_failover) allocator_fail_over(c->x.m);
+    run(c, ms);
+}
+
+static const char *or_empty(const char *text)
+{
+    return text ? text : "";
+}
+
+/* `method` is applyJob, planJob or startJobUpdate. */
+static bool send_file(struct cluster *c, const char *method, struct file f)
+{
+    const char *key = SCENARIO_TEXT(&c->x, "{'role':'web','environment':'prod','name':'j%d'}", f.job);
+    const char *job = SCENARIO_TEXT(
+        &c->x,
+        "'instanceCount':%d,'taskConfig':{'job':%s,'isService':true,'tier':'%s','priority':%d,'metadata':[%s],"
+        "'constraints':[%s],'resources':[{'numCpus':%d},{'ramMb':1},{'diskMb':1}],"
+        "'executorConfig':{'name':'CommandExecutor','data':'%s'}}",
+        f.instances ? f.instances : 1, key, f.is_preemptible ? "preemptible" : "preferred", f.version,
+        or_empty(f.metadata), or_empty(f.where), f.cpus ? f.cpus : 1, f.version == BROKEN ? "false" : "true");
+    if (strcmp(method, "startJobUpdate") != 0) job = SCENARIO_TEXT(&c->x, "'description':{'key':%s,%s}", key, job);
+    return allocator_call(c->x.m, method,
+                          "{'request':{%s,'metadata':[%s],'settings':{'updateGroupSize':%d,"
+                          "'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':true}}}",
+                          job, or_empty(f.options), f.batch ? f.batch : 1, f.watch_ms ? f.watch_ms : SECOND);
+}
+
+/* The versions of j0's processes by agent, such as "1 - 12": the last agent has two. */
+static const char *versions(struct cluster *c)
+{
+    const struct allocator *m = c->x.m;
+    const char *text = "";
+    for (int agent = 0; agent < m->n_agents; agent++) {
+        const char *own = "";
+        for (const struct launched *p = m->launches; p < m->launches + m->n_launches; p++)
+            if (!p->job && p->agent == agent && p->exited_ms == NOT_YET)
+                own = SCENARIO_TEXT(&c->x, "%s%d", own, p->priority);
+        text = SCENARIO_TEXT(&c->x, "%s%s%s", text, agent ? " " : "", *own ? own : "-");
+    }
+    return text;
+}
+
+static void deploy(struct cluster *c, struct file f)
+{
+    EXPECT(c, send_file(c, "applyJob", f));
+}
+
+/* A job that no version of j0 may preempt takes CPUs of the agent. */
+static void occupy(struct cluster *c, int job, int agent, int cpus)
+{
+    const char *where = SCENARIO_TEXT(&c->x, "{'name':'host','constraint':{'value':{'values':['host-a%d']}}}", agent);
+    deploy(c, (struct file){ .job = job, .version = 50, .cpus = cpus, .where = where });
+    run(c, 5 * SECOND);
+    EXPECT(c, allocator_alive(c->x.m, job) == 1);
+}
+
+static void kill_job(struct cluster *c, int job)
+{
+    EXPECT(c, allocator_call(c->x.m, "killTasks", "{'job':{'role':'web','environment':'prod','name':'j%d'}}", job));
+}
+
+static int count_launches(const struct cluster *c, int version)
+{
+    int n = 0;
+    for (int i = 0; i < c->x.m->n_launches; i++)
+        n += !c->x.m->launches[i].job && c->x.m->launches[i].priority == version;
+    return n;
+}
+
+static struct launched *process_of(struct cluster *c, int instance)
+{
+    for (struct launched *p = c->x.m->launches; p < c->x.m->launches + c->x.m->n_launches; p++)
+        if (!p->job && p->instance == instance && p->exited_ms == NOT_YET) return p;
+    return NULL;
+}
+
+static bool is_updating(struct cluster *c)
+{
+    return scenario_status(&c->x)->update_id.p != NULL;
+}
+
+/* The job's reason if getJobStatus and getClusterStatus both say that it needs attention; otherwise "". */
+static const char *attention(struct cluster *c)
+{
+    const struct api_job_status_result *s = scenario_status(&c->x);
+    const char *reason = s->needs_attention ? SCENARIO_TEXT(&c->x, "%.*s", STR_ARG(s->reason)) : "";
+    assert_true(allocator_call(c->x.m, "getClusterStatus", "{}"));
+    const struct api_cluster_status_result *all = c->x.m->rig.reply->result->cluster_status_result;
+    bool is_listed = false;
+    for (uint32_t i = 0; i < all->n_attention; i++) is_listed |= str_eq(all->attention[i].job->name, STR("j0"));
+    EXPECT(c, is_listed == (*reason != 0));
+    return reason;
+}
+
+/* ---------------- one instance per agent ---------------- */
+
+static void run_in_rack_0(struct cluster *c, uint64_t seed)
+{
+    start(c, 4, seed);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT, .where = IN_RACK(0) });
+    run(c, 10 * SECOND);
+    EXPECT_VERSIONS(c, "1 - 1 -");
+}
+
+static void a_broken_version_on_other_agents_stops_nothing(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    c->least = 2;
+    deploy(c, (struct file){ .version = BROKEN, .metadata = PER_AGENT, .where = IN_RACK(1), .batch = 1 + seed % 4 });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "1 - 1 -");
+    EXPECT(c, !is_updating(c) && count_launches(c, 1) == 2);
+}
+
+static void new_agents_count_as_canaries(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    c->least = 2;
+    deploy(c,
+           (struct file){
+               .version = 2, .metadata = PER_AGENT, .where = IN_RACK(1), .batch = 4, .options = OPTION("canary", 1) });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, scenario_status(&c->x)->awaits_promotion && count_launches(c, 2) == 1 && allocator_alive(c->x.m, 0) == 3);
+    c->least = 1; /* the rest is one batch */
+    EXPECT(c, scenario_steer(&c->x, "promoteJobUpdate"));
+    run_with_failover(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "- 2 - 2");
+}
+
+static void a_move_to_full_agents_waits_for_one_of_them(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    occupy(c, 1, 1, CPUS);
+    occupy(c, 2, 3, CPUS);
+    deploy(c, (struct file){ .version = 2, .metadata = PER_AGENT, .where = IN_RACK(1), .batch = 1 + seed % 4 });
+    run_with_failover(c, 80 * SECOND);
+    EXPECT_VERSIONS(c, "1 - 1 -");
+    EXPECT(c, strstr(attention(c), "does not fit on host-a"));
+
+    kill_job(c, 2);
+    run(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "- - - 2");
+    EXPECT(c, !is_updating(c));
+}
+
+static void new_agents_stay_within_the_quota(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    scenario_set_quota(&c->x, 3);
+    deploy(c, (struct file){ .version = 2, .metadata = PER_AGENT, .batch = 4 });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, !is_updating(c) && count_launches(c, 2) == 3 && allocator_alive(c->x.m, 0) == 3);
+
+    /* With no quota to spare, an old instance makes way for each new one. */
+    scenario_set_quota(&c->x, 3);
+    deploy(c, (struct file){ .version = 4, .metadata = PER_AGENT, .where = IN_RACK(1) });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "- 4 - 4");
+}
+
+static void a_version_without_success_spreads_no_further(struct cluster *c, uint64_t seed)
+{
+    start(c, 2, seed);
+    allocator_lose_agent(c->x.m, 1);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT });
+    run(c, 10 * SECOND);
+    deploy(c, (struct file){ .version = 2, .metadata = PER_AGENT, .watch_ms = MINUTE });
+    run(c, 10 * SECOND);
+    EXPECT(c, scenario_steer(&c->x, "abortJobUpdate"));
+    run_with_failover(c, SECOND);
+    c->x.m->agents[1].died_ms = NOT_YET;
+    run(c, 90 * SECOND);
+    EXPECT_VERSIONS(c, "2 1");
+
+    /* Neither a rollback nor a revert returns to it. */
+    deploy(c, (struct file){ .version = BROKEN, .metadata = PER_AGENT });
+    run(c, 40 * SECOND);
+    EXPECT_VERSIONS(c, "1 1");
+    deploy(c, (struct file){ .version = 4, .metadata = PER_AGENT });
+    run(c, 20 * SECOND);
+    EXPECT(c, scenario_call(&c->x, "revertJob", ""));
+    run(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "1 1");
+}
+
+static void a_full_agent_blocks_no_update_or_drain(struct cluster *c, uint64_t seed)
+{
+    start(c, 4, seed);
+    occupy(c, 1, 3, CPUS);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT "," ONE_DOWN });
+    run(c, 10 * SECOND);
+    c->least = 2;
+    deploy(c, (struct file){ .version = 2, .metadata = PER_AGENT "," ONE_DOWN, .batch = 3 });
+    run_with_failover(c, 50 * SECOND);
+    EXPECT_VERSIONS(c, "2 2 2 -");
+    EXPECT(c, !is_updating(c));
+
+    scenario_drain(&c->x, 0, 3600);
+    run_with_failover(c, 20 * SECOND);
+    EXPECT(c, scenario_mode(&c->x, 0) == API_MAINTENANCE_MODE_DRAINED);
+}
+
+static void an_instance_stays_until_its_successor_fits(struct cluster *c, uint64_t seed)
+{
+    start(c, 3, seed);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT });
+    occupy(c, 1, 0, CPUS - 1);
+    c->least = 2;
+    deploy(c, (struct file){ .version = 2, .cpus = 2, .metadata = PER_AGENT });
+    run_with_failover(c, 40 * SECOND);
+    EXPECT_VERSIONS(c, "1 2 2");
+    EXPECT(c, !is_updating(c) && count_launches(c, 1) == 3);
+
+    kill_job(c, 1);
+    run(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "2 2 2");
+}
+
+static void a_successor_may_preempt_for_its_room(struct cluster *c, uint64_t seed)
+{
+    start(c, 1, seed);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT });
+    run(c, 5 * SECOND);
+    deploy(c, (struct file){ .job = 1, .instances = CPUS - 1, .is_preemptible = true });
+    run(c, 10 * SECOND);
+    deploy(c, (struct file){ .version = 2, .cpus = 2, .metadata = PER_AGENT });
+    run(c, 6 * MINUTE);
+    EXPECT_VERSIONS(c, "2");
+}
+
+static void a_job_at_its_quota_starts_on_the_same_agents(struct cluster *c, uint64_t seed)
+{
+    start(c, 3, seed);
+    scenario_set_quota(&c->x, 2);
+    allocator_lose_agent(c->x.m, (int)(seed % 3));
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT });
+    run(c, 5 * SECOND);
+    c->x.m->agents[seed % 3].died_ms = NOT_YET;
+    run(c, 5 * SECOND);
+
+    const char *before = versions(c);
+    EXPECT(c, scenario_call(&c->x, "stopJob", ""));
+    run_with_failover(c, 10 * SECOND);
+    scenario_set_quota(&c->x, 1);
+    EXPECT(c, !scenario_call(&c->x, "startJob", ""));
+    scenario_set_quota(&c->x, 2);
+    EXPECT(c, scenario_call(&c->x, "startJob", ""));
+    run(c, 10 * SECOND);
+    EXPECT_VERSIONS(c, before);
+}
+
+static void killall_ends_the_job_batch_by_batch(struct cluster *c, uint64_t seed)
+{
+    start(c, 2, seed);
+    deploy(c, (struct file){ .version = 1, .metadata = PER_AGENT });
+    run(c, 5 * SECOND);
+
+    /* The JSON API has no such clients. */
+    c->x.m->rig.options.explains_arguments = true;
+    EXPECT(c, !scenario_call(&c->x, "killTasks", ",'instances':[0]"));
+    c->x.m->rig.options.explains_arguments = false;
+
+    EXPECT(c, scenario_call(&c->x, "killTasks", ",'instances':[0]"));
+    run(c, 4 * MINUTE);
+    EXPECT(c, !process_of(c, 0) && strstr(attention(c), "has killed instances"));
+    run(c, 70 * SECOND);
+    EXPECT_VERSIONS(c, "1 1");
+
+    for (int i = 0; i < 2; i++) {
+        EXPECT(c, scenario_call(&c->x, "killTasks", SCENARIO_TEXT(&c->x, ",'instances':[%d]", i)));
+        run_with_failover(c, 10 * SECOND);
+    }
+    EXPECT(c, scenario_status(&c->x)->reason_code == API_JOB_REASON_ENDED && !allocator_alive(c->x.m, 0));
+    EXPECT(c, scenario_call(&c->x, "startJob", ""));
+    run(c, 10 * SECOND);
+    EXPECT_VERSIONS(c, "1 1");
+}
+
+/* ---------------- surge ---------------- */
+
+static void surge_keeps_the_spread(struct cluster *c, uint64_t seed)
+{
+    static const char *const policies[] = { "", "{'key':'aurora.placement','value':'SPREAD_RACKS'}",
+                                            "{'key':'aurora.placement','value':'SPREAD_HOSTS'}" };
+    start(c, 2, seed);
+    for (int version = 4; version <= 9; version++) {
+        deploy(c,
+               (struct file){
+                   .version = version, .instances = 2, .metadata = policies[seed % 3], .options = OPTION("surge", 1) });
+        run(c, 20 * SECOND);
+        c->least = 2;
+        EXPECT_VERSIONS(c, SCENARIO_TEXT(&c->x, "%d %d", version, version));
+    }
+}
+
+static void a_canary_is_alone_during_the_pause(struct cluster *c, uint64_t seed)
+{
+    start(c, 3, seed);
+    deploy(c, (struct file){ .version = 1, .instances = 3 });
+    run(c, 5 * SECOND);
+    c->least = 3;
+    deploy(c, (struct file){ .version = 2, .instances = 3, .options = OPTION("surge", 2) "," OPTION("canary", 1) });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, scenario_status(&c->x)->awaits_promotion && allocator_alive(c->x.m, 0) == 3);
+    EXPECT(c, scenario_steer(&c->x, "promoteJobUpdate"));
+    run(c, 40 * SECOND);
+    EXPECT_VERSIONS(c, "2 2 2");
+}
+
+/* The tasks of another job wait for the same place. */
+static void an_extra_gives_its_place_to_the_instance(struct cluster *c, uint64_t seed)
+{
+    start(c, 3, seed);
+    deploy(c, (struct file){
+                  .version = 1, .instances = 2, .cpus = CPUS, .where = ONE_PER_HOST, .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    scenario_drain(&c->x, process_of(c, 0)->agent, 3600);
+    run(c, 3 * SECOND);
+    deploy(c, (struct file){ .job = 1, .version = 1, .instances = 2, .cpus = CPUS });
+    run_with_failover(c, 40 * SECOND);
+    EXPECT(c, process_of(c, 0) && process_of(c, 1) && !process_of(c, 2) && !*attention(c));
+}
+
+static void updates_of_older_clients_keep_the_surge(struct cluster *c, uint64_t seed)
+{
+    start(c, 2, seed);
+    deploy(c, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    c->least = 1;
+    for (int version = 4; version <= 5; version++) {
+        EXPECT(c, send_file(c, "startJobUpdate", (struct file){ .version = version }));
+        run_with_failover(c, 20 * SECOND);
+        EXPECT(c, !is_updating(c) && count_launches(c, version) == 2);
+    }
+
+    c->least = 0;
+    EXPECT(c, send_file(c, "startJobUpdate", (struct file){ .version = 6, .options = OPTION("surge", 0) }));
+    run(c, 20 * SECOND);
+    EXPECT(c, count_launches(c, 6) == 1);
+}
+
+/* ---------------- attention ---------------- */
+
+static void a_stuck_update_needs_attention(struct cluster *c, uint64_t seed)
+{
+    start(c, 2, seed);
+    deploy(c, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    scenario_set_quota(&c->x, 1);
+    deploy(c, (struct file){ .version = 2, .watch_ms = 2 * MINUTE, .options = OPTION("surge", 1) });
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, !*attention(c));
+    run(c, 40 * SECOND);
+    EXPECT(c, strstr(attention(c), "The update is stuck. Instance 0 cannot be stopped until the role has the quota"));
+
+    /* A long watch is no reason. */
+    scenario_set_quota(&c->x, 2);
+    for (int i = 0; i < 30; i++) {
+        run(c, 10 * SECOND);
+        EXPECT(c, !*attention(c));
+    }
+    EXPECT(c, !is_updating(c));
+}
+
+static void a_stuck_drain_needs_attention(struct cluster *c, uint64_t seed)
+{
+    start(c, 1, seed);
+    deploy(c, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    if (seed % 4 < 2) scenario_set_quota(&c->x, 1); /* then the job has nothing but running tasks */
+    scenario_drain(&c->x, 0, 3600);
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, !*attention(c));
+    run(c, 40 * SECOND);
+    EXPECT(c, strstr(attention(c), "The drain of host-a0 is stuck. Instance 0 of web/prod/j0 cannot be stopped"));
+    scenario_activate(&c->x, 0);
+    run(c, SECOND);
+    EXPECT(c, !*attention(c));
+}
+
+static void a_crashed_extra_needs_attention(struct cluster *c, uint64_t seed)
+{
+    start(c, 2, seed);
+    deploy(c, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    scenario_drain(&c->x, process_of(c, 0)->agent, 3600);
+    for (int i = 0; i < 100 && !process_of(c, 1); i++) allocator_run(c->x.m, 50);
+    assert_non_null(process_of(c, 1));
+    allocator_exit(c->x.m, process_of(c, 1), RIG_FAILED);
+    EXPECT(c, strstr(attention(c), "Extra instance 1 has crashed."));
+    run_with_failover(c, 30 * SECOND);
+    EXPECT(c, !*attention(c));
+}
+
+/* ---------------- running the cases ---------------- */
+
+struct update_case {
+    void (*play)(struct cluster *c, uint64_t seed);
+};
+
+static void run_seed(uint64_t seed, char why[256], void *arg)
+{
+    struct cluster c = { .x = { .why = why, .check_tick = check_tick }, .has_failover = seed % 2 };
+    ((const struct update_case *)arg)->play(&c, seed);
+    arena_release(&c.x.texts);
+    allocator_free(c.x.m);
+}
+
+static void run_case(void **state)
+{
+    (void)seeds_run(run_seed, *state);
+}
+
+/* clang-format off */
+#define CASE(f) { .name = #f, .test_func = run_case, .initial_state = &(struct update_case){ f } }
+/* clang-format on */
+
+int main(int argc, char **argv)
+{
+    (void)argc;
+    seeds_init(argv[0]);
+    const struct CMUnitTest tests[] = {
+        CASE(a_broken_version_on_other_agents_stops_nothing),
+        CASE(new_agents_count_as_canaries),
+        CASE(a_move_to_full_agents_waits_for_one_of_them),
+        CASE(new_agents_stay_within_the_quota),
+        CASE(a_version_without_success_spreads_no_further),
+        CASE(a_full_agent_blocks_no_update_or_drain),
+        CASE(an_instance_stays_until_its_successor_fits),
+        CASE(a_successor_may_preempt_for_its_room),
+        CASE(a_job_at_its_quota_starts_on_the_same_agents),
+        CASE(killall_ends_the_job_batch_by_batch),
+        CASE(surge_keeps_the_spread),
+        CASE(a_canary_is_alone_during_the_pause),
+        CASE(an_extra_gives_its_place_to_the_instance),
+        CASE(updates_of_older_clients_keep_the_surge),
+        CASE(a_stuck_update_needs_attention),
+        CASE(a_stuck_drain_needs_attention),
+        CASE(a_crashed_extra_needs_attention),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
