@@ -146,11 +146,12 @@ static bool must_wait_for_others(const struct sched *s, const struct follower *f
     return !record_has_instance(r, host_number(host));
 }
 
-/* An update adds the instances of the agents that it makes eligible, at its own pace. */
+/* An update adds and removes the instances of the agents whose eligibility it changes, at its own pace. */
 static bool is_left_to_update(const struct job *j, int32_t number)
 {
     const struct api_job_update_details *d = j->active_update;
-    return d && !update_turned_back(d) && update_config_after(d, number) && !update_config_before(d, number);
+    if (!d || update_turned_back(d)) return false;
+    return (update_config_before(d, number) == NULL) != (update_config_after(d, number) == NULL);
 }
 
 static void add_instance(struct sched *s, struct follower *f, const struct job *j,

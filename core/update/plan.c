@@ -1,5 +1,7 @@
 #include "core/update/plan.h"
 
+#include "core/thrift/job_options.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -66,9 +68,11 @@ static uint32_t split(struct sides *before, struct sides *after, struct plan_ran
     }
 }
 
-static enum plan_part part_of(const struct plan_range *r)
+static enum plan_part part_of(const struct plan_range *r, bool is_per_agent)
 {
-    return !r->before ? PLAN_CREATE : r->after ? PLAN_CHANGE : PLAN_REMOVE;
+    if (!r->after) return PLAN_REMOVE;
+    bool comes_first = is_per_agent ? r->before != NULL : r->before == NULL;
+    return comes_first ? PLAN_CREATE : PLAN_CHANGE;
 }
 
 void plan_init(struct plan *p, const struct api_job_update_instructions *in, struct arena *a)
@@ -79,10 +83,13 @@ void plan_init(struct plan *p, const struct api_job_update_instructions *in, str
     struct plan_range *pieces = ARENA_ARRAY(a, struct plan_range, most);
     uint32_t n = split(&before, &after, pieces);
     assert(n <= most);
+    bool is_per_agent = in->desired_state && task_is_per_agent(in->desired_state->task);
+    for (uint32_t i = 0; i < n; i++) pieces[i].part = part_of(&pieces[i], is_per_agent);
+
     *p = (struct plan){ .v = ARENA_ARRAY(a, struct plan_range, n) };
     for (enum plan_part part = 0; part < PLAN_PARTS; part++) {
         for (uint32_t i = 0; i < n; i++) {
-            if (part_of(&pieces[i]) != part) continue;
+            if (pieces[i].part != part) continue;
             pieces[i].at = p->total;
             p->total += pieces[i].n;
             p->v[p->n++] = pieces[i];
@@ -112,7 +119,7 @@ const struct plan_range *plan_range_of(const struct plan *p, int32_t id)
             uint32_t mid = low + (high - low) / 2;
             const struct plan_range *r = &p->v[mid];
             if (id >= r->first && id < r->first + r->n) return r;
-            if (part_of(r) != part ? part_of(r) < part : r->first < id)
+            if (r->part != part ? r->part < part : r->first < id)
                 low = mid + 1;
             else
                 high = mid;

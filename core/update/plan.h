@@ -1,5 +1,8 @@
 /* The instances of a job update in the order in which they are changed: first those to create, then those to change,
- * then those to remove, each by instance id. A rollback takes the reverse order. */
+ * then those to remove, each by instance id. A rollback takes the reverse order.
+ *
+ * In a job with one instance per agent the first two parts change places. A new instance stands in for no other one
+ * there, and a version should reach further agents only when it works on those that have the job. */
 #ifndef AURORA_CORE_UPDATE_PLAN_H
 #define AURORA_CORE_UPDATE_PLAN_H
 
@@ -7,14 +10,15 @@
 
 #include "api.gen.h"
 
+enum plan_part { PLAN_CREATE, PLAN_CHANGE, PLAN_REMOVE, PLAN_PARTS };
+
 /* Instances with consecutive ids that are changed in the same way. */
 struct plan_range {
     int32_t first;
+    enum plan_part part;
     int64_t at, n;                                         /* position of the first one, and how many */
     const struct api_instance_task_config *before, *after; /* of the stored update; NULL: the instances do not exist */
 };
-
-enum plan_part { PLAN_CREATE, PLAN_CHANGE, PLAN_REMOVE, PLAN_PARTS };
 
 struct plan {
     struct plan_range *v;

@@ -97,7 +97,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     u->surge = surge_of_update(d);
     u->extras.have_changed = u->surge > 0;
     plan_init(&u->plan, in, &u->arena);
-    u->carry_at = forward && u->carried ? u->plan.end[PLAN_CREATE] : u->plan.end[PLAN_CHANGE];
+    u->carry_at = forward && u->carried ? 0 : u->plan.end[PLAN_CHANGE];
     if (u->canaries > u->plan.end[PLAN_CHANGE]) u->canaries = (int32_t)u->plan.end[PLAN_CHANGE];
     progress_made(s, u);
     if (strategy_init(&u->strategy, in->settings->update_strategy, forward, u->plan.total)) return u;

@@ -22,11 +22,11 @@ class Case(unittest.TestCase):
         self.c = self.enterContext(Cluster(agents=agents, agent_resources=resources, master_flags=master_flags,
                                            flags=list(flags)))
 
-    def aurora(self, status, *args, job=None):
+    def aurora(self, status, *args, job=None, build=None):
         env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME="/nowhere", AURORA_CLIENT_SPEED="10",
                    AURORA_URL=f"http://127.0.0.1:{self.c.scheduler.http_port}")
-        done = subprocess.run([f"{self.c.build}/aurora", *args, *(["-"] if job else [])], input=json.dumps(job),
-                              env=env, text=True, capture_output=True, timeout=180, check=False)
+        done = subprocess.run([f"{build or self.c.build}/aurora", *args, *(["-"] if job else [])],
+                              input=json.dumps(job), env=env, text=True, capture_output=True, timeout=180, check=False)
         self.assertEqual(status, done.returncode, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
@@ -231,6 +231,15 @@ class PerAgent(Case):
         self.aurora(0, "job", "start", KEY)
         self.wait_for(hosts)
         self.aurora(0, "job", "killall", KEY)
+        self.assertEqual(("ENDED", []), (self.status()["reasonCode"], self.instances()))
+
+    @extended
+    def test_an_older_client_kills_the_job_in_batches(self):
+        self.start(2, "--agent-hostname=node%d")
+        wait_until(lambda: self.c.scheduler.var("outstanding_offers") == 2, 60)
+        self.aurora(0, "job", "run", "--detach", job={"job": KEY, "command": "exec sleep 600", "instances": "per agent"})
+        wait_until(lambda: self.status()["available"] == 2, 60)
+        self.aurora(0, "job", "killall", KEY, build=build_release("679e382"))
         self.assertEqual(("ENDED", []), (self.status()["reasonCode"], self.instances()))
 
 

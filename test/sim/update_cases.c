@@ -29,7 +29,7 @@ struct cluster {
 /* The job j0, or another one of the same role. */
 struct file {
     int job, version, instances, cpus, batch, watch_ms;
-    bool is_preemptible;
+    bool is_preemptible, keeps_failure;
     const char *metadata, *where, *options;
 };
 
@@ -81,8 +81,9 @@ static bool send_file(struct cluster *c, const char *method, struct file f)
     if (strcmp(method, "startJobUpdate") != 0) job = SCENARIO_TEXT(&c->x, "'description':{'key':%s,%s}", key, job);
     return allocator_call(c->x.m, method,
                           "{'request':{%s,'metadata':[%s],'settings':{'updateGroupSize':%d,"
-                          "'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':true}}}",
-                          job, or_empty(f.options), f.batch ? f.batch : 1, f.watch_ms ? f.watch_ms : SECOND);
+                          "'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':%s}}}",
+                          job, or_empty(f.options), f.batch ? f.batch : 1, f.watch_ms ? f.watch_ms : SECOND,
+                          f.keeps_failure ? "false" : "true");
 }
 
 /* The versions of j0's processes by agent, such as "1 - 12": the last agent has two. */
@@ -211,11 +212,24 @@ static void new_agents_stay_within_the_quota(struct cluster *c, uint64_t seed)
     run_with_failover(c, 30 * SECOND);
     EXPECT(c, !is_updating(c) && count_launches(c, 2) == 3 && allocator_alive(c->x.m, 0) == 3);
 
+    deploy(c, (struct file){ .version = 4, .metadata = PER_AGENT, .where = IN_RACK(0) });
+    run(c, 30 * SECOND);
+
     /* With no quota to spare, an old instance makes way for each new one. */
-    scenario_set_quota(&c->x, 3);
-    deploy(c, (struct file){ .version = 4, .metadata = PER_AGENT, .where = IN_RACK(1) });
+    scenario_set_quota(&c->x, 2);
+    c->least = 1;
+    deploy(c, (struct file){ .version = 5, .metadata = PER_AGENT, .where = IN_RACK(1) });
     run_with_failover(c, 30 * SECOND);
-    EXPECT_VERSIONS(c, "- 4 - 4");
+    EXPECT_VERSIONS(c, "- 5 - 5");
+}
+
+static void a_failed_version_reaches_no_new_agent(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    deploy(c, (struct file){ .version = BROKEN, .metadata = PER_AGENT, .batch = 2, .keeps_failure = true });
+    run_with_failover(c, 90 * SECOND);
+    EXPECT(c, !is_updating(c));
+    for (int i = 0; i < c->x.m->n_launches; i++) EXPECT(c, c->x.m->launches[i].agent % 2 == 0);
 }
 
 static void a_version_without_success_spreads_no_further(struct cluster *c, uint64_t seed)
@@ -484,6 +498,7 @@ int main(int argc, char **argv)
         CASE(new_agents_count_as_canaries),
         CASE(a_move_to_full_agents_waits_for_one_of_them),
         CASE(new_agents_stay_within_the_quota),
+        CASE(a_failed_version_reaches_no_new_agent),
         CASE(a_version_without_success_spreads_no_further),
         CASE(a_full_agent_blocks_no_update_or_drain),
         CASE(an_instance_stays_until_its_successor_fits),

@@ -100,12 +100,17 @@ static void fail_over(struct rig *r)
     rig_lead(r);
 }
 
-static void update(struct rig *r, int instances, int version, const char *settings)
+static void begin_update(struct rig *r, int instances, int version, const char *settings)
 {
     ACCEPTS(r, "startJobUpdate",
             "{\"request\":{\"instanceCount\":%d,\"settings\":{%s},\"taskConfig\":{\"job\":" KEY ","
             "\"owner\":{\"user\":\"user\"},\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"}%s}}}",
             instances, settings, web_version(r, version));
+}
+
+static void update(struct rig *r, int instances, int version, const char *settings)
+{
+    begin_update(r, instances, version, settings);
     for (int i = 0; i < 600 && store_job(r->s->store, &web)->active_update; i++) web_run(r, 1000);
 }
 
@@ -158,6 +163,111 @@ static void stopped_service_outlives_its_tasks(void **state)
     assert_string_equal(web_tasks(r), "2 2 2");
     assert_int_equal(history(r)->n_versions, 2);
     assert_int_equal(history(r)->previous, 1);
+}
+
+/* Of three instances with version 2, number 1 has been retired. */
+static void leave_a_gap(struct rig *r)
+{
+    web_create(r, 3, 1);
+    update(r, 3, 2, PACE(3));
+    ACCEPTS(r, "killTasks", "{\"job\":" KEY ",\"instances\":[1]}");
+    web_run(r, 5000);
+}
+
+static void stop(struct rig *r)
+{
+    ACCEPTS(r, "stopJob", JOB);
+    web_run(r, 5000);
+}
+
+static void expect_after(struct rig *r, const char *method, const char *tasks)
+{
+    ACCEPTS(r, method, JOB);
+    web_run(r, 2 * MINUTE);
+    assert_string_equal(web_tasks(r), tasks);
+}
+
+static void start_and_revert_keep_the_instances(void **state)
+{
+    struct rig *r = *state;
+    leave_a_gap(r);
+    stop(r);
+    rig_run(r, 40 * (int64_t)DAY);
+    fail_over(r);
+    assert_non_null(strstr(call(r, "exportJob", JOB), "the instance numbers have gaps"));
+    expect_after(r, "startJob", "2 - 2");
+    expect_after(r, "revertJob", "1 - 1");
+    stop(r);
+    expect_after(r, "revertJob", "2 - 2");
+
+    /* As `job killall` does it. */
+    for (int i = 0; i <= 2; i += 2) ACCEPTS(r, "killTasks", "{\"job\":" KEY ",\"instances\":[%d]}", i);
+    web_run(r, 5000);
+    expect_after(r, "startJob", "2 - 2");
+}
+
+static void instances_that_an_older_leader_has_dropped_are_derived(void **state)
+{
+    struct rig *r = *state;
+    struct arena a = { 0 };
+    leave_a_gap(r);
+    for (int is_stopped = 0; is_stopped < 2; is_stopped++) {
+        if (is_stopped) stop(r);
+        struct api_job_record *record = copy_record(r, &a);
+        record->has_instance_ids = false;
+        record->n_instance_ids = 0;
+        fail_over_with_record(r, record);
+        if (!is_stopped) stop(r);
+        expect_after(r, "startJob", "2 - 2");
+    }
+    arena_release(&a);
+}
+
+static void job_stays_stopped_after_a_rollback(void **state)
+{
+    struct rig *r = *state;
+    leave_a_gap(r);
+    stop(r);
+    update(r, 1, VERSION_FAILS, PACE(1));
+    assert_string_equal(verdict(r), "STOPPED STOPPED");
+    rig_run(r, 40 * (int64_t)DAY);
+    fail_over(r);
+    expect_after(r, "startJob", "2 - 2");
+
+    /* An update that succeeds is the job from then on. */
+    stop(r);
+    update(r, 1, 3, PACE(1));
+    stop(r);
+    expect_after(r, "startJob", "3");
+}
+
+static void job_stays_stopped_if_an_older_leader_completes_the_rollback(void **state)
+{
+    struct rig *r = *state;
+    struct arena a = { 0 };
+    leave_a_gap(r);
+    stop(r);
+    begin_update(r, 1, VERSION_FAILS, PACE(1));
+    struct api_job_record *outdated = copy_record(r, &a);
+    web_run(r, MINUTE);
+    fail_over_with_record(r, outdated);
+    assert_string_equal(verdict(r), "STOPPED STOPPED");
+    expect_after(r, "startJob", "2 - 2");
+    arena_release(&a);
+}
+
+static void plan_says_that_a_batch_job_runs_again(void **state)
+{
+    struct rig *r = *state;
+    static const char file[] =
+        "{\"request\":{\"description\":{\"key\":" KEY ",\"instanceCount\":%d,\"taskConfig\":" TASK("") "}}}";
+    assert_string_equal(call(r, "planJob", file, 1), "OK");
+    ACCEPTS(r, "applyJob", file, 1);
+    launch(r, 0, 0);
+    assert_string_equal(call(r, "planJob", file, 1), "OK");
+    report(r, 0, RIG_FINISHED);
+    assert_non_null(strstr(call(r, "planJob", file, 1), "applying the file will run it again"));
+    assert_string_equal(call(r, "planJob", file, 2), "OK");
 }
 
 static void stopped_cron_job_does_not_run(void **state)
@@ -589,6 +699,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(stopped_service_outlives_its_tasks),
+        RIG_TEST(start_and_revert_keep_the_instances),
+        RIG_TEST(instances_that_an_older_leader_has_dropped_are_derived),
+        RIG_TEST(job_stays_stopped_after_a_rollback),
+        RIG_TEST(job_stays_stopped_if_an_older_leader_completes_the_rollback),
+        RIG_TEST(plan_says_that_a_batch_job_runs_again),
         RIG_TEST(stopped_cron_job_does_not_run),
         RIG_TEST(new_leader_completes_a_stop),
         RIG_TEST(killed_job_goes_with_its_tasks),
