@@ -34,9 +34,10 @@ struct assignment {
     uint32_t best_at;
     struct points best_points;
     struct placed_extras extras;
-    uint32_t looks, tests; /* runs of the filter, and tests of index nodes */
-    bool is_interrupted;   /* by the budget of the step */
-    bool is_exhausted;     /* no agent takes the next task */
+    bool wants_fullest_rack; /* the next task is the extra of a drain */
+    uint32_t looks, tests;   /* runs of the filter, and tests of index nodes */
+    bool is_interrupted;     /* by the budget of the step */
+    bool is_exhausted;       /* no agent takes the next task */
 };
 
 static inline uint32_t assignment_spent(const struct assignment *as)

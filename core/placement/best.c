@@ -12,6 +12,7 @@ static struct points points_of(struct assignment *as, struct held_offer *o)
     as->tests += TESTS_PER_LOOK / 4 + g->policy.n_preferences / 4;
     struct points p =
         policy_points(&g->policy, &o->traits, offer_host(s, o), group_aggregate(s, g), &as->extras.hosts, &s->config);
+    if (as->wants_fullest_rack) p.v[POINT_POLICY] = INT64_MAX - p.v[POINT_POLICY];
     if (o->rank == OFFER_POSTPONED) p.v[POINT_POSTPONED] = 1 + o->mode + (o->doubted ? SUSPECT_POINTS : 0);
     if (g->policy.kind != PLACE_PACK) p.v[POINT_SIBLINGS] = assignment_siblings(as, o);
     p.v[POINT_WAITS] = !(o->traits.takes & TAKES_LAUNCHES);
@@ -65,8 +66,19 @@ static struct choice find_best(struct assignment *as)
     return best;
 }
 
+static bool wants_fullest_rack(const struct assignment *as)
+{
+    if (!as->extras.are_for_drain || as->group->policy.kind != PLACE_SPREAD_RACKS) return false;
+    return store_task(as->s->store, as->group->unbooked->id)->is_extra;
+}
+
 struct choice best_choose(struct assignment *as)
 {
+    /* The last search says nothing about an extra, nor that of an extra about an instance. */
+    bool follows_extra = as->wants_fullest_rack;
+    as->wants_fullest_rack = wants_fullest_rack(as);
+    if (follows_extra || as->wants_fullest_rack) as->best = NULL;
+
     enum fit fit = as->best && as->group->policy.kind == PLACE_PACK ? assignment_fit(as, as->best) : FITS_NOT;
     if (fit != FITS_NOT) return (struct choice){ as->best, fit }; /* it is filled up first */
 

@@ -2,14 +2,15 @@
 
 void placed_extras_count(struct placed_extras *x, const struct store *store, const struct job *j)
 {
-    uint32_t left = j ? j->n_extra : 0;
-    for (const struct task *t = NULL; left && (t = store_job_previous(j, t));) {
-        left -= t->is_extra;
-        if (!t->is_extra || !t->slave_id.p) continue;
+    if (!j || !j->n_extra) return;
+    x->are_for_drain = !j->active_update;
 
-        ++*agent_counts_get(&x->per_agent, agent_key(t->slave_id));
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));) {
+        if (!t->slave_id.p || (!t->is_extra && !x->are_for_drain)) continue;
+        if (t->is_extra) ++*agent_counts_get(&x->per_agent, agent_key(t->slave_id));
+
         const struct api_host_attributes *host = store_host(store, t->slave_host);
-        if (host) aggregate_add(&x->hosts, host, 1);
+        if (host && (t->is_extra || host->mode == API_MAINTENANCE_MODE_DRAINING)) aggregate_add(&x->hosts, host, 1);
     }
 }
 

@@ -86,7 +86,7 @@ void plan_init(struct plan *p, const struct api_job_update_instructions *in, str
     bool is_per_agent = in->desired_state && task_is_per_agent(in->desired_state->task);
     for (uint32_t i = 0; i < n; i++) pieces[i].part = part_of(&pieces[i], is_per_agent);
 
-    *p = (struct plan){ .v = ARENA_ARRAY(a, struct plan_range, n) };
+    *p = (struct plan){ .v = ARENA_ARRAY(a, struct plan_range, n), .is_per_agent = is_per_agent };
     for (enum plan_part part = 0; part < PLAN_PARTS; part++) {
         for (uint32_t i = 0; i < n; i++) {
             if (pieces[i].part != part) continue;
@@ -151,7 +151,7 @@ const struct plan_range *plan_group_next(struct plan_group *g, const struct plan
     int64_t least = INT64_MAX;
     int from = 0;
     for (int part = 0; part < PLAN_PARTS; part++) {
-        if (g->at[part] == g->end[part] || (part == PLAN_REMOVE && next)) continue;
+        if (g->at[part] == g->end[part] || (p->is_per_agent && next)) continue;
         const struct plan_range *r = plan_find(p, g->at[part]);
         int64_t id = r->first + (g->at[part] - r->at);
         if (id >= least) continue;

@@ -24,7 +24,8 @@ struct plan {
     struct plan_range *v;
     uint32_t n;
     int64_t end[PLAN_PARTS]; /* the position after each part */
-    int64_t total;           /* instances */
+    bool is_per_agent;
+    int64_t total; /* instances */
 };
 
 /* Memory from a. */
@@ -35,8 +36,8 @@ const struct plan_range *plan_find(const struct plan *p, int64_t at);
 const struct plan_range *plan_range_of(const struct plan *p, int32_t id);
 
 /* The instances at the positions from `first` up to `end`, a group of an update. They come by instance id, whatever
- * part of the plan they are in, since that is the order of Aurora's events. Removals come last: only a job with one
- * instance per agent can have lower ids among them. */
+ * part of the plan they are in, since that is the order of Aurora's events. In a job with one instance per
+ * agent the ids mean nothing, so the parts keep their order. */
 struct plan_group {
     int64_t at[PLAN_PARTS], end[PLAN_PARTS];
 };

@@ -367,6 +367,22 @@ static void surge_keeps_the_spread(struct cluster *c, uint64_t seed)
     }
 }
 
+static void a_drain_with_surge_keeps_the_racks(struct cluster *c, uint64_t seed)
+{
+    start(c, 4, seed);
+    deploy(c, (struct file){ .version = 1,
+                             .instances = 2,
+                             .metadata = "{'key':'aurora.placement','value':'SPREAD_RACKS'}",
+                             .where = ONE_PER_HOST,
+                             .options = OPTION("surge", 1) });
+    run(c, 5 * SECOND);
+    c->least = 2;
+    int drained = process_of(c, 0)->agent;
+    scenario_drain(&c->x, drained, 3600);
+    run(c, 30 * SECOND);
+    EXPECT(c, process_of(c, 0)->agent == (drained + 2) % 4 && allocator_alive(c->x.m, 0) == 2);
+}
+
 static void a_canary_is_alone_during_the_pause(struct cluster *c, uint64_t seed)
 {
     start(c, 3, seed);
@@ -506,6 +522,7 @@ int main(int argc, char **argv)
         CASE(a_job_at_its_quota_starts_on_the_same_agents),
         CASE(killall_ends_the_job_batch_by_batch),
         CASE(surge_keeps_the_spread),
+        CASE(a_drain_with_surge_keeps_the_racks),
         CASE(a_canary_is_alone_during_the_pause),
         CASE(an_extra_gives_its_place_to_the_instance),
         CASE(updates_of_older_clients_keep_the_surge),
