@@ -151,7 +151,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     if (canary)
         return arena_strf(a, "Canary instance %d %s.", canary->id, task_why_unavailable(s, instance_task(s, canary)));
     if (!u->working && u->n_deferred_for_room)
-        return arena_str(a, (struct str){ (const char *)u->room.obstacle.data, (uint32_t)u->room.obstacle.len });
+        return arena_str(a, (struct str){ (const char *)u->room_obstacle.data, (uint32_t)u->room_obstacle.len });
     if (!u->working && u->deferred)
         return arena_strf(a, "Instance %d needs more quota than the role has left.", u->deferred->id);
     if (sched_timer_is_set(&u->extras.retire)) return STR("The extra instances are shutting down.");
@@ -185,6 +185,7 @@ struct str updater_failure(const struct sched *s, const struct updater *u, struc
         return arena_strf(a, "Latest failure: instance %d exited.", u->last_failed);
     if (u->n_failed + u->extras.n_failed > u->settings->max_failed_instances)
         return arena_strf(a, "Latest failure: extra instance %d exited.", u->extras.last_failed);
+    if (u->lacks_proof) return STR("No instance of the new version has passed its watch, so the old ones stay.");
     struct str waiting = updater_waiting_for(s, u, a);
     return arena_strf(a, "No progress within the deadline of %g s. %.*s", (double)deadline_ms(u) / 1000,
                       STR_ARG(waiting));

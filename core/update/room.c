@@ -23,27 +23,11 @@ static bool next_task_lacks_room(struct sched *s, const struct instance *i)
     struct buf why = { 0 };
     bool lacks_room = bound_lacks_room(s, &(struct bound_question){ i->target, i->id, is_surplus, u, &why });
     if (lacks_room) {
-        buf_reset(&u->room.obstacle);
-        buf_addf(&u->room.obstacle, "The next task of instance %d does not fit %s.", i->id, buf_cstr(&why));
+        buf_reset(&u->room_obstacle);
+        buf_addf(&u->room_obstacle, "The next task of instance %d does not fit %s.", i->id, buf_cstr(&why));
     }
     buf_release(&why);
     return lacks_room;
-}
-
-static bool version_is_proven(struct sched *s, const struct instance *i)
-{
-    struct updater *u = i->updater;
-    if (!u->forward || u->n_passed) return true;
-    if (u->room.has_looked_for_proof) return u->room.was_proven;
-
-    /* An earlier attempt may have updated the other instances. */
-    u->room.has_looked_for_proof = true;
-    const struct job *j = store_job(s->store, i->target->api->job);
-    for (const struct task *t = NULL; !u->room.was_proven && (t = store_job_previous(j, t)); s->step.sla_looks++)
-        u->room.was_proven = t->config == i->target && !plan_range_of(&u->plan, t->instance_id) &&
-                             task_is_available(s, t) &&
-                             task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms;
-    return u->room.was_proven;
 }
 
 static bool is_serving_or_starting(const struct task *t)
@@ -65,7 +49,7 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
     if (v != INSTANCE_WAIT || t->config != i->target) return false;
 
     /* The update has taken this instance down. It risks no other one for a version that has run nowhere. */
-    if (i->range->before && !version_is_proven(s, i)) return false;
+    if (i->range->before && !updater_version_is_proven(s, i->updater)) return false;
 
     return bound_is_crowded_out(s, t) && next_task_lacks_room(s, i);
 }
@@ -73,5 +57,5 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
 bool room_excuses(struct sched *s, const struct instance *i)
 {
     assert(i->lacks_room);
-    return i->target->is_per_agent && bound_offers_are_in(s) && version_is_proven(s, i);
+    return i->target->is_per_agent && bound_offers_are_in(s) && updater_version_is_proven(s, i->updater);
 }

@@ -115,7 +115,7 @@ void updater_free(struct sched *s, struct updater *u)
     extras_release(s, u);
     while (u->instances) instance_drop(s, u->instances);
     if (u->target) config_unref(u->target);
-    buf_release(&u->room.obstacle);
+    buf_release(&u->room_obstacle);
     arena_release(&u->arena);
     free(u);
 }
@@ -148,7 +148,7 @@ static bool is_canary(const struct updater *u, const struct instance *i)
 const struct instance *unavailable_canary(const struct sched *s, const struct updater *u)
 {
     for (const struct instance *i = u->instances; i; i = i->hh.next) {
-        if (!is_canary(u, i) || !i->ended || i->failed) continue;
+        if (!is_canary(u, i) || !i->ended || i->failed || i->was_skipped) continue;
         const struct task *t = instance_task(s, i);
         if (t && !task_runs_healthy(t)) return i;
     }
@@ -406,6 +406,20 @@ static enum updater_progress wait_or_make_way(struct sched *s, struct updater *u
     return start_unavailable(s, u) || crowding_relieve(s, u) ? UPDATER_BUSY : UPDATER_WAITS;
 }
 
+bool updater_version_is_proven(struct sched *s, struct updater *u)
+{
+    if (!u->forward || u->n_passed) return true;
+    if (u->proof.was_sought) return u->proof.was_found;
+
+    /* An earlier attempt may have updated other instances. */
+    u->proof.was_sought = true;
+    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    for (const struct task *t = NULL; !u->proof.was_found && (t = store_job_previous(j, t)); s->step.sla_looks++)
+        u->proof.was_found = t->config == u->target && task_is_available(s, t) &&
+                             task_age_ms(s, t) >= u->settings->min_wait_in_instance_running_ms;
+    return u->proof.was_found;
+}
+
 /* A removal is over quickly and frees its place in the batch. Next to the first new task, removals could therefore stop
  * all other instances before that task has shown whether the version works. */
 bool removals_must_wait(const struct updater *u)
@@ -415,8 +429,21 @@ bool removals_must_wait(const struct updater *u)
     return u->n_working || u->n_deferred_for_room;
 }
 
+static bool has_only_removals_per_agent(const struct updater *u)
+{
+    return u->forward && u->plan.is_per_agent && u->at >= u->plan.end[PLAN_CHANGE] && u->at < u->plan.total;
+}
+
+/* The agents that were to show that the version works have all left, or its failures there were tolerated. */
+static bool would_remove_without_proof(struct sched *s, struct updater *u)
+{
+    if (!has_only_removals_per_agent(u) || u->n_working || u->deferred) return false;
+    if (!u->proof.was_found) u->proof.was_sought = false; /* an instance may have run long enough since */
+    return !updater_version_is_proven(s, u);
+}
+
 /* Whether no further instance may begin before the promotion. */
-static bool has_all_canaries(const struct sched *s, const struct updater *u)
+static bool has_all_canaries(const struct updater *u)
 {
     if (!u->canaries || u->n_ended >= u->plan.total) return false;
 
@@ -424,8 +451,7 @@ static bool has_all_canaries(const struct sched *s, const struct updater *u)
     if (u->n_passed + u->n_working >= u->canaries) return true;
 
     /* Agents have left or are full, and only removals remain. */
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
-    return job_follows_agents(j) && u->n_passed && u->at >= u->plan.end[PLAN_CHANGE] && u->at < u->plan.total;
+    return u->n_passed && has_only_removals_per_agent(u);
 }
 
 enum updater_progress updater_work(struct sched *s, struct updater *u)
@@ -448,12 +474,15 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
     }
     if (u->n_carried) return wait_or_make_way(s, u);
 
-    if (has_all_canaries(s, u)) {
+    if (has_all_canaries(u)) {
         if (u->n_working || unavailable_canary(s, u)) return wait_or_make_way(s, u);
 
         /* The extras have the new version too, so they would be further canaries. */
         return extras_retire(s, u) ? UPDATER_WAITS : UPDATER_CANARIES_DONE;
     }
+
+    u->lacks_proof = would_remove_without_proof(s, u);
+    if (u->lacks_proof) return UPDATER_FAILED;
 
     enum updater_progress resumed = deferral_resume(s, u);
     if (resumed != UPDATER_WAITS) return resumed;

@@ -86,11 +86,12 @@ struct updater {
         bool is_due;
         bool was_found; /* since then, an old task has been found in the way of a new one */
     } crowding;
+    struct buf room_obstacle; /* a sentence on the instance that was last found to lack room */
     struct {
-        struct buf obstacle;                   /* a sentence on the instance that was last found to lack room */
-        bool has_looked_for_proof, was_proven; /* by an instance that had the version before this update */
-    } room;
-    int32_t surge; /* surge_of_update() */
+        bool was_sought, was_found; /* an instance that has the new version without this update's watch */
+    } proof;
+    bool lacks_proof; /* that is why the update fails */
+    int32_t surge;    /* surge_of_update() */
     struct {
         struct config *version; /* the desired one, once it has been needed; a reference */
         bool were_reviewed;
@@ -123,6 +124,8 @@ void instance_stop_working(struct sched *s, struct instance *i);
 void instance_end(struct sched *s, struct instance *i, bool failed);
 /* A canary that has passed its watch, but is not available now; NULL: none. */
 const struct instance *unavailable_canary(const struct sched *s, const struct updater *u);
+/* Whether an instance has been available with the version for a whole watch. A rollback trusts its version. */
+bool updater_version_is_proven(struct sched *s, struct updater *u);
 /* Whether the next instances are removals, which may not begin yet. */
 bool removals_must_wait(const struct updater *u);
 /* The instance must be looked at again. */

@@ -32,6 +32,7 @@ struct run {
     int canary_version;         /* awaits its promotion; 0: none */
     int number[AGENTS];         /* of its instance, plus 1; 0: it has had none */
     int64_t drained_ms[AGENTS]; /* when its drain began; 0: it is in service */
+    bool has_changed[AGENTS];   /* since the last deploy began */
     bool has_only_drained;      /* nothing else has stopped an instance in the present action */
 };
 
@@ -118,6 +119,7 @@ static void change_an_agent(struct run *r)
     int agent = draw(r, 1, AGENTS - 1), dice = draw(r, 0, 2);
     struct allocator_agent *a = &r->x.m->agents[agent];
     if (getenv("TRACE")) printf("%lld a%d changes (%d)\n", (long long)r->x.m->rig.now_ms, agent, dice);
+    r->has_changed[agent] = true;
     if (a->died_ms != NOT_YET) {
         a->died_ms = NOT_YET;
         scenario_run(&r->x, 2 * ALLOCATOR_ROUND_MS); /* until the scheduler knows the host */
@@ -172,6 +174,15 @@ static bool would_run_nowhere(const struct run *r, int rack)
     return r->is_running;
 }
 
+/* An update that would stop instances is rolled back if no agent has stayed to try its version. */
+static bool has_lost_its_agents(struct run *r, int rack, int number)
+{
+    for (int agent = 0; agent < AGENTS; agent++)
+        if (is_eligible(r, agent, rack) && !r->has_changed[agent]) return false;
+    for (int i = 0; i < 300 && scenario_status(&r->x)->update_id.p; i++) scenario_run(&r->x, SECOND);
+    return scenario_status(&r->x)->version != number;
+}
+
 static void deploy(struct run *r)
 {
     struct release next = { 2 * ++r->n_versions, draw(r, 0, 2) ? r->wanted.rack : draw(r, ANY_RACK, 1) };
@@ -182,6 +193,8 @@ static void deploy(struct run *r)
         return;
     }
     r->is_running = true;
+    int number = scenario_status(&r->x)->version;
+    memset(r->has_changed, 0, sizeof(r->has_changed));
     r->canary_version = has_canary && r->number[0] == 1 ? next.version : 0;
     run_with_changes(r, draw(r, 0, 6 * SECOND));
     if (version_is_broken(next.version)) return;
@@ -198,7 +211,7 @@ static void deploy(struct run *r)
     if (dice == 0 && scenario_steer(&r->x, "rollbackJobUpdate")) return;
     if (dice == 1 && next.rack == r->wanted.rack && scenario_steer(&r->x, "abortJobUpdate")) next.version = 0;
     if (has_canary) (void)scenario_steer(&r->x, "promoteJobUpdate");
-    r->wanted = next;
+    if (next.rack == r->wanted.rack || !has_lost_its_agents(r, next.rack, number)) r->wanted = next;
 }
 
 static void stop_or_start(struct run *r)

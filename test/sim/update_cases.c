@@ -204,6 +204,19 @@ static void a_move_to_full_agents_waits_for_one_of_them(struct cluster *c, uint6
     EXPECT(c, !is_updating(c));
 }
 
+static void a_move_fails_if_its_agents_are_lost(struct cluster *c, uint64_t seed)
+{
+    run_in_rack_0(c, seed);
+    c->least = 2;
+    deploy(c, (struct file){ .version = 2, .metadata = PER_AGENT, .where = IN_RACK(1), .watch_ms = MINUTE });
+    run(c, 5 * SECOND);
+    allocator_lose_agent(c->x.m, 1);
+    allocator_lose_agent(c->x.m, 3);
+    run_with_failover(c, 3 * MINUTE);
+    EXPECT_VERSIONS(c, "1 - 1 -");
+    EXPECT(c, !is_updating(c));
+}
+
 static void new_agents_stay_within_the_quota(struct cluster *c, uint64_t seed)
 {
     run_in_rack_0(c, seed);
@@ -513,6 +526,7 @@ int main(int argc, char **argv)
         CASE(a_broken_version_on_other_agents_stops_nothing),
         CASE(new_agents_count_as_canaries),
         CASE(a_move_to_full_agents_waits_for_one_of_them),
+        CASE(a_move_fails_if_its_agents_are_lost),
         CASE(new_agents_stay_within_the_quota),
         CASE(a_failed_version_reaches_no_new_agent),
         CASE(a_version_without_success_spreads_no_further),
