@@ -182,6 +182,11 @@ enum instance_verdict instance_needs(struct sched *s, struct instance *i, const 
 
 static void kill_instance(struct sched *s, struct instance *i, const struct task *t)
 {
+    if (extras_adopted_is_needed(s, i, t)) {
+        sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, DOUBT_MS, on_timer);
+        return;
+    }
+
     struct sla_question q = question_about(i, t);
     if (q.policy || q.max_unavailable.amount || q.surge.n)
         ask_sla(s, i, &q);

@@ -1,4 +1,5 @@
 /* What surge (core/sla/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
+#include "core/record/instances.h"
 #include "core/sched/availability.h"
 #include "core/sched/tasks.h"
 #include "core/sla/surge.h"
@@ -93,6 +94,28 @@ bool extras_adopt(struct sched *s, const struct instance *i)
     if (!t || !t->is_extra || task_is_leaving(t)) return false;
     task_make_regular(s, t);
     return true;
+}
+
+/* A pending instance may need the very place, so the wait for it is short. */
+static bool is_on_its_way_back(struct sched *s, const struct task *t)
+{
+    enum { PENDING_MS = 10 * 1000 };
+    if (!task_is_instance(s, t) || task_is_available(s, t)) return false;
+    if (t->status == API_SCHEDULE_STATUS_PENDING) return task_age_ms(s, t) < PENDING_MS;
+    return !surge_gave_up_on(s, t);
+}
+
+bool extras_adopted_is_needed(struct sched *s, const struct instance *i, const struct task *t)
+{
+    struct updater *u = i->updater;
+    if (u->forward || i->target || !task_is_available(s, t) || has_new_version(s, u, t)) return false;
+
+    const struct job *j = job_of_update(s, u);
+    for (const struct task *other = NULL; (other = store_job_previous(j, other)); s->step.sla_looks++) {
+        const struct plan_range *r = plan_range_of(&u->plan, other->instance_id);
+        if ((!r || r->before) && is_on_its_way_back(s, other)) return true;
+    }
+    return false;
 }
 
 static void on_retire(struct sched *s, struct sched_timer *t)
