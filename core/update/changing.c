@@ -182,7 +182,7 @@ enum instance_verdict instance_needs(struct sched *s, struct instance *i, const 
 
 static void kill_instance(struct sched *s, struct instance *i, const struct task *t)
 {
-    if (extras_adopted_is_needed(s, i, t)) {
+    if (extras_delay_stop(s, i, t)) {
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, DOUBT_MS, on_timer);
         return;
     }

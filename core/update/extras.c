@@ -1,6 +1,7 @@
 /* What surge (core/sla/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
 #include "core/record/instances.h"
 #include "core/sched/availability.h"
+#include "core/sched/stop_cause.h"
 #include "core/sched/tasks.h"
 #include "core/sla/surge.h"
 #include "core/update/engine.h"
@@ -105,10 +106,24 @@ static bool is_on_its_way_back(struct sched *s, const struct task *t)
     return !surge_gave_up_on(s, t);
 }
 
-bool extras_adopted_is_needed(struct sched *s, const struct instance *i, const struct task *t)
+/* The gate lets an unavailable instance go without an extra of the new version. One that is only moving would then be
+ * the first to try that version, and lose its stand-in if the version fails. */
+static bool is_moving_under_cover(struct sched *s, const struct instance *i, const struct task *t)
+{
+    const struct updater *u = i->updater;
+    if (!u->surge || u->n_passed || !i->target || !job_of_update(s, u)->n_extra) return false;
+    if (t->status == API_SCHEDULE_STATUS_RUNNING || !is_on_its_way_back(s, t)) return false;
+    if (status_in(t->status, TASKS_STOPPING)) return true;
+
+    const struct task *ancestor = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
+    return ancestor && task_stop_cause(ancestor) != STOP_OWN_FAILURE;
+}
+
+/* A rollback removes an instance that extras_adopt() has made of an extra. It may still stand in for another one. */
+static bool adopted_is_needed(struct sched *s, const struct instance *i, const struct task *t)
 {
     struct updater *u = i->updater;
-    if (u->forward || i->target || !task_is_available(s, t) || has_new_version(s, u, t)) return false;
+    if (i->target || !task_is_available(s, t) || has_new_version(s, u, t)) return false;
 
     const struct job *j = job_of_update(s, u);
     for (const struct task *other = NULL; (other = store_job_previous(j, other)); s->step.sla_looks++) {
@@ -116,6 +131,12 @@ bool extras_adopted_is_needed(struct sched *s, const struct instance *i, const s
         if ((!r || r->before) && is_on_its_way_back(s, other)) return true;
     }
     return false;
+}
+
+bool extras_delay_stop(struct sched *s, const struct instance *i, const struct task *t)
+{
+    if (i->updater->forward) return is_moving_under_cover(s, i, t);
+    return adopted_is_needed(s, i, t);
 }
 
 static void on_retire(struct sched *s, struct sched_timer *t)

@@ -170,8 +170,8 @@ bool extras_are_watched(const struct sched *s, const struct updater *u);
 /* An extra that a drain or an earlier update has left may have the number of an instance that this update adds. It then
  * becomes that instance. Returns whether one has. */
 bool extras_adopt(struct sched *s, const struct instance *i);
-/* Whether a rollback is about to remove such an instance, although it still stands in for another one. */
-bool extras_adopted_is_needed(struct sched *s, const struct instance *i, const struct task *t);
+/* Whether the task must stay for now, so that an instance that is moving does not lose its stand-in. */
+bool extras_delay_stop(struct sched *s, const struct instance *i, const struct task *t);
 /* For an update that has nothing else to do. Returns whether it must wait for extras to terminate. */
 bool extras_retire(struct sched *s, struct updater *u);
 void extras_release(struct sched *s, struct updater *u);

@@ -237,7 +237,8 @@ class PerAgent(Case):
     def test_an_older_client_kills_the_job_in_batches(self):
         self.start(2, "--agent-hostname=node%d")
         wait_until(lambda: self.c.scheduler.var("outstanding_offers") == 2, 60)
-        self.aurora(0, "job", "run", "--detach", job={"job": KEY, "command": "exec sleep 600", "instances": "per agent"})
+        job = {"job": KEY, "command": "exec sleep 600", "instances": "per agent"}
+        self.aurora(0, "job", "run", "--detach", job=job)
         wait_until(lambda: self.status()["available"] == 2, 60)
         self.aurora(0, "job", "killall", KEY, build=build_release("679e382"))
         self.assertEqual(("ENDED", []), (self.status()["reasonCode"], self.instances()))
