@@ -188,7 +188,9 @@ static void recover_stopped_instances(struct derivation *d)
 static bool derive_undone_update(struct derivation *d)
 {
     struct api_job_record *r = d->r;
-    if (!r->before_update || (d->job->active_update && !d->n_new_versions)) return false;
+    if (!r->before_update) return false;
+    assert(d->job); /* the record keeps it */
+    if (d->job->active_update && !d->n_new_versions) return false;
 
     bool has_failed = d->versions.n && d->versions.v[0]->info->has_failure;
     if (d->n_new_versions || d->has_new_run || d->job->cron || !has_failed || job_size(d->s, d->job)) {
