@@ -90,7 +90,7 @@ static struct api_quota_plan *plan_quota(const struct deployment *d, struct comm
     int64_t started = d->job->cron_schedule.p ? d->job->instance_count : (int64_t)added + d->diff.changed.n;
     usage_add(&after, config_usage_of(d->job->task_config, started), 1);
     struct api_range all = { .last = d->job->instance_count - 1 };
-    usage_add(&after, idle_volumes_reused(c->s->store, d->config->api, &all, 1), -1);
+    usage_add(&after, idle_volumes_reused(c->s, d->config->api, &all, 1), -1);
 
     struct api_quota_plan *plan = ARENA_NEW(c->a, struct api_quota_plan);
     plan->quota = quota_aggregate(c, quota_amount(store_quota(c->s->store, role)));

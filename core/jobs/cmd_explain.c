@@ -22,8 +22,9 @@ static void explain_task(struct command *c, const struct task *t)
     }
     const struct task_event *last = task_last_event(t);
     struct str message = last && last->message.p ? last->message : (struct str){ 0 };
-    say(c, arena_strf(c->a, "The task is not pending, but %s%s%.*s%s%.*s.", status_name(t->status),
-                      t->slave_host.p ? " on " : "", STR_ARG(t->slave_host), message.n ? ": " : "", STR_ARG(message)));
+    say(c, arena_strf(c->a, "The task is not pending, but %s%s%.*s%s%.*s.%s", status_name(t->status),
+                      t->slave_host.p ? " on " : "", STR_ARG(t->slave_host), message.n ? ": " : "", STR_ARG(message),
+                      explain_claim(c->s, t, c->a).p));
 }
 
 static const struct task *longest_waiting(const struct task_list *l, enum api_schedule_status status)

@@ -17,9 +17,9 @@ static bool size_is_unchanged(struct command *c, const struct api_task_config *t
 {
     const struct store *store = c->s->store;
     const struct api_persistent_volume *other = NULL;
-    for (const struct api_persistent_volume *v = store_first_volume(store, VOLUMES_OF_ROLE, task->job->role); v;
-         v = store_next_volume(store, VOLUMES_OF_ROLE, v)) {
-        if (!job_key_eq(v->job, task->job) || store_instance_volume(store, v->job, v->instance) != v) continue;
+    for (const struct api_persistent_volume *v = store_first_job_volume(store, task->job); v;
+         v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
+        if (store_instance_volume(store, v->job, v->instance) != v) continue;
         if (v->size_mb == task_data_mb(task)) return true;
         if (!other) other = v;
     }
@@ -101,6 +101,7 @@ void cmd_list_volumes(struct command *c)
         const struct task *user = volume_user(store, v);
         *shown = *v;
         if (user) shown->task_id = user->id;
+        if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
     }
     command_result(c)->volumes_result = r;
@@ -137,6 +138,14 @@ void cmd_delete_volume(struct command *c)
     }
     if (command_is_dry(c, "delete the volume of instance %d on %.*s, with its data.", v->instance, STR_ARG(v->host)))
         return;
+    if (volume_has_other_role(c->s, v))
+        command_warn(c, arena_strf(c->a, "the data stays on %.*s until the scheduler runs with -mesos_role=%.*s again",
+                                   STR_ARG(v->host), STR_ARG(v->mesos_role)));
+    else if (v->inferred)
+        command_warn(c, arena_strf(c->a,
+                                   "the data stays on %.*s, because the volume's id is unknown; delete it again when "
+                                   "the agent has offered it",
+                                   STR_ARG(v->host)));
     placement_delete_volume(c->s, v);
 }
 
@@ -150,7 +159,9 @@ void volumes_warn_of_drain(struct command *c, const struct api_hosts *hosts)
     for (uint32_t i = 0; i < hosts->n_host_names && store_volume_count(store); i++)
         for (const struct api_persistent_volume *v = store_first_volume(store, VOLUMES_OF_HOST, hosts->host_names[i]);
              v; v = store_next_volume(store, VOLUMES_OF_HOST, v)) {
-            if (!volume_user(store, v)) continue;
+            const struct job *j = store_job(store, v->job);
+            if (!j || !store_job_instance(j, v->instance) || !volume_is_kept(v) || store_volume_is_idle(store, v))
+                continue;
             if (!n++) first = v;
         }
     if (!first) return;

@@ -5,6 +5,7 @@
 #include "core/base/map.h"
 #include "core/placement/explain/bound_fit.h"
 #include "core/placement/filter.h"
+#include "core/placement/instance_claims.h"
 #include "core/placement/roster.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -87,6 +88,7 @@ static void visit_soon(struct sched *s, struct str host)
 {
     if (!s->per_agent->jobs.first) return;
     enqueue(&s->per_agent->due, host);
+    claims_await(s, host);
     wake(s);
 }
 
@@ -390,6 +392,7 @@ static void end_scan(struct sched *s)
 static bool begin_next_host(struct sched *s)
 {
     struct per_agent *p = s->per_agent;
+    if (!map_find(&p->due, text_of(&p->host))) claims_settle(s, text_of(&p->host));
     if (p->due.first) {
         set_text(&p->host, p->due.first->key);
         dequeue_first(&p->due);
@@ -475,6 +478,24 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
     visit_soon(s, c->host);
 }
 
+static bool list_per_agent_job(const struct job *j, void *list)
+{
+    if (job_follows_agents(j)) buf_add(list, (const void *)&j, sizeof(const struct job *));
+    return true;
+}
+
+/* The first offers may come from agents that lack instances, so these jobs cannot wait for the sweep of all records. */
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    if (ev->type != EV_LEADING) return;
+    struct buf list = { 0 };
+    store_each_job(s->store, (struct str){ 0 }, list_per_agent_job, &list);
+    const struct job *const *jobs = (const struct job *const *)(void *)list.data;
+    for (size_t i = 0; i < list.len / sizeof(const struct job *) && !step_full(&s->step); i++)
+        record_check(s, thrift_clone(&api_job_key_desc, &jobs[i]->key, &s->step.scratch));
+    buf_release(&list);
+}
+
 static void init(struct sched *s)
 {
     s->per_agent = xcalloc(1, sizeof(*s->per_agent));
@@ -498,6 +519,7 @@ static void release(struct sched *s)
 const struct sched_feature per_agent_feature = {
     .init = init,
     .release = release,
+    .on_event = on_event,
     .on_task_changed = on_task_changed,
     .on_host_changed = on_host_changed,
     .on_job_changed = on_job_changed,

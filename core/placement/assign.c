@@ -66,7 +66,7 @@ struct assignment *assignment_begin(struct sched *s, struct group *g)
     as->group = g;
     as->known_end = offers_after(o, g->known_upto);
     as->match_at = offers_after(o, g->vetoed_upto);
-    if (!g->pin.host.p) placed_extras_count(&as->extras, s->store, store_job(s->store, g->config->api->job));
+    if (!g->pinned_host.p) placed_extras_count(&as->extras, s->store, store_job(s->store, g->config->api->job));
     spread_resume(as);
     return as;
 }
@@ -112,7 +112,8 @@ bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, st
     (void)filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, ret);
     const struct fixed_port *lacking = fixed_port_lacking(g->config, o);
     if (lacking) vetoes_add_port(ret, lacking->label);
-    return !ret->n && (!g->data.size || data_fits_offer(s, g, o, ret));
+    if (ret->n || (g->data.size && !data_fits_offer(s, g, o, ret))) return false;
+    return claims_allow_launch(s, g, o, ret);
 }
 
 /* Whether the next task can be launched on the offer without taking what others have booked. Records why not. */
@@ -142,7 +143,9 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
     if (config->ports &&
         fixed_port_obstacle(as->s, config, o, o->offer.hostname, o->offer.agent_id, NULL, NULL, &as->tests).port)
         return FITS_NOT;
-    return as->may_book && (o->traits.takes & TAKES_BOOKINGS) ? FITS_SOON : FITS_NOT;
+    if (!as->may_book || !(o->traits.takes & TAKES_BOOKINGS)) return FITS_NOT;
+    if (as->group->data.size && !data_allows_booking(as->s, as->group, o)) return FITS_NOT;
+    return claims_allow_booking(as->s, as->group, o) ? FITS_SOON : FITS_NOT;
 }
 
 uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o)
@@ -218,7 +221,7 @@ static struct choice choose_agent(struct assignment *as)
     as->may_book = may_book;
     as->share_left = 0;
     if (g->data.is_pinned) return data_choose(as);
-    if (g->pin.host.p) return pinned_choose(as);
+    if (g->pinned_host.p) return pinned_choose(as);
 
     if (g->reservation) {
         struct held_offer *o = offer_of_reserved(s, g->reservation->agent->id);
@@ -287,6 +290,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
                                      .n_task_resources = task.n,
                                      .executor_resources = executor.v,
                                      .n_executor_resources = executor.n });
+    if (g->claim) claims_review(s, task_job(now), now->instance_id); /* before the agent's next booking is served */
     pending_remove(s, now->id);
 }
 
@@ -328,7 +332,7 @@ struct attempt assignment_attempt(struct sched *s, struct assignment *as, uint32
     uint32_t unbooked = g->n_tasks - g->n_booked;
     struct attempt result = { .tried = unbooked < max_tasks ? unbooked : max_tasks };
     stat_add(s->placement->count.attempts_fired, result.tried);
-    if (!g->pin.host.p) fetch_next_offers(as, result.tried);
+    if (!g->pinned_host.p && !g->data.is_pinned) fetch_next_offers(as, result.tried);
     for (; result.placed < result.tried; result.placed++) {
         struct choice c = choose_agent(as);
         as->is_exhausted = !c.agent && !as->is_interrupted;

@@ -18,6 +18,14 @@ const struct api_persistent_volume *data_volume(const struct sched *s, const str
     return g->data.size ? store_instance_volume(s->store, g->config->api->job, g->data.instance) : NULL;
 }
 
+/* The agent of a volume that has never been offered may have returned with another id. */
+struct held_offer *data_agent(const struct sched *s, const struct api_persistent_volume *v)
+{
+    struct held_offer *o = offers_find_agent(s, v->agent_id);
+    const struct api_host_attributes *host = o ? NULL : store_host(s->store, v->host);
+    return host ? offers_find_agent(s, host->slave_id) : o;
+}
+
 void group_request_init(struct sched *s, struct group *g)
 {
     request_init(&g->request, g->config->api, &s->config);
@@ -34,7 +42,9 @@ static void start_over(struct sched *s, struct group *g)
     g->nearest = (struct nearest_fit){ 0 };
     g->data.n_attempts = 0;
     g->data.retry_ms = 0;
+    g->last_resort = (struct last_resort){ 0 };
     preemption_forget_group(s, g);
+    claims_review(s, g->config->api->job, g->data.instance);
 }
 
 bool data_ready(struct sched *s, struct group *g)
@@ -46,10 +56,16 @@ bool data_ready(struct sched *s, struct group *g)
     g->data.volume_version = store_volume_version(s->store);
 
     /* An intent may come from a backup, and be older than a volume that the instance has now. */
-    bool creates = !v || (v->state == API_VOLUME_STATE_CREATING && !g->data.n_attempts);
-    g->data.obstacle = creates ? volume_creation_obstacle(s, g->config->api->job, g->data.instance) : NULL;
-    if (g->data.obstacle) pending_try_after(s, g, OBSTACLE_POLL_MS);
-    return !g->data.obstacle;
+    const struct held_offer *o = v ? data_agent(s, v) : NULL;
+    bool is_offered = o && volume_in_offer(v, &o->offer);
+    bool creates = !v || (v->state == API_VOLUME_STATE_CREATING && !g->data.n_attempts && !is_offered);
+    buf_reset(&g->data.obstacle);
+    if (creates) buf_add_str(&g->data.obstacle, volume_creation_obstacle(s, g->config, g->data.instance));
+
+    int64_t wait_ms = v ? volume_busy_ms(s, v) : 0;
+    if (g->data.obstacle.len) wait_ms = OBSTACLE_POLL_MS;
+    if (wait_ms) pending_try_after(s, g, wait_ms);
+    return !wait_ms;
 }
 
 /* ---------------- fitting ---------------- */
@@ -64,20 +80,37 @@ static struct bag_entry *disk_for_volume(const struct bag *bag, milli size)
     return NULL;
 }
 
-/* The agent of a volume that has never been offered may have returned with another id. */
-static struct held_offer *agent_of_volume(const struct sched *s, const struct api_persistent_volume *v)
+void data_note_disks(struct held_offer *o)
 {
-    struct held_offer *o = offers_find_agent(s, v->agent_id);
-    const struct api_host_attributes *host = o ? NULL : store_host(s->store, v->host);
-    return host ? offers_find_agent(s, host->slave_id) : o;
+    struct agent_disks *d = &o->disks;
+    *d = (struct agent_disks){ 0 };
+    uint32_t n = 0;
+    for (const struct bag_entry *e = o->bag.v; e < o->bag.v + o->bag.n; e++) {
+        if (e->res.kind != RES_DISK_MB || e->res.revocable) continue;
+        d->is_split |= e->res.reserved || n++;
+        if (e->res.reserved) continue;
+
+        milli *least = d->unreserved;
+        for (int i = 1; i < AGENT_DISKS; i++)
+            if (d->unreserved[i] < *least) least = &d->unreserved[i];
+        if (e->res.amount > *least) *least = e->res.amount;
+    }
+}
+
+int64_t data_volume_capacity(const struct held_offer *o, milli size)
+{
+    if (!size || !o || !o->disks.is_split) return INT64_MAX;
+    int64_t n = 0;
+    for (int i = 0; i < AGENT_DISKS; i++) n += o->disks.unreserved[i] / size;
+    return n;
 }
 
 static bool may_retry_creation(const struct sched *s, const struct group *g, const struct api_persistent_volume *v,
                                const struct held_offer *o)
 {
     milli size = v->size_mb * MILLI;
-    return v->state == API_VOLUME_STATE_CREATING && s->mono_ms >= g->data.retry_ms && o == agent_of_volume(s, v) &&
-           disk_for_volume(&o->bag, size) &&
+    if (v->state != API_VOLUME_STATE_CREATING || volume_has_other_role(s, v)) return false;
+    return s->mono_ms >= g->data.retry_ms && o == data_agent(s, v) && disk_for_volume(&o->bag, size) &&
            bag_available(&o->bag, RES_DISK_MB, g->request.revocable, &s->config) >=
                size + g->request.total[RES_DISK_MB];
 }
@@ -89,7 +122,7 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
     /* A volume may have been adopted or deleted since the task booked this agent. */
     if (g->data.is_pinned != (v != NULL))
         pending_wake_group(s, g);
-    else if (v && (volume_in_offer(v, &o->offer) || may_retry_creation(s, g, v, o)))
+    else if (v && (volume_in_offer(v, &o->offer) ? !volume_busy_ms(s, v) : may_retry_creation(s, g, v, o)))
         return true;
     else if (!v && disk_for_volume(&o->bag, g->data.size))
         return sibling_volumes_allow(s, g, o, ret);
@@ -98,15 +131,21 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
     return false;
 }
 
+bool data_allows_booking(struct sched *s, struct group *g, struct held_offer *o)
+{
+    struct vetoes vetoes;
+    if (g->data.is_pinned) return true;
+    return data_volume_capacity(o, g->data.size) && sibling_volumes_allow(s, g, o, &vetoes);
+}
+
 struct choice data_choose(struct assignment *as)
 {
     struct sched *s = as->s;
     struct group *g = as->group;
-    struct held_offer *o = agent_of_volume(s, data_volume(s, g));
+    struct held_offer *o = data_agent(s, data_volume(s, g));
     bool is_own_reservation = o && g->reservation && str_eq(g->reservation->agent->id, o->offer.agent_id);
     g->nearest = (struct nearest_fit){ 0 };
-    if (!o || o->rank == OFFER_RESTING || (o->rank == OFFER_RESERVED && !is_own_reservation))
-        return (struct choice){ 0 };
+    if (!o || o->rank == OFFER_RESTING || !reservation_admits(s, o->offer.agent_id, g)) return (struct choice){ 0 };
 
     as->looks += g->filter_cost;
     bool passes = group_fits_offer(s, g, o, &g->nearest.vetoes);
@@ -124,7 +163,8 @@ struct choice data_choose(struct assignment *as)
 bool data_may_preempt(const struct sched *s, const struct group *g)
 {
     const struct api_persistent_volume *v = data_volume(s, g);
-    const struct held_offer *o = agent_of_volume(s, v);
+    const struct held_offer *o = data_agent(s, v);
+    if (volume_has_other_role(s, v)) return false;
     return !o || !o->is_held || volume_in_offer(v, &o->offer) || v->state == API_VOLUME_STATE_CREATING;
 }
 
@@ -161,7 +201,7 @@ const struct carve *data_take(struct sched *s, struct group *g, struct held_offe
     const struct offer_volume *offered = v ? volume_in_offer(v, &o->offer) : NULL;
     if (!offered) {
         if (!v) {
-            v = volume_begin(s, g->config, g->data.instance, &o->offer);
+            v = sibling_volumes_add(s, g, o);
             start_over(s, g);
         }
         request_creation(s, g, v, o);
@@ -212,12 +252,13 @@ void data_clean_offer(struct sched *s, struct held_offer *o)
 
 void placement_delete_volume(struct sched *s, const struct api_persistent_volume *v)
 {
-    struct held_offer *o = agent_of_volume(s, v);
+    struct held_offer *o = data_agent(s, v);
     const struct job *j = store_job(s->store, v->job);
     const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
     struct pending_task *waiting = t ? pending_find(s, t->id) : NULL;
     bool is_offered = o && volume_in_offer(v, &o->offer);
     volume_mark_deleted(s, v);
+    if (t) claims_on_task_changed(s, t);
 
     if (waiting) {
         if (waiting->booking) booking_cancel(s, waiting->booking);
@@ -237,25 +278,31 @@ bool data_reason(const struct group *g, struct buf *out)
 {
     const struct sched *s = g->data.s;
     const struct api_persistent_volume *v = data_volume(s, g);
-    if (!v || g->data.obstacle) {
-        if (g->data.obstacle) buf_adds(out, g->data.obstacle);
-        return !g->data.obstacle;
+    if (g->data.obstacle.len) {
+        buf_add(out, g->data.obstacle.data, g->data.obstacle.len);
+        return false;
     }
+    if (!v) return true;
 
-    const struct held_offer *o = agent_of_volume(s, v);
+    const struct held_offer *o = data_agent(s, v);
     const struct vetoes *vetoes = &g->nearest.vetoes;
     bool is_absent = o && o->is_held && !volume_in_offer(v, &o->offer);
     bool is_vetoed = vetoes->n && vetoes->v[0].type != VETO_INSUFFICIENT_RESOURCES;
     buf_addf(out, "Waiting for its volume on %.*s", STR_ARG(v->host));
 
-    if (!g->unbooked)
+    if (volume_has_other_role(s, v))
+        buf_addf(out, ": it is reserved for the Mesos role %.*s, which is not the scheduler's -mesos_role",
+                 STR_ARG(v->mesos_role));
+    else if (volume_busy_ms(s, v))
+        buf_adds(out, ": the agent may still be destroying the previous task (-volume_reuse_delay)");
+    else if (!g->unbooked)
         buf_adds(out, v->state == API_VOLUME_STATE_CREATING ? ": it is being created" : "");
     else if (!o)
         buf_adds(out, store_host_active(s->store, v->host) ? ": the agent is full or unreachable"
                                                            : ": the agent is down, or offers nothing");
     else if (agent_trust(s, o->offer.agent_id) == AGENT_RESTS)
         buf_adds(out, ": the agent is quarantined");
-    else if (o->rank == OFFER_RESERVED && !g->reservation)
+    else if (!reservation_admits(s, o->offer.agent_id, g))
         buf_adds(out, ": the agent is reserved for another task");
     else if (is_vetoed || (vetoes->n && o->is_held && (!is_absent || !traits_may_fit(&o->traits, &g->need)))) {
         buf_adds(out, ": ");

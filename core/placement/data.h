@@ -17,17 +17,18 @@ struct group_data {
     int32_t instance;
     const struct sched *s;   /* for readers that have only the group */
     bool is_pinned;          /* when the group's request was last computed */
-    const char *obstacle;    /* volume_creation_obstacle() */
+    struct buf obstacle;     /* volume_creation_obstacle(); empty: none */
     int32_t n_attempts;      /* to create the volume */
     int64_t retry_ms;        /* the earliest time of the next one, on the monotonic clock */
     uint64_t volume_version; /* of the store, when the vetoes that the group caches were found */
 };
 
-/* Where the job that was evaluated last has its volumes. It lasts for one step at most (volume_spread.c). */
+/* Where the job that was evaluated last has its volumes. See volume_spread.c. */
 struct sibling_volumes {
     struct config *config; /* a counted reference; NULL: nothing is cached */
-    uint64_t version;
+    uint64_t version, host_version;
     bool has_limits;
+    bool counts_idle; /* also the volumes of instances that the job does not have now */
     struct aggregate hosts;
 };
 
@@ -38,14 +39,28 @@ struct agent_cleanup {
     int64_t after_ms;
 };
 
+/* The disk in an agent's last offer. A volume is made from one unreserved entry, which the outlook does not tell. */
+enum { AGENT_DISKS = 4 };
+struct agent_disks {
+    bool is_split;                 /* some of it is reserved, or it has several entries */
+    milli unreserved[AGENT_DISKS]; /* the largest entries */
+};
+void data_note_disks(struct held_offer *o);
+/* At most so many new volumes of this size fit on the agent, which may be NULL, whatever its outlook says. */
+int64_t data_volume_capacity(const struct held_offer *o, milli size);
+
 /* Computes g->request and g->need. */
 void group_request_init(struct sched *s, struct group *g);
 /* Whether the group may be evaluated now. If not, its timer is set. */
 bool data_ready(struct sched *s, struct group *g);
 /* The volume of the group's instance; NULL: none. */
 const struct api_persistent_volume *data_volume(const struct sched *s, const struct group *g);
+/* NULL: it has nothing free, or is down. */
+struct held_offer *data_agent(const struct sched *s, const struct api_persistent_volume *v);
 /* For a task that has passed the filter: whether the offer has its volume, or the disk to create one. */
 bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
+/* The same for an agent whose offer is due, as far as that can be known. */
+bool data_allows_booking(struct sched *s, struct group *g, struct held_offer *o);
 /* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation has been requested, and
  * the offer is gone. */
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o);
@@ -56,6 +71,9 @@ bool data_reason(const struct group *g, struct buf *out);
 
 /* Whether all instances of the group's job could still run if it got its volume on this agent. */
 bool sibling_volumes_allow(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
+/* volume_begin() for the group's instance. */
+const struct api_persistent_volume *sibling_volumes_add(struct sched *s, struct group *g, struct held_offer *o);
+void sibling_volumes_on_step_end(struct sched *s);
 void sibling_volumes_forget(struct sched *s);
 
 /* The offer has just arrived, or one of its volumes has been deleted. */

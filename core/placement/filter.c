@@ -180,15 +180,18 @@ enum resource_kind veto_resource(const struct veto *v)
     return RES_CPUS;
 }
 
+void vetoes_add_shortage(struct vetoes *v, enum resource_kind kind, milli missing)
+{
+    add_veto(v, VETO_INSUFFICIENT_RESOURCES, kinds[kind].name, (int32_t)resource_score(kind, missing));
+}
+
 static void check_resources(const struct bag *bag, const struct request *request, const struct sched_config *sc,
                             struct vetoes *out)
 {
     for (int k = 0; k < RES_KINDS; k++) {
         if (!request->total[k]) continue;
         milli missing = request->total[k] - bag_available(bag, (enum resource_kind)k, request->revocable, sc);
-        if (missing > 0)
-            add_veto(out, VETO_INSUFFICIENT_RESOURCES, kinds[k].name,
-                     (int32_t)resource_score((enum resource_kind)k, missing));
+        if (missing > 0) vetoes_add_shortage(out, (enum resource_kind)k, missing);
     }
 }
 

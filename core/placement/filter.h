@@ -55,6 +55,7 @@ bool filter_offer(const struct filter_offer *offer, const struct api_task_config
                   const struct aggregate *aggregate, const struct sched_config *sc, int64_t now_ms,
                   struct vetoes *ret_vetoes);
 
+void vetoes_add_shortage(struct vetoes *v, enum resource_kind kind, milli missing);
 /* Adds to the result of filter_offer() that a fixed port is missing. It takes the place of a veto on the number of
  * ports, and adds nothing to vetoes of an earlier type. `label` is that of struct fixed_port. */
 void vetoes_add_port(struct vetoes *v, struct str label);

@@ -155,7 +155,7 @@ static void make_usable(struct sched *s, struct held_offer *o)
     outlook_measure(s, o);
     bookings_wake(s, o);
     if ((!o->room && !sched_timer_is_set(&o->due)) || trust == AGENT_RESTS) return;
-    pinned_wake(s, o->offer.hostname);
+    claims_wake(s, o->offer.hostname);
     if (o->traits.takes & TAKES_LAUNCHES) offer_traits_join(&offers->fresh, &o->traits);
     if (agent_is_reserved(s, o->offer.agent_id)) {
         o->rank = OFFER_RESERVED;
@@ -405,6 +405,7 @@ static void save_host(struct sched *s, const struct offer *o)
     h.mode = known ? known->mode : API_MAINTENANCE_MODE_NONE;
     if (known && known->agent_number)
         h.agent_number = thrift_clone(&api_agent_number_desc, known->agent_number, &s->step.scratch);
+    if (s->config.has_mesos_role) THRIFT_SET(&h, volumes_known, true); /* by volumes_on_offer(), in this step */
     merge_attributes(&h, o, &s->step.scratch);
     host_save(s, &h);
 }
@@ -457,6 +458,7 @@ static void add_offer(struct sched *s, const struct offer *o)
     }
     save_host(s, o);
     volumes_on_offer(s, o);
+    claims_look_for_departures(s, o);
     if (decline_both(s, o)) return;
     if (offer_find(s, o->id)) return; /* another agent has the id; Mesos never does this */
 
@@ -472,6 +474,8 @@ static void add_offer(struct sched *s, const struct offer *o)
     h->room = room_on_agent(s, o->agent_id);
     map_add(&s->placement->offers.by_id, &h->by_id, h->offer.id);
     outlook_on_offer(s, h);
+    data_note_disks(h);
+    claims_on_offer(s, h);
     make_usable(s, h);
     count_free(s, h);
     victim_index_touch(s, h->offer.agent_id, (struct str){ 0 });

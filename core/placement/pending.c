@@ -30,7 +30,7 @@ static void on_round(struct sched *s, struct sched_timer *t);
 static struct group **list_of(struct sched *s, const struct group *g)
 {
     struct pending *p = &s->placement->pending;
-    return g->pin.host.p ? &p->pinned[g->state] : &p->lists[g->state];
+    return g->is_parked ? &p->parked : &p->lists[g->state];
 }
 
 static void set_state(struct sched *s, struct group *g, enum group_state state)
@@ -38,8 +38,9 @@ static void set_state(struct sched *s, struct group *g, enum group_state state)
     DL_DELETE(*list_of(s, g), g);
     if (g->state == GROUP_READY) turns_end(s, g);
     g->state = state;
+    g->is_parked = state == GROUP_WAITING && g->claim && g->claim->kind != CLAIM_PORT;
     DL_APPEND(*list_of(s, g), g);
-    if (state == GROUP_READY && !g->pin.host.p) turns_begin(s, g);
+    if (state == GROUP_READY) turns_begin(s, g);
 }
 
 static void start_round(struct sched *s, int64_t delay_ms)
@@ -94,14 +95,18 @@ static struct group *group_find(const struct sched *s, const void *key)
     return group_of(map_find(&s->placement->pending.groups, (struct str){ (const char *)&key, sizeof(key) }));
 }
 
-static struct group *group_new(struct sched *s, const struct task *t, struct reservation *r, int64_t delay_ms)
+static struct group *group_new(struct sched *s, const struct task *t, struct reservation *r, struct claim *claim,
+                               int64_t delay_ms)
 {
     struct config *config = t->config;
     struct group *g = xcalloc(1, sizeof(*g));
     g->config = config_ref(config);
     g->data =
         (struct group_data){ .size = (milli)task_data_mb(config->api) * MILLI, .instance = t->instance_id, .s = s };
-    g->key = r ? (const void *)r : g->data.size || config->is_per_agent ? (const void *)g : config;
+    g->key = config;
+    if (claim || config_is_pinned(config)) g->key = g;
+    if (r) g->key = r;
+    if (claim) claim_join(claim, g);
     g->reservation = r;
     if (r) r->group = g;
     g->name = job_key_text(config->api->job, &g->arena);
@@ -112,10 +117,10 @@ static struct group *group_new(struct sched *s, const struct task *t, struct res
     g->secrets.list = secret_list_copy(config_plan(config)->secrets, &g->secrets.arena);
     g->penalty_ms = delay_ms;
     turns_join(s, g);
-    if (config->is_per_agent) pinned_join(s, g, t);
+    if (config->is_per_agent) pinned_init(s, g, t);
     DL_APPEND(*list_of(s, g), g);
     map_add(&s->placement->pending.groups, &g->by_key, (struct str){ (const char *)&g->key, sizeof(g->key) });
-    pending_try_after(s, g, g->pin.host.p ? 0 : delay_ms);
+    pending_try_after(s, g, delay_ms);
     return g;
 }
 
@@ -139,10 +144,11 @@ static void group_free(struct sched *s, struct group *g)
     secrets_forget_group(s, g);
     turns_leave(s, g);
     DL_DELETE(*list_of(s, g), g);
-    pinned_leave(s, g);
+    claim_leave(g);
     cursors_skip(s->placement->pending.cursors, g, group_of(g->by_key.next));
     map_remove(&s->placement->pending.groups, &g->by_key);
     config_unref(g->config);
+    buf_release(&g->data.obstacle);
     arena_release(&g->arena);
     free(g);
 }
@@ -159,8 +165,10 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
 {
     if (pending_find(s, t->id)) return;
     struct reservation *r = reservation_claim(s, t);
-    struct group *g = group_find(s, r ? (const void *)r : t->config);
-    if (!g) g = group_new(s, t, r, delay_ms);
+    struct claim *claim = claim_of(s, t);
+    struct group *g = NULL;
+    if (r || !claim) g = group_find(s, r ? (const void *)r : t->config);
+    if (!g) g = group_new(s, t, r, claim, delay_ms);
     struct pending_task *p = xcalloc(1, sizeof(*p) + t->id.n + 1);
     memcpy(p->bytes, t->id.p, t->id.n);
     p->id = (struct str){ p->bytes, t->id.n };
@@ -232,7 +240,8 @@ void group_reason(const struct group *g, const char *separator, struct buf *out)
         if (i) buf_adds(out, separator);
         veto_text(&g->nearest.vetoes.v[i], out);
     }
-    if (g->pin.host.n) buf_addf(out, "%s on %.*s", g->nearest.vetoes.n ? "" : "Waiting to start", STR_ARG(g->pin.host));
+    if (g->pinned_host.n)
+        buf_addf(out, "%s on %.*s", g->nearest.vetoes.n ? "" : "Waiting to start", STR_ARG(g->pinned_host));
 }
 
 /* ---------------- the limiter ---------------- */
@@ -319,8 +328,24 @@ static void wait_for_offers(struct sched *s, struct group *g, bool placed)
     g->penalty_ms = truncated_backoff(s, last, c->initial_schedule_penalty, c->max_schedule_penalty);
     stat_timer_add(s->placement->count.penalty, g->penalty_ms);
     set_state(s, g, GROUP_WAITING);
-    pending_try_after(s, g, g->penalty_ms);
+    int64_t last_resort_ms = g->last_resort.begin_ms ? g->last_resort.begin_ms - s->mono_ms : INT64_MAX;
+    pending_try_after(s, g, last_resort_ms < g->penalty_ms ? last_resort_ms : g->penalty_ms);
     revive_on_waiting(s, g);
+}
+
+/* For a group that has found no agent. Returns whether it should try again now, with the agents of last resort. */
+static bool turns_to_last_resort(struct sched *s, struct group *g)
+{
+    struct last_resort *r = &g->last_resort;
+    if (r->is_on || !g->unbooked) *r = (struct last_resort){ 0 };
+    if (!r->would_help) return false;
+
+    /* The offers of other agents may be on their way. */
+    if (!r->begin_ms) r->begin_ms = s->mono_ms + s->config.max_offer_wait;
+    if (s->mono_ms < r->begin_ms) return false;
+    r->is_on = true;
+    g->known_upto = g->vetoed_upto = 0;
+    return true;
 }
 
 static void evaluate(struct sched *s, struct group *g)
@@ -338,11 +363,11 @@ static void evaluate(struct sched *s, struct group *g)
     p->looks_in_step += e.looks;
     if (e.placed)
         turns_served(g);
-    else if (!e.has_match && !g->pin.host.p)
+    else if (!e.has_match && !g->pinned_host.p && !g->data.is_pinned)
         p->limiter.tokens -= e.looks;
     if (!g->n_tasks)
         group_free(s, g);
-    else if (e.interrupted)
+    else if (e.interrupted || turns_to_last_resort(s, g))
         set_state(s, g, GROUP_READY); /* at the end of the queue */
     else {
         preemption_try(s, g);
@@ -355,7 +380,7 @@ static void on_round(struct sched *s, struct sched_timer *t)
 {
     (void)t;
     struct pending *p = &s->placement->pending;
-    struct group *g = p->pinned[GROUP_READY] ? p->pinned[GROUP_READY] : turns_next(s);
+    struct group *g = turns_next(s);
     if (!g) return;
     int64_t wait = limiter_wait(s);
     if (wait)
@@ -364,7 +389,7 @@ static void on_round(struct sched *s, struct sched_timer *t)
         wait = 1;
     else
         evaluate(s, g);
-    if (p->lists[GROUP_READY] || p->pinned[GROUP_READY]) start_round(s, wait);
+    if (p->lists[GROUP_READY]) start_round(s, wait);
 }
 
 void pending_on_step_end(struct sched *s)

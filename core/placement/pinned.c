@@ -1,51 +1,21 @@
-/* Pending tasks that can run on one host only: the instances of jobs with one per agent (roster.h).
+/* The pending instances of jobs with one per agent (roster.h).
  *
- * Each has a group of its own. It looks at its agent alone and is woken by that agent's offers alone, so 10,000 of them
- * cost no more per offer than one. It comes before the groups that have a choice, which could otherwise fill a new
- * agent. */
+ * Each has a group of its own. It looks at its agent alone and is woken through its claim by that agent's offers alone,
+ * so 10,000 of them cost no more per offer than one. */
 #include "core/placement/assignment.h"
+#include "core/thrift/task_data.h"
 
-#include <utlist.h>
-
-struct pinned_host {
-    struct map_link by_name; /* first member */
-    struct group *groups;
-    char name[];
-};
+bool config_is_pinned(const struct config *config)
+{
+    return config->is_per_agent || task_data_mb(config->api);
+}
 
 /* A task whose number no host has is pinned to a name that no host has, until core/per_agent removes it. */
-void pinned_join(struct sched *s, struct group *g, const struct task *t)
+void pinned_init(struct sched *s, struct group *g, const struct task *t)
 {
     const struct api_host_attributes *host = store_numbered_host(s->store, t->instance_id);
-    struct str name = host ? host->host : STR("");
-    struct map *hosts = &s->placement->pending.pinned_hosts;
-    struct pinned_host *p = (struct pinned_host *)map_find(hosts, name);
-    if (!p) {
-        p = xcalloc(1, sizeof(*p) + name.n + 1);
-        memcpy(p->name, name.p, name.n);
-        map_add(hosts, &p->by_name, (struct str){ p->name, name.n });
-    }
-    DL_APPEND2(p->groups, g, pin.prev, pin.next);
-    g->pin.host = p->by_name.key;
+    g->pinned_host = host ? arena_str(&g->arena, host->host) : STR("");
     g->counts_hosts = false;
-}
-
-void pinned_leave(struct sched *s, struct group *g)
-{
-    struct map *hosts = &s->placement->pending.pinned_hosts;
-    struct pinned_host *p = (struct pinned_host *)map_find(hosts, g->pin.host);
-    if (!p) return;
-    DL_DELETE2(p->groups, g, pin.prev, pin.next);
-    if (p->groups) return;
-    map_remove(hosts, &p->by_name);
-    free(p);
-}
-
-void pinned_wake(struct sched *s, struct str host)
-{
-    const struct map *hosts = &s->placement->pending.pinned_hosts;
-    const struct pinned_host *p = hosts->first ? (const struct pinned_host *)map_find(hosts, host) : NULL;
-    for (struct group *g = p ? p->groups : NULL; g; g = g->pin.next) pending_wake_group(s, g);
 }
 
 /* An agent without an offer has nothing free, so the vetoes name all that the task needs. */
@@ -68,12 +38,12 @@ struct choice pinned_choose(struct assignment *as)
     struct group *g = as->group;
     as->looks += EVALUATION_LOOKS;
     g->nearest = (struct nearest_fit){ .since_ms = s->mono_ms };
-    const struct api_host_attributes *host = store_host(s->store, g->pin.host);
+    const struct api_host_attributes *host = store_host(s->store, g->pinned_host);
     if (!host) return (struct choice){ 0 };
 
     struct held_offer *o = offers_find_agent(s, host->slave_id);
-    bool is_open = o && (o->rank == OFFER_PLAIN || o->rank == OFFER_POSTPONED);
     bool is_reserved_for_it = o && o->rank == OFFER_RESERVED && g->reservation;
+    bool is_open = o && o->rank != OFFER_RESTING && !is_reserved_for_it && reservation_admits(s, host->slave_id, g);
     enum fit fit = is_open || is_reserved_for_it ? assignment_fit(as, o) : FITS_NOT;
     if (fit == FITS_NOW || (fit == FITS_SOON && is_open)) return (struct choice){ o, fit };
     if (fit == FITS_SOON) offer_exchange(s, o);

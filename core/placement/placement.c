@@ -48,6 +48,8 @@ static void release(struct sched *s)
     launches_drop(s);
     pending_clear(s);
     offers_clear(s);
+    claims_release(s);
+    sibling_volumes_forget(s);
     reservations_clear(s);
     turns_release(s);
     victim_index_release(&s->placement->victim_index);
@@ -72,6 +74,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_AGENT_LOST) on_agent_lost(s, ev->agent_lost.agent_id);
     if (ev->type == EV_SECRETS) secrets_on_read(s, ev->secrets);
     if (ev->type == EV_TIERS) {
+        claims_on_new_tiers(s);
         pending_new_tiers(s);
         victim_index_restart(s);
     }
@@ -81,10 +84,10 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 }
 
 /* When this process begins to lead, all pending tasks are announced at once. Spreads the first attempts of preemptible
- * ones, which must not overtake production. */
+ * ones, which must not overtake production. One with a claim takes only what is kept for it anyway. */
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
-    if (!replayed) return s->config.first_schedule_delay;
+    if (!replayed || claim_of(s, t)) return s->config.first_schedule_delay;
     struct request request;
     request_init(&request, t->config->api, &s->config);
     int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
@@ -107,6 +110,7 @@ static bool has_left_agent(const struct task_changed *c)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    claims_on_task_changed(s, c->task);
     if (has_left_agent(c) || (c->deleted && !c->task->slave_id.p)) reclaim_on_task_gone(s, c->task);
     if (has_left_agent(c)) {
         job_hosts_on_gone(s, c->task);
@@ -137,11 +141,11 @@ static void on_step_end(struct sched *s)
     revive_on_step_end(s);
     pending_on_step_end(s);
     reclaim_on_step_end(s);
-    sibling_volumes_forget(s);
+    sibling_volumes_on_step_end(s);
 }
 
 const struct sched_feature placement_feature = {
-    .replayed_states = STATUS_BIT(API_SCHEDULE_STATUS_PENDING),
+    .replayed_states = ST(PENDING) | ST(THROTTLED) | ST(KILLING) | ST(PARTITIONED),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -6,6 +6,7 @@
 #include "core/placement/agent_counts.h"
 #include "core/placement/data.h"
 #include "core/placement/filter.h"
+#include "core/placement/instance_claims.h"
 #include "core/placement/offer_index.h"
 #include "core/placement/placement.h"
 #include "core/placement/policy.h"
@@ -59,6 +60,7 @@ struct held_offer {
     uint32_t n_bookings;
     struct sched_timer serve; /* places the booked tasks */
     struct agent_cleanup cleanup;
+    struct agent_disks disks;
     char names[];
 };
 
@@ -168,6 +170,7 @@ struct victims {
     const struct victim **chosen;
     uint32_t n_chosen;
     uint32_t lacking_ports;      /* fixed ports of the pending task that are not in the offer */
+    milli claimed[RES_KINDS];    /* by instances that the pending task cannot override */
     struct preemption_cost cost; /* of the chosen ones */
 };
 
@@ -175,6 +178,9 @@ struct victims {
 /* How much of a resource becomes free for tasks that are revocable, or not, when the victim ends. */
 milli victim_frees(const struct sched *s, const struct request *victim, int kind, bool revocable);
 struct preemption_cost victim_cost(const struct task *t, const struct request *r);
+/* Whether a task with the first config may preempt one with the second. */
+bool is_more_important(const struct api_task_config *config, const struct request *r,
+                       const struct api_task_config *other, const struct request *other_request);
 /* Whether a task with this config may take its place. */
 bool victim_may_go(const struct victim *v, const struct api_task_config *config, const struct request *r);
 /* The tasks of an agent, in scratch memory. `tasks` are those of the host. */
@@ -278,7 +284,15 @@ enum group_state {
     GROUP_STATES
 };
 
-/* Pending tasks of one config. A task whose instance has a reserved agent or `data` has a group of its own. */
+/* Some agents are used only when a group has found no other for max_offer_wait: those that a less important instance
+ * has claimed, and for a new volume those with an idle volume of the job. */
+struct last_resort {
+    bool would_help;  /* such an agent has been passed over */
+    bool is_on;       /* the present evaluation may use them */
+    int64_t begin_ms; /* of the next such evaluation, on the monotonic clock; 0: none is planned */
+};
+
+/* Pending tasks of one config. A task whose instance has a reserved agent, `data` or a claim has a group of its own. */
 struct group {
     struct map_link by_key;
     const void *key;                 /* the config; with only one task its reservation, or the group itself */
@@ -310,10 +324,10 @@ struct group {
     struct job_hosts *job_hosts; /* NULL: not needed so far */
     struct group *prev_of_job, *next_of_job;
     struct nearest_fit nearest;
-    struct {
-        struct str host; /* the only one that its task may go to; unset: any. See pinned.c. */
-        struct group *prev, *next;
-    } pin;
+    struct str pinned_host; /* of an instance of a job with one per agent; else unset */
+    struct claim *claim;    /* NULL: none */
+    bool is_parked;         /* in pending.parked */
+    struct last_resort last_resort;
     struct group_search search;
     struct group_secrets secrets;
     struct group_data data;
@@ -338,8 +352,7 @@ struct pending {
     struct cursor *cursors; /* in `groups` */
     struct table by_id;     /* struct pending_task */
     struct group *lists[GROUP_STATES];
-    struct group *pinned[GROUP_STATES]; /* these are not in `lists` */
-    struct map pinned_hosts;
+    struct group *parked;     /* waiting groups that only their own host's offers wake; they are not in `lists` */
     struct sched_timer round; /* evaluates the next group; set while there is one */
     struct limiter limiter;
     struct secret_reads secrets;
@@ -404,12 +417,14 @@ struct placement {
     struct offers offers;
     struct reservations reservations;
     struct pending pending;
+    struct instance_claims claims;
     struct turns turns;
     struct revive revive;
     struct map job_hosts;
     int32_t jobs_by_attribute; /* job_hosts that are not stale */
     struct victim_index victim_index;
     struct sibling_volumes sibling_volumes;
+    struct spread sibling_spread; /* where the last new volume of that job has left off */
     const struct task *last_gone; /* in this step; a counted reference, or NULL */
     struct placement_counters count;
     struct stat *slots[2][2][SLOT_SIZES]; /* dedicated, revocable */
@@ -500,6 +515,8 @@ void cache_stats_removed(struct cache_stats *c, bool expired);
 void reservations_init(struct sched *s);
 void reservations_clear(struct sched *s);
 bool agent_is_reserved(const struct sched *s, struct str agent_id);
+/* Whether a group that can run on no other agent may use this one, although it is reserved. */
+bool reservation_admits(const struct sched *s, struct str agent_id, const struct group *g);
 /* The reservation for the instance of a task that has become pending; NULL: none. */
 struct reservation *reservation_claim(struct sched *s, const struct task *t);
 /* For -offer_reservation_duration, unless a task goes to the agent earlier. */
@@ -533,10 +550,9 @@ void group_reason(const struct group *g, const char *separator, struct buf *out)
 const struct group *pending_group_of(const struct sched *s, struct str task_id);
 
 /* pinned.c */
-void pinned_join(struct sched *s, struct group *g, const struct task *t);
-void pinned_leave(struct sched *s, struct group *g);
-/* An offer of the host has become usable. */
-void pinned_wake(struct sched *s, struct str host);
+/* Whether its tasks cannot move to another host. */
+bool config_is_pinned(const struct config *config);
+void pinned_init(struct sched *s, struct group *g, const struct task *t);
 
 /* turns.c */
 /* The group is pending. */

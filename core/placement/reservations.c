@@ -39,6 +39,14 @@ bool agent_is_reserved(const struct sched *s, struct str agent_id)
     return agent_find(s, agent_id) != NULL;
 }
 
+/* Update affinity is only a preference, and a preemption has left alone what the claims need. */
+bool reservation_admits(const struct sched *s, struct str agent_id, const struct group *g)
+{
+    const struct reserved_agent *a = agent_find(s, agent_id);
+    const struct group *owner = a && a->by_group ? a->by_group->group : NULL;
+    return !owner || !is_more_important(owner->config->api, &owner->request, g->config->api, &g->request);
+}
+
 static struct reserved_agent *agent_get(struct sched *s, struct str id)
 {
     struct reserved_agent *a = agent_find(s, id);
@@ -207,7 +215,10 @@ void reservations_on_left_pending(struct sched *s, const struct task *t)
     struct reservation *r = reservation_of(s, t);
     if (r) end(s, r, false);
     struct reserved_agent *a = agent_find(s, t->slave_id);
-    if (a && a->by_group) end(s, a->by_group, false);
+    if (!a || !a->by_group) return;
+
+    /* An instance that has returned to its place has not used what was preempted for another one. */
+    if (a->by_group->group->config == t->config || !config_is_pinned(t->config)) end(s, a->by_group, false);
 }
 
 void reservations_on_agent_closed(struct sched *s, struct str agent_id)

@@ -142,10 +142,17 @@ struct choice spread_choose(struct assignment *as)
     return (struct choice){ 0 };
 }
 
+/* Each new volume is a group of its own. Siblings share one pass, or each of them would look at all agents. */
+static bool shares_pass(const struct assignment *as)
+{
+    return as->group->data.size && as->s->placement->sibling_volumes.config == as->group->config;
+}
+
 /* A level that was set for fewer agents, or before tasks came and went, may be too high. */
 void spread_resume(struct assignment *as)
 {
     struct spread *p = &as->group->spread;
+    if (shares_pass(as) && !as->group->data.is_pinned) *p = as->s->placement->sibling_spread;
     if (p->pass == SPREAD_NEW) return;
     bool is_old = as->s->mono_ms - p->used_ms > as->s->config.max_offer_wait;
     bool has_grown = known_agents(as) > p->n_agents;
@@ -157,6 +164,10 @@ void spread_suspend(struct assignment *as, bool continues)
 {
     struct spread *p = &as->group->spread;
     if (p->pass == SPREAD_NEW) return;
+    if (shares_pass(as) && continues && p->pass != SPREAD_DONE) {
+        as->s->placement->sibling_spread = *p;
+        as->s->placement->sibling_spread.is_idle = true;
+    }
     p->is_idle = !continues;
     if (!as->group->unbooked && !tasks_to_place(as))
         p->pass = SPREAD_NEW;

@@ -1,13 +1,12 @@
-/* A volume counts toward its role's disk until it is deleted. While its instance has a task, an update or a cron
- * template with `data`, the usage of that config includes it. Any other volume is *idle*, and counts by itself. */
+/* What volumes take of a quota beyond the usage of configs: idle ones (core/store/volume_records.h), and with
+ * -volumes_need_quota those of tiers that need no quota otherwise. A volume counts until it is deleted. */
 #ifndef AURORA_CORE_QUOTA_IDLE_VOLUMES_H
 #define AURORA_CORE_QUOTA_IDLE_VOLUMES_H
 
-#include "core/store/store.h"
+#include "core/sched/sched_impl.h"
 
-struct usage idle_volumes_usage(const struct store *s, struct str role, enum quota_class class);
-/* The idle volumes that these instances would use with this config, and which therefore need no more quota. */
-struct usage idle_volumes_reused(const struct store *s, const struct api_task_config *task,
+/* The volumes that these instances would use with this config, and which the quota counts already. */
+struct usage idle_volumes_reused(const struct sched *s, const struct api_task_config *task,
                                  const struct api_range *instances, uint32_t n);
 
 #endif

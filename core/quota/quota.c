@@ -5,6 +5,7 @@
 #include "core/quota/idle_volumes.h"
 #include "core/sched/long_command.h"
 #include "core/sched/update_configs.h"
+#include "core/volumes/volumes.h"
 
 /* Examining a stopping task takes about as long as writing so many bytes of a step. */
 enum { BYTES_PER_STOPPING_TASK = 256 };
@@ -81,7 +82,7 @@ static void add_promises_by_task(struct promises *p, struct str role)
 static struct usage promised(const struct sched *s, struct str role, enum quota_class class)
 {
     struct promises p = { s, creations_usage(s, role, class) };
-    usage_add(&p.sum, idle_volumes_usage(s->store, role, class), 1);
+    p.sum.disk_mb += volumes_quota_mb(s, role, class);
     const struct role *r = store_role(s->store, role);
     uint32_t n_killing = store_status_count(s->store, API_SCHEDULE_STATUS_KILLING);
     if (class != QUOTA_PROD_SHARED || !r || !n_killing) return p.sum;
@@ -127,24 +128,38 @@ static bool suffices(struct command *c, struct str role, struct usage wanted)
     return ok;
 }
 
+/* For instances of a tier that needs quota at most for its volumes. */
+static bool allows_volumes(struct command *c, const struct api_task_config *task, const struct api_range *ids,
+                           uint32_t n_ids)
+{
+    if (!task_data_mb(task) || !volume_needs_quota(c->s, config_quota_class(task))) return true;
+    struct usage wanted = quota_used(c->s, task->job->role, QUOTA_PROD_SHARED);
+    for (uint32_t i = 0; i < n_ids; i++)
+        wanted.disk_mb += ((int64_t)ids[i].last - ids[i].first + 1) * task_data_mb(task);
+    usage_add(&wanted, idle_volumes_reused(c->s, task, ids, n_ids), -1);
+    return suffices(c, task->job->role, wanted);
+}
+
 bool quota_allows_instances(struct command *c, const struct api_task_config *task, int64_t n,
                             const struct api_range *ids, uint32_t n_ids)
 {
-    if (config_quota_class(task) != QUOTA_PROD_SHARED) return true;
+    if (config_quota_class(task) != QUOTA_PROD_SHARED) return allows_volumes(c, task, ids, n_ids);
     struct usage wanted = quota_used(c->s, task->job->role, QUOTA_PROD_SHARED);
     usage_add(&wanted, config_usage_of(task, n), 1);
-    usage_add(&wanted, idle_volumes_reused(c->s->store, task, ids, n_ids), -1);
+    usage_add(&wanted, idle_volumes_reused(c->s, task, ids, n_ids), -1);
     return suffices(c, task->job->role, wanted);
 }
 
 bool quota_allows_update(struct command *c, const struct api_job_update *update)
 {
     const struct api_instance_task_config *desired = update->instructions->desired_state;
-    if (!desired || config_quota_class(desired->task) != QUOTA_PROD_SHARED) return true;
+    if (!desired) return true;
+    if (config_quota_class(desired->task) != QUOTA_PROD_SHARED)
+        return allows_volumes(c, desired->task, desired->instances, desired->n_instances);
     struct str role = update->summary->key->job->role;
     struct usage wanted = store_usage_with(c->s->store, update, QUOTA_PROD_SHARED);
     usage_add(&wanted, promised(c->s, role, QUOTA_PROD_SHARED), 1);
-    usage_add(&wanted, idle_volumes_reused(c->s->store, desired->task, desired->instances, desired->n_instances), -1);
+    usage_add(&wanted, idle_volumes_reused(c->s, desired->task, desired->instances, desired->n_instances), -1);
     return suffices(c, role, wanted);
 }
 
@@ -158,17 +173,15 @@ static struct usage template_usage(const struct sched *s, const struct api_job_k
 
 bool quota_allows_cron(struct command *c, const struct api_job_configuration *job)
 {
-    if (config_quota_class(job->task_config) != QUOTA_PROD_SHARED) return true;
+    struct api_range all = { .last = job->instance_count - 1 };
+    if (config_quota_class(job->task_config) != QUOTA_PROD_SHARED) return allows_volumes(c, job->task_config, &all, 1);
     struct usage wanted = quota_used(c->s, job->key->role, QUOTA_PROD_SHARED);
     /* The tasks of a run that is in progress keep their resources, whatever the new template says. */
     const struct job *stored = store_job(c->s->store, job->key);
     struct usage running = stored ? stored->used[QUOTA_PROD_SHARED] : (struct usage){ 0 };
     usage_add(&wanted, usage_max(running, config_usage_of(job->task_config, job->instance_count)), 1);
     usage_add(&wanted, usage_max(running, template_usage(c->s, job->key)), -1);
-    usage_add(
-        &wanted,
-        idle_volumes_reused(c->s->store, job->task_config, &(struct api_range){ .last = job->instance_count - 1 }, 1),
-        -1);
+    usage_add(&wanted, idle_volumes_reused(c->s, job->task_config, &all, 1), -1);
     return suffices(c, job->key->role, wanted);
 }
 

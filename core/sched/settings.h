@@ -66,8 +66,9 @@ struct sched_config {
     struct api_docker_parameter *default_docker_parameters;
     uint32_t n_default_docker_parameters;
     bool partition_aware;
-    bool has_mesos_role; /* which persistent volumes need */
-    bool has_dns;        /* -dns_port */
+    bool has_mesos_role;   /* which persistent volumes need */
+    struct str mesos_role; /* its name */
+    bool has_dns;          /* -dns_port */
     enum placement_policy placement_policy;
     enum offer_key offer_order[OFFER_ORDER_KEYS];
     uint32_t n_offer_order;

@@ -49,6 +49,7 @@ static void remove_cron_job(struct store *s, const struct api_job_key *key)
 
 void store_reset(struct store *s)
 {
+    store_clear_volumes(s); /* first, so that they are not counted again for each task */
     store_clear_tasks(s);
     store_clear_updates(s);
     while (s->cron_jobs.first)
@@ -63,7 +64,6 @@ void store_reset(struct store *s)
     record_clear(s, &s->maintenance);
     record_clear(s, &s->answers);
     record_clear(s, &s->job_versions);
-    store_clear_volumes(s);
     assert(!s->jobs.first && !s->roles);
 }
 

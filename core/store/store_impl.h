@@ -60,6 +60,7 @@ struct job_entry {
 
 struct role_entry {
     struct role pub;
+    struct store *store;
     struct job_entry *head, *tail;
     uint32_t n_entries;
     uint32_t row;

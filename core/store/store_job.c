@@ -35,6 +35,7 @@ static void count_task(struct job_entry *j, const struct task *t, int sign)
         return;
     }
     job_count_usage(j, t, sign);
+    store_recount_instance_volumes(j->role->store, t);
 }
 
 struct index_list *job_list(const struct slot *slot)
@@ -85,6 +86,7 @@ void job_set_cron(struct job_entry *j, const struct api_job_configuration *cron)
     j->pub.cron = cron;
     j->role->pub.n_cron_jobs += j->pub.cron != NULL;
     job_enter_quota(j);
+    store_recount_job_volumes(j->role->store, &j->pub.key);
 }
 
 static void count_record(struct store *s, struct job_entry *j, int sign)
@@ -128,6 +130,7 @@ static struct role_entry *role_get(struct store *s, struct str name)
     if (r) return r;
     r = xcalloc(1, sizeof(*r) + name.n + 1);
     if (name.n) memcpy(r->bytes, name.p, name.n);
+    r->store = s;
     r->pub.name = (struct str){ r->bytes, name.n };
     HASH_ADD_KEYPTR(hh, s->roles, r->bytes, r->pub.name.n, r);
     rows_add(&s->role_rows, sizeof(struct role_row), &r->row);

@@ -183,6 +183,7 @@ void job_set_update(struct job_entry *j, const struct update_entry *active)
     memset(j->claimed, 0, sizeof(j->claimed));
     if (claim) sum_claimed(j, claim, j->claimed);
     job_enter_quota(j);
+    store_recount_job_volumes(j->role->store, &j->pub.key);
 }
 
 void job_count_usage(struct job_entry *j, const struct task *t, int sign)

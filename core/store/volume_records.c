@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/store/store_impl.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_data.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -17,6 +18,8 @@ struct volume_entry {
         struct volume_list *list;
         struct volume_entry *prev, *next;
     } in[VOLUME_INDEXES];
+    struct volume_usage counted; /* in the usage of its role */
+    enum quota_class counted_class;
     char id[];
 };
 
@@ -24,6 +27,8 @@ struct volume_entry {
 struct volume_list {
     struct map_link by_key; /* first member */
     struct volume_entry *head;
+    struct volume_usage usage[QUOTA_CLASSES]; /* only of a role */
+    uint64_t version;                         /* only of a job */
     char key[];
 };
 
@@ -36,6 +41,11 @@ static struct str instance_key(struct instance_key *space, const struct api_job_
     (void)snprintf(space->text, sizeof(space->text), "%d/%.*s/%.*s/%.*s", instance, STR_ARG(job->role),
                    STR_ARG(job->environment), STR_ARG(job->name));
     return str_c(space->text);
+}
+
+static struct str job_key(struct instance_key *space, const struct api_job_key *job)
+{
+    return instance_key(space, job, 0);
 }
 
 /* ---------------- reading ---------------- */
@@ -65,6 +75,13 @@ const struct api_persistent_volume *store_first_instance_volume(const struct sto
     return store_first_volume(s, VOLUMES_OF_INSTANCE, instance_key(&space, job, instance));
 }
 
+const struct api_persistent_volume *store_first_job_volume(const struct store *s, const struct api_job_key *job)
+{
+    struct instance_key space;
+    if (!store_volume_count(s)) return NULL;
+    return store_first_volume(s, VOLUMES_OF_JOB, job_key(&space, job));
+}
+
 const struct api_persistent_volume *store_next_volume(const struct store *s, enum volume_index index,
                                                       const struct api_persistent_volume *v)
 {
@@ -82,12 +99,97 @@ uint64_t store_volume_version(const struct store *s)
     return s->volume_version;
 }
 
+uint64_t store_job_volume_version(const struct store *s, const struct api_job_key *job)
+{
+    struct instance_key space;
+    const struct volume_list *list =
+        (struct volume_list *)map_find(&s->volume_lists[VOLUMES_OF_JOB], job_key(&space, job));
+    return list ? list->version : 0;
+}
+
 const struct api_persistent_volume *store_instance_volume(const struct store *s, const struct api_job_key *job,
                                                           int32_t instance)
 {
     const struct api_persistent_volume *v = store_first_instance_volume(s, job, instance);
     while (v && !volume_is_kept(v)) v = store_next_volume(s, VOLUMES_OF_INSTANCE, v);
     return v;
+}
+
+/* ---------------- usage ---------------- */
+
+enum quota_class volume_quota_class(const struct api_persistent_volume *v)
+{
+    if (v->production) return v->dedicated ? QUOTA_PROD_DEDICATED : QUOTA_PROD_SHARED;
+    return v->dedicated ? QUOTA_NON_PROD_DEDICATED : QUOTA_NON_PROD_SHARED;
+}
+
+static bool update_gives_data(const struct api_job_update_details *d, int32_t instance)
+{
+    const struct api_instance_task_config *desired = d->update->instructions->desired_state;
+    if (!desired || !task_data_mb(desired->task)) return false;
+    for (uint32_t i = 0; i < desired->n_instances; i++)
+        if (desired->instances[i].first <= instance && instance <= desired->instances[i].last) return true;
+    return false;
+}
+
+static bool is_idle(const struct store *s, const struct api_persistent_volume *v)
+{
+    if (!volume_is_kept(v)) return false;
+    const struct job *j = store_job(s, v->job);
+    if (!j || store_instance_volume(s, v->job, v->instance) != v) return true;
+
+    const struct task *t = store_job_instance(j, v->instance);
+    if (t && task_data_mb(t->config->api)) return false;
+    if (j->cron && v->instance < j->cron->instance_count && task_data_mb(j->cron->task_config)) return false;
+    return !j->active_update || !update_gives_data(j->active_update, v->instance);
+}
+
+bool store_volume_is_idle(const struct store *s, const struct api_persistent_volume *v)
+{
+    return find_entry(s, v->id)->counted.idle_mb > 0;
+}
+
+struct volume_usage store_volume_usage(const struct store *s, struct str role, enum quota_class class)
+{
+    const struct volume_list *list = (struct volume_list *)map_find(&s->volume_lists[VOLUMES_OF_ROLE], role);
+    return list ? list->usage[class] : (struct volume_usage){ 0 };
+}
+
+static void uncount(struct volume_entry *e)
+{
+    struct volume_list *role = e->in[VOLUMES_OF_ROLE].list;
+    if (!role) return;
+    role->usage[e->counted_class].kept_mb -= e->counted.kept_mb;
+    role->usage[e->counted_class].idle_mb -= e->counted.idle_mb;
+    e->counted = (struct volume_usage){ 0 };
+}
+
+/* Counts the entry again, and those that follow it in the index. */
+static void recount(struct store *s, struct volume_entry *first, enum volume_index index)
+{
+    for (struct volume_entry *e = first; e; e = e->in[index].next) {
+        uncount(e);
+        e->counted_class = volume_quota_class(e->record);
+        if (volume_is_kept(e->record)) e->counted.kept_mb = e->record->size_mb;
+        if (is_idle(s, e->record)) e->counted.idle_mb = e->record->size_mb;
+
+        struct volume_usage *sum = &e->in[VOLUMES_OF_ROLE].list->usage[e->counted_class];
+        sum->kept_mb += e->counted.kept_mb;
+        sum->idle_mb += e->counted.idle_mb;
+    }
+}
+
+void store_recount_instance_volumes(struct store *s, const struct task *t)
+{
+    if (!store_volume_count(s) || !task_data_mb(t->config->api)) return;
+    const struct api_persistent_volume *first = store_first_instance_volume(s, task_job(t), t->instance_id);
+    if (first) recount(s, find_entry(s, first->id), VOLUMES_OF_INSTANCE);
+}
+
+void store_recount_job_volumes(struct store *s, const struct api_job_key *job)
+{
+    const struct api_persistent_volume *first = store_first_job_volume(s, job);
+    if (first) recount(s, find_entry(s, first->id), VOLUMES_OF_JOB);
 }
 
 /* ---------------- changing ---------------- */
@@ -120,6 +222,8 @@ static void join_list(struct store *s, struct volume_entry *e, int index, struct
 
 static void remove_volume(struct store *s, struct volume_entry *e)
 {
+    uncount(e);
+    e->in[VOLUMES_OF_JOB].list->version = s->volume_version;
     for (int index = 0; index < VOLUME_INDEXES; index++) leave_list(s, e, index);
     record_remove(s, &s->volumes, e->by_id.key);
     map_remove(&s->volume_entries, &e->by_id);
@@ -132,10 +236,16 @@ int store_apply_volume(struct store *s, const struct api_persistent_volume *v)
     struct volume_entry *e = find_entry(s, v->id);
     s->volume_version++;
     if (!v->has_state) {
-        if (e) remove_volume(s, e);
+        if (!e) return 0;
+        /* A spare may take its place. */
+        struct volume_entry *next = e->in[VOLUMES_OF_INSTANCE].next;
+        remove_volume(s, e);
+        recount(s, next, VOLUMES_OF_INSTANCE);
         return 0;
     }
     if (!job_key_valid(v->job) || v->instance < 0 || !v->host.p || !v->agent_id.p) return ERR_INVALID;
+
+    bool keeps_place = e && str_eq(e->record->host, v->host) && volume_is_kept(e->record) == volume_is_kept(v);
 
     /* The new record may share memory with the old one, which record_put() frees. */
     struct volume_entry *new_entry = e ? NULL : xcalloc(1, sizeof(*e) + v->id.n + 1);
@@ -153,10 +263,14 @@ int store_apply_volume(struct store *s, const struct api_persistent_volume *v)
     struct instance_key space;
     e->record = store_volume(s, id);
     assert(e->record);
+    uncount(e);
     join_list(s, e, VOLUMES_OF_INSTANCE, instance_key(&space, e->record->job, e->record->instance));
+    join_list(s, e, VOLUMES_OF_JOB, job_key(&space, e->record->job));
     join_list(s, e, VOLUMES_OF_HOST, e->record->host);
     join_list(s, e, VOLUMES_OF_ROLE, e->record->job->role);
     join_list(s, e, VOLUMES_OF_CLUSTER, STR(""));
+    if (!keeps_place) e->in[VOLUMES_OF_JOB].list->version = s->volume_version;
+    recount(s, e->in[VOLUMES_OF_INSTANCE].list->head, VOLUMES_OF_INSTANCE);
     return 0;
 }
 

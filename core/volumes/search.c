@@ -2,12 +2,14 @@
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
 #include "core/sched/kills.h"
+#include "core/sched/status.h"
 #include "core/sched/tasks.h"
 #include "core/volumes/volumes_impl.h"
 
 enum {
     SEARCH_MS = RECONCILE_RESPONSE_MS + 1000, /* Mesos allocates once a second */
     RETURN_MS = 5000,                         /* from the end of a task until its volume is offered */
+    POLL_MS = 500,                            /* while a full agent is waited for */
 };
 
 /* ---------------- stored tasks ---------------- */
@@ -49,25 +51,77 @@ static void on_infer(struct sched *s, struct sched_timer *timer)
         sched_timer_set(s, timer, TIMER_NEEDS_NOTHING, 1, on_infer);
 }
 
+/* ---------------- full agents ---------------- */
+
+static struct str text_of(struct buf *b)
+{
+    return (struct str){ b->len ? buf_cstr(b) : NULL, (uint32_t)b->len };
+}
+
+static void prolong_search(struct sched *s, int64_t ms)
+{
+    struct volumes *all = s->volumes;
+    if (all->searched_ms && all->searched_ms < s->mono_ms + ms) all->searched_ms = s->mono_ms + ms;
+}
+
+/* An agent without free CPUs and memory makes no offer. It shows that it exists by its tasks; the store also has hosts
+ * that are gone for good. */
+static bool may_hide_volumes(const struct sched *s, const struct api_host_attributes *host)
+{
+    return !host->volumes_known && store_host_active(s->store, host->host);
+}
+
+/* Walks through the hosts, and stays at each one that may hide volumes. */
+static void on_next_hosts(struct sched *s, struct sched_timer *timer)
+{
+    struct volumes *all = s->volumes;
+    buf_reset(&all->hosts.silent);
+    for (int i = 0; i < LIMIT_STEP_EXPLAIN_LOOKS; i++) {
+        const struct api_host_attributes *host = store_next_host(s->store, text_of(&all->hosts.passed));
+        if (!host) {
+            /* A host that was passed may have lost its last task just before, and its offer is still to come. */
+            prolong_search(s, SEARCH_MS);
+            return;
+        }
+        if (may_hide_volumes(s, host)) {
+            buf_add_str(&all->hosts.silent, host->host);
+            break;
+        }
+        buf_reset(&all->hosts.passed);
+        buf_add_str(&all->hosts.passed, host->host);
+    }
+    sched_timer_set(s, timer, TIMER_NEEDS_NOTHING, all->hosts.silent.len ? POLL_MS : 1, on_next_hosts);
+}
+
 /* ---------------- unknown tasks ---------------- */
 
 /* An instance of which Mesos has reported a task that is not stored as launched. It may hold a volume. */
 struct unknown_task {
     struct map_link by_prefix; /* first member */
     int64_t returned_ms;       /* when its resources will have been offered; INT64_MAX while it runs */
+    bool is_awaited;           /* the search found it; it may fill an agent that has volumes of other instances */
     char prefix[];             /* task_id_prefix() */
 };
 
 static void forget_unknown(struct volumes *all, struct map_link *l)
 {
+    all->n_awaited -= ((struct unknown_task *)l)->is_awaited;
     map_remove(&all->unknown_tasks, l);
     free(l);
+}
+
+/* The master reports STAGING for a launch that no agent has seen. */
+static bool proves_start(const struct status_update *u)
+{
+    return u->state == MESOS_STARTING || u->state == MESOS_RUNNING || u->source == SOURCE_EXECUTOR;
 }
 
 static void note_status(struct sched *s, const struct status_update *u)
 {
     struct volumes *all = s->volumes;
     const struct task *stored = store_task(s->store, u->task_id);
+    if (stored && stored->slave_id.p && task_data_mb(stored->config->api) && proves_start(u))
+        volume_on_task_started(s, stored);
 
     /* A task that is stored as pending may have been launched after the restored backup was taken. Nothing else kills
      * it, and it would wait for the volume that it holds. */
@@ -78,7 +132,11 @@ static void note_status(struct sched *s, const struct status_update *u)
     struct str prefix = { u->task_id.p, u->task_id.n - (UUID_SIZE - 1) };
     struct unknown_task *t = (struct unknown_task *)map_find(&all->unknown_tasks, prefix);
     if (status_update_is_final(u)) {
-        if (t) t->returned_ms = s->mono_ms + RETURN_MS;
+        if (!t) return;
+        t->returned_ms = s->mono_ms + RETURN_MS;
+        if (t->is_awaited) prolong_search(s, RETURN_MS);
+        all->n_awaited -= t->is_awaited;
+        t->is_awaited = false;
         return;
     }
     if (!t) {
@@ -87,6 +145,9 @@ static void note_status(struct sched *s, const struct status_update *u)
         map_add(&all->unknown_tasks, &t->by_prefix, (struct str){ memcpy(t->prefix, prefix.p, prefix.n), prefix.n });
     }
     t->returned_ms = INT64_MAX;
+    if (t->is_awaited || (all->searched_ms && s->mono_ms >= all->searched_ms)) return;
+    t->is_awaited = true;
+    all->n_awaited++;
 }
 
 /* ---------------- the decision ---------------- */
@@ -96,22 +157,49 @@ void volumes_find_holders(struct sched *s)
     if (s->volumes->searched_ms || !s->connected) return;
     reconcile_implicit(s);
     s->volumes->searched_ms = s->mono_ms + SEARCH_MS;
+    on_next_hosts(s, &s->volumes->hosts.timer);
 }
 
-const char *volume_creation_obstacle(struct sched *s, const struct api_job_key *job, int32_t instance)
+/* Requests are checked against the volumes that exist, so several of them may together exceed the quota. */
+static bool exceeds_quota(const struct sched *s, const struct config *config)
+{
+    if (!volume_needs_quota(s, config->quota_class)) return false;
+    struct str role = config->api->job->role;
+    const struct api_resource_aggregate *quota = store_quota(s->store, role);
+    if (!quota) return true;
+
+    struct api_task_config amounts = { .n_resources = quota->n_resources, .resources = quota->resources };
+    int64_t used_mb = store_role(s->store, role)->used[QUOTA_PROD_SHARED].disk_mb;
+    return used_mb + volumes_quota_mb(s, role, QUOTA_PROD_SHARED) + task_data_mb(config->api) >
+           config_usage(&amounts).disk_mb;
+}
+
+struct str volume_creation_obstacle(struct sched *s, const struct config *config, int32_t instance)
 {
     struct volumes *all = s->volumes;
-    if (!s->config.has_mesos_role) return "Cannot create a volume: the scheduler runs without -mesos_role";
-    if (store_volume_count(s->store) >= LIMIT_VOLUMES) return "Cannot create a volume: the cluster has too many";
+    const struct api_job_key *job = config->api->job;
+    if (!s->config.has_mesos_role) return STR("Cannot create a volume: the scheduler runs without -mesos_role");
+    if (store_volume_count(s->store) >= LIMIT_VOLUMES) return STR("Cannot create a volume: the cluster has too many");
+    if (!store_instance_volume(s->store, job, instance) && exceeds_quota(s, config))
+        return STR("Cannot create a volume: the role's disk quota is used up (-volumes_need_quota)");
 
     volumes_find_holders(s);
-    if (!s->connected || s->mono_ms < all->searched_ms || sched_timer_is_set(&all->infer))
-        return "Checking that the instance has no volume yet";
-
     const struct unknown_task *t =
         (struct unknown_task *)map_find(&all->unknown_tasks, task_id_prefix(job, instance, &s->step.scratch));
-    return t && s->mono_ms < t->returned_ms ? "Waiting for an unknown task of the instance, which may hold its volume"
-                                            : NULL;
+    if (t && s->mono_ms < t->returned_ms)
+        return STR("Waiting for an unknown task of the instance, which may hold its volume");
+    if (all->n_awaited)
+        return STR("Waiting for unknown tasks to terminate: their agents may have the instance's volume");
+    if (all->hosts.silent.len)
+        return arena_strf(&s->step.scratch,
+                          "The instance may have a volume on %s, which is full and has made no offer since the upgrade "
+                          "or restore. Stop a task there, or drain the agent",
+                          buf_cstr(&all->hosts.silent));
+
+    bool is_searching = sched_timer_is_set(&all->infer) || sched_timer_is_set(&all->hosts.timer);
+    if (!s->connected || s->mono_ms < all->searched_ms || is_searching)
+        return STR("Checking that the instance has no volume yet");
+    return (struct str){ 0 };
 }
 
 /* ---------------- the feature ---------------- */
@@ -128,13 +216,18 @@ static void release(struct sched *s)
     store_walk_end(s->store, &all->walk);
     sched_timer_cancel(s, &all->infer);
     sched_timer_cancel(s, &all->sweep);
+    sched_timer_cancel(s, &all->hosts.timer);
+    buf_release(&all->hosts.passed);
+    buf_release(&all->hosts.silent);
+    volumes_forget_offers(s);
     free(all);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     struct volumes *all = s->volumes;
-    if (ev->type == EV_LEADING && store_volume_count(s->store)) volumes_sweep_later(s);
+    if (ev->type == EV_LEADING && store_volume_count(s->store))
+        sched_timer_set(s, &all->sweep, TIMER_NEEDS_NOTHING, 0, volumes_sweep);
     if (!s->config.has_mesos_role) return;
 
     if (ev->type == EV_LEADING) {
@@ -144,6 +237,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     /* The end of an unknown task may have been missed. Those that still run are reported again in the next search. */
     if (ev->type == EV_REGISTERED) {
         all->searched_ms = 0;
+        sched_timer_cancel(s, &all->hosts.timer);
         while (all->unknown_tasks.first) forget_unknown(all, all->unknown_tasks.first);
     }
     for (uint32_t i = 0; ev->type == EV_STATUS && i < ev->status.n; i++) note_status(s, &ev->status.v[i]);

@@ -12,7 +12,49 @@ enum { HOUR_MS = 3600 * 1000 };
 #define DELETED_KEPT_MS (INT64_C(24) * HOUR_MS)
 #define DELETING_KEPT_MS (90 * DELETED_KEPT_MS)
 
+/* ---------------- volumes that no task uses ---------------- */
+
+/* A volume that has been offered since its last launch. */
+struct idle_volume {
+    struct map_link by_id; /* first member */
+    int64_t usable_ms;     /* on the monotonic clock */
+    char id[];
+};
+
+static void note_idle(struct sched *s, struct str id, int64_t busy_ms)
+{
+    if (map_find(&s->volumes->idle, id)) return;
+    struct idle_volume *idle = xcalloc(1, sizeof(*idle) + id.n);
+    idle->usable_ms = s->mono_ms + busy_ms;
+    map_add(&s->volumes->idle, &idle->by_id, (struct str){ memcpy(idle->id, id.p, id.n), id.n });
+}
+
+static void forget_idle(struct sched *s, struct str id)
+{
+    struct map_link *idle = map_find(&s->volumes->idle, id);
+    if (!idle) return;
+    map_remove(&s->volumes->idle, idle);
+    free(idle);
+}
+
+void volumes_forget_offers(struct sched *s)
+{
+    while (s->volumes->idle.first) forget_idle(s, s->volumes->idle.first->key);
+}
+
+int64_t volume_busy_ms(const struct sched *s, const struct api_persistent_volume *v)
+{
+    const struct idle_volume *idle = (struct idle_volume *)map_find(&s->volumes->idle, v->id);
+    return idle && idle->usable_ms > s->mono_ms ? idle->usable_ms - s->mono_ms : 0;
+}
+
 /* ---------------- records ---------------- */
+
+static void sweep_later(struct sched *s)
+{
+    if (!sched_timer_is_set(&s->volumes->sweep))
+        sched_timer_set(s, &s->volumes->sweep, TIMER_NEEDS_NOTHING, HOUR_MS, volumes_sweep);
+}
 
 static void record(struct sched *s, struct api_persistent_volume *v)
 {
@@ -34,6 +76,7 @@ const struct api_persistent_volume *volume_save(struct sched *s, struct api_pers
 
 void volume_forget(struct sched *s, const struct api_persistent_volume *v)
 {
+    forget_idle(s, v->id);
     record(s, &(struct api_persistent_volume){ .id = arena_str(&s->step.scratch, v->id) });
 }
 
@@ -43,10 +86,17 @@ static void set_quota_class(struct api_persistent_volume *v, enum quota_class cl
     THRIFT_SET(v, dedicated, class == QUOTA_PROD_DEDICATED || class == QUOTA_NON_PROD_DEDICATED);
 }
 
-enum quota_class volume_quota_class(const struct api_persistent_volume *v)
+int64_t volumes_quota_mb(const struct sched *s, struct str role, enum quota_class class)
 {
-    if (v->production) return v->dedicated ? QUOTA_PROD_DEDICATED : QUOTA_PROD_SHARED;
-    return v->dedicated ? QUOTA_NON_PROD_DEDICATED : QUOTA_NON_PROD_SHARED;
+    int64_t mb = store_volume_usage(s->store, role, class).idle_mb;
+    if (class == QUOTA_PROD_SHARED && volume_needs_quota(s, QUOTA_NON_PROD_SHARED))
+        mb += store_volume_usage(s->store, role, QUOTA_NON_PROD_SHARED).kept_mb;
+    return mb;
+}
+
+bool volume_has_other_role(const struct sched *s, const struct api_persistent_volume *v)
+{
+    return v->mesos_role.p && !str_eq(v->mesos_role, s->config.mesos_role);
 }
 
 struct api_persistent_volume volume_draft(struct sched *s, const struct config *config, int32_t instance)
@@ -58,7 +108,8 @@ struct api_persistent_volume volume_draft(struct sched *s, const struct config *
     struct api_persistent_volume v = { .id = arena_str(&s->step.scratch, str_c(id)),
                                        .job = config->api->job,
                                        .instance = instance,
-                                       .size_mb = task_data_mb(config->api) };
+                                       .size_mb = task_data_mb(config->api),
+                                       .mesos_role = s->config.mesos_role };
     set_quota_class(&v, config->quota_class);
     return v;
 }
@@ -71,12 +122,14 @@ const struct api_persistent_volume *volume_begin(struct sched *s, const struct c
     v.state = API_VOLUME_STATE_CREATING;
     v.host = o->hostname;
     v.agent_id = o->agent_id;
+    note_idle(s, v.id, 0);
     return volume_save(s, v);
 }
 
 void volume_on_launch(struct sched *s, const struct api_persistent_volume *v, const struct config *config)
 {
-    assert(v->state == API_VOLUME_STATE_READY);
+    assert(volume_is_kept(v) && !volume_busy_ms(s, v));
+    forget_idle(s, v->id);
     if (volume_quota_class(v) == config->quota_class) return;
     struct api_persistent_volume changed = *v;
     set_quota_class(&changed, config->quota_class);
@@ -90,11 +143,18 @@ static void set_state(struct sched *s, const struct api_persistent_volume *v, en
     volume_save(s, changed);
 }
 
+void volume_on_task_started(struct sched *s, const struct task *t)
+{
+    const struct api_persistent_volume *v = store_instance_volume(s->store, task_job(t), t->instance_id);
+    if (v && v->state == API_VOLUME_STATE_CREATING && str_eq(v->agent_id, t->slave_id))
+        set_state(s, v, API_VOLUME_STATE_READY);
+}
+
 /* Mesos knows an inferred volume by another id. If it is ever offered, it is adopted, and can be deleted then. */
 void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v)
 {
     set_state(s, v, v->inferred ? API_VOLUME_STATE_DELETED : API_VOLUME_STATE_DELETING);
-    volumes_sweep_later(s);
+    sweep_later(s);
 }
 
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v)
@@ -147,7 +207,8 @@ static void adopt(struct sched *s, const struct offer_volume *offered, const str
                                        .state = API_VOLUME_STATE_READY,
                                        .host = o->hostname,
                                        .agent_id = o->agent_id,
-                                       .size_mb = offered->size / 1000 };
+                                       .size_mb = offered->size / 1000,
+                                       .mesos_role = s->config.mesos_role };
     if (!offered->instance.p || !parse_instance(offered->instance, &job, &v.instance)) return;
     if (store_volume_count(s->store) >= 2 * LIMIT_VOLUMES) return;
 
@@ -157,7 +218,8 @@ static void adopt(struct sched *s, const struct offer_volume *offered, const str
 
     const struct api_persistent_volume *present = store_instance_volume(s->store, &job, v.instance);
     bool is_here = present && (str_eq(present->host, o->hostname) || str_eq(present->agent_id, o->agent_id));
-    if (present && (present->state == API_VOLUME_STATE_CREATING || (present->inferred && is_here))) {
+    bool is_intent = present && present->state == API_VOLUME_STATE_CREATING && !volume_user(s->store, present);
+    if (is_intent || (is_here && present->inferred)) {
         volume_forget(s, present);
         volume_save(s, v);
 
@@ -176,10 +238,12 @@ static void adopt(struct sched *s, const struct offer_volume *offered, const str
 static void confirm(struct sched *s, const struct api_persistent_volume *v, const struct offer *o)
 {
     struct api_persistent_volume seen = *v;
-    seen.state = volume_is_kept(v) ? API_VOLUME_STATE_READY : API_VOLUME_STATE_DELETING;
+    if (!volume_is_kept(v)) seen.state = API_VOLUME_STATE_DELETING;
     seen.host = o->hostname;
     seen.agent_id = o->agent_id;
-    if (seen.state != v->state || !str_eq(seen.host, v->host) || !str_eq(seen.agent_id, v->agent_id))
+    seen.mesos_role = s->config.mesos_role;
+    if (seen.state != v->state || !str_eq(seen.host, v->host) || !str_eq(seen.agent_id, v->agent_id) ||
+        volume_has_other_role(s, v))
         volume_save(s, seen);
 }
 
@@ -200,6 +264,7 @@ void volumes_on_offer(struct sched *s, const struct offer *o)
             confirm(s, v, o);
         else
             adopt(s, offered, o);
+        if (store_volume(s->store, offered->id)) note_idle(s, offered->id, s->config.volume_reuse_delay);
     }
     if (!store_volume_count(s->store)) return;
 
@@ -207,37 +272,49 @@ void volumes_on_offer(struct sched *s, const struct offer *o)
     const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_HOST, o->hostname), *next;
     for (; v; v = next) {
         next = store_next_volume(s->store, VOLUMES_OF_HOST, v);
-        if (v->state == API_VOLUME_STATE_DELETING && !has_entry(o, v->id)) set_state(s, v, API_VOLUME_STATE_DELETED);
+        if (v->state == API_VOLUME_STATE_DELETING && !has_entry(o, v->id) && !volume_has_other_role(s, v))
+            set_state(s, v, API_VOLUME_STATE_DELETED);
     }
 }
 
-/* ---------------- records of deleted volumes ---------------- */
+/* ---------------- old records ---------------- */
 
 /* The last record of an instance stays while its job has tasks, from which the volume would be inferred again. */
 static bool has_expired(const struct sched *s, const struct api_persistent_volume *v)
 {
+    if (v->state == API_VOLUME_STATE_DELETING && volume_has_other_role(s, v)) return false;
     if (s->wall_ms - v->changed_ms < (v->state == API_VOLUME_STATE_DELETED ? DELETED_KEPT_MS : DELETING_KEPT_MS))
         return false;
     return !store_job_has_tasks(s->store, v->job) || store_next_volume(s->store, VOLUMES_OF_INSTANCE, v) ||
            store_first_instance_volume(s->store, v->job, v->instance) != v;
 }
 
-static void on_sweep(struct sched *s, struct sched_timer *t)
+/* A record of release 0.3.0 has no role. A volume in use may not be offered before the role changes, so the present
+ * one is assumed; an offer corrects it. */
+static void add_role(struct sched *s, const struct api_persistent_volume *v)
 {
-    (void)t;
-    const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_CLUSTER, STR("")), *next;
-    for (; v; v = next) {
-        next = store_next_volume(s->store, VOLUMES_OF_CLUSTER, v);
-        if (volume_is_kept(v)) continue;
-        if (has_expired(s, v) && !step_full(&s->step))
-            volume_forget(s, v);
-        else
-            volumes_sweep_later(s);
-    }
+    struct api_persistent_volume changed = *v;
+    changed.mesos_role = s->config.mesos_role;
+    volume_save(s, changed);
 }
 
-void volumes_sweep_later(struct sched *s)
+void volumes_sweep(struct sched *s, struct sched_timer *t)
 {
-    if (!sched_timer_is_set(&s->volumes->sweep))
-        sched_timer_set(s, &s->volumes->sweep, TIMER_NEEDS_NOTHING, HOUR_MS, on_sweep);
+    const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_CLUSTER, STR("")), *next;
+    for (uint32_t n_changed = 0; v; v = next) {
+        if (n_changed == LIMIT_STEP_CHANGED_TASKS || step_full(&s->step)) {
+            sched_timer_set(s, t, TIMER_NEEDS_NOTHING, 1, volumes_sweep);
+            return;
+        }
+        next = store_next_volume(s->store, VOLUMES_OF_CLUSTER, v);
+        if (volume_is_kept(v) && !v->mesos_role.p && s->config.mesos_role.p) {
+            add_role(s, v);
+            n_changed++;
+        } else if (!volume_is_kept(v) && has_expired(s, v)) {
+            volume_forget(s, v);
+            n_changed++;
+        } else if (!volume_is_kept(v)) {
+            sweep_later(s);
+        }
+    }
 }

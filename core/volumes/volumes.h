@@ -1,22 +1,22 @@
 /* The persistent volumes of instances whose job has `data`.
  *
  *     CREATING   an agent has been chosen
- *     READY      the volume has been in an offer
+ *     READY      a task has started on it. An offer proves nothing: the master offers it before the agent has it
  *     DELETING   a user has called deleteVolume
  *     DELETED    its agent has made an offer without it
  *
  * Mesos reports no result of RESERVE, CREATE, DESTROY or UNRESERVE. So the intent is stored first, and compared with
  * each offer. Placement sends the operations (core/placement/data.h). The rules:
  *
- * - A task is launched only on a volume that is in the offer. Mesos offers none that a task uses, so no instance runs
- *   without its data or twice on it.
+ * - A task is launched only on a volume that is in the offer. Mesos offers it as soon as the last task is terminal,
+ *   while the agent still destroys the container, and never reports that. So the launch waits for -volume_reuse_delay.
  * - A creation is retried only with the same id on the same agent, where Mesos rejects a second volume.
  * - Only a volume whose record says DELETING or DELETED is destroyed. Ids are random, so a record from an old backup
  *   cannot name a newer volume.
  * - A reservation without a volume holds no data, and is always given back.
  * - Records may be missing, after an older leader or a restored backup. The labels of a reservation name its instance,
  *   so an offered volume is adopted. One that is not offered is inferred from the stored tasks. No volume is created
- *   until both have had their chance, or while an unknown task of the instance runs. */
+ *   until both have had their chance, while a full agent may hide one, or while an unknown task may hold one. */
 #ifndef AURORA_CORE_VOLUMES_VOLUMES_H
 #define AURORA_CORE_VOLUMES_VOLUMES_H
 
@@ -28,8 +28,8 @@ extern const struct sched_feature volumes_feature;
 
 /* Asks Mesos for all its tasks, once for each registration. The unknown ones are killed, which frees their volumes. */
 void volumes_find_holders(struct sched *s);
-/* Why an instance without a volume may not get one now, as a constant string; NULL: it may. */
-const char *volume_creation_obstacle(struct sched *s, const struct api_job_key *job, int32_t instance);
+/* Why the instance may not get a volume now, in the step's scratch memory; unset: it may. */
+struct str volume_creation_obstacle(struct sched *s, const struct config *config, int32_t instance);
 /* Stores the intent to create a volume on the offer's agent. */
 const struct api_persistent_volume *volume_begin(struct sched *s, const struct config *config, int32_t instance,
                                                  const struct offer *o);
@@ -39,6 +39,8 @@ void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v)
 
 /* Brings the records in line with the offer. */
 void volumes_on_offer(struct sched *s, const struct offer *o);
+/* For how much longer processes of its last task may be left on a volume that is offered; 0: there are none. */
+int64_t volume_busy_ms(const struct sched *s, const struct api_persistent_volume *v);
 /* The entry of the offer that is this volume; NULL: none. */
 const struct offer_volume *volume_in_offer(const struct api_persistent_volume *v, const struct offer *o);
 /* Whether the entry must go back to the agent: a deleted volume, or a reservation without a volume. */
@@ -46,6 +48,15 @@ bool volume_is_unwanted(const struct sched *s, const struct offer_volume *offere
 
 /* The task that runs on the volume, or is on its way to or from it; NULL: none. */
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v);
-enum quota_class volume_quota_class(const struct api_persistent_volume *v);
+/* Whether it is reserved for another role than -mesos_role. It can then be neither used nor destroyed. */
+bool volume_has_other_role(const struct sched *s, const struct api_persistent_volume *v);
+
+/* Whether volumes of this class count toward the quota of production, although their tasks do not. */
+static inline bool volume_needs_quota(const struct sched *s, enum quota_class class)
+{
+    return s->config.volumes_need_quota && class == QUOTA_NON_PROD_SHARED;
+}
+/* What the role's volumes add to the usage of its configs in this class. */
+int64_t volumes_quota_mb(const struct sched *s, struct str role, enum quota_class class);
 
 #endif

@@ -34,6 +34,7 @@ static const char *state_text(const struct api_persistent_volume *v)
 {
     if (v->state == API_VOLUME_STATE_CREATING) return "creating";
     if (v->state == API_VOLUME_STATE_DELETING) return "deleting";
+    if (v->other_role && !v->task_id.p) return "other role";
     return v->task_id.p ? "in use" : v->spare ? "spare" : "unused";
 }
 
@@ -112,6 +113,13 @@ static enum status select_volumes(struct cluster *c, struct api_volumes_result *
     return st;
 }
 
+/* The scheduler cannot destroy every volume. It then only detaches it from its instance, and warns. */
+static const char *outcome_text(const struct api_persistent_volume *v)
+{
+    if (v->other_role || v->inferred) return o.dry_run ? "Would detach" : "Detached";
+    return o.dry_run ? "Would delete" : "Deleted";
+}
+
 static enum status delete_volumes(void)
 {
     if (o.all == (o.key.has_instances || o.id))
@@ -130,8 +138,8 @@ static enum status delete_volumes(void)
         if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
         if (!o.dry_run) v->state = API_VOLUME_STATE_DELETING;
         if (!st && !client.json)
-            printf("%s the volume of %s on %s (%s).\n", o.dry_run ? "Would delete" : "Deleted", instance_text(c, v),
-                   one_line(v->host), size_text(v->size_mb));
+            printf("%s the volume of %s on %s (%s).\n", outcome_text(v), instance_text(c, v), one_line(v->host),
+                   size_text(v->size_mb));
     }
     if (!st && client.json) print_json(&api_volumes_result_desc, &chosen);
     return st;

@@ -128,6 +128,7 @@ static void set_job_rules(struct sched_config *c, const struct flags *f)
     c->partition_aware = flag_bool(f, FLAG_partition_aware);
     c->has_dns = flag_text(f, FLAG_dns_port) != NULL;
     c->has_mesos_role = flag_str(f, FLAG_mesos_role).n && !str_eq(flag_str(f, FLAG_mesos_role), STR("*"));
+    if (c->has_mesos_role) c->mesos_role = flag_str(f, FLAG_mesos_role);
 }
 
 static void set_docker_parameters(struct settings *s, const struct flags *f)

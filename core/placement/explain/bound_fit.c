@@ -68,10 +68,20 @@ static void add_resources(const struct place *p, const struct api_task_config *c
     }
 }
 
+/* The place of a neighbour that is between two tasks is not free. */
+static void deduct_claims(const struct place *p, const struct held_offer *o, milli free[RES_KINDS])
+{
+    const struct claim *own = p->present ? claim_of(p->s, p->present) : NULL;
+    struct contender who = { p->q->config, &p->request, own, .overrides = true, .skips_stopping = true };
+    struct claimed claimed = claims_beyond_bookings(p->s, &who, p->host->host, p->agent_id, o);
+    for (int k = 0; k < RES_KINDS; k++) free[k] -= claimed.amount[k] < free[k] ? claimed.amount[k] : free[k];
+}
+
 static void sum_available(struct place *p, const struct held_offer *o, milli ret[RES_KINDS])
 {
     struct sched *s = p->s;
     outlook_free(o, &p->request, ret);
+    deduct_claims(p, o, ret);
     struct task_list tasks = store_host_current_tasks(s->store, p->host->host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     s->step.sla_looks += tasks.n;
     if (p->present && p->present->slave_id.p && str_eq(p->present->slave_id, p->agent_id))

@@ -136,6 +136,11 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
     milli available[RES_KINDS];
     outlook_free(offer, &x->request, available);
     claim_deduct(s, x->taken_here, &x->request, available);
+    struct contender who = { x->config, &x->request, .overrides = true, .is_plan = true };
+    struct claimed kept_free = claims_beyond_bookings(s, &who, host->host, host->slave_id, offer);
+    for (int k = 0; k < RES_KINDS; k++)
+        if (x->request.total[k]) available[k] -= kept_free.amount[k];
+    int64_t max_volumes = data_volume_capacity(offer, (milli)task_data_mb(x->config->api) * MILLI);
     uint32_t work = 1 + (x->stops_tasks ? add_freed_resources(s, x, host->host, available) : 0);
 
     /* The filter is asked for the shortfall from an empty offer, so that it names the resources that are missing. */
@@ -157,6 +162,14 @@ static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api
             break;
         }
         if (!fits) break;
+        if (kept_free.port) {
+            count_obstacle(x, "Claimed by an instance that belongs there");
+            break;
+        }
+        if (x->result.placeable - placed_before == max_volumes) {
+            count_obstacle(x, "Insufficient: unreserved disk for a volume");
+            break;
+        }
         if (config == x->config->api) config = without_value_constraints(config, &s->step.scratch);
         if (config_has_limit_constraint(config)) aggregate_add(&x->aggregate, host, 1);
     }

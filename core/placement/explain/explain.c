@@ -6,7 +6,7 @@
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/task_data.h"
+#include "core/volumes/volumes.h"
 
 #include <assert.h>
 
@@ -66,6 +66,37 @@ static void add_holder(struct explanation *e, struct obstacle *o, const struct t
     struct str job = job_key_text(task_job(holder), &scratch);
     if (!knows_value(o, job)) o->values[o->n_values++] = arena_str(&e->arena, job);
     arena_release(&scratch);
+}
+
+static void add_instance(struct explanation *e, struct obstacle *o, const struct api_job_key *job, int32_t instance,
+                         struct str host)
+{
+    if (o->n_values == MAX_VALUES) return;
+    o->values[o->n_values++] =
+        arena_strf(&e->arena, "%s/%d on %.*s", job_key_text(job, &e->arena).p, instance, STR_ARG(host));
+}
+
+/* Preemption frees no volume, so only their owners can help. Returns how many volumes were looked at. */
+static uint32_t add_idle_volumes(const struct sched *s, struct explanation *e, const struct candidate *c)
+{
+    milli missing = e->request.total[RES_DISK_MB] - c->free[RES_DISK_MB];
+    if (missing <= 0 || !c->offer || c->vetoes.v[0].type != VETO_INSUFFICIENT_RESOURCES) return 0;
+
+    const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_HOST, c->host->host);
+    const struct api_persistent_volume *largest = NULL;
+    uint32_t n = 0;
+    for (; v; v = store_next_volume(s->store, VOLUMES_OF_HOST, v), n++) {
+        if (!store_volume_is_idle(s->store, v)) continue;
+        missing -= v->size_mb * MILLI;
+        if (!largest || v->size_mb > largest->size_mb) largest = v;
+    }
+    if (missing > 0) return n;
+
+    assert(largest);
+    struct obstacle *o = obstacle_get(e, OBSTACLE_IDLE_VOLUMES, NULL);
+    o->agents++;
+    add_instance(e, o, largest->job, largest->instance, largest->host);
+    return n;
 }
 
 /* Suits the task apart from that. */
@@ -167,20 +198,39 @@ static uint32_t compare_sizes(struct sched *s, struct explanation *e, const stru
 
 /* ---------------- all agents ---------------- */
 
+/* The claim that keeps the task from an agent on which it would fit; NULL: none. */
+static const struct claim *blocking_claim(struct sched *s, const struct explanation *e, const struct candidate *c)
+{
+    const struct group *g = pending_group_of(s, e->task_id);
+    struct contender who = { e->config, &e->request, g ? g->claim : NULL, .overrides = true, .is_plan = !g };
+    struct claimed claimed = claims_beyond_bookings(s, &who, c->host->host, c->offer->offer.agent_id, c->offer);
+    for (int k = 0; k < RES_KINDS; k++)
+        if (e->request.total[k] && e->request.total[k] + claimed.amount[k] > c->free[k]) return claimed.example;
+    return claimed.port ? claimed.example : NULL;
+}
+
 /* What keeps a task from an agent on which it would fit. */
 static bool is_held_back(struct sched *s, struct explanation *e, const struct candidate *c)
 {
     enum obstacle_type type;
     struct str id = c->offer->offer.agent_id;
+    const struct claim *claim = blocking_claim(s, e, c);
+    milli new_volume = e->volume_host.p ? 0 : (milli)task_data_mb(e->config->api) * MILLI;
     if (agent_trust(s, id) == AGENT_RESTS)
         type = OBSTACLE_RESTS;
+    else if (!data_volume_capacity(c->offer, new_volume))
+        type = OBSTACLE_NO_VOLUME_DISK;
+    else if (claim)
+        type = OBSTACLE_CLAIMED;
     else if (agent_is_reserved(s, id))
         type = OBSTACLE_RESERVED;
     else if (c->offer->is_held && !c->offer->room)
         type = OBSTACLE_STARTING;
     else
         return false;
-    obstacle_get(e, type, NULL)->agents++;
+    struct obstacle *o = obstacle_get(e, type, NULL);
+    o->agents++;
+    if (type == OBSTACLE_CLAIMED) add_instance(e, o, claim->config->api->job, claim->instance, c->host->host);
     return true;
 }
 
@@ -213,6 +263,7 @@ static uint32_t look_at_host(struct sched *s, struct explain_command *x, const s
     }
     add_obstacles(e, &c);
     add_near_miss(e, &c);
+    c.looks += add_idle_volumes(s, e, &c);
     if (c.port.port && !c.port.holder) return 1 + c.looks; /* neither waiting nor a smaller task would help */
     return 1 + c.looks + (c.vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES ? compare_sizes(s, e, &c) : 0);
 }
@@ -283,7 +334,7 @@ void explain_start(struct command *c, struct config *config, struct str task_id)
         x->e.volume_host = arena_str(&x->e.arena, volume->host);
     else
         x->e.request.total[RES_DISK_MB] += (milli)task_data_mb(config->api) * MILLI;
-    if (waiting) x->only_host = arena_str(&x->e.arena, waiting->pin.host);
+    if (waiting) x->only_host = arena_str(&x->e.arena, waiting->pinned_host);
     count_job(c->s, x);
     long_command_start(c, &x->command, &explain_kind);
 }

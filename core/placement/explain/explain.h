@@ -8,11 +8,14 @@
 #include "core/sched/command.h"
 
 enum obstacle_type {
-    OBSTACLE_VETO,     /* core/placement/filter.h */
-    OBSTACLE_FULL,     /* nothing is free */
-    OBSTACLE_RESTS,    /* core/placement/black_holes.h */
-    OBSTACLE_RESERVED, /* for a task that has preempted others there, or comes back after an update */
-    OBSTACLE_STARTING  /* as many tasks as may start at a time */
+    OBSTACLE_VETO,           /* core/placement/filter.h */
+    OBSTACLE_FULL,           /* nothing is free */
+    OBSTACLE_RESTS,          /* core/placement/black_holes.h */
+    OBSTACLE_RESERVED,       /* for a task that has preempted others there, or comes back after an update */
+    OBSTACLE_STARTING,       /* as many tasks as may start at a time */
+    OBSTACLE_CLAIMED,        /* core/placement/instance_claims.h */
+    OBSTACLE_NO_VOLUME_DISK, /* the free disk is reserved, or in pieces that are too small */
+    OBSTACLE_IDLE_VOLUMES    /* they have the disk that is missing */
 };
 
 enum { MAX_VALUES = 5, MAX_NEAREST = 5 };
@@ -22,7 +25,7 @@ struct obstacle {
     enum obstacle_type type;
     struct veto veto;
     uint32_t agents;
-    struct str values[MAX_VALUES]; /* of the attribute that a constraint names; or the jobs that have a fixed port */
+    struct str values[MAX_VALUES]; /* of the attribute that a constraint names; or who has what the task needs */
     uint32_t n_values;
     uint32_t not_offering; /* of these agents, those that do not have the fixed port at all */
     struct obstacle *next;
@@ -58,6 +61,8 @@ struct explanation {
 void explain_start(struct command *c, struct config *config, struct str task_id);
 
 /* explain_text.c */
+/* " It has a claim on HOST.", in `a`; empty if the task's instance has none. */
+struct str explain_claim(struct sched *s, const struct task *t, struct arena *a);
 /* What the host lacks, in `a`: "CPU: 4 needed, 2.5 free". */
 struct str explain_missing(const struct explanation *e, const struct vetoes *v, const milli *free,
                            const struct port_obstacle *port, const struct api_host_attributes *host, struct arena *a);

@@ -83,6 +83,9 @@ static void reason_text(const struct obstacle *o, struct buf *out)
         [OBSTACLE_RESTS] = "Agent is quarantined: tasks fail at startup",
         [OBSTACLE_RESERVED] = "Reserved for another task",
         [OBSTACLE_STARTING] = "Agent is at its launch limit (-max_starting_tasks_per_agent)",
+        [OBSTACLE_CLAIMED] = "Claimed by an instance that belongs there",
+        [OBSTACLE_NO_VOLUME_DISK] = "Insufficient: unreserved disk for a volume",
+        [OBSTACLE_IDLE_VOLUMES] = "Disk is held by idle volumes",
     };
     if (o->type == OBSTACLE_VETO)
         veto_text(&o->veto, out);
@@ -126,6 +129,11 @@ static void add_phrase(const struct obstacle *o, struct buf *out)
                              "is quarantined because tasks fail at startup" },
         [OBSTACLE_RESERVED] = { "are reserved for other tasks", "is reserved for another task" },
         [OBSTACLE_STARTING] = { "are at their launch limit", "is at its launch limit" },
+        [OBSTACLE_CLAIMED] = { "are claimed by instances that belong there",
+                               "is claimed by an instance that belongs there" },
+        [OBSTACLE_NO_VOLUME_DISK] = { "have too little unreserved disk for the volume",
+                                      "has too little unreserved disk for the volume" },
+        [OBSTACLE_IDLE_VOLUMES] = { "hold idle volumes", "holds idle volumes" },
     };
     buf_addf(out, "%u ", o->agents);
     if (o->type == OBSTACLE_VETO)
@@ -244,12 +252,29 @@ static void free_port(struct api_explain_result *r, const struct obstacle *o, st
                              STR_ARG(o->veto.what), STR_ARG(o->values[i])));
 }
 
+/* "a, b" */
+static const char *list_values(const struct obstacle *o, struct arena *a)
+{
+    const char *list = "";
+    for (uint32_t i = 0; i < o->n_values; i++)
+        list = arena_strf(a, "%s%s%.*s", list, i ? ", " : "", STR_ARG(o->values[i])).p;
+    return list;
+}
+
 static void overcome(struct api_explain_result *r, const struct explanation *e, const struct obstacle *o,
                      struct arena *a)
 {
     const struct api_task_constraint *limit = constraint_of(e, o->veto.what, true);
     if (o->type == OBSTACLE_RESERVED || o->type == OBSTACLE_STARTING)
         remedy(r, STR("Wait a few minutes: agents are temporarily unavailable."));
+    if (o->type == OBSTACLE_CLAIMED)
+        remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
+    if (o->type == OBSTACLE_NO_VOLUME_DISK)
+        remedy(r,
+               STR("Leave disk unreserved in the agents' --resources: a volume cannot use statically reserved disk."));
+    if (o->type == OBSTACLE_IDLE_VOLUMES)
+        remedy(r, arena_strf(a, "Free disk with 'aurora volume delete'. No task uses the volume of %s.",
+                             list_values(o, a)));
     if (o->type != OBSTACLE_VETO) return;
     if (veto_is_port(&o->veto)) free_port(r, o, a);
     if (o->veto.type == VETO_CONSTRAINT_MISMATCH) remedy(r, constraint_remedy(e, o, a));
@@ -274,6 +299,18 @@ static void add_obstacles(const struct obstacle_list *l, struct buf *out)
     if (l->n) buf_addc(out, '.');
 }
 
+static struct str claim_sentence(const struct claim *c, struct arena *a)
+{
+    if (c->prospect == PROSPECT_NONE) return STR("");
+    return arena_strf(a, " It has a claim on %.*s.", STR_ARG(claim_host(c)));
+}
+
+struct str explain_claim(struct sched *s, const struct task *t, struct arena *a)
+{
+    const struct claim *c = claim_of(s, t);
+    return c ? claim_sentence(c, a) : STR("");
+}
+
 static void add_next_attempt(struct sched *s, const struct explanation *e, struct buf *out)
 {
     const struct group *g = e->task_id.p ? pending_group_of(s, e->task_id) : NULL;
@@ -290,12 +327,12 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
 {
     struct buf b = { 0 };
     const struct group *g = pending_group_of(s, e->task_id);
-    bool waits_for_volume = g && (e->volume_host.p || g->data.obstacle);
+    bool waits_for_volume = g && (e->volume_host.p || g->data.obstacle.len);
     if (waits_for_volume) {
         group_reason(g, ", ", &b);
         buf_addc(&b, '.');
-    } else if (g && g->pin.host.n && !e->fitting)
-        buf_addf(&b, "The instance belongs on %.*s, which cannot start it now:", STR_ARG(g->pin.host));
+    } else if (g && g->pinned_host.n && !e->fitting)
+        buf_addf(&b, "The instance belongs on %.*s, which cannot start it now:", STR_ARG(g->pinned_host));
     else if (!e->agents)
         buf_adds(&b, "There are no agents: Mesos offers nothing, and no task runs.");
     else if (e->fitting && e->task_id.p)
@@ -309,6 +346,7 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
                  e->agents);
     if (!e->fitting && !waits_for_volume) add_obstacles(l, &b);
     if (!waits_for_volume) add_next_attempt(s, e, &b);
+    if (g && g->claim) buf_add_str(&b, claim_sentence(g->claim, a));
     struct str text = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
     return text;

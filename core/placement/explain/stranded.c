@@ -2,7 +2,6 @@
 
 #include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
-#include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
 
 enum { MAX_NAMED = 5 };
@@ -64,9 +63,9 @@ struct pinned_starts stranded_check(struct command *c, const struct config *conf
     uint32_t n_left_behind = 0;
     if (!task_data_mb(config->api)) instance_count = 0;
 
-    for (const struct api_persistent_volume *v = store_first_volume(s->store, VOLUMES_OF_ROLE, job->role); v;
-         v = store_next_volume(s->store, VOLUMES_OF_ROLE, v)) {
-        if (!job_key_eq(v->job, job) || store_instance_volume(s->store, job, v->instance) != v) continue;
+    for (const struct api_persistent_volume *v = store_first_job_volume(s->store, job); v;
+         v = store_next_volume(s->store, VOLUMES_OF_JOB, v)) {
+        if (store_instance_volume(s->store, job, v->instance) != v) continue;
         if (v->instance >= instance_count) {
             n_left_behind += volume_user(s->store, v) != NULL;
             continue;

@@ -342,14 +342,17 @@ static void use_first_valid(struct sched *s, struct group *g)
         if (use_found(s, g)) break;
 }
 
-/* A task that has a volume needs no search. */
-static void preempt_at_volume(struct sched *s, struct group *g)
+/* A task that can run on one agent only needs no search. */
+static void preempt_at_own_agent(struct sched *s, struct group *g)
 {
-    const struct api_persistent_volume *v = data_volume(s, g);
-    bool reclaims = reclaim_is_due(s, g);
     bool waited = has_waited(s, g->unbooked) &&
                   s->mono_ms - s->preemption->registered_ms >= s->config.preemption_slot_search_initial_delay;
-    if ((waited || reclaims) && data_may_preempt(s, g)) (void)preemption_take(s, g, v->agent_id, v->host, !waited);
+    if (!waited && !reclaim_is_due(s, g)) return;
+
+    const struct api_persistent_volume *v = data_volume(s, g);
+    const struct api_host_attributes *host = store_host(s->store, g->pinned_host);
+    if (v && data_may_preempt(s, g)) (void)preemption_take(s, g, v->agent_id, v->host, !waited);
+    if (host) (void)preemption_take(s, g, host->slave_id, host->host, !waited);
 }
 
 void preemption_try(struct sched *s, struct group *g)
@@ -357,19 +360,12 @@ void preemption_try(struct sched *s, struct group *g)
     if (!s->config.enable_preemptor || g->reservation || !g->unbooked) return;
     const struct preemption *p = s->preemption;
     bool has_offers = sched_timer_is_set(&p->search) && s->mono_ms - p->registered_ms >= s->config.max_offer_wait;
-    if (g->data.is_pinned) {
-        if (has_offers) preempt_at_volume(s, g);
+    if (g->data.is_pinned || g->pinned_host.p) {
+        if (has_offers) preempt_at_own_agent(s, g);
         return;
     }
     if (has_offers) reclaim_try(s, g);
     if (g->reservation || g->search.list) return;
-    if (g->pin.host.p) { /* there is nothing to search */
-        const struct api_host_attributes *host = store_host(s->store, g->pin.host);
-        if (host && has_offers && s->mono_ms - p->registered_ms >= s->config.preemption_slot_search_initial_delay &&
-            has_waited(s, g->unbooked))
-            (void)preemption_take(s, g, host->slave_id, host->host, false);
-        return;
-    }
     if (g->search.found && has_waited(s, g->unbooked)) use_first_valid(s, g);
     if (!g->reservation) join_search(s, g);
 }

@@ -290,7 +290,9 @@ static bool makes_room(const struct sched *s, const struct agent_victims *a, con
     milli missing[RES_KINDS];
     const struct request *r = &g->request;
     for (int k = 0; k < RES_KINDS; k++) missing[k] = r->total[k] - a->free[r->revocable][k];
-    if (suffices(missing)) return config_fixed_ports(g->config) > 0; /* a victim may have one of them */
+
+    /* A victim may have one of the fixed ports, and what is free may be claimed. */
+    if (suffices(missing)) return config_fixed_ports(g->config) || claims_exist(s, a->host);
     for (const struct victim_class *c = a->classes; c < a->classes + a->n_classes; c++) {
         if (!may_preempt(g, role, c)) continue;
         for (int k = 0; k < RES_KINDS; k++)

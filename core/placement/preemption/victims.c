@@ -33,6 +33,7 @@ struct preemption_cost victim_cost(const struct task *t, const struct request *r
     if (t->status == API_SCHEDULE_STATUS_PREEMPTING) return (struct preemption_cost){ 0 };
     int64_t tier = r->preemptible ? 1 : 2;
     return (struct preemption_cost){ { [COST_PRODUCTION] = !r->preemptible,
+                                       [COST_PINNED] = config_is_pinned(t->config),
                                        [COST_RANK] = (tier << 32) + t->config->api->priority,
                                        [COST_TASKS] = 1,
                                        [COST_CPUS] = r->total[RES_CPUS],
@@ -41,7 +42,8 @@ struct preemption_cost victim_cost(const struct task *t, const struct request *r
 
 static bool goes_before(const struct sched *s, const struct victim *a, const struct victim *b)
 {
-    if (a->cost.v[COST_RANK] != b->cost.v[COST_RANK]) return a->cost.v[COST_RANK] < b->cost.v[COST_RANK];
+    for (int i = 0; i <= COST_RANK; i++)
+        if (a->cost.v[i] != b->cost.v[i]) return a->cost.v[i] < b->cost.v[i];
     for (int k = 0; k < RES_KINDS; k++) {
         milli x = victim_frees(s, &a->request, k, false), y = victim_frees(s, &b->request, k, false);
         if (x != y) return x > y;
@@ -83,11 +85,16 @@ void victims_list(struct sched *s, const struct api_host_attributes *host, struc
 
 /* ---------------- who goes ---------------- */
 
+bool is_more_important(const struct api_task_config *config, const struct request *r,
+                       const struct api_task_config *other, const struct request *other_request)
+{
+    if (r->preemptible != other_request->preemptible) return other_request->preemptible;
+    return config->priority > other->priority && str_eq(config->job->role, other->job->role);
+}
+
 bool victim_may_go(const struct victim *v, const struct api_task_config *config, const struct request *r)
 {
-    const struct api_task_config *other = v->task->config->api;
-    if (r->preemptible != v->request.preemptible) return v->request.preemptible;
-    return config->priority > other->priority && str_eq(config->job->role, other->job->role);
+    return is_more_important(config, r, v->task->config->api, &v->request);
 }
 
 struct balance {
@@ -107,6 +114,7 @@ static struct balance without_victims(const struct victims *all, const struct re
     struct balance b = { .fixed_ports = all->lacking_ports };
     for (int k = 0; k < RES_KINDS; k++) {
         b.missing[k] = r->total[k];
+        if (r->total[k]) b.missing[k] += all->claimed[k];
         if (all->offer) b.missing[k] -= all->offer->traits.free[r->revocable][k];
     }
     return b;
@@ -194,10 +202,14 @@ bool victims_host_suits(struct sched *s, const struct api_host_attributes *host,
 
 bool victims_choose(struct sched *s, struct victims *all, struct group *g)
 {
+    struct contender who = { g->config, &g->request, g->claim, .overrides = true };
+    struct claimed claimed = claims_beyond_bookings(s, &who, all->host->host, all->agent_id, all->offer);
+    memcpy(all->claimed, claimed.amount, sizeof(all->claimed));
     count_fixed_ports(all, g->config);
     struct balance b = without_victims(all, &g->request);
     all->n_chosen = 0;
-    if (suffices(&b) || fixed_port_booked(g->config, all->offer)) return false;
+    if (suffices(&b) || claimed.port || fixed_port_booked(g->config, all->offer)) return false;
+    if (!g->data.is_pinned && !data_volume_capacity(all->offer, g->data.size)) return false;
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
         if (!victim_may_go(&all->v[i], g->config->api, &g->request)) continue;
         b = with(s, b, &all->v[i], &g->request, 1);

@@ -111,6 +111,9 @@ struct HostAttributes {
   4: optional string slaveId
   /** Unset until a job with one instance per agent needs it. Not in Aurora. */
   20: optional AgentNumber agentNumber
+  /** The agent has made an offer since the records of volumes were last lost, so its idle volumes have records. Not in
+   * Aurora. */
+  21: optional bool volumesKnown
 }
 
 struct HostStatus {
@@ -639,7 +642,7 @@ struct CommandTask {
 // ---------------------------------------------------------------- persistent volumes (not in Aurora)
 
 enum VolumeState {
-  /** Mesos has been asked for it, and has not offered it yet. */
+  /** Mesos has been asked for it, and no task has started on it yet. */
   CREATING = 0,
   READY = 1,
   /** It is destroyed when its agent offers it. */
@@ -669,6 +672,10 @@ struct PersistentVolume {
   12: optional string taskId
   /** Not stored: the instance has another volume, and uses this one only after that is deleted. */
   13: optional bool spare
+  /** The role that it is reserved for in Mesos. */
+  14: optional string mesosRole
+  /** Not stored: mesosRole is not the scheduler's -mesos_role, so Mesos does not offer it. */
+  15: optional bool otherRole
 }
 
 struct VolumesResult {
