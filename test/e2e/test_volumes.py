@@ -210,6 +210,45 @@ class VolumesTest(VolumeCase):
         self.run_client("job run KEY", database(2))
         self.wait_on_disk({volume["id"]: ["v1", "v2"]})
 
+    def test_a_volume_of_another_role_is_neither_used_nor_reported_as_deleted(self):
+        self.start()
+        self.run_client("job run KEY", database(1))
+        volume, = self.volumes()
+        self.assertEqual(volume["mesosRole"], "aurora")
+        self.wait_on_disk({volume["id"]: ["v1"]})
+        self.run_client("job stop KEY")
+
+        self.change_role("aurora", "other")
+        self.run_client("job start --detach KEY")
+        reason = "reserved for the Mesos role aurora"
+        wait_until(lambda: reason in self.run_client("job status KEY"), 60, pause=0.2, what=reason)
+        self.assertIn("other role", self.run_client("volume list"))
+        self.run_client("job stop KEY")
+        said = self.run_client("volume delete KEY/0")
+        self.assertIn("the data stays", said)
+        self.assertNotIn("Deleted", said)
+        self.run_client("job run www-data/prod/other", {"command": "true", "service": False, "where": {"host": volume["host"]}})
+        self.assertEqual([v["state"] for v in self.volumes()], ["DELETING"])
+
+        self.change_role("other", "aurora")
+        self.wait_on_disk({})
+
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "the agents' resources are those of mesos-local")
+    def test_plans_count_no_statically_reserved_disk_for_volumes(self):
+        self.c = self.enterContext(Cluster(agents=1, flags=FLAGS, simulate=True,
+                                           agent_resources="cpus:4;mem:4096;disk:250;disk(aurora):5000"))
+        wait_until(lambda: self.c.scheduler.var("outstanding_offers") == 1, 60)
+        self.assertIn("capacity for 2 of 3", self.run_client("job plan KEY", database(1, instances=3)))
+        self.run_client("job run --detach KEY", database(1, instances=3))
+        wait_until(lambda: len(self.c.tasks(statuses=["RUNNING"])) == 2, 60, what="two instances run")
+        reason = "too little unreserved disk"
+        wait_until(lambda: reason in self.run_client("job status KEY"), 60, pause=0.2, what=reason)
+
+    def change_role(self, old, new):
+        argv = self.c.scheduler.argv
+        argv[argv.index(f"-mesos_role={old}")] = f"-mesos_role={new}"
+        self.restart_scheduler(self.c.build)
+
     def restart_scheduler(self, build):
         self.c.scheduler.stop()
         self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"

@@ -26,14 +26,9 @@ enum { SECOND = 1000, ACTIONS = 40, JOBS = 3, PLAIN_JOB = JOBS - 1, MAX_SIZE = 3
 
 /* ---------------- requests ---------------- */
 
-/* In the arguments, ' stands for ". */
 static bool call(struct volume_agents *m, const char *method, const char *arguments)
 {
-    char *json = (char *)arena_str(&m->arena, str_c(arguments)).p;
-    for (char *quote = strchr(json, '\''); quote; quote = strchr(quote, '\'')) *quote = '"';
-    const struct api_response *r = rig_call_json(&m->rig, method, json);
-    if (getenv("TRACE")) printf("%lld %s %.110s: %s\n", (long long)m->rig.now_ms, method, json, rig_answer(&m->rig, r));
-    return r->response_code == API_RESPONSE_CODE_OK;
+    return volume_agents_call(m, method, arguments);
 }
 
 static const char *key_of(struct volume_agents *m, int job)
@@ -118,6 +113,20 @@ static bool delete_volume(struct volume_agents *m, const struct api_persistent_v
     return is_accepted;
 }
 
+/* What the snapshot of a release without volumes keeps. */
+static void drop_records(struct volume_agents *m, struct store *state)
+{
+    store_clear_volumes(state);
+    for (int i = 0; i < VOLUME_AGENTS; i++) {
+        const struct api_host_attributes *known = store_host(m->rig.mirror, arena_strf(&m->arena, "host%d", i));
+        if (!known) continue;
+        struct api_host_attributes host = *known;
+        host.has_volumes_known = host.volumes_known = false;
+        struct api_save_host_attributes op = { .host_attributes = &host };
+        assert_int_equal(store_apply(state, &(struct api_op){ .save_host_attributes = &op }), 0);
+    }
+}
+
 static struct volume_agents *start(uint64_t seed, int agent_cpus, bool prunes, char why[256])
 {
     static struct executor_setting executor = { .name = { "CommandExecutor", 15 }, .runs_as_role = true };
@@ -126,6 +135,7 @@ static struct volume_agents *start(uint64_t seed, int agent_cpus, bool prunes, c
     config.executors = &executor;
     config.n_executors = 1;
     config.has_mesos_role = true;
+    config.mesos_role = STR("aurora");
     config.enable_update_affinity = seed % 3 == 0;
     config.initial_flapping_task_delay = config.max_reschedule_task_delay_on_startup = SECOND;
     config.max_flapping_task_delay = 2 * SECOND;
@@ -199,7 +209,7 @@ static void lose_records(struct run *r, bool restores, struct totals *totals)
     struct volume_agents *m = r->m;
     if (deletion_is_pending(m) || (restores && !r->backup)) return;
     struct store *state = rig_copy_store(restores ? r->backup : m->rig.mirror);
-    if (!restores) store_clear_volumes(state);
+    if (!restores) drop_records(m, state);
     for (const struct model_reservation *v = m->reservations; v < m->reservations + m->n_reservations; v++)
         if (v->state == DISK_IS_VOLUME && m->agents[v->agent].is_down && (restores || !has_witness(m, v)))
             volume_agents_return(m, v->agent, draw(r, 2));
@@ -261,7 +271,7 @@ static void act(struct run *r, struct totals *totals)
 static void repair(struct run *r)
 {
     struct volume_agents *m = r->m;
-    m->crash_percent = m->drop_percent = 0;
+    m->crash_percent = m->drop_percent = m->forget_percent = 0;
     return_all_agents(r);
     (void)call(m, "endMaintenance", "{'hosts':{'hostNames':['host0','host1','host2']}}");
     (void)call(m, "triggerImplicitTaskReconciliation", "{}");
@@ -312,6 +322,7 @@ static void run_seed(uint64_t seed, char why[256], void *totals)
     struct run r = { .m = start(seed, 32, seed % 2, why) };
     r.m->crash_percent = draw(&r, 3) * 8;
     r.m->drop_percent = draw(&r, 3) * 10;
+    r.m->forget_percent = draw(&r, 2) * 20;
     for (int i = 0; i < ACTIONS && !why[0]; i++) act(&r, totals);
     repair(&r);
     check_end(r.m, totals);
@@ -513,6 +524,170 @@ static void denied_operations_leave_the_agent_to_other_jobs(void **state)
     assert_true(m->n_offers < 60);
 }
 
+static void a_volume_that_its_agent_never_had_is_created_again(void **state)
+{
+    struct volume_agents *m = *state;
+    m->forget_percent = 100;
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 1, .size = 1, .data_mb = DATA_MB }));
+    volume_agents_run(m, 10 * SECOND);
+    assert_int_equal(list_volumes(m)->volumes[1].state, API_VOLUME_STATE_CREATING);
+
+    m->forget_percent = 0;
+    volume_agents_run(m, 60 * SECOND);
+    assert_non_null(volume_agents_process(m, instance_name(m, 1, 0)));
+    assert_int_equal(list_volumes(m)->volumes[1].state, API_VOLUME_STATE_READY);
+}
+
+/* Stops job 0, leaves no task of it, and fills all agents with job 2. */
+static void fill_all_agents(struct volume_agents *m)
+{
+    stop_job(m, 0);
+    assert_true(call(m, "pruneTasks", "{'query':{'jobName':'j0'}}"));
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 2, .size = VOLUME_AGENTS, .cpus = 4 }));
+    volume_agents_run(m, 10 * SECOND);
+}
+
+/* Kills the tasks of job 2 that are on the agent, or else all others. */
+static void make_room(struct volume_agents *m, int agent, bool is_there)
+{
+    for (int i = 0; i < VOLUME_AGENTS; i++) {
+        const struct model_process *p = volume_agents_process(m, instance_name(m, 2, i));
+        if (p && (p->agent == agent) == is_there)
+            assert_true(call_on_job(m, "killTasks", 2, TEXT(m, ",'instances':[%d]", i)));
+    }
+}
+
+static void a_full_agent_hides_no_volume_after_a_rollback(void **state)
+{
+    struct volume_agents *m = *state;
+    int agent = m->processes[0].agent;
+    fill_all_agents(m);
+    make_room(m, agent, false);
+    struct store *older = rig_copy_store(m->rig.mirror);
+    drop_records(m, older);
+    volume_agents_fail_over(m, older);
+    store_free(older);
+
+    assert_true(deploy(m, "applyJob", (struct file){ .size = 1, .data_mb = DATA_MB }));
+    volume_agents_run(m, 60 * SECOND);
+    volume_agents_fail_over(m, NULL);
+    volume_agents_run(m, 60 * SECOND);
+    assert_string_equal(violation, "");
+    assert_says(explanation(m, 0), TEXT(m, "may have a volume on host%d", agent));
+
+    make_room(m, agent, true);
+    volume_agents_run(m, 20 * SECOND);
+    assert_non_null(volume_agents_process(m, instance_name(m, 0, 0)));
+}
+
+static void a_full_agent_delays_no_volume_after_a_failover(void **state)
+{
+    struct volume_agents *m = *state;
+    fill_all_agents(m);
+    make_room(m, 0, false);
+    volume_agents_fail_over(m, NULL);
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 1, .size = 1, .data_mb = DATA_MB }));
+    volume_agents_run(m, 15 * SECOND);
+    assert_non_null(volume_agents_process(m, instance_name(m, 1, 0)));
+}
+
+static void an_agent_full_of_unknown_tasks_hides_no_volume(void **state)
+{
+    struct volume_agents *m = *state;
+    int agent = m->processes[0].agent;
+    fill_all_agents(m);
+    make_room(m, agent, false);
+    for (int i = 0; i < m->n_processes; i++)
+        if (m->processes[i].agent == agent) m->processes[i].exits_ms = m->rig.now_ms + 30 * SECOND;
+    struct store *empty = store_new();
+    volume_agents_fail_over(m, empty);
+    store_free(empty);
+    set_quota(m, 1000);
+    assert_true(deploy(m, "applyJob", (struct file){ .size = 1, .data_mb = DATA_MB }));
+    volume_agents_run(m, 60 * SECOND);
+    assert_non_null(volume_agents_process(m, instance_name(m, 0, 0)));
+}
+
+static void a_new_volume_avoids_an_idle_sibling_while_it_can(void **state)
+{
+    struct volume_agents *m = *state;
+    assert_true(
+        deploy(m, "applyJob", (struct file){ .job = 1, .size = 2, .data_mb = DATA_MB, .is_one_per_host = true }));
+    volume_agents_run(m, 10 * SECOND);
+    int idle = volume_agents_volume(m, instance_name(m, 1, 1))->agent;
+    assert_true(call_on_job(m, "scaleJob", 1, ",'instances':1"));
+    volume_agents_run(m, 10 * SECOND);
+
+    for (int round = 0; round <= 5; round++) {
+        bool has_choice = round < 5;
+        stop_job(m, 1);
+        assert_true(delete_volume(m, &list_volumes(m)->volumes[1]));
+        for (int i = 0; i < VOLUME_AGENTS && !has_choice; i++)
+            if (i != idle) volume_agents_lose(m, i, false);
+        volume_agents_run(m, 10 * SECOND);
+        assert_true(call_on_job(m, "startJob", 1, ""));
+        volume_agents_run(m, 10 * SECOND);
+        assert_int_equal(volume_agents_process(m, instance_name(m, 1, 0))->agent != idle, has_choice);
+    }
+}
+
+static void new_volumes_are_spread_evenly(void **state)
+{
+    struct volume_agents *m = *state;
+    stop_job(m, 0);
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 1, .size = 3 * VOLUME_AGENTS, .data_mb = DATA_MB }));
+    volume_agents_run(m, 20 * SECOND);
+    int n[VOLUME_AGENTS] = { 0 };
+    for (int i = 0; i < 3 * VOLUME_AGENTS; i++) n[volume_agents_volume(m, instance_name(m, 1, i))->agent]++;
+    for (int i = 0; i < VOLUME_AGENTS; i++) assert_int_equal(n[i], 3);
+}
+
+static void idle_volumes_that_block_a_task_are_named(void **state)
+{
+    struct volume_agents *m = *state;
+    struct file large = { .job = 1, .size = VOLUME_AGENTS, .data_mb = 9000, .is_preemptible = true };
+    assert_true(deploy(m, "applyJob", large));
+    volume_agents_run(m, 10 * SECOND);
+    large.job = 2;
+    assert_true(deploy(m, "applyJob", large));
+    volume_agents_run(m, 10 * SECOND);
+    assert_null(strstr(explanation(m, 2), "idle"));
+
+    stop_job(m, 1);
+    assert_says(explanation(m, 2), "3 hold idle volumes");
+    const struct api_explain_result *r = m->rig.reply->result->explain_result;
+    assert_says(r->remedies[r->n_remedies - 1].p, "web/prod/j1/2 on host");
+}
+
+static void a_flag_makes_all_volumes_need_quota(void **state)
+{
+    struct volume_agents *m = *state;
+    m->rig.config.volumes_need_quota = true;
+    volume_agents_fail_over(m, NULL);
+    set_quota(m, 3 * DATA_MB + SANDBOX_MB);
+    struct file f = { .job = 1, .size = 3, .data_mb = DATA_MB, .is_preemptible = true };
+    assert_false(deploy(m, "applyJob", f));
+    assert_says(rig_answer(&m->rig, m->rig.reply), "disk quota exceeded by 500.00 MB");
+
+    /* Both are admitted, since neither has a volume yet. */
+    f.size = 2;
+    assert_true(deploy(m, "applyJob", f));
+    assert_true(
+        deploy(m, "applyJob", (struct file){ .job = 2, .size = 1, .data_mb = DATA_MB, .is_preemptible = true }));
+    volume_agents_run(m, 20 * SECOND);
+    assert_int_equal(list_volumes(m)->n_volumes, 3);
+    assert_says(explanation(m, list_volumes(m)->volumes[2].job->name.p[1] == '1' ? 2 : 1), "disk quota is used up");
+
+    set_quota(m, 4 * DATA_MB + SANDBOX_MB);
+    volume_agents_run(m, 10 * SECOND);
+    stop_job(m, 1);
+    assert_false(call_on_job(m, "scaleJob", 2, ",'instances':2"));
+    assert_false(call_on_job(m, "scaleJob", 0, ",'instances':2"));
+    assert_true(call_on_job(m, "startJob", 1, ""));
+    f.version++;
+    assert_true(deploy(m, "applyJob", f));
+}
+
 int main(int argc, char **argv)
 {
     (void)argc;
@@ -527,6 +702,14 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(volumes_respect_a_limit_per_host, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_drain_knows_what_cannot_move, set_up, tear_down),
         cmocka_unit_test_setup_teardown(denied_operations_leave_the_agent_to_other_jobs, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_volume_that_its_agent_never_had_is_created_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_agent_hides_no_volume_after_a_rollback, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_agent_delays_no_volume_after_a_failover, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_agent_full_of_unknown_tasks_hides_no_volume, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_volume_avoids_an_idle_sibling_while_it_can, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(new_volumes_are_spread_evenly, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(idle_volumes_that_block_a_task_are_named, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_flag_makes_all_volumes_need_quota, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

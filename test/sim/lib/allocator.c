@@ -59,12 +59,19 @@ static void kill_process(struct allocator *m, struct str task_id)
     }
 }
 
+static void revive(struct allocator *m)
+{
+    for (int i = 0; i < m->n_agents; i++) m->agents[i].refused_until_ms = 0;
+    m->next_round_ms = m->rig.now_ms;
+}
+
 static void on_step(struct rig *r)
 {
     struct allocator *m = container_of(r, struct allocator, rig);
     for (uint32_t i = 0; i < r->update.n_effects; i++) {
         const struct effect *e = &r->update.effects[i];
         if (e->type == EFFECT_KILL) kill_process(m, e->kill.task_id);
+        if (e->type == EFFECT_REVIVE && m->honours_revive) revive(m);
         for (uint32_t k = 0; e->type == EFFECT_LAUNCH && k < e->launch.n_tasks; k++)
             start_process(m, e->launch.tasks[k].task);
         for (uint32_t k = 0; e->type == EFFECT_DECLINE && k < e->decline.n; k++)
@@ -102,6 +109,7 @@ static const struct offer *outstanding_offer(const struct allocator *m, int agen
 static void allocate(struct allocator *m)
 {
     int first = allocator_draw(m, 0, m->n_agents - 1);
+    m->next_round_ms = m->rig.now_ms + ALLOCATOR_ROUND_MS;
     for (int k = 0; k < m->n_agents; k++) {
         int i = (first + k) % m->n_agents;
         const struct allocator_agent *a = &m->agents[i];
@@ -111,7 +119,6 @@ static void allocate(struct allocator *m)
             rig_offer(&m->rig, arena_strf(&m->arena, "a%d", i).p, cpus, PLENTY_MB, PLENTY_MB,
                       (i + a->has_moved) % 2 ? "rack=r1" : "rack=r0");
     }
-    m->next_round_ms = m->rig.now_ms + ALLOCATOR_ROUND_MS;
 }
 
 void allocator_run(struct allocator *m, int64_t ms)
@@ -166,6 +173,7 @@ struct allocator *allocator_new(uint64_t seed, const struct sched_config *config
     struct allocator *m = xcalloc(1, sizeof(*m));
     assert(agents <= ALLOCATOR_AGENTS);
     m->rng.state = seed;
+    m->honours_revive = seed % 4 != 0;
     m->n_agents = agents;
     m->agent_cpus = cpus;
     for (int i = 0; i < agents; i++) m->agents[i].died_ms = NOT_YET;

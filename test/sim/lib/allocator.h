@@ -1,5 +1,4 @@
-/* Agents behind a Mesos allocator, for a scheduler core on virtual time. Once a second each agent offers the CPUs that
- * are neither used nor offered. The model records every process that ever ran; checkers judge by that record. */
+/* Agents behind a Mesos allocator, for a scheduler core on virtual time. Once a second, and after a REVIVE, each agent offers the CPUs that are neither used nor offered. The model records every process that ever ran; checkers judge by that record. */
 #ifndef AURORA_SIM_ALLOCATOR_H
 #define AURORA_SIM_ALLOCATOR_H
 
@@ -32,7 +31,8 @@ struct allocator {
     struct rng rng;
     struct arena arena;
     int n_agents, agent_cpus;
-    int max_kill_ms; /* a killed process exits after a random time up to this */
+    int max_kill_ms;     /* a killed process exits after a random time up to this */
+    bool honours_revive; /* in three of four seeds */
     int64_t next_round_ms;
     struct allocator_agent agents[ALLOCATOR_AGENTS];
     struct launched launches[ALLOCATOR_LAUNCHES];

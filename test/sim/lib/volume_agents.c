@@ -7,8 +7,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TICK_MS = 100, ROUND_MS = 1000, MAX_KILL_MS = 3000, PLENTY_MB = 100000, FROM_MASTER = 0, FROM_EXECUTOR = 2 };
-enum { CPUS_ENTRY, RAM_ENTRY, DISK_ENTRY, FIRST_RESERVATION_ENTRY };
+enum { TICK_MS = 100, ROUND_MS = 1000, MAX_KILL_MS = 3000, DESTROY_MS = 1500, FROM_MASTER = 0, FROM_EXECUTOR = 2 };
+enum { CPUS_ENTRY, RAM_ENTRY, DISK_ENTRY, PORT_ENTRY, FIRST_RESERVATION_ENTRY };
 
 #define EACH_PROCESS(m, p)                                                                                             \
     for (struct model_process * (p) = (m)->processes; (p) < (m)->processes + (m)->n_processes; (p)++)
@@ -22,6 +22,15 @@ void volume_agents_require(struct volume_agents *m, bool holds, const char *fmt,
     va_start(ap, fmt);
     (void)vsnprintf(m->why, 256, fmt, ap);
     va_end(ap);
+}
+
+bool volume_agents_call(struct volume_agents *m, const char *method, const char *arguments)
+{
+    char *json = (char *)arena_str(&m->arena, str_c(arguments)).p;
+    for (char *quote = strchr(json, '\''); quote; quote = strchr(quote, '\'')) *quote = '"';
+    const struct api_response *r = rig_call_json(&m->rig, method, json);
+    if (getenv("TRACE")) printf("%lld %s %.110s: %s\n", (long long)m->rig.now_ms, method, json, rig_answer(&m->rig, r));
+    return r->response_code == API_RESPONSE_CODE_OK;
 }
 
 static bool happens(struct volume_agents *m, int percent)
@@ -139,6 +148,7 @@ static void start_process(struct volume_agents *m, int agent, struct str offer_i
     for (const struct carve *c = lt->task_resources; c < lt->task_resources + lt->n_task_resources; c++) {
         if (c->index == CPUS_ENTRY) p.cpus += (int)(c->amount / 1000);
         if (c->index == DISK_ENTRY) p.disk_mb += (int)(c->amount / 1000);
+        p.has_port |= c->index == PORT_ENTRY;
     }
 
     bool wants_data = task_data_mb(t->config->api) > 0;
@@ -146,9 +156,15 @@ static void start_process(struct volume_agents *m, int agent, struct str offer_i
                           "data: %s is launched on the wrong volume, or on none", p.instance.p);
     EACH_PROCESS(m, other)
     {
-        volume_agents_require(m, !p.volume || !other->is_alive || other->volume != p.volume, "once: %s runs twice",
+        bool writes = other->is_alive || other->destroyed_ms > m->rig.now_ms;
+        volume_agents_require(m, !p.volume || !writes || other->volume != p.volume, "once: %s runs twice",
                               p.instance.p);
     }
+    if (p.volume && !p.volume->was_used && m->forget_percent && happens(m, m->forget_percent)) {
+        p.volume->state = DISK_UNRESERVED;
+        volume_agents_exit(&p, RIG_LOST);
+    }
+    if (p.volume) p.volume->was_used = true;
     m->processes[m->n_processes++] = p;
     if (getenv("TRACE")) printf("%lld launch %s on a%d\n", (long long)m->rig.now_ms, p.instance.p, agent);
 }
@@ -181,6 +197,10 @@ static void receive(struct volume_agents *m, const struct effect *e)
         int agent = take_offer(m, e->decline.offer_ids[i]);
         if (agent >= 0) m->agents[agent].refused_until_ms = m->rig.now_ms + e->decline.refuse_ms;
     }
+    if (e->type == EFFECT_REVIVE && m->honours_revive) {
+        for (int i = 0; i < VOLUME_AGENTS; i++) m->agents[i].refused_until_ms = 0;
+        m->next_round_ms = m->rig.now_ms;
+    }
     if (e->type == EFFECT_RECONCILE && !e->reconcile.n) ask_about(m, (struct str){ 0 });
     for (uint32_t i = 0; e->type == EFFECT_RECONCILE && i < e->reconcile.n; i++)
         ask_about(m, e->reconcile.tasks[i].task_id);
@@ -210,13 +230,14 @@ static void on_step(struct rig *r)
 
 static void report(struct volume_agents *m, struct str task_id, struct str agent, int state, bool from_agent)
 {
-    rig_status_of(&m->rig, &(struct status_update){ .task_id = task_id,
-                                                    .agent_id = agent,
-                                                    .state = state,
-                                                    .source = from_agent ? FROM_EXECUTOR : FROM_MASTER,
-                                                    .has_uuid = from_agent,
-                                                    .reason = -1,
-                                                    .timestamp_ms = -1 });
+    rig_status_of(&m->rig,
+                  &(struct status_update){ .task_id = task_id,
+                                           .agent_id = agent,
+                                           .state = state,
+                                           .source = from_agent && state != RIG_LOST ? FROM_EXECUTOR : FROM_MASTER,
+                                           .has_uuid = from_agent,
+                                           .reason = -1,
+                                           .timestamp_ms = -1 });
 }
 
 static void reconcile_task(struct volume_agents *m, struct str task_id)
@@ -243,12 +264,14 @@ static void allocate(struct volume_agents *m, int agent)
 {
     struct model_agent *a = &m->agents[agent];
     struct model_offer spare = { .cpus = m->agent_cpus - a->offers[0].cpus - a->offers[1].cpus,
-                                 .disk_mb = VOLUME_AGENT_DISK_MB - a->offers[0].disk_mb - a->offers[1].disk_mb };
+                                 .disk_mb = VOLUME_AGENT_DISK_MB - a->offers[0].disk_mb - a->offers[1].disk_mb,
+                                 .has_port = !a->offers[0].has_port && !a->offers[1].has_port };
     EACH_PROCESS(m, p)
     {
         if (p->agent != agent || !p->is_alive) continue;
         spare.cpus -= p->cpus;
         spare.disk_mb -= p->disk_mb;
+        spare.has_port &= !p->has_port;
     }
     EACH_RESERVATION(m, r)
     {
@@ -269,10 +292,16 @@ static void allocate(struct volume_agents *m, int agent)
                          .n_resources = FIRST_RESERVATION_ENTRY,
                          .volumes = ARENA_ARRAY(&held->arena, struct offer_volume, (size_t)m->n_reservations),
                          .unavailable_from_ms = -1 };
-    const milli amounts[] = { [RES_CPUS] = spare.cpus, [RES_RAM_MB] = PLENTY_MB, [RES_DISK_MB] = spare.disk_mb };
+    static struct port_range port = { MODEL_PORT, MODEL_PORT };
+    const milli amounts[] = { [RES_CPUS] = spare.cpus,
+                              [RES_RAM_MB] = (milli)spare.cpus * MODEL_MB_PER_CPU,
+                              [RES_DISK_MB] = spare.disk_mb,
+                              [RES_PORTS] = spare.has_port };
     for (uint32_t i = 0; i < o->n_resources; i++)
         o->resources[i] =
             (struct offer_resource){ .kind = (enum resource_kind)i, .index = i, .amount = 1000 * amounts[i] };
+    o->resources[PORT_ENTRY].ranges = &port;
+    o->resources[PORT_ENTRY].n_ranges = spare.has_port;
     EACH_RESERVATION(m, r)
     {
         if (r->agent != agent || r->state == DISK_UNRESERVED || r->offer_id.p || is_used(m, r)) continue;
@@ -299,8 +328,8 @@ void volume_agents_run(struct volume_agents *m, int64_t ms)
         if (m->has_crashed) volume_agents_fail_over(m, NULL);
         if (m->rig.now_ms >= m->next_round_ms) {
             int first = (int)rng_below(&m->rng, VOLUME_AGENTS);
-            for (int i = 0; i < VOLUME_AGENTS; i++) allocate(m, (first + i) % VOLUME_AGENTS);
             m->next_round_ms = m->rig.now_ms + ROUND_MS;
+            for (int i = 0; i < VOLUME_AGENTS; i++) allocate(m, (first + i) % VOLUME_AGENTS);
         }
 
         for (uint32_t n = m->n_asked; n; n--) {
@@ -310,7 +339,10 @@ void volume_agents_run(struct volume_agents *m, int64_t ms)
         }
         EACH_PROCESS(m, p)
         {
-            if (p->is_alive && p->exits_ms && p->exits_ms <= m->rig.now_ms) volume_agents_exit(p, RIG_KILLED);
+            if (p->is_alive && p->exits_ms && p->exits_ms <= m->rig.now_ms) {
+                volume_agents_exit(p, RIG_KILLED);
+                p->destroyed_ms = m->rig.now_ms + DESTROY_MS;
+            }
             if (!p->is_acknowledged && !m->agents[p->agent].is_down)
                 report(m, p->task_id, agent_id(m, p->agent), p->state, true);
         }
@@ -372,6 +404,7 @@ struct volume_agents *volume_agents_new(uint64_t seed, const struct sched_config
     struct volume_agents *m = xcalloc(1, sizeof(*m));
     m->rng.state = seed;
     m->why = why;
+    m->honours_revive = seed % 4 != 0;
     m->agent_cpus = cpus;
     rig_init(&m->rig, config);
     m->rig.after_step = on_step;

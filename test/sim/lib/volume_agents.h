@@ -1,9 +1,9 @@
 /* Agents with reservations and persistent volumes behind a Mesos master, for a scheduler core on virtual time. As in
- * Mesos, operations have no result, and a volume is offered only while no process uses it. The model judges each call
+ * Mesos, operations have no result, and a volume is offered as soon as its task is terminal. The model judges each call
  * by what exists on the agents:
  *
  *   data     a task with `data` is launched on the volume of its instance, and no other task on any volume
- *   once     no two processes of an instance with `data` are alive
+ *   once     no two processes of an instance with `data` are alive, not even while the agent destroys one
  *   single   no volume is created for an instance that has one
  *   kept     only volumes that a user has deleted are destroyed */
 #ifndef AURORA_SIM_VOLUME_AGENTS_H
@@ -13,6 +13,8 @@
 #include "test/lib/sched_rig.h"
 
 enum { VOLUME_AGENTS = 3, VOLUME_AGENT_DISK_MB = 10000, MODEL_RESERVATIONS = 1000, MODEL_PROCESSES = 2000 };
+/* The only port that agents offer, and the memory that they offer with each CPU. */
+enum { MODEL_PORT = 8080, MODEL_MB_PER_CPU = 1000 };
 
 struct model_reservation {
     enum { DISK_UNRESERVED, DISK_RESERVED, DISK_IS_VOLUME } state;
@@ -20,21 +22,25 @@ struct model_reservation {
     int agent, size_mb;
     struct str offer_id; /* unset: it is not offered */
     bool is_deleted;     /* by a user */
+    bool was_used;
 };
 
 struct model_process {
     struct str task_id, instance;
     int agent, cpus, disk_mb;
+    bool has_port;
     struct model_reservation *volume; /* NULL: none */
     bool is_alive;
-    int64_t exits_ms; /* after a kill; 0: none has arrived */
-    int state;        /* RIG_RUNNING and so on */
+    int64_t exits_ms;     /* after a kill; 0: none has arrived */
+    int64_t destroyed_ms; /* its children may write until then; 0: it is alive, or its agent has died */
+    int state;            /* RIG_RUNNING and so on */
     bool is_acknowledged;
 };
 
 struct model_offer {
     struct str id; /* unset: the place is free */
     int cpus, disk_mb;
+    bool has_port;
 };
 
 struct model_agent {
@@ -58,14 +64,18 @@ struct volume_agents {
     struct str *asked; /* task ids of a reconciliation; an unset one stands for all */
     uint32_t n_asked, cap_asked;
 
-    int drop_percent;  /* of operations on reservations, which the master drops */
-    int crash_percent; /* of ACCEPT calls, before or after which the leader crashes */
-    bool has_crashed;  /* its further calls are lost */
+    bool honours_revive;
+    int forget_percent; /* of new volumes, whose agent crashes before it has read their creation and first launch */
+    int drop_percent;   /* of operations on reservations, which the master drops */
+    int crash_percent;  /* of ACCEPT calls, before or after which the leader crashes */
+    bool has_crashed;   /* its further calls are lost */
     int n_crashes;
 };
 
 struct volume_agents *volume_agents_new(uint64_t seed, const struct sched_config *config, int cpus, char why[256]);
 void volume_agents_free(struct volume_agents *m);
+/* Returns whether the response is OK. In the JSON arguments, ' stands for ". */
+bool volume_agents_call(struct volume_agents *m, const char *method, const char *arguments);
 void volume_agents_run(struct volume_agents *m, int64_t ms);
 /* A new leader takes over with this state, or with NULL that of the log. */
 void volume_agents_fail_over(struct volume_agents *m, const struct store *state);
