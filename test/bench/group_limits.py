@@ -11,6 +11,7 @@ import struct
 import time
 from pathlib import Path
 
+import collection_pairs
 import cost_cases
 import costs
 from cluster import Cluster, free_port, wait_until
@@ -20,6 +21,7 @@ SCALE = float(os.environ.get("LIMITS_SCALE", "1"))
 READ_TASKS = int(os.environ.get("READ_TASKS", "1000000"))
 COLLECTIONS = {"roles": 10000, "quotas": 10000, "jobs": 100000, "cron jobs": 100000, "updates": 10000, "agents": 100000,
                "pending tasks": 1000000, "running tasks": 100000, "instances": 50000, "large configs": 100}
+PAIRED_VOLUMES = 5000
 COLLECTION_MEMORY_MB = 2048
 MB = 1 << 20
 BINARY = "application/vnd.apache.thrift.binary"
@@ -64,6 +66,18 @@ def run_collections(build, _rounds):
         if kind == "roles":
             many, few = (m["removing"].cpu_ns / 1e6 for m in (measured, costs.measure_collection(build, kind, n // 10)))
             row(f"removing {n:,} roles", f"{many:.0f} ms CPU", f"a tenth: {few:.0f} ms", f"{many / few:.1f}", "10")
+    run_pairs(build)
+
+
+def run_pairs(build):
+    n = min(int(PAIRED_VOLUMES * SCALE), PAIRED_VOLUMES) // 500 * 500 or 500
+    for other in (*collection_pairs.PAIRS, collection_pairs.ONE_JOB):
+        large, small = (collection_pairs.measure(build, other, size, COLLECTION_MEMORY_MB) for size in (n, n // 10))
+        report_worst(f"{n:,} volumes and {other}", large)
+        for phase in large:
+            many, few = large[phase].cpu_ns / 1e6, small[phase].cpu_ns / 1e6
+            row(f"{n:,} volumes and {other}: {phase}", f"{many:.0f} ms CPU", f"a tenth: {few:.0f} ms",
+                f"{many / few:.1f}", "<= 15")
 
 
 def count_bytes(stream):
