@@ -5,6 +5,7 @@
  * and core/per_agent catches up later. */
 #include "core/placement/explain/bound_fit.h"
 #include "core/sched/availability.h"
+#include "core/thrift/task_data.h"
 #include "core/update/updater_impl.h"
 
 #include <assert.h>
@@ -35,12 +36,20 @@ static bool is_serving_or_starting(const struct task *t)
     return status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t);
 }
 
+/* Its claim keeps its place, for example while its volume is being released. */
+static bool will_start(struct sched *s, const struct task *t)
+{
+    if (!status_in(t->status, ST(PENDING) | ST(THROTTLED) | ST(RESTARTING)) || !task_data_mb(t->config->api))
+        return false;
+    return !bound_lacks_room(s, &(struct bound_question){ .config = t->config, .instance = t->instance_id });
+}
+
 bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
 {
     if (!i->target) return false;
 
-    /* Nothing is lost by replacing an instance that is down. */
-    if (v == INSTANCE_KILL) return is_serving_or_starting(t) && next_task_lacks_room(s, i);
+    /* Nothing is lost by replacing an instance that stays down. */
+    if (v == INSTANCE_KILL) return (is_serving_or_starting(t) || will_start(s, t)) && next_task_lacks_room(s, i);
 
     /* Other jobs want all their instances, so the update waits for a pending one. */
     if (!i->target->is_per_agent) return false;
