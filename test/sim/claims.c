@@ -31,7 +31,8 @@ static const struct {
 
 struct run {
     struct volume_agents *m;
-    const char *tier; /* of the services */
+    const char *tier;  /* of the services */
+    int database_cpus; /* in its updates; it begins with 1 */
     int n_versions;
 };
 
@@ -171,7 +172,7 @@ static void act(struct run *r)
     int dice = draw(r, 100), job = draw(r, SERVICES), agent = draw(r, VOLUME_AGENTS);
     const char *name = services[job].name;
     if (dice < 20) {
-        (void)deploy_service(r, job, 1);
+        (void)deploy_service(r, job, job == DATABASE ? r->database_cpus : 1);
     } else if (dice < 27) {
         steer_update(r, draw(r, 2) ? "rollbackJobUpdate" : "abortJobUpdate", name);
     } else if (dice < 37) {
@@ -224,6 +225,7 @@ static void run_seed(uint64_t seed, char why[256], void *launches)
     bool is_production = seed % 3 != 0;
     struct run r = start(seed, is_production ? "preferred" : "preemptible", why);
     r.m->forget_percent = draw(&r, 2) * 30;
+    r.database_cpus = 1 + draw(&r, 2);
     for (int job = 0; job < SERVICES; job++) assert_true(deploy_service(&r, job, 1));
     volume_agents_run(r.m, 10 * SECOND);
     add_waiting_tasks(&r, "revocable");

@@ -538,6 +538,22 @@ static void a_volume_that_its_agent_never_had_is_created_again(void **state)
     assert_int_equal(list_volumes(m)->volumes[1].state, API_VOLUME_STATE_READY);
 }
 
+static void a_record_without_a_role_gets_the_present_one(void **state)
+{
+    struct volume_agents *m = *state;
+    struct api_persistent_volume older = *store_first_volume(m->rig.mirror, VOLUMES_OF_CLUSTER, STR(""));
+    older.mesos_role = (struct str){ 0 };
+    struct store *of_older_leader = rig_copy_store(m->rig.mirror);
+    assert_int_equal(store_apply_volume(of_older_leader, &older), 0);
+    volume_agents_fail_over(m, of_older_leader);
+    store_free(of_older_leader);
+    volume_agents_run(m, SECOND);
+
+    m->rig.config.mesos_role = STR("other");
+    volume_agents_fail_over(m, NULL);
+    assert_true(list_volumes(m)->volumes[0].other_role);
+}
+
 /* Stops job 0, leaves no task of it, and fills all agents with job 2. */
 static void fill_all_agents(struct volume_agents *m)
 {
@@ -703,6 +719,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_drain_knows_what_cannot_move, set_up, tear_down),
         cmocka_unit_test_setup_teardown(denied_operations_leave_the_agent_to_other_jobs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_volume_that_its_agent_never_had_is_created_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_record_without_a_role_gets_the_present_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_agent_hides_no_volume_after_a_rollback, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_agent_delays_no_volume_after_a_failover, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_agent_full_of_unknown_tasks_hides_no_volume, set_up, tear_down),
