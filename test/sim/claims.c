@@ -1,6 +1,6 @@
-/* Jobs with volumes, with one instance per agent, with a fixed port and with surge share a cluster that waiting tasks of
- * each tier keep full. Users update, roll back, restart and drain; tasks crash; agents join, fail and return; leaders
- * fail. Beyond the rules of lib/volume_agents.h, after the faults have ended:
+/* Jobs with volumes, with one instance per agent, with a fixed port and with surge share a cluster that waiting
+ * tasks of each tier keep full. Users update, roll back, restart and drain; tasks crash; agents join, fail and
+ * return; leaders fail. Beyond the rules of lib/volume_agents.h, after the faults have ended:
  *
  *   claim    every instance that has a claim runs, on its own data
  *   full     no CPU is left unused

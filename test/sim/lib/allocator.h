@@ -1,4 +1,6 @@
-/* Agents behind a Mesos allocator, for a scheduler core on virtual time. Once a second, and after a REVIVE, each agent offers the CPUs that are neither used nor offered. The model records every process that ever ran; checkers judge by that record. */
+/* Agents behind a Mesos allocator, for a scheduler core on virtual time. Once a second, and after a REVIVE, each
+ * agent offers the CPUs that are neither used nor offered. The model records every process that ever ran; checkers
+ * judge by that record. */
 #ifndef AURORA_SIM_ALLOCATOR_H
 #define AURORA_SIM_ALLOCATOR_H
 
