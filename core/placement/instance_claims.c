@@ -377,9 +377,13 @@ void claims_on_new_tiers(struct sched *s)
 void claims_release(struct sched *s)
 {
     struct instance_claims *all = &s->placement->claims;
-    while (all->by_instance.first) drop(s, (struct claim *)all->by_instance.first);
-    while (all->hosts.first) {
-        struct claimed_host *h = (struct claimed_host *)all->hosts.first;
+    for (struct map_link *l = all->by_instance.first, *next; l; l = next) {
+        next = l->next;
+        drop(s, (struct claim *)l);
+    }
+    for (struct map_link *l = all->hosts.first, *next; l; l = next) {
+        next = l->next;
+        struct claimed_host *h = (struct claimed_host *)l;
         h->is_awaited = false;
         sched_timer_cancel(s, &h->release);
         on_release(s, &h->release);

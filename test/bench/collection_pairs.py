@@ -74,8 +74,9 @@ def measure_one_job(build: str, volumes: int, memory_mb: int) -> dict[str, costs
     with costs.MeteredCluster(build, agents, [f"-max_tasks_per_job={volumes}"], memory_mb) as c:
         wait_until(lambda: c.scheduler.var("outstanding_offers") == agents, 120)
         set_quota(c, volumes)
+        description = job(costs.key("db"), volumes, metadata=VOLUME, constraints=limit, **SERVICE)
         with c.measure("creating volumes"):
-            c.call_all([("createJob", {"description": job(costs.key("db"), volumes, metadata=VOLUME, constraints=limit, **SERVICE)})])
+            c.call_all([("createJob", {"description": description})])
             wait_for_tasks(c, "RUNNING", volumes)
         return dict(c.costs)
 
@@ -88,9 +89,10 @@ def measure(build: str, other: str, volumes: int, memory_mb: int) -> dict[str, c
     with costs.MeteredCluster(build, agents, memory_mb=memory_mb) as c:
         wait_until(lambda: c.scheduler.var("outstanding_offers") == agents, 120)
         set_quota(c, volumes)
+        jobs = [job(costs.key(f"db{i}"), VOLUMES_PER_JOB, metadata=VOLUME, **SERVICE)
+                for i in range(volumes // VOLUMES_PER_JOB)]
         with c.measure("creating volumes"):
-            c.call_all([("createJob", {"description": job(costs.key(f"db{i}"), VOLUMES_PER_JOB, metadata=VOLUME, **SERVICE)})
-                        for i in range(volumes // VOLUMES_PER_JOB)])
+            c.call_all([("createJob", {"description": description}) for description in jobs])
             wait_for_tasks(c, "RUNNING", volumes)
         with c.measure(f"adding {other}"):
             PAIRS[other](c, volumes)

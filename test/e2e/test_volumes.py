@@ -227,7 +227,8 @@ class VolumesTest(VolumeCase):
         said = self.run_client("volume delete KEY/0")
         self.assertIn("the data stays", said)
         self.assertNotIn("Deleted", said)
-        self.run_client("job run www-data/prod/other", {"command": "true", "service": False, "where": {"host": volume["host"]}})
+        other = {"command": "true", "service": False, "where": {"host": volume["host"]}}
+        self.run_client("job run www-data/prod/other", other)
         self.assertEqual([v["state"] for v in self.volumes()], ["DELETING"])
 
         self.change_role("other", "aurora")
