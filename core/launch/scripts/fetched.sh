@@ -9,12 +9,13 @@ aurora_verify() (
     exit 1
 )
 
-# Moves the entries of the directory $1 into the sandbox, except for the paths in $2. Directories are merged.
+# Moves the entries of the directory $1 into the sandbox, except for our files and the paths in $2.
+# Directories are merged.
 aurora_move() (
     for from in "$1"/* "$1"/.[!.]* "$1"/..?*; do
         [ -e "$from" ] || [ -L "$from" ] || continue
         to=${from#*/}
-        case $2 in *"//$to//"*)
+        case $to$2 in .aurora-* | *"//$to//"*)
             printf 'Not unpacked, because the task has its own: %s\n' "$to" >&2
             continue
             ;;

@@ -3,6 +3,7 @@
 #include "core/base/logline.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -107,9 +108,33 @@ static void on_signal_sent(const struct child_result *result, void *arg)
     close_if_idle(c);
 }
 
+static void on_group_signalled(const struct child_result *result, void *arg)
+{
+    struct container *c = arg;
+    c->signal = NULL;
+    /* In an image without a shell, only the first process can be reached. */
+    c->config.stop = CONTAINER_STOP_FIRST;
+    if (result->status || c->killing) send_signal(c);
+    close_if_idle(c);
+}
+
+/* An engine signals only the first process, so a shell in the container signals the group. */
+static void signal_group(struct container *c)
+{
+    char command[32];
+    (void)snprintf(command, sizeof(command), "kill -TERM -%d", (int)c->pid);
+    char *argv[] = { (char *)c->config.engine->program, "exec", c->name, "/bin/sh", "-c", command, NULL };
+    struct child_config config = engine_call(c->config.engine, argv, on_group_signalled, c);
+    c->signal = child_start(&config);
+}
+
 static void send_signal(struct container *c)
 {
     if (c->signal || c->exited || c->kill_sent) return;
+    if (c->config.stop == CONTAINER_STOP_ALL && !c->killing && c->pid > 1) {
+        signal_group(c);
+        return;
+    }
     c->kill_sent = c->killing;
     c->signal = call(c, "kill", "--signal", c->killing ? "KILL" : c->stop_signal, on_signal_sent);
 }
@@ -145,10 +170,11 @@ static void note_running(struct container *c, const cJSON *json)
     const char *stop_signal = json_text(cJSON_GetObjectItem(json, "Config"), "StopSignal");
     const cJSON *stop_number = cJSON_GetObjectItem(cJSON_GetObjectItem(json, "Config"), "StopSignal");
     struct buf chosen = { 0 };
-    if (c->config.has_own_stop_signal && cJSON_IsNumber(stop_number)) /* as Podman 4 has it */
+    bool has_own_signal = c->config.stop == CONTAINER_STOP_AS_IMAGE;
+    if (has_own_signal && cJSON_IsNumber(stop_number)) /* as Podman 4 has it */
         buf_addf(&chosen, "%d", stop_number->valueint);
     else
-        buf_adds(&chosen, c->config.has_own_stop_signal && *stop_signal ? stop_signal : "TERM");
+        buf_adds(&chosen, has_own_signal && *stop_signal ? stop_signal : "TERM");
     c->stop_signal = xstrdup(buf_cstr(&chosen));
     buf_release(&chosen);
 

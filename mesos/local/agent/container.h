@@ -28,11 +28,17 @@ struct container_end {
     bool out_of_memory;
 };
 
+enum container_stop {
+    CONTAINER_STOP_FIRST,    /* SIGTERM to the first process, as from Mesos's default executor */
+    CONTAINER_STOP_ALL,      /* SIGTERM to its process group, as from the command executor; needs the host's pids */
+    CONTAINER_STOP_AS_IMAGE, /* the image's STOPSIGNAL to the first process, as from Docker */
+};
+
 struct container_config {
     struct engine *engine;
     const char *id, *image; /* copied */
     bool always_pull;
-    bool has_own_stop_signal;      /* it is asked to stop with the STOPSIGNAL of its image, not with SIGTERM */
+    enum container_stop stop;
     const struct sandbox *sandbox; /* receives the output; it outlives the container */
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
     bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
@@ -46,7 +52,7 @@ struct container_config {
 
 /* No callback is called before this returns. */
 struct container *container_start(const struct container_config *config);
-/* Asks the first process to stop. A container that does not run yet is removed at once. */
+/* Asks it to stop. A container that does not run yet is removed at once. */
 void container_terminate(struct container *c);
 void container_kill(struct container *c);
 

@@ -363,12 +363,15 @@ static void start_container(struct run *run)
     const char *image = task_info_image(run->info);
     const Mesos__ContainerInfo *c = run->info->container;
     bool is_docker = task_info_is_docker(run->info);
+    enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
+    if (is_docker) stop = CONTAINER_STOP_AS_IMAGE;
+
     run->container = container_start(&(struct container_config){
         .engine = &run->r->engine,
         .id = run_container_id(run),
         .image = image ? image : ENGINE_EMPTY_IMAGE,
         .always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached,
-        .has_own_stop_signal = is_docker,
+        .stop = stop,
         .sandbox = &run->sandbox,
         .describe = describe_container,
         .on_running = on_container_running,
