@@ -126,8 +126,8 @@ void log_peers_send(struct log *l, enum log_role role, const struct coordinator_
         uint64_t request = (uint64_t)role << ROLE_SHIFT | out->request;
         struct message m = out->message;
         m.wants_replica = true;
-        send_to_own(l, request, &m);
-        send_to_peers(l, UINT64_MAX, request, &m);
+        if (!(out->skipped & 1)) send_to_own(l, request, &m);
+        send_to_peers(l, ~out->skipped, request, &m);
     }
 }
 

@@ -94,6 +94,7 @@ uint64_t log_writer_deadline(const struct log *l)
     const struct log_writer *w = &l->writer;
     uint64_t at = coordinator_deadline(&w->coordinator);
     if (at == w->late_ms && w->extended_ms > at) at = w->extended_ms;
+    at = lesser(at, coordinator_resend_ms(&w->coordinator));
     return w->state == LOG_WRITER_WAITING ? lesser(at, w->vote_by_ms) : at;
 }
 
@@ -263,7 +264,8 @@ void log_writer_init(struct log *l)
                                               .election_timeout_ms = c->election_timeout_ms,
                                               .election_attempts = c->election_retries,
                                               .write_timeout_ms = c->write_timeout_ms,
-                                              .fill_timeout_ms = FILL_TIMEOUT_MS };
+                                              .fill_timeout_ms = FILL_TIMEOUT_MS,
+                                              .resends = true };
     coordinator_init(&w->coordinator, &coordinator, &l->replica);
     uv_timer_init(c->loop, &w->timer);
     w->timer.data = l;

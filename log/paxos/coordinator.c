@@ -84,16 +84,25 @@ static bool alone(const struct coordinator *c)
 
 /* ---- rounds: one request to all members ---- */
 
-static void send_round(struct coordinator *c, struct coordinator_output *out)
+static void send_round(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
     c->round.unsent = c->members < c->config.quorum;
     if (c->round.unsent) return;
+    c->round.sent_ms = now_ms;
     out->has_request = true;
     out->request = c->round.number;
     out->message = c->round.message;
 }
 
-static void start_round(struct coordinator *c, enum coordinator_state state, const struct message *m,
+/* A replica drops requests while its queue is full, and a connection that breaks loses them. A replica that has granted
+ * a promise rejects its copy, which counts only if the first response was lost; the next attempt then bids higher. */
+static void resend_round(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
+{
+    send_round(c, now_ms, out);
+    out->skipped = c->round.tally.members | 1; /* the own replica drops nothing */
+}
+
+static void start_round(struct coordinator *c, enum coordinator_state state, const struct message *m, uint64_t now_ms,
                         struct coordinator_output *out)
 {
     uint64_t number = c->round.number + 1;
@@ -101,12 +110,13 @@ static void start_round(struct coordinator *c, enum coordinator_state state, con
     memset(&c->round, 0, sizeof(c->round));
     c->round.number = number;
     c->round.message = *m;
+    c->round.begun_ms = now_ms;
     c->state = state;
-    send_round(c, out);
+    send_round(c, now_ms, out);
 }
 
 static void start_write(struct coordinator *c, enum coordinator_state state, uint64_t proposal,
-                        const struct action *value, struct coordinator_output *out)
+                        const struct action *value, uint64_t now_ms, struct coordinator_output *out)
 {
     struct message m = { .kind = MESSAGE_WRITE_REQUEST,
                          .proposal = proposal,
@@ -117,7 +127,7 @@ static void start_write(struct coordinator *c, enum coordinator_state state, uin
                          .action = *value };
     m.action.position = c->position;
     m.action.has_learned = m.action.learned = alone(c);
-    start_round(c, state, &m, out);
+    start_round(c, state, &m, now_ms, out);
 }
 
 /* Tells everybody the decided value. A member that has not answered yet gets the write first, on the same connection.
@@ -151,7 +161,7 @@ static void fill_promise(struct coordinator *c, uint64_t now_ms, struct coordina
     struct message m = {
         .kind = MESSAGE_PROMISE_REQUEST, .proposal = c->fill, .has_position = true, .position = c->position
     };
-    start_round(c, COORDINATOR_FILL_PROMISE, &m, out);
+    start_round(c, COORDINATOR_FILL_PROMISE, &m, now_ms, out);
 }
 
 static void fill_next(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
@@ -186,13 +196,13 @@ static void fill_learned(struct coordinator *c, const struct action *a, struct c
     c->state = COORDINATOR_FILL_LEARN;
 }
 
-static void fill_write(struct coordinator *c, struct coordinator_output *out)
+static void fill_write(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
     static const struct action nop = { .type = ACTION_NOP };
     drop(&c->value);
     c->value = c->round.best;
     c->round.best = NULL;
-    start_write(c, COORDINATOR_FILL_WRITE, c->fill, c->value ? &c->value->action : &nop, out);
+    start_write(c, COORDINATOR_FILL_WRITE, c->fill, c->value ? &c->value->action : &nop, now_ms, out);
 }
 
 /* ---- elections ---- */
@@ -205,7 +215,7 @@ static void attempt(struct coordinator *c, uint64_t now_ms, struct coordinator_o
     c->attempts--;
     c->deadline_ms = now_ms + c->config.election_timeout_ms;
     start_round(c, COORDINATOR_PROMISE, &(struct message){ .kind = MESSAGE_PROMISE_REQUEST, .proposal = c->proposal },
-                out);
+                now_ms, out);
 }
 
 static void attempt_failed(struct coordinator *c, int err, uint64_t now_ms, struct coordinator_output *out)
@@ -251,7 +261,7 @@ void coordinator_write(struct coordinator *c, const struct action *value, uint64
     c->position = c->index;
     c->in_full = false;
     c->deadline_ms = now_ms + c->config.write_timeout_ms;
-    start_write(c, COORDINATOR_WRITE, c->proposal, value, out);
+    start_write(c, COORDINATOR_WRITE, c->proposal, value, now_ms, out);
 }
 
 void coordinator_write_membership(struct coordinator *c, const struct action *value, uint64_t now_ms,
@@ -272,7 +282,7 @@ void coordinator_renew(struct coordinator *c, unsigned quorum, uint64_t now_ms, 
     c->config.quorum = quorum;
     c->deadline_ms = now_ms + c->config.write_timeout_ms;
     struct message m = { .kind = MESSAGE_PROMISE_REQUEST, .proposal = c->proposal, .renews = true };
-    start_round(c, COORDINATOR_RENEW, &m, out);
+    start_round(c, COORDINATOR_RENEW, &m, now_ms, out);
 }
 
 /* ---- answers ---- */
@@ -345,13 +355,14 @@ static bool round_is_decided(const struct coordinator *c)
 static void decide(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
     bool ok = c->round.accepted >= c->config.quorum;
+    c->round_ms = now_ms - c->round.begun_ms;
     switch (c->state) {
     case COORDINATOR_PROMISE:
         promise_decided(c, ok, now_ms, out);
         break;
     case COORDINATOR_FILL_PROMISE:
         if (ok)
-            fill_write(c, out);
+            fill_write(c, now_ms, out);
         else
             fill_again(c, now_ms);
         break;
@@ -447,7 +458,7 @@ static void restart_round(struct coordinator *c, uint64_t now_ms, struct coordin
 {
     if (c->round.message.kind == MESSAGE_WRITE_REQUEST || c->state == COORDINATOR_RENEW) {
         struct message write = c->round.message;
-        start_round(c, c->state, &write, out);
+        start_round(c, c->state, &write, now_ms, out);
         return;
     }
     if (c->state == COORDINATOR_PROMISE) {
@@ -498,7 +509,26 @@ void coordinator_advance(struct coordinator *c, uint64_t now_ms, struct coordina
              c->members >= c->config.quorum)
         restart_round(c, now_ms, out);
     else if (c->round.unsent && waits_for_answers(c) && c->members >= c->config.quorum)
-        send_round(c, out);
+        send_round(c, now_ms, out);
+    else if (now_ms >= coordinator_resend_ms(c))
+        resend_round(c, now_ms, out);
+}
+
+uint64_t coordinator_resend_ms(const struct coordinator *c)
+{
+    /* A write that is stored as learned must reach no peer; see alone(). */
+    if (!c->config.resends || !waits_for_answers(c) || c->round.message.action.learned) return UINT64_MAX;
+    /* The round continues when the members are a quorum again. */
+    if (c->members < c->config.quorum) return UINT64_MAX;
+
+    /* Copies would delay a slow disk or network further. */
+    uint64_t wait_ms = 2 * c->round_ms;
+    if (wait_ms < COORDINATOR_RESEND_MIN_MS) wait_ms = COORDINATOR_RESEND_MIN_MS;
+    if (wait_ms > COORDINATOR_RESEND_MAX_MS) wait_ms = COORDINATOR_RESEND_MAX_MS;
+    wait_ms += c->round.message.action.n / COORDINATOR_RESEND_BYTES_PER_MS;
+
+    if (c->round.sent_ms + wait_ms >= c->deadline_ms) return UINT64_MAX;
+    return c->round.sent_ms + wait_ms;
 }
 
 uint64_t coordinator_deadline(const struct coordinator *c)

@@ -4,7 +4,7 @@
  *
  * Each call fills one coordinator_output, which the caller carries out; messages go to all members, including the own
  * replica. Call coordinator_advance() whenever the own replica has stepped, the members have changed, or
- * coordinator_deadline() has passed, until the output is empty.
+ * coordinator_deadline() or coordinator_resend_ms() has passed, until the output is empty.
  *
  * After a failed write its outcome is unknown, so the coordinator demotes itself. Only the next election can tell. */
 #ifndef AURORA_LOG_PAXOS_COORDINATOR_H
@@ -17,6 +17,11 @@
 /* The caller numbers the members; 0 is the own replica. */
 #define COORDINATOR_MEMBERS_MAX TALLY_MEMBERS_MAX
 #define COORDINATOR_DELAY_MS 100 /* after a rejection: between one and two times this */
+/* An unanswered request is sent again after twice the duration of the previous round, within these bounds. A large value
+ * adds a millisecond for each COORDINATOR_RESEND_BYTES_PER_MS. */
+#define COORDINATOR_RESEND_MIN_MS 200
+#define COORDINATOR_RESEND_MAX_MS 2000
+#define COORDINATOR_RESEND_BYTES_PER_MS 1024
 
 struct coordinator_config {
     unsigned quorum;
@@ -25,6 +30,7 @@ struct coordinator_config {
     unsigned election_attempts;
     uint64_t write_timeout_ms;
     uint64_t fill_timeout_ms; /* catch-up: until a position is tried again; 0: never */
+    bool resends;             /* an unanswered request is sent again before its round times out */
 };
 
 enum coordinator_state {
@@ -45,6 +51,7 @@ struct coordinator_output {
     bool has_request; /* `message` goes to all members; their answers go to coordinator_answer() */
     bool has_learned; /* `learned` goes to all members and is not answered */
     bool for_own;     /* `learned` goes to the own replica only: the others know it, or fetch it */
+    uint64_t skipped; /* members, a bit each, that do not get `message`, since they have it */
     uint64_t briefly; /* members, a bit each, that get `chosen` in place of `learned`, since they have the value */
     bool done;        /* the election, write or catch-up has ended */
     int err;          /* with done: 0, ERR_REJECTED, ERR_TIMEOUT */
@@ -72,10 +79,12 @@ struct coordinator {
     uint64_t position;    /* of the current round */
     uint64_t resume_ms;   /* of a delay */
     uint64_t deadline_ms; /* of the attempt, the write or the position */
+    uint64_t round_ms;    /* how long the last round took that was decided */
     struct {
-        uint64_t number; /* of the request; numbers never repeat */
-        bool unsent;     /* sent once the members are a quorum */
-        bool lost;       /* the members have changed: promises are asked for again, with a higher number */
+        uint64_t number;            /* of the request; numbers never repeat */
+        bool unsent;                /* sent once the members are a quorum */
+        bool lost;                  /* the members have changed: promises are asked for again, with a higher number */
+        uint64_t begun_ms, sent_ms; /* sent_ms: the last time */
         struct tally tally;
         unsigned accepted, rejected, ignored;
         uint64_t end;         /* implicit promise: the highest that was reported */
@@ -113,6 +122,8 @@ void coordinator_answer(struct coordinator *c, uint64_t request, unsigned member
 void coordinator_advance(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out);
 /* When to call coordinator_advance() if nothing else happens; UINT64_MAX: never. */
 uint64_t coordinator_deadline(const struct coordinator *c);
+/* When coordinator_advance() sends the current request again; UINT64_MAX: not before the deadline. */
+uint64_t coordinator_resend_ms(const struct coordinator *c);
 /* Stops whatever is under way, without a result. Others may still learn what was written. */
 void coordinator_demote(struct coordinator *c);
 

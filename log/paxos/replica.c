@@ -230,7 +230,15 @@ static void on_promise(struct replica *r, const struct message *q, const struct 
 
 /* ---- writes ---- */
 
-static void accept_write(struct replica *r, const struct message *q, uint64_t promised, struct replica_output *out)
+/* A writer sends a write again while it waits for a slow disk. The copy must not cost another sync. */
+static bool is_stored_already(const struct message *q, const struct action *record)
+{
+    if (!q->binding || !record || !record->has_performed || q->action.learned) return false;
+    return record->performed == q->proposal && record->promised == q->proposal && action_same_value(record, &q->action);
+}
+
+static void accept_write(struct replica *r, const struct message *q, const struct action *record, uint64_t promised,
+                         struct replica_output *out)
 {
     struct action a = q->action;
     a.position = q->position;
@@ -238,7 +246,7 @@ static void accept_write(struct replica *r, const struct message *q, uint64_t pr
     a.has_performed = true;
     a.performed = q->proposal;
     a.tombstone = false; /* only learned actions have it */
-    store(r, &a, out);
+    if (!is_stored_already(q, record)) store(r, &a, out);
     r->accepted.position = a.position;
     r->accepted.proposal = a.performed;
     r->accepted.type = a.type;
@@ -274,7 +282,7 @@ static void on_write(struct replica *r, const struct message *q, const struct ac
     if (q->proposal < promised)
         answer(out, ANSWER_REJECT, promised);
     else if (!record || !record->learned)
-        accept_write(r, q, promised, out);
+        accept_write(r, q, record, promised, out);
 }
 
 /* ---- the rest ---- */

@@ -161,8 +161,30 @@ static void a_single_replica_sends_no_write_to_a_peer_that_joins(void **state)
     coordinator_write(&s->c, &hello, 0, &s->out);
     assert_true(s->out.message.action.learned);
     coordinator_members(&s->c, 2);
-    coordinator_advance(&s->c, 10, &s->out);
+    s->c.config.resends = true;
+    coordinator_advance(&s->c, 10 + COORDINATOR_RESEND_MIN_MS, &s->out);
     assert_false(s->out.has_request);
+}
+
+static void an_unanswered_request_goes_again_to_those_that_are_silent(void **state)
+{
+    struct script *s = *state;
+    s->c.config.resends = true;
+    coordinator_elect(&s->c, 0, &s->out);
+    uint64_t request = s->out.request;
+    answer(s, 1, promised(0));
+    coordinator_advance(&s->c, COORDINATOR_RESEND_MIN_MS - 1, &s->out);
+    assert_false(s->out.has_request);
+
+    for (uint64_t at = COORDINATOR_RESEND_MIN_MS; at < config.election_timeout_ms; at += COORDINATOR_RESEND_MIN_MS) {
+        assert_int_equal(coordinator_resend_ms(&s->c), at);
+        coordinator_advance(&s->c, at, &s->out);
+        assert_true(s->out.has_request);
+        assert_int_equal(s->out.request, request);
+        assert_int_equal(s->out.message.proposal, 1);
+        assert_int_equal(s->out.skipped, 1 << 0 | 1 << 1);
+    }
+    assert_int_equal(coordinator_resend_ms(&s->c), UINT64_MAX);
 }
 
 static void an_election_fills_holes(void **state)
@@ -719,6 +741,7 @@ static void clusters_agree(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SCRIPT_TEST(an_unanswered_request_goes_again_to_those_that_are_silent),
         SCRIPT_TEST(an_election_fills_holes),
         cmocka_unit_test(the_value_of_the_highest_number_wins),
         SCRIPT_TEST(a_learned_value_ends_the_phase),
