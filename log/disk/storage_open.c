@@ -17,6 +17,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uv.h>
 
 /* ---- the directory ---- */
 
@@ -142,6 +143,14 @@ int storage_create_tables(MDB_txn *txn, MDB_dbi *ret_meta, MDB_dbi *ret_records)
     return rc ? rc : mdb_dbi_open(txn, "records", MDB_CREATE | MDB_INTEGERKEY, ret_records);
 }
 
+/* Each new data.mdb begins at a random generation, so that it does not fit the journal of an earlier or a later one. */
+static uint64_t first_generation(void)
+{
+    uint32_t draw = 0;
+    (void)uv_random(NULL, NULL, &draw, sizeof(draw), 0, NULL);
+    return (uint64_t)draw << 16;
+}
+
 static int write_format(const struct storage *s, MDB_env *env)
 {
     MDB_txn *txn;
@@ -149,7 +158,7 @@ static int write_format(const struct storage *s, MDB_env *env)
     int rc = mdb_txn_begin(env, NULL, 0, &txn);
     if (rc) return rc;
     rc = storage_create_tables(txn, &meta, &records);
-    if (!rc) rc = meta_store(txn, meta, 0, s->has_metadata ? &s->metadata : NULL);
+    if (!rc) rc = meta_store(txn, meta, first_generation(), s->has_metadata ? &s->metadata : NULL);
     return meta_commit(txn, meta, rc);
 }
 

@@ -688,6 +688,37 @@ static void an_older_journal_is_found(void **state)
     storage_close(s);
 }
 
+/* The last generation that data.mdb holds. */
+static uint64_t stored_generation(void)
+{
+    MDB_env *env;
+    MDB_txn *txn;
+    MDB_dbi meta;
+    MDB_val value;
+    uint64_t generation;
+    assert_int_equal(mdb_env_create(&env), 0);
+    assert_int_equal(mdb_env_set_maxdbs(env, 2), 0);
+    assert_int_equal(mdb_env_open(env, folder, MDB_RDONLY | MDB_NOLOCK, 0), 0);
+    assert_int_equal(mdb_txn_begin(env, NULL, MDB_RDONLY, &txn), 0);
+    assert_int_equal(mdb_dbi_open(txn, "meta", 0, &meta), 0);
+    assert_int_equal(mdb_get(txn, meta, &(MDB_val){ strlen("journal"), (void *)"journal" }, &value), 0);
+    memcpy(&generation, value.mv_data, sizeof(generation));
+    mdb_txn_abort(txn);
+    mdb_env_close(env);
+    return generation;
+}
+
+/* Otherwise the journal of a replica that has recovered could be replayed over its data.mdb from before. */
+static void each_data_file_has_generations_of_its_own(void **state)
+{
+    (void)state;
+    storage_close(must_open(folder));
+    uint64_t first = stored_generation();
+    assert_int_equal(unlink(in_folder("data.mdb")), 0);
+    storage_close(must_open(folder));
+    assert_int_not_equal(stored_generation(), first);
+}
+
 /* One generation from the beginning of the file to its end, numbered from 0. */
 static void a_journal_of_an_older_version(void **state)
 {
@@ -697,6 +728,7 @@ static void a_journal_of_an_older_version(void **state)
     static struct model m;
     memset(&m, 0, sizeof(m));
     storage_close(must_open(folder));
+    uint64_t generation = stored_generation() + 1;
     int fd = open(in_folder("journal"), O_WRONLY | O_TRUNC);
     for (uint32_t i = 0; i < RECORDS; i++) {
         struct buf data = { 0 };
@@ -707,7 +739,7 @@ static void a_journal_of_an_older_version(void **state)
             uint32_t magic, crc;
             uint64_t generation;
             uint32_t number, n;
-        } head = { 0x4c4a5341, 0, 1, i, (uint32_t)data.len };
+        } head = { 0x4c4a5341, 0, generation, i, (uint32_t)data.len };
         uLong crc = crc32_z(0, (const uint8_t *)&head.generation, 16);
         head.crc = (uint32_t)crc32_z(crc, data.data, data.len);
         assert_int_equal(pwrite(fd, &head, sizeof(head), i * STEP), sizeof(head));
@@ -979,6 +1011,7 @@ int main(void)
         WITH_FOLDER(an_older_journal_is_found),
         WITH_FOLDER(the_journal_goes_round),
         WITH_FOLDER(damage_between_two_generations_is_found),
+        WITH_FOLDER(each_data_file_has_generations_of_its_own),
         WITH_FOLDER(a_journal_of_an_older_version),
         WITH_FOLDER(flipped_flags_are_found),
         WITH_FOLDER(corruption_before_a_torn_write_is_found),
