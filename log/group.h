@@ -23,10 +23,13 @@ const struct membership *log_membership(const struct log *l);
 struct stamp log_stamp(const struct log *l);
 /* Whether this replica was a voter, and is none in `m`, which is a membership of its log. */
 bool log_is_removed_in(const struct log *l, const struct membership *m);
+/* See struct replica_report. The directory keeps it until the replica becomes a voter or takes a new id. */
+bool log_is_spare(const struct log *l);
+void log_become_spare(struct log *l);
 
 /* Whether this replica, which has no identity, belongs to the log of `m`. */
 bool log_may_join(const struct log *l, const struct membership *m);
-/* m is a later membership of this log, or one that log_may_join(). */
+/* m is a later membership of this log, one that log_may_join(), or one that quorum_prefers(). */
 void log_adopt(struct log *l, const struct membership *m);
 /* A registered scheduler that knows nothing of memberships takes part: opens the membership. */
 void log_hear_older(struct log *l);

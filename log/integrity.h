@@ -26,6 +26,10 @@ struct log_mark {
 struct log_mark log_durable_mark(const struct log *l);
 /* The first position that the disk has not learned. */
 uint64_t log_durable_known(const struct log *l);
+/* Starts a commit that changes nothing. Without one, an idle replica cannot notice that its disk hangs. */
+void log_probe_disk(struct log *l);
+/* The time since the last commit ended. */
+uint64_t log_disk_age_ms(const struct log *l);
 /* Calls cb after each commit; NULL ends that. cb must not change the log. */
 void log_watch_commits(struct log *l, void (*cb)(void *arg), void *arg);
 /* Takes the vote away if the disk is behind a mark that it had reached. Must precede log_set_peers() and any request.

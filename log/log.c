@@ -226,7 +226,7 @@ static int open_replica(struct log *l, struct buf *err_text)
     struct buf why = { 0 };
     int err = storage_open(l->c.path, l->c.map_bytes, &l->storage, &why);
     if (!err) err = restore(l, &why);
-    if (err == ERR_CORRUPT && log_has_other_voters(&l->c)) {
+    if (err == ERR_CORRUPT && log_has_other_voters(l)) {
         err = log_integrity_replace(l, &why);
         if (!err) err = restore(l, &why);
     }

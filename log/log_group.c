@@ -38,7 +38,7 @@ static void take_new_id(struct log *l)
 {
     struct rng rng = { l->c.seed + l->record.replica };
     l->record.replica = (uint32_t)(rng_next(&rng) >> 32) | 1;
-    l->group.was_voter = l->learner.recover.is_founder = false;
+    l->group.was_voter = l->group.spare = l->learner.recover.is_founder = false;
 }
 
 /* An old image may be from before this replica became a voter, so its membership cannot tell whether it is one. */
@@ -59,6 +59,7 @@ void log_group_update(struct log *l)
      * returns. */
     if (l->replica.status == REPLICA_RECOVERING && !m->open && membership_find(m, r->replica)) take_new_id(l);
     g->was_voter |= membership_find(m, r->replica) != NULL;
+    g->spare &= !g->was_voter;
     r->size = membership_quorum(m);
     r->changes = m->changes;
     if (m->log) quorum_list_voters(r, m);
@@ -68,7 +69,31 @@ void log_group_update(struct log *l)
         r->n_seen = 0;
 
     buf_reset(&g->stored);
-    if (m->log) membership_stored_encode(m, g->was_voter ? (uint32_t)r->replica : 0, &g->stored);
+    struct replica_role role = { g->was_voter ? (uint32_t)r->replica : 0, g->spare };
+    if (m->log) membership_stored_encode(m, role, &g->stored);
+}
+
+/* A replica without a vote stores the membership with its next change, so that a corrupt directory stays. */
+static void store_membership(struct log *l)
+{
+    if (l->replica.status == REPLICA_VOTING && !l->failure && !l->closing)
+        local_store_metadata(l->local);
+    else
+        local_store_metadata_with_next_change(l->local);
+}
+
+bool log_is_spare(const struct log *l)
+{
+    return l->group.spare;
+}
+
+void log_become_spare(struct log *l)
+{
+    assert(!l->group.was_voter);
+    l->group.spare = true;
+    log_group_update(l);
+    store_membership(l);
+    log_run(l);
 }
 
 /* ---- adopting ---- */
@@ -77,7 +102,7 @@ void log_group_update(struct log *l)
 static void adopt(struct log *l, const struct membership *m, const struct action *entry)
 {
     struct log_group *g = &l->group;
-    bool new_epoch = m->epoch != g->membership.epoch;
+    bool new_epoch = m->epoch != g->membership.epoch || m->log != g->membership.log;
     g->membership = *m;
     log_group_update(l);
     if (!l->local) return; /* the log is being opened */
@@ -85,11 +110,7 @@ static void adopt(struct log *l, const struct membership *m, const struct action
     logline(LOG_INFO, "log-membership", "log=%016" PRIx64 " epoch=%" PRIu64 " voters=%u places=%u open=%s voter=%s",
             m->log, m->epoch, m->n, m->size, m->open ? "true" : "false",
             membership_find(m, l->record.replica) ? "true" : "false");
-    /* A replica without a vote stores the membership with its next change, so that a corrupt directory stays. */
-    if (l->replica.status == REPLICA_VOTING && !l->failure && !l->closing)
-        local_store_metadata(l->local);
-    else
-        local_store_metadata_with_next_change(l->local);
+    store_membership(l);
     if (new_epoch) log_writer_reconfigure(l, entry);
     if (new_epoch) log_learner_reconfigure(l);
     log_run_again(l);
@@ -106,7 +127,8 @@ bool log_may_join(const struct log *l, const struct membership *m)
 
 void log_adopt(struct log *l, const struct membership *m)
 {
-    assert(membership_supersedes(m, &l->group.membership) || log_may_join(l, m));
+    assert(membership_supersedes(m, &l->group.membership) || log_may_join(l, m) ||
+           membership_find(m, l->record.replica));
     adopt(l, m, NULL);
     log_run(l);
 }
@@ -119,9 +141,10 @@ void log_group_learn(struct log *l, const struct action *a)
 
     /* After an offline change of the quorum size, the log still has entries of its former identity. */
     bool first = !own->log && m.changes == own->changes && membership_quorum(&m) == membership_quorum(own);
-    if (!first && !membership_supersedes(&m, own)) return;
-    m.open = !l->local; /* this release stores a membership before its entry, so an older one has stored this entry */
-    adopt(l, &m, a);
+    /* A membership is stored before its entry. So an older release has stored this one, and may have had other voters
+     * since. */
+    if (first && !l->local) return;
+    if (first || membership_supersedes(&m, own)) adopt(l, &m, a);
 }
 
 void log_group_found(struct log *l, const struct tally *founders)
@@ -177,57 +200,81 @@ bool log_group_admits(struct log *l, const char *from, const struct message *m)
 
 /* ---- opening ---- */
 
-/* Leaves *ret unchanged if nothing is stored. */
-static int read_membership(const char *path, const struct storage_metadata *m, struct membership *ret,
-                           uint32_t *ret_voter, bool *ret_matches)
+#define SINGLE_ADVICE "a single scheduler starts without that file and the file witness"
+
+/* What the file `membership` says. Zero-initialized: nothing. */
+struct stored_membership {
+    struct membership membership;
+    struct replica_role role;
+    enum membership_fit fit;
+};
+
+static int read_membership(const char *path, const struct storage_metadata *m, struct stored_membership *ret)
 {
     struct buf bytes = { 0 };
-    int err = membership_file_read(path, m, &bytes, ret_matches);
-    if (!err && bytes.len && membership_stored_decode(bytes.data, bytes.len, ret, ret_voter) != 0) err = ERR_CORRUPT;
+    int err = membership_file_read(path, m, &bytes, &ret->fit);
+    if (!err && bytes.len && membership_stored_decode(bytes.data, bytes.len, &ret->membership, &ret->role) != 0)
+        err = ERR_CORRUPT;
     buf_release(&bytes);
     return err;
 }
 
-bool log_has_other_voters(const struct log_config *c)
+bool log_has_other_voters(const struct log *l)
 {
-    struct membership m = { 0 };
-    uint32_t voter = 0;
-    bool matches;
-    (void)read_membership(c->path, &(struct storage_metadata){ 0 }, &m, &voter, &matches);
-    if (c->initialize || !m.log) return c->quorum > 1;
-    return membership_quorum(&m) > 1 || !membership_find(&m, voter);
+    struct storage_metadata m = { 0 };
+    struct stored_membership stored = { 0 };
+    if (l->c.initialize) return l->c.quorum > 1;
+
+    /* The file may be missing or old, and the flag outdated. */
+    if (l->storage && storage_metadata(l->storage, &m) && m.quorum > 1) return true;
+
+    (void)read_membership(l->c.path, &m, &stored);
+    if (!stored.membership.log) return l->c.quorum > 1;
+    return membership_quorum(&stored.membership) > 1 || !membership_find(&stored.membership, stored.role.voter);
+}
+
+/* Whether the stored membership still governs this directory. If not, the directory has no identity, like one that an
+ * older release has created. It takes the identity of peers that name it, and never opens their membership. */
+static bool still_applies(const struct log *l, const struct stored_membership *s, const struct storage_metadata *m)
+{
+    if (s->fit == MEMBERSHIP_FITS || l->integrity.corrupt) return true;
+
+    /* An offline command has changed the quorum size, or an older release has seen other replicas. */
+    if (m->status == REPLICA_VOTING || m->changes > s->membership.changes || l->c.initialize) return false;
+
+    /* A crash has interrupted the replacement of corrupt files. The replica must not take its old id for a new one, nor
+     * begin a new log. */
+    return m->status == REPLICA_RECOVERING || membership_quorum(&s->membership) > 1;
 }
 
 int log_group_restore(struct log *l, struct storage_metadata *m, struct buf *err_text)
 {
     struct log_group *g = &l->group;
-    struct membership stored = { 0 };
-    uint32_t voter = 0;
-    bool matches = true, corrupt = l->integrity.corrupt;
-    int err = read_membership(l->c.path, m, &stored, &voter, &matches);
+    struct stored_membership file = { 0 };
+    bool corrupt = l->integrity.corrupt;
+    int err = read_membership(l->c.path, m, &file);
     if (err && !(corrupt && err == ERR_CORRUPT)) {
-        buf_addf(err_text, "log directory %s: its file membership %s; a single scheduler starts without that file",
-                 l->c.path, err == ERR_CORRUPT ? "is corrupt" : "cannot be read");
+        buf_addf(err_text, "log directory %s: its file membership %s; " SINGLE_ADVICE, l->c.path,
+                 err == ERR_CORRUPT ? "is corrupt" : "cannot be read");
         return err;
     }
-
-    /* An offline command has changed the quorum size, or the other files are another replica's: the file is void. Or an
-     * older release has seen other replicas, which may vote now. */
-    if (stored.log && !matches && !corrupt) {
-        bool resized = m->changes > stored.changes || m->quorum != membership_quorum(&stored);
-        if (resized || (voter && voter != m->id)) stored.log = 0;
-        stored.open = true;
+    if (file.fit == MEMBERSHIP_CONTRADICTS && !corrupt) {
+        buf_addf(err_text, "log directory %s: " MEMBERSHIP_CONTRADICTION "; " SINGLE_ADVICE, l->c.path);
+        return ERR_CORRUPT;
     }
-    if (stored.log) {
-        g->membership = stored;
-        m->quorum = membership_quorum(&stored);
+
+    if (!still_applies(l, &file, m)) file = (struct stored_membership){ 0 };
+    if (file.membership.log) {
+        g->membership = file.membership;
+        m->quorum = membership_quorum(&file.membership);
     } else {
         membership_init(&g->membership, l->c.quorum, m->status == REPLICA_EMPTY ? 0 : m->changes);
     }
 
     struct rng rng = { ~l->c.seed + 1 };
     g->process = rng_next(&rng) | 1;
-    g->was_voter = stored.log && voter && voter == m->id;
+    g->was_voter = file.role.voter && file.role.voter == m->id;
+    g->spare = file.role.spare;
     l->record = (struct quorum_record){ .replica = m->id, .n_seen = m->n_seen };
     memcpy(l->record.seen, m->seen, m->n_seen * sizeof(*m->seen));
     if (!m->id) take_new_id(l);

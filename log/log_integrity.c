@@ -86,7 +86,9 @@ void log_mark_diverged(struct log *l)
 
 void log_integrity_committed(uint64_t promised, uint64_t end, uint64_t known, void *log)
 {
-    struct log_integrity *i = &((struct log *)log)->integrity;
+    struct log *l = log;
+    struct log_integrity *i = &l->integrity;
+    i->committed_ms = uv_now(l->c.loop);
     i->known = known;
     i->durable = (struct log_mark){ promised, end };
     if (i->on_commit) i->on_commit(i->arg);
@@ -100,6 +102,19 @@ struct log_mark log_durable_mark(const struct log *l)
 uint64_t log_durable_known(const struct log *l)
 {
     return l->integrity.known;
+}
+
+void log_probe_disk(struct log *l)
+{
+    /* A replica that recovers stores nothing by itself, so that a corrupt directory stays. */
+    if (!log_votes(l) || l->failure || l->closing) return;
+    local_store_metadata(l->local);
+    log_run(l);
+}
+
+uint64_t log_disk_age_ms(const struct log *l)
+{
+    return uv_now(l->c.loop) - l->integrity.committed_ms;
 }
 
 void log_watch_commits(struct log *l, void (*cb)(void *arg), void *arg)

@@ -108,6 +108,7 @@ struct log_group {
     struct buf stored; /* what the directory holds of it, or will with the next commit; empty without an identity */
     uint64_t process;  /* see struct stamp */
     bool was_voter;    /* this replica is or was a voter */
+    bool spare;        /* see struct replica_report */
     bool is_blank;     /* it has brought no entries of its own, so it may join any log */
     bool heard_older;  /* this process has heard a scheduler that knows nothing of memberships */
     struct log_group_hooks hooks;
@@ -121,7 +122,8 @@ struct log_sum {
 struct log_integrity {
     bool corrupt; /* the directory was corrupt at the start */
     struct log_mark durable;
-    uint64_t known; /* see log_durable_known() */
+    uint64_t known;        /* see log_durable_known() */
+    uint64_t committed_ms; /* when the last commit ended; 0: none has */
     void (*on_commit)(void *arg);
     void *arg;
     struct log_sum *sums; /* one per record that is not truncated, by position */
@@ -226,8 +228,8 @@ void log_group_found(struct log *l, const struct tally *founders);
 /* Whether a peer's message may be acted on. */
 bool log_group_admits(struct log *l, const char *from, const struct message *m);
 unsigned log_quorum(const struct log *l);
-/* Whether peers can replace this directory, as far as that can be known without opening it. */
-bool log_has_other_voters(const struct log_config *c);
+/* Whether peers can replace this directory, which could not be opened or restored. */
+bool log_has_other_voters(const struct log *l);
 
 /* ---- log_integrity.c ---- */
 

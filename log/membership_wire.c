@@ -100,22 +100,23 @@ int membership_entry_decode(const void *data, size_t n, struct membership *ret)
 
 /* ---- in a directory ---- */
 
-void membership_stored_encode(const struct membership *m, uint32_t voter, struct buf *out)
+void membership_stored_encode(const struct membership *m, struct replica_role role, struct buf *out)
 {
     struct packed_membership p;
     Aurora__Log__Stored stored = AURORA__LOG__STORED__INIT;
     stored.membership = membership_to_message(m, &p);
-    stored.has_voter = voter != 0;
-    stored.voter = voter;
+    stored.has_voter = role.voter != 0;
+    stored.voter = role.voter;
+    stored.has_spare = stored.spare = role.spare;
     append_message(&stored, out);
 }
 
-int membership_stored_decode(const void *data, size_t n, struct membership *ret, uint32_t *ret_voter)
+int membership_stored_decode(const void *data, size_t n, struct membership *ret, struct replica_role *ret_role)
 {
     Aurora__Log__Stored *p = aurora__log__stored__unpack(NULL, n, data);
     if (!p) return ERR_MALFORMED;
     int err = membership_from_message(p->membership, ret);
-    if (!err) *ret_voter = p->voter;
+    if (!err) *ret_role = (struct replica_role){ p->voter, p->spare };
     aurora__log__stored__free_unpacked(p, NULL);
     return err;
 }
@@ -135,6 +136,13 @@ void report_encode(const struct replica_report *r, const struct membership *m, s
     report.holds_log = r->holds_log;
     report.spare = r->spare;
     report.asks = r->asks;
+    report.has_rank = report.has_outranked = report.has_probes_disk = true;
+    report.has_disk_age_ms = report.has_quorum_flag = true;
+    report.rank = r->rank;
+    report.outranked = r->outranked;
+    report.probes_disk = r->probes_disk;
+    report.disk_age_ms = r->disk_age_ms;
+    report.quorum_flag = r->quorum_flag;
     append_message(&report, out);
 }
 
@@ -147,7 +155,12 @@ int report_decode(const void *data, size_t n, struct replica_report *ret, struct
                                 .participates = p->participates,
                                 .holds_log = p->holds_log,
                                 .spare = p->spare,
-                                .asks = p->asks };
+                                .asks = p->asks,
+                                .rank = p->rank,
+                                .outranked = p->outranked,
+                                .probes_disk = p->probes_disk,
+                                .disk_age_ms = p->disk_age_ms,
+                                .quorum_flag = p->quorum_flag };
     int err = p->process ? voter_from_message(p->self, &r.self) : ERR_MALFORMED;
     if (!err) err = membership_from_message(p->membership, ret_membership);
     if (!err) *ret = r;

@@ -14,9 +14,8 @@ void membership_entry_encode(const struct membership *m, struct buf *out);
 /* ERR_NOT_FOUND: it is another entry. */
 int membership_entry_decode(const void *data, size_t n, struct membership *ret);
 
-/* voter: the directory's replica id if that is or was a voter, else 0. */
-void membership_stored_encode(const struct membership *m, uint32_t voter, struct buf *out);
-int membership_stored_decode(const void *data, size_t n, struct membership *ret, uint32_t *ret_voter);
+void membership_stored_encode(const struct membership *m, struct replica_role role, struct buf *out);
+int membership_stored_decode(const void *data, size_t n, struct membership *ret, struct replica_role *ret_role);
 
 /* The log and the epoch in the report's stamp are those of the membership. */
 void report_encode(const struct replica_report *r, const struct membership *m, struct buf *out);

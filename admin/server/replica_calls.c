@@ -48,6 +48,8 @@ static struct api_replica describe_replica(const struct app *a, const struct rol
     /* The membership learns of a new name or release a moment after the report does. */
     r.name = arena_str(arena, str_c(who->report.self.name));
     r.features = (int32_t)who->report.self.features;
+    r.has_quorum_flag = who->report.quorum_flag != 0;
+    r.quorum_flag = (int32_t)who->report.quorum_flag;
     if (!who->report.participates || !who->report.holds_log)
         r.state = API_REPLICA_STATE_FETCHING;
     else
@@ -127,6 +129,10 @@ static int read_goal(const struct api_replica_group *g, const struct rpc_request
     *ret = (struct reconfigure_goal){ 0 };
     if (method == API_METHOD_ADD_REPLICA)
         return replica_resolve(g, add->replica, REPLICA_KIND_NEWCOMER, &ret->add, why);
+    if (method == API_METHOD_REMOVE_REPLICA && str_eq(remove->replica, STR(REPLICA_NAME_VACANT))) {
+        ret->drops_vacancies = true;
+        return 0;
+    }
     if (method == API_METHOD_REMOVE_REPLICA)
         return replica_resolve(g, remove->replica, REPLICA_KIND_VOTER, &ret->remove, why);
 
@@ -139,9 +145,13 @@ static int read_goal(const struct api_replica_group *g, const struct rpc_request
         return ERR_INVALID;
     }
 
-    /* An earlier attempt may have made the first step before a failover. */
-    const struct api_replica *old = replica_with_id(g, ret->remove);
-    ret->vacated = g->vacancies > 0 && !(old && old->voter);
+    /* An earlier attempt may have made the first step before a failover: it has vacated the old replica's place, or
+     * made the new one the latest voter of a group of even size. */
+    const struct api_replica *old = replica_with_id(g, ret->remove), *new = replica_with_id(g, ret->add);
+    if (old && old->voter)
+        ret->begun = new &&new->voter && g->places % 2 == 0 && new - g->replicas == g->places - 1;
+    else
+        ret->begun = g->vacancies > 0;
     return 0;
 }
 

@@ -39,15 +39,17 @@ void logtool_print(struct logtool *t)
 static void read_membership(struct logtool *t)
 {
     struct buf bytes = { 0 };
-    uint32_t voter;
-    t->membership_err = membership_file_read(t->path, &t->metadata, &bytes, &t->membership_matches);
-    if (bytes.len && membership_stored_decode(bytes.data, bytes.len, &t->membership, &voter) != 0)
+    struct replica_role role;
+    t->membership_err = membership_file_read(t->path, &t->metadata, &bytes, &t->membership_fit);
+    if (bytes.len && membership_stored_decode(bytes.data, bytes.len, &t->membership, &role) != 0)
         t->membership_err = ERR_CORRUPT;
+    if (t->membership_fit == MEMBERSHIP_CONTRADICTS) t->membership_err = ERR_CORRUPT;
     buf_release(&bytes);
 }
 
 const char *logtool_membership_problem(const struct logtool *t)
 {
+    if (t->membership_fit == MEMBERSHIP_CONTRADICTS) return MEMBERSHIP_CONTRADICTION;
     if (!t->membership_err) return NULL;
     return t->membership_err == ERR_CORRUPT ? "the file membership is corrupt" : "the file membership cannot be read";
 }
@@ -99,7 +101,7 @@ void logtool_add_metadata(struct logtool *t)
     if (!t->membership.log) return;
     buf_adds(&t->line, ",\"membership\":{");
     logtool_add_membership(&t->line, &t->membership);
-    buf_addf(&t->line, ",\"outdated\":%s}", t->membership_matches ? "false" : "true");
+    buf_addf(&t->line, ",\"outdated\":%s}", t->membership_fit == MEMBERSHIP_FITS ? "false" : "true");
 }
 
 /* Opens and surveys the folder, or prints why that failed. */

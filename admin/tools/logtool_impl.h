@@ -5,7 +5,7 @@
 #include "admin/tools/logtool.h"
 #include "log/entry/entry.h"
 #include "log/paxos/replica.h"
-#include "log/disk/storage.h"
+#include "log/disk/membership_file.h"
 
 struct logtool {
     FILE *out, *err;
@@ -19,7 +19,7 @@ struct logtool {
     bool has_metadata;
     struct storage_metadata metadata;
     struct membership membership; /* of the file; log 0: there is none */
-    bool membership_matches;      /* no offline command or older release has changed the metadata since */
+    enum membership_fit membership_fit;
     int membership_err;
     struct replica replica; /* as it will be after a start; damaged records count as not learned */
     uint64_t n_records, n_damaged;

@@ -12,6 +12,8 @@
 #include <time.h>
 #include <uv.h>
 
+enum { UNSEEN_CHANGES_MAX = 99 };
+
 struct founding {
     const struct new_group_config *c;
     const char *path;
@@ -109,21 +111,22 @@ static void report_marks(const struct founding *f)
 
 /* ---- the new identity ---- */
 
-/* A former member is rejected because its count of changes is behind the record's. It may know of one change that
- * neither the record nor this directory has seen, so the count grows by two. */
+/* A former member is rejected because its count of changes is behind the record's. Members that are cut off may
+ * have made changes that neither the record nor this directory has seen, so the count leaves room for those. */
 static uint32_t next_changes(const struct founding *f)
 {
     struct buf bytes = { 0 };
     struct membership stored = { 0 };
-    uint32_t voter, changes = f->metadata.changes;
-    bool matches;
-    if (membership_file_read(f->path, &f->metadata, &bytes, &matches) == 0 && bytes.len)
-        (void)membership_stored_decode(bytes.data, bytes.len, &stored, &voter);
+    uint32_t changes = f->metadata.changes;
+    struct replica_role role;
+    enum membership_fit fit;
+    if (membership_file_read(f->path, &f->metadata, &bytes, &fit) == 0 && bytes.len)
+        (void)membership_stored_decode(bytes.data, bytes.len, &stored, &role);
     buf_release(&bytes);
 
     if (stored.changes > changes) changes = stored.changes;
     if (f->record.changes > changes) changes = f->record.changes;
-    return changes + 2;
+    return changes + UNSEEN_CHANGES_MAX + 1;
 }
 
 static struct membership first_membership(const struct founding *f)
@@ -149,7 +152,7 @@ static int store_identity(const struct founding *f, const struct membership *m)
                                          .seen = { f->metadata.id },
                                          .n_seen = 1,
                                          .changes = m->changes };
-    membership_stored_encode(m, metadata.id, &stored);
+    membership_stored_encode(m, (struct replica_role){ .voter = metadata.id }, &stored);
     struct storage_batch batch = { .metadata = &metadata,
                                    .membership = { (const char *)stored.data, (uint32_t)stored.len } };
     int err = storage_write(f->c->storage, &batch);

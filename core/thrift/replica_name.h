@@ -6,6 +6,9 @@
 
 #include "api.gen.h"
 
+/* In a removal, this name stands for all vacant places. */
+#define REPLICA_NAME_VACANT "vacant"
+
 /* A voter that has lost its disk has the same name as its successor, so a name is looked up in one kind first. */
 enum replica_kind { REPLICA_KIND_VOTER, REPLICA_KIND_NEWCOMER };
 

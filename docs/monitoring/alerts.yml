@@ -81,6 +81,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has found a fault of its log replica ({{ $labels.kind }}); check its disk."
+      - alert: AuroraQuorumFlagOutdated
+        expr: aurora_log_quorum_flag_outdated > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs with an outdated -native_log_quorum_size; set the size that `aurora_admin replica list` shows, and restart it."
       - alert: AuroraBackupFailed
         expr: increase(aurora_backups_total{result="failure"}[2h]) > 0
         labels: {severity: warning}

@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 #include "log/disk/storage_internal.h"
+#include "log/disk/witness.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -56,19 +57,39 @@ static int read_latest_copy(int fd, struct copy *ret)
     return latest;
 }
 
-int membership_file_read(const char *directory, const struct storage_metadata *m, struct buf *out, bool *ret_matches)
+/* Leaves *ret unchanged if there is no file. */
+static int read_file(const char *directory, struct copy *ret)
 {
-    struct copy c;
     struct stat status;
     int fd = open_file(directory, O_RDONLY);
     if (fd < 0) return errno == ENOENT ? 0 : ERR_IO;
-    bool intact = read_latest_copy(fd, &c) >= 0;
+    bool intact = read_latest_copy(fd, ret) >= 0;
     bool was_complete = fstat(fd, &status) != 0 || status.st_size > COPY_BYTES;
     close(fd);
-    if (!intact) return was_complete ? ERR_CORRUPT : 0; /* else a crash interrupted the first write */
+    return !intact && was_complete ? ERR_CORRUPT : 0; /* else a crash may have interrupted the first write */
+}
 
-    buf_add(out, c.bytes, c.n);
-    *ret_matches = metadata_crc(m) == c.metadata_before || metadata_crc(m) == c.metadata_after;
+/* c->sequence is 0 if there is no file. */
+static enum membership_fit judge_fit(const struct copy *c, const struct storage_metadata *m, uint64_t witnessed)
+{
+    bool matches = !c->sequence || metadata_crc(m) == c->metadata_before || metadata_crc(m) == c->metadata_after;
+
+    /* The witness shows that the file's own writer wrote last. */
+    if (witnessed && (c->sequence < witnessed || !matches)) return MEMBERSHIP_CONTRADICTS;
+
+    if (!matches) return MEMBERSHIP_OUTDATED;
+    return MEMBERSHIP_FITS;
+}
+
+int membership_file_read(const char *directory, const struct storage_metadata *m, struct buf *out,
+                         enum membership_fit *ret_fit)
+{
+    struct copy c = { 0 };
+    int err = read_file(directory, &c);
+    if (err) return err;
+
+    if (c.n) buf_add(out, c.bytes, c.n);
+    *ret_fit = judge_fit(&c, m, witness_read_membership(directory));
     return 0;
 }
 
@@ -106,6 +127,7 @@ int membership_file_write(struct storage *s, const struct storage_batch *b)
     if (!rc && first && storage_sync_directory(s->path) != 0) rc = errno;
     if (rc) return storage_failed(s, "writing the file membership", rc);
 
+    witness_update_membership(s, c.sequence);
     buf_reset(&s->membership);
     buf_add_str(&s->membership, b->membership);
     return 0;

@@ -8,9 +8,18 @@
 
 #include "log/disk/storage.h"
 
-/* Appends the bytes to *out; nothing if the directory has no such file. *ret_matches: whether the quorum size and the
- * replicas in `m` are as the file's writer left them. Blocks. ERR_CORRUPT: neither copy can be read. ERR_IO. */
-int membership_file_read(const char *directory, const struct storage_metadata *m, struct buf *out, bool *ret_matches);
+/* How the file relates to the other files of its directory. */
+enum membership_fit {
+    MEMBERSHIP_FITS,     /* or there is no file, and none is expected */
+    MEMBERSHIP_OUTDATED, /* an older release or an offline command has changed the quorum size or the replicas since */
+    MEMBERSHIP_CONTRADICTS, /* this file or another one is missing, old, or of another replica */
+};
+#define MEMBERSHIP_CONTRADICTION "the file membership is missing or does not agree with the other files"
+
+/* Appends the bytes to *out; nothing if the directory has no such file. `m` is the directory's metadata. Blocks.
+ * ERR_CORRUPT: neither copy can be read. ERR_IO. */
+int membership_file_read(const char *directory, const struct storage_metadata *m, struct buf *out,
+                         enum membership_fit *ret_fit);
 /* For storage_write(), before the batch itself is written. Does nothing if the file is up to date. */
 int membership_file_write(struct storage *s, const struct storage_batch *b);
 

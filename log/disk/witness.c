@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <fcntl.h>
 #include <libdeflate.h>
+#include <stdio.h>
 #include <unistd.h>
 
 struct witness {
@@ -12,6 +13,11 @@ struct witness {
     uint64_t crc;
 };
 static_assert(sizeof(struct witness) == 24, "a disk format without holes");
+
+/* Follows struct witness. */
+struct membership_witness {
+    uint64_t sequence, crc;
+};
 
 static uint32_t tail_crc(struct journal_tail tail)
 {
@@ -59,4 +65,25 @@ void witness_remove(const struct storage *s)
 {
     char name[PATH_BYTES + 32];
     if (unlink(storage_file(s, "witness", name)) == 0) (void)storage_sync_directory(s->path);
+}
+
+uint64_t witness_read_membership(const char *directory)
+{
+    char name[PATH_BYTES + 32];
+    struct membership_witness w;
+    (void)snprintf(name, sizeof(name), "%s/witness", directory);
+    int fd = open(name, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return 0;
+
+    bool complete = pread(fd, &w, sizeof(w), sizeof(struct witness)) == sizeof(w);
+    close(fd);
+    if (!complete || w.crc != libdeflate_crc32(0, &w.sequence, sizeof(w.sequence))) return 0;
+    return w.sequence;
+}
+
+void witness_update_membership(const struct storage *s, uint64_t sequence)
+{
+    struct membership_witness w = { sequence, libdeflate_crc32(0, &sequence, sizeof(sequence)) };
+    if (s->witness < 0) return;
+    if (pwrite(s->witness, &w, sizeof(w), sizeof(struct witness)) == sizeof(w)) (void)fdatasync(s->witness);
 }

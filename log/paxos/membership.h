@@ -50,6 +50,19 @@ struct replica_report {
     bool holds_log;    /* it has fetched the log, or began it */
     bool spare;        /* it has seen all voters alive, so it was not started to replace one */
     bool asks;         /* the receiver should respond with its own report */
+
+    /* Release 0.3.0 leaves these zero. */
+    bool probes_disk;     /* the receiver should write to its disk, so that its next report shows whether that works */
+    uint64_t disk_age_ms; /* since its disk last completed a write */
+    uint32_t rank;        /* grows with the order in which processes have first registered in ZooKeeper */
+    uint64_t outranked;   /* the receiver's process, if a process of a higher rank has its id; else 0 */
+    uint32_t quorum_flag; /* -native_log_quorum_size */
+};
+
+/* What a directory stores about its own replica, along with the membership. */
+struct replica_role {
+    uint32_t voter; /* its id, if it is or was a voter; else 0 */
+    bool spare;     /* see struct replica_report */
 };
 
 /* Sets *m to that of a log without an identity. */

@@ -179,12 +179,43 @@ void quorum_explain_removal(const struct membership *m, struct buf *why)
              m->epoch);
 }
 
-/* Of two logs in one group, the one that was there first stays, unless the group's record names only the other. */
+static bool lists_voters(const struct quorum_record *znode, const struct membership *m)
+{
+    if (m->open || znode->changes != m->changes || znode->n_seen != m->n) return false;
+    for (unsigned i = 0; i < m->n; i++)
+        if (!quorum_has_seen(znode, m->voters[i].id)) return false;
+    return true;
+}
+
+bool quorum_prefers(const struct quorum_record *znode, const struct membership *other, const struct membership *own,
+                    uint64_t replica)
+{
+    if (!own->log || other->log == own->log || other->changes != own->changes) return false;
+    return membership_find(other, replica) && lists_voters(znode, other) && !lists_voters(znode, own);
+}
+
+/* A log of one voter beside one that has been resized more often: an empty replica has begun it under a flag from before
+ * the group grew. */
+static bool is_second_log(const struct quorum_record *r, const struct quorum_record *other)
+{
+    return r->size == 1 && other->size > 1 && is_older(r, other);
+}
+
+/* Whether this replica may start beside a member of another log. If not, the log that was there first stays. */
+static bool prevails_over(const struct quorum_view *v, const struct quorum_member *m)
+{
+    if (is_second_log(&m->record, &v->own)) return true;
+    if (!quorum_has_seen(&v->znode, v->own.replica)) return false;
+    if (!quorum_has_seen(&v->znode, m->record.replica)) return true;
+
+    /* It is one of our voters, and changes to this log (quorum_prefers()). */
+    return v->membership && lists_voters(&v->znode, v->membership);
+}
+
 static bool is_only_log(const struct quorum_view *v, struct buf *why)
 {
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
-        if (!m->foreign || !v->own.n_seen) continue;
-        if (quorum_has_seen(&v->znode, v->own.replica) && !quorum_has_seen(&v->znode, m->record.replica)) continue;
+        if (!m->foreign || !v->own.n_seen || prevails_over(v, m)) continue;
         buf_addf(why,
                  "%s holds another log than this directory; check -native_log_file_path and "
                  "-native_log_zk_group_path",
@@ -192,6 +223,14 @@ static bool is_only_log(const struct quorum_view *v, struct buf *why)
         return false;
     }
     return true;
+}
+
+void quorum_explain_lag(const struct quorum_record *znode, struct buf *why)
+{
+    buf_addf(why,
+             "the group's record says that the quorum size was changed to %u, and no replica that knows of that is "
+             "running; start one, or delete the record if it is of another log",
+             znode->size);
 }
 
 /* The group's record can be old or missing, but it is ahead of the membership only if the size has changed since. */
@@ -206,16 +245,52 @@ static enum quorum_verdict judge_missed_change(const struct quorum_view *v, stru
         explain_change(v, why);
         return QUORUM_REFUSED;
     }
-    buf_addf(why,
-             "the group's record says that the quorum size was changed to %u, and no replica that knows of that is "
-             "running; start one, or delete the record if it is of another log",
-             v->znode.size);
+    quorum_explain_lag(&v->znode, why);
     return QUORUM_WAITS;
+}
+
+static void explain_later_log(const struct quorum_member *m, struct buf *why)
+{
+    buf_addf(why,
+             "%s holds a later log than this directory, so its data is outdated; move it away, and set "
+             "-native_log_quorum_size=%u; keep it, since `log dump` may find lost writes in it",
+             m->name, m->record.size);
+}
+
+static bool holds_second_log(const struct quorum_view *v, struct buf *why)
+{
+    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
+        if (!m->foreign || !is_second_log(&v->own, &m->record)) continue;
+        explain_later_log(m, why);
+        return true;
+    }
+    return false;
+}
+
+bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
+{
+    if (holds_second_log(v, why)) return true;
+    if (v->znode.changes <= v->own.changes) return false;
+
+    /* Only an offline command writes a record without a leader. */
+    if (v->znode.replica == 0) {
+        explain_change(v, why);
+        return true;
+    }
+
+    /* A follower is behind the record for a moment after each resize, so that alone proves nothing. */
+    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
+        if (!m->foreign || !is_older(&v->own, &m->record)) continue;
+        explain_later_log(m, why);
+        return true;
+    }
+    return false;
 }
 
 static enum quorum_verdict judge_closed(const struct quorum_view *v, struct buf *why)
 {
     unsigned quorum = membership_quorum(v->membership), flag = v->flag;
+    if (holds_second_log(v, why)) return QUORUM_REFUSED;
     if (v->znode.changes > v->membership->changes) return judge_missed_change(v, why);
     if (v->removed) {
         quorum_explain_removal(v->membership, why);

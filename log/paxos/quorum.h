@@ -50,6 +50,14 @@ enum quorum_verdict {
 
 /* Unless the size is safe, why gets a sentence on what is wrong and what to set. */
 enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why);
+/* For a replica that takes part already: whether another log has taken the place of its own. If so, why gets a sentence. */
+bool quorum_is_superseded(const struct quorum_view *v, struct buf *why);
+/* Whether a voter of `own` must change to `other`, which has another identity. That happens if it was down while its
+ * group was rolled back, changed by the older release, and upgraded again. */
+bool quorum_prefers(const struct quorum_record *znode, const struct membership *other, const struct membership *own,
+                    uint64_t replica);
+/* Says that the group's record is ahead of this replica. */
+void quorum_explain_lag(const struct quorum_record *znode, struct buf *why);
 /* Says that a directory was written with another quorum size than the flag's. */
 void quorum_explain_directory(const char *path, unsigned stored, unsigned flag, struct buf *why);
 /* Says that this replica is no voter any more. */

@@ -16,7 +16,7 @@ const struct attendee *roll_call_find(const struct roll_call *r, uint64_t id)
 
 static bool is_working(const struct roll_call *r, const struct attendee *a)
 {
-    return a && a->present && a->report.participates && a->report.holds_log &&
+    return a && a->present && !a->unconfirmed && a->report.participates && a->report.holds_log &&
            a->report.stamp.log == r->membership->log;
 }
 
@@ -71,6 +71,13 @@ static bool keeps_quorum(const struct roll_call *r, const struct membership *nex
              "the group would lose its quorum: it would need %u voters, and only %u would be running; start or "
              "remove the voters that are down first",
              quorum, working);
+
+    for (const struct voter *v = next->voters; v < next->voters + next->n; v++) {
+        if (is_missing(r, v) || !roll_call_find(r, v->id)->unconfirmed) continue;
+        buf_adds(why, "; ");
+        add_name(why, v);
+        buf_adds(why, " has not confirmed that its disk works");
+    }
     return false;
 }
 
@@ -210,7 +217,10 @@ static enum reconfigure_verdict check_newcomer(const struct roll_call *r, uint32
     }
     if (has_caught_up(r, a)) return RECONFIGURE_PROPOSE;
     add_name(why, &a->report.self);
-    buf_adds(why, " is still fetching the log");
+    if (a->unconfirmed && a->report.holds_log)
+        buf_adds(why, " has not confirmed that its disk works");
+    else
+        buf_adds(why, " is still fetching the log");
     return RECONFIGURE_WAITS;
 }
 
@@ -237,20 +247,31 @@ static enum reconfigure_verdict remove_voter(const struct roll_call *r, uint32_t
         return RECONFIGURE_REJECTED;
     }
     membership_vacate_place(next, id);
-    membership_resize(next, next->size - 1);
+
+    /* Vacant places go too if the remaining voters would not be a majority of the places. */
+    unsigned size = next->size - 1;
+    if (2 * next->n <= size) size = next->n;
+    membership_resize(next, size);
     return propose(r, next, why);
 }
 
-/* The first step of a replacement. A writer cannot make the second step once it is no voter. */
-static enum reconfigure_verdict vacate_for(const struct roll_call *r, const struct reconfigure_goal *g,
-                                           struct membership *next, struct buf *why)
+static enum reconfigure_verdict drop_vacancies(const struct roll_call *r, struct membership *next, struct buf *why)
 {
+    if (next->n == next->size) return RECONFIGURE_DONE;
+    membership_resize(next, next->n);
+    return propose(r, next, why);
+}
+
+static enum reconfigure_verdict begin_replacement(const struct roll_call *r, const struct reconfigure_goal *g,
+                                                  struct membership *next, struct buf *why)
+{
+    /* A voter that runs keeps its vote until the newcomer has one, so that no step lowers the number of copies that
+     * count. */
+    if (!is_missing(r, membership_find(next, g->remove))) return add_voter(r, g->add, next, why);
+
+    /* One that is down goes first. With the newcomer added first, the quorum would depend on the newcomer. */
     enum reconfigure_verdict verdict = check_newcomer(r, g->add, why);
     if (verdict != RECONFIGURE_PROPOSE) return verdict;
-    if (g->remove == r->attendees[0].report.self.id) {
-        buf_adds(why, "this voter leads; add the new one, then remove this one");
-        return RECONFIGURE_REJECTED;
-    }
     membership_vacate_place(next, g->remove);
     return propose(r, next, why);
 }
@@ -259,7 +280,7 @@ enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const str
                                             struct membership *ret, struct buf *why)
 {
     const struct membership *m = r->membership;
-    assert(g->add || g->remove);
+    assert(g->drops_vacancies != (g->add || g->remove));
     if (r->older) {
         buf_addf(why, "%u of the schedulers run Java Aurora or a release up to 0.2.0; upgrade them first", r->older);
         return RECONFIGURE_REJECTED;
@@ -272,11 +293,13 @@ enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const str
     bool adds = g->add && !membership_find(m, g->add), removes = g->remove && membership_find(m, g->remove);
     *ret = *m;
     membership_begin_epoch(ret);
-    if (g->add && g->remove && !g->vacated && adds != removes) {
+    if (g->drops_vacancies) return drop_vacancies(r, ret, why);
+    if (g->add && g->remove && !g->begun && adds != removes) {
         buf_addf(why, "replica %016" PRIx32 " is %s", adds ? g->remove : g->add, adds ? "no voter" : "a voter already");
+        if (removes) buf_adds(why, "; if a replacement was interrupted, remove the old voter");
         return RECONFIGURE_REJECTED;
     }
-    if (adds && removes) return vacate_for(r, g, ret, why);
+    if (adds && removes) return begin_replacement(r, g, ret, why);
     if (adds) return add_voter(r, g->add, ret, why);
     return removes ? remove_voter(r, g->remove, ret, why) : RECONFIGURE_DONE;
 }

@@ -14,6 +14,7 @@ struct attendee {
     bool present;                 /* it has reported in the last few seconds */
     bool registered;              /* in ZooKeeper */
     uint64_t age_ms;              /* of the report */
+    bool unconfirmed;             /* a command must not rely on it, since its disk has not just completed a write */
 };
 
 /* What a replica knows of its group. */
@@ -32,7 +33,8 @@ struct roll_call {
 /* An operator's command: add, remove, or both to replace. 0: no replica. */
 struct reconfigure_goal {
     uint32_t add, remove;
-    bool vacated; /* a replacement has made its first step */
+    bool begun;           /* a replacement has made its first step */
+    bool drops_vacancies; /* instead of adding or removing a replica */
 };
 
 enum reconfigure_verdict {
@@ -45,7 +47,7 @@ enum reconfigure_verdict {
 /* Closes an open membership, keeps the voters' features and names up to date, fills vacant places, and vacates the
  * place of a voter that a newcomer clearly replaces. Never REJECTED. */
 enum reconfigure_verdict reconfigure_by_itself(const struct roll_call *r, struct membership *ret, struct buf *why);
-/* The next step toward the goal. The caller sets g->vacated once a step of a replacement is committed. */
+/* The next step toward the goal. The caller sets g->begun once a step of a replacement is committed. */
 enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const struct reconfigure_goal *g,
                                             struct membership *ret, struct buf *why);
 

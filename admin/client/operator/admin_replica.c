@@ -91,6 +91,13 @@ static enum status list_replicas(void)
         table_row(&table, "-", "-", "vacant", "no", "-", "-", NULL);
     table_print(&table);
     print_summary(g);
+
+    for (const struct api_replica *r = g->replicas; r < g->replicas + g->n_replicas; r++) {
+        if (!r->has_quorum_flag || r->quorum_flag == g->quorum) continue;
+        warn("%s runs with -native_log_quorum_size=%d. Set it to %d, or an empty directory there may begin a second "
+             "log.",
+             one_line(replica_label(r)), r->quorum_flag, g->quorum);
+    }
     return STATUS_OK;
 }
 
@@ -211,11 +218,22 @@ const struct verb replica_add = {
 
 /* ---- remove ---- */
 
+static enum status remove_vacancies(void)
+{
+    struct api_response *r = NULL;
+    struct api_remove_replica_args args = { STR(REPLICA_NAME_VACANT) };
+    enum status st = call_group(API_METHOD_REMOVE_REPLICA, &args, &r);
+    if (st) return st == STATUS_REFUSED ? rpc_check(r) : st;
+    return report_change("No place is vacant now.", r->result->replica_group);
+}
+
 static enum status remove_replica(void)
 {
     const struct api_replica_group *before;
     struct api_response *r = NULL;
     uint32_t id;
+    if (strcmp(old_name, REPLICA_NAME_VACANT) == 0) return remove_vacancies();
+
     enum status st = find_replica(old_name, REPLICA_KIND_VOTER, &before, &id);
     if (st) return st;
     st = remove_voter(id, &r);
@@ -227,7 +245,7 @@ static enum status remove_replica(void)
 
 static const struct option remove_options[] = {
     GROUP(admin_options),
-    ARGUMENT("REPLICA", parse_text, &old_name, "the voter, which may be down or lead"),
+    ARGUMENT("REPLICA", parse_text, &old_name, "the voter, which may be down or lead; `vacant` for the vacant places"),
     GROUP(timeout_options),
     OPTIONS_END,
 };
@@ -242,7 +260,7 @@ const struct verb replica_remove = {
 
 /* ---- replace ---- */
 
-/* A leader cannot vacate its own place and then fill it, so it is replaced by an addition and a removal. If that was
+/* A leader of release 0.3.0 rejects its own replacement, so that takes an addition and a removal. If that was
  * interrupted, the new replica is the latest voter of a group of even size. */
 static bool needs_two_calls(const struct api_replica_group *g, uint32_t old_id, uint32_t new_id)
 {

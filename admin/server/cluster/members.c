@@ -143,6 +143,26 @@ bool member_has_announced(const struct member *m)
     return m->record.size != 0;
 }
 
+bool member_has_reported(const struct member *m)
+{
+    return member_has_announced(m) && (!m->registered || member_is_registered_as(m, m->report.stamp.process));
+}
+
+bool member_outranks(const struct replica_report *a, const struct replica_report *b)
+{
+    if (a->self.id != b->self.id || !a->participates || !b->participates) return false;
+    if (a->stamp.log && b->stamp.log && a->stamp.log != b->stamp.log) return false;
+    if (a->rank != b->rank) return a->rank > b->rank;
+    return a->stamp.process > b->stamp.process; /* ZooKeeper has lost its data between their starts */
+}
+
+bool member_is_outranked(const struct members *m, const struct member *of, uint64_t now_ms)
+{
+    for (const struct member *other = m->v; other < m->v + m->n; other++)
+        if (now_ms < other->present_ms && member_outranks(&other->report, &of->report)) return true;
+    return false;
+}
+
 uint64_t members_settled_ms(const struct members *m)
 {
     uint64_t at = 0;
@@ -178,8 +198,9 @@ void members_call_roll(const struct members *m, uint64_t now_ms, struct roll_cal
         r->older += member_is_older(member);
         r->unknown += member->registered && !member_is_older(member) && !process;
         if (member->foreign || !is_latest_address(m, member) || roll_call_find(r, member->report.self.id)) continue;
-        r->attendees[r->n++] =
-            (struct attendee){ member->report, now_ms < member->present_ms, member_is_registered_as(member, process),
-                               now_ms + MEMBERS_PRESENT_MS - member->present_ms };
+        r->attendees[r->n++] = (struct attendee){ .report = member->report,
+                                                  .present = now_ms < member->present_ms,
+                                                  .registered = member_is_registered_as(member, process),
+                                                  .age_ms = now_ms + MEMBERS_PRESENT_MS - member->present_ms };
     }
 }

@@ -65,6 +65,13 @@ bool member_is_older(const struct member *m);
 /* Whether its znode belongs to this process; 0 asks for an older member. m may be NULL. */
 bool member_is_registered_as(const struct member *m, uint64_t process);
 bool member_has_announced(const struct member *m);
+/* The same, but the report of an earlier process at its address does not count. */
+bool member_has_reported(const struct member *m);
+/* Whether two processes take part as one replica, and the second must stop. The one that has started later stays: it was
+ * admitted only because the other was silent, and may have voted meanwhile. */
+bool member_outranks(const struct replica_report *a, const struct replica_report *b);
+/* Whether a member that is present outranks this one. */
+bool member_is_outranked(const struct members *m, const struct member *of, uint64_t now_ms);
 /* When all registered members will have reported or count as silent. */
 uint64_t members_settled_ms(const struct members *m);
 /* The ids of the listed replicas that hold the log, `own` first. Returns how many there are. */

@@ -18,12 +18,19 @@ void peers_fail(struct peers *p, const char *why)
 
 /* ---- the verdict ---- */
 
+/* Whether this replica would change to `m`, if that has another identity than its own membership. */
+static bool may_join(const struct peers *p, const struct membership *m)
+{
+    /* An empty replica does not join a log that an offline change of the quorum size has left behind. */
+    if (m->changes < p->group.changes) return false;
+    if (log_may_join(p->c.log, m)) return true;
+    return quorum_prefers(&p->group, m, log_membership(p->c.log), log_quorum_record(p->c.log)->replica);
+}
+
 const struct membership *peers_latest_membership(const struct peers *p)
 {
     const struct membership *own = log_membership(p->c.log), *offered = &p->offered;
-    /* An empty replica does not join a log that an offline change of the quorum size has left behind. */
-    bool joins = log_may_join(p->c.log, offered) && offered->changes >= p->group.changes;
-    return joins || membership_supersedes(offered, own) ? offered : own;
+    return may_join(p, offered) || membership_supersedes(offered, own) ? offered : own;
 }
 
 static struct quorum_view view_of(const struct peers *p, struct quorum_member members[MEMBERS_MAX])
@@ -58,7 +65,13 @@ void peers_stop_waiting(struct peers *p, const struct upid *pid)
 /* When everything that can be known of the others is known; UINT64_MAX: ZooKeeper has not responded yet. */
 static uint64_t settled_ms(const struct peers *p)
 {
-    return p->unread ? UINT64_MAX : members_settled_ms(&p->members);
+    if (p->unread) return UINT64_MAX;
+    uint64_t at = members_settled_ms(&p->members);
+
+    /* If ZooKeeper has lost its data, only the reports of peers that are not registered again yet show their log. */
+    bool would_found = p->c.zk && p->c.quorum == 1 && !p->group.size && !log_votes(p->c.log);
+    if (would_found && at < p->listens_until_ms) return p->listens_until_ms;
+    return at;
 }
 
 static bool is_settled(const struct peers *p)
@@ -68,7 +81,7 @@ static bool is_settled(const struct peers *p)
 
 bool peers_votes(const struct peers *p)
 {
-    return p->role != OBSERVER && log_votes(p->c.log) &&
+    return p->role != OBSERVER && log_votes(p->c.log) && !peers_is_behind_record(p) &&
            membership_counts(log_membership(p->c.log), log_quorum_record(p->c.log)->replica);
 }
 
@@ -76,6 +89,10 @@ bool peers_votes(const struct peers *p)
 static enum quorum_verdict judge_in_closed_group(const struct peers *p, struct buf *why)
 {
     struct roll_call roll;
+    if (peers_is_behind_record(p)) {
+        quorum_explain_lag(&p->group, why);
+        return QUORUM_WAITS;
+    }
     if (membership_find(log_membership(p->c.log), log_quorum_record(p->c.log)->replica)) return QUORUM_SAFE;
     if (p->removed_ms) return QUORUM_WAITS;
     peers_call_roll(p, &roll);
@@ -137,7 +154,7 @@ static void look_for_existing_log(struct peers *p)
 {
     struct quorum_member members[MEMBERS_MAX];
     struct quorum_view view = view_of(p, members);
-    bool exists = !quorum_may_initialize(&view);
+    bool exists = p->was_voter_elsewhere || !quorum_may_initialize(&view);
     log_exists_elsewhere(p->c.log, exists);
     if (p->logged_uninitialized || !log_is_uninitialized(p->c.log)) return;
     p->logged_uninitialized = true;
@@ -171,6 +188,7 @@ static void advance(struct peers *p)
     if ((!must_join && !must_participate) || !is_settled(p)) return;
 
     bool admitted = !must_participate && !log_membership(p->c.log)->open;
+    if (admitted && peers_is_behind_record(p)) return; /* until a peer's report shows of which log the record is */
     enum quorum_verdict verdict = admitted ? QUORUM_SAFE : judge(p, &why);
     if (verdict == QUORUM_REFUSED && !must_participate)
         peers_fail(p, buf_cstr(&why)); /* the others changed while our session was lost */
@@ -187,10 +205,25 @@ static void note_being_spare(struct peers *p)
 {
     struct roll_call roll;
     const struct membership *m = log_membership(p->c.log);
-    if (p->spare || membership_counts(m, log_quorum_record(p->c.log)->replica)) return;
+    if (log_is_spare(p->c.log) || log_is_removed_in(p->c.log, m)) return;
+    if (membership_counts(m, log_quorum_record(p->c.log)->replica)) return;
     peers_call_roll(p, &roll);
-    p->spare = roll_call_count(&roll, m) == m->size;
-    if (p->spare) peers_announce(p);
+    if (roll_call_count(&roll, m) < m->size) return;
+    log_become_spare(p->c.log);
+    peers_announce(p);
+}
+
+/* `log new-group` cannot stop the members that are cut off. */
+static void leave_if_superseded(struct peers *p)
+{
+    struct quorum_member members[MEMBERS_MAX];
+    struct quorum_view view = view_of(p, members);
+    struct buf why = { 0 };
+    if (quorum_is_superseded(&view, &why))
+        peers_fail(p, buf_cstr(&why));
+    else if (log_is_writer(p->c.log) && peers_is_behind_record(p))
+        peers_fail(p, "the group's record is of a later membership or log, so this scheduler has been replaced");
+    buf_release(&why);
 }
 
 static void leave_if_removed(struct peers *p)
@@ -217,6 +250,7 @@ static void publish_membership(struct peers *p)
     if (!p->c.stats) return;
     stat_set(p->epoch, (int64_t)m->epoch);
     stat_set(p->voters, m->n);
+    stat_set(p->flag_outdated, quorum != p->c.quorum);
     stat_set(p->vacancies, m->open ? 0 : m->size - m->n);
 }
 
@@ -244,12 +278,14 @@ void peers_reconsider_soon(struct peers *p)
 void peers_reconsider(struct peers *p)
 {
     if (p->registration == ENDED) return;
+    peers_mark_foreign(p);
     look_for_existing_log(p);
     advance(p);
+    adopt_offered_membership(p);
+    if (p->role != OBSERVER) leave_if_superseded(p);
     if (p->registration == ENDED) return;
 
     if (p->role != OBSERVER) {
-        adopt_offered_membership(p);
         publish_membership(p);
         note_being_spare(p);
         peers_update_record(p);
@@ -318,6 +354,7 @@ static void stats_init(struct peers *p)
     p->epoch = stats_int(p->c.stats, "log_membership_epoch");
     p->voters = stats_int(p->c.stats, "log_membership_voters");
     p->vacancies = stats_int(p->c.stats, "log_membership_vacancies");
+    p->flag_outdated = stats_int(p->c.stats, "log_quorum_flag_outdated");
 }
 
 static void on_part_closed(void *arg)
@@ -369,6 +406,7 @@ int peers_new(const struct peers_config *c, struct peers **ret)
     p->c.group_path = xstrdup(c->group_path ? c->group_path : "");
     p->c.directory = c->directory ? xstrdup(c->directory) : NULL;
     p->c.host = NULL;
+    p->listens_until_ms = uv_now(c->loop) + MEMBERS_REPORT_MS * 3 / 2;
     stats_init(p);
     uv_timer_init(c->loop, &p->timer);
     p->timer.data = p;

@@ -67,8 +67,8 @@ bool peers_votes(const struct peers *p);
 enum quorum_verdict peers_judge(const struct peers *p, struct buf *why);
 /* The membership and what its replicas have reported. *ret borrows from p and its log. */
 void peers_call_roll(const struct peers *p, struct roll_call *ret);
-/* Asks all members to report now. */
-void peers_ask_for_reports(struct peers *p);
+/* Asks all members to report now. probes_disks: they and this replica also write to their disks. */
+void peers_ask_for_reports(struct peers *p, bool probes_disks);
 /* The level of core/base/group_features.h that every scheduler which could lead supports. */
 unsigned peers_features(const struct peers *p);
 

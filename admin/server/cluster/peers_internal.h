@@ -35,7 +35,9 @@ struct peers {
     struct quorum_record group; /* the group's, from its znode; size 0: none */
     struct members members;
     struct voter self;         /* without the id, which the log knows */
-    bool spare;                /* see struct replica_report */
+    uint32_t rank;             /* see struct replica_report; 0: not registered yet */
+    uint64_t listens_until_ms; /* an empty replica with quorum size 1 begins no log before then */
+    bool was_voter_elsewhere;  /* a log of other replicas has a voter with this host and directory */
     struct membership offered; /* the latest that peers have reported; an observer does not adopt it yet */
     uint64_t report_ms;        /* when the next reports are due */
     uint64_t removed_ms;       /* when this replica learned of its removal; 0: it has not */
@@ -51,7 +53,7 @@ struct peers {
     unsigned open_parts;
     void (*close_cb)(void *arg);
     void *close_arg;
-    struct stat *member_count, *malformed, *epoch, *voters, *vacancies;
+    struct stat *member_count, *malformed, *epoch, *voters, *vacancies, *flag_outdated;
 };
 
 /* ---- peers.c ---- */
@@ -70,6 +72,8 @@ const struct membership *peers_latest_membership(const struct peers *p);
 int peers_open_reports(struct peers *p);
 /* See zk_group_config.on_members. */
 void peers_on_members(const struct zk_member *m, uint32_t n, void *peers);
+/* Brings member.foreign up to date. */
+void peers_mark_foreign(struct peers *p);
 /* Tells all members of a change of this replica. */
 void peers_announce(struct peers *p);
 /* Sends the periodic reports, and drops members that have fallen silent. */
@@ -81,6 +85,8 @@ void peers_report_if_due(struct peers *p);
 void peers_on_record(struct str data, void *peers);
 /* The group's record names this replica, or there is none. */
 bool peers_has_place(const struct peers *p);
+/* The group's record shows a change of the quorum size that this replica has not adopted. */
+bool peers_is_behind_record(const struct peers *p);
 /* Writes the record if this replica's role requires that. */
 void peers_update_record(struct peers *p);
 

@@ -14,10 +14,16 @@ bool peers_has_place(const struct peers *p)
     return !p->c.zk || !p->group.size || quorum_has_seen(&p->group, log_quorum_record(p->c.log)->replica);
 }
 
+bool peers_is_behind_record(const struct peers *p)
+{
+    return p->group.changes > log_membership(p->c.log)->changes;
+}
+
 /* A write that fails is repeated when the record is read again. */
 static void write_record(struct peers *p, const struct quorum_record *r, void (*cb)(int err, void *arg))
 {
     struct buf data = { 0 };
+    assert(r->changes >= p->group.changes); /* that number keeps the members of an earlier log out */
     quorum_encode(r, &data);
     (void)datanode_write(p->node, str_c(buf_cstr(&data)), cb, p);
     buf_release(&data);
@@ -79,7 +85,7 @@ static void record_holders(struct peers *p)
 static void record_voters(struct peers *p)
 {
     struct quorum_record next = { .replica = log_quorum_record(p->c.log)->replica };
-    if (!log_is_writer(p->c.log)) return;
+    if (!log_is_writer(p->c.log) || peers_is_behind_record(p)) return;
     quorum_list_voters(&next, log_membership(p->c.log));
     if (p->role == RECORDING || !quorum_record_eq(&next, &p->group)) write_record(p, &next, on_leader_recorded);
 }

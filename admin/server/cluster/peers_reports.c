@@ -18,15 +18,25 @@ static struct replica_report own_report(const struct peers *p)
                                 .participates =
                                     p->role != OBSERVER && !log_is_removed_in(p->c.log, log_membership(p->c.log)),
                                 .holds_log = log_votes(p->c.log),
-                                .spare = p->spare };
+                                .spare = log_is_spare(p->c.log),
+                                .disk_age_ms = log_disk_age_ms(p->c.log),
+                                .rank = p->rank,
+                                .quorum_flag = p->c.quorum };
     r.self.id = (uint32_t)log_quorum_record(p->c.log)->replica;
     return r;
 }
 
-static void send_report(struct peers *p, const struct upid *to, bool asks)
+enum request { REQUEST_NONE, REQUEST_REPORT, REQUEST_DISK_PROBE };
+
+static void send_report(struct peers *p, const struct upid *to, enum request request)
 {
     struct replica_report r = own_report(p);
-    r.asks = asks;
+    r.asks = request != REQUEST_NONE;
+    r.probes_disk = request == REQUEST_DISK_PROBE;
+
+    /* Two processes with one id may not reach each other. */
+    const struct member *m = members_find(&p->members, to);
+    if (m && member_is_outranked(&p->members, m, uv_now(p->c.loop))) r.outranked = m->report.stamp.process;
     messenger_report(p->messenger, to, &r);
 }
 
@@ -34,7 +44,7 @@ static void send_report(struct peers *p, const struct upid *to, bool asks)
 static void greet(struct peers *p, const struct member *m)
 {
     if (!member_is_older(m))
-        send_report(p, &m->pid, !member_has_announced(m));
+        send_report(p, &m->pid, member_has_reported(m) ? REQUEST_NONE : REQUEST_REPORT);
     else if (member_has_announced(m))
         messenger_announce(p->messenger, &m->pid);
     else
@@ -46,10 +56,12 @@ void peers_announce(struct peers *p)
     for (unsigned i = 0; i < p->members.n; i++) greet(p, &p->members.v[i]);
 }
 
-void peers_ask_for_reports(struct peers *p)
+void peers_ask_for_reports(struct peers *p, bool probes_disks)
 {
+    enum request request = probes_disks ? REQUEST_DISK_PROBE : REQUEST_REPORT;
+    if (probes_disks) log_probe_disk(p->c.log);
     for (const struct member *m = p->members.v; m < p->members.v + p->members.n; m++)
-        if (m->listed && !member_is_older(m)) send_report(p, &m->pid, true);
+        if (m->listed && !member_is_older(m)) send_report(p, &m->pid, request);
 }
 
 /* ---- the list ---- */
@@ -115,7 +127,9 @@ void peers_on_members(const struct zk_member *m, uint32_t n, void *peers)
     members_unregister_all(&p->members);
     for (uint32_t i = 0; i < n; i++) {
         register_member(p, m[i].data, member_process(m[i].label));
-        listed = listed || m[i].owner == zk_session_id(p->c.zk);
+        if (m[i].owner != zk_session_id(p->c.zk)) continue;
+        listed = true;
+        if (!p->rank) p->rank = (uint32_t)m[i].number + 1;
     }
     p->unread &= ~(unsigned)UNREAD_MEMBERS;
     if (p->registration == JOINING || p->registration == REGISTERED) p->registration = listed ? REGISTERED : JOINING;
@@ -169,10 +183,63 @@ static bool reads_stamps(const struct upid *to, void *arg)
 static bool consider_membership(struct peers *p, const struct membership *m)
 {
     const struct membership *best = peers_latest_membership(p);
-    bool other_log = m->log != best->log && log_may_join(p->c.log, m) && (!best->log || m->changes > best->changes);
+    bool is_better = best == log_membership(p->c.log) || m->changes > best->changes;
+
+    /* Whether a voter changes to another log depends on the group's record, which may be read later. */
+    bool may_join = log_may_join(p->c.log, m) || membership_find(m, log_quorum_record(p->c.log)->replica);
+    bool other_log = m->log != best->log && may_join && is_better && !membership_supersedes(&p->offered, m);
     if (!other_log && !membership_supersedes(m, best)) return false;
     p->offered = *m;
     return true;
+}
+
+void peers_mark_foreign(struct peers *p)
+{
+    uint64_t log = peers_latest_membership(p)->log;
+    for (struct member *m = p->members.v; m < p->members.v + p->members.n; m++)
+        m->foreign = m->report.stamp.log && m->report.stamp.log != log;
+}
+
+/* A stranger is not trusted with more than this: it can keep an empty replica from beginning a log. */
+static void hear_stranger(struct peers *p, const struct upid *from, const struct membership *m)
+{
+    char name[UPID_TEXT_MAX];
+    if (p->was_voter_elsewhere || log_votes(p->c.log) || log_membership(p->c.log)->log) return;
+
+    for (const struct voter *v = m->voters; v < m->voters + m->n; v++)
+        p->was_voter_elsewhere |= v->site && v->site == p->self.site;
+    if (!p->was_voter_elsewhere) return;
+
+    logline(LOG_WARN, "log-exists-elsewhere",
+            "peer=%s reason=\"its log has a voter with this host and directory, so this scheduler begins no new log\"",
+            upid_text(from, name));
+    peers_reconsider(p);
+}
+
+static void leave_to_duplicate(struct peers *p, const char *name)
+{
+    struct buf why = { 0 };
+    buf_addf(&why,
+             "%s is the same replica as this: one of the directories is a copy of the other; keep that scheduler, "
+             "and empty this directory before it is used again",
+             name);
+    peers_fail(p, buf_cstr(&why));
+    buf_release(&why);
+}
+
+/* Two processes with one id could each complete a quorum. A scheduler that is still starting is judged by quorum_judge(). */
+static void leave_if_outranked(struct peers *p, const struct upid *from, const struct replica_report *r)
+{
+    char name[UPID_TEXT_MAX];
+    struct replica_report own = own_report(p), other = *r;
+
+    /* A process without a rank is of release 0.3.0, and would never stop. */
+    if (!other.rank) other.rank = UINT32_MAX;
+
+    if (member_outranks(&other, &own))
+        leave_to_duplicate(p, upid_text(from, name));
+    else if (r->outranked == own.stamp.process)
+        leave_to_duplicate(p, "a scheduler that has started later");
 }
 
 static void on_report(const struct upid *from, const struct replica_report *r, const struct membership *m, void *arg)
@@ -180,17 +247,25 @@ static void on_report(const struct upid *from, const struct replica_report *r, c
     struct peers *p = arg;
     const struct membership *own = log_membership(p->c.log);
     if (r->stamp.process == log_stamp(p->c.log).process) return;
-    if (r->asks || membership_supersedes(own, m)) send_report(p, from, false);
+    if (r->asks || membership_supersedes(own, m)) send_report(p, from, REQUEST_NONE);
 
     struct member *member = members_find(&p->members, from);
     bool same_log = own->log && m->log == own->log, registered = member_is_registered_as(member, r->stamp.process);
-    if (p->registration == ENDED || (!same_log && !registered)) return;
+    if (p->registration == ENDED) return;
+    if (!same_log && !registered) {
+        hear_stranger(p, from, m);
+        return;
+    }
+
+    leave_if_outranked(p, from, r);
+    if (p->registration == ENDED) return;
+    if (r->probes_disk && same_log && p->role != OBSERVER) log_probe_disk(p->c.log);
     bool news = consider_membership(p, m);
 
     /* A scheduler that is still starting may be about to be rejected, so it does not count as a member yet. */
     if (!registered) member = r->participates ? members_add(&p->members, from, uv_now(p->c.loop)) : NULL;
     if (member && member_take_report(member, r, m, uv_now(p->c.loop))) {
-        member->foreign = m->log && m->log != peers_latest_membership(p)->log;
+        peers_mark_foreign(p);
         (void)update_list(p);
         peers_resend(p); /* it may have dropped the request that the writer waits for */
         news = true;
@@ -203,6 +278,11 @@ static void on_announced(const struct upid *from, const struct quorum_record *r,
     struct peers *p = arg;
     struct member *m = members_find(&p->members, from);
     if (p->registration == ENDED || !member_is_registered_as(m, 0)) return;
+    if (p->role != OBSERVER && r->replica == log_quorum_record(p->c.log)->replica) {
+        leave_to_duplicate(p, m->text); /* an older release would not stop */
+        return;
+    }
+
     bool news = !quorum_record_eq(&m->record, r);
     m->record = *r;
     if (p->role != OBSERVER) log_hear_older(p->c.log);
@@ -229,7 +309,8 @@ static void on_log_changed(void *arg)
 void peers_call_roll(const struct peers *p, struct roll_call *ret)
 {
     ret->membership = log_membership(p->c.log);
-    ret->attendees[0] = (struct attendee){ own_report(p), true, p->registration == REGISTERED, 0 };
+    ret->attendees[0] =
+        (struct attendee){ .report = own_report(p), .present = true, .registered = p->registration == REGISTERED };
     ret->n = 1;
     ret->older = 0;
     ret->unknown = p->unread != 0;

@@ -6,8 +6,8 @@
 
 enum {
     ASK_INTERVAL_MS = 100,
-    FRESH_MS = 1000,    /* a command relies on no older report, nor on one from before it began */
-    PATIENCE_MS = 2000, /* how long it waits for such reports before it is rejected */
+    FRESH_MS = 1000,    /* a step relies on no older write of a disk, nor on one from before the step began */
+    PATIENCE_MS = 4000, /* how long it waits for such writes before it is rejected */
 };
 
 static void end_command(struct replica_changes *c, int err, const char *why)
@@ -17,17 +17,17 @@ static void end_command(struct replica_changes *c, int err, const char *why)
     if (cb) cb(err, why, c->arg);
 }
 
-/* A voter that has just died still counts as present, and a command could make the quorum depend on it. Returns whether
- * any replica that was present no longer counts. */
-static bool keep_fresh_reports(struct roll_call *roll, uint64_t running_ms)
+/* A voter that has just died still counts as present, and so does one whose disk hangs. A command could make the quorum
+ * depend on either. Returns whether any replica that is present is unconfirmed. */
+static bool mark_unconfirmed(struct roll_call *roll, uint64_t running_ms)
 {
-    bool dropped = false;
-    for (struct attendee *a = roll->attendees + 1; a < roll->attendees + roll->n; a++) {
-        if (!a->present || (a->age_ms < running_ms && a->age_ms < FRESH_MS)) continue;
-        a->present = false;
-        dropped = true;
+    bool any = false;
+    for (struct attendee *a = roll->attendees; a < roll->attendees + roll->n; a++) {
+        uint64_t age_ms = a->age_ms + a->report.disk_age_ms;
+        a->unconfirmed = a->present && (age_ms >= running_ms || age_ms >= FRESH_MS);
+        any |= a->unconfirmed;
     }
-    return dropped;
+    return any;
 }
 
 /* Ends the command unless it has a step to make or time left to wait. */
@@ -36,7 +36,7 @@ static enum reconfigure_verdict advance_command(struct replica_changes *c, struc
 {
     struct buf why = { 0 };
     uint64_t running_ms = now_ms > c->begun_ms ? now_ms - c->begun_ms : 0;
-    bool incomplete = keep_fresh_reports(&roll, running_ms);
+    bool incomplete = mark_unconfirmed(&roll, running_ms);
     enum reconfigure_verdict verdict = reconfigure_toward(&roll, &c->goal, ret, &why);
     if (verdict == RECONFIGURE_REJECTED && incomplete && running_ms < PATIENCE_MS) verdict = RECONFIGURE_WAITS;
 
@@ -61,13 +61,14 @@ bool replica_changes_next(struct replica_changes *c, uint64_t now_ms, struct mem
     /* A command goes first, so that no other newcomer takes the place that it has vacated. */
     enum reconfigure_verdict verdict = c->cb ? advance_command(c, roll, now_ms, ret) : RECONFIGURE_DONE;
     c->for_command = verdict == RECONFIGURE_PROPOSE;
+    if (c->for_command) c->begun_ms = now_ms;
     bool is_voter = membership_counts(roll.membership, roll.attendees[0].report.self.id);
     if (is_voter && (!c->cb || roll.membership->open)) verdict = reconfigure_by_itself(&roll, ret, &unread);
     buf_release(&unread);
 
     if (verdict == RECONFIGURE_WAITS && now_ms >= c->asked_ms + ASK_INTERVAL_MS) {
         c->asked_ms = now_ms;
-        peers_ask_for_reports(c->peers);
+        peers_ask_for_reports(c->peers, c->cb != NULL);
     }
     c->proposing = verdict == RECONFIGURE_PROPOSE;
     return c->proposing;
@@ -80,8 +81,8 @@ void replica_changes_committed(struct replica_changes *c)
     if (!c->for_command) return;
 
     bool replaces = c->goal.add && c->goal.remove;
-    if (replaces && !c->goal.vacated)
-        c->goal.vacated = true;
+    if (replaces && !c->goal.begun)
+        c->goal.begun = true;
     else
         end_command(c, 0, "");
 }

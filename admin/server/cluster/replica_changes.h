@@ -5,7 +5,7 @@
 
 #include "admin/server/cluster/peers.h"
 
-/* How long a command waits for replicas that are behind. */
+/* How long each step of a command waits for replicas that are behind. */
 #define REPLICA_COMMAND_WAIT_MS 10000
 
 /* err: 0 once the change is committed; ERR_INVALID: it was rejected; ERR_TIMEOUT: replicas are still behind, and a
@@ -19,7 +19,7 @@ struct replica_changes {
     uint64_t asked_ms;   /* when the replicas were last asked for their reports */
 
     struct reconfigure_goal goal;
-    uint64_t begun_ms;
+    uint64_t begun_ms;      /* of the command's current step */
     replica_command_cb *cb; /* NULL: there is no command */
     void *arg;
 };

@@ -1077,6 +1077,8 @@ struct Replica {
   6: optional i64 lag
   /** The feature level of its scheduler; 0: that of release 0.2.0, or unknown. */
   7: i32 features
+  /** The -native_log_quorum_size of its scheduler. Unset if it is down, or runs release 0.3.0. */
+  8: optional i32 quorumFlag
 }
 
 /** The replicas of the log and their membership. Not in Aurora. */
@@ -1436,9 +1438,9 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response listReplicas()
   /** Gives a running replica a vote. A replica is named by its HOST:PORT, its host or its id. */
   Response addReplica(1: string replica)
-  /** Removes a voter and its place from the group; its scheduler then exits. */
+  /** Removes a voter and its place from the group; its scheduler then exits. `vacant` removes the vacant places. */
   Response removeReplica(1: string replica)
-  /** Gives the place of a voter that does not lead to a running replica. */
+  /** Gives the place of a voter to a running replica. */
   Response replaceReplica(1: string oldReplica, 2: string newReplica)
   /** Asks Mesos for the state of all known tasks. */
   Response triggerExplicitTaskReconciliation(1: ExplicitReconciliationSettings settings)

@@ -99,8 +99,8 @@ int __wrap_storage_write(struct storage *s, const struct storage_batch *b)
     if (err || !n->log) return err; /* what log_open() writes is checked when it returns */
 
     struct membership m = { 0 };
-    uint32_t voter;
-    if (b->membership.n && membership_stored_decode(b->membership.p, b->membership.n, &m, &voter)) abort();
+    struct replica_role role;
+    if (b->membership.n && membership_stored_decode(b->membership.p, b->membership.n, &m, &role)) abort();
     if (b->metadata) {
         n->replica = b->metadata->id;
         checker_durable_identity(check, n->id, b->metadata->id, m.epoch);

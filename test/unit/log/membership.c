@@ -161,14 +161,15 @@ static void overwrite_copy(const char *directory, int copy)
     close(fd);
 }
 
-static void assert_file(const char *directory, const struct storage_metadata *m, struct str expected, bool matches)
+static void assert_file(const char *directory, const struct storage_metadata *m, struct str expected,
+                        enum membership_fit fit)
 {
     struct buf read = { 0 };
-    bool found = !matches;
+    enum membership_fit found;
     assert_int_equal(membership_file_read(directory, m, &read, &found), 0);
     assert_int_equal(read.len, expected.n);
     assert_memory_equal(read.data, expected.p, expected.n);
-    assert_int_equal(found, matches);
+    assert_int_equal(found, fit);
     buf_release(&read);
 }
 
@@ -183,7 +184,7 @@ static void the_file_survives_one_bad_copy_and_notices_other_writers(void **stat
     struct buf bytes = { 0 }, read = { 0 };
     struct storage *s = NULL;
     assert_non_null(mkdtemp(directory));
-    membership_stored_encode(&m, 1, &bytes);
+    membership_stored_encode(&m, (struct replica_role){ .voter = 1 }, &bytes);
     struct storage_batch b = { .metadata = &metadata, .membership = { (char *)bytes.data, (uint32_t)bytes.len } };
 
     /* Each process writes the file once, which repairs it. */
@@ -192,18 +193,24 @@ static void the_file_survives_one_bad_copy_and_notices_other_writers(void **stat
         assert_int_equal(storage_write(s, &b), 0);
         storage_close(s);
         overwrite_copy(directory, copy);
-        assert_file(directory, &metadata, b.membership, true);
+        assert_file(directory, &metadata, b.membership, MEMBERSHIP_FITS);
     }
 
     struct storage_metadata reordered = metadata, replaced = metadata;
     reordered.seen[0] = 2;
     reordered.seen[1] = 1;
     replaced.seen[1] = 3;
-    assert_file(directory, &reordered, b.membership, true);
-    assert_file(directory, &replaced, b.membership, false);
+    assert_file(directory, &reordered, b.membership, MEMBERSHIP_FITS);
+    assert_file(directory, &replaced, b.membership, MEMBERSHIP_CONTRADICTS);
+
+    /* Like an older release, this process writes the metadata and not the file. */
+    assert_int_equal(storage_open(directory, 0, &s, NULL), 0);
+    assert_int_equal(storage_write(s, &(struct storage_batch){ .metadata = &replaced }), 0);
+    storage_close(s);
+    assert_file(directory, &replaced, b.membership, MEMBERSHIP_OUTDATED);
 
     overwrite_copy(directory, 0);
-    assert_int_equal(membership_file_read(directory, &metadata, &read, &(bool){ false }), ERR_CORRUPT);
+    assert_int_equal(membership_file_read(directory, &metadata, &read, &(enum membership_fit){ 0 }), ERR_CORRUPT);
     buf_release(&bytes);
     snprintf(command, sizeof(command), "rm -rf %s", directory);
     assert_int_equal(system(command), 0);

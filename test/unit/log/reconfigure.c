@@ -41,8 +41,8 @@ static void lose(uint32_t id)
 /* Commits whatever is proposed, and returns the last verdict. */
 static enum reconfigure_verdict run(uint32_t add, uint32_t remove)
 {
-    struct reconfigure_goal goal = { add, remove, false };
-    for (;; goal.vacated = true) {
+    struct reconfigure_goal goal = { .add = add, .remove = remove };
+    for (;; goal.begun = true) {
         buf_reset(&why);
         enum reconfigure_verdict verdict =
             add || remove ? reconfigure_toward(&roll, &goal, &next, &why) : reconfigure_by_itself(&roll, &next, &why);
@@ -170,7 +170,6 @@ static void a_change_that_costs_the_quorum_is_rejected(void **state)
     lose(3);
     assert_int_equal(run(0, 2), RECONFIGURE_REJECTED);
     assert_says("it would need 2 voters, and only 1 would be running");
-    assert_int_equal(run(9, 2), RECONFIGURE_REJECTED);
     assert_int_equal(run(9, 8), RECONFIGURE_REJECTED);
     assert_int_equal(run(2, 3), RECONFIGURE_REJECTED);
     assert_voters("123");
@@ -200,6 +199,57 @@ static void an_existing_group_keeps_the_place_of_a_replica_that_is_down(void **s
     assert_voters("123");
 }
 
+static void a_running_voter_is_replaced_by_adding_first(void **state)
+{
+    (void)state;
+    struct reconfigure_goal goal = { .add = 9, .remove = 3 };
+    begin(3);
+    attend(9);
+    assert_int_equal(reconfigure_toward(&roll, &goal, &next, &why), RECONFIGURE_PROPOSE);
+    assert_int_equal(next.n, 4);
+
+    lose(3);
+    assert_int_equal(reconfigure_toward(&roll, &goal, &next, &why), RECONFIGURE_PROPOSE);
+    assert_int_equal(next.n, 2);
+
+    assert_int_equal(run(9, 1), RECONFIGURE_DONE);
+    assert_voters("239");
+}
+
+static void a_change_needs_no_unconfirmed_disk(void **state)
+{
+    (void)state;
+    begin(3);
+    struct attendee *newcomer = attend(9);
+    roll.attendees[1].unconfirmed = newcomer->unconfirmed = true;
+    assert_int_equal(run(0, 3), RECONFIGURE_REJECTED);
+    assert_says("host2:8081 has not confirmed that its disk works");
+    assert_int_equal(run(9, 3), RECONFIGURE_WAITS);
+    assert_says("host9:8081 has not confirmed that its disk works");
+
+    newcomer->unconfirmed = false;
+    assert_int_equal(run(9, 3), RECONFIGURE_DONE);
+    assert_voters("129");
+}
+
+static void vacant_places_can_be_removed(void **state)
+{
+    (void)state;
+    struct reconfigure_goal goal = { .drops_vacancies = true };
+    begin(5);
+    membership_vacate_place(&m, 4);
+    membership_vacate_place(&m, 5);
+    assert_int_equal(reconfigure_toward(&roll, &goal, &next, &why), RECONFIGURE_PROPOSE);
+    m = next;
+    assert_voters("123");
+    assert_int_equal(reconfigure_toward(&roll, &goal, &next, &why), RECONFIGURE_DONE);
+
+    begin(3);
+    membership_vacate_place(&m, 3);
+    assert_int_equal(run(0, 2), RECONFIGURE_DONE);
+    assert_voters("1");
+}
+
 static int teardown(void **state)
 {
     (void)state;
@@ -217,6 +267,9 @@ int main(void)
         cmocka_unit_test(a_change_waits_until_a_quorum_has_learned_the_log),
         cmocka_unit_test(one_grows_to_five_and_back),
         cmocka_unit_test(a_change_that_costs_the_quorum_is_rejected),
+        cmocka_unit_test(a_running_voter_is_replaced_by_adding_first),
+        cmocka_unit_test(a_change_needs_no_unconfirmed_disk),
+        cmocka_unit_test(vacant_places_can_be_removed),
         cmocka_unit_test(an_existing_group_keeps_the_place_of_a_replica_that_is_down),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
