@@ -2,7 +2,8 @@
  * ZooKeeper, and then holds elections, writes and reads at random, so writers compete far more than schedulers do.
  *
  * In the first phase anything may fail, and the checker examines each step. Then a quorum is healed and must make
- * progress within a time limit. Finally one writer must go on undisturbed while the others catch up.
+ * progress within a time limit. Finally one writer must go on undisturbed while the others catch up. Some runs
+ * end with a fault whose outcome can be judged only in such a calm group.
  *
  * The writer also changes the membership: by itself, and on the commands of an operator who resizes the group.
  * Sometimes a guest, the only scheduler of another cluster, has the address of a node for a while.
@@ -15,11 +16,16 @@
  * hold until the first one, which ends the run; and it never happens when one of our writers meets one of our
  * replicas. */
 #include "admin/server/cluster/replica_changes.h"
+#include "admin/tools/group_session.h"
 #include "core/base/logline.h"
 #include "log/disk/journal.h"
+#include "log/disk/local.h"
+#include "test/sim/lib/disk.h"
 #include "test/sim/lib/isolation.h"
 #include "test/sim/lib/majority.h"
+#include "test/sim/lib/thread.h"
 #include "test/sim/lib/trouble.h"
+#include "test/sim/lib/zookeeper.h"
 #include "zk/session.h"
 
 #include <assert.h>
@@ -61,6 +67,7 @@ static struct {
     uint64_t tick_ms, write_timeout_ms, values;
     unsigned elect_chance, truncate_chance, resign_chance, large_chance; /* per mille of ticks */
     unsigned champion, appends_wanted;                                   /* after healing: the only writer */
+    unsigned largest_values; /* the next values that have the largest size */
     bool calm;
 } run;
 
@@ -178,6 +185,8 @@ static void write_something(struct process *m)
 
     size_t n = 1;
     if (world_chance(w, run.large_chance)) n = world_chance(w, 10) ? JOURNAL_RECORD_MAX : rng_below(&w->rng, 10000);
+    if (run.largest_values) n = JOURNAL_RECORD_MAX;
+    run.largest_values -= run.largest_values > 0;
     run.values++;
     buf_reset(&m->value);
     buf_add(&m->value, &run.values, sizeof(run.values));
@@ -268,7 +277,11 @@ static void on_tick(uv_timer_t *t)
 
     if (world_chance(w, 30)) read_something(m);
     bool healed = run.trouble.healed, champion = m->node->id == run.champion;
-    if (m->busy || (healed && champion && !run.appends_wanted)) return;
+    if (m->busy) return;
+    if (healed && champion && !run.appends_wanted) {
+        if (m->elected && (m->goal.remove || m->changes.cb)) (void)change_membership(m);
+        return;
+    }
 
     /* A scheduler learns of a rival through its lease. Without one, a writer that cannot write yet must look. */
     bool is_deposed = m->elected && !m->recorded && !log_is_writer(m->log);
@@ -423,14 +436,184 @@ static bool expect_progress(unsigned appends)
 
 /* Once pauses, late messages and rival elections are over, there is one writer. The others miss half of the learned
  * messages; their catching up must not disturb it. */
-static void expect_calm(void)
+static bool expect_calm(void)
 {
-    if (!cluster_run(&run.c, PAUSE_MAX_US + 5 * SECOND_US) || !expect_progress(1)) return;
+    if (!cluster_run(&run.c, PAUSE_MAX_US + 5 * SECOND_US) || !expect_progress(1)) return false;
     run.c.faults.lose_learned = 500;
     run.c.faults.delay_max_us = 60000;
     run.c.faults.disk_max_us = 20000;
     run.calm = true;
-    expect_progress(CALM_APPENDS);
+    return expect_progress(CALM_APPENDS);
+}
+
+/* ---- faults of a calm group ---- */
+
+/* The voters that run, other than the champion, a bit each. */
+static unsigned standbys(void)
+{
+    return majority_voters(&run.c) & run.c.alive & ~(1U << run.champion);
+}
+
+static struct sim_node *pick_node(unsigned nodes)
+{
+    assert(nodes);
+    for (;;) {
+        unsigned i = (unsigned)rng_below(&run.c.w.rng, run.c.n);
+        if (nodes >> i & 1) return &run.c.nodes[i];
+    }
+}
+
+static void cut_both_ways(unsigned a, unsigned b)
+{
+    run.c.cut[a][b] = run.c.cut[b][a] = true;
+}
+
+static bool takes_part(const struct sim_node *n)
+{
+    return n->log && !run.members[n->id]->stopping && peers_votes(run.members[n->id]->peers);
+}
+
+/* A copy of a running or paused replica starts. In some runs the two cannot reach each other. */
+static void copy_a_replica(struct sim_node *original)
+{
+    struct cluster *c = &run.c;
+    if (c->n == SIM_NODES_MAX) return;
+    struct sim_node *copy = &c->nodes[c->n];
+    c->counts->copies++;
+    c->alive &= ~(1U << original->id);
+    copy->copied = original->copied = true;
+    copy->quorum_flag = original->quorum_flag;
+
+    if (world_chance(&c->w, 700)) node_pause(original, world_between(&c->w, 1, 10 * SECOND_US));
+    if (world_chance(&c->w, 500)) cut_both_ways(original->id, copy->id);
+    disk_copy(original, copy);
+    node_start(copy);
+
+    if (cluster_run(c, 15 * SECOND_US) && takes_part(original) == takes_part(copy))
+        checker_fail(&c->check, "of node %u and its copy, %s vote", original->id, takes_part(copy) ? "both" : "none");
+}
+
+/* In an idle group one disk hangs, and the operator removes or replaces another voter. */
+static void change_beside_a_hung_disk(struct sim_node *hung)
+{
+    struct cluster *c = &run.c;
+    unsigned others = standbys() & ~(1U << hung->id);
+    struct reconfigure_goal goal = { .remove = (uint32_t)pick_node(others)->replica };
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->nodes[i].log && !membership_find(checker_membership(&c->check), c->nodes[i].replica))
+            goal.add = (uint32_t)c->nodes[i].replica;
+    c->counts->hung_disks++;
+    hung->hung = true;
+    if (!cluster_run(c, 2 * SECOND_US)) return;
+
+    give_command(&c->nodes[run.champion], goal);
+    run.calm = false; /* the check below says more than a failed write does */
+    if (!cluster_run(c, 10 * SECOND_US)) return;
+
+    unsigned working = 0;
+    for (const struct sim_node *n = c->nodes; n < c->nodes + c->n; n++)
+        working += n->log && !n->hung && membership_find(checker_membership(&c->check), n->replica);
+    if (working < c->check.quorum) checker_fail(&c->check, "a change depends on the hung disk of node %u", hung->id);
+}
+
+/* A standby's disk hangs until its queue drops requests. Then a write needs its vote, and must not time out. */
+static void fill_a_queue(struct sim_node *stalled)
+{
+    struct cluster *c = &run.c;
+    c->counts->full_queues++;
+    c->faults = (struct faults){ .delay_max_us = 100, .disk_max_us = 100, .work_max_us = 100 };
+    stalled->hung = true;
+    run.tick_ms = 1;
+    run.truncate_chance = run.large_chance = 0;
+    run.largest_values = LOCAL_READ_BYTES / JOURNAL_RECORD_MAX + 2;
+    run.appends_wanted = LOCAL_QUEUE_MAX;
+    while (run.appends_wanted > LOCAL_QUEUE_MAX / 3)
+        if (!cluster_run(c, SECOND_US / 100)) return;
+
+    unsigned reachable = 2; /* the champion and the stalled one */
+    for (unsigned i = 0; i < c->n; i++)
+        if (i != stalled->id && standbys() >> i & 1 && ++reachable > c->check.quorum) cut_both_ways(run.champion, i);
+    if (!cluster_run(c, SECOND_US / 10)) return;
+
+    run.appends_wanted = 2;
+    stalled->hung = false;
+    threads_wake(stalled, &stalled->hung);
+    if (cluster_run(c, 4 * SECOND_US) && run.appends_wanted)
+        checker_fail(&c->check, "a dropped write is not sent again");
+}
+
+/* What `log new-group` writes to ZooKeeper. The command itself needs a log with Aurora's entries. */
+static void run_new_group(struct sim_node *n)
+{
+    const char *argv[] = { "",
+                           "-zk_endpoints=" ZOOKEEPER_ADDRESS,
+                           "-native_log_zk_group_path=" LOG_GROUP_PATH,
+                           "-serverset_path=/aurora/scheduler",
+                           "-cluster_name=sim",
+                           "-native_log_file_path=/nonexistent",
+                           "-backup_dir=/nonexistent",
+                           "-mesos_master_address=" MESOS_ADDRESS };
+    struct flags flags = { 0 };
+    struct buf why = { 0 };
+    struct group_session *session = NULL;
+    struct quorum_record r = { 0 };
+    unsigned members = 0;
+    int err = flags_parse(&flags, sizeof(argv) / sizeof(*argv), argv, NULL, NULL, &why);
+    if (!err) err = group_session_open(&flags, &why, &session);
+    if (!err) err = group_session_read(session, &members, &r);
+
+    r = (struct quorum_record){ .size = 1, .changes = r.changes + 2, .seen = { n->replica }, .n_seen = 1 };
+    if (!err) err = group_session_write(session, &r);
+    if (err || members) checker_fail(&run.c.check, "new-group fails beside %u members: %s", members, buf_cstr(&why));
+    group_session_close(session);
+    flags_release(&flags);
+    buf_release(&why);
+}
+
+/* One replica begins a new group while the others cannot reach ZooKeeper. They keep running, and return. */
+static void outlive_new_group(struct sim_node *survivor)
+{
+    struct cluster *c = &run.c;
+    char record[600];
+    c->counts->new_groups++;
+    c->dissolved = true;
+    c->alive = 0;
+    run.calm = false;
+    for (unsigned i = 0; i < c->n; i++)
+        if (i != survivor->id) cut_both_ways(i, NODE_ZOOKEEPER);
+    node_terminate(survivor);
+    if (!cluster_run(c, 3 * SESSION_TIMEOUT_MS * SECOND_US / 1000)) return;
+
+    survivor->main = run_new_group;
+    node_start(survivor);
+    if (!cluster_run(c, 2 * SECOND_US)) return;
+    snprintf(record, sizeof(record), "%s", zookeeper_data(LOG_GROUP_PATH));
+
+    memset(c->cut, 0, sizeof(c->cut));
+    run.appends_wanted = CALM_APPENDS;
+    if (!cluster_run(c, 15 * SECOND_US)) return;
+    if (strcmp(record, zookeeper_data(LOG_GROUP_PATH)) != 0)
+        checker_fail(&c->check, "the new group's record is overwritten");
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->nodes[i].up) checker_fail(&c->check, "node %u outlives its group", i);
+}
+
+static void disturb_calm_group(void)
+{
+    struct cluster *c = &run.c;
+    if (!checker_membership(&c->check) || !cluster_run(c, 2 * SECOND_US) || !standbys()) return;
+    struct sim_node *victim = pick_node(standbys());
+    bool is_dispensable = c->check.quorum > 1 && (unsigned)__builtin_popcount(standbys()) >= c->check.quorum;
+
+    uint64_t draw = rng_below(&c->w.rng, 100);
+    if (draw < 30)
+        copy_a_replica(victim);
+    else if (draw < 45)
+        outlive_new_group(victim);
+    else if (draw < 90 && is_dispensable)
+        change_beside_a_hung_disk(victim);
+    else if (is_dispensable)
+        fill_a_queue(victim);
 }
 
 static void run_seed(uint64_t seed, char why[256], void *totals)
@@ -447,7 +630,7 @@ static void run_seed(uint64_t seed, char why[256], void *totals)
 
         bool progressed = expect_progress(HEALED_APPENDS);
         if (c->w.now_us - healed_us > t->healing_us_max) t->healing_us_max = c->w.now_us - healed_us;
-        if (progressed) expect_calm();
+        if (progressed && expect_calm()) disturb_calm_group();
     }
 
     t->events += c->w.ran;

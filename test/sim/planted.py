@@ -17,7 +17,8 @@ from run import SEEDS
 
 COORDINATOR, REPLICA, TALLY = "log/paxos/coordinator.c", "log/paxos/replica.c", "log/paxos/tally.c"
 JOURNAL, LOCAL, OPEN = "log/disk/journal.c", "log/disk/local.c", "log/disk/storage_open.c"
-GROUP = "log/log_group.c"
+GROUP, PEERS = "log/log_group.c", "admin/server/cluster/peers.c"
+REPORTS, CHANGES = "admin/server/cluster/peers_reports.c", "admin/server/cluster/replica_changes.c"
 
 # name: (file, {text: replacement})
 LOG_BUGS = {
@@ -58,6 +59,16 @@ LOG_BUGS = {
     ),
     "epoch-ignored": (GROUP, {"!asks_for_vote ||": "true ||"}),
     "rounds-survive-an-epoch": (GROUP, {"if (new_epoch) log_writer_reconfigure(l, entry);": ""}),
+    # These are what release 0.3.0 does.
+    "copy-keeps-voting": (REPORTS, {"    leave_if_outranked(p, from, r);": ""}),
+    "lost-membership-unnoticed": ("log/disk/membership_file.c", {"if (witnessed &&": "if (false &&"}),
+    "interrupted-recovery-opens": (
+        GROUP,
+        {"    if (!still_applies(": "file.membership.open |= file.fit != MEMBERSHIP_FITS && !corrupt; if (!still_applies("},
+    ),
+    "hung-disk-counts": (CHANGES, {" + a->report.disk_age_ms": ""}),
+    "request-not-sent-again": ("log/log_writer.c", {".resends = true": ".resends = false"}),
+    "members-outlive-new-group": (PEERS, {"if (p->role != OBSERVER) leave_if_superseded(p);": ""}),
 }
 PIPELINE, LEASE = "admin/server/pipeline.c", "admin/server/cluster/lease.c"
 SCHEDULER_BUGS = {

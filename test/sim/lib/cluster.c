@@ -17,7 +17,7 @@
  * With less, their protocol is not safe, since a vote could count after it has been forgotten. */
 #define LOST_DISK_US (12 * SECOND_US)
 /* After so many rejected starts the corruption is undone, and the replica must have all its data. */
-enum { REJECTIONS_UNTIL_REPAIR = 3, EARLY_OPERATIONS = 12, FIRST_PORT = 8083 };
+enum { REJECTIONS_UNTIL_REPAIR = 3, EARLY_OPERATIONS = 12, REPLACING_OPERATIONS = 48, FIRST_PORT = 8083 };
 
 static bool tracing;
 
@@ -38,7 +38,7 @@ static void on_log_line(enum log_level level, const char *line, void *arg)
     (void)arg;
     struct sim_node *n = this_node();
     node_trace(n, "%s", line);
-    if (!n || n->guest || level != LOG_ERROR || !strstr(line, " away")) return;
+    if (!n || n->guest || n->copied || n->c->dissolved || level != LOG_ERROR || !strstr(line, " away")) return;
 
     const struct membership *m = checker_membership(&n->c->check);
     if (m && membership_find(m, n->replica) && !n->outdated && !n->corrupt)
@@ -59,7 +59,7 @@ static void replace_disk(struct sim_node *n)
     disk_erase(n);
     checker_disk_lost(&c->check, n->id);
     n->replica = 0;
-    n->corrupt = n->damaged = n->has_rotted = n->outdated = n->replaced = false;
+    n->corrupt = n->damaged = n->has_rotted = n->outdated = n->replaced = n->lost_file = false;
     n->rejections = 0;
     n->quorum_flag = c->check.quorum;
     if (c->check.by_machine) n->away_until_us = c->w.now_us + LOST_DISK_US;
@@ -86,7 +86,10 @@ static void tamper_with_disk(struct sim_node *n)
     bool dispensable = majority_survives_without(n);
     bool alone = c->n == 1;
 
-    if (n->rejections >= REJECTIONS_UNTIL_REPAIR && n->corrupt) {
+    n->lost_file &= n->corrupt;
+    if (n->rejections >= REJECTIONS_UNTIL_REPAIR && n->lost_file) {
+        replace_disk(n);
+    } else if (n->rejections >= REJECTIONS_UNTIL_REPAIR && n->corrupt) {
         disk_repair(n);
         n->corrupt = false;
         n->rejections = 0;
@@ -100,6 +103,9 @@ static void tamper_with_disk(struct sim_node *n)
         n->corrupt = n->damaged = false;
         n->outdated = true;
         c->counts->old_images++;
+    } else if (dispensable && !n->corrupt && !n->outdated && world_chance(&c->w, c->faults.lose_file)) {
+        n->corrupt = n->lost_file = disk_lose_file(n);
+        c->counts->lost_files += n->lost_file;
     } else if ((dispensable || alone) && !n->corrupt && !n->outdated && world_chance(&c->w, c->faults.corrupt)) {
         n->corrupt = disk_corrupt(n);
         c->counts->corruptions += n->corrupt;
@@ -232,7 +238,8 @@ bool node_is_paused(const struct sim_node *n)
 void node_risk_early_crash(struct sim_node *n)
 {
     struct world *w = &n->c->w;
-    if (world_chance(w, n->c->faults.crash_early)) n->crash_in = (unsigned)world_between(w, 1, EARLY_OPERATIONS);
+    unsigned operations = n->corrupt ? REPLACING_OPERATIONS : EARLY_OPERATIONS;
+    if (world_chance(w, n->c->faults.crash_early)) n->crash_in = (unsigned)world_between(w, 1, operations);
 }
 
 /* ---- the whole ---- */
@@ -283,6 +290,8 @@ void fault_counts_print(const struct fault_counts *t)
            t->crashes, t->power_losses, t->early_crashes, t->exits, t->new_ports, t->voter_restarts, t->torn_writes,
            t->corruptions, t->rejected_starts, t->lost_disks);
     printf("%u records corrupted in running replicas, %u repaired\n", t->rotten_records, t->repaired_records);
+    printf("%u lost files, %u copies, %u hung disks, %u full queues, %u new groups\n", t->lost_files, t->copies,
+           t->hung_disks, t->full_queues, t->new_groups);
     printf("%u old images, %u guests, %u restores of ZooKeeper; %u commands, %u epochs, %u resizes; "
            "%u runs lost their majority\n",
            t->old_images, t->guests, t->zookeeper_restores, t->commands, t->epochs, t->resizes, t->majorities_lost);

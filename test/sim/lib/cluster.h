@@ -37,6 +37,7 @@ struct faults {
     unsigned new_port;      /* a process starts on another port than its predecessor */
     unsigned lose_disk;     /* a process finds its disk empty */
     unsigned old_image;     /* a process finds its disk restored from an image */
+    unsigned lose_file;     /* a process finds one file missing, or restored from an image */
     unsigned guest;         /* a scheduler of another cluster takes the address of a process that has ended */
     unsigned corrupt;       /* a process finds a synced write corrupted */
     uint64_t delay_max_us, late_max_us, disk_max_us, stall_max_us, work_max_us, restart_max_us;
@@ -63,6 +64,9 @@ struct sim_node {
     bool damaged;         /* it has kept its vote with a corrupt record that is not repaired yet (rot.h) */
     bool has_rotted;      /* its files may hold corrupt records, even if those are truncated */
     bool outdated;        /* the disk is an old image, and the replica has not got over that yet */
+    bool lost_file;       /* `corrupt` is set because a file is missing or old */
+    bool hung;            /* syncs do not return */
+    bool copied;          /* another node has the same replica */
     bool guest;           /* the process belongs to another cluster, and the checker ignores it */
     unsigned quorum_flag; /* -native_log_quorum_size */
     struct {
@@ -86,6 +90,7 @@ struct fault_counts {
     unsigned crashes, power_losses, early_crashes, exits, new_ports, voter_restarts;
     unsigned torn_writes, corruptions, rejected_starts, lost_disks;
     unsigned rotten_records, repaired_records;
+    unsigned lost_files, copies, hung_disks, full_queues, new_groups;
     unsigned old_images, guests, zookeeper_restores, commands, epochs, resizes, majorities_lost;
 };
 
@@ -97,6 +102,7 @@ struct cluster {
     unsigned n;         /* machines */
     unsigned installed; /* those that have a scheduler, a bit each */
     bool resizes;       /* an operator grows and shrinks the group */
+    bool dissolved;     /* `log new-group` has made all directories outdated */
     unsigned alive;     /* nodes that the supervisor restarts, a bit each */
     unsigned anonymous; /* nodes whose messages have no replica id, like those of older releases */
     unsigned foreign;   /* of those, nodes without binding writes, like Mesos's replicas */

@@ -1,6 +1,7 @@
 #include "test/sim/lib/disk.h"
 
 #include "core/base/buf.h"
+#include "log/disk/witness.h"
 #include "test/sim/lib/isolation.h"
 #include "test/sim/lib/thread.h"
 
@@ -92,6 +93,7 @@ static bool wait_for_device(struct sim_node *n)
     struct world *w = &n->c->w;
     const struct faults *f = &n->c->faults;
     thread_sleep(world_between(w, 50, world_chance(w, f->stall) ? f->stall_max_us : f->disk_max_us));
+    while (n->hung) thread_wait(&n->hung, UINT64_MAX);
     risk_crash(n);
 
     if (!world_chance(w, f->fail)) return true;
@@ -214,23 +216,48 @@ void disk_erase(struct sim_node *n)
     remove_tree(n->directory);
 }
 
+static const char *const FILES[] = { "data.mdb", "journal", "witness", "membership" };
+enum { N_FILES = sizeof(FILES) / sizeof(*FILES) };
+
+static void copy_file(const char *from, const char *to, const char *name)
+{
+    char path[512];
+    snprintf(path, sizeof(path), "%s/%s", from, name);
+    int in = __real_open(path, O_RDONLY);
+    if (in < 0) return;
+    snprintf(path, sizeof(path), "%s/%s", to, name);
+    int out = __real_open(path, O_WRONLY | O_CREAT, 0640);
+    while (sendfile(out, in, NULL, INT32_MAX) > 0) continue;
+    close(in);
+    close(out);
+}
+
 static void copy_files(const char *from, const char *to)
 {
-    static const char *const names[] = { "data.mdb", "journal", "witness", "membership" };
-    char path[512];
     remove_tree(to);
     if (__real_mkdir(to, 0750) < 0) abort();
+    for (size_t i = 0; i < N_FILES; i++) copy_file(from, to, FILES[i]);
+}
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
-        snprintf(path, sizeof(path), "%s/%s", from, names[i]);
-        int in = __real_open(path, O_RDONLY);
-        if (in < 0) continue;
-        snprintf(path, sizeof(path), "%s/%s", to, names[i]);
-        int out = __real_open(path, O_WRONLY | O_CREAT, 0640);
-        while (sendfile(out, in, NULL, INT32_MAX) > 0) continue;
-        close(in);
-        close(out);
-    }
+void disk_copy(const struct sim_node *from, const struct sim_node *to)
+{
+    copy_files(from->directory, to->directory);
+}
+
+bool disk_lose_file(struct sim_node *n)
+{
+    char path[512];
+    const char *name = FILES[rng_below(&n->c->w.rng, N_FILES)];
+    bool is_old = n->image.replica && world_chance(&n->c->w, 500);
+    if (!witness_read_membership(n->directory)) return false;
+
+    node_trace(n, "sim: %s is %s", name, is_old ? "old" : "missing");
+    while (disks[n->id].names) remove_name(&disks[n->id].names);
+    snprintf(path, sizeof(path), "%s/%s", n->directory, name);
+    (void)unlink(path);
+    snprintf(path, sizeof(path), "%s.image", n->directory);
+    if (is_old) copy_file(path, n->directory, name);
+    return true;
 }
 
 void disk_take_image(const struct sim_node *n)

@@ -17,6 +17,10 @@ void disk_erase(struct sim_node *n);
 /* Copies the log's directory, and puts that copy back. Neither counts as a write of the node. */
 void disk_take_image(const struct sim_node *n);
 void disk_restore_image(struct sim_node *n);
+/* Removes one file, or puts back that of the image. Returns false unless the witness names a membership. */
+bool disk_lose_file(struct sim_node *n);
+/* Gives another node a copy of the log's directory. */
+void disk_copy(const struct sim_node *from, const struct sim_node *to);
 /* The number of writes and renames so far. */
 uint64_t disk_changes(const struct sim_node *n);
 

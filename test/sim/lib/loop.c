@@ -389,13 +389,13 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
 {
     struct loop *l = loop_of(loop);
     assert(mode == UV_RUN_DEFAULT);
-    while (uv_loop_alive(loop)) {
+    while (uv_loop_alive(loop) && !loop->stop_flag) {
         uv_update_time(loop);
         run_timers(loop);
         run_phase(l, IDLE);
         run_phase(l, PREPARE);
 
-        wait_for_events(loop);
+        if (!loop->stop_flag) wait_for_events(loop);
         uv_update_time(loop);
         run_phase(l, IO);
         report_finished_jobs(l);
@@ -403,7 +403,8 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
         run_phase(l, CHECK);
         run_close_callbacks(loop);
     }
-    return 0;
+    loop->stop_flag = 0;
+    return uv_loop_alive(loop);
 }
 
 void uv_update_time(uv_loop_t *loop)

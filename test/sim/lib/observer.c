@@ -80,7 +80,7 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
     checker_durable_identity(&n->c->check, n->id, (uint32_t)n->replica, log_membership(l)->epoch);
     checker_restarted(&n->c->check, n->id, &found, &restored);
     checker_adopted(&n->c->check, n->id, log_membership(l));
-    if (n->c->faults.old_image && !n->corrupt && !n->has_rotted && !n->outdated &&
+    if ((n->c->faults.old_image || n->c->faults.lose_file) && !n->corrupt && !n->has_rotted && !n->outdated &&
         (!n->image.replica || world_chance(&n->c->w, 300))) {
         disk_take_image(n);
         n->image.replica = n->replica;
@@ -319,7 +319,7 @@ int __wrap_log_answer(struct log *l, uint64_t request, const char *from, struct 
     enum message_kind kind;
     if (!message_kind_of(name, &kind) && !__real_message_decode(kind, body, n, &a, &m) && m.replica) {
         for (const struct sim_node *sender = c->nodes; sender < c->nodes + c->n; sender++)
-            if (sender->replica == m.replica && !strstr(from, sender->ip))
+            if (sender->replica == m.replica && !sender->copied && !strstr(from, sender->ip))
                 checker_fail(&c->check, "a response of node %u is taken for one of %s", sender->id, from);
     }
     arena_release(&a);

@@ -188,6 +188,7 @@ static void choose_faults(struct faults *f, struct world *w)
     f->stall = trouble_some(w, 30);
     f->lose_disk = trouble_some(w, 400);
     f->old_image = trouble_some(w, 600);
+    f->lose_file = trouble_some(w, 500);
     f->corrupt = trouble_some(w, 500);
     f->disk_max_us = world_between(w, 100, 10000);
     f->stall_max_us = some_time(w, 3 * SECOND_US);
