@@ -1,7 +1,7 @@
 """Long checks of failover on real processes with default flags (test/lib/lab.py).
 
-faults   Random faults, up to three at a time, among them lost disks, lost machines and resizes. No acknowledged write
-         is lost, no two leaders acknowledge writes, no read is stale, and the group recovers.
+faults   Random faults, up to three at a time, among them lost files, disks and machines, copies and resizes. No
+         acknowledged write is lost, no two leaders acknowledge writes, no read is stale, and the group recovers.
 steady   No fault, but busy CPUs and a large launch. The leader stays the same.
 """
 import argparse
@@ -16,7 +16,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "lib"))
 from cluster import die_with_parent, wait_until  # noqa: E402
 from lab import Lab, service  # noqa: E402
-from turnover import Turnover  # noqa: E402
+from turnover import Turnover, outlive_new_group  # noqa: E402
 
 TASKS_PER_JOB, TASKS_PER_AGENT = 4000, 200
 # Each takes the lab, a scheduler and another one.
@@ -37,6 +37,7 @@ FAULTS = {
     "slow disk": lambda lab, s, other: s.delay_syncs(1000),
     "freeze ZooKeeper": lambda lab, s, other: lab.zookeepers[0].freeze(),
     "kill ZooKeeper": lambda lab, s, other: lab.zookeepers[0].end(),
+    "full queue": lambda lab, s, other: lab.fill_queue(s, other) and s.end(),
     "kill all": lambda lab, s, other: [each.end() for each in lab.schedulers],
 }
 # Each takes the round's Turnover and a scheduler, and returns False if the group could lose more than a minority.
@@ -45,14 +46,20 @@ CHANGES = {
     "replace machine": Turnover.replace_machine,
     "replace machine by command": Turnover.replace_machine_by_command,
     "resize": Turnover.resize,
+    "copy": Turnover.copy_replica,
+    "lose a file": Turnover.lose_file,
+    "crash in recovery": Turnover.crash_in_recovery,
+    "replace beside a hung disk": Turnover.replace_beside_hung_disk,
 }
+# Has a round of its own, since another fault could make `log new-group` lose writes, as it may.
+NEW_GROUP, NEW_GROUP_CHANCE = "members outlive new-group", 0.02
 
 
 def inject(lab, turnover, rng, leader):
     """Causes one random fault. Returns its name and its victim."""
     while True:
         name, victim = rng.choice([*FAULTS, *CHANGES]), rng.choice([leader, rng.choice(lab.schedulers)])
-        if victim.retired.is_set():
+        if victim.retired.is_set() or (name in CHANGES and victim in turnover.copies):
             continue
         if name in FAULTS:
             FAULTS[name](lab, victim, rng.choice(lab.others(victim)))
@@ -69,8 +76,15 @@ def run_faults(args):
         lab.supervise()
         lab.load(seconds=3)
         while counts.total() < args.faults:
+            if rng.random() < NEW_GROUP_CHANCE:
+                counts[NEW_GROUP] += 1
+                print(f"{time.strftime('%T')} {counts.total()}: {NEW_GROUP}", flush=True)
+                outlive_new_group(lab)
+                lab.check()
+                continue
+
             leader, story = lab.leader(), []
-            with Turnover(lab, outcomes) as turnover:
+            with Turnover(lab, outcomes, rng) as turnover:
                 for _ in range(min(rng.randint(1, 3), args.faults - counts.total())):
                     name, victim = inject(lab, turnover, rng, leader)
                     counts[name] += 1
@@ -93,7 +107,8 @@ def run_faults(args):
 
         lab.settle()
         lab.check()
-        print(", ".join(f"{name}: {n}" for name, n in [*((name, counts[name]) for name in CHANGES), *outcomes.items()]))
+        changes = [(name, counts[name]) for name in (*CHANGES, NEW_GROUP)]
+        print(", ".join(f"{name}: {n}" for name, n in [*changes, *outcomes.items()]))
         print(f"{counts.total()} faults, {len(lab.terms)} leaders, never two concurrently; none of "
               f"{len(lab.acknowledged)} acknowledged writes lost, none of {lab.reads} reads stale")
 

@@ -33,7 +33,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads}
-PARTS = {"lagging": failover_faults.lagging_row}  # rows of a group that can also be measured alone
+PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 GROUP_S = 720 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
 
 

@@ -121,6 +121,22 @@ def lagging_successor(lab, ready, rounds):
            f"{min(lags)} positions behind, or more", "", "0.3 s")
 
 
+def full_queue(lab, ready, rounds):
+    took = []
+    ready()
+    for _ in range(rounds):
+        leader = lab.settle()
+        stalled, current = lab.others(leader)
+        assert lab.fill_queue(leader, stalled), "the standby drops no request"
+        leader.end()
+        time.sleep(random.uniform(1.2, 1.4))  # the successor's request has been dropped
+        began = time.monotonic()
+        stalled.delay_syncs(0)
+        took.append(first_write([(s.ip, s.port) for s in (stalled, current)], SET_QUOTA) - began)
+        lab.repair()
+    yield "leader killed while a standby's queue is full; from when its disk works", seconds(took), "", "", "0.5 s"
+
+
 def watch_writes(lab, fault):
     """The longest time between two acknowledged writes while fault() runs."""
     lab.supervise()
@@ -226,6 +242,7 @@ def fault_rows(build, rounds, kinds=LABS):
             row(*cells)
 
 
-def lagging_row(build, rounds):
-    """Runs alone, because its writes would take the CPUs from the other labs."""
-    fault_rows(build, rounds, [(1, lagging_successor)])
+def lagging_rows(build, rounds):
+    """Each runs alone, because its writes would take the CPUs from the other labs."""
+    for measure in (lagging_successor, full_queue):
+        fault_rows(build, rounds, [(1, measure)])

@@ -12,7 +12,7 @@ import time
 
 from cluster import Cluster, wait_until
 from etcd import Etcd
-from failover_faults import fault_rows, lagging_row
+from failover_faults import fault_rows, lagging_rows
 from first_write import ETCD_PUT, SET_QUOTA, first_write
 from group_job import job
 from table import median, row, spread
@@ -188,7 +188,7 @@ def killed_replay_row(ours, what):
 
 def run(build, rounds):
     fault_rows(build, rounds)
-    lagging_row(build, min(rounds, LAGGING_ROUNDS))
+    lagging_rows(build, min(rounds, LAGGING_ROUNDS))
     with tempfile.TemporaryDirectory(dir=build) as d, contextlib.closing(Etcd(os.path.join(d, "etcd"), 3)) as etcd:
         etcd.start()
         ours = Ours(build, TASKS)

@@ -203,6 +203,9 @@ class SchedulerHost(Host):
             shutil.rmtree(f"{self.data}/log")
         self.emptied_at = len(self.log)
 
+    def set_quorum_flag(self, size):
+        self.command = [re.sub(r"(?<=^-native_log_quorum_size=).*", str(size), word) for word in self.command]
+
     def is_removed(self):
         """Whether it has been told to discard its current directory."""
         return "move its directory away" in self.log[self.emptied_at:]
@@ -250,6 +253,7 @@ class Lab:
         self.build, self.flags, self.lock = build, flags, threading.RLock()
         self.numbers, self.names = itertools.cycle(range(2, 255)), (f"scheduler{i}" for i in itertools.count())
         self.companions = []  # functions that run in a thread for each scheduler
+        self.idle = False  # the clients of load() do not write
         self.acknowledged = []  # (time.monotonic(), key)
         self.terms = {}  # for each leader's process: when it first acknowledged a write, and when its last one was sent
         self.stale_reads, self.reads = [], 0
@@ -411,6 +415,33 @@ class Lab:
         wait_until(lambda: current.var("jvm_uptime_secs") >= 2, DEADLINE_S, what="it grants leases again")
         return behind, current
 
+    def copy(self, original):
+        """A new_scheduler() with a copy of the directory."""
+        twin = self.new_scheduler(len(self.schedulers) // 2 + 1)
+        with contextlib.suppress(shutil.Error):  # a running scheduler may remove a file meanwhile
+            shutil.copytree(f"{original.data}/log", f"{twin.data}/log")
+        return twin
+
+    def fill_queue(self, leader, standby):
+        """Hangs the standby's disk, and writes until it drops requests. Returns whether it does."""
+        standby.delay_syncs(1000 * DEADLINE_S)
+        dropped = standby.page("/vars.json", seconds=2).get("log_requests_dropped")
+
+        # Requests queue up only behind a megabyte of records.
+        for i in range(15):
+            job = service(f"large{i}", 1)
+            job["taskConfig"]["executorConfig"]["data"] += " #" + os.urandom(50000).hex()
+            if dropped is None or leader.rpc("createJob", 2, description=job).get("responseCode") != "OK":
+                return False
+            leader.rpc("killTasks", 2, job=job["key"])
+
+        for _ in range(20):
+            if not all(leader.write(f"queued{i % 10}", 2) for i in range(100)):
+                return False
+            if standby.page("/vars.json", seconds=2).get("log_requests_dropped", 0) > dropped:
+                return True
+        return False
+
     def repair(self):
         """Ends all faults."""
         self.heal(*self.hosts)
@@ -465,7 +496,8 @@ class Lab:
         """Each scheduler gets one client that writes, and one that reads the latest write of all."""
         def write(s):
             for n in itertools.takewhile(lambda _: not s.retired.wait(pause_s), itertools.count()):
-                self.write(s, f"{s.name}-{n}", seconds)
+                if not self.idle:
+                    self.write(s, f"{s.name}-{n}", seconds)
 
         def read(s):
             while not s.retired.wait(pause_s):
