@@ -37,7 +37,7 @@ FAULTS = {
     "slow disk": lambda lab, s, other: s.delay_syncs(1000),
     "freeze ZooKeeper": lambda lab, s, other: lab.zookeepers[0].freeze(),
     "kill ZooKeeper": lambda lab, s, other: lab.zookeepers[0].end(),
-    "full queue": lambda lab, s, other: lab.fill_queue(s, other) and s.end(),
+    "full queue": lambda lab, s, other: lab.fill_queue(s, other, seconds=10) and s.end(),
     "kill all": lambda lab, s, other: [each.end() for each in lab.schedulers],
 }
 # Each takes the round's Turnover and a scheduler, and returns False if the group could lose more than a minority.

@@ -116,16 +116,16 @@ class ChangeTest(AdmissionTest):
 
 class BacklogTest(AdmissionTest):
     def test_requests_that_a_full_queue_has_dropped_are_sent_again(self):
-        """No timeout ends within the deadline of this test."""
-        leader, stalled, other = self.start(flags=[f"-native_log_{kind}_timeout=10mins"
-                                                   for kind in ("read", "write", "election")])
+        """No timeout ends before the write, and no session, which would start the round again."""
+        timeouts = [f"-native_log_{kind}_timeout=10mins" for kind in ("read", "write", "election")]
+        leader, stalled, other = self.start(flags=[*timeouts, "-zk_session_timeout=40secs"])
         self.assertTrue(self.lab.fill_queue(leader, stalled))
-        dropped = stalled.var("log_requests_dropped")
         leader.end()
-        until(lambda: has_logged(other, "evicting") or has_logged(stalled, "evicting"), "a successor takes over")
-        until(lambda: stalled.var("log_requests_dropped") > dropped, "its request is dropped")
+        until(lambda: has_logged(other, "state=LEADER_AWAITING_REGISTRATION"), "the successor takes over")
+        self.assertFalse(self.lab.write(other, "without-quorum", seconds=1))
         stalled.delay_syncs(0)
         self.write("after")
+        self.assertEqual(replica(other, "members"), 3)
         self.lab.check()
 
 
@@ -193,27 +193,40 @@ class SecondUpgradeTest(AdmissionTest):
             s.start()
             until(lambda s=s: s.votes() and replica(s, "leader") and replica(s, "lag") == 0, f"{s.name} votes")
 
-    @extended
-    def test_intact_voters_return_after_an_older_release_has_replaced_a_disk(self):
-        """One voter is down throughout. The older release keeps its place, since the record lists it first."""
-        self.start(5)
+    def roll_back_and_replace_disks(self, disks, down=None):
+        """Returns the schedulers in the order of an upgrade: those with new disks first, the leader last."""
         lab, old = self.lab, build_release(RELEASE_0_2)
-        first = lab.group()["replicas"][0]["name"]
-        down = next(s for s in lab.schedulers if s.label == first)
-        stop(down)
         self.restart_with(old, *lab.others(down))
+        leader = lab.leader()
+        self.assertEqual(leader.rpc("snapshot")["responseCode"], "OK")
+        for s in lab.others(leader, down)[:disks]:
+            stop(s)
+            shutil.rmtree(f"{s.data}/log")
+            self.restart_with(old, s)
+        return [*lab.others(leader, down), leader]
 
-        intact = lab.leader()
-        self.assertEqual(intact.rpc("snapshot")["responseCode"], "OK")
-        emptied, *others = lab.others(intact, down)
-        stop(emptied)
-        shutil.rmtree(f"{emptied.data}/log")
-        self.restart_with(old, emptied)
-        self.restart_with(BUILD, emptied, *others, intact)
+    @extended
+    def test_the_only_voter_with_its_old_disk_returns(self):
+        self.start()
+        *emptied, intact = self.roll_back_and_replace_disks(2)
+        self.restart_with(BUILD, *emptied)
+        stop(intact)
+        self.wait_states("VOTER", "VOTER", "DOWN")
+        self.restart_with(BUILD, intact)
+        self.assert_whole()
+        until(lambda: self.lab.group()["features"], "the feature level rises")
+
+    @extended
+    def test_a_voter_that_was_down_throughout_returns(self):
+        """The older release keeps its place, since the group's record lists it first."""
+        self.start(5)
+        first = self.lab.group()["replicas"][0]["name"]
+        down = next(s for s in self.lab.schedulers if s.label == first)
+        stop(down)
+        self.restart_with(BUILD, *self.roll_back_and_replace_disks(1, down))
         self.wait_states(*["VOTER"] * 4, "DOWN")
         down.start()
         self.assert_whole()
-        until(lambda: self.lab.group()["features"], "the feature level rises")
 
 
 if __name__ == "__main__":

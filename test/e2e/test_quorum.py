@@ -248,7 +248,8 @@ class QuorumTest(unittest.TestCase):
         g.start(1, 2)
         g.leader(0, 1)
         self.assertEqual(self.jobs(g), ["kept"])
-        # A replica that has been replaced must not return with its old data.
+        # A replica that has been replaced must not return with its old data. A spare would take no place.
+        shutil.rmtree(g.folder(3))
         g.start(3, 2)
         wait_until(lambda: g.all[3].replica()["votes"], 60, what="the new one votes")
         self.create(g, "second")

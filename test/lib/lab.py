@@ -422,23 +422,23 @@ class Lab:
             shutil.copytree(f"{original.data}/log", f"{twin.data}/log")
         return twin
 
-    def fill_queue(self, leader, standby):
-        """Hangs the standby's disk, and writes until it drops requests. Returns whether it does."""
+    def fill_queue(self, leader, standby, seconds=DEADLINE_S):
+        """Hangs the standby's disk, and writes until it drops requests. Returns whether it does within the time."""
+        def dropped():
+            return standby.page("/vars.json", seconds=2).get("log_requests_dropped", 0)
         standby.delay_syncs(1000 * DEADLINE_S)
-        dropped = standby.page("/vars.json", seconds=2).get("log_requests_dropped")
+        before, end = dropped(), time.monotonic() + seconds
 
         # Requests queue up only behind a megabyte of records.
-        for i in range(15):
-            job = service(f"large{i}", 1)
-            job["taskConfig"]["executorConfig"]["data"] += " #" + os.urandom(50000).hex()
-            if dropped is None or leader.rpc("createJob", 2, description=job).get("responseCode") != "OK":
-                return False
-            leader.rpc("killTasks", 2, job=job["key"])
-
-        for _ in range(20):
-            if not all(leader.write(f"queued{i % 10}", 2) for i in range(100)):
-                return False
-            if standby.page("/vars.json", seconds=2).get("log_requests_dropped", 0) > dropped:
+        for n in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count()):
+            if n < 15:
+                job = service(f"large{n}", 1)
+                job["taskConfig"]["executorConfig"]["data"] += " #" + os.urandom(50000).hex()
+                leader.rpc("createJob", description=job)
+                leader.rpc("killTasks", job=job["key"])
+            elif not leader.write(f"queued{n % 10}"):
+                break
+            if n % 50 == 49 and dropped() > before:
                 return True
         return False
 
