@@ -167,6 +167,8 @@ static int check_quorum(const struct log *l, const struct storage_metadata *m, s
     const struct log_config *c = &l->c;
     /* The size may have changed while this replica was down, so a member of a group asks its peers first. */
     if (l->group.membership.log && !c->initialize) return 0;
+    /* So does one that has lost its membership along with its files. */
+    if (m->status == REPLICA_RECOVERING && m->quorum == log_quorum(l) && !c->initialize) return 0;
     /* An EMPTY replica holds nothing yet: a scheduler that was refused may have left it, and got another size since. */
     if (!m->quorum || m->quorum == c->quorum || m->status == REPLICA_EMPTY) return 0;
     if (err_text) quorum_explain_directory(c->path, m->quorum, c->quorum, err_text);

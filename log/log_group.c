@@ -267,6 +267,8 @@ int log_group_restore(struct log *l, struct storage_metadata *m, struct buf *err
     if (file.membership.log) {
         g->membership = file.membership;
         m->quorum = membership_quorum(&file.membership);
+    } else if (m->status == REPLICA_RECOVERING && m->quorum >= 1 && m->quorum <= LIMIT_LOG_QUORUM) {
+        membership_init(&g->membership, m->quorum, m->changes); /* the flag may be outdated */
     } else {
         membership_init(&g->membership, l->c.quorum, m->status == REPLICA_EMPTY ? 0 : m->changes);
     }

@@ -2,11 +2,9 @@
 import json
 import pathlib
 import shutil
-import signal
 import subprocess
 import unittest
 
-from cluster import wait_until
 from kazoo.client import KazooClient
 from lab import DEADLINE_S, Lab
 from releases import build_release
@@ -162,12 +160,19 @@ class OtherLogTest(AdmissionTest):
         self.assertEqual(warned, [first.label, emptied.label])
         self.assertEqual([s.var("log_quorum_flag_outdated") for s in lab.schedulers], [1, 1, 0])
 
+        # Without its membership, a replica cannot tell that the flag was right once.
+        stop(first)
+        pathlib.Path(first.data, "log", "membership").unlink()
+        first.start()
+        self.assert_whole()
+
         # The others cannot register, but their reports arrive.
         lab.cut(lab.zookeepers[0], first, last)
         self.lose_disk_and_record(emptied)
         emptied.start()
         until(lambda: emptied.votes() or has_logged(emptied, "log-uninitialized"), "it is judged")
         self.assertFalse(emptied.votes())
+        self.assertNotIn(emptied, lab.line())
         lab.heal(*lab.hosts)
         self.assert_whole()
 

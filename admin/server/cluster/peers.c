@@ -104,6 +104,10 @@ static enum quorum_verdict judge_in_open_group(const struct peers *p, struct buf
 {
     struct quorum_member members[MEMBERS_MAX];
     struct quorum_view view = view_of(p, members);
+
+    /* Only founders may stand for election before they hold the log. This one will fetch it, and then has no vote. */
+    if (p->was_voter_elsewhere && !log_votes(p->c.log)) return QUORUM_WAITS;
+
     if (peers_has_place(p)) return quorum_judge(&view, why);
     (void)quorum_can_fetch(&view, why); /* it claims a place when it has the log */
     return QUORUM_WAITS;

@@ -58,6 +58,7 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
     if (err && n->corrupt) n->rejections++;
     if (err) node_trace(n, "sim: %s", buf_cstr(why));
     if (err && err != ERR_IO && err != ERR_NOSPACE) check_rejected_start(n, changes, buf_cstr(why));
+    if (err == ERR_INVALID && n->lost_file) checker_fail(&n->c->check, "node %u rejects its flag", n->id);
     if (err) return err;
 
     struct log *l = n->log = *ret;
