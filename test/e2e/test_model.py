@@ -18,6 +18,7 @@ SAFE = [
     "log WHOLE_ROUNDS THREE_TO_ONE",
     "lease RESTARTS",
     "lease THREE_TO_FIVE",
+    "lease FIVE_TO_THREE",
 ]
 # Apart from its switch, each of these searches a part of one above.
 UNSAFE = [
