@@ -138,7 +138,8 @@ class AlertsTest(unittest.TestCase):
             self.assertLessEqual({n for n in USED if n.endswith("_total")}, {n.split("{")[0] for n in counters[1]})
 
             healthy = scrape(standby)
-            self.cases.append(promtool_case("AuroraQuorumFlagOutdated", healthy, changed(healthy, "flag_outdated", "1")))
+            outdated = changed(healthy, "flag_outdated", "1")
+            self.cases.append(promtool_case("AuroraQuorumFlagOutdated", healthy, outdated))
             self.record("AuroraZooKeeperUnreachable", standby, 'state="CONNECTED"', c.zk.kill9)
             self.record("AuroraSchedulerCutOff", standby, "quorum_reachable", lambda: (leader.kill9(), other.kill9()))
 

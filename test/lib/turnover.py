@@ -239,7 +239,7 @@ class Turnover:
 
 
 def outlive_new_group(lab: Lab) -> None:
-    """The leader begins a new group while the others are cut off. They must stop when they return, and are added again."""
+    """The leader begins a new group while the others are cut off. They must stop when they return, and rejoin."""
     survivor = lab.settle()
     former = lab.others(survivor)
     for s in former:
@@ -252,7 +252,7 @@ def outlive_new_group(lab: Lab) -> None:
     wait_until(lambda: subprocess.run(argv, capture_output=True, check=False).returncode == 0, DEADLINE_S, pause=0.5,
                what="the sessions of the others expire")
     survivor.start()
-    wait_until(lambda: lab.write(survivor, f"new-group-{len(lab.acknowledged)}"), DEADLINE_S, what="the new group writes")
+    wait_until(lambda: lab.write(survivor, f"new-group-{len(lab.acknowledged)}"), DEADLINE_S, what="it writes")
 
     processes = [s.popen for s in former]
     lab.heal(*lab.hosts)

@@ -64,7 +64,7 @@ LOG_BUGS = {
     "lost-membership-unnoticed": ("log/disk/membership_file.c", {"if (witnessed &&": "if (false &&"}),
     "interrupted-recovery-opens": (
         GROUP,
-        {"    if (!still_applies(": "file.membership.open |= file.fit != MEMBERSHIP_FITS && !corrupt; if (!still_applies("},
+        {"    if (!still_applies(": "file.membership.open |= file.fit && !corrupt; if (!still_applies("},
     ),
     "hung-disk-counts": (CHANGES, {" + a->report.disk_age_ms": ""}),
     "request-not-sent-again": ("log/log_writer.c", {".resends = true": ".resends = false"}),
