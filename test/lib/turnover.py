@@ -22,6 +22,11 @@ SMALL, LARGE = 3, 5
 FILES = ("data.mdb", "journal", "witness", "membership")
 
 
+def has_files(s: SchedulerHost) -> bool:
+    """A machine or disk of this round may have none yet."""
+    return all(pathlib.Path(s.data, "log", name).exists() for name in FILES)
+
+
 class Turnover:
     def __init__(self, lab: Lab, outcomes: collections.Counter[str], rng: random.Random) -> None:
         """outcomes: counts the operator's commands, and the voters that lost their places to a newcomer."""
@@ -92,7 +97,7 @@ class Turnover:
 
     def copy_replica(self, victim: SchedulerHost) -> bool:
         """Starts a copy of the running or paused victim. The votes of the one that stops are lost."""
-        if self.resizes or not self.may_lose(1, resizes=False):
+        if self.resizes or not self.may_lose(1, resizes=False) or not has_files(victim):
             return False
         self.lost_machines += 1
         if self.rng.random() < 0.5:
@@ -103,7 +108,7 @@ class Turnover:
 
     def lose_file(self, victim: SchedulerHost) -> bool:
         """One file is missing, or is as it was when this last happened to the victim."""
-        if not self.may_lose(1, self.resizes):
+        if not self.may_lose(1, self.resizes) or not has_files(victim):
             return False
         self.lost_disks += 1
         victim.end()
@@ -123,7 +128,7 @@ class Turnover:
 
     def crash_in_recovery(self, victim: SchedulerHost) -> bool:
         """Slow syncs spread the kills over the steps that replace a corrupt directory."""
-        if not self.may_lose(1, self.resizes):
+        if not self.may_lose(1, self.resizes) or not has_files(victim):
             return False
         self.lost_disks += 1
         victim.end()
