@@ -138,7 +138,9 @@ class OtherLogTest(AdmissionTest):
         lab = self.lab = self.enterContext(Lab(BUILD, 1, flags=SHORT_SESSIONS))
         self.start_group()
         for quorum in (1, 2):
-            self.command("add", lab.join(lab.new_scheduler(quorum)).label)
+            newcomer = lab.join(lab.new_scheduler(quorum))
+            until(lambda s=newcomer: has_logged(s, "log-replica-votes"), "the newcomer has fetched the log")
+            self.command("add", newcomer.label)
         return lab.schedulers
 
     def lose_disk_and_record(self, s):
