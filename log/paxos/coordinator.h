@@ -20,7 +20,7 @@
 /* An unanswered request is sent again after twice the duration of the previous round, within these bounds. A large value
  * adds a millisecond for each COORDINATOR_RESEND_BYTES_PER_MS. */
 #define COORDINATOR_RESEND_MIN_MS 200
-#define COORDINATOR_RESEND_MAX_MS 2000
+#define COORDINATOR_RESEND_MAX_MS 4000
 #define COORDINATOR_RESEND_BYTES_PER_MS 1024
 
 struct coordinator_config {
