@@ -15,7 +15,8 @@ KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
 MEMORY = "6G"
 PASSED_ON = ("PATH", "BUILD", "PYTHONPATH", "TEST_MESOS_BIN", "TEST_TIER", "MESOS_BIN", "SEED")
 
-# What systemd would do. The guest's kernel cannot find its modules by itself, so those for networks are loaded here.
+# What systemd would do. The guest's kernel cannot find its modules by itself, so they are loaded here. It has no
+# nftables for IPv4.
 INIT = """#!/bin/sh
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 mount -t proc proc /proc
@@ -31,8 +32,9 @@ done
 mkdir -p /run/shared /run/root/lib
 mount -t hostfs -o {shared} hostfs /run/shared
 ln -s {modules} /run/root/lib/modules
-modprobe --dirname=/run/root --all bridge br_netfilter veth nf_tables nft_compat nft_chain_nat xt_nat xt_tcpudp \\
+modprobe --dirname=/run/root --all overlay bridge br_netfilter veth iptable_filter iptable_nat xt_nat xt_tcpudp \\
     xt_MASQUERADE xt_addrtype xt_conntrack xt_comment
+mount --bind /usr/sbin/xtables-legacy-multi /usr/sbin/xtables-nft-multi
 hostname localhost
 ip link set lo up
 cd {directory} && env {variables} {command} </dev/null >>/run/shared/output 2>&1
@@ -43,8 +45,8 @@ sleep 60
 
 
 def run_in_guest(command: list[str]) -> int:
-    if not shutil.which(KERNEL):
-        sys.exit("This machine has cgroups v1. Install the package user-mode-linux to test with v2.")
+    if not (shutil.which(KERNEL) and shutil.which("modprobe")):
+        sys.exit("This machine has cgroups v1. Install the packages user-mode-linux and kmod to test with v2.")
     for directory in ("/var/lib/cni", "/var/lib/containers", "/etc/docker"):
         os.makedirs(directory, exist_ok=True)
 
