@@ -63,10 +63,14 @@ int64_t kill_grace_ms(struct sched *s, const struct task *t)
     const struct api_executor_config *x = t->config->api->executor_config;
     if (!x || !x->data.n) return 0;
 
-    const struct api_command_task *command = launch_command(config_plan(t->config));
-    if (command->has_kill_grace_secs) return (int64_t)(command->kill_grace_secs * 1000);
+    const struct launch_plan *plan = config_plan(t->config);
+    if (plan->kind != LAUNCH_EXECUTOR) return (int64_t)(launch_command(plan)->kill_grace_secs * 1000);
 
+    /* The data of another executor may have the form of a command, or that of Thermos. */
     s->step.bytes += x->data.n; /* bounds what one step parses */
+    struct api_command_task command;
+    if (!command_task_read(x->data, &s->step.scratch, &command, NULL) && command.has_kill_grace_secs)
+        return (int64_t)(command.kill_grace_secs * 1000);
     return thermos_grace_secs(x->data, &s->step.scratch) * 1000;
 }
 

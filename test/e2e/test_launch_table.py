@@ -134,18 +134,20 @@ class Table(OnAgents):
         return WORKS
 
     def check_row(self, row):
-        results, waiting = {}, {}
+        """One cell at a time: a real agent in a guest is too slow to start them all within its timeouts."""
+        results = {}
         for column, (fields, script, expected) in self.columns(row).items():
             name, job = f"{row}-{column}".replace("+", "-"), self.job(row, script, service=False, **fields)
             if words := REJECTED.get((row, column)):
                 self.assertIn(words, self.rejection(name, **job) or "accepted")
                 results[column] = "rejected"
                 continue
+
+            results[column] = "FAILS"
             self.apply(name, **job)
-            results[column], waiting[column] = "FAILS", (name, expected)
-        for column, (name, expected) in waiting.items():
             with self.subTest(column):
                 results[column] = self.check_cell(row, column, name, expected)
+            self.c.rpc("killTasks", job={"role": "www-data", "environment": "prod", "name": name})
         print(f"\ntotal {row}:", ", ".join(f"{column} {result}" for column, result in results.items()), flush=True)
 
     def test_command(self):
@@ -199,8 +201,8 @@ class Sandbox(OnAgents):
         self.assertIn("Not unpacked, because the task has its own: data", self.output(first, "stderr"))
 
         self.c.rpc("restartShards", job=first["assignedTask"]["task"]["job"], shardIds=[0])
-        second = wait_until(lambda: [t for t in self.c.tasks(jobName="formats", statuses=["RUNNING"]) if "ancestorId" in t],
-                            DEADLINE_S)[0]
+        (second,) = wait_until(
+            lambda: [t for t in self.c.tasks(jobName="formats", statuses=["RUNNING"]) if "ancestorId" in t], DEADLINE_S)
         self.wait_output(second, "dot start\nstart\n")
 
     def test_an_archive_keeps_its_links_and_modes(self):
@@ -230,7 +232,7 @@ class Sandbox(OnAgents):
         image = ENGINE.add_image("localhost/user:test", cmd=["/bin/sh"], settings=("USER 1234",))
         for count in (1, 2):
             self.apply("user", docker={"image": image}, service=False, data={"size": "10 MB", "mount": "/srv"},
-                       command=f"mkdir -p /srv/db && chmod 700 /srv/db && id -u >>/srv/starts; cat /srv/starts # {count}")
+                       command=f"cd /srv && mkdir -p db && chmod 700 db && id -u >>starts; cat starts # {count}")
             wait_until(lambda n=count: [t["status"] in ENDED for t in self.c.tasks(jobName="user")] == [True] * n,
                        DEADLINE_S)
         self.assertEqual(sorted(self.output(t) for t in self.c.tasks(jobName="user")), ["1234\n", "1234\n1234\n"])
@@ -244,7 +246,8 @@ class Sandbox(OnAgents):
         template = {"text": "password=%secret:db%", "template": True}
         for row in ("command", "command+sidecar", "image+command", "docker+command"):
             with self.subTest(row):
-                name, mount = "names-" + row.replace("+", "-"), {} if row.startswith("command") else {"mount": "/etc/app"}
+                name = "names-" + row.replace("+", "-")
+                mount = {} if row.startswith("command") else {"mount": "/etc/app"}
                 files = {"v1/app": template | mount, "moved": template | {"mode": "755"}, "public": {"text": "hello"}}
                 self.apply(name, **self.job(row, make_names + IDLE, files=files, secrets={"DB": "db"}))
                 task = self.wait_task(name, "RUNNING")

@@ -35,7 +35,8 @@ ENDING = [
     "echo a b | tr a-z A-Z | { read x y; echo $y $x; }", "false | true", "true | false", "! true",
     "seq 100000 | head -n 1", "cat <<E\n$((6 * 7)) it's\nexec true\nE\necho after", "cat <<'E'\n$HOME `x`\nE",
     "set -eu; false; echo never", "set -eu; echo $UNSET; echo never", "set -e; false || echo handled; exit 2",
-    "set -x; : traced", "exec sh -c 'echo replaced; exit 9'", "exec 2>&1; echo joined >&2", "exec >/dev/null; echo lost",
+    "set -x; : traced", "exec sh -c 'echo replaced; exit 9'", "exec 2>&1; echo joined >&2",
+    "exec >/dev/null; echo lost",
     "if false; then exec true; fi; echo reached", "f() { return 8; }; f",
 ]
 
@@ -50,7 +51,8 @@ STOPPED = [
     "trap 'echo term; exit 3' TERM; (echo ready; exec sleep 600) & wait",
     "trap 'sleep 0.3; echo slow; exit 0' TERM; (echo ready; exec sleep 600) & wait",
     # Where the signal goes to the shell first, its trap decides what the server gets.
-    "sh -c 'trap \"echo terminated; exit\" TERM; trap \"echo drained; exit\" USR1; (echo ready; exec sleep 600) & wait' &"
+    "sh -c 'trap \"echo terminated; exit\" TERM; trap \"echo drained; exit\" USR1; "
+    "(echo ready; exec sleep 600) & wait' &"
     "server=$!; trap 'sleep 0.5; kill -USR1 $server 2>/dev/null; wait $server; exit 0' TERM; wait",
 ]
 
