@@ -1,6 +1,7 @@
 /* The search for volumes that have no record and are not offered, which comes before any volume is created. */
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
+#include "core/launch/task_members.h"
 #include "core/sched/kills.h"
 #include "core/sched/status.h"
 #include "core/sched/tasks.h"
@@ -119,6 +120,12 @@ static bool proves_start(const struct status_update *u)
 static void note_status(struct sched *s, const struct status_update *u)
 {
     struct volumes *all = s->volumes;
+
+    /* A sidecar is not stored, and has no volume. Its main process is reported too. */
+    struct str sidecar;
+    (void)member_id_split(u->task_id, &sidecar);
+    if (sidecar.p) return;
+
     const struct task *stored = store_task(s->store, u->task_id);
     if (stored && stored->slave_id.p && task_data_mb(stored->config->api) && proves_start(u))
         volume_on_task_started(s, stored);

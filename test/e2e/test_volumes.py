@@ -70,6 +70,12 @@ class VolumesTest(VolumeCase):
         self.run_client("job run KEY", database(1, sidecars={"idle": {"command": "exec sleep 600"}}))
         self.wait_on_disk({self.volumes()[0]["id"]: ["v1"]})
 
+    def test_a_running_sidecar_is_no_unknown_task(self):
+        self.start()
+        self.run_client("job run www-data/prod/web", {"command": "exec sleep 600", "update": {"watch": "0s"},
+                                                      "sidecars": {"idle": {"command": "exec sleep 600"}}})
+        self.run_client("job run --timeout=60s KEY", database(1))
+
     @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "on an agent, it depends on the isolators")
     def test_volumes_can_be_browsed_but_no_other_link_leaves_the_sandbox(self):
         self.start()
