@@ -142,8 +142,8 @@ static bool is_unique(const struct quorum_view *v, struct buf *why)
         if (!m->heard || m->record.replica != v->own.replica) continue;
         buf_addf(
             why,
-            "%s is the same replica as this: one of the directories is a copy of the other; move the copy away, or, "
-            "if it was made on purpose, run `aurora-scheduler log new-replica` on it",
+            "%s is the same replica as this: one of the directories is a copy of the other; move this one away, or, "
+            "if it was copied on purpose, run `aurora-scheduler log new-replica` on it",
             m->name);
         return false;
     }

@@ -313,7 +313,8 @@ static enum status replace_replica(void)
     /* An earlier run, or the group itself, may have made the replacement. The old name is then unknown. */
     int err = replica_resolve(g, str_c(old_name), REPLICA_KIND_VOTER, &old_id, &unread);
     buf_release(&unread);
-    if (err == ERR_NOT_FOUND && is_voter(g, new_id) && !g->open)
+    bool is_old_gone = err == ERR_NOT_FOUND || (!err && !replica_with_id(g, old_id));
+    if (is_old_gone && is_voter(g, new_id) && !g->open)
         return report_change(
             arena_strf(&client.arena, "%s is a voter already, and no replica is named %s.", new_name, old_name).p, g);
 

@@ -332,7 +332,7 @@ static void a_copy_is_refused(void **state)
     assert_int_equal(
         verdict_of(&v,
                    "log-replica(1)@10.0.0.2:8083 is the same replica as this: one of the directories is a copy of the "
-                   "other; move the copy away, or, if it was made on purpose, run `aurora-scheduler log "
+                   "other; move this one away, or, if it was copied on purpose, run `aurora-scheduler log "
                    "new-replica` on it"),
         QUORUM_REFUSED);
     peer.heard = false;
