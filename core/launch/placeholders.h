@@ -3,8 +3,8 @@
  *     %host%  %instance%  %job%  %port:NAME%  %host_port:NAME%  %secret:NAME%
  *
  * Any other text with a percent sign stays as it is. Values are not searched for further placeholders. */
-#ifndef AURORA_CORE_THRIFT_PLACEHOLDERS_H
-#define AURORA_CORE_THRIFT_PLACEHOLDERS_H
+#ifndef AURORA_CORE_LAUNCH_PLACEHOLDERS_H
+#define AURORA_CORE_LAUNCH_PLACEHOLDERS_H
 
 #include "core/launch/task_secrets.h"
 

@@ -3,8 +3,8 @@
  * TaskConfig.resources is the total of an instance, so quota, placement and older leaders need not know about groups.
  * A job file gives the main process's part: reading adds the other parts, and an export subtracts them. The rules
  * below therefore decide what stored jobs mean, and cannot change after a release. */
-#ifndef AURORA_CORE_THRIFT_TASK_GROUP_H
-#define AURORA_CORE_THRIFT_TASK_GROUP_H
+#ifndef AURORA_CORE_LAUNCH_TASK_GROUP_H
+#define AURORA_CORE_LAUNCH_TASK_GROUP_H
 
 #include "core/thrift/command_task.h"
 

@@ -1,7 +1,7 @@
 /* The names that Mesos sees for the parts of an instance. A member is one of the Mesos tasks of a group: the main
  * process, which has the id of the Aurora task and of the executor, or a sidecar. */
-#ifndef AURORA_CORE_THRIFT_TASK_MEMBERS_H
-#define AURORA_CORE_THRIFT_TASK_MEMBERS_H
+#ifndef AURORA_CORE_LAUNCH_TASK_MEMBERS_H
+#define AURORA_CORE_LAUNCH_TASK_MEMBERS_H
 
 #include "core/base/arena.h"
 

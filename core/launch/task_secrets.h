@@ -1,7 +1,7 @@
 /* The secrets that a task names. The metadata entry "aurora.secret.VARIABLE" holds the name of a secret of the job's
  * role. Values are never part of a config: core/placement/secrets.c obtains them for each launch. */
-#ifndef AURORA_CORE_THRIFT_TASK_SECRETS_H
-#define AURORA_CORE_THRIFT_TASK_SECRETS_H
+#ifndef AURORA_CORE_LAUNCH_TASK_SECRETS_H
+#define AURORA_CORE_LAUNCH_TASK_SECRETS_H
 
 #include "core/base/arena.h"
 
