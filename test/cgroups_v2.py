@@ -29,10 +29,10 @@ ln -s /proc/self/fd /dev/fd
 for directory in /dev/shm /run /tmp /var/tmp /var/lib/cni /var/lib/containers /etc/docker; do
     mount -t tmpfs tmpfs $directory
 done
-mkdir -p /run/shared /run/root/lib
+mkdir -p /run/shared /run/kernel/lib
 mount -t hostfs -o {shared} hostfs /run/shared
-ln -s {modules} /run/root/lib/modules
-modprobe --dirname=/run/root --all overlay bridge br_netfilter veth iptable_filter iptable_nat xt_nat xt_tcpudp \\
+ln -s {modules} /run/kernel/lib/modules
+modprobe --dirname=/run/kernel --all overlay bridge br_netfilter veth iptable_filter iptable_nat xt_nat xt_tcpudp \\
     xt_MASQUERADE xt_addrtype xt_conntrack xt_comment
 mount --bind /usr/sbin/xtables-legacy-multi /usr/sbin/xtables-nft-multi
 hostname localhost

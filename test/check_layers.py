@@ -141,7 +141,7 @@ for module, rule in MODULES.items():
                 if name.split("/")[0] not in rule["may"]:
                     complain(path, n, f"{module}/ may not include {name}")
                 check_subfolder(path, n, name)
-            elif m.group(1) == '"' and name in ("api.gen.h", "build_info.h"):
+            elif m.group(1) == '"' and name in ("api.gen.h", "build_info.h", "scripts.gen.h"):
                 pass
             elif lib:
                 if lib not in rule["libs"] or (pure and lib not in {"uthash", "yaml"}):

@@ -20,7 +20,8 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
                              const struct launch_policy *policy, struct arena *a);
 /* Runs the command check of the process, with the same variables. */
 struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a);
-/* Runs the words literally beside the process, with its variables; without words, a shell. terminal_type may be unset. */
+/* Runs the words literally beside the process, with its variables; without words, a shell. terminal_type may be
+ * unset. */
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a);
 

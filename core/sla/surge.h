@@ -37,7 +37,8 @@ bool surge_gave_up_on(struct sched *s, const struct task *t);
 /* The job's active extras, in the step's scratch memory. Visits all its tasks unless it has none. */
 struct task_list surge_extras(struct sched *s, const struct job *j);
 void surge_remove(struct sched *s, const struct task *extra);
-/* For an update that is about to complete or pause: removes the extras that it can. Returns whether some are shutting down. */
+/* For an update that is about to complete or pause: removes the extras that it can. Returns whether some are shutting
+ * down. */
 bool surge_retire(struct sched *s, const struct job *j);
 /* Appends a sentence about an extra that is not available, if there is one. Returns whether there is. */
 bool surge_describe(const struct sched *s, const struct job *j, struct buf *out);

@@ -262,7 +262,8 @@ void updater_may_stop(struct sched *s, struct updater *u, const struct task *t)
     if (!i || !i->working) return;
     const struct task *present = instance_task(s, i);
     if (!present || !str_eq(present->id, t->id) || instance_needs(s, i, present) != INSTANCE_KILL) return;
-    /* While a coordinator was being asked, another job may have taken the quota or the room, or an extra may have failed. */
+    /* While a coordinator was being asked, another job may have taken the quota or the room, or an extra may have
+     * failed. */
     struct surge_terms surge = extras_terms(i);
     if (i->lacks_room || !quota_allows_step(s, store_job(s->store, task_job(t)), present, i->target) ||
         !surge_covers(s, present, &surge)) {

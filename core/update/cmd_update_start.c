@@ -143,7 +143,8 @@ static bool no_active_update(struct command *c, const struct api_job_key *key)
                         "ROLL_BACK_PAUSED, ROLL_FORWARD_AWAITING_PULSE, ROLL_BACK_AWAITING_PULSE]");
 }
 
-/* Aurora's clients and those of earlier releases cannot ask for surge. A job file can, so applyJob takes it as it is. */
+/* Aurora's clients and those of earlier releases cannot ask for surge. A job file can, so applyJob takes it as it
+ * is. */
 static void keep_surge(struct command *c, struct api_job_update_request *api)
 {
     if (c->deployment || metadata_value(api->metadata, api->n_metadata, STR(OPTION_SURGE)).p) return;

@@ -17,8 +17,8 @@
 /* The caller numbers the members; 0 is the own replica. */
 #define COORDINATOR_MEMBERS_MAX TALLY_MEMBERS_MAX
 #define COORDINATOR_DELAY_MS 100 /* after a rejection: between one and two times this */
-/* An unanswered request is sent again after twice the duration of the previous round, within these bounds. A large value
- * adds a millisecond for each COORDINATOR_RESEND_BYTES_PER_MS. */
+/* An unanswered request is sent again after twice the duration of the previous round, within these bounds. A large
+ * value adds a millisecond for each COORDINATOR_RESEND_BYTES_PER_MS. */
 #define COORDINATOR_RESEND_MIN_MS 200
 #define COORDINATOR_RESEND_MAX_MS 4000
 #define COORDINATOR_RESEND_BYTES_PER_MS 1024

@@ -194,8 +194,8 @@ bool quorum_prefers(const struct quorum_record *znode, const struct membership *
     return membership_find(other, replica) && lists_voters(znode, other) && !lists_voters(znode, own);
 }
 
-/* A log of one voter beside one that has been resized more often: an empty replica has begun it under a flag from before
- * the group grew. */
+/* A log of one voter beside one that has been resized more often: an empty replica has begun it under a flag from
+ * before the group grew. */
 static bool is_second_log(const struct quorum_record *r, const struct quorum_record *other)
 {
     return r->size == 1 && other->size > 1 && is_older(r, other);

@@ -50,7 +50,8 @@ enum quorum_verdict {
 
 /* Unless the size is safe, why gets a sentence on what is wrong and what to set. */
 enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why);
-/* For a replica that takes part already: whether another log has taken the place of its own. If so, why gets a sentence. */
+/* For a replica that takes part already: whether another log has taken the place of its own. If so, why gets a
+ * sentence. */
 bool quorum_is_superseded(const struct quorum_view *v, struct buf *why);
 /* Whether a voter of `own` must change to `other`, which has another identity. That happens if it was down while its
  * group was rolled back, changed by the older release, and upgraded again. */

@@ -58,7 +58,8 @@ void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 /* Calls fn for each executor with the same fields, each after a comma. cpuLimit is only an enforced limit. */
 int usage_each_executor(struct str json, void (*fn)(struct str executor, struct str fields, void *arg), void *arg);
-/* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(); ERR_NOT_FOUND; ERR_MALFORMED. */
+/* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(); ERR_NOT_FOUND;
+ * ERR_MALFORMED. */
 int sandbox_check_entry(struct str json, struct str name);
 /* Turns the list of a folder into ours. */
 bool sandbox_write_list(struct str json, struct buf *out);

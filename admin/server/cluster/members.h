@@ -67,8 +67,8 @@ bool member_is_registered_as(const struct member *m, uint64_t process);
 bool member_has_announced(const struct member *m);
 /* The same, but the report of an earlier process at its address does not count. */
 bool member_has_reported(const struct member *m);
-/* Whether two processes take part as one replica, and the second must stop. The one that has started later stays: it was
- * admitted only because the other was silent, and may have voted meanwhile. */
+/* Whether two processes take part as one replica, and the second must stop. The one that has started later stays: it
+ * was admitted only because the other was silent, and may have voted meanwhile. */
 bool member_outranks(const struct replica_report *a, const struct replica_report *b);
 /* Whether a member that is present outranks this one. */
 bool member_is_outranked(const struct members *m, const struct member *of, uint64_t now_ms);

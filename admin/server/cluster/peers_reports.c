@@ -227,7 +227,8 @@ static void leave_to_duplicate(struct peers *p, const char *name)
     buf_release(&why);
 }
 
-/* Two processes with one id could each complete a quorum. A scheduler that is still starting is judged by quorum_judge(). */
+/* Two processes with one id could each complete a quorum. A scheduler that is still starting is judged by
+ * quorum_judge(). */
 static void leave_if_outranked(struct peers *p, const struct upid *from, const struct replica_report *r)
 {
     char name[UPID_TEXT_MAX];
