@@ -200,7 +200,7 @@ class Plans(Case):
         print(f"SEED={SEED}")
         rng = random.Random(SEED)
         schema = jsonschema.Draft7Validator(json.loads(Path(ROOT, "docs/reference/job-file.schema.json").read_text()))
-        self.start(*random_jobs.FLAGS)
+        self.start(*random_jobs.FLAGS, "-trust_fetched_archives=true")
         for i in range(80):
             job = random_jobs.extended_job(rng, f"www/prod/j{i}")
             self.call("applyJob", job)

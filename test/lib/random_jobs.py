@@ -3,7 +3,7 @@
 # A scheduler with these flags accepts all of them, given quota.
 FLAGS = ["-enable_mesos_fetcher=true", "-allow_container_volumes=true", "-allow_gpu_resource=true",
          "-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-sla_aware_kill_non_prod=true",
-         "-min_required_instances_for_sla_check=1", "-trust_fetched_archives=true"]
+         "-min_required_instances_for_sla_check=1"]
 WORDS = ["a", "two words", 'say "hi"', "back\\slash", "é😀", "line\nbreak", "// # /* ,]", "<b>&", "{ a; }", "1.10"]
 
 
