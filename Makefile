@@ -24,17 +24,18 @@ override CPPFLAGS += -I. -I$(GEN) $(LIBRARY_CPPFLAGS) -D_GNU_SOURCE
 CFLAGS ?= -O2 -g
 override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
 
+# Line tables are enough for the reports of sanitizers, and compile faster than all debug information.
 ifeq ($(MODE),asan)
-override CFLAGS += -O1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override CFLAGS += -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
 override LDFLAGS += -fsanitize=address,undefined
 endif
 ifeq ($(MODE),tsan)
-override CFLAGS += -O1 -fsanitize=thread -DSANITIZED=1
+override CFLAGS += -O1 -g1 -fsanitize=thread -DSANITIZED=1
 override LDFLAGS += -fsanitize=thread
 endif
 ifeq ($(MODE),fuzz)
 CC := clang
-override CFLAGS += -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override CFLAGS += -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
 override LDFLAGS += -fsanitize=address,undefined
 endif
 
@@ -153,6 +154,7 @@ $(call lib,$(1)): $(call module_obj,$(1))
 	@rm -f $$@ && ar qcs $$@ $$^
 endef
 $(foreach r,$(MODULES),$(eval $(call module_rules,$(r))))
+# Line tables are enough for the reports of sanitizers, and compile faster than all debug information.
 ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
 $(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
