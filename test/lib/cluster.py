@@ -113,13 +113,13 @@ class Process:
         self.popen = Child(self.name, self.argv, self.log_path, self.daemon, stdin=stdin,
                            env=dict(os.environ, **self.env), preexec_fn=die_with_parent)
 
-    def wait_ready(self, ready):
+    def wait_ready(self, ready, pause=0.01):
         def check():
             if self.popen.poll() is not None:
                 raise RuntimeError(f"{self.name} ended with {self.popen.wait()}:\n{self.log[-5000:]}")
             return ready()
         try:
-            wait_until(check, START_S, pause=0.01, what=f"{self.name} is ready")
+            wait_until(check, START_S, pause=pause, what=f"{self.name} is ready")
         except AssertionError as e:
             raise AssertionError(f"{e}\n{self.log[-5000:]}") from None
 

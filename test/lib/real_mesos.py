@@ -66,8 +66,9 @@ class RealMesos(Master):
         super().start()
         for agent in self.agents:
             agent.spawn()
+        # Frequent requests would starve an agent in a guest with one CPU, which then exits.
         for agent in self.agents:
-            agent.wait_ready(lambda: len(json.loads(self.get("/slaves"))["slaves"]) == len(self.agents))
+            agent.wait_ready(lambda: len(json.loads(self.get("/slaves"))["slaves"]) == len(self.agents), pause=0.7)
 
     def kill9(self):
         """Executors and tasks outlive their agent. They are the processes that work in this cluster's sandboxes."""
