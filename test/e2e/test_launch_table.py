@@ -130,6 +130,8 @@ class Table(OnAgents):
             return FORK_BUG
 
         task = self.wait_task(name, "RUNNING" if column in ("checks", "exec") else "FINISHED")
+        if column == "checks":
+            self.wait_output(task, expected)  # the check may pass before the command has begun
         self.assertEqual(self.execute(name) if column == "exec" else self.output(task), expected)
         return WORKS
 
