@@ -126,7 +126,9 @@ class Table(OnAgents):
                 self.wait_task(name, "RUNNING")
                 self.assertIn("Failed to prepare controllers", self.execute(name))
             else:
-                self.assertIn("check", self.wait_task(name, "FAILED")["taskEvents"][-1]["message"])
+                refusal = re.compile(r"\.check-[\w-]+: .*Failed to prepare controllers")
+                wait_until(lambda: refusal.search(self.c.master.agents[0].log), DEADLINE_S, pause=1, what="a check")
+                self.wait_task(name, "STARTING")
             return FORK_BUG
 
         task = self.wait_task(name, "RUNNING" if column in ("checks", "exec") else "FINISHED")
