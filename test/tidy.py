@@ -25,11 +25,16 @@ PROSE = (".c", ".h", ".py", ".md", ".def", "Makefile")
 
 bad = []
 HEADERS = sorted(p for m in MODULES for p in glob.glob(f"{m}/**/*.h", recursive=True))
-for h in HEADERS:
+
+
+def compile_alone(h):
     p = subprocess.run(["cc", *FLAGS, "-Wall", "-Wextra", "-Werror", "-fsyntax-only", "-x", "c", "-include", h, "/dev/null"],
                        capture_output=True, text=True)
-    if p.returncode:
-        bad.append(f"{h} does not compile alone:\n{p.stderr}")
+    return f"{h} does not compile alone:\n{p.stderr}" if p.returncode else ""
+
+
+with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    bad += filter(None, pool.map(compile_alone, HEADERS))
 
 tracked = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True).stdout.split("\n")
 for f in filter(None, tracked):
