@@ -142,6 +142,7 @@ static Mesos__Offer__Operation *operation(Mesos__Offer__Operation__Type type, Me
 /* A task that has only the new volume. Mesos offers the volume when it has ended, so no instance starts before. */
 static Mesos__Offer__Operation *launch_of_opener(Mesos__Resource *volume, const Mesos__Offer *offer, struct arena *a)
 {
+    assert(volume->disk && volume->disk->persistence);
     Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
     info->task_id = proto_new(&mesos__task_id__descriptor, a);
     info->task_id->value = proto_str(arena_strf(a, VOLUME_OPENER_PREFIX "%s", volume->disk->persistence->id), a);
