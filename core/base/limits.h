@@ -241,7 +241,7 @@
 #define LIMIT_STEP_DRAINS 100
 #define LIMIT_STEP_HOSTS 50
 /* Hosts that a step compares with a job that has one instance per agent. */
-#define LIMIT_STEP_AGENT_VISITS 100
+#define LIMIT_STEP_AGENT_VISITS 50
 /* Terminal or unknown tasks whose kills are retried, and the retries of each. Reconciliation finds the rest. */
 #define LIMIT_STRAYS 100000
 #define LIMIT_STRAY_RETRIES 20
