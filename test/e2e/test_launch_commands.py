@@ -24,6 +24,15 @@ def comparable(result, command, in_engine):
     return Result(status, result.stdout, "" if command in STOPPED else stderr)
 
 
+def image_with_stop_signal(name):
+    """Podman takes the signal only from an import, and Docker only from a container."""
+    engine, image = test_containers.ENGINE, f"localhost/stop:{name}"
+    if not test_containers.IS_REAL:
+        return engine.add_image(image, cmd=["/bin/sh"], settings=(f"STOPSIGNAL {name}",))
+    engine.run("commit", engine.run("create", f"--stop-signal={name}", SHELL, "sh").strip(), image)
+    return image
+
+
 class Commands(test_containers.OnCluster):
     def status(self, task):
         message = task["taskEvents"][-1]["message"]
@@ -88,8 +97,7 @@ class Commands(test_containers.OnCluster):
     def test_docker_sends_the_stop_signal_of_the_image(self):
         names = ("INT", "QUIT", "USR1", "WINCH", "37")
         for name in names:
-            image = test_containers.ENGINE.add_image(f"localhost/stop:{name}", cmd=["/bin/sh"],
-                                                     settings=(f"STOPSIGNAL {name}",))
+            image = image_with_stop_signal(name)
             self.apply(f"stop-{name}", docker={"image": image}, stop="2m",
                        command=f"trap 'echo got {name}; kill $!; exit' {name}; (echo ready; exec sleep 600) & wait")
         tasks = {name: self.wait_task(f"stop-{name}", "RUNNING") for name in names}
