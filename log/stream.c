@@ -12,6 +12,9 @@
 /* An upper bound for the bytes of a transaction besides its ops. */
 #define TRANSACTION_OVERHEAD 32
 
+/* Which kind of entry is the first to miss a quorum is chance, so all kinds fail with the same words. */
+#define WRITE_FAILED "writing to the log failed"
+
 /* A snapshot's last round comes after a round that encoded at most SNAPSHOT_FEW_TASKS tasks, or when only one of
  * SNAPSHOT_ROUNDS is left. */
 #define SNAPSHOT_FEW_TASKS 5000
@@ -278,7 +281,7 @@ static void on_reconfigured(struct log_req *r, int err)
     if (!s) return;
     s->written = position;
     if (err) {
-        stream_fail(s, err, "changing the log's replicas failed");
+        stream_fail(s, err, WRITE_FAILED);
         return;
     }
     void (*cb)(void *arg) = s->change.cb;
@@ -347,7 +350,7 @@ static void on_truncated(struct log_req *r, int err)
     snapshot_free(n);
     if (s->closing) return;
     if (err)
-        stream_fail(s, err, "truncating the log failed");
+        stream_fail(s, err, WRITE_FAILED);
     else
         stream_kick_later(s);
 }
@@ -390,7 +393,7 @@ static void on_appended(struct log_req *r, int err)
     struct stream *s = stream_call_end(r, &position);
     if (!s) return;
     if (err) {
-        stream_fail(s, err, "writing to the log failed");
+        stream_fail(s, err, WRITE_FAILED);
         return;
     }
     if (s->record == 0) s->first_position = position;
