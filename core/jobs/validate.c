@@ -267,6 +267,14 @@ static bool check_sla(struct validation *v, const struct api_task_config *t, int
     return true;
 }
 
+static bool needs_release(struct validation *v, const char *field, const char *release)
+{
+    return FAIL(v,
+                "%s requires release %s or later on every scheduler, because an older leader could not run the job. "
+                "Complete the upgrade first.",
+                field, release);
+}
+
 /* The name that the client sent does not count, so no request gets past this check. */
 static bool check_older_leaders(struct validation *v, struct api_task_config *t)
 {
@@ -274,11 +282,10 @@ static bool check_older_leaders(struct validation *v, struct api_task_config *t)
     if (!field) return true;
     if (!task_is_extended(t))
         return FAIL(v, "%s requires \"command\", \"image\" or \"docker\", not \"executor\".", field);
-    if (v->has_older_members)
-        return FAIL(v,
-                    "%s requires release 0.3 or later on every scheduler, because an older leader could not run the "
-                    "job. Complete the upgrade first.",
-                    field);
+
+    const char *field_of_0_4 = v->has_members_before_0_4 ? jobspec_field_of_0_4(t, v->arena) : NULL;
+    if (field_of_0_4) return needs_release(v, field_of_0_4, "0.4");
+    if (v->has_older_members) return needs_release(v, field, "0.3");
     return true;
 }
 

@@ -68,7 +68,9 @@ struct field {
     /* Whether the job uses this field in a way that an older leader would run wrongly; usually field_is_set. Only the
      * draft's task and command are set. See jobspec_newer_field(). */
     bool (*needs_0_3)(const struct draft *d, const struct field *f);
-    const char *partly; /* what makes needs_0_3 true, if not every value does; completes "if it has ..." */
+    /* Instead of needs_0_3, if a leader of 0.3.0 would too. See jobspec_field_of_0_4(). */
+    bool (*needs_0_4)(const struct draft *d, const struct field *f);
+    const char *partly; /* what makes either true, if not every value does; completes "if it has ..." */
     /* For the manual only: */
     const char *implied; /* what applies without the field, if there is no .initial */
     const char *older;   /* how a leader of the previous release differs */

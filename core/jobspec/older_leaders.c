@@ -4,8 +4,8 @@
 #include "core/launch/task_group.h"
 #include "core/thrift/value.h"
 
-/* The last field of CommandTask that 0.2.0 knows. */
-enum { LAST_COMMAND_FIELD_OF_0_2 = 4 };
+/* The last field of CommandTask that each release knows. */
+enum { LAST_COMMAND_FIELD_OF_0_2 = 4, LAST_COMMAND_FIELD_OF_0_3 = 12 };
 
 static const char *quoted_field(const char *name, struct arena *a)
 {
@@ -20,30 +20,56 @@ bool has_docker_secrets(const struct draft *d, const struct field *f)
     return false;
 }
 
-const char *jobspec_newer_field(const struct api_task_config *task, struct arena *a)
+/* False, with an empty command, if the task has no valid one. That is rejected under either executor name. */
+static bool read_command(const struct api_task_config *task, struct api_command_task *command, struct arena *a)
+{
+    *command = (struct api_command_task){ 0 };
+    bool has_data = executor_runs_command(task->executor_config) &&
+                    command_task_read(task->executor_config->data, a, command, NULL) == 0;
+    if (!command->command.p && !command->n_arguments) command->has_arguments = false; /* ENTRYPOINT_ONLY_DATA */
+    return has_data;
+}
+
+static const char *quoted_row(const struct field *f, struct arena *a)
+{
+    if (f->partly) return arena_strf(a, "%s with %s", quoted_field(f->name, a), f->partly).p;
+    return quoted_field(f->name, a);
+}
+
+/* A release cannot decode later fields than its own, even if they are empty or no row stands for them. */
+static const char *command_field_after(const struct api_command_task *command, int last_id, struct arena *a)
+{
+    for (uint32_t i = 0; i < api_command_task_desc.n_fields; i++) {
+        const struct tfield *f = &api_command_task_desc.fields[i];
+        if (f->id > last_id && tfield_is_set(f, command)) return quoted_field(f->name, a);
+    }
+    return NULL;
+}
+
+const char *jobspec_field_of_0_4(const struct api_task_config *task, struct arena *a)
 {
     struct api_task_config copy = *task;
-    struct api_command_task command = { 0 };
-    /* Invalid data is rejected under either name. */
-    bool has_data = executor_runs_command(task->executor_config) &&
-                    command_task_read(task->executor_config->data, a, &command, NULL) == 0;
-
-    if (!command.command.p && !command.n_arguments) command.has_arguments = false; /* ENTRYPOINT_ONLY_DATA */
+    struct api_command_task command;
+    bool has_data = read_command(task, &command, a);
 
     struct draft d = { .task = &copy, .command = &command, .arena = a };
     for (const struct field *f = job_fields; f->name; f++)
-        if (f->needs_0_3 && f->needs_0_3(&d, f))
-            return f->partly ? arena_strf(a, "%s with %s", quoted_field(f->name, a), f->partly).p
-                             : quoted_field(f->name, a);
+        if (f->needs_0_4 && f->needs_0_4(&d, f)) return quoted_row(f, a);
+    return has_data ? command_field_after(&command, LAST_COMMAND_FIELD_OF_0_3, a) : NULL;
+}
+
+const char *jobspec_newer_field(const struct api_task_config *task, struct arena *a)
+{
+    struct api_task_config copy = *task;
+    struct api_command_task command;
+    bool has_data = read_command(task, &command, a);
+
+    struct draft d = { .task = &copy, .command = &command, .arena = a };
+    for (const struct field *f = job_fields; f->name; f++)
+        if ((f->needs_0_3 && f->needs_0_3(&d, f)) || (f->needs_0_4 && f->needs_0_4(&d, f))) return quoted_row(f, a);
     if (!has_data) return NULL;
     if (!command.command.p) return "An image without \"command\"";
-
-    /* 0.2.0 cannot decode these, even if they are empty or no row stands for them. */
-    for (uint32_t i = 0; i < api_command_task_desc.n_fields; i++) {
-        const struct tfield *f = &api_command_task_desc.fields[i];
-        if (f->id > LAST_COMMAND_FIELD_OF_0_2 && tfield_is_set(f, &command)) return quoted_field(f->name, a);
-    }
-    return NULL;
+    return command_field_after(&command, LAST_COMMAND_FIELD_OF_0_2, a);
 }
 
 const char *jobspec_name_executor(struct api_task_config *task, struct arena *a)

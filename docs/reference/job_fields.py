@@ -177,8 +177,11 @@ def table_row(field: Field) -> str:
     if "initial" in options:
         default = f"`{options['initial']}`"
     older = f" **Older leaders:** {options['older']}" if "older" in options else ""
-    if "needs_0_3" in options:
-        older += f" **Needs 0.3** with {options['partly']}." if "partly" in options else " **Needs 0.3.**"
+    for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4")):
+        if option in options and "partly" in options:
+            older += f" **Needs {release}** with {options['partly']}."
+        elif option in options:
+            older += f" **Needs {release}.**"
     return f"| `{field.name}` | {kind} | {default} | {field.description}{older} |\n"
 
 
