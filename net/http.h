@@ -142,6 +142,9 @@ bool http_needs_length(const struct http_request *r);
  * can be written one by one. Returns false when LIMIT_HTTP_STREAM_BYTES or more wait for the
  * client: the caller should then pause until on_drain. */
 bool http_stream_write(struct http_request *r, struct buf *part);
+/* For that long from now, the client need not read at the minimum rate. The caller must bound the number of such
+ * requests, and what it writes to them. */
+void http_allow_pause(struct http_request *r, uint64_t ms);
 void http_stream_end(struct http_request *r);
 /* Ends a response that cannot be completed. The connection is closed, so the client sees that the body is truncated. */
 void http_stream_abort(struct http_request *r);

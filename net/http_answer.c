@@ -325,8 +325,15 @@ bool http_stream_write(struct http_request *pub, struct buf *part)
     buf_release(part);
     account(r);
     server_defer(c->server, c);
-    r->drain_wanted = (is_turn(r) ? conn_out_bytes(c) : r->held.len) >= LIMIT_HTTP_STREAM_BYTES;
+
+    /* A caller that has paused waits for on_drain, even if it writes again meanwhile. */
+    if ((is_turn(r) ? conn_out_bytes(c) : r->held.len) >= LIMIT_HTTP_STREAM_BYTES) r->drain_wanted = true;
     return !r->drain_wanted;
+}
+
+void http_allow_pause(struct http_request *r, uint64_t ms)
+{
+    r->conn->may_pause_until = uv_now(r->conn->server->loop) + ms;
 }
 
 void http_stream_end(struct http_request *pub)

@@ -343,7 +343,7 @@ static bool reads_enough(struct http_conn *c, uint64_t *mark, uint64_t period_ms
     uint64_t before = *mark;
     uint64_t min_bytes = LIMIT_HTTP_READ_BYTES * period_ms / c->server->cfg.idle_ms;
     *mark = channel_acknowledged(&c->ch);
-    if (*mark - before >= min_bytes) return true;
+    if (*mark - before >= min_bytes || uv_now(c->server->loop) < c->may_pause_until) return true;
 
     char peer[ADDR_TEXT_MAX];
     logline(LOG_INFO, "slow-client-closed", "peer=%s read_bytes=%llu min_bytes=%llu period_ms=%llu",

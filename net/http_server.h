@@ -79,11 +79,12 @@ struct http_conn {
     struct http_use used;
     enum http_wait wait;
     uint64_t wait_since;
-    uint64_t wait_mark;   /* WAIT_WRITE: bytes that the client had acknowledged when the wait began */
-    uint64_t waited_ms;   /* in completed waits of the kind WAIT_WRITE, since the client's rate was last checked */
-    uint64_t waited_mark; /* bytes that the client had acknowledged when the first of those waits began */
-    bool has_begun;       /* its first byte has arrived */
-    unsigned corked;      /* while > 0, output is collected and not written */
+    uint64_t wait_mark;       /* WAIT_WRITE: bytes that the client had acknowledged when the wait began */
+    uint64_t waited_ms;       /* in completed waits of the kind WAIT_WRITE, since the client's rate was last checked */
+    uint64_t waited_mark;     /* bytes that the client had acknowledged when the first of those waits began */
+    uint64_t may_pause_until; /* on the loop's clock: http_allow_pause() */
+    bool has_begun;           /* its first byte has arrived */
+    unsigned corked;          /* while > 0, output is collected and not written */
     bool is_deferred;
     uint32_t full_buffers; /* read in a row in this turn */
     bool yielded;          /* its turn is over, and continues in the next pass of the loop */

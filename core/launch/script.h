@@ -27,7 +27,10 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
 
 /* The script with a mark that its programs inherit. A mark consists of letters, digits and dashes. */
 struct str script_with_mark(struct str script, const char *mark, struct arena *a);
-/* Kills the processes with that mark when its own input ends. */
+/* Suspends the processes with that mark at the line REAPER_SUSPEND, lets them continue at REAPER_RESUME, and kills them
+ * when its input ends. */
+#define REAPER_SUSPEND "suspend\n"
+#define REAPER_RESUME "resume\n"
 struct str script_of_reaper(const char *mark, struct arena *a);
 
 /* The command of a task group's executor. */

@@ -18,6 +18,7 @@ from secured import login, require_logins, write
 from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with, unique_sleep
 
 KEY = "www/prod/web/0"
+HEARTBEAT_S = 5
 USERS = """[users]
 root = pw-root, admin
 owner = pw-owner, owner
@@ -27,6 +28,13 @@ admin = *
 owner = thrift.AuroraSchedulerManager:*:www
 debugger = task:exec:www:prod:web
 """
+
+
+def state_of(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+    except OSError:
+        return None
 
 
 class ExecTest(TaskClientTest):
@@ -103,18 +111,36 @@ class CommandTest(ExecTest):
         def resident_kb():
             return int(pathlib.Path(f"/proc/{self.c.scheduler.pid}/statm").read_text().split()[1]) * 4
 
-        if os.environ.get("TEST_MESOS_BIN"):
-            size = 4 << 20  # a real agent buffers and logs all of it
-        else:
-            size = 48 << 20
-        before, done = resident_kb(), pathlib.Path(self.c.dir, "written")
-        client = self.spawn("task", "exec", KEY, "sh", "-c", f"head -c {size} /dev/zero; touch {done}")
-        select.select([client.stdout], [], [], DEADLINE_S)
-        select.select([], [], [], 1.5)
-        if size > 32 << 20:
-            self.assertFalse(done.exists())
-            self.assertLess(resident_kb() - before, 32 << 10)
-        self.assertEqual(len(client.communicate(timeout=DEADLINE_S)[0]), size)
+        def is_suspended():
+            return any(state_of(pid) == "T" for pid in processes_with(mark))
+
+        # It writes numbered megabytes until it is told to end.
+        before, mark, end = resident_kb(), unique_sleep(), pathlib.Path(self.c.dir, "enough")
+        script = f"n=0; until [ -e {end} ]; do n=$((n + 1)); head -c 999999 /dev/zero; echo $n; done; echo $n >&2"
+        client = self.spawn("task", "exec", KEY, "sh", "-c", script, mark)
+        wait_until(is_suspended, DEADLINE_S, what="the command is suspended")
+        select.select([], [], [], HEARTBEAT_S + 1)
+        self.assertTrue(is_suspended())
+        self.assertLess(resident_kb() - before, 32 << 10)
+
+        end.touch()
+        output, count = client.communicate(timeout=DEADLINE_S)
+        expected = b"".join(bytes(999999) + b"%d\n" % (n + 1) for n in range(int(count)))
+        self.assertEqual((client.returncode, len(output)), (0, len(expected)))
+        self.assertTrue(output == expected)
+
+    def test_a_lost_client_leaves_no_suspended_process(self):
+        mark = unique_sleep()
+        client = self.spawn("task", "exec", KEY, "yes", mark)
+        wait_until(lambda: "T" in map(state_of, processes_with(mark)), DEADLINE_S, what="the command is suspended")
+        client.kill()
+        self.wait_gone(mark)
+
+    def test_large_metadata_of_another_job(self):
+        """A real agent lists it with all its tasks."""
+        self.deploy("large", "true", "FINISHED", service=False, instances=4,
+                    metadata={f"k{i}": "x" * 60000 for i in range(40)})
+        self.assertEqual(self.exec("echo", "works").stdout, b"works\n")
 
     def test_a_terminal(self):
         master, slave = os.openpty()

@@ -18,7 +18,14 @@ static struct str string_of(const struct node *n)
     return n && n->kind == NODE_STRING ? n->string : (struct str){ 0 };
 }
 
-/* ---- GET_TASKS ---- */
+/* The agent's API has an id as an object, the master's /tasks as a string. */
+static struct str id_of(const struct node *task, const char *name_at_agent, const char *name_at_master)
+{
+    struct str id = string_of(FIELD_AT(task, name_at_agent, "value"));
+    return id.p ? id : string_of(node_member(task, name_at_master));
+}
+
+/* ---- lists of tasks ---- */
 
 enum { FOUND = 1 };
 
@@ -38,8 +45,8 @@ static int on_task(struct jsonin *in, void *search)
 
     const char *at, *why;
     const struct node *task = node_parse(arena_str(in->a, text), in->a, &at, &why);
-    if (!str_eq(string_of(FIELD_AT(task, "task_id", "value")), s->task_id) ||
-        !str_eq(string_of(FIELD_AT(task, "framework_id", "value")), s->framework_id))
+    if (!str_eq(id_of(task, "task_id", "id"), s->task_id) ||
+        !str_eq(id_of(task, "framework_id", "framework_id"), s->framework_id))
         return 0;
 
     /* The agent's own updates of a grouped task name the executor's container, which is the parent of the task's. */
@@ -55,7 +62,9 @@ static int on_task(struct jsonin *in, void *search)
 static int on_field(struct jsonin *in, struct str name, void *search)
 {
     if (str_eq(name, STR("get_tasks"))) return json_each_member(in, on_field, search);
-    return str_eq(name, STR("launched_tasks")) ? json_each_element(in, on_task, search) : jsonin_skip(in);
+    if (str_eq(name, STR("launched_tasks")) || str_eq(name, STR("tasks")))
+        return json_each_element(in, on_task, search);
+    return jsonin_skip(in);
 }
 
 int agent_find_container(struct str response, struct str framework_id, struct str task_id, struct buf *out)

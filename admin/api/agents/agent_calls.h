@@ -10,7 +10,8 @@ struct window_size {
 
 /* `container` is a ContainerID as JSON in all functions. */
 
-/* Appends the ContainerID of a running task from the response to GET_TASKS. ERR_NOT_FOUND, ERR_MALFORMED, ... */
+/* Appends the ContainerID of a running task from the response to GET_TASKS, or to the master's /tasks. ERR_NOT_FOUND,
+ * ERR_MALFORMED, ... */
 int agent_find_container(struct str response, struct str framework_id, struct str task_id, struct buf *out);
 /* LAUNCH_NESTED_CONTAINER_SESSION of a shell script. Without a user, the agent takes that of the parent container. */
 void agent_write_launch(struct buf *out, const char *container, struct str script, struct str user,

@@ -149,6 +149,17 @@ const struct http_header *agents_login(const struct agents *a)
     return a->agent_login.value.p ? &a->agent_login : NULL;
 }
 
+bool agents_address_master(const struct agents *a, struct http_call *call, struct arena *arena)
+{
+    if (a->closing || !a->ip) return false;
+    call->ip = arena_str(arena, str_c(a->ip)).p;
+    call->port = a->port;
+    call->tls = a->tls;
+    call->headers = &a->master_login;
+    call->n_headers = a->master_login.value.p != NULL;
+    return true;
+}
+
 uint64_t agents_age_ms(const struct agents *a)
 {
     return a->read_ms ? uv_now(a->loop) - a->read_ms : UINT64_MAX;

@@ -9,6 +9,7 @@
 #include <uv.h>
 
 struct agents;
+struct http_call;
 struct http_header;
 struct tls;
 
@@ -69,6 +70,8 @@ void agents_return(struct agent_list *l);
 /* For connections to agents. */
 struct tls *agents_tls(const struct agents *a);
 const struct http_header *agents_login(const struct agents *a); /* NULL: none */
+/* Fills in the address, TLS and login of a call to the leading master. The address is copied. False: there is none. */
+bool agents_address_master(const struct agents *a, struct http_call *call, struct arena *arena);
 /* How old the list is, on the loop's clock; UINT64_MAX: there is none. */
 uint64_t agents_age_ms(const struct agents *a);
 

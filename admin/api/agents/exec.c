@@ -1,4 +1,4 @@
-#include "admin/api/agents/exec.h"
+#include "admin/api/agents/exec_session.h"
 
 #include "admin/api/agents/sandbox.h"
 #include "core/base/err.h"
@@ -7,8 +7,8 @@
 #include "core/base/uuid.h"
 #include "core/store/store.h"
 #include "core/launch/script.h"
-#include "net/http_client.h"
 #include "net/recordio.h"
+#include "net/url.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,124 +16,12 @@
 #include <utlist.h>
 
 enum {
-    TICK_MS = 500,
     /* Proxies close silent connections, so output has a line this often, and input waits no longer. */
     HEARTBEAT_MS = 5000,
-    LAUNCH_MS = 60000,
     CLEANUP_MS = 30000,
-    AGENT_MESSAGE_BYTES = 500,
+    /* As long as a user may leave a pager open. */
+    CLIENT_PAUSE_MS = 60 * 60 * 1000,
 };
-#define NO_TIMEOUT (UINT64_MAX / 2)
-
-/* The calls to the agent. One of each kind can be in flight. */
-enum call_kind { CALL_FIND, CALL_REAPER, CALL_OUTPUT, CALL_INPUT, CALL_WAIT, CALL_REMOVE, CALL_KINDS };
-
-struct agent_call {
-    struct http_call http; /* first */
-    struct http_header headers[4];
-    struct buf body;
-    bool in_flight;
-};
-
-struct session {
-    struct execs *e;
-    struct exec_query q;
-    struct arena arena;
-    char id[UUID_SIZE];
-    const char *name;             /* of the nested container. The agent shows it, so it is not the id */
-    struct http_request *request; /* for the output; NULL: the session has ended, and only cleans up */
-    struct agents_waiter waiter;
-    bool awaits_agent;
-    const char *ip;
-    uint16_t port;
-    struct buf container; /* the nested one, as JSON */
-    struct agent_call calls[CALL_KINDS];
-    struct buf records; /* the incomplete end of the output */
-    bool has_reaper, has_launched, output_complete, has_waited, input_closed;
-    int wait_status;
-    struct http_request *next_input; /* waits for CALL_INPUT; NULL: none */
-    struct exec_input next_options;
-    uint64_t heartbeat_ms, ended_ms; /* on the loop's clock */
-    struct session *prev, *next;
-};
-
-struct execs {
-    struct execs_config c;
-    struct http_client *client;
-    uv_timer_t timer; /* runs while there are sessions */
-    struct session *sessions;
-    bool closing;
-    void (*close_cb)(void *arg);
-    void *close_arg;
-};
-
-/* ---------------- calls to the agent ---------------- */
-
-/* Sends the body of the call. cb is called in any case, and begins with call_done(). */
-static void call_agent(struct session *s, enum call_kind kind, void (*cb)(struct http_call *c, int err),
-                       void (*on_data)(struct http_call *c, struct str part))
-{
-    static const uint64_t timeouts_ms[CALL_KINDS] = {
-        [CALL_FIND] = LIMIT_SANDBOX_MS, [CALL_REAPER] = LAUNCH_MS, [CALL_OUTPUT] = LAUNCH_MS,
-        [CALL_INPUT] = NO_TIMEOUT,      [CALL_WAIT] = NO_TIMEOUT,  [CALL_REMOVE] = LIMIT_SANDBOX_MS
-    };
-    const struct str json = STR("application/json"), recordio = STR("application/recordio");
-    const struct http_header *login = agents_login(s->e->c.agents);
-    struct agent_call *c = &s->calls[kind];
-    assert(!c->in_flight);
-
-    uint32_t n = 0;
-    c->headers[n++] = (struct http_header){ STR("Content-Type"), kind == CALL_INPUT ? recordio : json };
-    c->headers[n++] = (struct http_header){ STR("Accept"), on_data ? recordio : json };
-    if (kind == CALL_INPUT) c->headers[n++] = (struct http_header){ STR("Message-Content-Type"), json };
-    if (on_data) c->headers[n++] = (struct http_header){ STR("Message-Accept"), json };
-    if (login) c->headers[n++] = *login;
-
-    c->http =
-        (struct http_call){ .data = s,
-                            .cb = cb,
-                            .on_data = on_data,
-                            .ip = s->ip,
-                            .port = s->port,
-                            .tls = agents_tls(s->e->c.agents),
-                            .method = "POST",
-                            .target = "/api/v1",
-                            .headers = c->headers,
-                            .n_headers = n,
-                            .body = { buf_cstr(&c->body), (uint32_t)c->body.len },
-                            .timeout_ms = timeouts_ms[kind],
-                            .max_body_bytes = kind == CALL_FIND ? LIMIT_AGENT_TASKS_BYTES : LIMIT_EXEC_RECORD_BYTES };
-    c->in_flight = true;
-    int err = s->e->closing ? ERR_CLOSED : http_client_call(s->e->client, &c->http);
-    if (err) cb(&c->http, err);
-}
-
-static struct session *call_done(struct http_call *http)
-{
-    struct agent_call *c = (struct agent_call *)http;
-    c->in_flight = false;
-    buf_release(&c->body);
-    return http->data;
-}
-
-static void cancel_call(struct session *s, enum call_kind kind)
-{
-    if (s->calls[kind].in_flight) http_client_cancel(&s->calls[kind].http);
-}
-
-/* Why a call has failed, for the user. */
-static const char *describe_failure(struct session *s, const struct http_call *c, int err)
-{
-    if (err == ERR_TIMEOUT) return "The request to the agent timed out";
-    if (err == ERR_TOO_BIG) return "The agent's response is too large";
-    if (err) return "The agent does not respond";
-    if (c->status == 401) return "The agent requires a valid login (flag -mesos_agent_http_authentication_file)";
-    if (c->status == 403)
-        return "The agent does not allow commands in containers. Start it with --agent_subsystems=container_exec if it "
-               "has that flag, and check its ACLs";
-    struct str message = str_trim(utf8_cut(c->ret_body, AGENT_MESSAGE_BYTES));
-    return arena_strf(&s->arena, "The agent responded with status %d: %.*s", c->status, STR_ARG(message)).p;
-}
 
 /* ---------------- the end ---------------- */
 
@@ -160,9 +48,10 @@ static void end_session(struct session *s, const char *outcome, const char *deta
     audit_outcome(s, outcome, detail);
     reject_next_input(s, 404, "The command has ended");
     cancel_call(s, CALL_FIND);
+    cancel_call(s, CALL_FIND_AT_MASTER);
     cancel_call(s, CALL_INPUT);
     if (s->has_launched) cancel_call(s, CALL_OUTPUT);
-    if (s->has_reaper && !s->calls[CALL_OUTPUT].in_flight) cancel_call(s, CALL_REAPER);
+    reaper_dismiss(s);
 }
 
 static void write_last_line(struct session *s, struct buf *line)
@@ -172,8 +61,7 @@ static void write_last_line(struct session *s, struct buf *line)
     http_stream_end(s->request);
 }
 
-/* The status applies only if the response has not begun. */
-static void fail_session(struct session *s, int status, const char *why)
+void fail_session(struct session *s, int status, const char *why)
 {
     if (!s->request) return;
     if (s->has_launched) {
@@ -238,6 +126,7 @@ static void on_launched(struct session *s)
         buf_addf(&line, "{\"session\":\"%s\"}\n", s->id);
         http_stream_begin(s->request, 200, "application/x-ndjson", headers, sizeof(headers) / sizeof(*headers));
         http_stream_write(s->request, &line);
+        http_allow_pause(s->request, CLIENT_PAUSE_MS);
     }
 
     /* Now, because an agent forgets a command in a Docker container as soon as its output has ended. */
@@ -265,7 +154,12 @@ static void on_output(struct http_call *c, struct str part)
     }
     buf_consume(&s->records, s->records.len - rest.n);
 
-    if (!http_stream_write(s->request, &lines)) http_client_pause(c, true);
+    s->flow.burst_bytes += part.n;
+    s->flow.moved_ms = uv_now(s->e->c.loop);
+    if (!http_stream_write(s->request, &lines)) {
+        s->flow.client_lags = true;
+        http_client_pause(c, true);
+    }
     if (err != ERR_TRUNCATED) fail_session(s, 502, "The agent's response cannot be parsed");
 }
 
@@ -341,62 +235,75 @@ void execs_input(struct execs *e, struct http_request *r, const struct exec_inpu
 
 /* ---------------- the start ---------------- */
 
-static void start_command(struct session *s)
+void start_command(struct session *s)
 {
     agent_write_launch(&s->calls[CALL_OUTPUT].body, buf_cstr(&s->container), s->q.script, s->q.unix_user,
                        s->q.terminal);
     call_agent(s, CALL_OUTPUT, on_output_end, on_output);
 }
 
-static void on_reaper_output(struct http_call *c, struct str part)
+/* Takes the container of the task from a list of tasks. */
+static void start_in_container(struct session *s, struct str tasks)
 {
-    struct session *s = c->data;
-    (void)part;
-    if (s->has_reaper) return;
-    s->has_reaper = true;
-    if (s->request)
-        start_command(s);
-    else
-        cancel_call(s, CALL_REAPER);
-}
+    struct buf parent = { 0 };
+    int err = agent_find_container(tasks, s->q.framework_id, s->q.mesos_task_id, &parent);
+    s->parent = arena_strf(&s->arena, "%s", buf_cstr(&parent)).p;
+    buf_release(&parent);
+    if (err == ERR_NOT_FOUND) {
+        fail_session(s, 409, "The agent has no running container for this task");
+        return;
+    }
+    if (err) {
+        fail_session(s, 502, "The agent's response cannot be parsed");
+        return;
+    }
 
-/* Once it runs, it ends only with the container or the agent, which the command's own calls report. */
-static void on_reaper_end(struct http_call *c, int err)
-{
-    struct session *s = call_done(c);
-    if (!s->has_reaper) fail_session(s, 502, describe_failure(s, c, err));
-}
-
-/* Before the command, so that it is there whenever the connection is lost: core/launch/script.h. */
-static void launch_reaper(struct session *s, const char *parent)
-{
-    struct str container = arena_strf(&s->arena, "{\"value\":\"%s-reaper\",\"parent\":%s}", s->name, parent);
+    buf_addf(&s->container, "{\"value\":\"%s\",\"parent\":%s}", s->name, s->parent);
     s->q.script = script_with_mark(s->q.script, s->name, &s->arena);
-    agent_write_launch(&s->calls[CALL_REAPER].body, container.p, script_of_reaper(s->name, &s->arena), s->q.unix_user,
-                       (struct window_size){ 0 });
-    call_agent(s, CALL_REAPER, on_reaper_end, on_reaper_output);
+
+    /* Docker does not kill a command whose connection is lost, so the reaper must be there before it. */
+    if (s->q.in_docker)
+        reaper_launch(s);
+    else
+        start_command(s);
 }
 
-static void on_tasks(struct http_call *c, int err)
+static void on_tasks_of_master(struct http_call *c, int err)
 {
     struct session *s = call_done(c);
+    if (err || c->status != 200) {
+        fail_session(s, 502, "The agent's list of tasks is too large or too slow, and the Mesos master gives none");
+        return;
+    }
+    start_in_container(s, c->ret_body);
+}
+
+static void find_at_master(struct session *s)
+{
+    struct buf target = { 0 };
+    buf_adds(&target, "/master/tasks?framework_id=");
+    url_encode(s->q.framework_id, &target);
+    buf_adds(&target, "&task_id=");
+    url_encode(s->q.mesos_task_id, &target);
+    call_master(s, CALL_FIND_AT_MASTER, arena_strf(&s->arena, "%s", buf_cstr(&target)).p, on_tasks_of_master);
+    buf_release(&target);
+}
+
+static void on_tasks_of_agent(struct http_call *c, int err)
+{
+    struct session *s = call_done(c);
+
+    /* An agent lists all its tasks with their metadata, terminated ones too. Only the master can list a single one,
+     * but commands must also run while there is no master. */
+    if (err == ERR_TOO_BIG || err == ERR_TIMEOUT) {
+        find_at_master(s);
+        return;
+    }
     if (err || c->status != 200) {
         fail_session(s, 502, describe_failure(s, c, err));
         return;
     }
-
-    struct buf parent = { 0 };
-    err = agent_find_container(c->ret_body, s->q.framework_id, s->q.mesos_task_id, &parent);
-    buf_addf(&s->container, "{\"value\":\"%s\",\"parent\":%s}", s->name, buf_cstr(&parent));
-    if (err == ERR_NOT_FOUND)
-        fail_session(s, 409, "The agent has no running container for this task");
-    else if (err)
-        fail_session(s, 502, "The agent's response cannot be parsed");
-    else if (s->q.in_docker)
-        launch_reaper(s, buf_cstr(&parent));
-    else
-        start_command(s);
-    buf_release(&parent);
+    start_in_container(s, c->ret_body);
 }
 
 static void on_agents(void *session)
@@ -410,7 +317,7 @@ static void on_agents(void *session)
         s->ip = arena_str(&s->arena, agent->ip).p;
         s->port = agent->port;
         buf_adds(&s->calls[CALL_FIND].body, "{\"type\":\"GET_TASKS\"}");
-        call_agent(s, CALL_FIND, on_tasks, NULL);
+        call_agent(s, CALL_FIND, on_tasks_of_agent, NULL);
     }
 }
 
@@ -438,10 +345,22 @@ const char *exec_why_end(const struct task *t)
     return !t || status_in(t->status, TASKS_TERMINAL) ? "The task has terminated" : NULL;
 }
 
+static void send_heartbeat(struct session *s, uint64_t now)
+{
+    s->heartbeat_ms = now;
+    reject_next_input(s, 409, "The command has not read its earlier input yet. Send this again");
+
+    /* A client that lags has enough to read. */
+    if (s->flow.client_lags) return;
+    struct buf line = { 0 };
+    buf_adds(&line, "{\"alive\":true}\n");
+    http_stream_write(s->request, &line);
+}
+
 static void watch_session(struct session *s, uint64_t now)
 {
     if (!s->request) {
-        if (s->has_reaper && !s->calls[CALL_OUTPUT].in_flight) cancel_call(s, CALL_REAPER);
+        reaper_dismiss(s);
         if (now - s->ended_ms > CLEANUP_MS) cancel_call(s, CALL_WAIT);
         return;
     }
@@ -451,13 +370,12 @@ static void watch_session(struct session *s, uint64_t now)
     if (http_client_ended(s->request)) why = "The client has closed the connection";
     if (why) {
         fail_session(s, 409, why);
-    } else if (s->has_launched && now - s->heartbeat_ms >= HEARTBEAT_MS) {
-        struct buf line = { 0 };
-        s->heartbeat_ms = now;
-        buf_adds(&line, "{\"alive\":true}\n");
-        http_stream_write(s->request, &line);
-        reject_next_input(s, 409, "The command has not read its earlier input yet. Send this again");
+        return;
     }
+    if (!s->has_launched) return;
+
+    if (now - s->heartbeat_ms >= HEARTBEAT_MS) send_heartbeat(s, now);
+    reaper_control_flow(s, now);
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -540,8 +458,14 @@ bool execs_abandoned(struct execs *e, struct http_request *r)
 
 void execs_drained(struct execs *e, struct http_request *r)
 {
-    for (struct session *s = e->sessions; s; s = s->next)
-        if (s->request == r && s->calls[CALL_OUTPUT].in_flight) http_client_pause(&s->calls[CALL_OUTPUT].http, false);
+    struct session *s = e->sessions;
+    while (s && s->request != r) s = s->next;
+    if (!s) return;
+
+    s->flow.client_lags = false;
+    s->flow.moved_ms = uv_now(e->c.loop);
+    http_allow_pause(r, CLIENT_PAUSE_MS);
+    if (s->calls[CALL_OUTPUT].in_flight) http_client_pause(&s->calls[CALL_OUTPUT].http, false);
 }
 
 struct execs *execs_new(const struct execs_config *c)

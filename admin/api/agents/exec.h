@@ -7,7 +7,8 @@
  *       <-- the last line ----------------   WAIT_CONTAINER, then REMOVE_CONTAINER
  *
  * Nothing is stored: if the scheduler exits, the agent sees the connection close. Both directions have back pressure.
- * Output is not read while the client lags, and input waits until the agent has passed the previous input on. */
+ * Input waits until the agent has passed the previous input on. Output is not read while the client lags; since an
+ * agent would buffer it without limit, the command is suspended meanwhile (exec_reaper.c). */
 #ifndef AURORA_ADMIN_API_AGENTS_EXEC_H
 #define AURORA_ADMIN_API_AGENTS_EXEC_H
 

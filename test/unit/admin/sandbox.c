@@ -2,6 +2,7 @@
  * agent are one HTTP server. */
 #include "admin/api/agents/sandbox.h"
 
+#include "admin/api/agents/agent_calls.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "test/lib/peer.h"
@@ -346,12 +347,25 @@ static void test_download(void **state)
     stop(f);
 }
 
+static void test_the_container_of_a_task_at_the_master(void **state)
+{
+    (void)state;
+    static const char text[] = "{\"tasks\":[{\"id\":\"t\",\"framework_id\":\"f\",\"statuses\":["
+                               "{\"container_status\":{\"container_id\":{\"value\":\"c\"}}}]}]}";
+    struct buf out = { 0 };
+    assert_int_equal(agent_find_container(str_c(text), STR("other"), STR("t"), &out), ERR_NOT_FOUND);
+    assert_int_equal(agent_find_container(str_c(text), STR("f"), STR("t"), &out), 0);
+    assert_string_equal(buf_cstr(&out), "{\"value\":\"c\"}");
+    buf_release(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_list),
         cmocka_unit_test(test_answers),
         cmocka_unit_test(test_usage),
+        cmocka_unit_test(test_the_container_of_a_task_at_the_master),
         cmocka_unit_test(test_reading),
         cmocka_unit_test(test_agent_that_is_away),
         cmocka_unit_test(test_logins),

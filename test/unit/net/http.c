@@ -542,6 +542,28 @@ static void stream_asks_for_a_pause(void **state)
     assert_true(RUN_UNTIL(&f->loop, f->n_abandoned == 1));
 }
 
+/* As a heartbeat does. It finds little waiting, but the writer still waits for its word to continue. */
+static void write_during_a_pause_keeps_the_drain(void **state)
+{
+    struct fixture *f = *state;
+    struct peer p = join(f);
+    struct buf b = { 0 };
+    assert_true(peer_send(&p, "GET /stream HTTP/1.1\r\nHost: x\r\n\r\n"));
+    assert_true(RUN_UNTIL(&f->loop, f->n_pending == 1));
+    http_stream_begin(f->pending[0], 200, NULL, NULL, 0);
+    memset(buf_reserve(&b, 30000000), 's', 30000000);
+    buf_commit(&b, 30000000);
+    assert_false(http_stream_write(f->pending[0], &b));
+
+    for (size_t read = 100000; !f->n_drained; read += 100000) {
+        buf_adds(&b, "alive");
+        assert_false(http_stream_write(f->pending[0], &b));
+        assert_true(peer_expect_bytes(&p, read));
+    }
+    http_stream_end(f->pending[0]);
+    peer_close(&p);
+}
+
 static void nothing_is_an_answer(void **state)
 {
     struct fixture *f = *state;
@@ -632,6 +654,7 @@ int main(void)
         SERVER_TEST(writes_of_one_pass_are_sent_together),
         SERVER_TEST(many_streams_leave_the_loop_time),
         SERVER_TEST(stream_asks_for_a_pause),
+        SERVER_TEST(write_during_a_pause_keeps_the_drain),
         SERVER_TEST(nothing_is_an_answer),
         SERVER_TEST(handlers_cannot_split_headers),
         SERVER_TEST(listen_errors),

@@ -347,6 +347,27 @@ static void reader_without_progress_is_dropped(void **state)
     stop(f);
 }
 
+static void reader_may_pause_only_as_long_as_allowed(void **state)
+{
+    (void)state;
+    struct fixture *f = start((struct http_server_config){ .idle_ms = 50 });
+    struct peer p = join(f);
+    struct buf b = { 0 };
+    assert_true(peer_send(&p, "GET /stream HTTP/1.1\r\nHost: x\r\n\r\n"));
+    assert_true(RUN_UNTIL(&f->loop, f->n_pending == 1));
+    uint64_t start_ms = uv_now(&f->loop);
+    http_stream_begin(f->pending[0], 200, NULL, NULL, 0);
+    http_allow_pause(f->pending[0], 500);
+    memset(buf_reserve(&b, 30000000), 's', 30000000);
+    buf_commit(&b, 30000000);
+    http_stream_write(f->pending[0], &b);
+
+    assert_true(RUN_UNTIL(&f->loop, f->n_closed == 1));
+    assert_true(uv_now(&f->loop) - start_ms >= 500);
+    peer_close(&p);
+    stop(f);
+}
+
 /* The second answer is much longer, so that more bytes wait although the peer keeps reading. */
 static void reader_with_progress_is_kept(void **state)
 {
@@ -411,6 +432,7 @@ int main(void)
         cmocka_unit_test(reader_that_trickles_is_dropped),
         cmocka_unit_test(slow_reader_is_not_read_from),
         cmocka_unit_test(reader_without_progress_is_dropped),
+        cmocka_unit_test(reader_may_pause_only_as_long_as_allowed),
         cmocka_unit_test(reader_with_progress_is_kept),
         SERVER_TEST(pipeline_limit),
     };
