@@ -14,7 +14,7 @@ from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with,
 class ToolsTest(TaskClientTest):
     @classmethod
     def setUpClass(cls):
-        flags = ("-initial_flapping_task_delay=100ms", "-max_flapping_task_delay=100ms")
+        flags = ("-initial_flapping_task_delay=100ms", "-max_flapping_task_delay=100ms", "-enable_mesos_fetcher")
         cls.c = cls.enterClassContext(new_cluster(*flags))
         cls.c.start()
 
@@ -200,6 +200,23 @@ class ToolsTest(TaskClientTest):
         lines = self.aurora("job", "status", "www/prod/unborn").stdout.decode().splitlines(keepends=True)
         self.assertEqual([line for line in lines if line.startswith("  | ")], [f"  | {cause}"])
         self.aurora("task", "files", "www/prod/unborn", "containers", status=4)
+
+        child = "786c88a1-1966-4322-b585-be760115f5ec"
+        (executor / "containers" / child).mkdir(parents=True)
+        (executor / "containers" / child / "stderr").write_text("The fetcher's reason\n")
+        for named, shown in ((child, b"The fetcher's reason\n"), ("../" * 12, b"Failed to fetch all URIs")):
+            (executor / "stderr").write_text(f"Failed to fetch all URIs for container 'parent.{named}': exited\n")
+            self.assertIn(shown, self.aurora("task", "logs", "www/prod/unborn").stderr)
+
+    def test_a_failed_fetch_shows_the_reason_of_the_fetcher(self):
+        url = f"http://127.0.0.1:{self.c.scheduler.http_port}/nothing.txt"
+        job = {"command": "exec sleep 999", "service": False, "cpus": 0.05, "fetch": [url]}
+        kinds = {"plain": {}, "sidecar": {"sidecars": {"a": {"command": "exec sleep 999"}}},
+                 "secret": {"secrets": {"A": "db"}, "files": {"a": {"text": "%secret:db%", "template": True}}}}
+        for name, fields in kinds.items():
+            done = self.aurora("job", "run", f"www/prod/fetch-{name}", "-", stdin=json.dumps(job | fields).encode(),
+                               status=4)
+            self.assertRegex(done.stderr, rb"(?s)(Failed to fetch|download failed).*\n  \| [^\n]*404", name)
 
     def test_a_failed_sidecar_shows_its_own_output(self):
         job = {"command": "echo of the main; touch shared/up; exec sleep 999", "service": False, "cpus": 0.05,

@@ -67,8 +67,14 @@ class VolumeCase(unittest.TestCase):
 class VolumesTest(VolumeCase):
     def test_a_task_group_without_an_image_writes_to_its_volume(self):
         self.start()
-        self.run_client("job run KEY", database(1, sidecars={"idle": {"command": "exec sleep 600"}}))
+        sidecar = {"command": "echo of the sidecar >shared/note; exec sleep 600"}
+        self.run_client("job run KEY", database(1, sidecars={"idle": sidecar}))
         self.wait_on_disk({self.volumes()[0]["id"]: ["v1"]})
+
+        self.assertRegex(self.run_client("task files KEY data"), r"(?m)^starts ")
+        self.assertEqual(self.run_client("task download KEY data/starts -"), "v1\n")
+        wait_until(lambda: "note" in self.run_client("task files --sidecar idle KEY shared"), 90)
+        wait_until(lambda: self.run_client("task download KEY ./shared/note -") == "of the sidecar\n", 90)
 
     def test_a_running_sidecar_is_no_unknown_task(self):
         self.start()

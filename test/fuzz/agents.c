@@ -44,6 +44,7 @@ static void read_as_session(struct str text)
     struct buf out = { 0 };
     (void)agent_find_container(text, STR("f"), STR("t"), &out);
     (void)agent_read_wait_status(text);
+    (void)sandbox_failed_member(text);
     buf_reset(&out);
     for (struct str record; recordio_next(&text, 1000, &record) == 0;)
         if (agent_convert_output(record, &out) == 0 && out.len) assert_json(&out);

@@ -3,9 +3,11 @@
 #include "admin/api/agents/task_place.h"
 #include "core/base/err.h"
 #include "core/base/text.h"
+#include "core/base/uuid.h"
 #include "core/launch/sandbox.h"
 
 #include <cjson/cJSON.h>
+#include <ctype.h>
 
 /* ---------------- a piece of a file ---------------- */
 
@@ -204,4 +206,21 @@ int sandbox_check_entry(struct str json, struct str name)
     }
     cJSON_Delete(list);
     return err;
+}
+
+struct str sandbox_failed_member(struct str executor_log)
+{
+    /* The words are followed by PARENT.CHILD and a quote. */
+    const struct str words = STR("Failed to fetch all URIs for container '");
+    const char *found = memmem(executor_log.p, executor_log.n, words.p, words.n);
+    if (!found) return (struct str){ 0 };
+    struct str rest = { found + words.n, executor_log.n - (uint32_t)(found - executor_log.p) - words.n };
+    struct str child = str_cut(&rest, '\'');
+    (void)str_cut(&child, '.');
+
+    /* The job can write to this log, and the id becomes part of a path. */
+    if (child.n != UUID_SIZE - 1) return (struct str){ 0 };
+    for (uint32_t i = 0; i < child.n; i++)
+        if (!isxdigit((unsigned char)child.p[i]) && child.p[i] != '-') return (struct str){ 0 };
+    return child;
 }

@@ -33,10 +33,11 @@ struct reader {
     struct exchange x; /* first */
     struct sandbox *s;
     struct sandbox_query q;
-    struct arena arena;    /* of the query */
-    int64_t at, size;      /* the next byte; of the file, -1: not known */
-    bool asked_size, tail; /* the question under way is about the size; the piece begins with a line */
-    bool looked_twice;     /* for the agent */
+    struct arena arena;      /* of the query */
+    int64_t at, size;        /* the next byte; of the file, -1: not known */
+    bool asked_size, tail;   /* the question under way is about the size; the piece begins with a line */
+    bool looked_twice;       /* for the agent */
+    bool asked_executor_log; /* the question under way is about the member whose fetch has failed */
     bool streaming, paused;
     struct own_tail own_tail;
     unsigned n_tail_pieces;
@@ -168,6 +169,13 @@ static void write_target(struct reader *r)
     buf_reset(t);
     if (r->q.want == SANDBOX_USAGE) {
         buf_adds(t, "/monitor/statistics");
+        return;
+    }
+
+    if (r->asked_executor_log) {
+        buf_adds(t, "/files/read?path=");
+        url_encode(r->q.executor_sandbox, t);
+        buf_addf(t, "stderr&offset=0&length=%u", LIMIT_SANDBOX_PIECE_BYTES);
         return;
     }
 
@@ -304,9 +312,37 @@ static void on_not_found(struct reader *r)
         fail(r, 404, r->q.not_found);
         return;
     }
+    if (r->q.executor_sandbox.p && !r->asked_executor_log) {
+        r->asked_executor_log = true;
+        ask(r);
+        return;
+    }
+
+    r->asked_executor_log = false;
     r->q.path = r->q.other_path;
     r->q.other_path = (struct str){ 0 };
     ask(r);
+}
+
+static void on_executor_log(struct reader *r, struct str body)
+{
+    struct buf log = { 0 };
+    struct str container = { 0 }, name;
+    int64_t offset;
+    if (sandbox_read_piece(body, &log, &offset))
+        container = sandbox_failed_member((struct str){ buf_cstr(&log), (uint32_t)log.len });
+
+    if (container.p) {
+        (void)directory_of(r, &name);
+        r->q.path =
+            arena_strf(&r->arena, "%scontainers/%.*s/%.*s", r->q.executor_sandbox.p, STR_ARG(container), STR_ARG(name));
+        r->q.executor_sandbox = (struct str){ 0 };
+        r->asked_executor_log = false;
+        ask(r);
+    } else {
+        on_not_found(r);
+    }
+    buf_release(&log);
 }
 
 static void on_status_of_file(struct reader *r, struct str list)
@@ -332,6 +368,8 @@ static void on_success(struct reader *r, struct str body)
     int64_t offset;
     if (r->q.want == SANDBOX_USAGE)
         on_usage(r, body);
+    else if (r->asked_executor_log)
+        on_executor_log(r, body);
     else if (r->q.unless_private)
         on_status_of_file(r, body);
     else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
@@ -410,6 +448,7 @@ void sandbox_serve(struct sandbox *s, struct http_request *request, const struct
     r->q.agent_id = arena_str(&r->arena, q->agent_id);
     r->q.path = arena_str(&r->arena, q->path);
     r->q.other_path = arena_str(&r->arena, q->other_path);
+    r->q.executor_sandbox = arena_str(&r->arena, q->executor_sandbox);
     r->at = q->offset;
     r->size = -1;
     r->tail = q->want == SANDBOX_PIECE && q->offset < 0;

@@ -26,6 +26,9 @@ struct sandbox_query {
     struct str agent_id;
     struct str path;       /* on the agent; for SANDBOX_USAGE, the id of the executor */
     struct str other_path; /* read instead if there is no such path; may be unset */
+    /* With other_path: the sandbox of a task group's executor, with a slash at the end. A member whose fetch has failed
+     * has its files below it, where only the executor's log names them. */
+    struct str executor_sandbox;
     int64_t offset;        /* of the piece; -1: the last one, from the start of a line */
     bool own;              /* omit the records of Mesos from the piece (own_output.h) */
     bool unless_private;   /* first look at the file's status, and deny access if it may have a secret */
@@ -61,6 +64,8 @@ int usage_each_executor(struct str json, void (*fn)(struct str executor, struct 
 /* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(); ERR_NOT_FOUND;
  * ERR_MALFORMED. */
 int sandbox_check_entry(struct str json, struct str name);
+/* The id of the container whose fetch has failed, by the log of a task group's executor; unset if there is none. */
+struct str sandbox_failed_member(struct str executor_log);
 /* Turns the list of a folder into ours. */
 bool sandbox_write_list(struct str json, struct buf *out);
 

@@ -5,6 +5,7 @@
 #include "core/launch/script.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/task_members.h"
+#include "core/thrift/task_data.h"
 
 static const struct executor *find_executor(const struct task *t, const struct executors *executors)
 {
@@ -50,7 +51,7 @@ struct str task_place_executor_sandbox(const struct task_place *p, struct str fr
                       STR_ARG(p->executor_id));
 }
 
-struct str task_place_sandbox(const struct task_place *p, struct str framework_id, struct arena *a)
+static struct str task_place_sandbox(const struct task_place *p, struct str framework_id, struct arena *a)
 {
     struct str run = task_place_executor_sandbox(p, framework_id, a);
     if (p->plan->kind != LAUNCH_GROUP) return run;
@@ -70,6 +71,20 @@ static struct str next_name(struct str *path)
         if (name.n && !str_eq(name, STR("."))) return name;
     }
     return STR("");
+}
+
+struct str task_place_file(const struct task_place *p, struct str framework_id, struct str path, struct arena *a)
+{
+    struct str rest = path, first = next_name(&rest);
+    bool is_data = p->plan->has_data && !p->process->sidecar.p && str_eq(first, STR(DATA_DIRECTORY));
+    bool is_shared = launch_has_sidecars(p->plan) && str_eq(first, STR(SHARED_DIRECTORY));
+
+    /* A member of a group has these as mounts or links, through which the agent serves nothing. It attaches a volume
+     * to the member only if the executor has the type DEFAULT (mesos/group.c). */
+    bool is_attached = is_data && p->executor && p->executor->policy.as_executor_user;
+    if (p->plan->kind == LAUNCH_GROUP && (is_data || is_shared) && !is_attached)
+        return arena_strf(a, "%s%.*s", task_place_executor_sandbox(p, framework_id, a).p, STR_ARG(path));
+    return arena_strf(a, "%s%.*s", task_place_sandbox(p, framework_id, a).p, STR_ARG(path));
 }
 
 static bool is_same_path(struct str a, struct str b)

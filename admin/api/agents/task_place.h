@@ -18,9 +18,9 @@ const char *task_place_find(const struct task *t, struct str sidecar, const stru
                             struct arena *a, struct task_place *ret);
 struct str task_executor_id(const struct task *t, const struct executors *executors, struct arena *a);
 
-/* The path of the process's sandbox in the agent's file API, with a slash at the end. */
-struct str task_place_sandbox(const struct task_place *p, struct str framework_id, struct arena *a);
-/* The same for its executor. They differ in a task group. */
+/* Where the agent's file API has what the process sees at this path of its sandbox. */
+struct str task_place_file(const struct task_place *p, struct str framework_id, struct str path, struct arena *a);
+/* The sandbox of its executor there, with a slash at the end. In a task group, it is not that of the process. */
 struct str task_place_executor_sandbox(const struct task_place *p, struct str framework_id, struct arena *a);
 /* Whether the scheduler has put a secret or a file of its own at this path, which is therefore never served. Other
  * names of such a file are recognized by its status: sandbox_file_is_private(). */

@@ -81,14 +81,15 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
         return;
     }
 
-    struct str sandbox = task_place_sandbox(&place, sched_framework_id(p->view->sched), a);
-    q.path = q.want == SANDBOX_USAGE ? place.executor_id : arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
+    struct str framework_id = sched_framework_id(p->view->sched);
+    q.path = q.want == SANDBOX_USAGE ? place.executor_id : task_place_file(&place, framework_id, name, a);
 
     /* A member of a group that could not be launched has no sandbox. The executor's log has the cause. */
     bool is_output = str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"));
     if (place.plan->kind == LAUNCH_GROUP && status_in(t->status, TASKS_TERMINAL) && is_output) {
-        sandbox = task_place_executor_sandbox(&place, sched_framework_id(p->view->sched), a);
+        struct str sandbox = task_place_executor_sandbox(&place, framework_id, a);
         q.other_path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
+        if (!place.process->sidecar.p) q.executor_sandbox = sandbox;
     }
     q.unless_private = reads_file && place.plan->has_secret_files;
     q.client = auth_client(p->site->c.auth, p->request);

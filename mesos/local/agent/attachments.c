@@ -35,6 +35,11 @@ bool attachments_record(const struct run *run, struct buf *err_text)
         buf_addc(&member, '/');
         buf_addf(&records, "%c%s" SHARED_DIRECTORY "%c%s/" SHARED_DIRECTORY "%c", LINKED, buf_cstr(&member), 0,
                  s->parent, 0);
+        buf_addf(&records, "%c" SHARED_DIRECTORY "%c%s/" SHARED_DIRECTORY "%c", MOUNTED, 0, s->parent, 0);
+
+        /* An agent mounts the volumes of all members in the executor's sandbox. */
+        for (size_t i = 0; i < run->volumes.n; i += 2)
+            buf_addf(&records, "%c%s%c%s%c", MOUNTED, run->volumes.v[i], 0, run->volumes.v[i + 1], 0);
     }
     for (size_t i = 0; i < run->volumes.n; i += 2)
         buf_addf(&records, "%c%s%s%c%s%c", task_info_image(run->info) ? MOUNTED : LINKED, buf_cstr(&member),
