@@ -101,6 +101,12 @@ static inline bool launch_has_sidecars(const struct launch_plan *plan)
     return plan->n_processes > 1;
 }
 
+/* Whether the agent's fetcher downloads anything for the main process. */
+static inline bool launch_fetches(const struct launch_plan *plan)
+{
+    return plan->n_files || plan->task->n_mesos_fetcher_uris;
+}
+
 /* With an unset name, the main process. NULL if there is no such sidecar. */
 const struct launch_process *launch_process_named(const struct launch_plan *plan, struct str sidecar);
 

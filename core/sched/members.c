@@ -19,7 +19,8 @@ enum {
 };
 
 #define SILENT_CHECK                                                                                                   \
-    "Its health check command never ran. The agent needs --agent_subsystems=container_exec; or use a port check."
+    "Its health check command never ran. In a task group that needs an agent with --agent_subsystems=container_exec, " \
+    "and a bug of clusterd prevents it on cgroups v2. Use an HTTP or TCP check, or \"docker\"."
 
 enum member_state { MEMBER_UNHEARD, MEMBER_STARTING, MEMBER_RUNNING, MEMBER_ENDED };
 
@@ -34,7 +35,7 @@ struct member {
     struct status_update end; /* MEMBER_ENDED */
 };
 
-/* An instance with sidecars or a command check, from its first update to the end of its task. */
+/* A task group with sidecars, downloads or a command check, from its first update to the end of its task. */
 struct instance {
     struct map_link by_id; /* first member */
     struct arena arena;
@@ -78,7 +79,7 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     const struct launch_plan *plan = config_plan(t->config);
     if (plan->kind != LAUNCH_GROUP) return NULL;
     const struct api_command_task c = *launch_command(plan);
-    if (!c.n_sidecars && !(c.health_check && c.health_check->command.p)) return NULL;
+    if (!c.n_sidecars && !launch_fetches(plan) && !(c.health_check && c.health_check->command.p)) return NULL;
 
     struct instance *in = xcalloc(1, sizeof(*in));
     struct arena *a = &in->arena;
@@ -159,18 +160,32 @@ static bool is_verdict_of_master(const struct status_update *u)
            (meaning == API_SCHEDULE_STATUS_LOST && u->source == SOURCE_MASTER);
 }
 
-/* The executor reports the members that it kills after another's end as KILLED, and as unhealthy if any member was. */
+/* That a member has caused the end of its group, in ascending order. */
+enum evidence { EVIDENCE_NONE, EVIDENCE_HAS_CHECK, EVIDENCE_FAILED_CHECK, EVIDENCE_EXITED };
+
+static enum evidence evidence_against(const struct member *m)
+{
+    /* The executor reports the members that it kills after another's end as KILLED. */
+    if (m->end.state != MESOS_KILLED) return EVIDENCE_EXITED;
+
+    /* It reports them all as unhealthy if any member was, even those without a check. */
+    if (m->end.health != HEALTH_BAD || !m->has_check) return EVIDENCE_NONE;
+
+    /* The update about a failed check may have gone to an earlier leader. */
+    if (m->health != HEALTH_BAD) return EVIDENCE_HAS_CHECK;
+    return EVIDENCE_FAILED_CHECK;
+}
+
 static const struct member *cause_of_end(const struct instance *in, const struct task *t)
 {
     const struct member *main_process = &in->members[0], *first = NULL;
     bool was_killed = main_process->end.state == MESOS_KILLED && status_stop_cause(&main_process->end) == STOP_NONE;
     if (!was_killed || status_in(t->status, TASKS_STOPPING)) return main_process;
 
-    int best = 0;
+    enum evidence best = EVIDENCE_NONE;
     for (const struct member *m = in->members; m < in->members + in->n; m++) {
         if (m->state != MEMBER_ENDED || is_done(m, t) || is_verdict_of_master(&m->end)) continue;
-        bool ended_by_itself = m->end.state != MESOS_KILLED, ended_unhealthy = m->end.health == HEALTH_BAD;
-        int evidence = ended_by_itself ? 3 : !ended_unhealthy || !m->has_check ? 0 : m->health == HEALTH_BAD ? 2 : 1;
+        enum evidence evidence = evidence_against(m);
         if (evidence > best || (first && evidence == best && m->end.timestamp_ms < first->end.timestamp_ms)) {
             best = evidence;
             first = m;
@@ -299,8 +314,10 @@ static void note_end(struct sched *s, struct instance *in, struct member *m, con
         return;
     }
 
+    bool never_ran = !m->sidecar.p && (m->state == MEMBER_STARTING || m->end.never_ran);
     m->state = MEMBER_ENDED;
     m->end = *u;
+    m->end.never_ran = never_ran;
     m->end.task_id = m->id;
     m->end.agent_id = arena_str(&in->arena, u->agent_id);
     m->end.reason_name = arena_str(&in->arena, u->reason_name);

@@ -74,6 +74,7 @@ struct status_update {
     uint8_t uuid[16];
     enum task_health health;
     int64_t timestamp_ms; /* -1 = unset */
+    bool never_ran;       /* set by members.c: the main process of a group has ended, and was only seen starting */
 };
 
 /* What a client may ask for with any call. */

@@ -66,7 +66,8 @@ bool task_has_run(const struct task *t)
 static void record_stop_cause(struct sched *s, const struct status_update *u, const struct task *t,
                               struct task_order *o)
 {
-    enum stop_cause cause = launch_lost_its_leader(s, u, t) ? STOP_PLATFORM : status_stop_cause(u);
+    enum stop_cause cause = status_stop_cause(u);
+    if (launch_lost_its_leader(s, u, t) || launch_lost_its_container(u, t, s->wall_ms)) cause = STOP_PLATFORM;
     if (cause == STOP_NONE && u->state == MESOS_ERROR) cause = STOP_OWN_FAILURE;
 
     if (o->to == API_SCHEDULE_STATUS_FAILED && cause == STOP_PLATFORM) o->to = API_SCHEDULE_STATUS_LOST;
@@ -93,7 +94,7 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     };
     const struct task *t = store_task(s->store, u->task_id);
     if (!t) return o;
-    o.message = status_message(u, t, sidecar, &s->step.scratch);
+    o.message = status_message(u, t, sidecar, s->wall_ms, &s->step.scratch);
     if (u->state == MESOS_RUNNING && u->health != HEALTH_GOOD && !task_has_run(t) && has_health_check(t))
         o.to = API_SCHEDULE_STATUS_STARTING;
     if (u->state == MESOS_KILLED && u->health == HEALTH_BAD && status_stop_cause(u) != STOP_PLATFORM &&

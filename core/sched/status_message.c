@@ -26,7 +26,8 @@ static struct str out_of_memory(const struct task *t, struct str sidecar, struct
                       has_limit ? "limits.ram" : "ram", (long long)ram_mb);
 }
 
-struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, struct arena *a)
+struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
+                          struct arena *a)
 {
     assert(str_eq(u->task_id, t->id));
     bool is_out_of_memory = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
@@ -36,6 +37,9 @@ struct str status_message(const struct status_update *u, const struct task *t, s
     if (!u->message.p && is_out_of_memory) return STR("Task used more memory than requested.");
     if (!u->message.p && str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK")))
         return STR("Task used more disk than requested.");
+
+    if (launch_lost_its_container(u, t, now_ms))
+        return arena_strf(a, "Agent %.*s came back without the task, as after a reboot.", STR_ARG(t->slave_host));
 
     const char *advice = launch_advice(u, t);
     if (advice) {

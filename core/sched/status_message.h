@@ -8,6 +8,7 @@
 
 /* The message for the event that an update causes, or the unset str. It points into the update or the arena. Messages
  * that name their cause well are kept, up to LIMIT_STATUS_MESSAGE_BYTES. `sidecar` is unset for the main process. */
-struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, struct arena *a);
+struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
+                          struct arena *a);
 
 #endif

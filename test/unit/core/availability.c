@@ -103,6 +103,40 @@ static void causes_of_a_stop(void **state)
     }
 }
 
+static void a_reboot_is_no_failure_of_a_batch_task(void **state)
+{
+    (void)state;
+    static const struct {
+        bool has_started;
+        int64_t delay_ms;
+        int source;
+        const char *tasks;
+    } rows[] = {
+        { true, 0, SOURCE_SLAVE, "t0 LOST; t1 PENDING" },
+        { false, 10 * SECOND, SOURCE_SLAVE, "t0 LOST; t1 PENDING" },
+        { false, 0, SOURCE_SLAVE, "t0 FAILED" }, /* the agent has no containerizer for it */
+        { true, 0, SOURCE_EXECUTOR, "t0 FAILED" },
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        struct rig r;
+        rig_init(&r, NULL);
+        assert_string_equal(rig_create(&r, "web", 1, ",\"maxTaskFailures\":1"), "OK");
+        rig_offer(&r, "a", 1, 128, 64, NULL);
+        rig_run(&r, SECOND);
+        if (rows[i].has_started) rig_status(&r, "t0", RIG_RUNNING);
+        rig_run(&r, rows[i].delay_ms);
+
+        rig_status_of(&r, &(struct status_update){ .task_id = rig_id(&r, "t0"),
+                                                   .state = RIG_FAILED,
+                                                   .source = rows[i].source,
+                                                   .reason_name = STR("REASON_EXECUTOR_TERMINATED"),
+                                                   .message = STR("Abnormal executor termination: unknown container"),
+                                                   .timestamp_ms = -1 });
+        assert_string_equal(rig_tasks(&r), rows[i].tasks);
+        rig_release(&r);
+    }
+}
+
 static void health_survives_partitions_and_failovers_in_bounded_space(void **state)
 {
     struct rig *r = *state;
@@ -450,6 +484,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(causes_of_a_stop),
+        cmocka_unit_test(a_reboot_is_no_failure_of_a_batch_task),
         RIG_TEST(health_survives_partitions_and_failovers_in_bounded_space),
         RIG_TEST(the_timeout_follows_delay_and_grace_period),
         RIG_TEST(an_update_does_not_begin_a_grace_period_again),

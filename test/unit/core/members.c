@@ -144,13 +144,14 @@ static void settle(void)
 #define SIDECAR(name) "{\\\"name\\\":\\\"" name "\\\",\\\"command\\\":\\\"x\\\",\\\"cpus\\\":0.1,\\\"ramMb\\\":16"
 
 /* The main process has a port check, and the proxy has `check`. */
-static void launch(uint64_t seed, bool is_service, const char *check)
+static void assign(uint64_t seed, bool is_service, const char *check, const char *fields)
 {
     static struct executor_setting executors[] = { { .name = { "CommandExecutor", 15 }, .runs_as_role = true } };
     struct sched_config config;
     rig_defaults(&config);
     config.executors = executors;
     config.n_executors = 1;
+    config.enable_mesos_fetcher = true;
     config.new_files_key = STR("key");
 
     memset(&w, 0, sizeof(w));
@@ -160,8 +161,8 @@ static void launch(uint64_t seed, bool is_service, const char *check)
     struct str more = arena_strf(&w.arena,
                                  ",\"isService\":%s,\"maxTaskFailures\":1,\"executorConfig\":{\"name\":"
                                  "\"CommandExecutor\",\"data\":\"{\\\"command\\\":\\\"x\\\"," TCP_CHECK
-                                 ",\\\"sidecars\\\":[" SIDECAR("shipper") "}," SIDECAR("proxy") ",%s}]}\"}",
-                                 is_service ? "true" : "false", check);
+                                 ",\\\"sidecars\\\":[" SIDECAR("shipper") "}," SIDECAR("proxy") ",%s}]}\"}%s",
+                                 is_service ? "true" : "false", check, fields);
     assert_string_equal(rig_create(&w.rig, "web", 1, more.p), "OK");
     rig_offer(&w.rig, "agent", 1, 128, 64, NULL);
     rig_run(&w.rig, 1000);
@@ -170,6 +171,11 @@ static void launch(uint64_t seed, bool is_service, const char *check)
     for (int i = 0; i < MEMBERS; i++) w.members[i].id = member_task_id(task()->id, str_c(sidecar_names[i]), &w.arena);
     w.rig.after_step = after_step;
     for (int i = 0; i < MEMBERS; i++) report(i, MESOS_STARTING, HEALTH_UNKNOWN, NULL);
+}
+
+static void launch(uint64_t seed, bool is_service, const char *check)
+{
+    assign(seed, is_service, check, "");
     for (int i = 0; i < MEMBERS; i++) report(i, MESOS_RUNNING, HEALTH_UNKNOWN, NULL);
     report(MAIN, MESOS_RUNNING, HEALTH_GOOD, NULL);
 }
@@ -273,8 +279,23 @@ static void test_a_command_check_that_never_reports(void **state)
     (void)state;
     launch(0, true, COMMAND_CHECK);
     expect_end(API_SCHEDULE_STATUS_FAILED,
-               "Sidecar proxy: Its health check command never ran. The agent needs --agent_subsystems=container_exec",
-               2);
+               "Sidecar proxy: Its health check command never ran. In a task group that needs an agent with", 2);
+}
+
+/* After a failed fetch, the executor of a real agent reports nothing but this status. */
+static void test_status_1_is_a_failed_fetch_only_before_the_command_runs(void **state)
+{
+    (void)state;
+    for (int has_run = 0; has_run <= 1; has_run++) {
+        assign(0, false, TCP_CHECK, ",\"mesosFetcherUris\":[{\"value\":\"http://example.com/a\"}]");
+        if (has_run) report(MAIN, MESOS_RUNNING, HEALTH_UNKNOWN, NULL);
+        end(MAIN, MESOS_FAILED, "Command exited with status 1");
+        settle();
+        assert_int_equal(task()->status, API_SCHEDULE_STATUS_FAILED);
+        assert_int_equal(strstr(task_last_event(task())->message.p, "download failed") == NULL, has_run);
+        rig_release(&w.rig);
+        arena_release(&w.arena);
+    }
 }
 
 static void test_the_sidecars_of_a_lost_task_are_killed_when_they_return(void **state)
@@ -299,6 +320,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_scenarios),
         cmocka_unit_test(test_a_command_check_that_never_reports),
+        cmocka_unit_test(test_status_1_is_a_failed_fetch_only_before_the_command_runs),
         cmocka_unit_test(test_the_sidecars_of_a_lost_task_are_killed_when_they_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
