@@ -36,7 +36,30 @@ class BuildTest(unittest.TestCase):
             (self.dir / name).chmod(0o755)
         p = subprocess.run(["sh", f"{ROOT}/admin/packaging/install-packages", "absent-a", "make", "absent-b"],
                            env={"PATH": f"{self.dir}:{os.defpath}"}, capture_output=True, text=True, check=True)
-        self.assertRegex(p.stderr, "install .*--no-remove .* absent-a absent-b$")
+        self.assertRegex(p.stderr, "install .*--no-remove .*DPkg::Path=/.*/no-services:.* absent-a absent-b$")
+        self.assertRegex(p.stdout, "installing.*: absent-a absent-b")
+
+    def test_installed_services_are_neither_enabled_nor_started(self):
+        """Runs what debhelper puts into the script of a package, on a root directory of its own."""
+        units, wanted = self.dir / "lib/systemd/system", self.dir / "etc/systemd/system/multi-user.target.wants"
+        units.mkdir(parents=True)
+        for name in ("old", "new"):
+            (units / f"{name}.service").write_text("[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n")
+
+        def configure(unit, path, more=""):
+            script = (f"if deb-systemd-helper --quiet was-enabled {unit}; then deb-systemd-helper enable {unit}; "
+                      f"else deb-systemd-helper update-state {unit}; fi; {more}")
+            env = {"PATH": path, "DPKG_ROOT": str(self.dir), "DPKG_MAINTSCRIPT_PACKAGE": "example"}
+            subprocess.run(["sh", "-ec", script], env=env, check=True)
+            return sorted(link.name for link in wanted.iterdir())
+
+        system = "/usr/sbin:/usr/bin:/sbin:/bin"
+        ours = f"{ROOT}/admin/packaging/no-services:{system}"
+        self.assertEqual(configure("old.service", system), ["old.service"])
+        start = "deb-systemd-invoke start new.service; invoke-rc.d new start"  # the real ones would fail
+        self.assertEqual(configure("new.service", ours, start), ["old.service"])
+        self.assertEqual(configure("old.service", ours), ["old.service"])
+        self.assertEqual(configure("new.service", system), ["old.service"])  # a later upgrade
 
 
 if __name__ == "__main__":
