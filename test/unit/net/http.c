@@ -551,15 +551,23 @@ static void write_during_a_pause_keeps_the_drain(void **state)
     assert_true(peer_send(&p, "GET /stream HTTP/1.1\r\nHost: x\r\n\r\n"));
     assert_true(RUN_UNTIL(&f->loop, f->n_pending == 1));
     http_stream_begin(f->pending[0], 200, NULL, NULL, 0);
-    memset(buf_reserve(&b, 30000000), 's', 30000000);
-    buf_commit(&b, 30000000);
-    assert_false(http_stream_write(f->pending[0], &b));
 
-    for (size_t read = 100000; !f->n_drained; read += 100000) {
-        buf_adds(&b, "alive");
+    /* Until the kernel takes only a part. */
+    size_t sent = 0;
+    unsigned drained;
+    do {
+        drained = f->n_drained;
+        memset(buf_reserve(&b, LIMIT_HTTP_STREAM_BYTES), 's', LIMIT_HTTP_STREAM_BYTES);
+        buf_commit(&b, LIMIT_HTTP_STREAM_BYTES);
+        sent += b.len;
         assert_false(http_stream_write(f->pending[0], &b));
-        assert_true(peer_expect_bytes(&p, read));
-    }
+        for (int i = 0; i < 10; i++) uv_run(&f->loop, UV_RUN_NOWAIT);
+    } while (f->n_drained > drained);
+
+    buf_adds(&b, "alive");
+    assert_false(http_stream_write(f->pending[0], &b));
+    assert_true(peer_expect_bytes(&p, sent));
+    assert_true(RUN_UNTIL(&f->loop, f->n_drained > drained));
     http_stream_end(f->pending[0]);
     peer_close(&p);
 }
