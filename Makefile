@@ -229,7 +229,7 @@ check: ## run only the unit tests, under sanitizers (quick)
 	@$(PYTHON) test/run.py --build build/asan --only unit
 asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 	+@$(SUBMAKE) MODE=asan unit
-test: deps-test ## test every feature on the release build; ends with "N passed, M failed, K skipped"
+test: deps-test ## run the unit tests and most end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
 .PHONY: test-all

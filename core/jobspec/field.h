@@ -72,8 +72,9 @@ struct field {
     bool (*needs_0_4)(const struct draft *d, const struct field *f);
     const char *partly; /* what makes either true, if not every value does; completes "if it has ..." */
     /* For the manual only: */
-    const char *implied; /* what applies without the field, if there is no .initial */
-    const char *older;   /* how a leader of the previous release differs */
+    const char *implied;    /* what applies without the field, if there is no .initial */
+    const char *older;      /* how a leader of 0.1.0 differs */
+    const char *before_0_3; /* instead of .older, if one of 0.2.0 differs too */
 };
 
 #define SECTION(title)

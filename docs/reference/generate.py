@@ -262,6 +262,7 @@ def main():
                        ("limits.md", limits()),
                        ("commands.md", NOTE.format("the clients' --help") + commands.reference_page(sys.argv[2])),
                        ("job-file.md", NOTE.format("core/jobspec/fields.def") + job_fields.reference_page(fields)),
+                       ("older-leaders.md", NOTE.format("core/jobspec/fields.def") + job_fields.older_leaders_page(fields)),
                        ("job-file.schema.json", job_fields.json_schema(fields))):
         with open(os.path.join(sys.argv[1], name), "w", encoding="utf-8") as f:
             f.write(text.rstrip("\n") + "\n")

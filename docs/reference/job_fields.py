@@ -10,7 +10,7 @@ LITERALS = rf"(?:{LITERAL}\s*)+"
 
 INTRODUCTION = """# Job files
 
-A job file describes a job in JSON. The [command line](../client.md), the [web UI](../web.md) and the
+A job file describes a job in YAML or JSON. The [command line](../client.md), the [web UI](../web.md) and the
 [RPC](../rpc.md#job-files) read it with the same code. Only the job key, and `command` or an image, are required:
 
 ```json
@@ -43,10 +43,7 @@ For completion and checks in an editor, set `"$schema"` to the path of [job-file
 An unknown field, a wrong type, or a key that is repeated with a different value is an error that names the line.
 `a.b` below is the field `b` of the object `a`.
 
-Every field is stored in a form that older releases and Java Aurora load. **Older leaders** marks what an older release
-does not honour while it is the leader. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
-A job with a field that **needs 0.3**, or with an image's own entrypoint, is rejected until every scheduler has that
-release. An older leader keeps its running tasks, but cannot start new ones.
+During an upgrade, some fields [wait for the other schedulers](older-leaders.md).
 
 Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or `secrets`, and not `docker`,
 they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
@@ -62,6 +59,19 @@ They are expanded at launch in `args`, `entrypoint` and template files. Other te
 | `%host_port:NAME%` | the port on the agent, which differs for a mapped port |
 | `%secret:NAME%` | a [secret](../secrets.md) of the role; only in files |
 
+"""
+
+OLDER_LEADERS = """# Job fields and older leaders
+
+This page matters while a group is [upgraded or rolled back](../upgrading.md). Every [field](job-file.md) is stored in a
+form that older releases and Java Aurora load, but a leader honors only the fields of its own release.
+
+A job with a field that is marked *Rejected* cannot be deployed until every scheduler has the release shown. After a
+rollback, its running tasks stay, but no new ones start. The same holds before 0.3 for a job that runs an image's own
+entrypoint. Java Aurora also ignores `placement` and `prefer`, and cannot run a `command`.
+
+| field | needs release | before that |
+| --- | --- | --- |
 """
 
 LONG_FORMAT = """## The long format
@@ -171,18 +181,26 @@ def table_row(field: Field) -> str:
     kind = ", ".join(f'`"{choice}"`' for choice in field.choices) or TYPES[field.type][0]
     unit = " s" if field.type == "duration" else ""
     kind += "".join(f", {words} {options[limit]}{unit}"
-                    for limit, words in (("min", "at least"), ("max", "at most")) if limit in options)
+                    for limit, words in (("min", "at least"), ("max", "at most"))
+                    if limit in options and field.type != "boolean")
 
     default = "required" if "required" in options else options.get("implied", "none")
     if "initial" in options:
         default = f"`{options['initial']}`"
-    older = f" **Older leaders:** {options['older']}" if "older" in options else ""
-    for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4")):
-        if option in options and "partly" in options:
-            older += f" **Needs {release}** with {options['partly']}."
-        elif option in options:
-            older += f" **Needs {release}.**"
-    return f"| `{field.name}` | {kind} | {default} | {field.description}{older} |\n"
+    return f"| `{field.name}` | {kind} | {default} | {field.description} |\n"
+
+
+def older_leaders_page(fields: list[Field]) -> str:
+    text = OLDER_LEADERS
+    for field in fields:
+        for option, release in (("older", "0.2"), ("before_0_3", "0.3")):
+            if option in field.options:
+                text += f"| `{field.name}` | {release} | {field.options[option]} |\n"
+        for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4")):
+            part = f" with {field.options['partly']}" if "partly" in field.options else ""
+            if option in field.options:
+                text += f"| `{field.name}`{part} | {release} | Rejected. |\n"
+    return text
 
 
 def reference_page(fields: list[Field]) -> str:
