@@ -12,7 +12,9 @@
 
 #include "api.gen.h"
 
-struct node; /* core/json/tree.h */
+struct node;      /* core/json/tree.h */
+struct json_text; /* core/json/yaml.h */
+struct yaml_path;
 
 struct jobspec {
     struct str cluster;                /* unset unless the file's job key names one */
@@ -40,6 +42,11 @@ struct jobspec_report {
 
 /* ---- reading ---- */
 
+/* For yaml_reader.keeps_text: `DEBUG:` in `env` is an empty string, and `~` in `args` is that character. */
+bool jobspec_yaml_keeps_text(const struct yaml_path *at);
+/* A file has one job, a list of jobs, or {"jobs": [...]}. Returns the job or the list, or NULL after an error. */
+const struct node *jobspec_jobs_of_file(const struct node *root, const struct json_text *text,
+                                        struct jobspec_report *report);
 /* Reads one job in either format. Returns false after an error. The result points into the tree. */
 bool jobspec_read(const struct node *object, struct jobspec *ret, struct jobspec_report *report);
 /* Access to the files that a job names with "from". */

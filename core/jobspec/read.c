@@ -138,19 +138,19 @@ bool jobspec_read_with_files(const struct node *object, const struct jobspec_fil
     return true;
 }
 
-static bool read_only_job(struct str text, struct jobspec *ret, struct jobspec_report *report)
+static bool read_only_job(const struct json_text *text, struct jobspec *ret, struct jobspec_report *report)
 {
     const char *at, *why;
     struct arena tree = { .max_bytes = LIMIT_JOB_TREE_BYTES };
-    const struct node *root = node_parse(text, &tree, &at, &why);
+    const struct node *root = node_parse(text->json, &tree, &at, &why);
     arena_join(report->arena, &tree);
     if (!root) {
         report->error = (struct jobspec_message){ at, str_c(why) };
         return false;
     }
 
-    const struct node *list = node_member(root, "jobs");
-    if (list && list->kind == NODE_ARRAY) root = list;
+    root = jobspec_jobs_of_file(root, text, report);
+    if (!root) return false;
     if (root->kind == NODE_ARRAY && node_count(root) != 1)
         return report_error(report, root, "the file must have exactly one job (got %u)", node_count(root));
     root = first_item(root);
@@ -172,7 +172,9 @@ static bool make_json(struct str written, struct json_text *ret, struct jobspec_
         ret->json = json_strip_comments(written, report->arena);
         return true;
     }
-    struct yaml_reader r = { .arena = report->arena, .max_bytes = LIMIT_JOB_TEXT_BYTES };
+    struct yaml_reader r = { .arena = report->arena,
+                             .max_bytes = LIMIT_JOB_TEXT_BYTES,
+                             .keeps_text = jobspec_yaml_keeps_text };
     return yaml_to_json(&r, written, ret) ||
            report_error(report, NULL, "line %u, column %u: %s", r.error_at.line, r.error_at.column, r.error.p);
 }
@@ -193,7 +195,7 @@ bool jobspec_read_file(struct str bytes, struct jobspec *ret, struct jobspec_rep
     buf_release(&content);
     if (!ok) return false;
 
-    ok = read_only_job(text.json, ret, report);
+    ok = read_only_job(&text, ret, report);
     add_location(&report->error, &text, report->arena);
     for (uint32_t i = 0; i < report->n_warnings; i++) add_location(&report->warnings[i], &text, report->arena);
     return ok;

@@ -2,6 +2,7 @@
 
 #include "core/base/alloc.h"
 #include "core/base/limits.h"
+#include "core/base/map.h"
 #include "core/base/text.h"
 #include "core/json/jsonin.h"
 
@@ -11,17 +12,21 @@
 
 enum {
     MAX_ANCHORS = 1000,
-    MAX_VALUES = 200000, /* read, and again written */
+    MAX_VALUES = 200000,       /* read, and again written */
+    MAX_NAME_BYTES = 64 << 20, /* of all field names that are looked at; a merge key repeats them without output */
+    MAX_TAG_DIRECTIVES = 100,  /* libyaml compares each with all earlier ones */
 };
 
 struct yaml_place {
     uint32_t offset; /* in the JSON */
+    bool is_aliased;
     struct text_location where;
 };
 
 struct value {
-    enum { LITERAL, STRING, LIST, MAPPING, ALIAS } kind;
-    bool is_plain; /* written without quotes */
+    enum { NOTHING, LITERAL, STRING, LIST, MAPPING, ALIAS } kind;
+    bool is_plain;   /* written without quotes */
+    bool is_aliased; /* an alias refers to it */
     struct str text;
     struct text_location where;
     struct value *first; /* elements, alternating keys and values, or the target of an alias */
@@ -29,7 +34,7 @@ struct value {
 };
 
 struct anchor {
-    struct str name;
+    struct map_link link; /* first member */
     struct value *value;
 };
 
@@ -39,8 +44,10 @@ struct translation {
     yaml_parser_t parser;
     yaml_event_t event;
     struct arena values;
-    struct anchor anchors[MAX_ANCHORS];
+    struct map anchors; /* of the current document */
     uint32_t n_anchors, n_read, n_written;
+    size_t n_name_bytes;
+    const struct yaml_path *path; /* of the value that is being written */
     struct buf json;
     struct yaml_place *places;
     uint32_t n_places, cap_places;
@@ -53,7 +60,27 @@ static bool reject(struct translation *t, struct text_location where, const char
     return false;
 }
 
+/* The entries stay in the arena. */
+static void forget_all(struct map *m)
+{
+    while (m->first) map_remove(m, m->first);
+}
+
 /* ---------------- reading ---------------- */
+
+/* libyaml reads all directives of a document in one call, so they are counted before. One starts a line, and YAML
+ * also has line breaks outside ASCII. */
+static bool check_directives(struct translation *t)
+{
+    const char *end = t->yaml.p + t->yaml.n;
+    uint32_t count = 0;
+    for (const char *p = t->yaml.p; (p = memmem(p, (size_t)(end - p), "%TAG", 4)); p++) {
+        bool is_within_line = p > t->yaml.p && p[-1] >= ' ' && p[-1] <= '~';
+        if (!is_within_line && ++count > MAX_TAG_DIRECTIVES)
+            return reject(t, text_locate(t->yaml, p), "the file has too many %TAG directives");
+    }
+    return true;
+}
 
 static struct text_location location_of(yaml_mark_t mark)
 {
@@ -107,15 +134,31 @@ static void read_scalar(struct translation *t, struct value *v)
 
     bool is_word = str_eq(v->text, STR("true")) || str_eq(v->text, STR("false")) || str_eq(v->text, STR("null"));
     if (is_word || is_json_number(v->text)) v->kind = LITERAL;
+    if (!v->text.n || str_eq(v->text, STR("~"))) v->kind = NOTHING;
+}
+
+/* A later anchor of the same name replaces the earlier one. */
+static void define_anchor(struct translation *t, struct str name, struct value *v)
+{
+    struct anchor *anchor = (struct anchor *)map_find(&t->anchors, name);
+    if (!anchor) {
+        anchor = ARENA_NEW(&t->values, struct anchor);
+        map_add(&t->anchors, &anchor->link, name);
+    }
+    anchor->value = v;
+    t->n_anchors++;
 }
 
 static bool read_alias(struct translation *t, struct value *v)
 {
     struct str name = str_c((const char *)t->event.data.alias.anchor);
+    const struct anchor *anchor = (const struct anchor *)map_find(&t->anchors, name);
+    if (!anchor) return reject(t, v->where, "this alias has no anchor; put a value that begins with * in quotes");
+
     v->kind = ALIAS;
-    for (uint32_t i = t->n_anchors; i > 0 && !v->first; i--)
-        if (str_eq(t->anchors[i - 1].name, name)) v->first = t->anchors[i - 1].value;
-    return v->first || reject(t, v->where, "this alias has no anchor; put a value that begins with * in quotes");
+    v->first = anchor->value;
+    v->first->is_aliased = true;
+    return true;
 }
 
 static struct value *read_value(struct translation *t, unsigned depth);
@@ -153,7 +196,7 @@ static struct value *read_value(struct translation *t, unsigned depth)
         read_scalar(t, v);
     else if (!read_children(t, v, depth))
         return NULL;
-    if (name.p) t->anchors[t->n_anchors++] = (struct anchor){ name, v };
+    if (name.p) define_anchor(t, name, v);
     return v;
 }
 
@@ -169,6 +212,7 @@ static struct value *read_documents(struct translation *t)
         if (t->event.type != YAML_DOCUMENT_START_EVENT) continue;
 
         t->n_anchors = 0;
+        forget_all(&t->anchors);
         struct value *document = next_event(t) ? read_value(t, 1) : NULL;
         if (!document) return NULL;
         if (document->is_plain && !document->text.n) continue;
@@ -189,14 +233,15 @@ static const struct value *target_of(const struct value *v)
 static bool spend(struct translation *t, const struct value *v, unsigned depth)
 {
     if (depth >= LIMIT_CODEC_DEPTH) return reject(t, v->where, "objects and lists are nested too deeply");
-    if (++t->n_written <= MAX_VALUES && t->json.len <= t->r->max_bytes) return true;
+    if (++t->n_written <= MAX_VALUES && t->json.len <= t->r->max_bytes && t->n_name_bytes <= MAX_NAME_BYTES)
+        return true;
     return reject(t, v->where, "the file is too large once its aliases are expanded");
 }
 
 static void note_place(struct translation *t, const struct value *v)
 {
     ARRAY_GROW(t->places, t->n_places + 1, t->cap_places);
-    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->where };
+    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->is_aliased, v->where };
 }
 
 static bool write_value(struct translation *t, const struct value *v, unsigned depth);
@@ -206,10 +251,24 @@ static bool is_merge_key(const struct value *key)
     return key->kind == STRING && key->is_plain && str_eq(key->text, STR("<<"));
 }
 
+static bool write_child(struct translation *t, struct str name, const struct value *v, unsigned depth)
+{
+    struct yaml_path path = { name, t->path };
+    t->path = &path;
+    bool ok = write_value(t, v, depth + 1);
+    t->path = path.parent;
+    return ok;
+}
+
 /* The names that an object has so far. */
 struct names {
-    struct str *v;
-    uint32_t n, cap;
+    struct map seen;
+    uint32_t n_mappings; /* the object itself, and those that were merged into it */
+};
+
+struct name {
+    struct map_link link; /* first member */
+    uint32_t mapping;     /* the number of the one that has contributed it */
 };
 
 static bool write_fields(struct translation *t, const struct value *mapping, struct names *names, unsigned depth);
@@ -229,24 +288,29 @@ static bool write_merged(struct translation *t, const struct value *v, struct na
 /* Fields that the object already has take precedence over those that are merged into it. */
 static bool write_fields(struct translation *t, const struct value *mapping, struct names *names, unsigned depth)
 {
-    uint32_t n_earlier = names->n;
+    uint32_t this_mapping = names->n_mappings++;
     for (const struct value *key = mapping->first; key; key = key->next->next) {
         const struct value *name = target_of(key);
         if (name->kind == LIST || name->kind == MAPPING)
             return reject(t, key->where, "a field name must be text; put a value that begins with { in quotes");
-        bool is_taken = is_merge_key(key);
-        for (uint32_t i = 0; i < n_earlier && !is_taken; i++) is_taken = str_eq(names->v[i], name->text);
-        t->n_written += n_earlier / 64;
+        t->n_name_bytes += name->text.n;
         if (!spend(t, key, depth)) return false;
-        if (is_taken) continue;
+        if (is_merge_key(key)) continue;
 
-        if (names->n) buf_adds(&t->json, ", ");
-        ARRAY_GROW(names->v, names->n + 1, names->cap);
-        names->v[names->n++] = name->text;
+        /* A name that one mapping repeats is written again, for the reader of the JSON to report. */
+        struct name *earlier = (struct name *)map_find(&names->seen, name->text);
+        if (earlier && earlier->mapping != this_mapping) continue;
+
+        if (map_count(&names->seen)) buf_adds(&t->json, ", ");
+        if (!earlier) {
+            struct name *added = ARENA_NEW(&t->values, struct name);
+            added->mapping = this_mapping;
+            map_add(&names->seen, &added->link, name->text);
+        }
         note_place(t, key);
         text_json_string(&t->json, name->text, false);
         buf_adds(&t->json, ": ");
-        if (!write_value(t, key->next, depth + 1)) return false;
+        if (!write_child(t, name->text, key->next, depth)) return false;
     }
 
     for (const struct value *key = mapping->first; key; key = key->next->next)
@@ -261,15 +325,17 @@ static bool write_value(struct translation *t, const struct value *v, unsigned d
     v = target_of(v);
 
     bool ok = true;
-    if (v->kind == STRING) {
+    if (v->kind == STRING || (v->kind == NOTHING && t->path && t->r->keeps_text && t->r->keeps_text(t->path))) {
         text_json_string(&t->json, v->text, false);
+    } else if (v->kind == NOTHING) {
+        buf_adds(&t->json, "null");
     } else if (v->kind == LITERAL) {
         buf_add_str(&t->json, v->text);
     } else if (v->kind == LIST) {
         buf_addc(&t->json, '[');
         for (const struct value *item = v->first; item && ok; item = item->next) {
             if (item != v->first) buf_adds(&t->json, ", ");
-            ok = write_value(t, item, depth + 1);
+            ok = write_child(t, (struct str){ 0 }, item, depth);
         }
         buf_addc(&t->json, ']');
     } else {
@@ -277,7 +343,7 @@ static bool write_value(struct translation *t, const struct value *v, unsigned d
         buf_addc(&t->json, '{');
         ok = write_fields(t, v, &names, depth);
         buf_addc(&t->json, '}');
-        free(names.v);
+        forget_all(&names.seen);
     }
     return ok;
 }
@@ -293,7 +359,7 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
     yaml_parser_set_encoding(&t->parser, YAML_UTF8_ENCODING);
     yaml_parser_set_input_string(&t->parser, (const unsigned char *)t->yaml.p, t->yaml.n);
 
-    const struct value *root = read_documents(t);
+    const struct value *root = check_directives(t) ? read_documents(t) : NULL;
     bool ok = root && write_value(t, root, 0) && spend(t, root, 0);
     if (ok) {
         struct yaml_place *places = ARENA_ARRAY(r->arena, struct yaml_place, t->n_places);
@@ -303,6 +369,7 @@ bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret)
 
     yaml_event_delete(&t->event);
     yaml_parser_delete(&t->parser);
+    forget_all(&t->anchors);
     arena_release(&t->values);
     buf_release(&t->json);
     free(t->places);
@@ -315,23 +382,51 @@ static bool begins_with(struct str text, const char *prefix)
     return text.n >= strlen(prefix) && memcmp(text.p, prefix, strlen(prefix)) == 0;
 }
 
-bool yaml_is_likely(struct str text)
+/* Whether the text begins with a name, a colon and a space. `also` has the characters of a name besides letters and
+ * digits. */
+static bool begins_with_field(struct str text, const char *also)
 {
-    struct str line = { 0 };
-    while (text.n && (!line.n || line.p[0] == '#')) line = str_trim(str_cut(&text, '\n'));
-    if (begins_with(line, "---") || begins_with(line, "- ") || begins_with(line, "%YAML") || str_eq(line, STR("-")))
-        return true;
-
     uint32_t n = 0;
-    while (n < line.n && (isalnum((unsigned char)line.p[n]) || (line.p[n] && strchr("_-$\"'", line.p[n])))) n++;
-    bool is_field = n && n < line.n && line.p[n] == ':' && (n + 1 == line.n || isspace((unsigned char)line.p[n + 1]));
-    return is_field && !begins_with(line, "try:") && !begins_with(line, "\"\"\"") && !begins_with(line, "'''");
+    while (n < text.n && (isalnum((unsigned char)text.p[n]) || (text.p[n] && strchr(also, text.p[n])))) n++;
+    return n && n < text.n && text.p[n] == ':' && (n + 1 == text.n || isspace((unsigned char)text.p[n + 1]));
 }
 
-struct text_location json_text_locate(const struct json_text *t, struct text_cursor *cursor, const char *at)
+/* Skips white space, comments, and any of these characters. */
+static struct str skip_to_content(struct str text, const char *also)
 {
-    if (!t->places) return text_cursor_move(cursor, t->json, at);
+    while (text.n) {
+        if (text.p[0] == '#')
+            str_cut(&text, '\n');
+        else if (isspace((unsigned char)text.p[0]) || (text.p[0] && strchr(also, text.p[0])))
+            text = (struct str){ text.p + 1, text.n - 1 };
+        else
+            break;
+    }
+    return text;
+}
 
+bool yaml_is_likely(struct str text)
+{
+    text = skip_to_content(text, "");
+
+    /* Flow style differs from JSON by a first name without quotes, or by an anchor. */
+    if (begins_with(text, "{") || begins_with(text, "[")) {
+        text = skip_to_content(text, "{[");
+        return begins_with_field(text, "_-$.<") || begins_with(text, "&");
+    }
+
+    struct str line = str_trim(str_cut(&text, '\n'));
+    if (begins_with(line, "---") || begins_with(line, "- ") || str_eq(line, STR("-"))) return true;
+    if (begins_with(line, "%YAML") || begins_with(line, "%TAG") || begins_with(line, "&")) return true;
+
+    /* These lines of Python look like fields. */
+    if (begins_with(line, "try:") || begins_with(line, "\"\"\"") || begins_with(line, "'''")) return false;
+    return begins_with_field(line, "_-$.<\"'");
+}
+
+/* The last place that does not begin after `at`. */
+static uint32_t place_at(const struct json_text *t, const char *at)
+{
     uint32_t low = 0, high = t->n_places;
     while (at && high - low > 1) {
         uint32_t middle = low + (high - low) / 2;
@@ -340,5 +435,19 @@ struct text_location json_text_locate(const struct json_text *t, struct text_cur
         else
             high = middle;
     }
-    return t->places[low].where;
+    return low;
+}
+
+struct text_location json_text_locate(const struct json_text *t, struct text_cursor *cursor, const char *at)
+{
+    if (!t->places) return text_cursor_move(cursor, t->json, at);
+    return t->places[place_at(t, at)].where;
+}
+
+bool json_text_is_aliased(const struct json_text *t, struct str part)
+{
+    if (!t->places) return false;
+    for (uint32_t i = place_at(t, part.p); i < t->n_places && t->json.p + t->places[i].offset < part.p + part.n; i++)
+        if (t->places[i].is_aliased) return true;
+    return false;
 }

@@ -44,13 +44,59 @@ class YamlTest(unittest.TestCase):
                "health": {"path": "/", "every": "2s"}, "where": {"per host": 1}}
         text = ("# A comment\n---\njob: www-data/prod/web\ncommand: |\n  echo 'ü: #1'\n  exit 0\ninstances: 2  # two\n"
                 "ports: [http]\nhealth:\n  path: /\n  every: 2s\nwhere: {per host: 1}\n")
+        flow = "{" + ", ".join(f"{name}: {json.dumps(value, ensure_ascii=False)}" for name, value in job.items()) + "}"
         expected = self.fields(json.dumps(job), name="job.json")
         for name, data in [("job.yml", text), ("-", text), ("job", text), ("job.yaml", text.replace("\n", "\r\n")),
                            ("job.yaml", text.encode("utf-16")), ("job.yaml", text.encode("utf-8-sig")),
-                           ("job.yaml", json.dumps(job))]:
+                           ("job.yaml", json.dumps(job)), ("-", flow), ("-", f"# all\n[ # one\n {flow}]"),
+                           ("-", f".base: &b {flow}\njobs: [*b]"), ("-", f"<<: {flow}\n"), ("-", f"&a {flow}")]:
             with self.subTest(name=name, data=data[:8]):
                 self.assertEqual(self.fields(data, name=name), expected)
-        self.assertEqual(self.post(text.encode())["result"], self.post(json.dumps(job))["result"])
+        for data in text, flow:
+            self.assertEqual(self.post(data.encode())["result"], self.post(json.dumps(job))["result"])
+
+    def test_null_gives_the_default(self):
+        names = "image tier contact cron ports env health instances args metadata files owner".split()
+        sidecar = "sidecars:\n  env:\n    command: x\n"
+        for null in "~", "":
+            text = HEAD + "".join(f"{name}: {null}\n" for name in names) + sidecar + f"    image: {null}\n"
+            self.assertEqual(self.fields(text), self.fields(HEAD + sidecar))
+            self.assertEqual(self.post(text)["result"], self.post(HEAD + sidecar)["result"])
+
+    def test_null_stays_text_in_strings_of_the_user(self):
+        def job(nothing, tilde):
+            return (f"job: www-data/prod/web\nimage: a\nargs:\n- {nothing}\n- {tilde}\nmetadata:\n  a: {nothing}\n"
+                    f"files:\n  empty:\n    text: {nothing}\nwhere:\n  not rack: {nothing}\n"
+                    f"sidecars:\n  s:\n    command: x\n    env:\n      A: {nothing}\n      B: {tilde}\n---\n"
+                    f"job: www-data/prod/other\nexecutor:\n  name: AuroraExecutor\n  data:\n    a: [{tilde}]\n")
+        for key in "www-data/prod/web", "www-data/prod/other":
+            line = ["job", "inspect", "--raw", key]
+            self.assertEqual(self.aurora(line, job("", "~")), self.aurora(line, job("''", "'~'")))
+
+    def test_fields_beside_jobs(self):
+        jobs = "jobs:\n- job: www-data/prod/web\n  command: sleep 1\n"
+        for text, words in [(jobs + "instances: 5\n", '"instances" is beside "jobs"'),
+                            ("env: &unused {A: b}\n" + jobs, '"env" is beside "jobs"'),
+                            (jobs + "jobs: []\n", "repeated"), ("jobs:\n  web: {command: x}\n", "must be a list"),
+                            ('{"cpus": 2, "jobs": [{"command": "x"}]}', '"cpus" is beside "jobs"')]:
+            with self.subTest(text):
+                self.assertIn(words, self.aurora(["job", "plan"], text, "-", status=3))
+                self.assertIn(words, self.post(text)["details"][0]["message"])
+        shared = "env: &env {A: b}\nlinks: {c: &c d}\nx-note: 1\n" + jobs + "  env: {<<: *env, C: *c}\n"
+        self.assertEqual((self.fields(shared)["env.A"], self.fields(shared)["env.C"]), ("b", "d"))
+        self.assertNotIn("beside", json.dumps(self.post(shared)))
+        self.assertIn("is ignored beside", json.dumps(self.post(jobs + "note: 1\n")))
+
+    def test_costly_files_meet_a_limit(self):
+        def directives(n, end="\n"):
+            return "".join(f"%TAG !t{i}! x{end}" for i in range(n)) + "---\n" + HEAD
+        self.assertEqual(self.fields(directives(100), name="-"), self.fields(HEAD))
+        names = "".join(f"  ? {'x' * 50000}{i:02}\n  : 1\n" for i in range(20))
+        merges = f"a: &a\n{names}b:\n  <<: [{'*a,' * 2000}]\n"
+        for text, words in [(directives(101), "too many %TAG"), (directives(101, "\r"), "too many %TAG"),
+                            (directives(101, "\u2028"), "too many %TAG"), (merges, "too large")]:
+            self.assertIn(words, self.aurora(["job", "plan"], text, status=3))
+            self.assertIn(words, self.post(text.encode())["details"][0]["message"])
 
     def test_aliases_merges_and_documents(self):
         text = ("- &base\n  job: www-data/prod/a\n  command: one\n  env: &env {A: x, B: y}\n"
@@ -68,7 +114,7 @@ class YamlTest(unittest.TestCase):
         bomb = "".join(f"a{i + 1}: &a{i + 1} [{f'*a{i},' * 9}]\n" for i in range(12))
         for rest, place, words in [("instnces: 2\n", "3:", "instances"),
                                    ("health:\n  every: soon\n", "4:10", "duration"),
-                                   ("service: no\n", "3:10", "true or false"), ("health:\n", "3:", "object"),
+                                   ("service: no\n", "3:10", "true or false"), ("where:\n  rack:\n", "4:", "null"),
                                    ("cpus: 1\ncpus: 2\n", "4:", "cpus"), ("env:\n\tA: b\n", "4:1", "spaces"),
                                    ("contact: a: b\n", "3:11", "quotes"), ("instances: {{n}}\n", "3:13", "quotes"),
                                    ("contact: *x\n", "3:10", "anchor"), ("env: &e {A: *e}\n", "3:13", "anchor"),

@@ -144,6 +144,13 @@ static struct str replace_binds(struct str text, bool in_json_strings)
 
 /* ---- jobs ---- */
 
+static void print_report(struct source *s, const struct jobspec_report *found)
+{
+    for (uint32_t i = 0; i < found->n_warnings; i++)
+        source_warning(s, found->warnings[i].at, "%s", found->warnings[i].text.p);
+    if (found->error.text.p) source_error(s, found->error.at, "%s", found->error.text.p);
+}
+
 static void read_job(struct source *s, const struct node *n, struct job *ret)
 {
     if (is_aurora_job(n)) {
@@ -155,10 +162,8 @@ static void read_job(struct source *s, const struct node *n, struct job *ret)
     struct jobspec spec = { 0 };
     struct jobspec_report found = { .arena = &client.arena };
     struct jobspec_files files = files_beside(s->path);
-    bool valid = jobspec_read_with_files(n, &files, &spec, &found);
-    for (uint32_t i = 0; i < found.n_warnings; i++)
-        source_warning(s, found.warnings[i].at, "%s", found.warnings[i].text.p);
-    if (!valid) source_error(s, found.error.at, "%s", found.error.text.p);
+    jobspec_read_with_files(n, &files, &spec, &found);
+    print_report(s, &found);
     *ret = (struct job){ .cluster = spec.cluster.p,
                          .description = spec.job,
                          .settings = spec.settings,
@@ -198,7 +203,10 @@ static const struct node *first_job(const struct node *root)
 
 static const struct node *parse_yaml(struct source *s)
 {
-    struct yaml_reader r = { .arena = &client.arena, .max_bytes = LIMIT_JOB_FILE_BYTES, .rewrite = bind_in_yaml };
+    struct yaml_reader r = { .arena = &client.arena,
+                             .max_bytes = LIMIT_JOB_FILE_BYTES,
+                             .rewrite = bind_in_yaml,
+                             .keeps_text = jobspec_yaml_keeps_text };
     if (!yaml_to_json(&r, s->text, &s->yaml)) {
         fail(STATUS_CONFIG, "%s:%u:%u: %s", s->path, r.error_at.line, r.error_at.column, r.error.p);
         return NULL;
@@ -237,6 +245,12 @@ static enum status read_file(struct source *s, struct jobs *ret)
 
     s->is_strict = read_json;
     const struct node *root = is_yaml(s) ? parse_yaml(s) : parse_json(s);
+    if (!root) return STATUS_CONFIG;
+
+    struct jobspec_report found = { .arena = &client.arena };
+    struct json_text written = source_json(s);
+    root = jobspec_jobs_of_file(root, &written, &found);
+    print_report(s, &found);
     if (!root) return STATUS_CONFIG;
 
     ret->n = 0;
