@@ -1,5 +1,6 @@
 /* aurora-scheduler: reads the command line and runs the loop. Only this file prints to standard output and decides on
  * the exit status. */
+#include "admin/api/rpc/request_pool.h"
 #include "admin/server/app.h"
 
 #include "admin/server/process/logsink.h"
@@ -64,7 +65,7 @@ static void announce(const struct app *a)
 
 static int run(const struct flags *f, struct settings *settings, struct buf *err_text)
 {
-    uv_loop_t loop;
+    uv_loop_t loop = { 0 };
     struct app app = { 0 };
     int err = uv_loop_init(&loop);
     assert(!err);
@@ -111,6 +112,7 @@ int main(int argc, char **argv)
     int status = 1;
     (void)signal(SIGPIPE, SIG_IGN);
     memory_setup();
+    request_pool_setup();
     if (asks_for_version(argc, argv)) return print_version();
     if (recoverytool_wants(argc, (const char *const *)argv))
         return recoverytool(argc, (const char *const *)argv, stdout, stderr);

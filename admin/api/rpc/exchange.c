@@ -1,6 +1,7 @@
 #include "admin/api/rpc/exchange.h"
 
 #include "admin/api/rpc/body_stream.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 
 #include <assert.h>
@@ -148,16 +149,15 @@ void exchange_send_text(struct exchange *x, int status, const char *text)
     exchange_send(x);
 }
 
-static void on_work(uv_work_t *req)
+static void on_work(struct request_work *w)
 {
-    struct exchange *x = req->data;
+    struct exchange *x = container_of(w, struct exchange, in_pool);
     x->work(x);
 }
 
-static void on_done(uv_work_t *req, int status)
+static void on_done(struct request_work *w)
 {
-    (void)status;
-    struct exchange *x = req->data;
+    struct exchange *x = container_of(w, struct exchange, in_pool);
     x->done(x);
 }
 
@@ -165,9 +165,8 @@ void exchange_offload(struct exchange *x, void (*work)(struct exchange *x), void
 {
     x->work = work;
     x->done = done;
-    x->req.data = x;
-    int rv = uv_queue_work(x->loop, &x->req, on_work, on_done);
-    assert(rv == 0);
+    x->in_pool = (struct request_work){ .run = on_work, .done = on_done };
+    request_pool_submit(x->loop, &x->in_pool);
 }
 
 static void free_exchange(struct exchange *x)

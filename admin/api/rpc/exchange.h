@@ -3,6 +3,7 @@
 #ifndef AURORA_ADMIN_API_RPC_EXCHANGE_H
 #define AURORA_ADMIN_API_RPC_EXCHANGE_H
 
+#include "admin/api/rpc/request_pool.h"
 #include "admin/api/rpc/rpc.h"
 #include "net/http.h"
 
@@ -26,7 +27,7 @@ struct exchange {
     bool compressed;   /* the body is */
     void (*work)(struct exchange *x);
     void (*done)(struct exchange *x);
-    uv_work_t req;
+    struct request_work in_pool;
     struct body_stream *stream; /* NULL: the body is in `answer` */
 };
 
