@@ -148,7 +148,12 @@ struct stat *stats_double_untracked(struct stats *s, const char *name)
 
 void stats_string(struct stats *s, const char *name, struct str value)
 {
-    struct stat *st = find_or_add(s, xstrdup(name), KIND_STRING, false);
+    /* The name may be that of an environment variable, and must stay the first word of its line. */
+    char *word = xstrdup(name);
+    for (char *p = word; *p; p++)
+        if ((uint8_t)*p <= ' ' || (uint8_t)*p > '~') *p = '_';
+
+    struct stat *st = find_or_add(s, word, KIND_STRING, false);
     struct buf text = { 0 };
     buf_add_str(&text, value);
     mask_url_credentials(&text);

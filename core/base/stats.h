@@ -27,6 +27,7 @@ struct stat *stats_intf(struct stats *s, const char *fmt, ...) __attribute__((fo
 struct stat *stats_int_untracked(struct stats *s, const char *name);
 struct stat *stats_double(struct stats *s, const char *name);
 struct stat *stats_double_untracked(struct stats *s, const char *name);
+/* In this name, spaces and all but printable ASCII become '_'. STATS_VARS escapes the value's control characters. */
 void stats_string(struct stats *s, const char *name, struct str value);
 /* Gauges call get(arg) at each read and at each tick. */
 void stats_gauge(struct stats *s, const char *name, int64_t (*get)(void *arg), void *arg);
@@ -112,7 +113,7 @@ enum stats_format {
     STATS_SERIES_NAMES, /* the body of /graphdata without a query */
 };
 bool stats_write(struct stats *s, enum stats_format format, struct stats_cursor *c, struct buf *out);
-/* The most that stats_write() writes for all stats, apart from JSON's escapes. */
+/* The most that stats_write() writes for all stats, apart from escapes. */
 size_t stats_text_bytes(const struct stats *s);
 
 /* ---- the body of /graphdata ---- */

@@ -72,6 +72,28 @@ struct listing {
     struct vars_cache *cache; /* if `out` is its text */
 };
 
+/* Escapes whatever a reader may take for the end of a line, or a terminal for a command. */
+static void add_as_one_line(struct buf *out, const char *text)
+{
+    for (const uint8_t *p = (const uint8_t *)text; *p; p++) {
+        bool is_c1_control = p[0] == 0xc2 && p[1] >= 0x80 && p[1] <= 0x9f;
+        bool is_separator = p[0] == 0xe2 && p[1] == 0x80 && (p[2] == 0xa8 || p[2] == 0xa9);
+        if (*p == '\n') {
+            buf_adds(out, "\\n");
+        } else if ((*p < ' ' && *p != '\t') || *p == 0x7f) {
+            buf_addf(out, "\\u%04x", *p);
+        } else if (is_c1_control) {
+            buf_addf(out, "\\u%04x", p[1]);
+            p++;
+        } else if (is_separator) {
+            buf_addf(out, "\\u20%02x", p[2] & 0x3f);
+            p += 2;
+        } else {
+            buf_addc(out, (char)*p);
+        }
+    }
+}
+
 static void write_line(struct stat *st, void *listing)
 {
     struct listing *l = listing;
@@ -80,7 +102,7 @@ static void write_line(struct stat *st, void *listing)
     buf_add(l->out, st->name, st->name_len);
     buf_addc(l->out, ' ');
     if (st->kind == KIND_STRING) {
-        buf_add(l->out, st->string, st->string_len);
+        add_as_one_line(l->out, st->string);
         return;
     }
 

@@ -53,10 +53,19 @@ static void test_lines_are_sorted_whole(void **state)
     stat_set(stats_int(s, "a"), -2);
     stat_set_double(stats_double(s, "a-b"), 12);
     stats_string(s, "Z", str_c("text with\nlines"));
-    assert_vars(s, "Z text with\nlines\na -2\na-b 12.0\na_b 1");
+    assert_vars(s, "Z text with\\nlines\na -2\na-b 12.0\na_b 1");
     stats_string(s, "Z", STR("other"));
     stats_int(s, "0");
     assert_vars(s, "0 0\nZ other\na -2\na-b 12.0\na_b 1");
+    stats_free(s);
+}
+
+static void test_strings_stay_on_their_line(void **state)
+{
+    (void)state;
+    struct stats *s = stats_new();
+    stats_string(s, "a\nb 1", STR("\r\x1b[2J\t\\ \xc2\x85 \xe2\x80\xa8 \xc3\xbc \xe2"));
+    assert_vars(s, "a_b_1 \\u000d\\u001b[2J\t\\ \\u0085 \\u2028 \xc3\xbc \xe2");
     stats_free(s);
 }
 
@@ -509,6 +518,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_lines_are_sorted_whole),
+        cmocka_unit_test(test_strings_stay_on_their_line),
         cmocka_unit_test(test_names_are_normalised_if_tracked),
         cmocka_unit_test(test_gauges_are_asked_and_first_wins),
         cmocka_unit_test(test_timers),
