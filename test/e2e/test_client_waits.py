@@ -49,6 +49,12 @@ class ClientWaitsTest(unittest.TestCase):
             self.assertIn("Timed out", self.aurora(f"{line} --timeout 0.5", status=9))
         self.assertIn("not a duration", self.aurora("job scale KEY 2 --timeout soon", status=2))
 
+    def test_restart_of_a_service_that_crashes_before_its_first_check(self):
+        self.aurora("job run KEY", {"command": "exit 7", "ports": ["http"], "health": {"path": "/"}}, status=4)
+        text = self.aurora("job restart --timeout=5m KEY")
+        self.assertRegex(text, "Instance 0 did not stay up: .*status 7")
+        self.assertIn("threshold reached", text)
+
     def test_timeout_with_a_scheduler_that_hangs(self):
         self.cluster.scheduler.popen.send_signal(signal.SIGSTOP)
         self.addCleanup(self.cluster.scheduler.popen.send_signal, signal.SIGCONT)

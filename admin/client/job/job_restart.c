@@ -66,7 +66,10 @@ struct watched {
     int failures;
     enum { WAITING, RUNNING, HEALTHY, FAILED } state;
     int64_t running_since;
-    struct str old_task, task; /* before the restart; the one that runs since */
+    struct str old_task; /* the active one before the restart */
+    bool is_replaced;    /* old_task had an agent; otherwise the restart only starts it */
+    bool is_batch;
+    struct str task; /* the one that runs since */
 };
 
 /* The instances of this round. Those that fail are tried again in the next one. */
@@ -85,27 +88,81 @@ static const struct api_scheduled_task *task_of(const struct tasks *active, int3
     return NULL;
 }
 
-static void look(struct watched *w, const struct tasks *active, int64_t now, int64_t start)
+/* The last message of a task that has exited by itself, or unset. */
+static struct str exit_message(struct cluster *c, struct str task_id, struct arena *a)
+{
+    struct api_task_query query = { .has_task_ids = true, .n_task_ids = 1, .task_ids = &task_id };
+    struct api_get_tasks_without_configs_args args = { &query };
+    struct api_response *r;
+    if (rpc_call(c, API_METHOD_GET_TASKS_WITHOUT_CONFIGS, &args, RPC_REPEAT, a, &r) || !r->result)
+        return (struct str){ 0 };
+    const struct api_schedule_status_result *found = r->result->schedule_status_result;
+    if (!found || !found->n_tasks) return (struct str){ 0 };
+
+    const struct api_scheduled_task *t = found->tasks;
+    if (t->status != API_SCHEDULE_STATUS_FAILED && t->status != API_SCHEDULE_STATUS_FINISHED) return (struct str){ 0 };
+    struct str message = t->n_task_events ? t->task_events[t->n_task_events - 1].message : (struct str){ 0 };
+    return message.n ? message : STR("The task has exited");
+}
+
+/* `why` may be unset. */
+static void give_up(struct watched *w, struct str why)
+{
+    w->state = FAILED;
+    warn("Instance %d did not stay up%s%s", w->id, why.n ? ": " : "", one_line(why));
+}
+
+/* `t` is the instance's active task, or NULL. */
+static void look_at_waiting(struct cluster *c, struct watched *w, const struct api_scheduled_task *t, struct arena *a)
+{
+    /* A batch instance has ended between two looks, and gets no successor. */
+    if (!t && w->is_batch) give_up(w, STR("The task has ended"));
+    if (!t) return;
+
+    bool is_old = str_eq(t->assigned_task->task_id, w->old_task);
+    if (is_old && w->is_replaced) return;
+
+    /* A task that crashes before its first health check is never RUNNING. Only its successor tells of it. */
+    bool follows_restart = w->is_replaced && str_eq(t->ancestor_id, w->old_task);
+    if (!is_old && !follows_restart && t->ancestor_id.p) {
+        struct str why = exit_message(c, t->ancestor_id, a);
+        if (why.p) {
+            give_up(w, why);
+            return;
+        }
+    }
+
+    if (t->status != API_SCHEDULE_STATUS_RUNNING) return;
+    w->state = RUNNING;
+    w->running_since = client_now_ms();
+    w->task = arena_str(&client.arena, t->assigned_task->task_id);
+    note("Instance %d is running", w->id);
+}
+
+static void look(struct cluster *c, struct watched *w, const struct tasks *active, int64_t start, struct arena *a)
 {
     const struct api_scheduled_task *t = task_of(active, w->id);
-    struct str task = t ? t->assigned_task->task_id : (struct str){ 0 };
-    bool running = t && t->status == API_SCHEDULE_STATUS_RUNNING;
-    if (w->state == WAITING && running && !str_eq(task, w->old_task)) {
-        w->state = RUNNING;
-        w->running_since = now;
-        w->task = arena_str(&client.arena, task);
-        note("Instance %d is running", w->id);
-    } else if (w->state == WAITING && now - start > PATIENCE_MS) {
-        w->state = FAILED;
-    } else if (w->state == RUNNING && (!running || !str_eq(task, w->task))) {
-        w->state = FAILED;
+    if (w->state == WAITING) look_at_waiting(c, w, t, a);
+    if (w->state == FAILED) return;
+
+    int64_t now = client_now_ms();
+    bool is_overdue = now - start > PATIENCE_MS;
+    if (w->state == WAITING) {
+        if (is_overdue) give_up(w, STR("It does not run yet"));
+        return;
     }
-    if (w->state == RUNNING && running && task_api_unhealthy(t)) {
-        w->running_since = now; /* it must be healthy for the whole watch */
-        if (now - start > PATIENCE_MS) w->state = FAILED;
+
+    if (!t || t->status != API_SCHEDULE_STATUS_RUNNING || !str_eq(t->assigned_task->task_id, w->task)) {
+        give_up(w, exit_message(c, w->task, a));
+        return;
     }
-    if (w->state == RUNNING && now - w->running_since >= o.watch_secs * 1000) w->state = HEALTHY;
-    if (w->state == FAILED) warn("Instance %d did not stay up", w->id);
+
+    /* It must be healthy for the whole watch. */
+    if (task_api_unhealthy(t)) w->running_since = now;
+    if (task_api_unhealthy(t) && is_overdue)
+        give_up(w, STR("Its health check fails"));
+    else if (now - w->running_since >= o.watch_secs * 1000)
+        w->state = HEALTHY;
 }
 
 /* Waits until each instance of the batch has run for long enough, or has failed. */
@@ -118,7 +175,7 @@ static enum status watch(struct cluster *c, struct watched *batch, uint32_t n)
         enum status st = tasks_of_job(c, &o.key, true, false, &a, &active);
         done = 0;
         for (uint32_t i = 0; i < n && !st; i++) {
-            if (batch[i].state < HEALTHY) look(&batch[i], &active, client_now_ms(), start);
+            if (batch[i].state < HEALTHY) look(c, &batch[i], &active, start, &a);
             done += batch[i].state >= HEALTHY;
         }
         arena_release(&a);
@@ -138,11 +195,11 @@ static enum status restart(struct cluster *c, struct watched *batch, uint32_t n)
     struct api_restart_shards_args args = { .job = &o.key.job, .has_shard_ids = true, .n_shard_ids = n };
     args.shard_ids = ARENA_ARRAY(&client.arena, int32_t, n);
     for (uint32_t i = 0; i < n && !st; i++) {
-        /* A task that has no agent yet is started, not replaced. */
         const struct api_scheduled_task *t = task_of(&active, batch[i].id);
-        bool is_replaced = t && status_in(t->status, TASKS_SLAVE_ASSIGNED);
         batch[i].state = WAITING;
-        batch[i].old_task = is_replaced ? t->assigned_task->task_id : (struct str){ 0 };
+        batch[i].old_task = t ? t->assigned_task->task_id : (struct str){ 0 };
+        batch[i].is_replaced = t && status_in(t->status, TASKS_SLAVE_ASSIGNED);
+        batch[i].is_batch = t && t->assigned_task->task && !t->assigned_task->task->is_service;
         args.shard_ids[i] = batch[i].id;
     }
     struct api_response *r;
