@@ -1,5 +1,6 @@
 /* exportJob and exportJobVersion: a version, a cron template, the active tasks of a job, or else what its record says,
  * as a job file. */
+#include "core/base/text.h"
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
@@ -41,6 +42,20 @@ static bool has_prefix(struct str text, struct str prefix)
     return text.n >= prefix.n && memcmp(text.p, prefix.p, prefix.n) == 0;
 }
 
+static bool is_revert(struct command *c, const struct api_stored_job_version *v)
+{
+    if (v->origin != API_VERSION_ORIGIN_UNKNOWN) return v->origin == API_VERSION_ORIGIN_REVERT;
+
+    /* Of a version that an earlier release stored, only the message tells. It must be exactly that of revertJob. */
+    struct str rest = v->info->message;
+    if (!has_prefix(rest, STR(REVERT_MESSAGE))) return false;
+    rest = (struct str){ rest.p + STR(REVERT_MESSAGE).n, rest.n - STR(REVERT_MESSAGE).n };
+    int64_t number;
+    if (!text_parse_i64(str_cut(&rest, ':'), &number) || number < 1 || number >= v->info->number) return false;
+    const struct api_stored_job_version *restored = store_job_version(c->s->store, v->job->key, (int32_t)number);
+    return !restored || release_matches(restored, v->job);
+}
+
 /* The stored version whose update settings are the job's, or NULL. A revert runs without canaries and pauses, so the
  * settings of the version that it restored take the place of its own. */
 static const struct api_stored_job_version *version_with_settings(struct command *c, const struct api_job_key *key,
@@ -50,8 +65,7 @@ static const struct api_stored_job_version *version_with_settings(struct command
     struct job_versions all = store_job_versions(c->s->store, key);
     for (uint32_t i = 0; own && i < all.n; i++) {
         const struct api_stored_job_version *v = all.v[i];
-        bool is_revert = has_prefix(v->info->message, STR(REVERT_MESSAGE));
-        if (v->info->number <= number && !is_revert && release_matches(v, own->job)) return v;
+        if (v->info->number <= number && !is_revert(c, v) && release_matches(v, own->job)) return v;
     }
     return own;
 }

@@ -98,7 +98,12 @@ void cmd_get_job_history(struct command *c)
         *shown = *(struct api_job_version *)thrift_clone(&api_job_version_desc, all.v[i]->info, c->a);
         shown->has_changes = false;
         shown->n_changes = 0;
-        THRIFT_SET(shown, available, release_was_available(record, shown->number));
+
+        /* The record knows a scaling of release 0.2.0 by the version that was scaled. */
+        int32_t scaled = all.v[release_before_scaling(&all, i)]->info->number;
+        THRIFT_SET(shown, available,
+                   release_was_available(record, shown->number) || release_was_available(record, scaled));
+
         const struct api_stored_job_version *replaced = replaced_version(&all, i);
         if (!replaced) continue;
 
@@ -114,7 +119,7 @@ void cmd_get_job_history(struct command *c)
     }
 
     const struct api_stored_job_version *previous = previous_release(c->s, record, &all);
-    if (record->release) THRIFT_SET(result, current, record->release);
+    if (record->release) THRIFT_SET(result, current, release_shown(c->s, record));
     if (previous) THRIFT_SET(result, previous, previous->info->number);
     command_result(c)->job_history_result = result;
 }
@@ -216,6 +221,8 @@ void cmd_revert_job(struct command *c)
                                     STR_ARG(args->message));
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
+    c->is_revert = true;
     deployment_of_release(c, *v->job, v, keeps_size ? record : NULL, message, false);
+    c->is_revert = false;
     if (c->response->response_code == API_RESPONSE_CODE_OK) command_note(c, message.p);
 }

@@ -254,16 +254,6 @@ static void derive_wanted_state(struct derivation *d)
 
 /* ---------------- releases ---------------- */
 
-/* Earlier releases stored each scaling as a version, with the update settings of whichever version came before. */
-static bool is_only_a_scaling(const struct derivation *d, uint32_t at)
-{
-    const struct api_stored_job_version *v = d->versions.v[at];
-    if (v->info->update_id.p || v->replaced) return false;
-    while (++at < d->versions.n)
-        if (!d->versions.v[at]->info->has_failure) return release_matches(d->versions.v[at], v->job);
-    return false;
-}
-
 /* Of a terminal task: it succeeded, passed its watch, or ran without a failure until it was stopped. */
 static bool speaks_for_version(const struct sched *s, const struct task *t, const struct api_stored_job_version *v)
 {
@@ -307,17 +297,14 @@ static void derive_releases(struct derivation *d)
     for (uint32_t at = 0; at < d->n_new_versions; at++) {
         const struct api_stored_job_version *v = d->versions.v[at];
         if (v->info->timestamp_ms > r->newest_release_ms) r->newest_release_ms = v->info->timestamp_ms;
-        if (!v->info->has_failure && !is_only_a_scaling(d, at) && seems_to_have_run(d, v))
-            release_set_available(r, v->info->number);
+        bool is_scaling = release_before_scaling(&d->versions, at) != at;
+        if (!v->info->has_failure && !is_scaling && seems_to_have_run(d, v)) release_set_available(r, v->info->number);
     }
 
     /* The job's release is the one that was scaled. */
-    for (uint32_t at = 0; at < d->n_new_versions; at++) {
-        if (d->versions.v[at]->info->number != r->release || !is_only_a_scaling(d, at)) continue;
-        uint32_t before = at + 1;
-        while (d->versions.v[before]->info->has_failure) before++;
-        r->release = d->versions.v[before]->info->number;
-    }
+    for (uint32_t at = 0; at < d->n_new_versions; at++)
+        if (d->versions.v[at]->info->number == r->release)
+            r->release = d->versions.v[release_before_scaling(&d->versions, at)]->info->number;
 }
 
 /* ---------------- the whole ---------------- */

@@ -83,6 +83,11 @@ void release_set_option(struct sched *s, const struct api_job_key *key, struct a
 
 /* Whether two jobs are the same, apart from their number of instances. */
 bool release_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
+/* Release 0.2.0 stored each scaling as a version, with the update settings of whichever version came before. Returns
+ * the index of the version that all->v[at] has only scaled, or else `at`. */
+uint32_t release_before_scaling(const struct job_versions *all, uint32_t at);
+/* The version that users see as the job's: that of the record, or the last such scaling of it. */
+int32_t release_shown(const struct sched *s, const struct api_job_record *r);
 /* For how long an instance must stay available. `v` may be NULL. */
 int32_t release_watch_ms(const struct api_stored_job_version *v);
 bool release_was_available(const struct api_job_record *r, int32_t number);

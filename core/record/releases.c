@@ -32,6 +32,29 @@ bool release_matches(const struct api_stored_job_version *v, const struct api_jo
     return has_task_config(v, job->task_config);
 }
 
+uint32_t release_before_scaling(const struct job_versions *all, uint32_t at)
+{
+    assert(at < all->n);
+    for (uint32_t before = at + 1; before < all->n; before++) {
+        /* A scaling had no update, and the releases that stored one did not note what a version replaced. */
+        const struct api_stored_job_version *v = all->v[at];
+        if (v->info->update_id.p || v->replaced) break;
+
+        if (all->v[before]->info->has_failure) continue;
+        if (!release_matches(all->v[before], v->job)) break;
+        at = before;
+    }
+    return at;
+}
+
+int32_t release_shown(const struct sched *s, const struct api_job_record *r)
+{
+    struct job_versions all = store_job_versions(s->store, r->key);
+    for (uint32_t i = 0; i < all.n && all.v[i]->info->number > r->release; i++)
+        if (all.v[release_before_scaling(&all, i)]->info->number == r->release) return all.v[i]->info->number;
+    return r->release;
+}
+
 int32_t release_of_tasks(const struct job *j, const struct job_versions *all)
 {
     const struct config *configs[MAX_CONFIGS];
@@ -184,6 +207,7 @@ struct api_stored_job_version *release_draft(struct command *c, struct api_job_c
     *v->job = job;
     v->info = ARENA_NEW(c->a, struct api_job_version);
     THRIFT_SET(v->info, timestamp_ms, c->s->wall_ms);
+    THRIFT_SET(v, origin, c->is_revert ? API_VERSION_ORIGIN_REVERT : API_VERSION_ORIGIN_DEPLOYMENT);
     if (!str_eq(c->ev->command.user, STR("UNSECURE"))) v->info->user = c->ev->command.user;
     if (!c->deployment) return v;
 

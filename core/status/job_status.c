@@ -244,7 +244,7 @@ static void describe_record(struct inquiry *q, const struct api_job_record *reco
     THRIFT_SET(r, watch_ms, release_watch_ms(v));
     struct str deadline = metadata_value(v ? v->metadata : NULL, v ? v->n_metadata : 0, STR(OPTION_PROGRESS_DEADLINE));
     if (deadline.p) THRIFT_SET(r, progress_deadline_ms, option_positive(deadline));
-    if (record->release) THRIFT_SET(r, version, record->release);
+    if (record->release) THRIFT_SET(r, version, release_shown(q->s, record));
     THRIFT_SET(r, runs, ARENA_ARRAY(q->a, struct api_job_run, record->n_runs));
     for (; r->n_runs < record->n_runs; r->n_runs++) r->runs[r->n_runs] = run_describe(&record->runs[r->n_runs], q->a);
 }

@@ -37,6 +37,13 @@ struct KeptAnswer {
   4: binary response
 }
 
+enum VersionOrigin {
+  /** Releases up to 0.3.0 do not store it. */
+  UNKNOWN = 0,
+  DEPLOYMENT = 1,
+  REVERT = 2
+}
+
 /** See core/store/job_versions.h. */
 struct StoredJobVersion {
   1: api.JobVersion info
@@ -47,6 +54,7 @@ struct StoredJobVersion {
   /** The version that was running before it, and with how many instances. 0: unknown. */
   5: optional i32 replaced
   6: optional i32 replacedInstances
+  7: optional VersionOrigin origin
 }
 
 enum JobKind {

@@ -589,6 +589,71 @@ static void job_that_an_older_leader_has_started_stays_up(void **state)
     arena_release(&a);
 }
 
+/* A version as an earlier release stores it: the job of version `like`, with 3 instances. */
+static void add_old_version(struct rig *r, int32_t number, int32_t like, const char *message)
+{
+    struct api_job_configuration job = *store_job_version(r->s->store, &web, like)->job;
+    job.instance_count = 3;
+    struct api_job_version info = { .message = str_c(message) };
+    THRIFT_SET(&info, number, number);
+    THRIFT_SET(&info, timestamp_ms, r->s->wall_ms);
+    assert_int_equal(
+        store_apply_job_version(r->s->store, &(struct api_stored_job_version){ .info = &info, .job = &job }), 0);
+}
+
+static void scalings_of_0_2_are_labelled_like_their_version(void **state)
+{
+    struct rig *r = *state;
+    web_create(r, 3, 1);
+    web_run(r, MINUTE);
+    add_old_version(r, 2, 1, "Scaled from 1 to 2");
+    add_old_version(r, 3, 1, "Scaled from 2 to 3");
+    fail_over_with_record(r, NULL);
+    web_run(r, 1000);
+    assert_int_equal(history(r)->current, 3);
+    assert_int_equal(status(r)->version, 3);
+    assert_false(history(r)->has_previous);
+
+    update(r, 3, 2, PACE(1));
+    assert_int_equal(history(r)->current, 4);
+    for (int i = 0; i < 4; i++) assert_true(history(r)->versions[i].available);
+}
+
+static const char *exported_version(struct rig *r, int version)
+{
+    char args[200];
+    (void)snprintf(args, sizeof(args), "{\"job\":" KEY ",\"version\":%d}", version);
+    return rig_call_json(r, "exportJobVersion", args)->result->export_job_result->file.p;
+}
+
+static void message_does_not_change_an_export(void **state)
+{
+    struct rig *r = *state;
+    web_create(r, 3, 1);
+    update(r, 3, 2, PACE(1));
+    update(r, 3, 3, PACE(1));
+    ACCEPTS(r, "startJobUpdate",
+            "{\"message\":\"Revert to version 2\",\"request\":{\"instanceCount\":3,\"settings\":{" PACE(
+                3) "},"
+                   "\"taskConfig\":{\"job\":" KEY ",\"owner\":{\"user\":\"user\"},"
+                   "\"executorConfig\":{\"name\":\"shell\",\"data\":\"true\"}%s}}}",
+            web_version(r, 2));
+    web_run(r, MINUTE);
+    assert_non_null(strstr(exported_version(r, 4), "\"updateGroupSize\": 3"));
+
+    /* A real revert is known as one, also if its message is too long for the usual prefix. */
+    ACCEPTS(r, "revertJob", "{\"job\":" KEY ",\"version\":3,\"message\":\"%0*d\"}", LIMIT_AUDIT_MESSAGE, 0);
+    web_run(r, MINUTE);
+    assert_int_equal(store_job_version(r->s->store, &web, 5)->origin, API_VERSION_ORIGIN_REVERT);
+
+    /* Of earlier releases, the exact message counts. The versions that are added here have the default batch of 1. */
+    add_old_version(r, 6, 4, "Revert to version 4: too slow");
+    assert_non_null(strstr(exported_version(r, 6), "\"updateGroupSize\": 3"));
+    add_old_version(r, 7, 4, "Revert to version 4, in smaller batches");
+    assert_non_null(strstr(exported_version(r, 7), "\"updateGroupSize\": 1"));
+    fail_over_with_record(r, NULL);
+}
+
 static void releases_of_an_older_leader_are_adopted(void **state)
 {
     struct rig *r = *state;
@@ -723,6 +788,8 @@ int main(void)
         RIG_TEST(tasks_of_an_earlier_job_do_not_outdate_the_record),
         RIG_TEST(job_that_an_older_leader_has_started_stays_up),
         RIG_TEST(releases_of_an_older_leader_are_adopted),
+        RIG_TEST(scalings_of_0_2_are_labelled_like_their_version),
+        RIG_TEST(message_does_not_change_an_export),
         RIG_TEST(runs_of_an_older_leader_are_derived),
         RIG_TEST(verdicts_are_no_events_while_the_group_has_an_older_scheduler),
         cmocka_unit_test(stopped_jobs_are_limited),
