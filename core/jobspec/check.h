@@ -32,7 +32,13 @@ void check_shell_commands(const struct api_task_config *task, const struct api_c
                           struct jobspec_report *report);
 void check_docker_parameters(const struct api_task_config *task, struct jobspec_report *report);
 
+/* check_variables.c: only warnings, for any task. */
+void check_variable_names(const struct api_task_config *task, const struct api_command_task *command,
+                          struct jobspec_report *report);
+
 /* check_files.c */
+/* `at` may be NULL. */
+bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count);
 bool check_files(struct checked_task *t);
 bool check_checksums(const struct checked_task *t);
 bool check_docker_volumes(const struct checked_task *t);

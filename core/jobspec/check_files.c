@@ -66,13 +66,18 @@ static bool check_mount(const struct checked_task *t, const struct api_task_file
            report_error(r, NULL, "files: \"mount\" of %s %s (got %s)", name, problem, report_quote(r, file->mount));
 }
 
+bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count)
+{
+    if (count <= LIMIT_TASK_FILES) return true;
+    return report_error(r, at, "files must have at most %d entries (got %u); use \"fetch\" for an archive",
+                        LIMIT_TASK_FILES, count);
+}
+
 bool check_files(struct checked_task *t)
 {
     const struct api_command_task *c = t->command;
     struct jobspec_report *r = t->report;
-    if (c->n_files > LIMIT_TASK_FILES)
-        return report_error(r, NULL, "files must have at most %d entries (got %u); use \"fetch\" for an archive",
-                            LIMIT_TASK_FILES, c->n_files);
+    if (!check_file_count(r, NULL, c->n_files)) return false;
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < c->n_files; i++) bytes += c->files[i].text.n;
     if (bytes > LIMIT_TASK_FILE_BYTES)

@@ -62,6 +62,18 @@ static bool check_arguments(struct checked_task *t, const char *where, const str
     return true;
 }
 
+/* Only the agent sees the image, so this goes by the first argument: a program, not an option or a subcommand. */
+static bool starts_with_program(const struct api_command_task *c)
+{
+    static const char *const programs[] = { "sh",   "bash", "echo",   "env",     "cat",  "ls",  "sleep",
+                                            "node", "npm",  "python", "python3", "ruby", "php", "java" };
+    if (!c->n_arguments) return false;
+    struct str first = c->arguments[0];
+    for (size_t i = 0; i < sizeof(programs) / sizeof(*programs); i++)
+        if (str_eq(first, str_c(programs[i]))) return true;
+    return first.n && first.p[0] == '/' && strstr(first.p, "bin/");
+}
+
 /* `where` is empty for the main process. */
 static bool check_process(struct checked_task *t, const char *where, const struct api_command_task *c, bool has_image)
 {
@@ -75,6 +87,12 @@ static bool check_process(struct checked_task *t, const char *where, const struc
     if (!c->command.p && !has_image) return report_error(r, NULL, "%s\"command\" is required without an image", where);
     if (c->n_entrypoint && !str_trim(c->entrypoint[0]).n)
         return report_error(r, NULL, "%s\"entrypoint\" must start with a program", where);
+
+    if (!t->plan->in_docker && !c->n_entrypoint && starts_with_program(c))
+        report_warning(r, NULL,
+                       "%sargs: with \"image\", %s does not replace the image's program, but becomes its argument; to "
+                       "run it, use \"entrypoint\"",
+                       where, report_quote(r, c->arguments[0]));
 
     for (uint32_t i = 0; i < c->n_environment && r->n_warnings < LIMIT_JOB_WARNINGS; i++) {
         struct placeholder p;

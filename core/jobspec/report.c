@@ -42,8 +42,11 @@ bool report_mismatch(struct draft *d, const struct field *f, const struct node *
 {
     struct buf got = { 0 };
     json_layout(&got, utf8_cut(n->source, QUOTED_BYTES), LAYOUT_PYTHON, 0);
-    report_error(d->report, n, "field \"%s\" must be %s (got %s%s)", f->name, expected, buf_cstr(&got),
-                 n->source.n > QUOTED_BYTES ? "..." : "");
+    const char *advice = "";
+    if (strcmp(f->name, "command") == 0 && n->kind == NODE_ARRAY)
+        advice = "; a shell reads it. For a list of words, use \"args\" or \"entrypoint\" with an image";
+    report_error(d->report, n, "field \"%s\" must be %s (got %s%s)%s", f->name, expected, buf_cstr(&got),
+                 n->source.n > QUOTED_BYTES ? "..." : "", advice);
     buf_release(&got);
     return false;
 }
@@ -89,12 +92,31 @@ static const char *suggest_name(struct str typed, const char *const *known)
     return best;
 }
 
+/* What takes the place of a job's field that other tools have, or NULL. */
+static const char *advice_for_field(struct str typed)
+{
+    static const char *const advice[][2] = {
+        { "user", "a command runs as the job's role, and with \"docker\" as the image's user" },
+        { "healthcheck", "write \"health\", with \"path\" or \"command\"" },
+        { "depends_on", "the jobs of a file are deployed in their order, each when the one before is available" },
+    };
+    for (size_t i = 0; i < sizeof(advice) / sizeof(*advice); i++)
+        if (str_eq(typed, str_c(advice[i][0]))) return advice[i][1];
+    return NULL;
+}
+
 void report_unknown_fields(struct draft *d, const struct field *f, const struct node *object, const char *const *known)
 {
     for (const struct node *n = object->first; n; n = n->next) {
         const char *const *match = known;
         while (*match && !str_eq(n->name, str_c(*match))) match++;
         if (*match) continue;
+
+        const char *advice = f ? NULL : advice_for_field(n->name);
+        if (advice) {
+            report_error(d->report, n, "unknown field %s; %s", report_quote(d->report, n->name), advice);
+            return;
+        }
 
         const char *meant = suggest_name(n->name, known);
         report_error(d->report, n, "unknown field %s%s%s", report_quote(d->report, n->name),

@@ -1,6 +1,6 @@
 /* The field `files`. The rules for paths and sizes are in check_files.c. */
 #include "core/base/textfile.h"
-#include "core/jobspec/field.h"
+#include "core/jobspec/check.h"
 
 /* The content is copied byte for byte: some formats need their CRLF. Most Linux programs do not, hence the warnings. */
 static struct str read_from(struct draft *d, const struct node *from, struct str path)
@@ -87,8 +87,14 @@ static void read_files(struct draft *d, const struct field *f, const struct node
         report_mismatch(d, f, n, f->type->expected);
         return;
     }
-    for (const struct node **entry = entries_by_name(d, n); *entry && !d->report->error.text.p; entry++)
-        read_file(d, *entry);
+
+    /* Counted first, so that no file is opened in vain. */
+    const struct node **entries = entries_by_name(d, n);
+    uint32_t count = 0;
+    while (entries[count]) count++;
+    if (!check_file_count(d->report, n, count)) return;
+
+    for (uint32_t i = 0; i < count && !d->report->error.text.p; i++) read_file(d, entries[i]);
 }
 
 static void write_files(const struct draft *d, const struct field *f, struct buf *out)

@@ -1,14 +1,30 @@
 /* The field `ports`: a list of names, or an object that also has the details of each port. */
 #include "core/jobspec/field.h"
 
+/* Docker's "8080:80", perhaps with an address before it and a protocol after it. */
+static bool is_port_mapping(struct str text, int64_t *ret_host, int64_t *ret_container)
+{
+    struct str host = { 0 }, container = { 0 };
+    for (struct str rest = str_cut(&text, '/'); rest.n;) {
+        host = container;
+        container = str_cut(&rest, ':');
+    }
+    return text_parse_i64(host, ret_host) && text_parse_i64(container, ret_container);
+}
+
 static void read_names(struct draft *d, const struct field *f, const struct node *n)
 {
     for (const struct node *item = first_item(n); item; item = next_item(n, item)) {
         struct str name = read_word(d, f, item);
         if (d->report->error.text.p) return;
 
-        int64_t number;
-        if (text_parse_i64(name, &number) || strpbrk(name.p, ":="))
+        int64_t number, host, container;
+        if (is_port_mapping(name, &host, &container))
+            report_warning(d->report, item,
+                           "%s in \"ports\" is only a name, and maps no port; write \"ports\": {\"http\": "
+                           "{\"host\": %lld, \"container\": %lld}}",
+                           report_quote(d->report, name), (long long)host, (long long)container);
+        else if (text_parse_i64(name, &number) || strpbrk(name.p, ":="))
             report_warning(d->report, item, "%s in \"ports\" is only a name; the scheduler chooses the port number",
                            report_quote(d->report, name));
         else if (!name.n || item->kind != NODE_STRING || strpbrk(name.p, ",; "))

@@ -172,6 +172,22 @@ const struct field_type field_type_image = { "an image such as \"nginx:1.27\", o
 
 /* ---- volumes ---- */
 
+/* Docker would create a volume of this name. Mesos takes it for a path in the sandbox, which is right only for what the
+ * job puts there. */
+static void warn_of_named_volume(struct draft *d, const struct node *job, const struct node *item, struct str name)
+{
+    if (!name.n || strchr(name.p, '/') || given_field(job, "fetch")) return;
+    if (given_field(job, "data") && str_eq(name, STR("data"))) return;
+    for (uint32_t i = 0; i < d->command->n_files; i++) {
+        struct str path = d->command->files[i].path;
+        if (str_eq(str_cut(&path, '/'), name)) return;
+    }
+    report_warning(d->report, item,
+                   "%s in \"volumes\" is a path in the sandbox, not a named volume, and keeps no data; \"data\" is a "
+                   "volume that the scheduler creates",
+                   report_quote(d->report, name));
+}
+
 static void read_volumes(struct draft *d, const struct field *f, const struct node *n)
 {
     static const char *const known[] = { "host", "container", "mode", NULL };
@@ -199,6 +215,7 @@ static void read_volumes(struct draft *d, const struct field *f, const struct no
         bool has_paths = volume->host_path.n && volume->container_path.n &&
                          (mode.n || strcasecmp(volume->container_path.p, "ro") != 0);
         if (!has_paths) report_mismatch(d, f, item, f->type->expected);
+        if (mesos) warn_of_named_volume(d, n->parent, item, volume->host_path);
         volume->has_mode = true;
         volume->mode = read_only ? API_MODE_RO : API_MODE_RW;
     }

@@ -208,6 +208,11 @@ static void test_likely_mistakes_get_one_warning(void **state)
         { "'ports':'http','command':'x %host_port:http%'", "use it in a template file" },
         { RUN "'ports':'http','health':{'command':'x %port:http%'}", "health.command: '%port:http%' is not" },
         { RUN "'ports':'http','sidecars':{'s':{'command':'x %port:http%'}}", "sidecar 's': command: '%port:http%'" },
+        { IMAGE "'args':['echo','hello']", "'echo' does not replace the image" },
+        { IMAGE "'args':['/usr/bin/x']", "use 'entrypoint'" },
+        { RUN "'env':{'a.b':'1'}", "'a.b' is dropped by most shells" },
+        { RUN "'secrets':{'IFS':'x'}", "'IFS' is overwritten" },
+        { RUN "'sidecars':{'s':{'command':'y','env':{'aurora_user':'1'}}}", "sidecar 's': the variable 'aurora_user'" },
         { IMAGE "'args':'--port 80'", "is read as one argument" },
         { IMAGE "'ports':{'http':{'container':80}}", "cannot listen on port 80" },
         { RUN "'files':{'a':{'text':'%host% %host%'}}", "only with 'template': true" },
@@ -218,6 +223,8 @@ static void test_likely_mistakes_get_one_warning(void **state)
         assert_contains(report.warnings[0].text.p, cases[i][1]);
     }
     task_of("'ports':'http','command':'date +%H%M %host% %port:other%'");
+    assert_int_equal(report.n_warnings, 0);
+    task_of(IMAGE "'args':['server','/data'],'env':{'a.b':'1'},'files':{'c/d':{'text':''}},'volumes':['c:/c','/a:/a']");
     assert_int_equal(report.n_warnings, 0);
     assert_false(accepts(RUN "'ports':{'http':8080}") || report.n_warnings);
 }
