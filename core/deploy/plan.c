@@ -8,6 +8,7 @@
 #include "core/quota/idle_volumes.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
+#include "core/store/volume_records.h"
 #include "core/thrift/task_data.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_options.h"
@@ -130,6 +131,18 @@ static void warn_of_another_run(const struct deployment *d, struct command *c)
         command_warn(c, STR("the batch job is unchanged and has run before; applying the file will run it again"));
 }
 
+static void warn_of_volume_limit(const struct deployment *d, struct command *c)
+{
+    if (!task_data_mb(d->config->api)) return;
+    uint32_t stored = store_volume_count(c->s->store), needed = 0;
+    for (int32_t instance = 0; instance < d->job->instance_count; instance++)
+        needed += !store_first_instance_volume(c->s->store, d->job->key, instance);
+    if (!needed || stored + needed <= LIMIT_VOLUMES) return;
+    command_warn(
+        c, arena_strf(c->a, "the job needs %s, but the cluster has %u of at most %d; instances without one will wait",
+                      command_count(c, needed, "new volume"), stored, LIMIT_VOLUMES));
+}
+
 static void finish_plan_of_extras(struct command *c, struct api_placement_plan *placement)
 {
     struct api_plan_job_result *plan = c->response->result->plan_job_result;
@@ -169,6 +182,7 @@ void cmd_plan_job(struct command *c)
     plan->quota = plan_quota(&d, c, plan->added);
     add_diffs(&d, c, plan);
     warn_of_another_run(&d, c);
+    if (!plan->rejection.p) warn_of_volume_limit(&d, c);
 
     /* The job may change while the agents are examined. The revision must be that of the diff. */
     command_fix_revision(c);

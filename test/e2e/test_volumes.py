@@ -291,5 +291,13 @@ class VolumesTest(VolumeCase):
         self.assertIn("disk quota exceeded", self.rejection(database(1, tier="preferred")))
 
 
+class LimitTest(VolumeCase):
+    def test_plan_warns_at_the_limit_of_volumes(self):
+        self.start([*FLAGS, "-max_tasks_per_job=6000"])
+        self.assertNotIn("new volumes", self.run_client("job plan KEY", database(1, instances=5000)))
+        self.assertIn("needs 5001 new volumes, but the cluster has 0 of at most 5000",
+                      self.run_client("job plan KEY", database(1, instances=5001)))
+
+
 if __name__ == "__main__":
     unittest.main()
