@@ -234,6 +234,12 @@ static bool is_held_back(struct sched *s, struct explanation *e, const struct ca
     return true;
 }
 
+/* While a task waits for its volume or for a port to be freed, it has booked its own ports. */
+static bool is_explained_task(const struct task *t, void *explanation)
+{
+    return str_eq(t->id, ((const struct explanation *)explanation)->task_id);
+}
+
 static bool candidate_fits(struct sched *s, struct explain_command *x, struct candidate *c)
 {
     const struct request *r = &x->e.request;
@@ -244,7 +250,8 @@ static bool candidate_fits(struct sched *s, struct explain_command *x, struct ca
     (void)filter_offer(&f, x->e.config->api, r, &x->aggregate, &s->config, s->wall_ms, &c->vetoes);
     if (c->vetoes.n && c->vetoes.v[0].type != VETO_INSUFFICIENT_RESOURCES) return false;
 
-    c->port = fixed_port_obstacle(s, x->e.config, c->offer, c->host->host, c->host->slave_id, NULL, NULL, &c->looks);
+    c->port = fixed_port_obstacle(s, x->e.config, c->offer, c->host->host, c->host->slave_id, is_explained_task, &x->e,
+                                  &c->looks);
     if (c->port.port) vetoes_add_port(&c->vetoes, c->port.port->label);
     return !c->vetoes.n;
 }

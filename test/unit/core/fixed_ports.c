@@ -162,6 +162,29 @@ static void an_agent_takes_one_instance_and_the_clash_is_named(void **state)
     assert_null(strstr(explain(r, FIXES(80)), "Wait"));
 }
 
+static void a_task_is_not_in_its_own_way(void **state)
+{
+    struct rig *r = *state;
+    create(r, "web", FIXES(31001) ",'cpus':6" PREFERRED);
+    offer(r, "a", 8);
+    rig_run(r, 3 * SECOND);
+    rig_status(r, "t0", RIG_RUNNING);
+    offer(r, "a", 2);
+
+    /* The successor books the offer, and waits for the resources of its predecessor. */
+    call(r, "applyJob",
+         &(struct api_apply_job_args){ .request = &(struct api_deploy_request){
+                                           .description = job("web", FIXES(31002) ",'cpus':6" PREFERRED) } });
+    rig_run(r, 100);
+    rig_status(r, "t0", RIG_KILLED);
+    rig_run(r, 500);
+    assert_string_equal(rig_tasks(r), "t0 KILLED; t1 PENDING");
+    struct api_explain_args args = { .task_id = arena_str(&arena, rig_task(r, "t1")->id) };
+    const struct api_explain_result *x = call(r, "explain", &args)->result->explain_result;
+    assert_non_null(strstr(x->summary.p, "It has chosen an agent"));
+    assert_null(strstr(x->summary.p, "port 31002"));
+}
+
 static void one_number_serves_tcp_and_udp(void **state)
 {
     struct rig *r = *state;
@@ -343,6 +366,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         PORT_TEST(an_agent_takes_one_instance_and_the_clash_is_named),
         PORT_TEST(one_number_serves_tcp_and_udp),
+        PORT_TEST(a_task_is_not_in_its_own_way),
         PORT_TEST(a_restart_waits_for_one_allocation),
         PORT_TEST(a_wanted_port_is_assigned_to_others_last),
         PORT_TEST(low_ports_are_picked_last),
