@@ -216,6 +216,16 @@ bool filter_host(const struct api_host_attributes *host, const struct api_task_c
     return !vetoes.n;
 }
 
+bool filter_only_dedicated(const struct api_host_attributes *host, const struct api_task_config *config)
+{
+    static const struct aggregate none;
+    struct vetoes of_host = { 0 }, of_job = { 0 };
+    check_dedicated(host, config, &of_host);
+    if (!of_host.n) return false;
+    check_constraints(host, config, &none, &of_job);
+    return !of_job.n;
+}
+
 uint32_t filter_cost(const struct api_task_config *config)
 {
     /* With the highest cost, a step can still find an agent and compare it with a few others. */

@@ -63,6 +63,8 @@ bool veto_is_port(const struct veto *v);
 
 /* Whether the host's attributes admit a task that has no limit constraints. */
 bool filter_host(const struct api_host_attributes *host, const struct api_task_config *config);
+/* Whether the host fails that test only because it is dedicated. */
+bool filter_only_dedicated(const struct api_host_attributes *host, const struct api_task_config *config);
 
 /* Whether the vetoes last as long as the offer is held: none of them depends on what runs elsewhere. */
 bool vetoes_static(const struct vetoes *v);

@@ -109,6 +109,21 @@ uint32_t roster_count_missing(const struct sched *s, const struct api_task_confi
     return x.missing;
 }
 
+static bool count_dedicated(const struct api_host_attributes *host, void *arg)
+{
+    struct tally *x = arg;
+    x->missing += filter_only_dedicated(host, x->config) && host_is_in_service(host) &&
+                  roster_presence(x->s, host) == AGENT_PRESENT;
+    return true;
+}
+
+uint32_t roster_count_dedicated(const struct sched *s, const struct api_task_config *config)
+{
+    struct tally x = { .s = s, .config = config };
+    store_each_host(s->store, count_dedicated, &x);
+    return x.missing;
+}
+
 int32_t roster_give_number(struct sched *s, const struct api_host_attributes *host, int32_t number)
 {
     assert(host_number(host) < 0 && !store_numbered_host(s->store, number));

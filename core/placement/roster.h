@@ -31,6 +31,8 @@ bool roster_wants(const struct sched *s, const struct api_task_config *config, c
 const struct task *roster_task_on(const struct job *j, const struct api_host_attributes *host);
 /* How many hosts should get an instance, and have none. Visits all hosts. */
 uint32_t roster_count_missing(const struct sched *s, const struct api_task_config *config);
+/* How many hosts would get one if they were not dedicated. Visits all hosts. */
+uint32_t roster_count_dedicated(const struct sched *s, const struct api_task_config *config);
 /* Gives the host a number if it has none, which invalidates the pointer. */
 int32_t roster_number(struct sched *s, const struct api_host_attributes *host);
 /* The same with a given number, which no host has. Returns it. */

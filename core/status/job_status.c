@@ -4,6 +4,7 @@
 #include "core/launch/plan.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/pending_groups.h"
+#include "core/placement/roster.h"
 #include "core/record/record.h"
 #include "core/sched/availability.h"
 #include "core/sched/read.h"
@@ -142,6 +143,25 @@ static void count_active(struct inquiry *q, const struct task *t)
     }
 }
 
+/* What the instances that run do not tell. */
+static void add_remarks(struct inquiry *q, const struct api_job_record *record)
+{
+    struct api_job_status_result *r = q->result;
+    if (q->args->n_instances) return;
+
+    const struct api_stored_run *run = run_in_progress(record);
+    if (run && run->outcome == API_JOB_REASON_RUN_FAILED && run->last_exit)
+        r->summary = arena_strf(q->a, "%s The run will fail, because instance %d has no retry left: %.*s", r->summary.p,
+                                run->last_exit->instance_id, STR_ARG(run->last_exit->message));
+
+    const struct job *j = store_job(q->s->store, q->args->job);
+    const struct api_task_config *task = j && job_follows_agents(j) ? record_job(q->s, record).task_config : NULL;
+    uint32_t dedicated = task ? roster_count_dedicated(q->s, task) : 0;
+    if (dedicated)
+        r->summary = arena_strf(q->a, "%s The job skips %u dedicated agent%s.", r->summary.p, dedicated,
+                                dedicated == 1 ? "" : "s");
+}
+
 static void summarize_active(struct inquiry *q)
 {
     struct api_job_status_result *r = q->result;
@@ -208,6 +228,7 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
     else
         summarize_inactive(q, record);
     if (r->active && v.holdup != HOLDUP_NONE) r->summary = arena_strf(q->a, "%s %s", r->summary.p, r->reason.p);
+    add_remarks(q, record);
 }
 
 /* ---------------- the job ---------------- */

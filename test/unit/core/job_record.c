@@ -454,6 +454,16 @@ static void outcome_survives_pruning_and_failovers(void **state)
     assert_null(status(r));
 }
 
+static void open_run_tells_of_its_failed_instance(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "web", 3, "");
+    launch(r, 0, 2);
+    assert_string_equal(status(r)->summary.p, "3 of 3 instances running.");
+    report(r, 1, RIG_FAILED);
+    assert_non_null(strstr(status(r)->summary.p, "running. The run will fail, because instance 1 has no retry left"));
+}
+
 static void killed_pending_instance_is_no_success(void **state)
 {
     struct rig *r = *state;
@@ -780,6 +790,7 @@ int main(void)
         RIG_TEST(failed_deployments_never_displace_the_running_release),
         RIG_TEST(outcome_survives_pruning_and_failovers),
         RIG_TEST(killed_pending_instance_is_no_success),
+        RIG_TEST(open_run_tells_of_its_failed_instance),
         RIG_TEST(overrunning_cron_job_needs_attention),
         RIG_TEST(only_the_last_runs_are_kept),
         RIG_TEST(crash_every_six_minutes_needs_attention_until_it_ends),

@@ -103,6 +103,22 @@ static void a_full_agent_counts_also_for_a_new_leader(void **state)
     finish(&r);
 }
 
+static void status_counts_the_dedicated_agents(void **state)
+{
+    (void)state;
+    struct rig r;
+    start(&r, 10);
+    rig_offer(&r, "a1", 4, 1000, 1000, "rack=a");
+    rig_offer(&r, "a2", 4, 1000, 1000, "rack=a,dedicated=db");
+    rig_offer(&r, "a3", 4, 1000, 1000, "rack=b,dedicated=db");
+    const char *where = ",\"constraints\":[{\"name\":\"rack\",\"constraint\":{\"value\":{\"values\":[\"a\"]}}}]";
+    assert_string_equal(deploy(&r, "applyJob", 1, where), "OK");
+    rig_run(&r, SECOND);
+    rig_status(&r, "t0", RIG_RUNNING);
+    assert_string_equal(status(&r)->summary.p, "1 of 1 instance available. The job skips 1 dedicated agent.");
+    finish(&r);
+}
+
 static void a_production_instance_preempts_on_its_own_agent(void **state)
 {
     (void)state;
@@ -215,6 +231,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_agent_counts_also_for_a_new_leader),
         cmocka_unit_test(a_production_instance_preempts_on_its_own_agent),
+        cmocka_unit_test(status_counts_the_dedicated_agents),
         cmocka_unit_test(a_new_agent_gets_its_instance_before_other_tasks),
         cmocka_unit_test(limits_reject_the_job_or_explain_the_missing_instances),
         cmocka_unit_test(an_agent_that_stays_silent_is_given_up),
