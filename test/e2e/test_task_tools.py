@@ -258,6 +258,10 @@ class ToolsTest(TaskClientTest):
         self.assertRegex(lines[1], r"^2 +\d\.\d\d +0\.05 +\S+ +\d+ MB +200 MB +232 MB ")
         self.assertIn(b"does not enforce", b" ".join(self.aurora("task", "top", "--help").stdout.split()))
         self.aurora("task", "top", "www/prod/none", status=6)
+        self.assertRegex(self.aurora("task", "top", "www").stdout.decode(), r"\n\S+/www/prod/busy/2 +\d\.\d\d +0\.05 ")
+        rows = json.loads(self.aurora("task", "top", "--json", "www/*/bu*").stdout)
+        self.assertEqual([(r["job"].split("/")[-1], r["instance"]) for r in rows], [("busy", i) for i in range(3)])
+        self.aurora("task", "top", "nobody", status=6)
         self.assertEqual([self.get(f"jobusage?job={job}")[0] for job in ("www/prod", "www/prod/none")], [400, 404])
 
 

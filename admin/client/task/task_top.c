@@ -1,5 +1,6 @@
 /* aurora task top */
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/verbs.h"
 #include "core/base/text.h"
@@ -13,9 +14,23 @@
 enum { SAMPLE_MS = 1000 };
 
 static struct job_key key;
+static struct job_pattern pattern; /* if the command line names no single job */
+
+static bool parse_jobs(const char *text, void *to, struct buf *why)
+{
+    struct buf not_a_key = { 0 };
+    bool ok = parse_instances_key(text, to, &not_a_key) || parse_job_pattern(text, &pattern, why);
+    if (!ok) {
+        buf_reset(why);
+        buf_adds(why, buf_cstr(&not_a_key));
+    }
+    buf_release(&not_a_key);
+    return ok;
+}
 
 static const struct option options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &key, "the job, or some of its instances"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_jobs, &key,
+             "the job, or some of its instances; a role or a pattern selects several jobs"),
     OPTIONS_END,
 };
 
@@ -46,18 +61,26 @@ static double next_wanted(double from)
     return key.has_instances ? (double)NAN : from;
 }
 
-static enum status take_sample(struct cluster *c, struct sample *s)
+struct measured_job {
+    struct cluster *cluster;
+    struct api_job_key key;
+    const char *text;
+    struct sample before, now;
+};
+
+static enum status take_sample(const struct measured_job *job, struct sample *s)
 {
     enum status st = STATUS_OK;
     for (double from = next_wanted(0); !st && !isnan(from);) {
         struct buf body = { 0 };
         long http = 0;
         const char *at, *why;
-        struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", key.job.role.p,
-                                     key.job.environment.p, key.job.name.p, from);
-        st = rpc_get(c, path.p, &body, &http);
-        if (!st && http == 404) st = fail(STATUS_PARAMETER, "%s was not found.", key.text);
-        if (!st && http != 200) st = proxy_fail(http, &body, "");
+        struct str path = arena_strf(&client.arena, "/api/v1/jobusage?job=%s/%s/%s&from=%.0f", job->key.role.p,
+                                     job->key.environment.p, job->key.name.p, from);
+        st = rpc_get(job->cluster, path.p, &body, &http);
+        /* One of several jobs may have ended since they were listed. */
+        if (!st && http == 404 && !pattern.cluster) st = fail(STATUS_PARAMETER, "%s was not found.", job->text);
+        if (!st && http != 200 && http != 404) st = proxy_fail(http, &body, "");
 
         const struct node *page =
             node_parse(arena_str(&client.arena, str_c(buf_cstr(&body))), &client.arena, &at, &why);
@@ -92,61 +115,105 @@ static const char *ram_text(double mb)
     return isnan(mb) ? "-" : arena_strf(&client.arena, "%.0f MB", mb).p;
 }
 
-static void add_row(struct table_out *table, const struct node *entry, double cpus)
+/* Of several jobs, an instance is shown with its key. */
+static const char *instance_text(const struct measured_job *job, const struct node *entry)
 {
-    table_row(table, arena_strf(&client.arena, "%.0f", number_of(entry, "instance")).p, cpus_text(cpus),
-              cpus_text(number_of(entry, "cpuRequest")), cpus_text(number_of(entry, "cpuLimit")),
-              ram_text(number_of(entry, "ramMb")), ram_text(number_of(entry, "ramRequestMb")),
-              ram_text(number_of(entry, "ramLimitMb")), one_line(string_of(entry, "host")), NULL);
+    double instance = number_of(entry, "instance");
+    if (pattern.cluster) return arena_strf(&client.arena, "%s/%.0f", job->text, instance).p;
+    return arena_strf(&client.arena, "%.0f", instance).p;
 }
 
-/* Returns how many instances were measured. */
-static uint32_t print_usage(const struct sample *before, const struct sample *now)
+static void add_row(struct table_out *table, const char *instance, const struct node *entry, double cpus)
 {
-    struct table_out table = { 0 };
-    struct buf json = { 0 };
-    uint32_t n_measured = 0;
-    table_row(&table, "INSTANCE", "CPUS", "REQUEST", "LIMIT", "RAM", "REQUEST", "LIMIT", "HOST", NULL);
-    for (uint32_t i = 0, k = 0; i < now->n; i++) {
-        const struct node *entry = now->v[i];
-        double instance = number_of(entry, "instance");
-        while (k < before->n && number_of(before->v[k], "instance") < instance) k++;
+    table_row(table, instance, cpus_text(cpus), cpus_text(number_of(entry, "cpuRequest")),
+              cpus_text(number_of(entry, "cpuLimit")), ram_text(number_of(entry, "ramMb")),
+              ram_text(number_of(entry, "ramRequestMb")), ram_text(number_of(entry, "ramLimitMb")),
+              one_line(string_of(entry, "host")), NULL);
+}
+
+struct usage_report {
+    struct table_out table;
+    struct buf json;
+    uint32_t n_running, n_measured;
+};
+
+static void add_job(struct usage_report *report, const struct measured_job *job)
+{
+    const struct sample *before = &job->before;
+    for (uint32_t i = 0, k = 0; i < job->now.n; i++) {
+        const struct node *entry = job->now.v[i];
+        while (k < before->n && number_of(before->v[k], "instance") < number_of(entry, "instance")) k++;
         double cpus = cpus_used(k < before->n ? before->v[k] : NULL, entry);
 
+        const char *instance = instance_text(job, entry);
         struct str error = string_of(entry, "error");
-        if (error.n) warn("instance %.0f: %s", instance, one_line(error));
-        n_measured += !isnan(number_of(entry, "cpuSecs")) || !isnan(number_of(entry, "ramMb"));
-        add_row(&table, entry, cpus);
-        buf_addf(&json, "%s%.*s", i ? "," : "", (int)entry->source.n - 1, entry->source.p);
-        if (!isnan(cpus)) buf_addf(&json, ",\"cpus\":%.3f", cpus);
-        buf_addc(&json, '}');
+        if (error.n) warn("instance %s: %s", instance, one_line(error));
+        report->n_measured += !isnan(number_of(entry, "cpuSecs")) || !isnan(number_of(entry, "ramMb"));
+        add_row(&report->table, instance, entry, cpus);
+
+        if (report->n_running++) buf_addc(&report->json, ',');
+        buf_add(&report->json, entry->source.p, entry->source.n - 1); /* without its closing brace */
+        if (!isnan(cpus)) buf_addf(&report->json, ",\"cpus\":%.3f", cpus);
+        if (pattern.cluster) buf_addf(&report->json, ",\"job\":\"%s\"", job->text);
+        buf_addc(&report->json, '}');
+    }
+}
+
+static enum status print_usage(const struct measured_job *jobs, uint32_t n)
+{
+    struct usage_report report = { 0 };
+    table_row(&report.table, "INSTANCE", "CPUS", "REQUEST", "LIMIT", "RAM", "REQUEST", "LIMIT", "HOST", NULL);
+    for (uint32_t i = 0; i < n; i++) add_job(&report, &jobs[i]);
+
+    if (client.json) printf("[%s]\n", buf_cstr(&report.json));
+    if (!client.json && report.n_running) table_print(&report.table);
+    table_out_release(&report.table);
+    buf_release(&report.json);
+
+    if (report.n_running && !report.n_measured)
+        return fail(STATUS_FAILED, "No usage was reported. Agents need CPU and memory isolators (--isolation).");
+    if (!report.n_running) warn("No such instance of %s is running.", pattern.cluster ? "these jobs" : key.text);
+    return STATUS_OK;
+}
+
+static enum status find_jobs(struct job_list *ret)
+{
+    if (!pattern.cluster) {
+        *ret = (struct job_list){ ARENA_NEW(&client.arena, struct found_job), 1, 1 };
+        *ret->v = (struct found_job){ .key = key.job, .text = key.text };
+        return cluster_find(key.cluster, &ret->v->cluster);
     }
 
-    if (client.json) printf("[%s]\n", buf_cstr(&json));
-    if (!client.json && now->n) table_print(&table);
-    table_out_release(&table);
-    buf_release(&json);
-    return n_measured;
+    enum status st = jobs_that_fit(&pattern, ret);
+    if (st || ret->n) return st;
+    return fail(STATUS_PARAMETER, "Found no jobs matching %s/%s/%s/%s", pattern.cluster, pattern.role,
+                pattern.environment, pattern.name);
 }
 
 static enum status run(void)
 {
-    struct cluster *c;
-    struct sample before = { 0 }, now = { 0 };
-    enum status st = cluster_find(key.cluster, &c);
-    if (!st) st = proxy_check_release(c);
-    if (!st) st = take_sample(c, &before);
-    if (!st && before.n) client_sleep_ms(SAMPLE_MS);
-    if (!st && before.n) st = take_sample(c, &now);
+    struct job_list found;
+    enum status st = find_jobs(&found);
+    if (st) return st;
 
-    if (!st && !print_usage(&before, &now)) {
-        if (now.n)
-            st = fail(STATUS_FAILED, "No usage was reported. Agents need CPU and memory isolators (--isolation).");
-        else
-            warn("No such instance of %s is running.", key.text);
+    struct measured_job *jobs = ARENA_ARRAY(&client.arena, struct measured_job, found.n);
+    bool any_runs = false;
+    for (uint32_t i = 0; i < found.n && !st; i++) {
+        jobs[i] =
+            (struct measured_job){ .cluster = found.v[i].cluster, .key = found.v[i].key, .text = found.v[i].text };
+        if (!i || jobs[i].cluster != jobs[i - 1].cluster) st = proxy_check_release(jobs[i].cluster);
+        if (!st) st = take_sample(&jobs[i], &jobs[i].before);
+        any_runs |= jobs[i].before.n > 0;
     }
-    free((void *)before.v);
-    free((void *)now.v);
+    if (!st && any_runs) client_sleep_ms(SAMPLE_MS);
+    for (uint32_t i = 0; i < found.n && !st; i++)
+        if (jobs[i].before.n) st = take_sample(&jobs[i], &jobs[i].now);
+
+    if (!st) st = print_usage(jobs, found.n);
+    for (uint32_t i = 0; i < found.n; i++) {
+        free((void *)jobs[i].before.v);
+        free((void *)jobs[i].now.v);
+    }
     return st;
 }
 
