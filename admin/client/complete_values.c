@@ -76,14 +76,38 @@ static void add_jobs(struct completion *c, struct str role, struct str environme
     }
 }
 
-/* The next part of a key. A cluster may be a URL, and may be missing where there is a default cluster. */
-static void add_key_part(struct completion *c, bool only_role)
+/* The active instances of a job; the last one of a list such as "0,2". */
+static void add_instances(struct completion *c, const struct str parts[3])
 {
-    struct str parts[3];
+    const char *comma = strrchr(c->word + c->kept, ',');
+    if (comma) c->kept = (size_t)(comma + 1 - c->word);
+
+    struct api_get_job_status_args args = { .job = &(struct api_job_key){ parts[0], parts[1], parts[2] } };
+    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_GET_JOB_STATUS, &args);
+    const struct api_job_status_result *status = r ? r->job_status_result : NULL;
+    for (uint32_t i = 0; status && i < status->n_instances; i++)
+        completion_add(c, arena_strf(&client.arena, "%d", status->instances[i].instance_id), "");
+}
+
+/* The last part that an argument may have. */
+enum key_end { ENDS_WITH_ROLE, ENDS_WITH_NAME, ENDS_WITH_INSTANCES };
+
+static enum key_end key_end_of(const char *what)
+{
+    if (strcmp(what, "CLUSTER/ROLE") == 0) return ENDS_WITH_ROLE;
+    if (strstr(what, "INSTANCE")) return ENDS_WITH_INSTANCES;
+    return ENDS_WITH_NAME;
+}
+
+/* The next part of a key. A cluster may be a URL, and may be missing where there is a default cluster. */
+static void add_key_part(struct completion *c, enum key_end end)
+{
+    bool only_role = end == ENDS_WITH_ROLE;
+    struct str parts[4];
     unsigned n = 0;
     const char *p = c->word + c->kept, *host = strstr(p, "://");
     const char *slash = strchr(host ? host + 3 : p, '/');
-    for (; slash && n < 3; slash = strchr(p, '/')) {
+    for (; slash && n < 4; slash = strchr(p, '/')) {
         parts[n++] = arena_str(&client.arena, (struct str){ p, (uint32_t)(slash - p) });
         p = slash + 1;
     }
@@ -97,6 +121,7 @@ static void add_key_part(struct completion *c, bool only_role)
     n -= has_cluster;
     if (n == 0) add_roles_of(c, only_role ? "" : "/");
     if (n > 0 && n < 3 && !only_role) add_jobs(c, job[0], n == 2 ? job[1] : (struct str){ 0 });
+    if (n == 3 && end == ENDS_WITH_INSTANCES) add_instances(c, job);
 }
 
 /* ---- others ---- */
@@ -170,7 +195,7 @@ void completion_add_values(struct completion *c, const char *what)
     for (unsigned i = 0; i < sizeof(sources) / sizeof(sources[0]); i++)
         if (strcmp(sources[i].what, what) == 0) sources[i].add(c);
     if (strncmp(what, "CLUSTER/", 8) == 0 || strncmp(what, "CLUSTER[", 8) == 0)
-        add_key_part(c, strcmp(what, "CLUSTER/ROLE") == 0);
+        add_key_part(c, key_end_of(what));
     else if (!is_list && strchr(what, ',') && isalpha((unsigned char)*what))
         add_words(c, what);
     c->kept = kept;

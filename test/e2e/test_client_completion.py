@@ -126,6 +126,9 @@ class CompletionTest(unittest.TestCase):
         self.check({"aurora job status we": "aurora job status west/", "aurora job status west/": "aurora job status west/www-data/",
                     "aurora job status west/www-data/prod/h": "aurora job status west/www-data/prod/hello ",
                     f"aurora job status {self.url}/w": f"aurora job status {self.url}/www-data/",
+                    "aurora task logs west/www-data/prod/hello/": "aurora task logs west/www-data/prod/hello/0 ",
+                    "aurora job kill west/www-data/prod/hello/7,": "aurora job kill west/www-data/prod/hello/7,0 ",
+                    "aurora job stop west/www-data/prod/hello/": "aurora job stop west/www-data/prod/hello/",
                     "aurora quota get west/": "aurora quota get west/www-data ",
                     "aurora_admin set_quota west ": "aurora_admin set_quota west www-data ",
                     "aurora_admin host_status west --hosts=": "aurora_admin host_status west --hosts=localhost "})
