@@ -20,6 +20,11 @@
 #define MESSAGE_PENALTY "Rescheduled, penalized for "
 #define MESSAGE_RETRY_DELAY "Rescheduled, with a retry delay of "
 
+/* Of the events of an instance in an update. The gate is the same for `sla`, `max_unavailable` and surge. */
+#define MESSAGE_SLA_CHECKING "Checking SLA before continuing."
+#define MESSAGE_SLA_PASSED "SLA check passed, continuing."
+#define MESSAGE_WAS_UNAVAILABLE "The instance was unavailable before the update."
+
 /* Whether an event reports the result of a health check, and not a new state. */
 bool is_health_event(enum api_schedule_status status, struct str message);
 /* Whether the latest of these events reports a failure. */

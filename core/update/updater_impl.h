@@ -8,14 +8,15 @@
 #include "core/base/hash.h"
 #include "core/placement/secrets.h"
 #include "core/sla/sla.h"
+#include "core/thrift/task_messages.h"
 #include "core/update/instance.h"
 #include "core/update/plan.h"
 #include "core/update/strategy.h"
 #include "core/update/updater.h"
 
-#define SLA_CHECKING STR("Checking SLA before continuing.")
-#define SLA_PASSED STR("SLA check passed, continuing.")
-#define WAS_UNAVAILABLE STR("The instance was unavailable before the update.")
+#define SLA_CHECKING STR(MESSAGE_SLA_CHECKING)
+#define SLA_PASSED STR(MESSAGE_SLA_PASSED)
+#define WAS_UNAVAILABLE STR(MESSAGE_WAS_UNAVAILABLE)
 
 /* The actions of the stored events, by direction. */
 struct actions {

@@ -3,6 +3,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
+#include "core/thrift/task_messages.h"
 
 #include <stdio.h>
 
@@ -205,6 +206,19 @@ static void print_info_json(const struct api_job_update_details *d)
     print_buf(&out);
 }
 
+/* The stored messages cannot change, and each stands for more than it says. */
+static struct str instance_message(const struct api_job_update_details *d, struct str stored)
+{
+    if (str_eq(stored, STR(MESSAGE_WAS_UNAVAILABLE)))
+        return STR("The instance was unavailable before the update, or had recently failed.");
+
+    const struct api_job_update_instructions *how = d->update->instructions;
+    if (how && how->settings && how->settings->sla_aware) return stored;
+    if (str_eq(stored, STR(MESSAGE_SLA_CHECKING))) return STR("Checking availability before continuing.");
+    if (str_eq(stored, STR(MESSAGE_SLA_PASSED))) return STR("Availability check passed, continuing.");
+    return stored;
+}
+
 static void print_info(const struct api_job_update_details *d)
 {
     const struct api_job_update_summary *s = d->update->summary;
@@ -221,7 +235,7 @@ static void print_info(const struct api_job_update_details *d)
         const struct api_job_update_event *u = i < d->n_update_events ? &d->update_events[i] : NULL;
         const struct api_job_instance_update_event *e = k < d->n_instance_events ? &d->instance_events[k] : NULL;
         bool take = u && (!e || u->timestamp_ms <= e->timestamp_ms);
-        struct str message = take ? u->message : e->message;
+        struct str message = take ? u->message : instance_message(d, e->message);
         table_row(&t, time_text(take ? u->timestamp_ms : e->timestamp_ms),
                   take ? "" : arena_strf(&client.arena, "%d", e->instance_id).p,
                   take ? update_status_text(u->status) : action_text(e->action), message.p ? message.p : "", NULL);
