@@ -1,12 +1,15 @@
 /* aurora job stop, start and forget */
 #include "admin/client/job/rollout.h"
+#include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 
 static struct job_key key;
 
@@ -21,19 +24,112 @@ static const struct option waiting_options[] = {
     OPTIONS_END,
 };
 
+/* ---- stop ---- */
+
+static const char *file;
+static bool aborts_update;
+
+static bool is_named_like_job_file(const char *text)
+{
+    static const char *const extensions[] = { ".yaml", ".yml", ".json", ".aurora" };
+    const char *dot = strrchr(text, '.');
+    for (size_t i = 0; dot && i < sizeof(extensions) / sizeof(*extensions); i++)
+        if (strcasecmp(dot, extensions[i]) == 0) return true;
+    return false;
+}
+
+/* A path with two slashes is also a key, and remains one unless its name says otherwise. */
+static bool parse_key_or_file(const char *text, void *to, struct buf *why)
+{
+    struct stat st;
+    bool exists = strcmp(text, "-") == 0 || (stat(text, &st) == 0 && !S_ISDIR(st.st_mode));
+    if (!(exists && is_named_like_job_file(text)) && parse_job_key(text, to, why)) return true;
+    if (exists) file = text;
+    return exists;
+}
+
+static const struct option stop_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &key, "the job; or a job file, for all its jobs"),
+    FLAG("abort-update", 0, &aborts_update, "first abort an update that is in progress; a terminal asks"),
+    GROUP(jobfile_options),
+    GROUP(rollout_options),
+    OPTIONS_END,
+};
+
+/* Without the user's consent it does nothing, and the scheduler then rejects the stop. */
+static enum status abort_update(const struct job_key *job)
+{
+    if (!aborts_update && !user_can_be_asked()) return STATUS_OK;
+
+    struct cluster *c;
+    struct api_job_update_key *update = NULL;
+    enum status st = cluster_find(job->cluster, &c);
+    if (!st) st = rpc_wait_ready(c);
+    if (!st) st = update_find_active(c, &job->job, &update);
+    if (st || !update) return st;
+    if (!aborts_update &&
+        !user_agrees(arena_strf(&client.arena, "%s is being updated. Abort the update?", job->text).p))
+        return STATUS_OK;
+
+    struct api_response *r;
+    struct api_abort_job_update_args args = { update, STR("The job is being stopped") };
+    return rpc_ask(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE, &client.arena, &r);
+}
+
+static enum status stop_job(struct job_key *job, struct rollout_result *result)
+{
+    enum status st = abort_update(job);
+    if (st) return st;
+    struct rollout rollout = { .key = job, .stops_job = true, .action = "STOP", .result = result };
+    return rollout_call(&rollout, API_METHOD_STOP_JOB, &(struct api_stop_job_args){ &job->job });
+}
+
+/* The last job goes first, since it may need those before it. */
+static enum status stop_jobs_of_file(void)
+{
+    struct jobs jobs;
+    struct job_key *keys;
+    enum status st = jobfile_select(file, &(struct job_key){ 0 }, &jobs, &keys);
+    if (st) return st;
+
+    struct buf outcomes = { 0 };
+    bool lacks_job = false;
+    for (uint32_t i = jobs.n; i > 0 && !st; i--) {
+        struct rollout_result result = { 0 };
+        if (!client.json) printf("Stopping %s.\n", keys[i - 1].text);
+        fflush(stdout);
+        st = stop_job(&keys[i - 1], &result);
+        if (result.json.len) buf_addf(&outcomes, "%s%s", outcomes.len ? "," : "", buf_cstr(&result.json));
+        buf_release(&result.json);
+
+        /* `job run` may have ended before it came to this job. */
+        lacks_job |= st == STATUS_PARAMETER;
+        if (st == STATUS_PARAMETER) st = STATUS_OK;
+    }
+
+    if (client.json) printf("[%s]\n", buf_cstr(&outcomes));
+    buf_release(&outcomes);
+    if (!st && lacks_job) return STATUS_PARAMETER;
+    return st;
+}
+
 static enum status stop(void)
 {
-    struct rollout rollout = { .key = &key, .stops_job = true, .action = "STOP" };
-    return rollout_call(&rollout, API_METHOD_STOP_JOB, &(struct api_stop_job_args){ &key.job });
+    return file ? stop_jobs_of_file() : stop_job(&key, NULL);
 }
 
 const struct verb job_stop = {
     .name = "stop",
     .summary = "Kill the tasks of a job and suspend its schedule, but keep the job",
-    .description = "The job stays listed until 'aurora job start', 'run', 'killall' or 'forget'.",
-    .options = waiting_options,
+    .description =
+        "The job stays listed until 'aurora job start', 'run', 'killall' or 'forget'. The jobs of a file are "
+        "stopped from the last to the first. If one does not exist, the others are still stopped, and the "
+        "exit status is 6.",
+    .options = stop_options,
     .run = stop,
 };
+
+/* ---- start and forget ---- */
 
 /* The scheduler neither starts nor forgets a job whose last instances are still shutting down, as they are after
  * `job stop --detach`. */

@@ -264,3 +264,15 @@ const char *size_text(int64_t mb)
     if (mb && mb % 1024 == 0) return arena_strf(&client.arena, "%lld GB", (long long)(mb / 1024)).p;
     return arena_strf(&client.arena, "%lld MB", (long long)mb).p;
 }
+
+bool user_can_be_asked(void)
+{
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
+bool user_agrees(const char *question)
+{
+    char line[16];
+    say("%s [y/N]", question);
+    return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
+}

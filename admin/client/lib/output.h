@@ -61,4 +61,9 @@ const char *age_text(int64_t ms);
 /* "512 MB", "3 GB". */
 const char *size_text(int64_t mb);
 
+/* Whether standard input and standard error are a terminal. */
+bool user_can_be_asked(void);
+/* Asks there. Anything but "y" is no. */
+bool user_agrees(const char *question);
+
 #endif

@@ -10,7 +10,6 @@
 #include "core/thrift/job_key.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 enum { POLL_MS = 1000 };
 
@@ -57,10 +56,7 @@ static const struct option drain_options[] = {
 
 static bool is_confirmed(void)
 {
-    char line[16];
-    if (o.yes || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return true;
-    say("Drain anyway? [y/N]");
-    return fgets(line, sizeof(line), stdin) && (line[0] == 'y' || line[0] == 'Y');
+    return o.yes || !user_can_be_asked() || user_agrees("Drain anyway?");
 }
 
 static enum status wait_until_drained(struct cluster *c, struct hosts *hosts)
