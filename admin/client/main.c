@@ -76,6 +76,16 @@ static enum status list_verbs(const struct noun *n, enum status st)
     return st;
 }
 
+/* "; did you mean 'aurora task logs'?" if other commands have a subcommand of this name; otherwise "". */
+static const char *suggest_commands(const char *verb)
+{
+    const char *found = "";
+    for (const struct noun *n = nouns; n->name && !client.is_admin; n++)
+        if (!noun_verb(n) && find_verb(n->verbs, verb))
+            found = arena_strf(&client.arena, "%s%s'aurora %s %s'", found, *found ? " or " : "", n->name, verb).p;
+    return *found ? arena_strf(&client.arena, "; did you mean %s?", found).p : "";
+}
+
 /* argv: the words after the noun. */
 static enum status run_noun(const struct noun *n, int argc, char **argv)
 {
@@ -86,7 +96,7 @@ static enum status run_noun(const struct noun *n, int argc, char **argv)
     const struct verb *v = find_verb(n->verbs, argv[0]);
     if (!v) {
         list_verbs(n, STATUS_USAGE);
-        return fail(STATUS_USAGE, "%s: error: unknown subcommand '%s'", command, argv[0]);
+        return fail(STATUS_USAGE, "%s: error: unknown subcommand '%s'%s", command, argv[0], suggest_commands(argv[0]));
     }
     return run(v, arena_strf(&client.arena, "%s %s", command, v->name).p, argc - 1, argv + 1);
 }
@@ -95,13 +105,23 @@ static enum status aurora(int argc, char **argv)
 {
     struct buf help = { 0 };
     add_nouns(&help);
+
+    /* "aurora help job run" is "aurora job run --help". */
+    if (argc > 1 && strcmp(argv[1], "help") == 0) {
+        memmove((void *)(argv + 1), (const void *)(argv + 2), (size_t)(argc - 2) * sizeof(*argv));
+        if (argc > 4) argc = 4;
+        if (argc == 4 && noun_find(nouns, argv[1]) && noun_verb(noun_find(nouns, argv[1]))) argc = 3;
+        argv[argc - 1] = "--help";
+    }
     if (argc < 2 || is_help(argv[1])) {
         print_buf(&help);
         return STATUS_OK;
     }
     if (strcmp(argv[1], "--version") == 0) return print_version();
     const struct noun *n = noun_find(nouns, argv[1]);
-    if (!n) return fail(STATUS_USAGE, "%s\naurora: error: unknown command '%s'", buf_cstr(&help), argv[1]);
+    if (!n)
+        return fail(STATUS_USAGE, "%s\naurora: error: unknown command '%s'%s", buf_cstr(&help), argv[1],
+                    suggest_commands(argv[1]));
     buf_release(&help);
     return run_noun(n, argc - 2, argv + 2);
 }

@@ -1,9 +1,12 @@
 """Timeouts, lists, runs of cron jobs and drains, through the command line."""
+import contextlib
 import json
 import os
+import pathlib
 import pty
 import signal
 import subprocess
+import tempfile
 import unittest
 
 from cluster import Cluster, wait_until
@@ -54,6 +57,62 @@ class ClientWaitsTest(unittest.TestCase):
         text = self.aurora("job restart --timeout=5m KEY")
         self.assertRegex(text, "Instance 0 did not stay up: .*status 7")
         self.assertIn("threshold reached", text)
+
+    def on_terminal(self, line, typed=b""):
+        terminal, end = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        os.write(terminal, typed)
+        client = subprocess.Popen(self.command(line), stdin=end, stdout=end, stderr=end, env=self.env | {"TERM": "xterm"})
+        os.close(end)
+        shown = b""
+        with contextlib.suppress(OSError):  # at the end of the output
+            while part := os.read(terminal, 4096):
+                shown += part
+        return client.wait(60), shown.decode()
+
+    def test_stop_of_a_file_and_during_an_update(self):
+        jobs = [SERVICE | {"job": f"www-data/prod/{name}"} for name in (self.name, "stop-second")]
+        self.aurora("job run", jobs)
+        stuck = SERVICE | {"ram": "500 GB"}
+        self.aurora("job run --detach KEY", stuck)
+        self.assertIn("update", self.aurora("job stop KEY", status=10))
+        self.assertEqual(self.on_terminal("job stop KEY", b"n\n")[0], 10)
+        status, shown = self.on_terminal("job stop KEY", b"y\n")
+        self.assertEqual(status, 0, shown)
+        self.assertRegex(shown, r"(?s)Abort the update\?.*The job is stopped")
+
+        self.aurora("job run", jobs)
+        self.aurora("job run --detach KEY", stuck)
+        stopped = self.aurora("job stop --json --abort-update", [*jobs, SERVICE | {"job": "www-data/prod/never"}], status=6)
+        self.assertEqual([(j["job"], j["message"]) for j in stopped],
+                         [(f"local/{j['job']}", "The job is stopped.") for j in reversed(jobs)])
+        with tempfile.TemporaryDirectory() as home:
+            os.makedirs(f"{home}/a/b")
+            pathlib.Path(f"{home}/a/b/stack.yaml").write_text(json.dumps(jobs), encoding="utf-8")
+            with contextlib.chdir(home):
+                self.assertEqual(self.aurora("job stop a/b/stack.yaml").count("already stopped"), 2)
+
+    def test_status_for_people(self):
+        self.aurora("job run KEY", SERVICE)
+        self.aurora("job run KEY", SERVICE | {"command": "echo old trouble; exit 1", "update": {"watch": "1m", "rollback": False}},
+                    status=4)
+        self.assertRegex(self.on_terminal("job status KEY")[1], r"(?s)Status: .*Active tasks")
+        self.assertRegex(self.aurora("job status KEY"), r"(?s)Active tasks.*\nStatus: ")
+        self.assertIn("| old trouble", self.aurora("job status KEY"))
+        self.assertIn(f"Did you mean local/www-data/prod/{self.name}?", self.aurora(f"job status {self.name}", status=6))
+        self.assertIn("CPUS REQUESTED", self.on_terminal("agent list")[1])
+        self.aurora("job stop KEY")
+        self.assertNotIn("| old trouble", self.aurora("job status KEY"))
+
+    def test_help_and_misplaced_subcommands(self):
+        for words in "", "job", "job run", "status", "run":
+            self.assertEqual(self.aurora(f"help {words}"), self.aurora(f"{words} --help"))
+        for line in "logs", "job logs", "help logs":
+            self.assertIn("did you mean 'aurora task logs'?", self.aurora(line, status=2))
+
+    def test_files_are_counted_before_they_are_read(self):
+        files = {f"f{i}": {"from": "/nowhere"} for i in range(101)}
+        self.assertIn("at most 100 entries (got 101)", self.aurora("job plan KEY", SERVICE | {"files": files}, status=3))
 
     def test_timeout_with_a_scheduler_that_hangs(self):
         self.cluster.scheduler.popen.send_signal(signal.SIGSTOP)

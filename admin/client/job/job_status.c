@@ -9,6 +9,7 @@
 
 /* A service that fails again and again has many old tasks; people want the newest. */
 #define ENDED_SHOWN 10
+#define JOBS_SUGGESTED 3
 
 static struct job_pattern pattern;
 static struct job_key selection; /* only its instances are used */
@@ -31,6 +32,14 @@ static bool parse_jobs_or_instances(const char *text, void *to, struct buf *why)
 static const struct api_task_exit *shown_failure(const struct api_job_status_result *status)
 {
     return status && pattern.single && status->state != API_JOB_STATE_SUCCEEDED ? status->last_failure : NULL;
+}
+
+/* For people, the output of a task is shown only while it explains the job's state. */
+static const struct api_task_exit *relevant_failure(const struct api_job_status_result *status)
+{
+    bool has_recovered = status->is_service && status->state == API_JOB_STATE_RUNNING && !status->update_id.p;
+    if (has_recovered || status->reason_code == API_JOB_REASON_STOPPED) return NULL;
+    return shown_failure(status);
 }
 
 static const struct option options[] = {
@@ -143,8 +152,16 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
     buf_release(&ports);
 }
 
-/* It follows the lists of tasks, whose layout scripts may depend on. */
-static void print_diagnosis(struct cluster *c, const struct api_job_status_result *status, struct arena *a)
+static void print_verdict(struct cluster *c, const struct api_job_status_result *status)
+{
+    struct buf out = { 0 };
+    diagnosis_add_line(&out, "Status: ", status->summary);
+    if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
+    diagnosis_add_pending(&out, c, status);
+    print_buf(&out);
+}
+
+static void print_details(struct cluster *c, const struct api_job_status_result *status, struct arena *a)
 {
     if (status->n_instances) {
         struct table_out table = { 0 };
@@ -157,11 +174,9 @@ static void print_diagnosis(struct cluster *c, const struct api_job_status_resul
     diagnosis_print_runs(status);
 
     struct buf out = { 0 };
-    diagnosis_add_exit(&out, c, shown_failure(status));
-    diagnosis_add_line(&out, "Status: ", status->summary);
-    if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
-    diagnosis_add_pending(&out, c, status);
-    print_buf(&out);
+    diagnosis_add_exit(&out, c, relevant_failure(status));
+    if (out.len) print_buf(&out);
+    buf_release(&out);
 }
 
 static void print_tasks(const struct found_job *job, const struct tasks *l, const struct api_job_status_result *status,
@@ -170,9 +185,14 @@ static void print_tasks(const struct found_job *job, const struct tasks *l, cons
     struct buf head = { 0 };
     add_coloured(&head, BOLD, job->text);
     print_buf(&head);
+
+    /* Scripts may depend on the lists coming first, and on the verdict coming last. */
+    bool verdict_is_first = output_is_terminal();
+    if (status && verdict_is_first) print_verdict(job->cluster, status);
     print_some(l, true, find_reasons(job, l, a));
     print_some(l, false, NULL);
-    if (status) print_diagnosis(job->cluster, status, a);
+    if (status) print_details(job->cluster, status, a);
+    if (status && !verdict_is_first) print_verdict(job->cluster, status);
 }
 
 /* ---- the verb ---- */
@@ -191,10 +211,29 @@ static enum status no_such_instances(void)
     return st;
 }
 
+/* Prints the jobs that have the last word of the pattern as their name, as if role or environment were missing or
+ * wrong. */
+static void suggest_jobs(void)
+{
+    const char *name = pattern.name;
+    if (strcmp(name, "*") == 0) name = pattern.environment;
+    if (strcmp(name, "*") == 0) name = pattern.role;
+    if (strcmp(name, "*") == 0) return;
+
+    struct job_list found;
+    if (jobs_that_fit(&(struct job_pattern){ pattern.cluster, "*", "*", name, false }, &found)) return;
+    for (uint32_t i = 0; i < found.n && i < JOBS_SUGGESTED; i++)
+        if (strcmp(found.v[i].text, pattern_text()) != 0) say("Did you mean %s?", found.v[i].text);
+}
+
 static enum status nothing_found(void)
 {
     if (!client.json && selection.has_instances) return no_such_instances();
-    if (!client.json) return fail(STATUS_PARAMETER, "Found no jobs matching %s", pattern_text());
+    if (!client.json) {
+        enum status st = fail(STATUS_PARAMETER, "Found no jobs matching %s", pattern_text());
+        suggest_jobs();
+        return st;
+    }
     struct buf out = { 0 };
     buf_addf(&out, "{\"jobspec\":\"%s\",\"error\":\"No matching jobs found\"}", pattern_text());
     print_buf(&out);
@@ -206,7 +245,8 @@ static enum status nothing_found(void)
 static enum status only_runs_found(struct cluster *c, const struct api_job_status_result *status)
 {
     if (!client.json) {
-        print_diagnosis(c, status, &client.arena);
+        print_details(c, status, &client.arena);
+        print_verdict(c, status);
         return fail(STATUS_PARAMETER, "Found no tasks of %s", pattern_text());
     }
     struct buf out = { 0 };

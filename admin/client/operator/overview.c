@@ -190,7 +190,13 @@ static const char *usage_text(const struct node *agent, const char *resource)
 static void print_agents(const struct overview *o)
 {
     struct table_out table = { 0 };
-    table_row(&table, "HOST", "STATE", "TASKS", "CPUS USED", "RAM USED", "DISK USED", "MESOS MAINTENANCE", NULL);
+
+    /* Scripts keep the headings of earlier releases. */
+    if (output_is_terminal())
+        table_row(&table, "HOST", "STATE", "TASKS", "CPUS REQUESTED", "RAM REQUESTED", "DISK REQUESTED",
+                  "MESOS MAINTENANCE", NULL);
+    else
+        table_row(&table, "HOST", "STATE", "TASKS", "CPUS USED", "RAM USED", "DISK USED", "MESOS MAINTENANCE", NULL);
     for (const struct node *a = o->agents->first; a; a = a->next) {
         const char *state = string_of(a, "mode");
         if (strcmp(state, "NONE") == 0) state = number_of(a, "active") > 0 ? "ACTIVE" : "INACTIVE";
@@ -226,7 +232,7 @@ static enum status list_agents(void)
 const struct verb agent_list = {
     .name = "list",
     .summary = "List the agents with their capacity, use and maintenance",
-    .description = "USED is what tasks have requested. 'aurora task top' shows what they consume.",
+    .description = "The amounts are what tasks have requested. 'aurora task top' shows what they consume.",
     .options = options,
     .run = list_agents,
 };
