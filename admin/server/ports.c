@@ -209,7 +209,7 @@ static void open_site(struct app *a)
     agents_set_logins(a->agents, a->settings->master_authorization, a->settings->agent_authorization);
     a->sandbox = sandbox_new(a->loop, a->agents);
     a->job_usages = job_usages_new(a->loop, a->agents);
-    a->execs = execs_new(&(struct execs_config){ a->loop, a->agents, auth_audit(a->auth), why_end_exec, a });
+    a->execs = execs_new(&(struct execs_config){ a->loop, a->agents, a->auth, why_end_exec, a });
     struct str origin = flag_str(a->flags, FLAG_enable_cors_for);
     if (!origin.p && flag_bool(a->flags, FLAG_enable_cors_support)) origin = STR("*");
     struct calls_config cc = { .loop = a->loop,

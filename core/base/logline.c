@@ -6,7 +6,10 @@
 
 #include <stdio.h>
 
-enum { USUAL_BYTES = 512 };
+enum {
+    USUAL_BYTES = 512,
+    UNSPLIT_BYTES = 40 << 10, /* systemd's journal makes a new entry of what follows the first 48 KiB of a line */
+};
 
 static logline_sink the_sink;
 static void *the_arg;
@@ -109,6 +112,23 @@ struct log_value log_value(struct str s)
     struct log_value v = quote((struct str){ buf_cstr(&masked), (uint32_t)masked.len });
     buf_release(&masked);
     return v;
+}
+
+void log_add_whole_value(struct buf *out, struct str s)
+{
+    struct buf masked = { 0 };
+    buf_add_str(&masked, s);
+    mask_url_credentials(&masked);
+
+    buf_addc(out, '"');
+    for (size_t at = 0; at < masked.len;) {
+        char one[5];
+        at += escape(masked.data + at, masked.len - at, one);
+        bool could_forge_pair = one[0] == '=' && out->len > UNSPLIT_BYTES;
+        buf_adds(out, could_forge_pair ? "\\x3d" : one);
+    }
+    buf_addc(out, '"');
+    buf_release(&masked);
 }
 
 void log_settings_warning(const char *message)

@@ -3,6 +3,7 @@
 #ifndef AURORA_CORE_BASE_LOGLINE_H
 #define AURORA_CORE_BASE_LOGLINE_H
 
+#include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/str.h"
 
@@ -32,6 +33,8 @@ struct log_value {
  *     logline(LOG_INFO, "job-killed", "user=%s message=%s", log_value(user).text, log_value(message).text);
  */
 struct log_value log_value(struct str s);
+/* Appends the same, always in quotes, and uncut. The caller limits its size. */
+void log_add_whole_value(struct buf *out, struct str s);
 
 /* Logs a doubtful flag or line of a settings file. The message starts with the file and line, if there are any. */
 void log_settings_warning(const char *message);

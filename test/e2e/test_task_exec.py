@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import select
 import signal
 import struct
@@ -305,6 +306,31 @@ class FailureTest(ExecTest):
                      f'user=debugger {common} outcome=ENDED detail="exit 0" task={task}'):
             wait_until(lambda line=line: line in audit.read_text(), DEADLINE_S, what=line)
         self.assertNotIn("typed password", audit.read_text() + self.c.scheduler.log)
+
+        script = ": " + "x" * 30000 + " http://me:hidden@host\n: \"last step\""
+        self.exec("sh", "-c", script, "")
+        whole = 'command="sh -c \': ' + "x" * 30000 + ' http://@host\\n: \\"last step\\"\' \'\'"\n'
+        wait_until(lambda: "last step" in audit.read_text() and "last step" in self.c.scheduler.log, DEADLINE_S)
+        for text in audit.read_text(), self.c.scheduler.log:
+            self.assertIn(whole, re.sub(r"//[^/@ ]*@", "//@", text))
+            self.assertNotIn("hidden", text)
+
+        # Sessions end with the permission, also those that get no input.
+        client, mark = self.start_sleeper()
+        response = self.open_session({"task": task, "command": ["cat"]}, login("debugger"))
+        path = f"/api/v1/exec/input?session={json.loads(response.readline())['session']}"
+        other = self.open_session({"task": task, "command": ["cat"]}, login("root"))
+        other_path = f"/api/v1/exec/input?eof=1&session={json.loads(other.readline())['session']}"
+        reads = self.c.scheduler.log.count("users-read")
+        write(self.c.dir, "shiro.ini", USERS.replace("exec:www:prod:web", "exec:www:prod:other"))
+        self.c.scheduler.popen.send_signal(signal.SIGHUP)
+        wait_until(lambda: self.c.scheduler.log.count("users-read") > reads, DEADLINE_S)
+        self.assertIn(self.c.scheduler.request("POST", path, "more", login("debugger"))[0], (403, 404))
+        self.assertIn(b"lacks permission", response.read())
+        self.assertIn(b"lacks permission", client.communicate(timeout=DEADLINE_S)[1])
+        self.wait_gone(mark)
+        self.assertEqual(self.c.scheduler.request("POST", other_path, "more", login("root"))[0], 200)
+        self.assertIn(b'{"exit":0}', other.read())
 
 
 if __name__ == "__main__":

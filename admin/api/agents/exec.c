@@ -30,7 +30,16 @@ static void audit_outcome(const struct session *s, const char *outcome, const ch
     struct audit_entry entry = s->q.audit;
     entry.outcome = str_c(outcome);
     if (detail) entry.detail = str_c(detail);
-    audit_write(s->e->c.audit, &entry);
+    audit_write(auth_audit(s->e->c.auth), &entry);
+}
+
+/* Only this line has the whole command: anybody can cause those of rejected requests. */
+static void audit_start(const struct session *s, struct str command)
+{
+    struct audit_entry entry = s->q.audit;
+    entry.outcome = STR("STARTED");
+    entry.command = command;
+    audit_write(auth_audit(s->e->c.auth), &entry);
 }
 
 static void reject_next_input(struct session *s, int status, const char *why)
@@ -73,6 +82,16 @@ void fail_session(struct session *s, int status, const char *why)
         sandbox_refuse(s->request, status, why);
     }
     end_session(s, "FAILED", why);
+}
+
+/* SIGHUP may have changed the users. Returns whether the session goes on. */
+static bool check_permission(struct session *s)
+{
+    struct buf why = { 0 };
+    bool is_allowed = auth_exec(s->e->c.auth, s->q.audit.user, &s->q.job, &why) == AUTH_ALLOWED;
+    if (!is_allowed) fail_session(s, 403, buf_cstr(&why));
+    buf_release(&why);
+    return is_allowed;
 }
 
 static void report_exit(struct session *s)
@@ -222,6 +241,8 @@ void execs_input(struct execs *e, struct http_request *r, const struct exec_inpu
 
     if (!s || !s->request || !s->has_launched || !str_eq(s->q.audit.user, input->user)) {
         sandbox_refuse(r, 404, "There is no such session");
+    } else if (!check_permission(s)) {
+        sandbox_refuse(r, 403, "The session has ended, because its user has lost the permission task:exec");
     } else if (r->body.n > LIMIT_EXEC_INPUT_BYTES) {
         sandbox_refuse(r, 413, "The input of one request must be at most 256 KiB");
     } else if (s->next_input) {
@@ -365,6 +386,8 @@ static void watch_session(struct session *s, uint64_t now)
         return;
     }
 
+    if (!check_permission(s)) return;
+
     /* After the command has exited, a slow client still gets the rest of its output. */
     const char *why = s->has_waited ? NULL : s->e->c.why_end(s->q.task_id, s->e->c.arg);
     if (http_client_ended(s->request)) why = "The client has closed the connection";
@@ -411,6 +434,8 @@ static struct session *new_session(struct execs *e, const struct exec_query *q)
         &s->q.mesos_task_id, &s->q.agent_id,  &s->q.script,       &s->q.unix_user,    NULL
     };
     for (size_t i = 0; strings[i]; i++) *strings[i] = arena_str(&s->arena, *strings[i]);
+    s->q.job = *(struct api_job_key *)thrift_clone(&api_job_key_desc, &q->job, &s->arena);
+    s->q.command = (struct str){ 0 };
 
     uint64_t bits[3];
     int rv = uv_random(NULL, NULL, bits, sizeof(bits), 0, NULL);
@@ -433,7 +458,7 @@ void execs_start(struct execs *e, struct http_request *r, const struct exec_quer
         return;
     }
 
-    audit_outcome(s, "STARTED", NULL);
+    audit_start(s, q->command);
     s->awaits_agent = true;
     s->waiter = (struct agents_waiter){ on_agents, s, NULL };
     agents_want(e->c.agents, agents_tolerable_age_ms(e->c.agents, q->agent_id), &s->waiter);

@@ -1,4 +1,5 @@
-/* Commands that users run in the containers of tasks (docs/rpc.md). The caller has authorized them.
+/* Commands that users run in the containers of tasks (docs/rpc.md). The caller has authorized them. A session
+ * ends when its user loses that permission.
  *
  *     client                                 agent, POST /api/v1
  *     POST /api/v1/exec        ---------->   GET_TASKS, for the id of the task's container
@@ -15,6 +16,7 @@
 #include "admin/api/agents/agent_calls.h"
 #include "admin/api/agents/agents.h"
 #include "admin/api/auth/audit.h"
+#include "admin/api/auth/auth.h"
 #include "net/http.h"
 
 /* The ids of the nested containers begin with this. An agent logs a command's output in a directory of that name below
@@ -27,7 +29,7 @@ struct task;
 struct execs_config {
     uv_loop_t *loop;
     struct agents *agents;
-    struct audit *audit;
+    struct auth *auth; /* with the audit log */
     /* Why a command in this task must end, as a static string; NULL if it may continue. */
     const char *(*why_end)(struct str task_id, void *arg);
     void *arg;
@@ -35,6 +37,8 @@ struct execs_config {
 
 struct exec_query {
     struct audit_entry audit; /* who asks for what; the outcome is added at the start and at the end */
+    struct str command;       /* the whole one, for the audit line of the start */
+    struct api_job_key job;
     struct str task_id, agent_id, framework_id;
     struct str mesos_task_id; /* of a sidecar, it differs from task_id */
     struct str script, unix_user;

@@ -167,6 +167,9 @@ static void describe(const struct audit_entry *e, struct buf *b)
     add_field(b, "outcome", e->outcome);
     add_field(b, "detail", e->detail);
     if (e->target.n) buf_add_str(b, e->target);
+    if (!e->command.p) return;
+    buf_adds(b, " command=");
+    log_add_whole_value(b, e->command);
 }
 
 static void add_time(struct buf *b)

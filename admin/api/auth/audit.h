@@ -19,9 +19,10 @@ struct audit_entry {
     struct str method; /* of the RPC, or a path */
     struct str job;    /* role/environment/name, or unset */
     struct str outcome;
-    struct str detail; /* the text of the answer, or unset */
-    struct str target; /* from audit_target(), or unset */
-    bool dry_run;      /* the client only asked what would happen */
+    struct str detail;  /* the text of the answer, or unset */
+    struct str target;  /* from audit_target(), or unset */
+    struct str command; /* of `task exec`, or unset; the only text that is never cut */
+    bool dry_run;       /* the client only asked what would happen */
 };
 
 /* path: of the file, created if missing, or NULL. Blocks while it is opened (start-up only). */

@@ -8,6 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/launch/script.h"
 #include "core/store/store.h"
 #include "core/thrift/job_key.h"
 #include "net/url.h"
@@ -102,6 +103,26 @@ static void describe_request(const struct exec_request *r, struct arena *a, stru
     buf_release(&text);
 }
 
+/* The words as one would type them in a shell, so that their boundaries show. Unset without words. */
+static struct str typed_command(const struct exec_request *r, struct arena *a)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@%";
+    if (!r->n_words) return (struct str){ 0 };
+
+    struct buf text = { 0 };
+    for (uint32_t i = 0; i < r->n_words; i++) {
+        struct str word = r->words[i];
+        const char *separator = i ? " " : "";
+        if (word.n && strspn(word.p, plain) == word.n)
+            buf_addf(&text, "%s%s", separator, word.p);
+        else
+            add_shell_word(&text, separator, word);
+    }
+    struct str command = arena_str(a, str_c(buf_cstr(&text)));
+    buf_release(&text);
+    return command;
+}
+
 /* Fills in the query. Returns 0, or a status with its reason in `why`. */
 static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, struct buf *why)
 {
@@ -133,6 +154,8 @@ static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, 
         return 409;
     }
 
+    q->command = typed_command(&r, a);
+    q->job = *t->config->api->job;
     q->task_id = t->id;
     q->agent_id = t->slave_id;
     q->framework_id = sched_framework_id(p->view->sched);
@@ -169,7 +192,7 @@ void page_exec(struct page *p)
     arena_release(&a);
 }
 
-/* The session's id and the login of the user who started it are the authorization. */
+/* Input needs the session's id, and the login of the user who started it. The session checks the permission. */
 void page_exec_input(struct page *p)
 {
     const char *forbidden = why_forbidden(p);
