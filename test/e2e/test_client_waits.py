@@ -62,7 +62,8 @@ class ClientWaitsTest(unittest.TestCase):
         terminal, end = pty.openpty()
         self.addCleanup(os.close, terminal)
         os.write(terminal, typed)
-        client = subprocess.Popen(self.command(line), stdin=end, stdout=end, stderr=end, env=self.env | {"TERM": "xterm"})
+        env = self.env | {"TERM": "xterm"}
+        client = subprocess.Popen(self.command(line), stdin=end, stdout=end, stderr=end, env=env)
         os.close(end)
         shown = b""
         with contextlib.suppress(OSError):  # at the end of the output
@@ -83,7 +84,8 @@ class ClientWaitsTest(unittest.TestCase):
 
         self.aurora("job run", jobs)
         self.aurora("job run --detach KEY", stuck)
-        stopped = self.aurora("job stop --json --abort-update", [*jobs, SERVICE | {"job": "www-data/prod/never"}], status=6)
+        missing = SERVICE | {"job": "www-data/prod/never"}
+        stopped = self.aurora("job stop --json --abort-update", [*jobs, missing], status=6)
         self.assertEqual([(j["job"], j["message"]) for j in stopped],
                          [(f"local/{j['job']}", "The job is stopped.") for j in reversed(jobs)])
         with tempfile.TemporaryDirectory() as home:
@@ -94,12 +96,13 @@ class ClientWaitsTest(unittest.TestCase):
 
     def test_status_for_people(self):
         self.aurora("job run KEY", SERVICE)
-        self.aurora("job run KEY", SERVICE | {"command": "echo old trouble; exit 1", "update": {"watch": "1m", "rollback": False}},
-                    status=4)
+        crashing = {"command": "echo old trouble; exit 1", "update": {"watch": "1m", "rollback": False}}
+        self.aurora("job run KEY", crashing, status=4)
         self.assertRegex(self.on_terminal("job status KEY")[1], r"(?s)Status: .*Active tasks")
         self.assertRegex(self.aurora("job status KEY"), r"(?s)Active tasks.*\nStatus: ")
         self.assertIn("| old trouble", self.aurora("job status KEY"))
-        self.assertIn(f"Did you mean local/www-data/prod/{self.name}?", self.aurora(f"job status {self.name}", status=6))
+        self.assertIn(f"Did you mean local/www-data/prod/{self.name}?",
+                      self.aurora(f"job status {self.name}", status=6))
         self.assertIn("CPUS REQUESTED", self.on_terminal("agent list")[1])
         self.aurora("job stop KEY")
         self.assertNotIn("| old trouble", self.aurora("job status KEY"))
@@ -112,7 +115,8 @@ class ClientWaitsTest(unittest.TestCase):
 
     def test_files_are_counted_before_they_are_read(self):
         files = {f"f{i}": {"from": "/nowhere"} for i in range(101)}
-        self.assertIn("at most 100 entries (got 101)", self.aurora("job plan KEY", SERVICE | {"files": files}, status=3))
+        self.assertIn("at most 100 entries (got 101)",
+                      self.aurora("job plan KEY", SERVICE | {"files": files}, status=3))
 
     def test_timeout_with_a_scheduler_that_hangs(self):
         self.cluster.scheduler.popen.send_signal(signal.SIGSTOP)
