@@ -95,7 +95,8 @@ class FilesTest(unittest.TestCase):
     def test_terminal(self):
         self.aurora("job", "create", "-", file=dict(SHORT, job="www/prod/large", cpus=1000))
         status = self.on_terminal(60, "job", "status", "www/prod/large")
-        self.assertRegex(status[3], r"^0 +PENDING .* Insufficient: CPU")
+        self.assertRegex(status[1], "^Status: 0 of")
+        self.assertRegex(status[status.index("Active tasks (2):") + 2], r"^0 +PENDING .* Insufficient: CPU")
         job = dict(SHORT, job="www/prod/shown", update={"watch": "100ms"})
         with open(f"{self.c.dir}/shown.json", "w", encoding="utf-8") as f:
             json.dump(job, f)

@@ -34,9 +34,11 @@ static const struct api_task_exit *shown_failure(const struct api_job_status_res
     return status && pattern.single && status->state != API_JOB_STATE_SUCCEEDED ? status->last_failure : NULL;
 }
 
-/* For people, the output of a task is shown only while it explains the job's state. */
+/* For people, the output of a task is shown only while it explains the job's state, or if they name instances. */
 static const struct api_task_exit *relevant_failure(const struct api_job_status_result *status)
 {
+    if (selection.has_instances) return shown_failure(status);
+
     bool has_recovered = status->is_service && status->state == API_JOB_STATE_RUNNING && !status->update_id.p;
     if (has_recovered || status->reason_code == API_JOB_REASON_STOPPED) return NULL;
     return shown_failure(status);
