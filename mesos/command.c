@@ -169,6 +169,9 @@ Mesos__HealthCheck *command_health_check(const struct process *p, struct str scr
     Mesos__HealthCheck *m = proto_new(&mesos__health_check__descriptor, a);
     m->has_type = true;
     if (h->command.p) set_command(m, script, task_command, a);
+
+    /* `docker exec` has the variables of the container. These would go to its client, which is root on the host. */
+    if (h->command.p && p->plan->in_docker) m->command->environment = NULL;
     if (h->http) set_http(m, h->http, port_number(t, c), a);
     if (h->tcp) {
         m->type = MESOS__HEALTH_CHECK__TYPE__TCP;

@@ -2,6 +2,7 @@
 
 #include "mesos/proto.h"
 
+#include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/task_data.h"
 
@@ -131,6 +132,16 @@ Mesos__ContainerInfo *container_of_task(Mesos__TaskInfo *info, struct arena *a)
     return info->container;
 }
 
+void container_pull_always(Mesos__ContainerInfo *m)
+{
+    if (m->docker) {
+        m->docker->has_force_pull_image = m->docker->force_pull_image = true;
+    } else if (m->mesos->image) {
+        m->mesos->image->has_cached = true;
+        m->mesos->image->cached = false;
+    }
+}
+
 /* ---------------- mounts ---------------- */
 
 static void make_room_for_volumes(Mesos__ContainerInfo *m, size_t n, struct arena *a)
@@ -168,13 +179,13 @@ static void mount_file(Mesos__ContainerInfo *m, struct str source, struct str ta
 }
 
 /* Mesos mounts a persistent volume only in the sandbox, which for a task group is that of the executor. */
-static Mesos__Volume *data_volume(const struct launch_plan *plan, struct arena *a)
+static Mesos__Volume *data_volume(const struct launch_plan *plan, struct str source, struct str target, struct arena *a)
 {
     Mesos__Volume *v;
     if (plan->kind == LAUNCH_GROUP)
-        v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR(DATA_DIRECTORY), plan->data_mount, a);
+        v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, source, target, a);
     else
-        v = volume(&(struct api_volume){ .container_path = plan->data_mount, .host_path = STR(DATA_DIRECTORY) }, a);
+        v = volume(&(struct api_volume){ .container_path = target, .host_path = source }, a);
     v->mode = MESOS__VOLUME__MODE__RW;
     return v;
 }
@@ -182,12 +193,20 @@ static Mesos__Volume *data_volume(const struct launch_plan *plan, struct arena *
 void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct arena *a)
 {
     const struct api_command_task *c = launch_command(plan);
-    make_room_for_volumes(m, c->n_volumes + (size_t)2 * c->n_files + 1, a);
+    make_room_for_volumes(m, c->n_volumes + (size_t)2 * c->n_files + plan->n_data_mounts + 2, a);
     for (uint32_t i = 0; i < c->n_volumes; i++) m->volumes[m->n_volumes++] = volume(&c->volumes[i], a);
     for (uint32_t i = 0; i < c->n_files; i++)
         if (c->files[i].mount.p) mount_file(m, sandbox_mount_source(i, a), c->files[i].mount, a);
 
-    if (plan->has_data && plan->data_mount.p) m->volumes[m->n_volumes++] = data_volume(plan, a);
+    /* Docker shows the container its whole sandbox, so the login is covered there. */
+    if (plan->registry_secret.p) mount_file(m, STR("/dev/null"), STR(REGISTRY_LOGIN_FILE), a);
+
+    if (plan->has_data && plan->data_mount.p)
+        m->volumes[m->n_volumes++] = data_volume(plan, STR(DATA_DIRECTORY), plan->data_mount, a);
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++) {
+        struct str source = arena_strf(a, DATA_DIRECTORY "/%.*s", STR_ARG(plan->data_mounts[i].name));
+        m->volumes[m->n_volumes++] = data_volume(plan, source, plan->data_mounts[i].path, a);
+    }
     if (launch_needs_volume_group(plan)) container_add_parameter(m, STR("group-add"), STR(VOLUME_GROUP_ID), a);
 }
 

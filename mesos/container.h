@@ -21,6 +21,8 @@ Mesos__ContainerInfo *container_with_image(struct str name, struct arena *a);
 /* info->container, which becomes one without an image if it was NULL. */
 Mesos__ContainerInfo *container_of_task(Mesos__TaskInfo *info, struct arena *a);
 
+/* Makes the agent pull the container's image, if there is one, although it has one of that name. */
+void container_pull_always(Mesos__ContainerInfo *m);
 void container_add_parameter(Mesos__ContainerInfo *docker, struct str key, struct str value, struct arena *a);
 /* Mounts what the main process has beyond Aurora's container: Docker's volumes, files, and the persistent volume. */
 void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct arena *a);

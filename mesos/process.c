@@ -62,9 +62,10 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
     const struct api_command_task *c = &p->planned->command;
     Mesos__CommandInfo *m = info->command = proto_new(&mesos__command_info__descriptor, a);
 
-    /* If the command named no user, it would run as the user of the framework, which is root. Under Docker, this user
-     * only fetches and owns the sandbox. */
-    if (!p->policy->as_executor_user) m->user = proto_str(p->plan->task->job->role, a);
+    /* A command that names no user runs as the user of the framework, which is root. Under Docker, this user only
+     * fetches and owns the sandbox. */
+    if (!p->policy->as_executor_user && p->plan->owner == OWNER_ROLE) m->user = proto_str(p->plan->task->job->role, a);
+    if (p->plan->always_pulls && info->container) container_pull_always(info->container);
 
     m->has_shell = true;
     m->shell = c->command.p != NULL;

@@ -4,6 +4,7 @@
 
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/launch/registry.h"
 #include "core/store/task.h"
 
 #include <archive.h>
@@ -191,12 +192,25 @@ static void add_content(struct writer *w, const struct launch_plan *plan, uint32
     add_entry(w, e);
 }
 
+/* For a file that only the agent reads. */
+static void add_private_file(struct writer *w, struct str name, struct str content)
+{
+    add_entry(w, (struct entry){ .name = name, .content = content, .mode = 0600, .mtime = SECRET_MTIME });
+}
+
+static void add_registry_login(struct writer *w, struct str name, struct secret_list secrets, struct arena *a)
+{
+    const struct secret *config = secret_list_find(secrets, name);
+    assert(config != NULL);
+    add_private_file(w, STR(REGISTRY_LOGIN_FILE), registry_logins(config->value, a));
+}
+
 static void add_docker_secrets(struct writer *w, struct secret_list secrets)
 {
     struct buf lines = { 0 };
     for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++)
         if (s->variable.p) buf_addf(&lines, "%.*s=%.*s\n", STR_ARG(s->variable), STR_ARG(s->value));
-    add_entry(w, (struct entry){ .name = STR(DOCKER_SECRETS_FILE), .content = str_c(buf_cstr(&lines)), .mode = 0600 });
+    add_private_file(w, STR(DOCKER_SECRETS_FILE), str_c(buf_cstr(&lines)));
     buf_release(&lines);
 }
 
@@ -206,6 +220,7 @@ static void add_secrets(struct writer *w, const struct launch_plan *plan, const 
     for (uint32_t i = 0; i < plan->n_files; i++)
         if (plan->files[i].is_secret) add_content(w, plan, i, values, a);
     if (plan->has_secrets_file) add_docker_secrets(w, values->secrets);
+    if (plan->registry_secret.p) add_registry_login(w, plan->registry_secret, values->secrets, a);
 }
 
 static void add_files(struct writer *w, const struct launch_plan *plan, const struct placeholder_values *values,

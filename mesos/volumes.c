@@ -139,19 +139,20 @@ static Mesos__Offer__Operation *operation(Mesos__Offer__Operation__Type type, Me
     return op;
 }
 
-/* A task that has only the new volume. Mesos offers the volume when it has ended, so no instance starts before. */
-static Mesos__Offer__Operation *launch_of_opener(Mesos__Resource *volume, const Mesos__Offer *offer, struct arena *a)
+/* A task that has only the volume. Mesos offers the volume when it has ended, so no instance starts before. */
+static Mesos__Offer__Operation *launch_on_volume(Mesos__Resource *volume, struct str task_id, struct str script,
+                                                 const Mesos__Offer *offer, struct arena *a)
 {
     assert(volume->disk && volume->disk->persistence);
     Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
     info->task_id = proto_new(&mesos__task_id__descriptor, a);
-    info->task_id->value = proto_str(arena_strf(a, VOLUME_OPENER_PREFIX "%s", volume->disk->persistence->id), a);
+    info->task_id->value = proto_str(task_id, a);
     info->name = info->task_id->value;
     info->slave_id = offer->slave_id;
     info->resources = ARENA_NEW(a, Mesos__Resource *);
     info->resources[info->n_resources++] = volume;
     info->command = proto_new(&mesos__command_info__descriptor, a);
-    info->command->value = proto_str(script_of_volume_opener(), a);
+    info->command->value = proto_str(script, a);
 
     Mesos__Offer__Operation *op = proto_new(&mesos__offer__operation__descriptor, a);
     op->has_type = true;
@@ -174,12 +175,17 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         assert(wanted->volume.index < offer->n_resources);
         Mesos__Resource *offered = offer->resources[wanted->volume.index];
 
+        if (wanted->check.task_id.p) {
+            ops[n++] = launch_on_volume(offered, wanted->check.task_id, wanted->check.script, offer, a);
+            continue;
+        }
         if (wanted->creates) {
             Mesos__Resource *disk = reserved_disk(offered, &wanted->volume, role, principal, a);
             ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__RESERVE, disk, a);
             Mesos__Resource *volume = with_persistence(disk, wanted->volume.id, a);
             ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__CREATE, volume, a);
-            if (wanted->opens) ops[n++] = launch_of_opener(volume, offer, a);
+            struct str opener = arena_strf(a, VOLUME_OPENER_PREFIX "%.*s", STR_ARG(wanted->volume.id));
+            if (wanted->opens) ops[n++] = launch_on_volume(volume, opener, script_of_volume_opener(), offer, a);
             continue;
         }
         if (wanted->volume.is_created) ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__DESTROY, offered, a);

@@ -32,6 +32,8 @@
 /* In the arguments and template files of one task. */
 #define LIMIT_TASK_PLACEHOLDERS 1000
 #define LIMIT_TASK_SIDECARS 8
+#define LIMIT_TASK_DATA_MOUNTS 16
+#define LIMIT_DATA_MOUNT_NAME_BYTES 64
 #define LIMIT_SIDECAR_NAME_BYTES 32
 /* Ports of one task that are fixed, mapped or UDP. */
 #define LIMIT_TASK_PORT_DETAILS 100

@@ -5,6 +5,7 @@
 #include "core/deploy/deployment.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
+#include "core/jobs/docker_owner.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
@@ -89,6 +90,7 @@ static const struct api_deploy_request *in_stored_form(struct command *c, const 
     job->task_config = task;
 
     choose_stored_form(c, task);
+    docker_owner_choose(c, task);
     return request;
 }
 

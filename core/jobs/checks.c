@@ -1,6 +1,7 @@
 #include "core/jobs/checks.h"
 
 #include "core/base/limits.h"
+#include "core/jobs/docker_owner.h"
 #include "core/jobs/volume_commands.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
@@ -35,6 +36,7 @@ bool task_accept(struct command *c, struct api_task_config *task, int32_t instan
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "%.*s", STR_ARG(v.message));
 
     add_warnings(c, &v);
+    docker_owner_keep(c, task);
     thrift_normalize(&api_task_config_desc, task, c->a);
     return data_accept(c, task);
 }
@@ -53,6 +55,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
         return NULL;
     }
     add_warnings(c, &v);
+    docker_owner_keep(c, job->task_config);
     thrift_normalize(&api_job_configuration_desc, job, c->a);
     return data_accept(c, job->task_config) ? job : NULL;
 }

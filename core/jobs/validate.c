@@ -275,10 +275,21 @@ static bool needs_release(struct validation *v, const char *field, const char *r
                 field, release);
 }
 
+/* Without -allow_root_jobs, a leader of 0.3.0 would let every such check pass. It is no row of fields.def, because that
+ * would change the executor name of the jobs that the flag has admitted. */
+static bool docker_check_needs_0_4(const struct validation *v, const struct api_task_config *t)
+{
+    if (!v->has_members_before_0_4 || v->config->allow_root_jobs) return false;
+    const struct launch_plan *plan = launch_plan_make(t, v->arena);
+    const struct api_health_check *check = launch_command(plan)->health_check;
+    return plan->in_docker && check && check->command.p;
+}
+
 /* The name that the client sent does not count, so no request gets past this check. */
 static bool check_older_leaders(struct validation *v, struct api_task_config *t)
 {
     const char *field = jobspec_name_executor(t, v->arena);
+    if (docker_check_needs_0_4(v, t)) return needs_release(v, "Field \"health.command\" with \"docker\"", "0.4");
     if (!field) return true;
     if (!task_is_extended(t))
         return FAIL(v, "%s requires \"command\", \"image\" or \"docker\", not \"executor\".", field);

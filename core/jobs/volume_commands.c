@@ -29,6 +29,21 @@ static bool size_is_unchanged(struct command *c, const struct api_task_config *t
                             (long long)other->size_mb, task_data_mb(task));
 }
 
+/* Nothing in a volume is moved, so a program that has used the other form finds its directory empty or strange. */
+static void warn_of_other_layout(struct command *c, const struct api_task_config *task)
+{
+    const struct job *j = store_job(c->s->store, task->job);
+    if (!j || !j->n_tasks || !store_first_job_volume(c->s->store, task->job)) return;
+    const struct launch_plan *before = config_plan(store_job_latest_task(j)->config);
+    const struct launch_plan *after = launch_plan_make(task, c->a);
+
+    if (before->data_mount.p && after->n_data_mounts)
+        command_warn(c, STR("the files of \"data.mount\" stay at the top of the volume, where \"data.mounts\" does not "
+                            "show them; first move them into subdirectories with those names"));
+    if (before->n_data_mounts && after->data_mount.p)
+        command_warn(c, STR("the files of \"data.mounts\" stay in their subdirectories, below \"data.mount\""));
+}
+
 bool data_accept(struct command *c, const struct api_task_config *task)
 {
     struct str size = task_option(task, OPTION_DATA_SIZE), mount = task_option(task, OPTION_DATA_MOUNT);
@@ -46,6 +61,7 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     if (problem)
         return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));
+    warn_of_other_layout(c, task);
     return size_is_unchanged(c, task);
 }
 

@@ -101,7 +101,8 @@ static bool starts_like_json_object(struct str data, struct arena *a)
 
 bool jobspec_check_task(const struct api_task_config *task, struct jobspec_report *report)
 {
-    if (!check_per_agent(task, report) || !check_secrets(task, report)) return false;
+    if (!check_per_agent(task, report) || !check_secrets(task, report) || !check_docker_owner(task, report))
+        return false;
     check_options(task, report);
     check_constraints(task, report);
     check_docker_parameters(task, report);

@@ -36,6 +36,11 @@ void check_docker_parameters(const struct api_task_config *task, struct jobspec_
 void check_variable_names(const struct api_task_config *task, const struct api_command_task *command,
                           struct jobspec_report *report);
 
+/* check_images.c: `pull`, `registry`, `docker.owner` and `data.mounts` */
+bool check_docker_owner(const struct api_task_config *task, struct jobspec_report *report); /* for any task */
+bool check_pull(const struct checked_task *t);
+bool check_data_mounts(const struct checked_task *t);
+
 /* check_files.c */
 /* `at` may be NULL. */
 bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count);

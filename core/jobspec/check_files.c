@@ -1,6 +1,7 @@
 /* The rules for what a task gets into its sandbox and its container: files, checksums and Docker's volumes. */
 #include "core/jobspec/check.h"
 #include "core/thrift/task_data.h"
+#include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 
 static bool paths_overlap_volumes(struct str path, const struct api_volume *volumes, uint32_t n)
@@ -20,6 +21,8 @@ static const char *other_user(const struct checked_task *t, struct str path)
     if (t->command->n_sidecars && paths_overlap(path, STR(SHARED_DIRECTORY)))
         return "the directory that sidecars share";
     if (t->plan->has_data && paths_overlap(path, STR(DATA_DIRECTORY))) return "the volume of \"data\"";
+    if (t->plan->registry_secret.p && paths_overlap(path, STR(REGISTRY_LOGIN_DIRECTORY)))
+        return "the login of \"registry\"";
     if (mesos && paths_overlap_volumes(path, mesos->volumes, mesos->n_volumes)) return "one of \"volumes\"";
     for (uint32_t i = 0; i < t->task->n_mesos_fetcher_uris; i++)
         if (paths_overlap(path, fetch_file_name(&t->task->mesos_fetcher_uris[i]))) return "a file of \"fetch\"";

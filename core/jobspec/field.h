@@ -75,6 +75,7 @@ struct field {
     const char *implied;    /* what applies without the field, if there is no .initial */
     const char *older;      /* how a leader of 0.1.0 differs */
     const char *before_0_3; /* instead of .older, if one of 0.2.0 differs too */
+    const char *before_0_4; /* and if one of 0.3.0 does */
 };
 
 #define SECTION(title)

@@ -59,9 +59,10 @@ void field_read(struct draft *d, const struct field *f, const struct node *n)
     if (!n) return;
 
     struct scalar value;
+    bool stores_default = !f->metadata && !f->needs_0_4; /* it would change every job that an older release stored */
     if (f->type->from_json)
         f->type->from_json(d, f, n);
-    else if (field_parse(d, f, f->type, n, &value) && !(f->metadata && is_default(f, value)))
+    else if (field_parse(d, f, f->type, n, &value) && (stores_default || !is_default(f, value)))
         field_store(d, f, value);
 }
 

@@ -90,6 +90,10 @@ void jobspec_extend_bare_docker(struct api_task_config *task, struct arena *a);
 /* A command check in an image of the Mesos containerizer, which runs as the role only in a task group. */
 void jobspec_extend_image_check(struct api_task_config *task, struct arena *a);
 
+/* Removes the owner -executor_user from a task that is exported. `job run` chooses it again, and a client of 0.3.0
+ * does not know the field. */
+void jobspec_omit_chosen_owner(struct api_task_config *task, struct arena *a);
+
 /* ---- writing and comparing ---- */
 
 enum jobspec_format { JOBSPEC_SHORT, JOBSPEC_LONG };

@@ -67,6 +67,9 @@ const char *jobspec_newer_field(const struct api_task_config *task, struct arena
     struct draft d = { .task = &copy, .command = &command, .arena = a };
     for (const struct field *f = job_fields; f->name; f++)
         if ((f->needs_0_3 && f->needs_0_3(&d, f)) || (f->needs_0_4 && f->needs_0_4(&d, f))) return quoted_row(f, a);
+
+    /* Aurora's Docker task without an executor has no owner to choose. */
+    if (!task->executor_config && task_option(task, OPTION_DOCKER_OWNER).p) return quoted_field("docker.owner", a);
     if (!has_data) return NULL;
     if (!command.command.p) return "An image without \"command\"";
     return command_field_after(&command, LAST_COMMAND_FIELD_OF_0_2, a);
@@ -107,4 +110,18 @@ void jobspec_extend_image_check(struct api_task_config *task, struct arena *a)
     struct str object = str_trim(task->executor_config->data);
     set_extended_data(task, arena_strf(a, "%.*s,\"sidecars\":[]}", (int)object.n - 1, object.p), a);
     group_add_overhead(task, launch_command(plan), 1, a);
+}
+
+void jobspec_omit_chosen_owner(struct api_task_config *task, struct arena *a)
+{
+    struct api_metadata *kept = ARENA_ARRAY(a, struct api_metadata, task->n_metadata);
+    uint32_t n = 0;
+    for (const struct api_metadata *m = task->metadata; m && m < task->metadata + task->n_metadata; m++)
+        if (!str_eq(m->key, STR(OPTION_DOCKER_OWNER)) || !str_eq(m->value, STR(DOCKER_OWNER_EXECUTOR_USER)))
+            kept[n++] = *m;
+    if (n == task->n_metadata) return;
+
+    task->metadata = kept;
+    task->n_metadata = n;
+    task->has_metadata = n > 0;
 }

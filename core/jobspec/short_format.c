@@ -122,6 +122,9 @@ static void check_combinations(struct draft *d, const struct node *object)
         report_error(d->report, object, "field \"command\" is required");
     if (!has_executor) return;
 
+    if (d->command->n_data_mounts)
+        report_error(d->report, given_field(object, "data"),
+                     "field \"data.mounts\" requires \"command\" or an image, without \"executor\"");
     for (const struct field *f = job_fields; f->name; f++) {
         struct str path = str_c(f->stored);
         const struct node *n = strip_prefix(&path, "command.") ? given_field(object, f->name) : NULL;
@@ -193,6 +196,7 @@ void short_format_write(struct buf *out, const struct api_job_configuration *job
     struct api_task_config task = *job->task_config;
     shown.has_cron_collision_policy = job->cron_schedule.p != NULL;
     task.has_task_links = task.n_task_links > 0;
+    jobspec_omit_chosen_owner(&task, a);
 
     /* Not command_task_read(), which would add the defaults of a health check. */
     struct api_command_task command = { 0 };

@@ -1,4 +1,4 @@
-/* Field types whose names the user chooses: env, links and metadata. */
+/* Field types whose names the user chooses: env, links, data.mounts and metadata. */
 #include "core/jobspec/field.h"
 #include "core/thrift/value.h"
 
@@ -49,6 +49,30 @@ static void write_map(const struct draft *d, const struct field *f, struct buf *
 }
 
 const struct field_type field_type_map = { .from_json = read_map, .to_json = write_map };
+
+/* ---- data.mounts ---- */
+
+static void read_mounts(struct draft *d, const struct field *f, const struct node *n)
+{
+    if (n->kind != NODE_OBJECT) {
+        report_mismatch(d, f, n, "an object such as {\"uploads\": \"/srv/uploads\"}");
+        return;
+    }
+
+    struct str *names = ARENA_ARRAY(d->arena, struct str, node_count(n));
+    struct str *paths = ARENA_ARRAY(d->arena, struct str, node_count(n));
+    uint32_t count = 0;
+    for (const struct node **entry = entries_by_name(d, n); *entry; entry++) {
+        names[count] = (*entry)->name;
+        paths[count++] = read_word(d, f, *entry);
+    }
+    if (!count) return;
+
+    struct slot_ref slot = field_locate(d, f, true);
+    tfield_set_container(slot.field, slot.owner, count, names, paths);
+}
+
+const struct field_type field_type_mounts = { .from_json = read_mounts, .to_json = write_map };
 
 /* ---- metadata ---- */
 

@@ -18,8 +18,14 @@ bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_f
     struct jobspec again;
     const char *at, *why;
     const struct node *root = node_parse(write_compact(job, format, &a), &a, &at, &why);
+
+    struct api_job_configuration expected = *job;
+    struct api_task_config task = *job->task_config;
+    expected.task_config = &task;
+    if (format == JOBSPEC_SHORT) jobspec_omit_chosen_owner(&task, &a);
+
     bool same = root && !node_next_repeated(root, NULL) && jobspec_read(root, &again, &report) &&
-                jobspec_job_equivalent(job, again.job);
+                jobspec_job_equivalent(&expected, again.job);
     arena_release(&a);
     return same;
 }

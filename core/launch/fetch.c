@@ -1,6 +1,7 @@
 /* Who unpacks a fetched archive, and which fetches are unsafe. */
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/task_data.h"
 
@@ -83,6 +84,9 @@ static bool mesos_may_unpack(const struct launch_plan *plan, const struct launch
     /* A harmless archive may have a directory `data`, too. */
     if (fetcher_sees_volume(plan)) return false;
 
+    /* It could replace the login with settings for a client that is root. */
+    if (plan->registry_secret.p) return false;
+
     return policy->trust_archives || !root_uses_sandbox(plan);
 }
 
@@ -106,7 +110,7 @@ struct launch_fetch launch_fetch(const struct launch_plan *plan, const struct la
 /* What a fetched file at this path would replace or enter, or NULL. */
 static const char *target_problem(const struct launch_plan *plan, struct str path)
 {
-    bool has_own_files = plan->n_files || plan->has_secrets_file;
+    bool has_own_files = plan->n_files || plan->has_secret_files;
     bool is_first = true;
     while (path.n && (plan->has_data || has_own_files)) {
         struct str name = str_cut(&path, '/');
@@ -117,6 +121,8 @@ static const char *target_problem(const struct launch_plan *plan, struct str pat
             return "must be outside the volume of \"data\"";
         if (is_first && has_own_files && str_has_prefix(name, HIDDEN_FILE_PREFIX))
             return "must not start with \"" HIDDEN_FILE_PREFIX "\"";
+        if (is_first && plan->registry_secret.p && str_eq(name, STR(REGISTRY_LOGIN_DIRECTORY)))
+            return "must be outside \"" REGISTRY_LOGIN_DIRECTORY "\", which has the login of \"registry\"";
         is_first = false;
     }
     return NULL;

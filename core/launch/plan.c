@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/launch/placeholders.h"
+#include "core/launch/registry.h"
 #include "core/thrift/task_data.h"
 
 #include <assert.h>
@@ -51,15 +52,28 @@ static const struct {
     enum launch_user user;
     enum launch_variables variables;
     enum launch_stop stop;
-    bool executor_is_root;
+    bool checks_as_root; /* Docker's executor is root too, but passes a check to `docker exec` as one argument */
 } traits[] = {
     [LAUNCH_EXECUTOR] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_ALL, false },
-    [LAUNCH_BARE_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_MESOS, STOP_SIGNALS_FIRST, true },
+    [LAUNCH_BARE_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_MESOS, STOP_SIGNALS_FIRST, false },
     [LAUNCH_HOST] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_ALL, false },
     [LAUNCH_IMAGE] = { USER_ROLE, VARIABLES_FROM_SCRIPT, STOP_SIGNALS_ALL, true },
-    [LAUNCH_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_DOCKER, STOP_SIGNALS_FIRST, true },
+    [LAUNCH_DOCKER] = { USER_OF_IMAGE, VARIABLES_FROM_DOCKER, STOP_SIGNALS_FIRST, false },
     [LAUNCH_GROUP] = { USER_ROLE, VARIABLES_FROM_MESOS, STOP_SIGNALS_FIRST, false },
 };
+
+static enum launch_owner owner_of(const struct launch_plan *plan)
+{
+    /* Elsewhere the owner also runs the job's processes. */
+    if (plan->kind != LAUNCH_DOCKER) return OWNER_ROLE;
+
+    /* The owner is usually root, and must not fetch what a job names. */
+    if (plan->task->n_mesos_fetcher_uris) return OWNER_ROLE;
+
+    if (str_eq(task_option(plan->task, OPTION_DOCKER_OWNER), STR(DOCKER_OWNER_EXECUTOR_USER)))
+        return OWNER_EXECUTOR_USER;
+    return OWNER_ROLE;
+}
 
 /* ---------------- processes ---------------- */
 
@@ -145,6 +159,11 @@ static void plan_secrets_and_files(struct launch_plan *plan, struct arena *a)
 
     plan->has_secrets_file = plan->variables == VARIABLES_FROM_DOCKER && task_is_extended(plan->task) && variables.n;
     plan->has_secret_files = plan->has_secrets_file;
+    if (command->registry && plan->in_docker) {
+        plan->registry_secret = command->registry->secret;
+        plan->has_secret_files = true;
+        add_secret(&all, plan->registry_secret);
+    }
     plan->n_files = command->n_files;
     plan->files = ARENA_ARRAY(a, struct launch_file, command->n_files);
     for (uint32_t i = 0; i < command->n_files; i++) {
@@ -165,6 +184,12 @@ static bool is_line_of_text(struct str s)
 
 struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a)
 {
+    const struct secret *login = plan->registry_secret.p ? secret_list_find(values, plan->registry_secret) : NULL;
+    if (login && !registry_logins(login->value, a).p)
+        return arena_strf(a,
+                          "Secret %.*s/%.*s must be a Docker config.json with a login in \"auths\" to be "
+                          "\"registry.secret\" (a credential helper does not work)",
+                          STR_ARG(plan->task->job->role), STR_ARG(login->name));
     if (!plan->has_secrets_file) return (struct str){ 0 };
 
     /* Docker reads one variable from each line of that file. */
@@ -179,6 +204,14 @@ struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_
 
 /* ---------------- the plan ---------------- */
 
+static void plan_data_mounts(struct launch_plan *plan, const struct api_command_task *command, struct arena *a)
+{
+    plan->n_data_mounts = command->n_data_mounts;
+    plan->data_mounts = ARENA_ARRAY(a, struct launch_data_mount, command->n_data_mounts);
+    for (uint32_t i = 0; i < command->n_data_mounts; i++)
+        plan->data_mounts[i] = (struct launch_data_mount){ command->data_mounts_keys[i], command->data_mounts[i] };
+}
+
 const struct launch_plan *launch_plan_make(const struct api_task_config *task, struct arena *a)
 {
     struct launch_plan *plan = ARENA_NEW(a, struct launch_plan);
@@ -191,11 +224,13 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     struct api_command_task command = read_command(plan, a);
     plan->kind = launch_kind_of(task, &command);
     plan->user = traits[plan->kind].user;
+    plan->owner = owner_of(plan);
     plan->variables = traits[plan->kind].variables;
     plan->stop = traits[plan->kind].stop;
-    plan->check_is_root =
-        traits[plan->kind].executor_is_root && command.health_check && command.health_check->command.p;
+    plan->check_is_root = traits[plan->kind].checks_as_root && command.health_check && command.health_check->command.p;
+    plan->always_pulls = str_eq(command.pull, STR("always"));
 
+    plan_data_mounts(plan, &command, a);
     plan_processes(plan, &command, a);
     plan_secrets_and_files(plan, a);
     return plan;

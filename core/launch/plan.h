@@ -22,6 +22,12 @@ enum launch_user {
     USER_OF_IMAGE, /* its USER, or root */
 };
 
+/* The account of the agent that fetches, and that owns the sandbox and the volume. */
+enum launch_owner {
+    OWNER_ROLE,
+    OWNER_EXECUTOR_USER, /* only under Docker; the role then needs no account */
+};
+
 /* How the job's variables reach a process. They must not be in the environment of an executor that is root. */
 enum launch_variables {
     VARIABLES_FROM_MESOS,
@@ -48,16 +54,25 @@ struct launch_file {
     bool is_secret; /* a template that names a secret */
 };
 
+/* A subdirectory of the volume, and where it appears in the image. */
+struct launch_data_mount {
+    struct str name, path;
+};
+
 struct launch_plan {
     const struct api_task_config *task;
     enum launch_kind kind;
     enum launch_user user;
+    enum launch_owner owner;
     enum launch_variables variables;
     enum launch_stop stop;
     bool in_docker;     /* also with an executor */
     bool has_image;     /* of the main process, for either containerizer */
     bool is_unreadable; /* a later release has stored fields that this one does not know */
     bool check_is_root; /* it has a command check, which Mesos would start as root */
+
+    bool always_pulls;          /* the images of all processes */
+    struct str registry_secret; /* the name of one of `secrets`; unset: the agent's own logins apply */
 
     /* The main process comes first. With another executor than CommandExecutor, its command is zeroed. */
     struct launch_process *processes;
@@ -67,10 +82,12 @@ struct launch_plan {
     struct launch_file *files;
     uint32_t n_files;
     bool has_secrets_file; /* DOCKER_SECRETS_FILE */
-    bool has_secret_files; /* that one, or a template with a secret */
+    bool has_secret_files; /* that one, REGISTRY_LOGIN_FILE, or a template with a secret */
 
     bool has_data;
-    struct str data_mount; /* unset: the volume is only in the sandbox */
+    struct str data_mount; /* of the whole volume; unset: none */
+    struct launch_data_mount *data_mounts;
+    uint32_t n_data_mounts;
 };
 
 /* The flags that concern launches. Each admits something, or chooses a user; none changes a plan. */

@@ -1,6 +1,7 @@
 #include "core/launch/script.h"
 
 #include "core/base/text.h"
+#include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/task_data.h"
 
@@ -60,6 +61,7 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
     buf_adds(&kept, "//stdout//stderr//");
     if (plan->has_data) add_kept_path(&kept, STR(DATA_DIRECTORY));
     if (launch_has_sidecars(plan)) add_kept_path(&kept, STR(SHARED_DIRECTORY));
+    if (plan->registry_secret.p) add_kept_path(&kept, STR(REGISTRY_LOGIN_DIRECTORY));
     for (uint32_t i = 0; i < plan->n_files; i++) add_kept_path(&kept, plan->files[i].file->path);
 
     const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
@@ -268,4 +270,17 @@ struct str script_of_group_executor(void)
 struct str script_of_volume_opener(void)
 {
     return STR(SCRIPT_OPEN_VOLUME "aurora_open_volume " VOLUME_GROUP_ID);
+}
+
+struct str script_of_volume_check(const struct launch_plan *plan, struct arena *a)
+{
+    assert(plan->n_data_mounts > 0);
+    struct buf script = { 0 };
+    buf_adds(&script, SCRIPT_CHECK_VOLUME);
+
+    /* The Mesos containerizer creates a missing directory for the role. Docker would create it for root alone. */
+    struct str group = launch_needs_volume_group(plan) ? STR(VOLUME_GROUP_ID) : STR("");
+    add_shell_word(&script, "aurora_check_volume " SCRIPT_NO_DIRECTORY_STATUS " ", group);
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++) add_shell_word(&script, " ", plan->data_mounts[i].name);
+    return finish_script(&script, a);
 }

@@ -11,6 +11,8 @@
 #define SCRIPT_SECRET_PREFIX "AURORA_SECRET_"
 /* The exit status of a script whose fetched files could not be verified or unpacked. */
 #define SCRIPT_FETCH_STATUS "97"
+/* The exit status of script_of_volume_check() for a name that is a file or a link. */
+#define SCRIPT_NO_DIRECTORY_STATUS "98"
 
 /* Appends `before` as it is, and the word in quotes, so that a shell reads it literally. */
 void add_shell_word(struct buf *out, const char *before, struct str word);
@@ -37,5 +39,7 @@ struct str script_of_reaper(const char *mark, struct arena *a);
 struct str script_of_group_executor(void);
 /* Opens the volume in its sandbox to VOLUME_GROUP_ID. */
 struct str script_of_volume_opener(void);
+/* Succeeds if each of plan->data_mounts can be mounted from the volume in its sandbox without following a link. */
+struct str script_of_volume_check(const struct launch_plan *plan, struct arena *a);
 
 #endif

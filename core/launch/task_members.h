@@ -7,7 +7,8 @@
 
 /* Begins the message of a task that a sidecar has ended. The sidecar's name and a colon follow. */
 #define MESSAGE_SIDECAR "Sidecar "
-/* Begins the id of the short Mesos task that opens a new volume to Docker's users. The volume's id follows. */
+/* Begins the id of a short Mesos task that opens or checks a volume. The volume's id follows, and for a check a dot
+ * and an id of the attempt. */
 #define VOLUME_OPENER_PREFIX "aurora-volume."
 
 /* With an unset sidecar, the id of the main process. */

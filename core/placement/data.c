@@ -2,10 +2,12 @@
 
 #include "core/base/limits.h"
 #include "core/launch/sandbox.h"
+#include "core/launch/task_members.h"
 #include "core/placement/assignment.h"
 #include "core/placement/black_holes.h"
+#include "core/sched/status.h"
 #include "core/thrift/job_key.h"
-#include "core/volumes/volumes.h"
+#include "core/volumes/volume_check.h"
 
 #include <assert.h>
 
@@ -61,6 +63,7 @@ bool data_ready(struct sched *s, struct group *g)
     bool creates = !v || (v->state == API_VOLUME_STATE_CREATING && !g->data.n_attempts && !is_offered);
     buf_reset(&g->data.obstacle);
     if (creates) buf_add_str(&g->data.obstacle, volume_creation_obstacle(s, g->config, g->data.instance));
+    if (v && !g->data.obstacle.len) buf_add_str(&g->data.obstacle, volume_check_obstacle(s, v, g->config));
 
     int64_t wait_ms = v ? volume_busy_ms(s, v) : 0;
     if (g->data.obstacle.len) wait_ms = OBSTACLE_POLL_MS;
@@ -119,8 +122,8 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
 {
     const struct api_persistent_volume *v = data_volume(s, g);
 
-    /* A volume may have been adopted or deleted since the task booked this agent. */
-    if (g->data.is_pinned != (v != NULL))
+    /* A volume may have been adopted or deleted since the task booked this agent, or its check may have begun. */
+    if (g->data.is_pinned != (v != NULL) || (v && volume_check_obstacle(s, v, g->config).p))
         pending_wake_group(s, g);
     else if (v && (volume_in_offer(v, &o->offer) ? !volume_busy_ms(s, v) : may_retry_creation(s, g, v, o)))
         return true;
@@ -152,6 +155,13 @@ struct choice data_choose(struct assignment *as)
     g->nearest.since_ms = s->mono_ms;
     if (passes && (o->traits.takes & TAKES_LAUNCHES) && (!o->bookings || traits_may_fit(&o->traits, &g->need)))
         return (struct choice){ o, FITS_NOW };
+
+    /* The offer was on its way when the check ended, so data_on_status() has missed it. */
+    const struct api_persistent_volume *v = data_volume(s, g);
+    if (o->is_held && !volume_in_offer(v, &o->offer) && volume_check_is_recent(s, v)) {
+        offer_exchange(s, o);
+        return (struct choice){ 0 };
+    }
 
     /* The volume of a task that has just ended is due with its other resources. */
     if (assignment_fit(as, o) != FITS_SOON) return (struct choice){ 0 };
@@ -208,6 +218,11 @@ const struct carve *data_take(struct sched *s, struct group *g, struct held_offe
         return NULL;
     }
 
+    if (!volume_is_checked(s, v, g->config)) {
+        offer_accept(s, o, volume_check_begin(s, offered, g->config), 1);
+        return NULL;
+    }
+
     struct carve *whole = ARENA_NEW(&o->arena, struct carve);
     *whole = (struct carve){ .index = offered->index, .kind = RES_DISK_MB, .amount = offered->size };
     volume_on_launch(s, v, g->config);
@@ -216,6 +231,15 @@ const struct carve *data_take(struct sched *s, struct group *g, struct held_offe
     o->offer.volumes[offered - o->offer.volumes] = o->offer.volumes[o->offer.n_volumes - 1];
     o->offer.n_volumes--;
     return whole;
+}
+
+void data_on_status(struct sched *s, const struct status_update *u)
+{
+    if (!str_has_prefix(u->task_id, VOLUME_OPENER_PREFIX) || !status_update_is_final(u) || !u->agent_id.p) return;
+
+    /* Mesos makes no offer of disk alone, so the volume returns only with the rest of the agent. */
+    struct held_offer *o = offers_find_agent(s, u->agent_id);
+    if (o) offer_exchange(s, o);
 }
 
 static uint32_t list_unwanted(const struct sched *s, const struct held_offer *o, struct volume_operation *ret)

@@ -17,7 +17,7 @@ struct group_data {
     int32_t instance;
     const struct sched *s;   /* for readers that have only the group */
     bool is_pinned;          /* when the group's request was last computed */
-    struct buf obstacle;     /* volume_creation_obstacle(); empty: none */
+    struct buf obstacle;     /* volume_creation_obstacle() or volume_check_obstacle(); empty: none */
     int32_t n_attempts;      /* to create the volume */
     int64_t retry_ms;        /* the earliest time of the next one, on the monotonic clock */
     uint64_t volume_version; /* of the store, when the vetoes that the group caches were found */
@@ -61,8 +61,8 @@ struct held_offer *data_agent(const struct sched *s, const struct api_persistent
 bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
 /* The same for an agent whose offer is due, as far as that can be known. */
 bool data_allows_booking(struct sched *s, struct group *g, struct held_offer *o);
-/* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation has been requested, and
- * the offer is gone. */
+/* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation or its check has been
+ * requested, and the offer is gone. */
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o);
 /* Whether preempting tasks on the agent of a pinned group can help it. */
 bool data_may_preempt(const struct sched *s, const struct group *g);
@@ -76,6 +76,8 @@ const struct api_persistent_volume *sibling_volumes_add(struct sched *s, struct 
 void sibling_volumes_on_step_end(struct sched *s);
 void sibling_volumes_forget(struct sched *s);
 
+/* Asks for a new offer when a task that has opened or checked a volume has ended. Ignores other updates. */
+void data_on_status(struct sched *s, const struct status_update *u);
 /* The offer has just arrived, or one of its volumes has been deleted. */
 void data_clean_offer(struct sched *s, struct held_offer *o);
 

@@ -73,6 +73,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_RESCIND) offers_rescind(s, ev->rescind.offer_id);
     if (ev->type == EV_AGENT_LOST) on_agent_lost(s, ev->agent_lost.agent_id);
     if (ev->type == EV_SECRETS) secrets_on_read(s, ev->secrets);
+    for (uint32_t i = 0; ev->type == EV_STATUS && i < ev->status.n; i++) data_on_status(s, &ev->status.v[i]);
     if (ev->type == EV_TIERS) {
         claims_on_new_tiers(s);
         pending_new_tiers(s);

@@ -13,6 +13,7 @@
 #define CONTAINER_UNKNOWN "Abnormal executor termination: unknown container"
 #define SHORTEST_REBOOT_MS 10000
 #define FILES_ADVICE "For files, the agent must reach the scheduler (-task_files_url) and trust its certificate."
+#define LOGIN_ADVICE "A private image needs \"docker\", and a login for its registry in \"registry.secret\"."
 
 enum condition {
     ALWAYS,
@@ -33,6 +34,14 @@ static const struct {
       "--network_cni_plugins_dir." },
     { "Unsupported container image type", ALWAYS,
       "Images need an agent with --image_providers=docker and --isolation=filesystem/linux,docker/runtime." },
+    { "when trying to get the manifest", ALWAYS,
+      "Check the image's name. If it has an OCI manifest, as many public images do, or needs a login, use \"docker\": "
+      "the Mesos containerizer cannot pull it." },
+    { "Unsupported manifest MIME type", ALWAYS,
+      "The Mesos containerizer pulls only Docker's own manifests, and no OCI images; use \"docker\"." },
+    { "no basic auth credentials", ALWAYS, LOGIN_ADVICE },
+    { "authentication required", ALWAYS, LOGIN_ADVICE },
+    { "pull access denied", ALWAYS, LOGIN_ADVICE },
     { "No executable is found", ALWAYS, "The image has no entrypoint: set \"entrypoint\" or \"command\"." },
     { "unknown container", DOCKER_STARTING, "\"docker\" needs an agent with --containerizers=docker,mesos." },
     { "Container terminated", DOCKER_ASSIGNED,

@@ -191,6 +191,10 @@ struct volume_operation {
     /* RESERVE and CREATE, from the unreserved entry `volume.index`. False: DESTROY, if it is created, and UNRESERVE. */
     bool creates;
     bool opens; /* after CREATE, let Docker's users write it: launch_needs_volume_group() */
+    /* If this is set, the operation only launches that task on the entry: core/volumes/volume_check.h */
+    struct {
+        struct str task_id, script;
+    } check;
     struct offer_volume volume;
 };
 

@@ -201,7 +201,7 @@ void status_acknowledge(struct sched *s, const struct status_update *u)
     memcpy(e->ack.uuid, u->uuid, sizeof e->ack.uuid);
 }
 
-/* The task that opens a volume is not stored and ends by itself. Mesos offers the volume after that. */
+/* A task that opens or checks a volume is not stored and ends by itself. Mesos offers the volume after that. */
 static bool take_update_of_opener(struct sched *s, const struct status_update *u)
 {
     if (!str_has_prefix(u->task_id, VOLUME_OPENER_PREFIX)) return false;
@@ -209,7 +209,11 @@ static bool take_update_of_opener(struct sched *s, const struct status_update *u
 
     /* The master rejects the task of a retried creation while the first one holds the volume. */
     bool is_retry = str_eq(u->reason_name, STR("REASON_TASK_INVALID"));
-    if (is_known && !is_retry && status_in(meaning[u->state], ST(FAILED) | ST(KILLED) | ST(LOST)))
+
+    /* The failure of a check is the reason of a pending task. Its id has a second dot. */
+    size_t prefix_bytes = strlen(VOLUME_OPENER_PREFIX);
+    bool is_check = memchr(u->task_id.p + prefix_bytes, '.', u->task_id.n - prefix_bytes) != NULL;
+    if (is_known && !is_retry && !is_check && status_in(meaning[u->state], ST(FAILED) | ST(KILLED) | ST(LOST)))
         logline(LOG_WARN, "volume-not-opened",
                 "task=%s why=%s advice=\"the agent needs setfacl and the Mesos containerizer\"",
                 log_value(u->task_id).text, log_value(u->message).text);

@@ -57,7 +57,15 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 
     /* The agent puts the cause after the sandbox's long path. */
     struct str role = t->config->api->job->role;
-    if (u->source == SOURCE_SLAVE && ends_with(u->message, arena_strf(a, "No such user '%.*s'", STR_ARG(role))))
+    bool lacks_account =
+        u->source == SOURCE_SLAVE && ends_with(u->message, arena_strf(a, "No such user '%.*s'", STR_ARG(role)));
+    if (lacks_account && config_plan(t->config)->kind == LAUNCH_DOCKER)
+        return arena_strf(
+            a,
+            "No such user '%.*s' on agent %.*s: the job's role needs an account there, unless the job has "
+            "\"docker.owner\": \"executor_user\" and no \"fetch\".",
+            STR_ARG(role), STR_ARG(t->slave_host));
+    if (lacks_account)
         return arena_strf(a, "No such user '%.*s' on agent %.*s: the job's role needs an account there.", STR_ARG(role),
                           STR_ARG(t->slave_host));
 

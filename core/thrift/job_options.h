@@ -14,6 +14,9 @@
 #define OPTION_TIME_ZONE "aurora.time_zone"
 /* In TaskConfig.metadata: 1 if a failed run does not need attention. */
 #define OPTION_ONE_OFF "aurora.one_off"
+/* In TaskConfig.metadata: who owns the sandbox and the volume of a Docker task. Without it, the role does. */
+#define OPTION_DOCKER_OWNER "aurora.docker.owner"
+#define DOCKER_OWNER_EXECUTOR_USER "EXECUTOR_USER"
 /* In JobUpdateRequest.metadata: the number of updated instances after which the update waits for its promotion. */
 #define OPTION_CANARY "aurora.canary"
 /* In JobUpdateRequest.metadata, and so in the release: the most extra instances of an update or a drain. */

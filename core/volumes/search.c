@@ -121,6 +121,8 @@ static void note_status(struct sched *s, const struct status_update *u)
 {
     struct volumes *all = s->volumes;
 
+    volume_check_on_status(s, u);
+
     /* A sidecar is not stored, and has no volume. Its main process is reported too. */
     struct str sidecar;
     (void)member_id_split(u->task_id, &sidecar);

@@ -2,6 +2,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
+#include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes_impl.h"
 
@@ -18,10 +19,11 @@ enum { HOUR_MS = 3600 * 1000 };
 struct idle_volume {
     struct map_link by_id; /* first member */
     int64_t usable_ms;     /* on the monotonic clock */
+    struct volume_check check;
     char id[];
 };
 
-static void note_idle(struct sched *s, struct str id, int64_t busy_ms)
+void volume_note_idle(struct sched *s, struct str id, int64_t busy_ms)
 {
     if (map_find(&s->volumes->idle, id)) return;
     struct idle_volume *idle = xcalloc(1, sizeof(*idle) + id.n);
@@ -34,12 +36,19 @@ static void forget_idle(struct sched *s, struct str id)
     struct map_link *idle = map_find(&s->volumes->idle, id);
     if (!idle) return;
     map_remove(&s->volumes->idle, idle);
+    volume_check_release(&((struct idle_volume *)idle)->check);
     free(idle);
 }
 
 void volumes_forget_offers(struct sched *s)
 {
     while (s->volumes->idle.first) forget_idle(s, s->volumes->idle.first->key);
+}
+
+struct volume_check *volume_check_of(const struct sched *s, struct str id)
+{
+    struct idle_volume *idle = (struct idle_volume *)map_find(&s->volumes->idle, id);
+    return idle ? &idle->check : NULL;
 }
 
 int64_t volume_busy_ms(const struct sched *s, const struct api_persistent_volume *v)
@@ -122,7 +131,8 @@ const struct api_persistent_volume *volume_begin(struct sched *s, const struct c
     v.state = API_VOLUME_STATE_CREATING;
     v.host = o->hostname;
     v.agent_id = o->agent_id;
-    note_idle(s, v.id, 0);
+    if (launch_needs_volume_group(config_plan(config))) THRIFT_SET(&v, for_docker, true);
+    volume_note_idle(s, v.id, 0);
     return volume_save(s, v);
 }
 
@@ -264,7 +274,7 @@ void volumes_on_offer(struct sched *s, const struct offer *o)
             confirm(s, v, o);
         else
             adopt(s, offered, o);
-        if (store_volume(s->store, offered->id)) note_idle(s, offered->id, s->config.volume_reuse_delay);
+        if (store_volume(s->store, offered->id)) volume_note_idle(s, offered->id, s->config.volume_reuse_delay);
     }
     if (!store_volume_count(s->store)) return;
 

@@ -4,6 +4,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/map.h"
+#include "core/base/uuid.h"
 #include "core/volumes/volumes.h"
 
 struct volumes {
@@ -21,7 +22,26 @@ struct volumes {
     struct sched_timer sweep; /* set while there may be records of deleted volumes */
 };
 
+/* The last check of an idle volume (volume_check.h). Zero-initialized. */
+struct volume_check {
+    enum { CHECK_NONE, CHECK_RUNNING, CHECK_PASSED, CHECK_FAILED } state;
+    char attempt[UUID_SIZE]; /* ends the id of its task */
+    struct buf script;       /* the result holds only for this one */
+    struct buf failure;      /* of the last attempt that has ended, for the job's users; empty: none */
+    int64_t backoff_ms;
+    int64_t retry_ms; /* on the monotonic clock; while it runs, when its result counts as lost */
+};
+
+/* volume_check.c */
+void volume_check_release(struct volume_check *check);
+/* Takes the result of a check from an update of its task, and ignores other updates. */
+void volume_check_on_status(struct sched *s, const struct status_update *u);
+
 /* volumes.c */
+/* The volume has been offered, and may be used after busy_ms. Only the first call since its last launch counts. */
+void volume_note_idle(struct sched *s, struct str id, int64_t busy_ms);
+/* NULL unless the volume has been offered since its last launch. */
+struct volume_check *volume_check_of(const struct sched *s, struct str id);
 /* Stores a copy, with the present time as that of its last change. */
 const struct api_persistent_volume *volume_save(struct sched *s, struct api_persistent_volume v);
 void volume_forget(struct sched *s, const struct api_persistent_volume *v);

@@ -123,6 +123,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "files": ("object", by_name(FILE)),
     "sidecars": ("object", {}),
     "secrets": ("object", {"type": "object", "additionalProperties": STRING}),
+    "mounts": ("object", by_name(STRING)),
     "group": ("object", {}),
     "integer": ("integer", INTEGER),
     "cpus": ("CPUs", or_quoted("number", r"[\d.]+\s*m?")),
@@ -193,7 +194,7 @@ def table_row(field: Field) -> str:
 def older_leaders_page(fields: list[Field]) -> str:
     text = OLDER_LEADERS
     for field in fields:
-        for option, release in (("older", "0.2"), ("before_0_3", "0.3")):
+        for option, release in (("older", "0.2"), ("before_0_3", "0.3"), ("before_0_4", "0.4")):
             if option in field.options:
                 text += f"| `{field.name}` | {release} | {field.options[option]} |\n"
         for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4")):

@@ -78,7 +78,7 @@ static void add_variables(struct buf *out, const struct one_off *job, const stru
 }
 
 /* Without the parameters that a second container cannot share with the first, or that replace the command. */
-static void copy_docker(struct buf *out, const struct node *docker)
+static void copy_docker(struct buf *out, const struct node *docker, bool is_owned_by_role)
 {
     const struct node *image = node_member(docker, "image"), *parameters = node_member(docker, "parameters");
     if (!image) return;
@@ -90,6 +90,7 @@ static void copy_docker(struct buf *out, const struct node *docker)
     }
     buf_addf(out, ",\"docker\":{\"image\":%.*s", STR_ARG(image->source));
     if (kept.len) buf_addf(out, ",\"parameters\":[%s]", buf_cstr(&kept));
+    if (is_owned_by_role) add_string(out, "owner", "role");
     buf_addc(out, '}');
     buf_release(&kept);
 }
@@ -104,7 +105,8 @@ static void copy_port_names(struct buf *out, const struct node *ports)
     }
 }
 
-static enum status read_like(struct cluster *c, const struct one_off *job, const struct node **ret)
+static enum status read_like(struct cluster *c, const struct one_off *job, const struct node **ret,
+                             bool *ret_owned_by_role)
 {
     if (strcmp(job->like.cluster, job->key.cluster) != 0 || !str_eq(job->like.job.role, job->key.job.role))
         return fail(STATUS_PARAMETER, "--like must name a job of %s/%s, because secrets belong to a role (got %s).",
@@ -114,6 +116,10 @@ static enum status read_like(struct cluster *c, const struct one_off *job, const
     enum status st = job_description(c, &job->like, &description);
     rpc_resume_warnings(NULL);
     if (st) return st;
+
+    /* The export omits an owner that the job only keeps, and a new job would get another. */
+    const struct launch_plan *plan = launch_plan_make(description->task_config, &client.arena);
+    *ret_owned_by_role = plan->kind == LAUNCH_DOCKER && plan->owner == OWNER_ROLE;
 
     struct buf text = { 0 };
     const char *at, *why;
@@ -141,7 +147,8 @@ static void write_command(const struct texts *words, struct buf *out)
 enum status one_off_write_file(struct cluster *c, const struct one_off *job, struct str *ret)
 {
     const struct node *like = NULL;
-    enum status st = job->like.cluster ? read_like(c, job, &like) : STATUS_OK;
+    bool is_owned_by_role = false;
+    enum status st = job->like.cluster ? read_like(c, job, &like, &is_owned_by_role) : STATUS_OK;
     if (st) return st;
 
     struct buf out = { 0 }, command = { 0 };
@@ -153,7 +160,13 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
         buf_addf(&out, ",\"time_limit\":\"%llds\"", (long long)job->timeout_secs + TIME_LIMIT_MARGIN_SECS);
 
     add_setting(&out, like, "image", job->image);
-    if (!job->image) copy_docker(&out, node_member(like, "docker"));
+    if (!job->image) {
+        copy_docker(&out, node_member(like, "docker"), is_owned_by_role);
+        copy_field(&out, like, "registry");
+
+        /* The other job may have it only for its sidecars. */
+        if (node_member(like, "docker") || node_member(like, "image")) copy_field(&out, like, "pull");
+    }
     add_variables(&out, job, like, "env", &job->variables);
     add_variables(&out, job, like, "secrets", &job->secrets);
     add_setting(&out, like, "cpus", job->cpus);

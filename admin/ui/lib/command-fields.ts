@@ -40,6 +40,9 @@ export interface CommandTask extends Process {
     limits?: { cpus?: number; ramMb?: number };
     checksums?: { url: string; sha256: string }[];
     volumes?: object[];
+    pull?: string;
+    registry?: { secret?: string };
+    dataMounts?: Record<string, string>;
 }
 
 export interface TaskConfig {
@@ -120,6 +123,9 @@ function fileRows({ path, text, isTemplate, mount, mode }: NonNullable<CommandTa
 export const commandRows = (task: CommandTask): Row[] => [
     ...processRows(task),
     ["Time to stop", task.killGraceSecs !== undefined ? seconds(task.killGraceSecs) : null, true],
+    ["Pull", task.pull],
+    ["Registry login", task.registry?.secret && `secret "${task.registry.secret}"`],
+    ...Object.entries(task.dataMounts ?? {}).map(([name, path]): Row => [`Data ${name} mounted at`, path]),
     ...(task.files ?? []).flatMap(fileRows),
     ...(task.sidecars ?? []).flatMap(sidecarRows),
 ];
@@ -149,6 +155,7 @@ export function fetchText(url: string, task: CommandTask | null): string {
 const OPTION_LABELS: Record<string, string | undefined> = {
     "data.size": "Data volume",
     "data.mount": "Data mounted at",
+    "docker.owner": "Owner of the sandbox",
 };
 
 /** The scheduler's options have the prefix "aurora.", and their unit at the end of the key. */

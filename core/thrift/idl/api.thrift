@@ -616,6 +616,12 @@ struct FetchChecksum {
   2: string sha256
 }
 
+/** How the agent logs in to the registries of a task's images. */
+struct RegistryLogin {
+  /** The name of a secret of the role, whose value is a Docker config.json. */
+  1: string secret
+}
+
 /** What the executor CommandExecutor runs: ExecutorConfig.data may be this struct as JSON. A task without a command, or
  * with a field after healthCheck, is stored with the executor name CommandExecutorV2. */
 struct CommandTask {
@@ -637,6 +643,11 @@ struct CommandTask {
   11: optional list<FetchChecksum> checksums
   /** For the Docker containerizer, whose container has no such field. */
   12: optional list<Volume> volumes
+  /** missing or always: when the agent pulls the task's images. Default: missing */
+  13: optional string pull
+  14: optional RegistryLogin registry
+  /** Subdirectories of the persistent volume by name, each with its absolute path in the image. */
+  15: optional map<string, string> dataMounts
 }
 
 // ---------------------------------------------------------------- persistent volumes (not in Aurora)
@@ -676,6 +687,8 @@ struct PersistentVolume {
   14: optional string mesosRole
   /** Not stored: mesosRole is not the scheduler's -mesos_role, so Mesos does not offer it. */
   15: optional bool otherRole
+  /** It was created for a Docker job, whose user can write it whoever owns it. */
+  16: optional bool forDocker
 }
 
 struct VolumesResult {

@@ -1,6 +1,7 @@
 /* The fields that need 0.3: how they are stored, exported and checked. The cases use ' for ". */
 #include "core/jobspec/jobspec.h"
 #include "core/launch/placeholders.h"
+#include "core/launch/registry.h"
 #include "core/launch/task_group.h"
 
 #include <setjmp.h>
@@ -74,6 +75,11 @@ static void test_fields_are_stored_under_the_second_name_and_exported(void **sta
         { RUN "'sidecars':{'s':{'image':'b','args':'c','secrets':{'A':'b'},'cpus':0.25}}",
           "{'command':'x','sidecars':[{'name':'s','image':'b:latest','arguments':['c'],'secrets':{'A':'b'},'cpus':0.25,"
           "'ramMb':128}]}" },
+        { DOCKER "'pull':'always','registry':{'secret':'a'}", "{'pull':'always','registry':{'secret':'a'}}" },
+        { "'docker':{'image':'a','owner':'role'}", "{'arguments':[]}" },
+        { DOCKER "'stop':3,'pull':'missing'", "{'killGraceSecs':3}" },
+        { RUN "'pull':'always','sidecars':{'s':{'image':'b'}}", NULL },
+        { DOCKER "'data':{'size':1,'mounts':{'b':'/b','a':'/c'}}", "{'dataMounts':{'a':'/c','b':'/b'}}" },
         { RUN "'ports':'http','sidecars':{'s':{'command':'y','env':{'A':'b'},'health':{'path':'/'}}}", NULL },
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
@@ -192,6 +198,26 @@ static void test_what_cannot_work_is_rejected(void **state)
         { RUN "'fetch':{'url':'/a','sha256':'abc'}", "64 hexadecimal digits" },
         { IMAGE "'fetch':{'url':'/a','sha256':'" SHA "'}", "'sha256' requires 'command'" },
         { DOCKER "'volumes':'named:/a'", "both paths must be absolute" },
+        { DOCKER "'pull':'never'", "'missing' or 'always'" },
+        { RUN "'pull':'always'", "'pull' requires 'docker' or 'image'" },
+        { DOCKER "'pull':'always','executor':{'name':'e'}", "without 'executor'" },
+        { IMAGE "'registry':{'secret':'a'}", "'registry' requires 'docker'" },
+        { DOCKER "'registry':{'secret':'a'},'files':{'.docker/a':{'text':''}}", "collides with the login" },
+        { "'docker':{'image':'a','owner':'executor_user'},'fetch':'/a'", "must be 'role' with 'fetch'" },
+        { "'docker':{'image':'a','owner':'role'},'executor':{'name':'e'}", "without 'executor'" },
+        { DOCKER "'registry':{}", "'registry.secret' is required" },
+        { DOCKER "'registry':{'secret':'../a'}", "must be the name of a secret" },
+        { DOCKER "'registry':{'secret':'a'},'executor':{'name':'e'}", "without 'executor'" },
+        { DOCKER "'data':{'size':1,'mounts':['/a']}", "must be an object such as" },
+        { DOCKER "'data':{'size':1,'mounts':{'a':'/a'}},'executor':{'name':'e'}", "without 'executor'" },
+        { RUN "'data':{'size':1,'mounts':{'a':'/a'}}", "'data.mounts' requires 'docker' or 'image'" },
+        { DOCKER "'data':{'size':1,'mount':'/b','mounts':{'a':'/a'}}", "cannot be combined" },
+        { DOCKER "'data':{'size':1,'mounts':{'..':'/a'}}", "a name must have" },
+        { DOCKER "'data':{'size':1,'mounts':{'a/b':'/a'}}", "a name must have" },
+        { DOCKER "'data':{'size':1,'mounts':{'a':'/proc/a'}}", "the path of 'a' must be outside /proc" },
+        { DOCKER "'data':{'size':1,'mounts':{'a':'/a','b':'/a/b'}}", "the paths of 'a' and 'b' overlap" },
+        { DOCKER "'data':{'size':1,'mounts':{'a':'/a'}},'files':{'f':{'text':'','mount':'/a/f'}}",
+          "outside 'data.mounts'" },
     };
     for (size_t i = 0; i < COUNT(cases); i++) assert_rejected(cases[i][0], cases[i][1]);
     assert_true(accepts(DOCKER "'data':{'size':1,'mount':'/d'},'files':{'a':{'text':'','mount':'/d.conf'}}"));
@@ -262,12 +288,47 @@ static void test_each_limit_and_one_past_it(void **state)
               "'text':'",
           "%secret:s", "%", "'}}", LIMIT_TASK_SECRETS - 2 },
         { RUN "'sidecars':{", "'s", "':{'command':'y'},", "}", LIMIT_TASK_SIDECARS },
+        { DOCKER "'data':{'size':1,'mounts':{'", "x", NULL, "':'/a'}}", LIMIT_DATA_MOUNT_NAME_BYTES },
         { RUN "'ports':{", "'p", "':{'protocol':'udp'},", "}", LIMIT_TASK_PORT_DETAILS },
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         task_of(repeat(&cases[i], cases[i].limit));
         assert_rejected(repeat(&cases[i], cases[i].limit + 1), "at most");
     }
+}
+
+static void test_the_limit_of_mounts(void **state)
+{
+    (void)state;
+    const char *mounts = "";
+    for (int i = 0; i < LIMIT_TASK_DATA_MOUNTS; i++) mounts = arena_strf(&arena, "%s'd%d':'/d%d',", mounts, i, i).p;
+    task_of(arena_strf(&arena, DOCKER "'data':{'size':1,'mounts':{%s}}", mounts).p);
+    assert_rejected(arena_strf(&arena, DOCKER "'data':{'size':1,'mounts':{%s'e':'/e'}}", mounts).p, "at most 16");
+}
+
+static void test_the_fields_of_stock_images_need_0_4(void **state)
+{
+    (void)state;
+    assert_contains(jobspec_field_of_0_4(task_of(IMAGE "'pull':'always'"), &arena), "'pull'");
+    assert_contains(jobspec_field_of_0_4(task_of(DOCKER "'registry':{'secret':'a'}"), &arena), "'registry'");
+    assert_contains(jobspec_field_of_0_4(task_of(DOCKER "'data':{'size':1,'mounts':{'a':'/a'}}"), &arena), "mounts'");
+    assert_null(jobspec_field_of_0_4(task_of(IMAGE "'pull':'missing'"), &arena));
+}
+
+static void test_only_the_logins_of_a_docker_config_are_kept(void **state)
+{
+    (void)state;
+    struct str config = requote("{'credsStore':'x',\n'auths':{'a':{},'b':{'auth':'eA=='}},'proxies':{}}");
+    assert_string_equal(registry_logins(config, &arena).p, requote("{'auths':{'a':{},'b':{'auth':'eA=='}}}").p);
+
+    static const char *const useless[] = { "",
+                                           "user:password",
+                                           "[]",
+                                           "{'auths':[]}",
+                                           "{'auths':{'a':{'auth':''}}}",
+                                           "{'auths':{'a':1}}",
+                                           "{'a':{'auth':'eA=='}}" };
+    for (size_t i = 0; i < COUNT(useless); i++) assert_null(registry_logins(requote(useless[i]), &arena).p);
 }
 
 static void test_placeholders_and_other_percent_signs(void **state)
@@ -308,6 +369,9 @@ int main(void)
         cmocka_unit_test(test_what_cannot_work_is_rejected),
         cmocka_unit_test(test_likely_mistakes_get_one_warning),
         cmocka_unit_test(test_each_limit_and_one_past_it),
+        cmocka_unit_test(test_the_limit_of_mounts),
+        cmocka_unit_test(test_the_fields_of_stock_images_need_0_4),
+        cmocka_unit_test(test_only_the_logins_of_a_docker_config_are_kept),
         cmocka_unit_test(test_placeholders_and_other_percent_signs),
     };
     return cmocka_run_group_tests(tests, NULL, release_arena);

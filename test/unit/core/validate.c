@@ -184,6 +184,24 @@ static void root_needs_leave_to_run_commands(void **state)
 #undef RUN
 }
 
+static void a_command_check_under_docker_waits_for_0_4(void **state)
+{
+    (void)state;
+    struct executor_setting command = { .name = STR("CommandExecutor"), .runs_as_role = true };
+    sc.executors = &command;
+    sc.allow_docker = true;
+    const char *task = "{\"job\":" KEY "," RESOURCES ",\"container\":{\"docker\":{\"image\":\"a\"}},"
+                       "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":"
+                       "\"{\\\"command\\\":\\\"a\\\",\\\"healthCheck\\\":{\\\"command\\\":\\\"b\\\"}}\"}}";
+    expect_task(task, "");
+
+    struct validation v = { .config = &sc, .arena = &arena, .has_members_before_0_4 = true };
+    assert_false(validate_job(&v, job(task)));
+    assert_non_null(strstr(v.message.p, "requires release 0.4"));
+    sc.allow_root_jobs = true;
+    assert_true(validate_job(&v, job(task)));
+}
+
 static void dedicated_constraints(void **state)
 {
     (void)state;
@@ -261,6 +279,7 @@ int main(void)
         T(identifiers_end_at_their_limit),
         T(task_level_checks),
         T(root_needs_leave_to_run_commands),
+        T(a_command_check_under_docker_waits_for_0_4),
         T(dedicated_constraints),
         T(docker),
         T(sla_policies),

@@ -416,14 +416,16 @@ static void test_a_root_executor_gets_nothing_from_the_job(void **state)
             assert_true(strncmp(name, "PORT", 4) == 0 || strncmp(name, "AURORA_", 7) == 0);
         }
         assert_null(strstr(command->value, "hidden"));
-        assert_string_equal(f->info->health_check->command->value, "exit 0");
         if (f->config.container->docker) {
+            assert_non_null(strstr(f->info->health_check->command->value, "exec /bin/sh -c 'id'"));
+            assert_null(f->info->health_check->command->environment);
             const Mesos__ContainerInfo__DockerInfo *docker = f->info->container->docker;
             assert_int_equal(docker->n_parameters, 2);
             assert_string_equal(docker->parameters[0]->key, "env");
             assert_string_equal(docker->parameters[0]->value, "A=it's $(id) `id` \\ \n;");
             continue;
         }
+        assert_string_equal(f->info->health_check->command->value, "exit 0");
         assert_int_equal(f->info->health_check->command->environment->n_variables + 1,
                          command->environment->n_variables);
 

@@ -1,0 +1,37 @@
+#include "core/launch/registry.h"
+
+#include "core/json/tree.h"
+#include "core/json/write.h"
+
+/* With a credential helper, `docker login` leaves only an empty entry in the file. */
+static bool has_credentials(const struct node *entry)
+{
+    static const char *const names[] = { "auth", "password", "identitytoken", "registrytoken" };
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        const struct node *value = node_member(entry, names[i]);
+        if (value && value->kind == NODE_STRING && value->string.n) return true;
+    }
+    return false;
+}
+
+struct str registry_logins(struct str config, struct arena *a)
+{
+    if (!config.n) return (struct str){ 0 };
+
+    const char *at, *why;
+    const struct node *auths = node_member(node_parse(config, a, &at, &why), "auths");
+    if (!auths || auths->kind != NODE_OBJECT) return (struct str){ 0 };
+
+    const struct node *entry = auths->first;
+    while (entry && !has_credentials(entry)) entry = entry->next;
+    if (!entry) return (struct str){ 0 };
+
+    struct buf json = { 0 };
+    buf_addc(&json, '{');
+    json_add_name(&json, STR("auths"));
+    buf_add_str(&json, auths->source);
+    buf_addc(&json, '}');
+    struct str logins = arena_str(a, (struct str){ buf_cstr(&json), (uint32_t)json.len });
+    buf_release(&json);
+    return logins;
+}
