@@ -352,7 +352,9 @@ static void on_image(const struct child_result *result, void *arg)
 
 static void get_image(struct container *c)
 {
-    c->step = engine_get_image(c->config.engine, c->image, c->config.always_pull, on_image, c);
+    char *logins = c->config.has_login ? sandbox_private_directory(c->config.sandbox) : NULL;
+    c->step = engine_get_image(c->config.engine, c->image, c->config.always_pull, logins, on_image, c);
+    free(logins);
 }
 
 static void on_searched(const struct child_result *result, void *arg)

@@ -38,6 +38,7 @@ struct container_config {
     struct engine *engine;
     const char *id, *image; /* copied */
     bool always_pull;
+    bool has_login; /* registry_login_copy() */
     enum container_stop stop;
     const struct sandbox *sandbox; /* receives the output; it outlives the container */
     /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */

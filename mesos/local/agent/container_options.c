@@ -193,11 +193,11 @@ static bool add_parameters(const struct translation *t, bool as_role)
         const char *key = d->parameters[i]->key;
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
 
-        /* A confined container has a volume only as its owner. */
         bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
-        if (t->is_confined && is_volume_group) continue;
-        if (t->is_confined && !is_one_of(key, harmless)) return refuse_confined(t, "the Docker parameter ", key);
-        if (as_role && strcmp(key, "user") == 0) return refuse_confined(t, "a volume with the Docker parameter ", key);
+        if (t->is_confined && !is_volume_group && !is_one_of(key, harmless))
+            return refuse_confined(t, "the Docker parameter ", key);
+        if (as_role && strcmp(key, "user") == 0)
+            return refuse_confined(t, "a directory of the host with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);
     }
     if (d->privileged && t->is_confined) return refuse_confined(t, "privileged containers", "");
@@ -271,30 +271,28 @@ static bool add_docker_network(const struct translation *t, bool may_use_host)
 }
 
 /* Takes from the image's user, who may be root, every way to leave a privilege on the host. */
-static bool confine_image_user(const struct translation *t)
+static void confine_image_user(const struct translation *t)
 {
     WORDS_ADD(&t->out->options, "--cap-drop=MKNOD", "--cap-drop=NET_RAW", "--cap-drop=SETFCAP",
               "--security-opt=no-new-privileges");
-    if (sandbox_seal(&t->run->sandbox) == 0) return true;
-    buf_adds(t->err_text, "Failed to restrict access to the sandbox");
-    return false;
 }
 
-static bool translate_docker(const struct translation *t, bool leaves_sandbox)
+static bool translate_docker(const struct translation *t)
 {
     const Mesos__CommandInfo *c = t->info->command;
-    bool as_role = t->is_confined && leaves_sandbox;
+    bool as_role = t->is_confined && !t->run->confinement.keeps_image_user;
     if (c->shell && !c->value) {
         buf_adds(t->err_text, "Shell specified but no command value provided");
         return false;
     }
     if (as_role) {
         add_sandbox_user(t);
-        run_complain(t->run, "mesos-local",
-                     "a trial runs a container with \"volumes\" or \"data\" as the job's role; a real agent runs it as "
-                     "the image's USER, or as root");
+        run_complain(
+            t->run, "mesos-local",
+            "a trial runs this container as the job's role, or as nobody, because other users can reach one of "
+            "its directories; a real agent runs it as the image's USER, or as root");
     }
-    if (t->is_confined && !as_role && !confine_image_user(t)) return false;
+    if (t->is_confined && !as_role) confine_image_user(t);
     if (c->shell) {
         WORDS_ADD(&t->out->options, "--entrypoint=/bin/sh");
         WORDS_ADD(&t->out->arguments, "-c", c->value);
@@ -309,10 +307,8 @@ bool options_of_run(const struct run *run, const struct engine *engine, const cJ
                     struct container_request *out, struct buf *err_text)
 {
     struct translation t = { run, run->info, engine, run->config->is_private && !engine->is_rootless, out, err_text };
-    bool leaves_sandbox = false;
     add_limits(&t);
-    if (task_info_image(t.info) && !mounts_add_options(run, t.is_confined, &out->options, &leaves_sandbox, err_text))
-        return false;
+    if (task_info_image(t.info) && !mounts_add_options(run, t.is_confined, &out->options, err_text)) return false;
     if (!container_variables(run, t.is_confined, out, err_text)) return false;
-    return task_info_is_docker(t.info) ? translate_docker(&t, leaves_sandbox) : translate_mesos(&t, image);
+    return task_info_is_docker(t.info) ? translate_docker(&t) : translate_mesos(&t, image);
 }

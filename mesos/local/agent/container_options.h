@@ -2,8 +2,8 @@
  *
  * With --private, the scheduler runs jobs for every local user, and must not give them root through the engine. A
  * container is then "confined": it gets no privilege, no parameter that could grant one, and no path of the host that
- * its role could not reach. If it runs as another user than its role, it also stays off the host's network, and nobody
- * on the host can reach the files that it writes, which could be setuid programs. */
+ * its role could not reach. If it runs as another user than its role, it also stays off the host's network, and has
+ * only sealed directories (confinement.h). */
 #ifndef AURORA_MESOS_LOCAL_CONTAINER_OPTIONS_H
 #define AURORA_MESOS_LOCAL_CONTAINER_OPTIONS_H
 

@@ -40,13 +40,18 @@ static const char janitor_script[] =
     "  \"$1\" ps --all --quiet --filter \"name=$2\" | xargs -r \"$1\" rm --force --volumes\n"
     "done\n";
 
-/* Arguments: the program, the image, its name for a pull, and whether to pull in any case. */
-static const char image_script[] = "[ \"$4\" = always ] || { \"$1\" image inspect -- \"$2\" >/dev/null 2>&1 &&\n"
-                                   "  exec \"$1\" image inspect -- \"$2\"; }\n"
-                                   "if [ \"$2\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
-                                   "  head -c 10240 /dev/zero | \"$1\" import - \"$2\"\n"
-                                   "else \"$1\" pull --quiet -- \"$3\"; fi >/dev/null &&\n"
-                                   "  exec \"$1\" image inspect -- \"${3#docker://}\"\n";
+/* Arguments: the program, the image, its name for a pull, whether to pull in any case, and the directory of the logins.
+ * Docker also finds its daemon through that directory, so it is asked for the address first. */
+static const char image_script[] =
+    "[ \"$4\" = always ] || { \"$1\" image inspect -- \"$2\" >/dev/null 2>&1 &&\n"
+    "  exec \"$1\" image inspect -- \"$2\"; }\n"
+    "if [ \"$2\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
+    "  head -c 10240 /dev/zero | \"$1\" import - \"$2\"\n"
+    "elif [ -z \"$5\" ]; then \"$1\" pull --quiet -- \"$3\"\n"
+    "elif [ \"$2\" != \"$3\" ]; then \"$1\" pull --quiet --authfile \"$5/config.json\" -- \"$3\"\n"
+    "else host=$(\"$1\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
+    "  \"$1\" --host \"$host\" --config \"$5\" pull --quiet -- \"$3\"; fi >/dev/null &&\n"
+    "  exec \"$1\" image inspect -- \"${3#docker://}\"\n";
 
 void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir)
 {
@@ -154,13 +159,14 @@ static void add_pull_name(const struct engine *e, const char *image, struct word
     words_addf(out, "%s%s", !e->is_podman ? "" : has_registry ? "docker://" : "docker://docker.io/", image);
 }
 
-struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, engine_callback *cb, void *arg)
+struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+                               engine_callback *cb, void *arg)
 {
     struct words argv = { 0 };
     assert(e->program);
     WORDS_ADD(&argv, "/bin/sh", "-c", image_script, "image", e->program, image);
     add_pull_name(e, image, &argv);
-    WORDS_ADD(&argv, always_pull ? "always" : "missing");
+    WORDS_ADD(&argv, always_pull ? "always" : "missing", logins ? logins : "");
 
     struct child_config c = engine_call(e, argv.v, cb, arg);
     c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;

@@ -40,8 +40,10 @@ struct child *engine_search(struct engine *e, engine_callback *cb, void *arg);
 /* False if there is none, with advice for the user in err_text. */
 bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text);
 
-/* Pulls an image if it is missing, or always. The output is the JSON of `image inspect`. */
-struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, engine_callback *cb, void *arg);
+/* Pulls an image if it is missing, or always. `logins` is a directory with a config.json; with NULL, those of the
+ * engine's user apply. The output is the JSON of `image inspect`. */
+struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+                               engine_callback *cb, void *arg);
 /* The configuration of a call of the client, with a time limit. */
 struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg);
 /* Appends `docker create` with the options that all containers have. */

@@ -2,6 +2,7 @@
 
 #include "mesos/local/agent/container_options.h"
 #include "mesos/local/agent/files.h"
+#include "mesos/local/agent/volumes.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -45,6 +46,17 @@ static const char *persistent_directory(const struct words *volumes, const char 
     return NULL;
 }
 
+/* For "VOLUME/NAME", the directory of that volume. NULL for any other path. */
+static const char *directory_above(const struct words *volumes, const char *path)
+{
+    const char *slash = strchr(path, '/');
+    if (!slash || !is_name(slash + 1)) return NULL;
+    char *volume = xstrndup(path, (size_t)(slash - path));
+    const char *directory = persistent_directory(volumes, volume);
+    free(volume);
+    return directory;
+}
+
 /* ---------------- before the fetcher ---------------- */
 
 /* The executor's sandbox belongs to mesos-local, so its tasks cannot create a directory there themselves. */
@@ -61,6 +73,7 @@ static bool make_shared(const struct sandbox *s, const Mesos__Volume *v, const s
 {
     const char *name = parent_path(v);
     char link[PATH_MAX], target[PATH_MAX];
+    if (s->parent && directory_above(volumes, name)) return true;
     if (!s->parent || !is_name(name) || strcmp(name, "containers") == 0 || strcmp(name, "tasks") == 0) {
         buf_addf(err_text, "The PARENT sandbox path '%s' must be a name of its own, in a task group", name);
         return false;
@@ -95,7 +108,7 @@ bool mounts_prepare(const struct sandbox *s, const Mesos__TaskInfo *info, const 
 
 struct mounting {
     const struct run *run;
-    bool is_confined, leaves_sandbox;
+    bool is_confined;
     struct words *out;
     struct buf *err_text;
 };
@@ -119,15 +132,18 @@ static bool is_public_and_fixed(char *path)
     }
 }
 
-static bool host_source(struct mounting *m, const char *path, char source[PATH_MAX])
+static bool host_source(struct mounting *m, const char *path, bool is_read_only, char source[PATH_MAX])
 {
-    m->leaves_sandbox = true;
     bool exists = realpath(path, source) != NULL;
     if (m->is_confined && !(exists && is_public_and_fixed(source))) {
         buf_addf(m->err_text,
                  "A trial cluster (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
                  "no other user can replace it",
                  path);
+        return false;
+    }
+    if (m->is_confined && m->run->confinement.keeps_image_user && !confinement_allows_mount(source, is_read_only)) {
+        buf_addf(m->err_text, "The path '%s' has changed while the task was starting", path);
         return false;
     }
     /* Docker creates a missing directory, and Mesos does not. */
@@ -168,6 +184,27 @@ static bool sandbox_source(struct mounting *m, const char *path, char source[PAT
     return ok;
 }
 
+/* Like a real agent, it creates a missing directory, and without --private it follows a link. */
+static bool subdirectory_source(const struct mounting *m, const char *volume, const char *path, char source[PATH_MAX])
+{
+    const struct sandbox *s = &m->run->sandbox;
+    if (m->is_confined && !volumes_is_sealed(m->run, volume)) {
+        buf_addf(m->err_text,
+                 "A trial cluster (mesos-local --private) cannot mount '%s': processes of the host may have used this "
+                 "volume, and could replace the directory. Use \"data.mount\", or a new volume",
+                 path);
+        return false;
+    }
+
+    struct stat st;
+    bool ok = join(source, volume, strchr(path, '/') + 1);
+    if (ok && mkdir(source, 0755) == 0 && s->has_user && !task_info_is_docker(m->run->info))
+        ok = lchown(source, s->uid, s->gid) == 0;
+    if (ok && m->is_confined) ok = lstat(source, &st) == 0 && S_ISDIR(st.st_mode);
+    if (!ok) buf_addf(m->err_text, "Cannot mount '%s': it must be a directory in the volume", path);
+    return ok;
+}
+
 static bool find_source(struct mounting *m, const Mesos__Volume *v, char source[PATH_MAX])
 {
     const char *path = v->host_path;
@@ -179,8 +216,11 @@ static bool find_source(struct mounting *m, const Mesos__Volume *v, char source[
     }
     const char *persistent = persistent_directory(&m->run->volumes, path);
     if (persistent) return snprintf(source, PATH_MAX, "%s", persistent) < PATH_MAX;
+    const char *above = directory_above(&m->run->volumes, path);
+    if (above) return subdirectory_source(m, above, path, source);
     if (parent_path(v)) return join(source, m->run->sandbox.parent, path);
-    return path[0] == '/' ? host_source(m, path, source) : sandbox_source(m, path, source);
+    if (path[0] == '/') return host_source(m, path, v->mode == MESOS__VOLUME__MODE__RO, source);
+    return sandbox_source(m, path, source);
 }
 
 /* ---------------- options ---------------- */
@@ -209,15 +249,13 @@ static bool add_volume(struct mounting *m, const Mesos__Volume *v)
     return add_mount(m, source, target, v->mode == MESOS__VOLUME__MODE__RO);
 }
 
-bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, bool *ret_leaves_sandbox,
-                        struct buf *err_text)
+bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text)
 {
-    struct mounting m = { run, is_confined, run->volumes.n > 0, out, err_text };
+    struct mounting m = { run, is_confined, out, err_text };
     const Mesos__ContainerInfo *c = run->info->container;
     bool ok = add_mount(&m, run->sandbox.path, SANDBOX_IN_IMAGE, false);
     for (size_t i = 0; ok && i < run->volumes.n; i += 2)
         ok = add_mount(&m, run->volumes.v[i + 1], run->volumes.v[i], false);
     for (size_t i = 0; ok && i < c->n_volumes; i++) ok = is_placeholder(c->volumes[i]) || add_volume(&m, c->volumes[i]);
-    *ret_leaves_sandbox = m.leaves_sandbox;
     return ok;
 }

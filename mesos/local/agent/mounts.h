@@ -14,9 +14,8 @@
  * `volumes`, see struct run. False, with a reason in err_text. */
 bool mounts_prepare(const struct sandbox *s, const Mesos__TaskInfo *info, const struct words *volumes,
                     struct buf *err_text);
-/* After the fetcher: appends the options that mount the sandbox and the volumes in an image. *ret_leaves_sandbox is set
- * if a source is outside of the sandbox. For is_confined, see container_options.h. False, with a reason in err_text. */
-bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, bool *ret_leaves_sandbox,
-                        struct buf *err_text);
+/* After the fetcher: appends the options that mount the sandbox and the volumes in an image. For is_confined, see
+ * container_options.h. False, with a reason in err_text. */
+bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text);
 
 #endif

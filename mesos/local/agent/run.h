@@ -3,6 +3,7 @@
 #ifndef AURORA_MESOS_LOCAL_RUN_H
 #define AURORA_MESOS_LOCAL_RUN_H
 
+#include "mesos/local/agent/confinement.h"
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
 #include "mesos/local/agent/task_limits.h"
@@ -19,6 +20,7 @@ struct run {
     const struct runner_config *config;
     struct task *task;     /* NULL once the master has forgotten the task */
     Mesos__TaskInfo *info; /* a copy */
+    struct confinement confinement;
     struct sandbox sandbox;
     struct words volumes; /* of its persistent volumes, in pairs: the name in the sandbox, and the directory */
     char **env;

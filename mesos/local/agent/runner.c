@@ -7,6 +7,7 @@
 #include "mesos/local/agent/fetcher.h"
 #include "mesos/local/agent/health.h"
 #include "mesos/local/agent/mounts.h"
+#include "mesos/local/agent/registry_login.h"
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/volumes.h"
 #include "mesos/proto.h"
@@ -15,7 +16,6 @@
 #include "core/base/rng.h"
 
 #include <assert.h>
-#include <pwd.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -240,6 +240,8 @@ static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o,
         o.flags |= UV_PROCESS_SETUID | UV_PROCESS_SETGID;
         o.uid = run->sandbox.uid;
         o.gid = run->sandbox.gid;
+        /* Other processes with the same ids could enter a sealed sandbox through the fetcher's /proc/PID/cwd. */
+        if (run->sandbox.is_sealed) o.gid = VOLUME_GID;
     }
     int err = UV_EIO;
     if (stdout_fd >= 0 && stderr_fd >= 0) {
@@ -371,6 +373,7 @@ static void start_container(struct run *run)
         .id = run_container_id(run),
         .image = image ? image : ENGINE_EMPTY_IMAGE,
         .always_pull = is_docker ? c->docker->force_pull_image : image && !c->mesos->image->cached,
+        .has_login = is_docker && registry_login_copy(&run->sandbox),
         .stop = stop,
         .sandbox = &run->sandbox,
         .describe = describe_container,
@@ -497,38 +500,24 @@ static void join_group(struct run *run)
     if (s->parent || c.network) group_join(&run->r->groups, &c, &run->member);
 }
 
-/* False, with a message in `why`, for root and for an account with a login shell. A scheduler without a login runs
- * commands for every local user, and a person's account often leads to root. An unknown user is allowed. */
-static bool private_allows_user(const char *user, struct buf *why)
-{
-    const struct passwd *account = getpwnam(user);
-    if (!account) return true;
-
-    const char *slash = strrchr(account->pw_shell, '/');
-    bool can_log_in = !slash || (strcmp(slash, "/nologin") != 0 && strcmp(slash, "/false") != 0);
-    if (!can_log_in && account->pw_uid != 0 && account->pw_gid != 0) return true;
-    buf_addf(why, "The role must be an unprivileged account without a login shell, such as www-data (got '%s')", user);
-    return false;
-}
-
 /* Creates the sandbox. Sets the outcome if the task cannot start. */
 static void prepare(struct run *run, struct buf *why)
 {
     struct runner *r = run->r;
-    const Mesos__CommandInfo *c = run->info->command;
-    const char *user = c && c->user ? c->user : task_framework_user(run->task);
-    if (r->config.switch_user && r->config.is_private && !private_allows_user(user, why)) {
+    const struct confinement *confinement = &run->confinement;
+    if (!confinement_choose(&r->config, run->task, run->info, &run->confinement, why)) {
         set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LAUNCH_FAILED,
                     buf_cstr(why));
         return;
     }
-    if (sandbox_make(&run->sandbox, r->work_dir, run->task, r->config.switch_user ? user : NULL, &r->rng, why)) {
+    run->sandbox.is_sealed = confinement->keeps_image_user;
+    if (sandbox_make(&run->sandbox, r->work_dir, run->task, confinement->owner, &r->rng, why)) {
         set_outcome(run, MESOS__TASK_STATE__TASK_DROPPED, MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED,
                     buf_cstr(why));
         return;
     }
     task_set_sandbox(run->task, run->sandbox.path);
-    if (!is_supported(run, why) || volumes_link(r->work_dir, run->task, run->info, &run->sandbox, &run->volumes, why) ||
+    if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) ||
         !mounts_prepare(&run->sandbox, run->info, &run->volumes, why) || !attachments_record(run, why)) {
         set_launch_failure(run, buf_cstr(why));
         return;

@@ -52,9 +52,18 @@ static int give_to(struct sandbox *s, const char *user, struct buf *err_text)
     return ERR_IO;
 }
 
+/* Closes the directory above the sandbox, before the sandbox exists. */
+static bool seal(const struct sandbox *s)
+{
+    char *runs = xstrndup(s->path, (size_t)(strrchr(s->path, '/') - s->path));
+    bool ok = make_folders(runs) == 0 && chmod(runs, 0700) == 0;
+    free(runs);
+    return ok;
+}
+
 static int make(struct sandbox *s, const char *user, struct buf *err_text)
 {
-    if (make_folders(s->path) || chmod(s->path, 0750)) {
+    if ((s->is_sealed && !seal(s)) || make_folders(s->path) || chmod(s->path, 0750)) {
         buf_addf(err_text, "Failed to create directory: %s", strerror(errno));
         return ERR_IO;
     }
@@ -100,7 +109,7 @@ int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, 
         uuid_random(container_id, rng);
     buf_addf(&path, "%s/%s", buf_cstr(&runs), container_id);
     if (nested_id) buf_addf(&path, "/containers/%s", nested_id);
-    *s = (struct sandbox){ .path = xstrdup(buf_cstr(&path)) };
+    *s = (struct sandbox){ .path = xstrdup(buf_cstr(&path)), .is_sealed = s->is_sealed };
     int err = make(s, user, &why);
     if (err)
         buf_addf(err_text, "Failed to create executor directory '%s': %s", s->path, buf_cstr(&why));
@@ -114,14 +123,6 @@ int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, 
     buf_release(&runs);
     buf_release(&path);
     buf_release(&why);
-    return err;
-}
-
-int sandbox_seal(const struct sandbox *s)
-{
-    char *runs = xstrndup(s->path, (size_t)(strrchr(s->path, '/') - s->path));
-    int err = chmod(runs, 0700) ? ERR_IO : 0;
-    free(runs);
     return err;
 }
 

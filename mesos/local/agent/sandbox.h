@@ -9,9 +9,10 @@
 #include <sys/types.h>
 
 struct sandbox {
-    char *path;    /* absolute; malloc'ed */
-    char *parent;  /* for a task of a group, the sandbox of its executor, which belongs to mesos-local; else NULL */
-    bool has_user; /* otherwise the command runs as the user of mesos-local */
+    char *path;     /* absolute; malloc'ed */
+    char *parent;   /* for a task of a group, the sandbox of its executor, which belongs to mesos-local; else NULL */
+    bool is_sealed; /* no other user of the host, not even its owner, can reach it; set it before sandbox_make() */
+    bool has_user;  /* otherwise the command runs as the user of mesos-local */
     uid_t uid;
     gid_t gid;
 };
@@ -22,8 +23,6 @@ int make_folders(char *path);
  * mesos-local. ERR_NOT_FOUND if there is no such user, or ERR_IO, both with a message in err_text. */
 int sandbox_make(struct sandbox *s, const char *work_dir, const struct task *t, const char *user, struct rng *rng,
                  struct buf *err_text);
-/* Keeps all other users of the host, the owner included, from reaching the sandbox by its path. ERR_IO. */
-int sandbox_seal(const struct sandbox *s);
 /* The path of a directory beside the sandbox that only the user of mesos-local can enter. It is created if it is
  * missing. NULL on failure. The caller frees it. */
 char *sandbox_private_directory(const struct sandbox *s);
