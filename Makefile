@@ -319,6 +319,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     zsh fish unzip jq spin systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
     podman containernetworking-plugins iptables busybox-static \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
+PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf

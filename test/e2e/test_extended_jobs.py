@@ -196,6 +196,25 @@ class Plans(Case):
             self.aurora("job", "create", job["job"], job=job)
             check(job, name)
 
+    def test_a_docker_job_keeps_its_owner(self):
+        def owners(name):
+            tasks = [t["assignedTask"]["task"] for t in self.c.tasks(jobName=name)]
+            return [m["value"] for t in tasks for m in t.get("metadata", []) if m["key"] == "aurora.docker.owner"]
+
+        self.start("-allowed_container_types=MESOS,DOCKER", "-enable_mesos_fetcher")
+        new, old, fetching = ({"job": f"www/prod/{name}", "docker": {"image": "a"}, "command": "x"}
+                              for name in ("new", "old", "fetching"))
+        self.call("applyJob", new)
+        self.aurora("job", "create", old["job"], job=old)  # as 0.3.0 has stored every job
+        self.call("applyJob", fetching | {"fetch": "http://h/a"})
+        self.assertEqual([["EXECUTOR_USER"], [], []], [owners(name) for name in ("new", "old", "fetching")])
+
+        self.assertEqual({"image": "a"}, self.export(KEY | {"name": "new"})["docker"])
+        self.assertEqual(["NONE"] * 2, [self.call("planJob", job)["action"] for job in (new, old)])
+        self.assertIn("unchanged", self.aurora("update", "start", new["job"], job=new))
+        moved = old | {"docker": {"image": "a", "owner": "executor_user"}}
+        self.assertEqual("UPDATE", self.call("planJob", moved)["action"])
+
     def test_export_and_key_order_change_nothing(self):
         print(f"SEED={SEED}")
         rng = random.Random(SEED)

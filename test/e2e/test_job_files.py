@@ -180,8 +180,7 @@ class Deployments(Case):
                              ([WEB, WEB], "exactly one job"), (WEB | {"job": "west/a/prod/b"}, "cluster west"),
                              ({"request": {"file": text, "description": expected}}, "cannot be combined"),
                              ({"request": {"description": other_task}}, "must equal the job's key"),
-                             (WEB | {"docker": {"image": "a"}, "health": {"command": "b"}},
-                              "not allowed with an image")]:
+                             (WEB | {"docker": {"image": "a"}}, "not configured to allow the container type")]:
             response = self.post("applyJob", body)
             self.assertEqual("INVALID_REQUEST", response["responseCode"])
             self.assertIn(reason, messages(response))

@@ -16,6 +16,7 @@ import zipfile
 import test_containers
 from cluster import wait_until
 from container_agents import HAS_CGROUPS_V2
+from registry import Registry
 from test_containers import DEADLINE_S, ENDED, ENGINE, IS_REAL, SECRET, SHELL, archive
 from tiers import extended
 
@@ -33,7 +34,7 @@ ROWS = {
     "docker+entrypoint": ({"docker": {"image": SHELL}}, "entrypoint"),
 }
 WORKS, FORK_BUG = "works", "fork bug"
-UNSAFE_ARCHIVE, NO_SIDECARS, ROOT_CHECK = "root would follow", "cannot be combined with \"docker\"", "run it as root"
+UNSAFE_ARCHIVE, NO_SIDECARS = "root would follow", "cannot be combined with \"docker\""
 # Cells in which the job is rejected with these words. All others work.
 REJECTED = {
     ("image+entrypoint", "data+fetch"): UNSAFE_ARCHIVE,
@@ -41,8 +42,12 @@ REJECTED = {
     ("docker+entrypoint", "data+fetch"): UNSAFE_ARCHIVE,
     ("docker+command", "sidecars"): NO_SIDECARS,
     ("docker+entrypoint", "sidecars"): NO_SIDECARS,
-    ("docker+command", "checks"): ROOT_CHECK,
-    ("docker+entrypoint", "checks"): ROOT_CHECK,
+    ("command", "mounts"): "requires \"docker\" or \"image\"",
+    ("command+sidecar", "mounts"): "requires \"docker\" or \"image\"",
+    ("command", "pull+registry"): "\"pull\" requires",
+    ("command+sidecar", "pull+registry"): "\"pull\" requires",
+    ("image+command", "pull+registry"): "would publish the login",
+    ("image+entrypoint", "pull+registry"): "would publish the login",
 }
 # On cgroups v2, the fork clusterd starts no container for a session or for the command check of a task group.
 BROKEN_ON_V2 = {(row, "exec") for row in ROWS if not row.startswith("docker")} | {
@@ -67,6 +72,8 @@ class OnAgents(test_containers.OnCluster):
     def configure(cls):
         if not IS_REAL:
             cls.c.master.argv.remove("--no-switch-user")
+        for agent in cls.c.master.agents if IS_REAL else ():
+            agent.env["DOCKER_CONFIG"] = ""  # that of the Engine would replace the login of a job
         cls.c.scheduler.argv += ["-mesos_role=aurora", "-enable_task_exec=true"]
 
     def job(self, row, script, **fields):
@@ -87,6 +94,13 @@ class OnAgents(test_containers.OnCluster):
 
 
 class Table(OnAgents):
+    @classmethod
+    def configure(cls):
+        super().configure()
+        registry = cls.enterClassContext(Registry(cls.dir, private=True))
+        cls.private_image = registry.push("table", "private")
+        (cls.secrets / "login").write_text(registry.login())
+
     def columns(self, row):
         """For each column: the fields, a script, and what it prints."""
         has_image = not row.startswith("command")
@@ -98,6 +112,9 @@ class Table(OnAgents):
         writer = {"writer": {"command": f"echo -n hello >shared/new; mv shared/new shared/note; {IDLE}", "cpus": 0.1,
                              "ram": "32 MB"}}
         check = {"command": 'test "$PLAIN" = x', "every": "1s", "timeout": "30s", "grace": "1m"}
+        pull = {"pull": "always", "registry": {"secret": "login"}}
+        if row.startswith("docker"):
+            pull["docker"] = {"image": self.private_image}
         return {
             "secrets": ({"secrets": {"DB": "db"}, "env": {"PLAIN": "x"}}, 'echo -n "$PLAIN $DB"', f"x {SECRET}"),
             "files": ({"files": files}, "cat conf/app db" + " /etc/db" * has_image, "own " + SECRET * (1 + has_image)),
@@ -105,6 +122,9 @@ class Table(OnAgents):
                       "tool seed own"),
             "data": ({"data": data}, f"echo -n kept >{volume}/db && cat data/db", "kept"),
             "data+fetch": ({"data": data, "fetch": [url]}, f"cat tool; ls {volume}/; echo -n empty", "tool empty"),
+            "mounts": ({"data": {"size": "10 MB", "mounts": {"a": "/srv/a", "b": "/var/b"}}},
+                       "echo -n a >/srv/a/f && echo -n b >/var/b/f && cat data/a/f data/b/f", "ab"),
+            "pull+registry": (pull, "cat /etc/edition", "private"),
             "limits": ({"limits": {"cpus": 1, "ram": "300 MB"}}, "dd if=/dev/zero of=/dev/null bs=150M count=1 && "
                                                                  "echo -n fits", "fits"),
             "sidecars": ({"sidecars": writer}, "until cat shared/note 2>/dev/null; do sleep 0.1; done", "hello"),
@@ -229,7 +249,8 @@ class Sandbox(OnAgents):
 
     def test_all_mount_points_have_the_same_rules(self):
         for path in ("/proc", "/sys/x", "/mnt/mesos/sandbox/x", "/mnt", "/a/../b", "/a:b", "/a,b", "/a/", "a", "/"):
-            for fields in ({"data": {"size": 10, "mount": path}}, {"files": {"a": {"text": "", "mount": path}}}):
+            for fields in ({"data": {"size": 10, "mount": path}}, {"files": {"a": {"text": "", "mount": path}}},
+                           {"data": {"size": 10, "mounts": {"a": path}}}):
                 self.assertRegex(self.rejection("mounts", image=SHELL, **fields) or "accepted", "mount.* must", fields)
 
     def test_the_user_of_an_image_writes_its_volume_and_others_do_not(self):

@@ -31,7 +31,9 @@ class RootJobsTest(unittest.TestCase):
 
     def test_a_command_check_with_an_image_is_rejected(self):
         with Cluster(simulate=True, flags=[DOCKER]) as c:
-            for method, image in itertools.product(METHODS, IMAGES):
+            for method in METHODS:
+                self.assert_ok(submit(c, method, IMAGES[2], {"command": "id"}))  # Docker runs it in the container
+            for method, image in itertools.product(METHODS, IMAGES[:2]):
                 response = submit(c, method, image, {"command": "id"})
                 self.assertEqual(response["responseCode"], "INVALID_REQUEST", (method, image))
                 self.assertIn("HTTP or TCP", response["details"][0]["message"])

@@ -13,6 +13,7 @@ import unittest
 from cluster import Process, wait_until
 from engines import BUSYBOX, NO_SHELL, Engine
 from test_local_containers import page
+from tiers import extended
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = os.path.abspath(os.environ["BUILD"])
@@ -22,7 +23,8 @@ SECONDS = 120
 class Trial(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.addClassCleanup(Engine("docker").start().stop)
+        cls.engine = Engine("docker").start()
+        cls.addClassCleanup(cls.engine.stop)
         cls.home = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aurora test ")))
         cls.home.chmod(0o755)
         trial = Process(
@@ -86,6 +88,50 @@ class Trial(unittest.TestCase):
             SECONDS,
             what=output,
         )
+
+    def assert_no_path_leads_to(self, file):
+        for user in (33, 1234, 65534):
+            self.assertNotEqual(subprocess.run(["test", "-e", file], user=user, group=user, check=False).returncode, 0)
+
+    @extended
+    def test_an_official_image_with_data(self):
+        key = "no-account/test/db"
+        job = {
+            "docker": {"image": self.engine.add_database_image()},
+            "data": {"size": "10 MB", "mounts": {"db": "/srv/db"}},
+            "files": {"motd": {"text": "hello", "mount": "/etc/motd"}},
+            "health": {"command": "test -e /tmp/ready", "every": "1s", "timeout": "30s", "grace": "2m"},
+            "update": {"watch": "0s"},
+            "stop": "1m",
+        }
+        output = self.aurora("job", "run", key, "-", job=job) + self.aurora("job", "restart", key, "--watch-secs=1")
+        expected = "started as 1234\nstopped\nstarted as 1234\n"
+        wait_until(lambda: self.aurora("task", "download", f"{key}/0", "data/db/starts", "-"), SECONDS, what=output)
+        (starts,) = self.home.glob("state/mesos/volumes/*/roles/*/*/db/starts")
+        wait_until(lambda: starts.read_text() == expected, SECONDS, what=output)
+        self.assert_no_path_leads_to(starts.parent)
+
+    def test_a_volume_reaches_the_host_without_setuid_bits_and_root_does_not_return(self):
+        data, docker = {"size": "10 MB"}, {"image": BUSYBOX}
+        command = "cd $MESOS_SANDBOX/data; chmod 777 .; touch marked; chmod 6755 marked; echo user $(id -u)"
+        self.assertIn("user 0", self.batch("moves", docker=docker, data=data, command=command))
+        (marked,) = self.home.glob("state/mesos/volumes/*/roles/*/*/marked")
+        self.assert_no_path_leads_to(marked)
+
+        self.assertIn("mode 755", self.batch("moves", data=data, command="stat -c 'mode %a' data/marked"))
+        self.assertIn("user 33", self.batch("moves", docker=docker, data=data, command=command))
+
+    def test_only_a_public_file_of_the_host_is_shown_to_root(self):
+        for name, mode in (("public", 0o644), ("private", 0o600)):
+            (self.home / name).write_text(name)
+            (self.home / name).chmod(mode)
+        for name, volume, expected in (
+            ("read", "public:/x:ro", "user 0 public"),
+            ("write", "public:/x", "user 33 public"),
+            ("unreadable", "private:/x:ro", "user 33\n"),
+        ):
+            job = {"docker": {"image": BUSYBOX}, "volumes": [f"{self.home}/{volume}"]}
+            self.assertIn(expected, self.batch(name, command="echo user $(id -u) $(cat /x)", **job))
 
     def test_root_stays_in_its_container(self):
         output = self.batch(

@@ -45,6 +45,27 @@ driver = "vfs"
 runroot = "/run/containers/storage"
 graphroot = "/run/containers/images"
 """
+# Docker allows plain HTTP on loopback by itself.
+PODMAN_REGISTRIES = """[[registry]]
+location = "127.0.0.1"
+insecure = true
+"""
+# Starts as official images of databases do: as root, which gives the data to another user and becomes that user.
+DATABASE_ENTRYPOINT = """set -e
+if [ "$(id -u)" = 0 ]; then
+    find /srv/db ! -user app -exec chown app {} +
+    chmod 700 /srv/db
+    exec su -s /bin/sh app /etc/entrypoint
+fi
+cd /srv/db
+[ "$(stat -c '%a %u' .)" = "700 1234" ]
+[ -e starts ] || [ -z "$(ls -A)" ]
+trap 'echo stopped >>starts; exit' INT
+echo "started as $(id -u)" >>starts
+cat starts
+touch /tmp/ready
+while :; do sleep 0.1; done
+"""
 
 
 def enter_namespaces() -> None:
@@ -132,7 +153,11 @@ class Engine:
 
     @staticmethod
     def configure_podman() -> None:
-        for variable, text in (("CONTAINERS_CONF", PODMAN_SETTINGS), ("CONTAINERS_STORAGE_CONF", PODMAN_STORAGE)):
+        for variable, text in (
+            ("CONTAINERS_CONF", PODMAN_SETTINGS),
+            ("CONTAINERS_STORAGE_CONF", PODMAN_STORAGE),
+            ("CONTAINERS_REGISTRIES_CONF", PODMAN_REGISTRIES),
+        ):
             os.environ[variable] = f"/run/{variable.lower()}"
             with open(os.environ[variable], "w", encoding="utf-8") as f:
                 f.write(text)
@@ -160,6 +185,20 @@ class Engine:
         self.run(
             "import", *(f"--change={line}" for line in lines), "-", name, data=root_file_system(commands, files or {})
         )
+        return name
+
+    def add_database_image(self) -> str:
+        """It keeps its starts and stops in /srv/db, prints them, and then creates /tmp/ready."""
+        name, entrypoint = "localhost/database:test", ["/bin/sh", "/etc/entrypoint"]
+        files = {"etc/entrypoint": DATABASE_ENTRYPOINT}
+        if self.name == "podman":
+            return self.add_image(name, entrypoint=entrypoint, files=files, settings=("STOPSIGNAL SIGINT",))
+
+        # Docker takes a stop signal only from a container.
+        self.add_image(name, entrypoint=entrypoint, files=files)
+        container = self.run("create", "--stop-signal=SIGINT", name).strip()
+        self.run("commit", container, name)
+        self.run("rm", container)
         return name
 
     def containers(self) -> list[str]:
