@@ -354,16 +354,17 @@ dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid ou
 	@$(DIST_LINK) $(OBJ)/admin/server/main.o $(LIBS_admin) $(LDLIBS) -o $(B)/dist/usr/bin/aurora-scheduler
 	@$(DIST_LINK) $(OBJ)/mesos/local/main.o $(LIBS_local) $(LDLIBS) -o $(B)/dist/usr/bin/mesos-local
 	@$(DIST_LINK) $(OBJ)/admin/client/main.o $(LIBS_client) $(LDLIBS_client) -o $(B)/dist/usr/bin/aurora
-	@$(PYTHON) admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
+	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
-deb: deps-deb ## build/aurora-scheduler_VERSION_ARCH.deb
+deb: deps-deb ## the packages aurora-scheduler, aurora-tools and aurora-mesos, in build/
 	+@$(SUBMAKE) all
 	@test -d $(B)/python/pystachio || { echo "the package must contain pystachio" >&2; exit 1; }
-	@rm -rf $(DEB) $(B)/aurora-scheduler*.deb && mkdir -p $(DEB)
+	@rm -rf $(DEB) $(B)/aurora-*.deb && mkdir -p $(DEB)
 	@$(MAKE) -s --no-print-directory install DESTDIR=$(DEB)/tree PREFIX=/usr
 	@cp -r admin/packaging/debian $(DEB)/debian
 	@mv $(DEB)/tree/lib/systemd/system/aurora-scheduler.service $(DEB)/debian # debhelper knows its place in each release
+	@for unit in $(DEB)/tree/lib/systemd/system/*; do mv $$unit $(DEB)/debian/aurora-mesos.$${unit##*/}; done
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control
 	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(subst -,+,$(VERSION))' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog

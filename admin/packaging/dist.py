@@ -8,8 +8,12 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import time
 import zipfile
+from pathlib import Path
+
+from relocate import write_mesos_units
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 HOME = "aurora-scheduler"
@@ -17,6 +21,7 @@ C_LIBRARY = re.compile(r"(ld-linux.*|lib(c|m|pthread|dl|rt|resolv|util|nss_.*))\
 PROGRAMS = ("aurora-scheduler", "mesos-local", "aurora")
 # Directories of the installation, and their places in the archive.
 PLACES = {"bin": "bin", "share/aurora": "share/aurora", "share/aurora-scheduler/trial": "share/aurora-scheduler/trial",
+          "share/aurora-mesos": "share/aurora-mesos",
           "share/man": "share/man", "share/doc/aurora-scheduler/docs": "docs", "share/doc/aurora-scheduler/examples": "examples/scheduler"}
 RECOVERY_TOOL = '#!/bin/sh\nexec "$(dirname "$0")/aurora-scheduler" recovery-tool "$@"\n'
 
@@ -46,7 +51,10 @@ def main(prefix, out):
         files[f"lib/licences/{package}"] = text
     for path in ("LICENSE", "NOTICE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "core/thrift/idl/api.thrift"):
         files[path] = os.path.join(ROOT, path)
-    with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z:
+    files["examples/mesos/aurora-mesos"] = os.path.join(ROOT, "admin/packaging/mesos/aurora-mesos.default")
+    with zipfile.ZipFile(out + ".new", "w", zipfile.ZIP_DEFLATED) as z, tempfile.TemporaryDirectory() as units:
+        write_mesos_units(f"/usr/local/{HOME}", "/etc/default/aurora-mesos", Path(units))
+        files |= {f"examples/mesos/{unit.name}": str(unit) for unit in Path(units).iterdir()}
         for name, path in sorted(files.items()):
             z.write(path, f"{HOME}/{name}")
         tool = zipfile.ZipInfo(f"{HOME}/bin/recovery-tool", time.localtime()[:6])

@@ -1,23 +1,33 @@
-"""relocate.py PREFIX SETTINGS OUT: writes the start script and the systemd unit of an installation into OUT."""
+"""relocate.py PREFIX SETTINGS OUT: writes the start script and the systemd units of an installation into OUT."""
 
 import shlex
 import sys
 from pathlib import Path
 
+HERE = Path(__file__).parent
+
 
 def systemd_quote(path: str) -> str:
-    """A program's path as the first word of ExecStart."""
+    """A path as a word of ExecStart."""
     path = path.replace("%", "%%")
     return path if shlex.quote(path) == path else '"' + path.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
 def copy_replacing(name: str, out: Path, replacements: dict[str, str]) -> None:
-    text = Path(__file__).with_name(name).read_text(encoding="utf-8")
+    text = (HERE / name).read_text(encoding="utf-8")
     for old, new in replacements.items():
         if old not in text:
             sys.exit(f"{name} does not contain {old}")
         text = text.replace(old, new)
-    (out / name).write_text(text, encoding="utf-8", errors="surrogateescape")
+    (out / Path(name).name).write_text(text, encoding="utf-8", errors="surrogateescape")
+
+
+def write_mesos_units(prefix: str, settings: str, out: Path) -> None:
+    start = "/share/aurora-mesos/start"
+    in_unit = {" /etc/default/aurora-mesos": " " + systemd_quote(settings),
+               "/usr/local" + start: systemd_quote(prefix + start)}
+    for unit in HERE.glob("mesos/*.service"):
+        copy_replacing(f"mesos/{unit.name}", out, in_unit)
 
 
 def main(prefix: str, settings: str, out: str) -> None:
@@ -28,6 +38,7 @@ def main(prefix: str, settings: str, out: str) -> None:
     }
     copy_replacing("start", Path(out), in_script)
     copy_replacing("aurora-scheduler.service", Path(out), {"/usr/local" + start: systemd_quote(prefix + start)})
+    write_mesos_units(prefix, str(Path(settings).with_name("aurora-mesos")), Path(out))
 
 
 if __name__ == "__main__":
