@@ -172,6 +172,18 @@ def try_deb(debian, deb):
     say("removed and purged: the log is still there")
 
 
+def try_mesos_deb(debian, deb):
+    shutil.copy(deb, f"{debian.root}/tmp/mesos.deb")
+    debian.install("/tmp/mesos.deb")
+    assert debian.has("/lib/systemd/system/aurora-mesos-agent.service")
+    assert "aurora-mesos" not in debian.run("find", "/etc/systemd"), "a unit is enabled"
+    debian.run("sh", "-c", "echo MASTER=10.0.0.1:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos")
+    assert "--server=/aurora/10.0.0.1#8600" in debian.run("/usr/share/aurora-mesos/start", "--print", "dns")
+    debian.run("apt-get", "purge", "-y", "-q", "aurora-mesos")
+    assert not debian.has("/etc/default/aurora-mesos")
+    say("aurora-mesos: installed with no unit enabled, and purged")
+
+
 def build_in(suite, build):
     """Returns a directory with the packages and the zip, built from HEAD in a new Debian."""
     out = f"{build}/{suite}"
@@ -185,7 +197,7 @@ def build_in(suite, build):
         debian.install("make", "git")
         for target in ("deb", "dist"):
             debian.run("make", "-C", "/src", target)
-        debian.run("sh", "-c", "lintian --fail-on error,warning /src/build/aurora-scheduler_*.deb")
+        debian.run("sh", "-c", "lintian --fail-on error,warning /src/build/aurora-scheduler_*.deb /src/build/aurora-mesos_*.deb")
         for pattern in ("*.deb", "*.zip"):
             for path in glob.glob(f"{debian.root}/src/build/{pattern}"):
                 shutil.copy(path, out)
@@ -198,13 +210,14 @@ def main():
     ap.add_argument("--suites", default="bookworm,trixie")
     a = ap.parse_args()
     build = os.path.abspath(a.build)
-    run("lintian", "--fail-on", "error,warning", *glob.glob(f"{build}/aurora-scheduler_*.deb"))
+    run("lintian", "--fail-on", "error,warning", *glob.glob(f"{build}/aurora-scheduler_*.deb"), *glob.glob(f"{build}/aurora-mesos_*.deb"))
     for suite in a.suites.split(","):
         built = build if suite == platform.freedesktop_os_release().get("VERSION_CODENAME") else build_in(suite, build)
         say(f"{suite}: built, and lintian is clean")
         with new_debian(suite) as debian:
             try_zip(debian, built)
             try_deb(debian, *glob.glob(f"{built}/aurora-scheduler_*.deb"))
+            try_mesos_deb(debian, *glob.glob(f"{built}/aurora-mesos_*.deb"))
 
 
 if __name__ == "__main__":

@@ -415,7 +415,7 @@ class FilesOfAGroup(OnCluster):
 @unittest.skipUnless(IS_REAL, "mesos-local has no such flags")
 class AgentWithoutTheFlags(OnCluster):
     without = ("--isolation", "--image_providers", "--containerizers", "--network_cni_config_dir",
-               "--network_cni_plugins_dir", "--agent_subsystems")
+               "--network_cni_plugins_dir", "--agent_subsystems", "--default_container_dns")
 
     def test_failures_name_the_flag(self):
         check = {"command": "true", "every": "1s", "timeout": "1s", "grace": "0s"}

@@ -31,7 +31,6 @@ LOG_LINES = 50  # of each scheduler, shown when a command fails
 # Each key below is a pattern for the beginning of commands.
 # What is not run here: the test that runs it, or the reason.
 NOT_RUN = {
-    r"iptables .*(mesos-cni0|10\.77\.)": "test_containers, in `make test-mesos`",
     r".*(stack\.yaml|change-me|www-data\.aurora)": "test_stack; it needs a forwarded domain",
     r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
@@ -39,6 +38,10 @@ NOT_RUN = {
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
+# Here mesos-local stands in for the masters and agents. test_first_cluster types these too, on a real Mesos.
+NEED_MESOS = (r".*(aurora-mesos-agent|IP=10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
+MESOS_LOCAL = "systemd-run --unit=mesos mesos-local --ip=10.0.0.1 --port=5050 --agents=2 --agent-hostname=node%d"
+NO_MASTER = r"printf '#!/bin/sh\nexec sleep infinity\n' >/usr/local/sbin/mesos-master && chmod +x /usr/local/sbin/mesos-master"
 # What the text takes for granted. The reader does it before each attempt.
 BEFORE = {
     r"curl .*/explain": """echo '{"cpus": 8, "command": "true"}' >web.json; aurora job create www-data/prod/web web.json""",
@@ -152,7 +155,7 @@ def steps(page):
         if language not in ("", "sh", "console") or re.match(r'[-{}"\[\d]', lines[0]):
             yield None, "\n".join(lines) + "\n"
         else:
-            place = re.search(r"\bon (each machine|`aurora\d`(?: and `aurora\d`)*)", before, re.I)
+            place = re.search(r"\bon (each machine|`node1`|`aurora\d`(?:(?:,| and) `aurora\d`)*)", before, re.I)
             yield place[1] if place else "the leader", commands(lines)
 
 
@@ -180,7 +183,7 @@ class TextTest(unittest.TestCase):
 
     def test_each_exception_is_needed(self):
         shown = [c for page in pages() for where, block in steps(page) if where for c in block]
-        patterns = [*NOT_RUN, *BEFORE]
+        patterns = [*NOT_RUN, *NEED_MESOS, *BEFORE]
         self.assertEqual([p for p in patterns if not any(c.matches(p) for c in shown)], [])
         self.assertEqual([w for w in PLACEHOLDERS if not any(w in c.text for c in shown)], [])
 
@@ -210,55 +213,49 @@ class TextTest(unittest.TestCase):
         self.assertEqual([path for path in sorted(set(named.split())) if not os.path.exists(os.path.join(ROOT, path))], [])
 
 
-class CommandsTest(unittest.TestCase):
+class Reader(unittest.TestCase):
+    """Types pages on three machines. It has no tests; test_first_cluster adds a real Mesos."""
+    not_run, patience_s = NOT_RUN, PATIENCE_S
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = Machines()
         cls.addClassCleanup(cls.cluster.close)
         cls.machines = {name: cls.cluster.add(name, f"10.0.0.{i}") for i, name in enumerate(NAMES, 1)}
-        with tempfile.TemporaryDirectory(prefix="aurora-test-") as folder:
-            install = installed(folder)
-            for m in cls.machines.values():
-                m.run(f"{install}\n{READER}")
-        cls.follow(FIRST)
-
-    def setUp(self):
-        """Each page finds the cluster well, and none of the files of others."""
-        for m in self.machines.values():
-            m.run("systemctl start aurora-scheduler; rm -f /srv/reader/*.json")
-        for m in self.machines.values():
-            wait_until(lambda m=m: '"votes":true' in self.type(m, "curl -s http://127.0.0.1:8081/replica")[1], PATIENCE_S, what="votes")
+        cls.install = installed(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aurora-test-")))
+        for m in cls.machines.values():
+            m.run(f"{cls.install}\n{READER}")
 
     @classmethod
     def type(cls, machine, text):
-        p = machine.run(f"export HOME=/srv/reader; cd; {text}", check=False, timeout=PATIENCE_S * 2)
+        p = machine.run(f"export HOME=/srv/reader; cd; {text}", check=False, timeout=cls.patience_s * 2)
         return p.returncode, p.stdout
 
     @classmethod
     def leader(cls):
         return wait_until(lambda: next((m for m in cls.machines.values() if cls.type(m, "curl -s http://127.0.0.1:8081/leaderhealth")[0] == 0),
-                                       None), PATIENCE_S, what="a scheduler leads")
+                                       None), cls.patience_s, what="a scheduler leads")
 
     @classmethod
-    def follow(cls, page):
-        """Types all commands of a page. If one fails, the error begins with what the schedulers logged."""
+    def follow(cls, page, blocks=None):
+        """Types all commands of a page, or some of its blocks. If one fails, the error begins with what the schedulers logged."""
         try:
-            cls.type_all(page)
+            cls.type_all(page, blocks or steps(page))
         except AssertionError as e:
-            logs = (f"{m.name}:\n" + m.run(f"journalctl -u aurora-scheduler -o short-precise -n {LOG_LINES}", check=False).stdout
+            logs = (f"{m.name}:\n" + m.run(f"journalctl -u 'aurora-*' -o short-precise -n {LOG_LINES}", check=False).stdout
                     for m in cls.machines.values())
             raise AssertionError(f"{''.join(logs)}{e}") from None
 
     @classmethod
-    def type_all(cls, page):
+    def type_all(cls, page, blocks):
         data = ""
-        for where, block in steps(page):
+        for where, block in blocks:
             if not where:
                 data = block
                 continue
-            for name in [n for n in NAMES if n in where or where == "each machine"] or [None]:
+            for name in NAMES if where == "each machine" else re.findall(r"`(\w+)`", where) or [None]:
                 for command in block:
-                    if not any(command.matches(p) for p in NOT_RUN):
+                    if not any(command.matches(p) for p in cls.not_run):
                         machine = cls.machines[name] if name else cls.leader()
                         cls.carry_out(page, machine, command, data)
 
@@ -269,7 +266,7 @@ class CommandsTest(unittest.TestCase):
             status, output = cls.type(machine, cls.prepare(machine, command, data))
             if cls.is_right(command, status, output):
                 break
-            if not command.matches(LOOKS) or time.monotonic() > began + PATIENCE_S:
+            if not command.matches(LOOKS) or time.monotonic() > began + cls.patience_s:
                 shown = "\n".join(["", "the page shows:", *command.shown]) if command.shown else ""
                 raise AssertionError(f"{page}: on {machine.name}: {command.text}\nexit status {status}\n{output}{shown}")
             time.sleep(0.2)
@@ -297,6 +294,25 @@ class CommandsTest(unittest.TestCase):
         if command.shown:
             return re.search(command.shape(), output, re.S)
         return status == 0 and not re.search(r'"responseCode":"(?!OK|WARNING)', output)
+
+
+class CommandsTest(Reader):
+    not_run = [*NOT_RUN, *NEED_MESOS]
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.machines["aurora1"].run(MESOS_LOCAL)
+        for m in cls.machines.values():
+            m.run(NO_MASTER)
+        cls.follow(FIRST)
+
+    def setUp(self):
+        """Each page finds the cluster well, and none of the files of others."""
+        for m in self.machines.values():
+            m.run("systemctl start aurora-scheduler; rm -f /srv/reader/*.json")
+        for m in self.machines.values():
+            wait_until(lambda m=m: '"votes":true' in self.type(m, "curl -s http://127.0.0.1:8081/replica")[1], PATIENCE_S, what="votes")
 
 
 def page_test(page):

@@ -86,6 +86,11 @@ class PackageTest(unittest.TestCase):
         usage = subprocess.run([f"{home}/bin/recovery-tool", "--help"], check=True, capture_output=True, text=True).stdout
         self.assertIn("-from=BACKUP -to=LOG", usage)
         self.assertIn("aurora-scheduler/docs/log.md", names)
+        unit = Path(home, "examples/mesos/aurora-mesos-agent.service").read_text()
+        self.assertIn("ExecStart=/usr/local/aurora-scheduler/share/aurora-mesos/start agent /etc/default/aurora-mesos", unit)
+        edited(f"{home}/examples/mesos/aurora-mesos", ('MASTER=""', "MASTER=10.0.0.1:5050"), ('IP=""', "IP=10.0.0.4"))
+        resolver = [f"{home}/share/aurora-mesos/start", "--print", "dns", f"{home}/examples/mesos/aurora-mesos"]
+        self.assertIn("--listen-address=10.77.0.1\n", subprocess.check_output(resolver, text=True))
         self.assertIn("set_quota", subprocess.check_output([f"{home}/bin/aurora_admin", "--help"], text=True))
         os.chmod(self.dir, 0o755)  # the example job runs as its role
         trial = subprocess.check_output([f"{home}/bin/aurora-trial", "--once", f"--directory={self.dir}/trial"], cwd="/", text=True)

@@ -1,4 +1,4 @@
-"""Turns the agents of a RealMesos into those of docs/containers.md: they switch users, isolate tasks and run images.
+"""Turns the agents of a RealMesos into those of the ready settings: they switch users, isolate tasks and run images.
 
 Call it in the namespaces of a Docker Engine (engines.py), before the cluster starts.
 """
@@ -12,13 +12,12 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from engines import Engine
-from real_mesos import launcher_directory
+from real_mesos import AGENT_IP, START, flag_name
 from tree import ROOT
 
 GUIDE = Path(ROOT, "docs/containers.md").read_text(encoding="utf-8")
 CGROUPS = Path("/sys/fs/cgroup")
 HAS_CGROUPS_V2 = (CGROUPS / "cgroup.controllers").exists()
-AGENT_IP = "10.76.0.1"  # tasks in a network of their own cannot reach the loopback
 PLAIN_AGENT = ("--launcher=", "--no-switch_user", "--executor_environment_variables=", "--ip=", "--hostname=",
                "--agent_subsystems=")
 
@@ -52,29 +51,24 @@ def unmount_below(directory: str) -> None:
 
 @contextlib.contextmanager
 def container_agents(c: Cluster, engine: Engine, images: list[str], without: tuple[str, ...] = ()) -> Iterator[None]:
-    """Leave it before the cluster closes. without: the names of flags of the guide that the agents lack."""
-    registry, networks = Path(c.dir, "images"), Path(c.dir, "cni")
+    """Leave it before the cluster closes. without: the names of the ready flags that the agents lack."""
+    registry = Path(c.dir, "images")
     registry.mkdir()
-    networks.mkdir()
     for image in images:
         engine.run("save", "--output", str(registry / f"{image}.tar"), image)
-    (networks / "aurora.conf").write_text(guide_blocks("json")[1])
     subprocess.run(["ip", "address", "replace", f"{AGENT_IP}/32", "dev", "lo"], check=True)
-    subprocess.run(["sh", "-ec", guide_blocks("sh")[0]], check=True)
 
-    helpers = launcher_directory(Path(os.environ["TEST_MESOS_BIN"]).resolve())
-    flags = guide_blocks("text")[0].replace("/etc/mesos/cni", str(networks)).replace("/usr/libexec/mesos", str(helpers))
     if not HAS_CGROUPS_V2:
-        flags = flags.replace("cpu,memory,container_exec", "container_exec")
         subprocess.run(["umount", CGROUPS / "unified"], capture_output=True, check=False)  # the fork aborts beside it
     roots = [f"{Path(c.dir).name}-{agent.name}" for agent in c.master.agents]
     for agent, root in zip(c.master.agents, roots, strict=True):
+        subprocess.run([START, "network", agent.settings], check=True)
         agent.env = {}
         agent.argv = [word for word in agent.argv if not word.startswith(PLAIN_AGENT)]
-        agent.argv += [flag for flag in flags.split() if flag.partition("=")[0] not in without]
+        agent.argv += [flag for flag in agent.root_flags if flag_name(flag) not in without]
         agent.argv += ["--launcher=posix"] * ("--isolation" in without)
         agent.argv += [f"--ip={AGENT_IP}", f"--hostname={AGENT_IP}", f"--cgroups_root={root}",
-                       f"--docker_registry={registry}", f"--docker_store_dir={c.dir}/{agent.name}-store"]
+                       f"--docker_registry={registry}"]
     try:
         yield
     finally:

@@ -1,0 +1,170 @@
+"""The settings and units for Mesos (admin/packaging/mesos), with programs that only print their flags.
+
+test_first_cluster runs them with a real Mesos.
+"""
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from cluster import wait_until
+from machines import Machines, installed
+from tree import ROOT, make
+
+START = f"{ROOT}/admin/packaging/mesos/start"
+JOINED = "MASTER=10.0.0.1:5050\nIP=10.0.0.4\n"
+FORK = '#!/bin/sh\n[ "$1" != --help ] || exec echo container_exec\nprintf "%s\\n" "$@" "tls=$LIBPROCESS_SSL_ENABLED"\n'
+APACHE = FORK.replace("container_exec", "agent_subsystems")
+PROGRAMS = ("mesos-master", "mesos-agent", "mesos-executor")
+V1 = "mount -t tmpfs tmpfs /sys/fs/cgroup; mount -t tmpfs tmpfs /run; mkdir -p /run/systemd/system"
+V2 = f"{V1}; touch /sys/fs/cgroup/cgroup.controllers"
+needs_root = unittest.skipUnless(os.geteuid() == 0, "only root can make namespaces")
+
+
+class FlagsTest(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-")))
+        self.programs = self.dir / "R&D mesos"
+        self.programs.mkdir()
+        self.install(FORK)
+
+    def install(self, script):
+        for name in PROGRAMS:
+            (self.programs / name).write_text(script)
+            (self.programs / name).chmod(0o755)
+
+    def start(self, words, settings, host=None):
+        """host: a command that first changes the machine, in a mount namespace."""
+        (self.dir / "settings").write_text(f"MESOS_BIN='{self.programs}'\nWORK_DIR={self.dir}\n{settings}")
+        argv = [START, *words.split(), self.dir / "settings"]
+        if host:
+            argv = ["unshare", "--mount", "sh", "-ec", f'{host}; exec "$@"', "sh", *argv]
+        return subprocess.run(argv, capture_output=True, text=True, check=False)
+
+    def flags(self, words, settings="", host=None):
+        done = self.start(words, JOINED + settings, host)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        self.assertNotIn("${", done.stdout)
+        return done.stdout.splitlines()
+
+    def test_an_agent_needs_only_the_master_and_its_address(self):
+        flags = self.flags("agent", "LIBPROCESS_SSL_ENABLED=true")
+        for flag in ("--master=10.0.0.1:5050", "--ip=10.0.0.4", "--hostname=10.0.0.4", "tls=true",
+                     f"--launcher_dir={self.programs}", "--attributes=host:10.0.0.4;aurora_dns:10.77.0.1"):
+            self.assertIn(flag, flags)
+
+    def test_settings_from_a_windows_editor(self):
+        flags = self.flags("agent", 'NAME=node1\r\nATTRIBUTES="rack:r1;zone:a"\r\nSUBNET=10.9.0.0/16\r\n')
+        self.assertIn("--attributes=host:node1;aurora_dns:10.9.0.1;rack:r1;zone:a", flags)
+
+    def test_own_flags_replace_remove_and_add(self):
+        ready = set(self.flags("agent"))
+        own = "--containerizers=other --no-http_command_executor --image_providers= --port=1"
+        for setting in (f"AGENT_FLAGS=({own})", f'AGENT_FLAGS="{own}"'):
+            flags = set(self.flags("agent", setting))
+            self.assertEqual(flags - ready, set(own.split()) - {"--image_providers="})
+            self.assertEqual({flag.partition("=")[0] for flag in ready - flags},
+                             {"--containerizers", "--http_command_executor", "--image_providers"})
+
+    def test_masters_and_schedulers_follow_from_the_master(self):
+        def named(words, settings):
+            return [f for f in self.flags(words, settings) if f.startswith(("--zk", "--quorum", "--server"))]
+
+        zk = "zk://user:pass@10.0.0.1:2181,10.0.0.2:2181/mesos"
+        self.assertEqual(named("master", ""), [])
+        self.assertEqual(named("master", f"MASTER={zk}"), [f"--zk={zk}", "--quorum=2"])
+        self.assertEqual(named("--print dns", ""), ["--server=/aurora/10.0.0.1#8600"])
+        self.assertEqual(named("--print dns", f"MASTER={zk}"), [f"--server=/aurora/10.0.0.{i}#8600" for i in (1, 2)])
+        self.assertEqual(named("--print dns", "SCHEDULERS=10.0.0.9 DNS_PORT=53 DNS_DOMAIN=jobs"),
+                         ["--server=/jobs/10.0.0.9#53"])
+
+    def test_mistakes_name_the_setting(self):
+        for mistake in ("MASTER=", "MASTER=aurora1", "MASTER=zk://aurora1:2181", "IP=", "IP=node1", "IP=127.0.1.1",
+                        "IP=10.0.0.256", "SUBNET=10.77.0.0/25", "SUBNET=10.77.0.1/24", "WORK_DIR=", "MESOS_BIN=/none"):
+            with self.subTest(mistake):
+                done = self.start("agent", JOINED + mistake)
+                self.assertEqual((done.returncode, done.stdout), (78, ""))
+                self.assertIn(f"{mistake.partition('=')[0]} in {self.dir}/settings", done.stderr)
+        self.assertIn("is not valid Bash", self.start("agent", 'NAME="a').stderr)
+
+    @needs_root
+    def test_the_manual_shows_the_ready_flags(self):
+        ready = self.flags("agent", host=V2)
+        shown = [line for page in ("first-cluster", "containers")
+                 for line in re.findall(r"(?m)^--\S+", Path(ROOT, f"docs/{page}.md").read_text())]
+        self.assertTrue(shown)
+        self.assertEqual([flag for flag in shown if flag not in ready], [])
+
+    @needs_root
+    def test_the_version_of_cgroups(self):
+        for mesos, host, expected in ((FORK, V2, ["cpu,memory,container_exec", "false"]),
+                                      (FORK, V1, ["container_exec", "true"]), (APACHE, V1, ["true"])):
+            self.install(mesos)
+            flags = [f for f in self.flags("agent", host=host) if f.startswith(("--agent_subs", "--systemd"))]
+            self.assertEqual([flag.partition("=")[2] for flag in flags], expected)
+
+    @needs_root
+    def test_whether_docker_is_installed(self):
+        hide = f"mount -t tmpfs tmpfs {Path(shutil.which('dockerd')).parent}"
+        self.assertIn("--containerizers=docker,mesos", self.flags("agent"))
+        self.assertIn("--containerizers=mesos", self.flags("agent", host=hide))
+
+    def test_the_units_are_sound(self):
+        make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
+        units = sorted(self.dir.glob("lib/systemd/system/aurora-mesos-*"))
+        self.assertEqual(len(units), 4)
+        for unit in units:
+            unit.write_text(unit.read_text().replace("=/opt/", f"={self.dir}/opt/"))
+        done = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", *units], capture_output=True,
+                              text=True, check=False)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+
+class UnitsTest(unittest.TestCase):
+    def test_the_life_of_an_agent(self):
+        m = self.enterContext(Machines()).add("node1", "10.0.0.4")
+        m.run(installed(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
+        m.run("systemctl mask docker; cd /usr/local/sbin\n"
+              "printf 'nameserver %s\\n' 10.77.0.1 127.0.0.53 >/etc/resolv.conf\n"
+              "echo 'search a.example b.example. # c' >>/etc/resolv.conf\n"
+              "printf '#!/bin/sh\\n[ $1 = --help ] || exec sleep 999\\n' >mesos-agent; chmod +x mesos-agent\n"
+              "cp mesos-agent mesos-executor")
+        self.assertNotEqual(m.run("systemctl enable --now aurora-mesos-agent", check=False).returncode, 0)
+        wait_until(lambda: "MASTER in /etc/default/aurora-mesos" in m.run("journalctl").stdout, 60)
+
+        # One stands for the stub of systemd-resolved, the other for a scheduler.
+        for address, port, name in (("127.0.0.53", 53, "wiki.example"), ("10.0.0.4", 8600, "db.aurora")):
+            m.run(f"systemd-run -q dnsmasq -k -C /dev/null --no-resolv --bind-interfaces --listen-address={address} "
+                  f"--port={port} --host-record={name},10.0.0.99")
+
+        def started(resolver="10.77.0.1"):
+            m.run("systemctl reset-failed; systemctl restart aurora-mesos-agent")
+            ask = f"dig +short +time=1 @{resolver} wiki.example db.aurora"
+            wait_until(lambda: m.run(ask, check=False).stdout == "10.0.0.99\n" * 2, 60, what="the resolver answers")
+            return m.run("iptables -S; iptables -t nat -S; /usr/share/aurora-mesos/start --print agent").stdout
+
+        m.run("echo MASTER=10.0.0.4:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos")
+        first = started()
+        self.assertEqual(first.count("\n-A "), 3)
+        self.assertIn(";aurora_dns_search:a.example,b.example\n", first)
+
+        # The agent has registered, and DHCP changes the domains.
+        m.run("cd /var/lib/aurora-mesos; mkdir -p agent/meta/slaves; ln -s id agent/meta/slaves/latest\n"
+              "echo search other.example >>/etc/resolv.conf")
+        self.assertEqual(started(), first)
+
+        # What a reboot leaves.
+        m.run("systemctl stop 'aurora-mesos-*'; iptables -F; iptables -t nat -F; ip link delete mesos-cni0")
+        self.assertEqual(started(), first)
+
+        m.run("systemctl stop 'aurora-mesos-*'; sed -i /10.77.0.1/d /etc/resolv.conf\n"
+              "echo SUBNET=10.9.0.0/16 >>/etc/default/aurora-mesos")
+        started("10.9.0.1")
+        self.assertEqual(m.run("ip -4 -brief address show mesos-cni0").stdout.split()[2:], ["10.9.0.1/16"])
+
+
+if __name__ == "__main__":
+    unittest.main()
