@@ -240,9 +240,12 @@ test-all: deps-test ## also under sanitizers, with long fault runs and earlier r
 MESOS_TESTS := test_availability,test_client_follow,test_commands,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
 test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
+	@$(call install_missing,user-mode-linux kmod)
 	+@$(SUBMAKE) all
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
-	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS))"
+	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS)$(if $(filter v2,$(CGROUPS)),,$(GUEST_TESTS)))"
+# These start a guest of their own, which cannot run inside that of CGROUPS=v2.
+GUEST_TESTS := ,test_first_cluster
 tsan: deps-test ## run the whole program under ThreadSanitizer
 	+@$(SUBMAKE) MODE=tsan all
 	@$(PYTHON) test/run.py --build build/tsan --only e2e --match test_threads

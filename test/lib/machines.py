@@ -47,10 +47,13 @@ exec chroot . env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin container=test /lib/syst
 # A control group of its own: two systemds must not share one.
 GROUP = 'mount -t cgroup2 cgroup2 "$1" && mkdir "$1/$2" && echo $$ >"$1/$2/cgroup.procs" && umount "$1" && shift 2 && exec "$@"'
 UNGROUP = 'mount -t cgroup2 cgroup2 "$1" && find "$1/$2" -depth -type d -exec rmdir {} +'
+ENVIRONMENT = ["env", "-i", "HOME=/tmp", "LANG=C.UTF-8", "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
 CRASH = re.compile(r"Main process exited, code=\w+, status=\d+/(?:ABRT|BUS|FPE|ILL|SEGV|SYS|TRAP)")
 
 
 class Machine:
+    boot_s = 60
+
     def __init__(self, name, address):
         self.name, self.address, self.allowed_crashes = name, address, 0
         self.dir = tempfile.mkdtemp(prefix="aurora-machine-")
@@ -76,8 +79,7 @@ class Machine:
 
     def run(self, command, check=True, **options):
         """Runs a shell command there, as root. Returns what subprocess.run() does, with both outputs in stdout."""
-        p = subprocess.run(["nsenter", "--target", str(self.pid), "--all", "--root", "--wd", "env", "-i", "HOME=/tmp", "LANG=C.UTF-8",
-                            "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "bash", "-c", command],
+        p = subprocess.run(["nsenter", "--target", str(self.pid), "--all", "--root", "--wd", *ENVIRONMENT, "bash", "-c", command],
                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
         if check and p.returncode:
             raise AssertionError(f"{self.name}: {command}: exit status {p.returncode}\n{p.stdout}")
@@ -88,7 +90,7 @@ class Machine:
             if self.popen.poll() is not None:
                 raise AssertionError(f"{self.name} does not start:\n{self.log}")
             return self.run("systemctl is-system-running", check=False).stdout.strip() in ("running", "degraded")
-        wait_until(booted, 60, what=f"{self.name} has started")
+        wait_until(booted, self.boot_s, what=f"{self.name} has started")
 
     def crashes(self):
         """systemd restarts a scheduler that crashes, so only the journal shows it. Returns what was logged before."""
@@ -145,9 +147,13 @@ class Machines:
         subprocess.run(["nsenter", "--target", str(self.switch.pid), "--net", "sh", "-c", plug], check=True)
         subprocess.run(["nsenter", "--target", str(m.pid), "--net", "sh", "-c",
                         f"ip link set lo up && ip addr add {address}/24 dev eth0 && ip link set eth0 up"], check=True)
+        self.introduce(m)
+        return m
+
+    def introduce(self, m):
+        """Waits until a new machine has started, and tells it and the others each other's names."""
         m.wait_booted()
         for known in self.all:
-            known.run(f"echo '{address} {name}' >>/etc/hosts")
+            known.run(f"echo '{m.address} {m.name}' >>/etc/hosts")
             if known is not m:
                 m.run(f"echo '{known.address} {known.name}' >>/etc/hosts")
-        return m

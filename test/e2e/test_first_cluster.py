@@ -1,0 +1,164 @@
+"""Types docs/first-cluster.md with a real Mesos and the units of aurora-mesos, under systemd (`make test-mesos`).
+
+The agent's machine, node1, has cgroups v2 and Docker. The tests run in the order of their names on one cluster.
+"""
+import json
+import os
+import shlex
+import subprocess
+import unittest
+from pathlib import Path
+
+import test_docs
+from cluster import wait_until
+from engines import PROGRAM, root_file_system
+from guest_machine import add_guest
+
+FIRST = test_docs.FIRST
+AGENT, RESOLVER = "10.0.0.4", "10.77.0.1"
+DEADLINE_S = 240
+# The resolver of the machines' network, which knows one name.
+SITE_RESOLVER = ("systemd-run -q dnsmasq -k --conf-file=/dev/null --no-resolv --bind-interfaces "
+                 "--listen-address=10.0.0.1 --host-record=wiki.example.org,10.0.0.3 --local=/#/")
+# A server that answers with its job's key, in each kind of network.
+SERVE = "cd $(mktemp -d); echo $AURORA_JOB_KEY >index.html; busybox httpd -f -p "
+MAPPED = {"command": SERVE + "8000", "ports": {"http": {"container": 8000}}}
+SERVERS = {
+    "plain": {"command": SERVE + "$PORT_http", "ports": ["http"]},
+    "cni": MAPPED | {"image": "shell"},
+    "bridged": MAPPED | {"docker": {"image": "shell"}},
+    "hosted": {"command": SERVE + "$PORT_http", "ports": ["http"], "docker": {"image": "shell"}},
+}
+
+
+def blocks_of_the_page():
+    """Those for two machines, which end with the check, and the rest."""
+    blocks = [(where, block) for where, block in test_docs.steps(FIRST) if where]
+    n = 1 + next(i for i, (_, block) in enumerate(blocks) if block[-1].matches("aurora_admin check"))
+    return blocks[:n], blocks[n:]
+
+
+class PageTest(unittest.TestCase):
+    def test_two_machines_take_at_most_ten_commands(self):
+        self.assertLessEqual(sum(len(block) * where.count("`") // 2 for where, block in blocks_of_the_page()[0]), 10)
+
+
+@unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")
+class FirstClusterTest(test_docs.Reader):
+    patience_s = DEADLINE_S
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.first = cls.machines["aurora1"]
+        cls.node = cls.machines["node1"] = add_guest(cls.cluster, "node1", AGENT)
+        cls.node.run(f"{cls.install}\n{test_docs.READER}")
+        programs = shlex.quote(str(Path(os.environ["TEST_MESOS_BIN"]).resolve()))
+        for m in cls.machines.values():
+            m.run(f"ln -sf {programs}/mesos-master {programs}/mesos-agent /usr/local/sbin")
+            m.run(r"printf 'nameserver 10.0.0.1\nsearch example.net example.org\n' >/etc/resolv.conf")
+        cls.first.run(SITE_RESOLVER)
+        cls.follow(FIRST, blocks_of_the_page()[0])
+
+    def aurora(self, words):
+        return self.first.run(f"aurora {words}", timeout=DEADLINE_S).stdout
+
+    def run_job(self, name, **fields):
+        job = shlex.quote(json.dumps({"update": {"watch": "0s"}} | fields))
+        return self.aurora(f"job run www-data/prod/{name} - <<<{job}")
+
+    def running(self):
+        """The running tasks, by the name of their job."""
+        jobs = [json.loads(self.aurora(f"job status {key} --json"))[0] for key in self.aurora("job list").split()]
+        tasks = [t["assignedTask"] for job in jobs for t in job["active"] if t["status"] == "RUNNING"]
+        return {task["task"]["job"]["name"]: task for task in tasks}
+
+    def wait_for_output(self, machine, command, expected):
+        def has_it():
+            output = machine.run(command, check=False).stdout
+            return expected in output or print(output)
+        wait_until(has_it, DEADLINE_S, pause=1, what=f"{command} prints {expected}")
+
+    def assert_servers_answer(self, tasks):
+        for name in SERVERS.keys() & tasks.keys():
+            self.wait_for_output(self.first, f"curl -sm 9 {AGENT}:{tasks[name]['assignedPorts']['http']}", name)
+
+    def assert_same_tasks(self, before):
+        """Output passes through the agent, so it shows that the agent has recovered."""
+        self.wait_for_output(self.first, "aurora task logs --tail 1 www-data/prod/hello", " UTC ")
+        self.run_job("later", command="true", service=False)
+        self.assertEqual(self.running(), before)
+        self.assert_servers_answer(before)
+
+    def assert_memory_is_limited(self):
+        cgroup = self.node.run("cat /proc/$(pgrep -ou www-data -f 'while true')/cgroup").stdout.strip()
+        self.assertRegex(cgroup, "^0::/mesos/")
+        self.assertRegex(self.node.run(f"cat /sys/fs/cgroup{cgroup[3:]}/../memory.max").stdout, r"^\d+$")
+
+    def add_image(self):
+        """Mesos reads images from a directory here, since there is no registry."""
+        image = Path(self.node.dir, "image.tar")
+        image.write_bytes(root_file_system(subprocess.check_output([PROGRAM, "--list"], text=True).split(), {}))
+        self.node.run(f"docker import --change='ENV PATH=/bin' {image} shell && mkdir /srv/images && "
+                      "docker save --output /srv/images/shell:latest.tar shell && "
+                      "echo AGENT_FLAGS=--docker_registry=/srv/images >>/etc/default/aurora-mesos && "
+                      "systemctl restart aurora-mesos-agent")
+
+    def test_1_the_job_runs_on_cgroups_v2(self):
+        self.assertEqual(self.running()["hello"]["slaveHost"], AGENT)
+        self.assert_memory_is_limited()
+
+    def test_2_ports_are_reached_despite_dockers_policy(self):
+        self.add_image()
+        self.assertIn("-P FORWARD DROP", self.node.run("iptables -S FORWARD").stdout)
+        for name, job in SERVERS.items():
+            self.run_job(name, **job)
+        tasks = self.running()
+        self.assertLessEqual(SERVERS.keys(), tasks.keys())
+        self.assert_servers_answer(tasks)
+
+    def test_3_tasks_resolve_jobs_and_other_names(self):
+        port = self.running()["cni"]["assignedPorts"]["http"]
+        script = f"busybox wget -qO- http://cni:{port}/ && busybox wget -qO- http://wiki:9000/etc/hostname"
+        for name, job in SERVERS.items():
+            with self.subTest(name):
+                output = self.run_job(f"from-{name}", **job | {"command": script, "service": False})
+                self.assertRegex(output, r"(?s)\| www-data/prod/cni\n.*\| aurora3\n")
+
+    def test_4_data_secrets_and_exec(self):
+        self.first.run("mkdir -p /etc/aurora/secrets/www-data && echo swordfish >/etc/aurora/secrets/www-data/db")
+        job = {"command": "echo ${#PASSWORD} >>data/runs; xargs <data/runs", "secrets": {"PASSWORD": "db"},
+               "data": {"size": "10 MB"}, "service": False}
+        self.assertIn("| 9\n", self.run_job("keeper", **job))
+        self.assertIn("| 9 9\n", self.run_job("keeper", **job))
+        self.wait_for_output(self.first, "aurora task exec www-data/prod/bridged/0 cat /etc/passwd", "app:x:1234")
+
+    def test_5_a_restart_keeps_tasks_and_restores_the_rules(self):
+        before, rules = self.running(), "iptables-save | grep -e mesos-cni0 -e 'ctstate DNAT' | sort"
+        expected = self.node.run(rules).stdout
+        self.node.run("echo search other.example >>/etc/resolv.conf")
+        self.node.run("iptables -D FORWARD -i mesos-cni0 -j ACCEPT")
+        for command in ("systemctl stop aurora-mesos-agent && systemctl daemon-reload && "
+                        "systemctl start aurora-mesos-agent", "systemctl try-restart 'aurora-mesos-*'"):
+            self.node.run(command)
+            self.assert_same_tasks(before)
+            self.assertEqual(self.node.run(rules).stdout, expected)
+        self.assert_memory_is_limited()
+        self.assertIn("Re-registered with master", self.node.run("journalctl -u aurora-mesos-agent").stdout)
+
+    def test_6_the_steps_to_three_keep_tasks(self):
+        before = self.running()
+        self.follow(FIRST, blocks_of_the_page()[1])
+        self.assert_same_tasks(before)
+
+        # The first machine is no longer special.
+        self.first.run("systemctl stop aurora-scheduler aurora-mesos-master")
+        self.addCleanup(self.first.run, "systemctl start aurora-scheduler aurora-mesos-master")
+        self.first = self.machines["aurora2"]
+        self.wait_for_output(self.node, f"dig +short @{RESOLVER} hello.prod.www-data.aurora", AGENT)
+        self.wait_for_output(self.first, "aurora job list", "hello")
+        self.assert_same_tasks(before)
+
+
+if __name__ == "__main__":
+    unittest.main()
