@@ -60,6 +60,11 @@ class FirstClusterTest(test_docs.Reader):
         cls.first.run(SITE_RESOLVER)
         cls.follow(FIRST, blocks_of_the_page()[0])
 
+    @classmethod
+    def prepare(cls, machine, command, data):
+        """On a busy machine, the guest cannot start all probes within their default time."""
+        return super().prepare(machine, command, data).replace("check --probe", "check --probe --timeout 7m")
+
     def aurora(self, words):
         return self.first.run(f"aurora {words}", timeout=DEADLINE_S).stdout
 
