@@ -9,6 +9,7 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/sched/command.h"
+#include "core/secrets/commands.h"
 #include "core/status/status.h"
 #include "core/thrift/value.h"
 #include "core/update/update.h"
@@ -52,6 +53,7 @@ const struct method method_table[] = {
     READS(LIST_VOLUMES, .for_all_users = true, .job = "job", .role = "role", .checks_arguments = true,
           .run = cmd_list_volumes),
     READS(GET_PINNED_INSTANCES, .for_all_users = true, .needs_leader = true, .run = cmd_get_pinned_instances),
+    READS(LIST_SECRETS, .needs_leader = true, .role = "role", .optional = "role", .run = cmd_list_secrets),
     /* AuroraSchedulerManager */
     WRITES(APPLY_JOB, .job = "request.description.key", .checks_arguments = true, .run = cmd_apply_job),
     REMOVES(REVERT_JOB, .job = "job", .optional = "version", .run = cmd_revert_job),
@@ -60,6 +62,8 @@ const struct method method_table[] = {
     WRITES(START_JOB, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .job = "job", .run = cmd_forget_job),
     REMOVES(DELETE_VOLUME, .job = "job", .run = cmd_delete_volume),
+    WRITES(SET_SECRET, .role = "role", .checks_arguments = true, .run = cmd_set_secret),
+    REMOVES(DELETE_SECRET, .role = "role", .optional = "force", .checks_in_steps = true, .run = cmd_delete_secret),
     WRITES(PROMOTE_JOB_UPDATE, .job = "key.job", .run = cmd_promote_job_update),
     WRITES(CREATE_JOB, .job = "description.key", .run = cmd_create_job),
     WRITES(SCHEDULE_CRON_JOB, .job = "description.key", .run = cmd_schedule_cron_job),
@@ -91,6 +95,7 @@ const struct method method_table[] = {
     WRITES(END_MAINTENANCE, .run = cmd_end_maintenance),
     REMOVES(SLA_DRAIN_HOSTS, .urgent = true, .run = cmd_sla_drain_hosts),
     WRITES(SNAPSHOT),
+    WRITES(REENCRYPT_SECRETS, .run = cmd_reencrypt_secrets),
     READS(LIST_REPLICAS),
     WRITES(ADD_REPLICA),
     REMOVES(REMOVE_REPLICA),

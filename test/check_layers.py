@@ -22,7 +22,7 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "record", "volumes", "placement", "quota", "jobs", "sla", "cron",
-             "update", "per_agent", "maintenance", "deploy", "status"],
+             "update", "per_agent", "maintenance", "deploy", "status", "secrets"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["local/master", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/update", "client/job", "client/task", "client/operator", "client",

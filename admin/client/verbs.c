@@ -20,6 +20,7 @@ const struct noun nouns[] = {
     { "run", "Run a one-off command", { &one_off_run } },
     { "config", "Job files", { &config_list } },
     { "volume", "Persistent volumes", { &volume_list, &volume_delete } },
+    { "secret", "Stored secrets", { &secret_set, &secret_list, &secret_delete } },
     { "events", "Event stream", { &events } },
     { "status", "The cluster at a glance", { &cluster_status } },
     { "agent", "Agents", { &agent_list, &agent_drain, &agent_activate } },
@@ -29,6 +30,7 @@ const struct noun nouns[] = {
 
 const struct noun admin_nouns[] = {
     { "replica", "Replicas of the log", { &replica_list, &replica_add, &replica_remove, &replica_replace } },
+    { "secret", "Keys of stored secrets", { &secret_reencrypt } },
     { NULL, NULL, { NULL } },
 };
 

@@ -1,5 +1,6 @@
 #include "admin/server/app.h"
 
+#include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
 #include "admin/server/process/logsink.h"
 #include "admin/server/process/memory.h"
@@ -189,6 +190,7 @@ static void on_leading(void *arg)
     logline(LOG_INFO, "replayed", "tasks=%llu framework_id=%.*s",
             (unsigned long long)store_task_count(sched_store(a->sched)), STR_ARG(sched_framework_id(a->sched)));
     stat_timer_add(stats_timer(a->stats, "scheduler_storage_recover", "nanos"), (int64_t)(uv_hrtime() - a->elected_ns));
+    secret_calls_report_keys(a);
     if (start_driver(a) != 0) {
         app_stop(a, 1, "the Mesos driver cannot be started");
         return;
@@ -519,6 +521,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     settings->sched.new_files_key = arena_strf(&settings->arena, "%016" PRIx64 "%016" PRIx64 "%016" PRIx64,
                                                app_random_seed(), app_random_seed(), app_random_seed());
     a->sched = sched_new(&settings->sched, a->stats);
+    stats_gauge(a->stats, "secrets_unreadable", secret_calls_count_unreadable, a);
     a->events = events_new(LIMIT_EVENTS, LIMIT_EVENTS_BYTES);
     open_handles(a);
     (void)tls_new(&(struct tls_config){ .verify_server = true }, &a->trusted, err_text); /* only a file can be wrong */

@@ -5,6 +5,7 @@
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/rpc/exchange.h"
 #include "admin/server/replica_calls.h"
+#include "admin/server/secret_calls.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -81,7 +82,11 @@ static void run_call(struct rpc_call *call, void *app)
     struct api_job_key space;
     ev.command.options.job = method_subject(q->method, q->args, &space);
     if (rpc_call_accepts_stale(call) && read_lag(a, &lag)) ev.command.options.lag = &lag;
+
+    struct arena scratch = { 0 };
+    secret_calls_prepare(a, &ev, &scratch);
     pipeline_step(a->pipeline, &ev);
+    arena_release(&scratch);
 }
 
 void ports_on_charge(uint64_t cookie, size_t bytes)

@@ -3,6 +3,7 @@
 #include "admin/server/app.h"
 
 #include "admin/server/config/tier_file.h"
+#include "admin/server/secret_calls.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
 #include "net/tls.h"
@@ -31,6 +32,13 @@ static int take_webhook(struct app *a, struct json_file *file)
     return err;
 }
 
+static int take_secret_keys(struct app *a, struct json_file *file)
+{
+    int err = secret_keys_read(&a->settings->secret_keys, file->path, file->text, file->error);
+    if (!err) secret_calls_report_keys(a);
+    return err;
+}
+
 static const struct reloadable {
     enum flag_id flag; /* names the file */
     /* Runs on the loop. Strings that are kept must be in the arena, which lives as long as the settings if all is well.
@@ -39,6 +47,7 @@ static const struct reloadable {
 } reloadables[] = {
     { FLAG_tier_config, take_tiers },
     { FLAG_webhook_config, take_webhook },
+    { FLAG_secrets_key_file, take_secret_keys },
 };
 
 #define RELOADABLES (sizeof(reloadables) / sizeof(*reloadables))

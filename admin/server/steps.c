@@ -317,9 +317,12 @@ void steps_open(struct app *a)
         .arg = a,
     };
     a->pipeline = pipeline_new(&c);
-    a->secrets = (struct secret_files){
-        .loop = a->loop, .directory = flag_text(a->flags, FLAG_secrets_dir), .on_read = on_secrets, .arg = a
-    };
+    a->secrets = (struct secret_files){ .loop = a->loop,
+                                        .directory = flag_text(a->flags, FLAG_secrets_dir),
+                                        .keys = &a->settings->secret_keys,
+                                        .sched = a->sched,
+                                        .on_read = on_secrets,
+                                        .arg = a };
     a->poster = http_poster_new(a->loop, a->trusted);
     a->registered_after = UINT64_MAX;
     a->queue_stat = stats_int(a->stats, "log_queued_bytes");

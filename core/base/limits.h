@@ -22,6 +22,13 @@
  * argument, which Linux limits to 128 KiB. */
 #define LIMIT_TASK_SECRETS 64
 #define LIMIT_TASK_SECRET_BYTES (16u << 10)
+/* Stored secrets of one role and of the cluster, and the jobs that are listed for one of them. */
+#define LIMIT_ROLE_SECRETS 1000
+#define LIMIT_STORED_SECRETS 10000
+#define LIMIT_SECRET_JOBS 100
+/* Keys in -secrets_key_file, and the secrets that one call encrypts again. */
+#define LIMIT_SECRET_KEYS 16
+#define LIMIT_REENCRYPTED_SECRETS 50
 /* The files of a task with their placeholders expanded; requests for files that wait for the values of secrets. */
 #define LIMIT_TASK_ARCHIVE_BYTES (4u << 20)
 #define LIMIT_TASK_DOWNLOADS 4096

@@ -10,6 +10,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/record/instances.h"
+#include "core/placement/secret_warnings.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
 #include "core/sla/surge.h"
@@ -257,4 +258,9 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
 void cmd_apply_job(struct command *c)
 {
     deployment_apply(c, ((const struct api_apply_job_args *)c->args)->request);
+    if (c->response->response_code != API_RESPONSE_CODE_OK || c->deferred || c->ev->command.options.dry_run) return;
+
+    /* Other jobs show a missing secret as soon as their tasks wait for it. A cron job would only at its next run. */
+    const struct api_job_configuration *cron = store_cron_job(c->s->store, c->response->result->apply_job_result->key);
+    if (cron) secrets_warn_of_missing(c, cron->task_config);
 }

@@ -84,6 +84,13 @@ static void serve_booking(struct sched *s, struct booking *b)
     struct group *g = b->task->group;
     struct held_offer *o = b->agent;
     struct vetoes vetoes;
+
+    /* A task that is launched after a secret was set must get the new value. */
+    if (secrets_are_outdated(s, g)) {
+        booking_cancel(s, b);
+        return;
+    }
+
     booking_end(s, b, false);
     if (o->rank != OFFER_RESTING && group_fits_offer(s, g, o, &vetoes)) {
         group_place_next(s, g, o);

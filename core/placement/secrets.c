@@ -1,6 +1,7 @@
 #include "core/placement/secrets.h"
 
 #include "core/placement/placement_impl.h"
+#include "core/store/secret_records.h"
 
 #include <assert.h>
 #include <utlist.h>
@@ -16,6 +17,17 @@ static void on_timeout(struct sched *s, struct sched_timer *t)
     secrets_on_read(s, &(struct secret_read){ .id = reads->id, .error = STR("Reading -secrets_dir timed out") });
 }
 
+/* Changes whenever one of these secrets is set or deleted in the store. */
+static uint64_t stamp_of(const struct sched *s, struct str role, struct secret_list list)
+{
+    uint64_t stamp = 0;
+    for (uint32_t i = 0; i < list.n; i++) {
+        const struct api_stored_secret *stored = store_secret(s->store, role, list.v[i].name);
+        if (stored) stamp += hash_bytes(&stored->changed_ms, sizeof(stored->changed_ms), i);
+    }
+    return stamp;
+}
+
 static void start_next_read(struct sched *s)
 {
     struct secret_reads *reads = &s->placement->pending.secrets;
@@ -25,8 +37,14 @@ static void start_next_read(struct sched *s)
     struct arena *a = &s->step.update->arena;
     struct secret_read *request = ARENA_NEW(a, struct secret_read);
     request->id = ++reads->id;
-    request->role = arena_str(a, r->task->job->role);
-    request->secrets = secret_list_copy(launch_plan_make(r->task, &s->step.scratch)->secrets, a);
+    if (r->task) {
+        request->role = arena_str(a, r->task->job->role);
+        request->secrets = secret_list_copy(launch_plan_make(r->task, &s->step.scratch)->secrets, a);
+    } else {
+        request->role = arena_str(a, r->role);
+        request->secrets = secret_list_copy((struct secret_list){ &(struct secret){ .name = r->name }, 1 }, a);
+    }
+    r->stamp = stamp_of(s, request->role, request->secrets);
     step_effect(&s->step, EFFECT_SECRETS)->secrets = request;
 
     reads->reading = r;
@@ -35,7 +53,8 @@ static void start_next_read(struct sched *s)
 
 void secrets_request(struct sched *s, struct secret_request *r)
 {
-    assert(r->task && r->done);
+    assert(r->task || r->name.p);
+    assert(r->done);
     if (!r->prev) DL_APPEND(s->placement->pending.secrets.queue, r);
     start_next_read(s);
 }
@@ -66,7 +85,8 @@ void secrets_on_read(struct sched *s, const struct secret_read *result)
     if (r) {
         struct secret_read checked = *result;
         struct arena *a = &s->step.scratch;
-        if (!checked.error.p) checked.error = launch_secrets_problem(launch_plan_make(r->task, a), checked.secrets, a);
+        if (r->task && !checked.error.p)
+            checked.error = launch_secrets_problem(launch_plan_make(r->task, a), checked.secrets, a);
         secrets_cancel(s, r);
         r->done(s, r, &checked);
     }
@@ -85,19 +105,25 @@ static void keep_result(struct sched *s, struct secret_request *r, const struct 
     own->list = secret_list_copy(result->error.p ? own->list : result->secrets, &own->arena);
     own->error = arena_str(&own->arena, result->error);
     own->unused = !result->error.p;
+    if (!result->error.p) own->stamp = r->stamp;
     own->fresh_until_ms = s->mono_ms + FRESH_MS;
     arena_release(&old);
     pending_try_after(s, g, result->error.p ? SECRETS_RETRY_MS : 0);
+}
+
+bool secrets_are_outdated(const struct sched *s, const struct group *g)
+{
+    return g->secrets.stamp != stamp_of(s, g->config->api->job->role, g->secrets.list);
 }
 
 bool secrets_ready(struct sched *s, struct group *g)
 {
     struct group_secrets *own = &g->secrets;
     if (!own->list.n) return true;
-    if (own->unused || s->mono_ms < own->fresh_until_ms) {
-        own->unused = false;
-        return !own->error.p;
-    }
+    bool is_fresh = own->unused || s->mono_ms < own->fresh_until_ms;
+    own->unused = false;
+    if (is_fresh && own->error.p) return false;
+    if (is_fresh && !secrets_are_outdated(s, g)) return true;
 
     own->request.task = g->config->api;
     own->request.done = keep_result;

@@ -10,9 +10,12 @@
 
 struct group;
 
-/* A read of the secrets that a config names. The caller owns it, and must cancel it before freeing it. */
+/* A read of the secrets that a config names, or of a single one. The caller owns it, and must cancel it before freeing
+ * it. */
 struct secret_request {
     const struct api_task_config *task;
+    struct str role, name; /* of the single one, if `task` is NULL */
+    uint64_t stamp;        /* of the stored secrets when the read began */
     /* Called once, in a later step. The result is valid during the call. */
     void (*done)(struct sched *s, struct secret_request *r, const struct secret_read *result);
     struct secret_request *prev, *next; /* in the queue; prev is NULL outside it */
@@ -23,7 +26,8 @@ struct group_secrets {
     struct str error; /* of the last read; unset: it succeeded */
     struct arena arena;
     int64_t fresh_until_ms;
-    bool unused; /* no attempt has used the last read */
+    uint64_t stamp; /* of the read that gave the values */
+    bool unused;    /* no attempt has used the last read */
     struct secret_request request;
 };
 
@@ -45,6 +49,8 @@ void secrets_release(struct sched *s);
 
 /* Whether the group may be placed now. If not, a read is queued, whose success wakes the group. */
 bool secrets_ready(struct sched *s, struct group *g);
+/* Whether a stored secret has been set or deleted since the group's values were read. */
+bool secrets_are_outdated(const struct sched *s, const struct group *g);
 void secrets_on_read(struct sched *s, const struct secret_read *result);
 void secrets_forget_group(struct sched *s, struct group *g);
 

@@ -226,6 +226,9 @@ void command_run(struct sched *s, const struct sched_event *ev)
         c.method->run(&c);
     else
         command_fail(&c, API_RESPONSE_CODE_ERROR, "%s needs backups, and -backup_dir is not set.", c.method->idl->name);
-    assert(!ev->command.options.dry_run || !c.method->writes || (s->step.update->n_ops == ops && !c.deferred));
+    if (ev->command.options.dry_run && c.method->writes) {
+        assert(s->step.update->n_ops == ops);
+        assert(!c.deferred || c.method->checks_in_steps);
+    }
     if (!c.deferred) command_answer(&c);
 }

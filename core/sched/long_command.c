@@ -81,11 +81,16 @@ bool long_command_slice_full(const struct sched *s, size_t task_bytes)
     return s->step.n_changes >= LIMIT_STEP_CHANGED_TASKS || !step_room(&s->step, task_bytes);
 }
 
-bool long_command_room(struct command *c)
+bool long_commands_have_room(const struct sched *s)
 {
     uint32_t n = 0;
-    for (struct long_command *l = c->s->long_commands; l; l = l->next) n += l->method != NULL;
-    return n < LIMIT_LONG_COMMANDS ||
+    for (struct long_command *l = s->long_commands; l; l = l->next) n += l->method != NULL;
+    return n < LIMIT_LONG_COMMANDS;
+}
+
+bool long_command_room(struct command *c)
+{
+    return long_commands_have_room(c->s) ||
            command_fail(c, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many large requests are in progress");
 }
 

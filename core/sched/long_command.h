@@ -49,6 +49,7 @@ void long_command_queue(struct sched *s, struct long_command *l, const struct lo
 bool long_command_slice_full(const struct sched *s, size_t task_bytes);
 /* Returns false, with an error in the answer, if too many long commands are in progress. */
 bool long_command_room(struct command *c);
+bool long_commands_have_room(const struct sched *s);
 /* Returns false, with an error in the answer, if the stored state has no room for this many more bytes. */
 bool long_command_fits(struct command *c, size_t bytes);
 bool state_has_room(const struct sched *s, size_t bytes);

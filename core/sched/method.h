@@ -17,6 +17,7 @@ struct method {
      * it only if the response has no private data outside a TaskConfig, and does not confirm a guess of that data. */
     bool for_all_users;
     bool checks_arguments; /* they are alternatives or filters, so the handler says what is missing */
+    bool checks_in_steps;  /* a write that first reads in batches, so that a dry run may take several steps too */
     const char *optional;  /* otherwise: the argument that may be left out, besides "message" */
     /* Where the arguments name what the call is about, as a path of members ("description.key"); NULL: they do not. */
     const char *job;   /* a JobKey */

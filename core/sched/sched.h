@@ -55,6 +55,19 @@ struct secret_read {
     struct str role;
     struct secret_list secrets; /* with values in a response without an error */
     struct str error;           /* for the job's users; unset: none */
+    bool overrides_stored;      /* in a response: a file of -secrets_dir has taken the place of a stored secret */
+};
+
+/* What the owner of the keys adds to a call about stored secrets: the core can neither encrypt nor decrypt. */
+struct secret_input {
+    const struct str *key_ids; /* the first one encrypts */
+    uint32_t n_keys;
+    /* To be stored. setSecret: one, with only its key and ciphertext. reencryptSecrets: a batch. */
+    const struct api_stored_secret *encrypted;
+    uint32_t n_encrypted;
+    const char *problem;  /* setSecret: why the value is unusable, as in "is empty"; NULL: it is not */
+    uint32_t n_remaining; /* reencryptSecrets: after this batch */
+    uint32_t n_unreadable;
 };
 
 enum task_health { HEALTH_UNKNOWN, HEALTH_GOOD, HEALTH_BAD }; /* result of the task's health checks */
@@ -131,6 +144,7 @@ struct sched_event {
             struct str user;             /* principal or "UNSECURE" */
             bool lenient_isset;          /* /apibeta: an unset number looks like 0 */
             struct call_options options;
+            const struct secret_input *secrets; /* NULL: there are no keys, or the call is about something else */
         } command;
         struct {
             int err; /* not 0: the large transaction does not fit into the log, and is gone */

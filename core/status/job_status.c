@@ -9,6 +9,7 @@
 #include "core/sched/availability.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
+#include "core/store/secret_records.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -24,6 +25,8 @@ struct config_facts {
     const struct config *config;
     int32_t version; /* 0: unknown */
     bool has_health_check;
+    const struct api_stored_secret **secrets; /* those of its launch plan that are stored, each once */
+    uint32_t n_secrets;
 };
 
 struct inquiry {
@@ -46,6 +49,17 @@ struct inquiry {
 
 /* ---------------- instances ---------------- */
 
+static void find_stored_secrets(struct inquiry *q, struct config_facts *facts)
+{
+    struct secret_list named = config_plan(facts->config)->secrets;
+    facts->secrets = ARENA_ARRAY(q->a, const struct api_stored_secret *, named.n);
+    for (uint32_t i = 0; i < named.n; i++) {
+        const struct secret *s = &named.v[i];
+        const struct api_stored_secret *stored = store_secret(q->s->store, q->args->job->role, s->name);
+        if (stored && secret_list_find(named, s->name) == s) facts->secrets[facts->n_secrets++] = stored;
+    }
+}
+
 static struct config_facts facts_of_config(struct inquiry *q, const struct config *config)
 {
     for (uint32_t i = 0; i < q->n_configs; i++)
@@ -60,6 +74,7 @@ static struct config_facts facts_of_config(struct inquiry *q, const struct confi
         if (v->info->failure != API_JOB_UPDATE_STATUS_ROLLED_BACK) break;
     }
     facts.has_health_check = launch_command(config_plan(config))->health_check != NULL;
+    find_stored_secrets(q, &facts);
     q->config_bytes += config->n_bytes;
     return q->configs[q->n_configs++] = facts;
 }
@@ -76,6 +91,21 @@ static int32_t count_restarts(struct inquiry *q, const struct task *t)
     for (const struct task *at = t; at && at->ancestor_id.p; n++)
         at = q->ancestor_budget-- > 0 ? ancestor_of(q->s, at) : NULL;
     return n > t->failure_count ? n : t->failure_count;
+}
+
+/* A task gets the values that are stored when it is assigned: see secrets_are_outdated(). */
+static void list_older_secrets(struct inquiry *q, const struct task *t, const struct config_facts *facts,
+                               struct api_instance_status *out)
+{
+    int64_t assigned_ms = INT64_MAX;
+    for (uint32_t i = 0; i < t->n_events && assigned_ms == INT64_MAX; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) assigned_ms = t->events[i].timestamp_ms;
+
+    for (uint32_t i = 0; i < facts->n_secrets; i++) {
+        if (facts->secrets[i]->changed_ms <= assigned_ms) continue;
+        if (!out->has_older_secrets) THRIFT_SET(out, older_secrets, ARENA_ARRAY(q->a, struct str, facts->n_secrets));
+        out->older_secrets[out->n_older_secrets++] = arena_str(q->a, facts->secrets[i]->name);
+    }
 }
 
 static void describe_instance(struct inquiry *q, const struct task *t, struct api_instance_status *out)
@@ -103,6 +133,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
 
     struct config_facts facts = facts_of_config(q, t->config);
     if (facts.version) THRIFT_SET(out, version, facts.version);
+    list_older_secrets(q, t, &facts, out);
     if (t->status == API_SCHEDULE_STATUS_RUNNING && (facts.has_health_check || t->unhealthy))
         THRIFT_SET(out, healthy, !t->unhealthy);
     const struct task *ancestor = ancestor_of(q->s, t);

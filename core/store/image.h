@@ -23,7 +23,8 @@ enum image_part {
     IMAGE_JOB_VERSIONS = 256,
     IMAGE_JOB_RECORDS = 512,
     IMAGE_VOLUMES = 1024,
-    IMAGE_TASKS = 2048,
+    IMAGE_SECRETS = 2048,
+    IMAGE_TASKS = 4096,
 };
 
 /* image_list() sets all of this, and image_list_tasks() the tasks. */

@@ -64,6 +64,7 @@ void store_reset(struct store *s)
     record_clear(s, &s->maintenance);
     record_clear(s, &s->answers);
     record_clear(s, &s->job_versions);
+    record_clear(s, &s->secrets);
     assert(!s->jobs.first && !s->roles);
 }
 
@@ -172,6 +173,7 @@ static int remove_tasks(struct store *s, const struct api_remove_tasks *op)
     if (op->job_version) return store_apply_job_version(s, op->job_version);
     if (op->job_record) return store_apply_job_record(s, op->job_record->record);
     if (op->volume) return store_apply_volume(s, op->volume);
+    if (op->secret) return store_apply_secret(s, op->secret);
     store_remove_tasks(s, op->task_ids, op->n_task_ids);
     return 0;
 }

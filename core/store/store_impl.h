@@ -11,6 +11,7 @@
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/store/versions.h"
+#include "core/store/secret_records.h"
 #include "core/store/volume_records.h"
 
 enum task_index { BY_JOB, BY_STATUS, BY_HOST, TASK_INDEXES };
@@ -134,12 +135,13 @@ struct store {
     struct map volumes;                                      /* struct record */
     struct map volume_entries, volume_lists[VOLUME_INDEXES]; /* volume_records.c */
     uint64_t volume_version;
+    struct map secrets; /* struct record */
     struct map updates;
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */
     bool updates_unsorted;
     struct rows job_rows, role_rows, update_rows, host_rows, quota_rows;
-    struct rows cron_rows, maintenance_rows, answer_rows, job_version_rows, job_record_rows, volume_rows;
+    struct rows cron_rows, maintenance_rows, answer_rows, job_version_rows, job_record_rows, volume_rows, secret_rows;
     struct job_entry *outdated_jobs[OUTDATED_JOBS];
     uint32_t n_outdated_jobs;
     struct str framework_id, files_key;   /* malloc'ed */

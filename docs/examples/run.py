@@ -5,6 +5,7 @@ what was started here and nothing else. The log directory is kept: run it again 
 Needs Python's standard library and curl.
 """
 import argparse
+import base64
 import ctypes
 import datetime
 import json
@@ -60,6 +61,17 @@ def get(port, path, body=None, tls=None):
 def make_private_directory(path):
     os.makedirs(path, 0o700, exist_ok=True)
     os.chmod(path, 0o700)  # an earlier run or the user may have made it
+
+
+def create_key_once(path):
+    """Another key could not decrypt the secrets that earlier runs have stored."""
+    if os.path.exists(path):
+        return
+    with open(f"{path}.new", "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as f:
+        f.write(base64.b64encode(os.urandom(32)) + b"\n")
+        f.flush()
+        os.fsync(f.fileno())
+    os.rename(f"{path}.new", path)
 
 
 def die_with_parent():
@@ -151,6 +163,7 @@ class Run:
             raise SystemExit(f"{self.folder} is writable by all users; choose a directory with --directory")
         for name in ("secrets", "log"):
             make_private_directory(f"{self.folder}/{name}")
+        create_key_once(f"{self.folder}/secrets.key")
         scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
         environment = self.start_mesos(AGENTS)
         self.start("aurora-scheduler",
@@ -160,6 +173,7 @@ class Run:
                     f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
                     "-mesos_role=aurora", *CONTAINERS,
                     "-thermos_executor_path=/dev/null",  # for .aurora files; mesos-local simulates their tasks
+                    f"-secrets_key_file={self.folder}/secrets.key",
                     f"-secrets_dir={self.folder}/secrets", f"-dns_port={self.dns}",
                     # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against them that
                     # they were lost.

@@ -72,5 +72,7 @@ int whole_snapshot_apply(struct store *s, const struct api_snapshot *snap)
         apply(s,
               (struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .volume = &snap->persistent_volumes[i] } },
               &err);
+    for (uint32_t i = 0; i < snap->n_secrets; i++)
+        apply(s, (struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .secret = &snap->secrets[i] } }, &err);
     return err;
 }

@@ -28,6 +28,7 @@ static const char *audit_key(const struct tfield *f)
         { "statuses", "statuses" },
         { "backupId", "backup" },
         { "volumeId", "volume" },
+        { "name", "secret" },
         { "replica", "replica" },
         { "oldReplica", "old_replica" },
         { "newReplica", "new_replica" },

@@ -236,6 +236,37 @@ static enum auth_verdict check_job(struct auth *a, struct str user, const struct
     return deny(a);
 }
 
+/* A secret belongs to all jobs of its role, so a grant for some environments or jobs is not enough. */
+static bool may_change_role(const struct auth *a, struct str user, const char *method, struct str role)
+{
+    struct str wanted[] = { STR("thrift.AuroraSchedulerManager"), str_c(method), role };
+    return accounts_allow(a->accounts, user, wanted, 3);
+}
+
+static enum auth_verdict deny_role(struct auth *a, struct str user, const char *action, struct str role,
+                                   struct buf *why)
+{
+    buf_addf(why, "Subject %.*s lacks permission thrift.AuroraSchedulerManager:%s", STR_ARG(user), action);
+    if (identifier_valid(role)) buf_addf(why, ":%.*s", STR_ARG(role));
+    return deny(a);
+}
+
+static enum auth_verdict check_role(struct auth *a, struct str user, const struct method *m, struct str role,
+                                    struct buf *why)
+{
+    if (may_change_role(a, user, m->idl->name, role)) return AUTH_ALLOWED;
+    return deny_role(a, user, m->idl->name, role, why);
+}
+
+/* With -private_reads, the names of secrets are for those who may read all jobs of the role, or set its secrets. */
+static enum auth_verdict check_secret_names(struct auth *a, struct str user, struct str role, struct buf *why)
+{
+    if (!auth_reads_are_private(a) || !user.p) return auth_read(a, user, why);
+    if (reads_allow_job(a->accounts, user, &(struct api_job_key){ .role = role })) return AUTH_ALLOWED;
+    if (may_change_role(a, user, "setSecret", role)) return AUTH_ALLOWED;
+    return deny_role(a, user, "readJob", role, why);
+}
+
 static enum auth_verdict check_admin(struct auth *a, struct str user, const struct method *m, struct buf *why)
 {
     struct str wanted[] = { STR("thrift.AuroraAdmin"), str_c(m->idl->name) };
@@ -274,12 +305,14 @@ enum auth_verdict auth_read_job(struct auth *a, struct str user, const struct ap
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args, struct buf *why)
 {
     if (!auth_is_on(a)) return AUTH_ALLOWED;
+    if (method_id(m) == API_METHOD_LIST_SECRETS) return check_secret_names(a, user, method_role(m, args), why);
     if (strcmp(m->idl->service, "ReadOnlyScheduler") == 0)
         return m->for_all_users ? auth_read(a, user, why) : auth_read_job(a, user, method_job(m, args), why);
     if (!user.p) return need_login(a, why);
     if (is_implied_drain(a, user, m, args)) return AUTH_ALLOWED;
-    bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0;
-    return by_job ? check_job(a, user, m, args, why) : check_admin(a, user, m, why);
+    if (strcmp(m->idl->service, "AuroraSchedulerManager") != 0) return check_admin(a, user, m, why);
+    if (m->role) return check_role(a, user, m, method_role(m, args), why);
+    return check_job(a, user, m, args, why);
 }
 
 enum auth_verdict auth_page(struct auth *a, struct str user, const char *name, struct buf *why)

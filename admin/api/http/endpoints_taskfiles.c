@@ -76,9 +76,12 @@ static struct task_downloads *downloads_of(const struct page *p)
     struct site *s = p->site;
     if (!s->task_downloads) {
         struct task_downloads *all = s->task_downloads = xcalloc(1, sizeof(*all));
-        all->secrets = (struct secret_files){
-            .loop = s->c.loop, .directory = s->c.secrets_dir, .on_read = on_secrets, .arg = all
-        };
+        all->secrets = (struct secret_files){ .loop = s->c.loop,
+                                              .directory = s->c.secrets_dir,
+                                              .keys = &p->view->settings->secret_keys,
+                                              .sched = p->view->sched,
+                                              .on_read = on_secrets,
+                                              .arg = all };
     }
     return s->task_downloads;
 }

@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
+#include "core/launch/task_secrets.h"
 #include "core/thrift/job_key.h"
 
 #include <fnmatch.h>
@@ -163,6 +164,20 @@ bool parse_role_key(const char *text, void *to, struct buf *why)
         return false;
     }
     *k = (struct role_key){ p.v[0], p.v[1] };
+    return true;
+}
+
+/* The message does not quote the text, which may have a value in it, as in www-data/db=VALUE. */
+bool parse_secret_path(const char *text, void *to, struct buf *why)
+{
+    struct parts p = { 0 };
+    bool ok = split(text, &p);
+    if (ok && p.n == 2 && lacks_cluster(&p)) insert_cluster(&p);
+    if (!ok || p.n != 3 || !secret_name_valid(str_c(p.v[1])) || !secret_name_valid(str_c(p.v[2]))) {
+        buf_adds(why, "a secret is named like www-data/db, with letters, digits and '_.-', and no leading dot");
+        return false;
+    }
+    *(struct secret_path *)to = (struct secret_path){ p.v[0], p.v[1], p.v[2] };
     return true;
 }
 

@@ -36,11 +36,18 @@ struct role_key {
     const char *role;
 };
 
+/* A secret of a role: "devcluster/www-data/db". */
+struct secret_path {
+    const char *cluster;
+    const char *role, *name;
+};
+
 /* Parsers for the tables of options. */
 bool parse_job_key(const char *text, void *to, struct buf *why);       /* struct job_key, without instances */
 bool parse_instances_key(const char *text, void *to, struct buf *why); /* struct job_key; instances may follow */
 bool parse_job_pattern(const char *text, void *to, struct buf *why);   /* struct job_pattern */
 bool parse_role_key(const char *text, void *to, struct buf *why);      /* struct role_key */
+bool parse_secret_path(const char *text, void *to, struct buf *why);   /* struct secret_path */
 
 /* Reads "0-3,7". */
 bool parse_instance_list(const char *text, struct job_key *to, struct buf *why);

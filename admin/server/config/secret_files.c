@@ -8,6 +8,12 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+/* What the store has under a name. Both are unset if it has nothing. */
+struct stored_value {
+    struct str value;
+    const char *problem;
+};
+
 /* systemd's credentials have no subdirectories, so ROLE@NAME is accepted too. Neither part can contain '@'. */
 static int open_secret(struct secret_files *f, const struct secret *secret)
 {
@@ -24,8 +30,8 @@ static int open_secret(struct secret_files *f, const struct secret *secret)
  * UTF-16, which is converted. All other bytes are kept. */
 static struct str bare_value(struct str file, struct arena *a)
 {
-    bool is_wide =
-        (memcmp(file.p, "\xff\xfe", 2) == 0 || memcmp(file.p, "\xfe\xff", 2) == 0) && memchr(file.p, 0, file.n);
+    bool is_wide = file.n >= 2 && (memcmp(file.p, "\xff\xfe", 2) == 0 || memcmp(file.p, "\xfe\xff", 2) == 0) &&
+                   memchr(file.p, 0, file.n);
     if (is_wide) {
         struct buf text = { 0 };
         uint32_t line;
@@ -40,9 +46,28 @@ static struct str bare_value(struct str file, struct arena *a)
     return file;
 }
 
-static const char *too_large(struct secret_files *f)
+static const char *too_large(struct arena *a)
 {
-    return arena_strf(&f->arena, "is too large: the secrets of a task may have %u bytes", LIMIT_TASK_SECRET_BYTES).p;
+    return arena_strf(a, "is too large: the secrets of a task may have %u bytes", LIMIT_TASK_SECRET_BYTES).p;
+}
+
+const char *secret_value_of(struct str content, struct str *ret, struct arena *a)
+{
+    struct str value = bare_value(content, a);
+    if (value.n > LIMIT_TASK_SECRET_BYTES) return too_large(a);
+
+    /* An empty file is usually one that is being written, and an empty line comes from an unset variable. */
+    if (strspn(value.p, "\r\n") >= value.n) return "is empty";
+    if (memchr(value.p, 0, value.n)) return "contains a NUL byte, which a variable cannot hold";
+    *ret = value;
+    return NULL;
+}
+
+static const char *spend(struct secret_files *f, size_t n, size_t *budget)
+{
+    if (n > *budget) return too_large(&f->arena);
+    *budget -= n;
+    return NULL;
 }
 
 /* Sets secret->value and subtracts its file's size from *budget. Returns NULL, or the end of an error message. */
@@ -51,33 +76,45 @@ static const char *read_value(struct secret_files *f, int fd, struct secret *sec
     struct stat st;
     if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode)) return "is not a regular file";
     size_t n = (size_t)st.st_size;
-    if (n > *budget) return too_large(f);
+    if (n > *budget) return too_large(&f->arena);
     char *file = ARENA_ARRAY(&f->arena, char, n + 2);
     if (read(fd, file, n + 1) != st.st_size) return "could not be read completely";
 
-    struct str value = bare_value((struct str){ file, (uint32_t)n }, &f->arena);
-    if (value.n > n) n = value.n; /* UTF-8 can be longer than UTF-16 */
-    if (n > *budget) return too_large(f);
-    *budget -= n;
-
-    /* An empty file is usually one that is being written, and an empty line comes from an unset variable. */
-    if (strspn(value.p, "\r\n") >= value.n) return "is empty";
-    if (memchr(value.p, 0, value.n)) return "contains a NUL byte, which a variable cannot hold";
-    secret->value = value;
-    return NULL;
+    const char *problem = secret_value_of((struct str){ file, (uint32_t)n }, &secret->value, &f->arena);
+    if (problem) return problem;
+    if (secret->value.n > n) n = secret->value.n; /* UTF-8 can be longer than UTF-16 */
+    return spend(f, n, budget);
 }
 
-static const char *read_secret(struct secret_files *f, struct secret *secret, size_t *budget)
+static const char *missing(struct secret_files *f, const struct secret *secret)
 {
-    if (!f->directory) return "is missing: the scheduler has no -secrets_dir";
+    if (f->has_keys)
+        return arena_strf(&f->arena, "is missing (set it with 'aurora secret set %s/%s')", f->read.role.p,
+                          secret->name.p)
+            .p;
+    if (f->directory) return "is missing (add its file to -secrets_dir; 'aurora secret set' needs -secrets_key_file)";
+    return "is missing: the scheduler has no -secrets_dir, and no -secrets_key_file for 'aurora secret set'";
+}
+
+static const char *read_secret(struct secret_files *f, struct secret *secret, struct stored_value stored,
+                               size_t *budget)
+{
     if (!secret_name_valid(f->read.role)) return "is not allowed: the role starts with a dot";
 
-    int fd = open_secret(f, secret);
-    if (fd < 0 && errno == ENOENT) return "is missing";
-    if (fd < 0) return arena_strf(&f->arena, "cannot be read: %s", strerror(errno)).p;
-    const char *error = read_value(f, fd, secret, budget);
-    close(fd);
-    return error;
+    /* A file wins, even if it is unusable: a task must not get another value because of a passing error. */
+    int fd = f->directory ? open_secret(f, secret) : -1;
+    if (fd >= 0) {
+        f->read.overrides_stored |= stored.value.p || stored.problem;
+        const char *error = read_value(f, fd, secret, budget);
+        close(fd);
+        return error;
+    }
+    if (f->directory && errno != ENOENT) return arena_strf(&f->arena, "cannot be read: %s", strerror(errno)).p;
+
+    if (stored.problem) return stored.problem;
+    if (!stored.value.p) return missing(f, secret);
+    secret->value = stored.value;
+    return spend(f, stored.value.n, budget);
 }
 
 static void read_in_pool(uv_work_t *work)
@@ -86,8 +123,20 @@ static void read_in_pool(uv_work_t *work)
     size_t budget = LIMIT_TASK_SECRET_BYTES;
     for (uint32_t i = 0; i < f->read.secrets.n && !f->read.error.p; i++) {
         struct secret *secret = &f->read.secrets.v[i];
-        const char *error = read_secret(f, secret, &budget);
+        const char *error = read_secret(f, secret, f->stored[i], &budget);
         if (error) f->read.error = arena_strf(&f->arena, "Secret %s/%s %s", f->read.role.p, secret->name.p, error);
+    }
+}
+
+/* On the loop, which owns the store and the keys. */
+static void decrypt_stored(struct secret_files *f)
+{
+    f->has_keys = f->keys->n > 0;
+    f->stored = ARENA_ARRAY(&f->arena, struct stored_value, f->read.secrets.n);
+    for (uint32_t i = 0; i < f->read.secrets.n; i++) {
+        const struct api_stored_secret *e =
+            store_secret(sched_store(f->sched), f->read.role, f->read.secrets.v[i].name);
+        if (e) f->stored[i].problem = secret_decrypt(f->keys, e, &f->stored[i].value, &f->arena);
     }
 }
 
@@ -111,6 +160,7 @@ void secret_files_read(struct secret_files *f, const struct secret_read *request
     f->read = (struct secret_read){ .id = request->id,
                                     .role = arena_str(&f->arena, request->role),
                                     .secrets = secret_list_copy(request->secrets, &f->arena) };
+    decrypt_stored(f);
     f->work.data = f;
     int err = uv_queue_work(f->loop, &f->work, read_in_pool, after_read);
     assert(!err);

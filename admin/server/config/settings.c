@@ -360,7 +360,7 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
     set_same_named(&s->sched, f);
     set_placement(&s->sched, f);
     set_cron_zone(s, f);
-    struct json_file tiers, credential, webhook;
+    struct json_file tiers, credential, webhook, keys;
     if (check_master(f, err_text) != 0) return ERR_INVALID;
     if (check_zookeeper(f, err_text) != 0) return ERR_INVALID;
     if (check_log_entry_size(f, err_text) != 0) return ERR_INVALID;
@@ -376,6 +376,8 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
         return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_webhook_config, &webhook, err_text) != 0) return ERR_INVALID;
     if (webhook.path && webhook_file_read(&s->webhook, &webhook) != 0) return ERR_INVALID;
+    if (read_flag_file(s, f, FLAG_secrets_key_file, &keys, err_text) != 0) return ERR_INVALID;
+    if (keys.path && secret_keys_read(&s->secret_keys, keys.path, keys.text, err_text) != 0) return ERR_INVALID;
     return 0;
 }
 

@@ -695,6 +695,41 @@ struct VolumesResult {
   1: list<PersistentVolume> volumes
 }
 
+/** A stored secret, without its value. Not in Aurora. */
+struct SecretSummary {
+  1: string role
+  2: string name
+  /** When its value was last set, and by whom. */
+  3: i64 changedMs
+  4: string user
+  /** The key of -secrets_key_file that it is encrypted with. */
+  5: string keyId
+  /** Whether the leader has that key. */
+  6: bool readable
+  /** The jobs that name it: with active tasks, a schedule or an active update, or stopped. At most 100. */
+  7: list<JobKey> jobs
+  /** Set if there are more. */
+  8: optional bool moreJobs
+}
+
+struct SecretsResult {
+  /** Sorted by role and name. */
+  1: list<SecretSummary> secrets
+  /** The key that encrypts new values. Unset if the leader has no -secrets_key_file. */
+  2: optional string keyId
+}
+
+struct ReencryptSecretsResult {
+  /** By this call, which takes one batch. */
+  1: i32 reencrypted
+  /** For further calls. */
+  2: i32 remaining
+  /** Secrets that the leader cannot decrypt. They stay as they are. */
+  3: i32 unreadable
+  /** The key that encrypts. */
+  4: string keyId
+}
+
 /** An active instance that cannot leave its host. */
 struct PinnedInstance {
   1: JobKey job
@@ -955,6 +990,8 @@ struct InstanceStatus {
   13: JobReason reasonCode
   /** Of a pending task. */
   14: optional list<Veto> vetoes
+  /** The stored secrets that were set after its task was launched. */
+  15: optional list<string> olderSecrets
   /** Set for an extra instance of update.surge. The job's numbers of instances and its state leave it out. */
   20: optional bool extra
 }
@@ -1283,6 +1320,8 @@ union Result {
   46: ClusterStatusResult clusterStatusResult
   50: VolumesResult volumesResult
   51: PinnedInstancesResult pinnedInstancesResult
+  55: SecretsResult secretsResult
+  56: ReencryptSecretsResult reencryptSecretsResult
   60: ReplicaGroup replicaGroup
 }
 
@@ -1367,6 +1406,8 @@ service ReadOnlyScheduler {
   Response listVolumes(1: string role, 2: JobKey job)
   /** Up to 1,000 instances that a volume or their constraints would leave pending after a drain of these hosts. */
   Response getPinnedInstances(1: set<string> hosts)
+  /** The stored secrets of a role, or of all roles, with the jobs that use them. No method returns a value. */
+  Response listSecrets(1: string role)
 }
 
 service AuroraSchedulerManager extends ReadOnlyScheduler {
@@ -1384,6 +1425,10 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response forgetJob(1: JobKey job)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. */
   Response deleteVolume(1: JobKey job, 2: string volumeId)
+  /** Stores a secret of the role, encrypted. Takes the value as text, or else as bytes. */
+  Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes)
+  /** Deletes a stored secret. One that a job uses needs `force`. */
+  Response deleteSecret(1: string role, 2: string name, 3: bool force)
   /** Continues an update that has paused after its canaries. */
   Response promoteJobUpdate(1: JobUpdateKey key, 3: string message)
   /** Creates a job and starts its instances. */
@@ -1447,6 +1492,8 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response slaDrainHosts(1: Hosts hosts, 2: SlaPolicy defaultSlaPolicy, 3: i64 timeoutSecs)
   /** Writes a snapshot to the replicated log. */
   Response snapshot()
+  /** Encrypts stored secrets with the first key of -secrets_key_file. Repeat it until none remains. */
+  Response reencryptSecrets()
   /** The replicas of the log. */
   Response listReplicas()
   /** Gives a running replica a vote. A replica is named by its HOST:PORT, its host or its id. */

@@ -138,6 +138,18 @@ struct SaveJobRecord {
   3: optional string announcement
 }
 
+/** See core/store/secret_records.h. */
+struct StoredSecret {
+  1: string role
+  2: string name
+  /** When its value was last set, and by whom. Each new value has a later time. */
+  3: i64 changedMs
+  4: string user
+  5: string keyId
+  /** See admin/server/config/secret_keys.h. Unset in the operation that removes the secret. */
+  6: optional binary ciphertext
+}
+
 struct RemoveTasks {
   1: set<string> taskIds
   /** Not in Aurora, which skips it. An operation that carries an answer removes no tasks. */
@@ -146,6 +158,7 @@ struct RemoveTasks {
   3: optional StoredJobVersion jobVersion
   4: optional SaveJobRecord jobRecord
   5: optional api.PersistentVolume volume
+  6: optional StoredSecret secret
 }
 
 struct SaveQuota {
@@ -279,6 +292,8 @@ struct Snapshot {
   22: optional list<JobRecord> jobRecords
   /** Not in Aurora or 0.2.0, whose snapshots drop them. */
   23: optional list<api.PersistentVolume> persistentVolumes
+  /** Not in Aurora or 0.3.0, whose snapshots drop them. */
+  24: optional list<StoredSecret> secrets
 }
 
 /** Announces an entry that is cut into chunks, one log record each. */

@@ -1,0 +1,179 @@
+/* aurora secret set, list and delete */
+#include "admin/client/job/secret_value.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/tasks.h"
+#include "admin/client/verbs.h"
+
+#include <stdio.h>
+
+enum { JOBS_SHOWN = 5 };
+
+static struct {
+    struct secret_path secret;
+    struct job_pattern pattern;
+    const char *file;
+    bool force;
+} o;
+
+static const char *secret_text(void)
+{
+    return arena_strf(&client.arena, "%s/%s", o.secret.role, o.secret.name).p;
+}
+
+static enum status fetch_secrets(struct cluster *c, const char *role, struct api_secrets_result *ret)
+{
+    struct api_response *r;
+    struct api_list_secrets_args args = { str_c(role) };
+    enum status st = rpc_ask(c, API_METHOD_LIST_SECRETS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    if (!r->result->secrets_result) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    *ret = *r->result->secrets_result;
+    return STATUS_OK;
+}
+
+static const char *jobs_text(const struct api_secret_summary *s)
+{
+    const char *text = "";
+    for (uint32_t i = 0; i < s->n_jobs && i < JOBS_SHOWN; i++)
+        text = arena_strf(&client.arena, "%s%s%s/%s", text, i ? ", " : "", one_line(s->jobs[i].environment),
+                          one_line(s->jobs[i].name))
+                   .p;
+    if (s->n_jobs <= JOBS_SHOWN) return text;
+    return arena_strf(&client.arena, "%s and %s%u more", text, s->more_jobs ? "over " : "", s->n_jobs - JOBS_SHOWN).p;
+}
+
+/* ---- set ---- */
+
+static enum status set(void)
+{
+    struct cluster *c = NULL;
+    struct api_set_secret_args args = { .role = str_c(o.secret.role), .name = str_c(o.secret.name) };
+    struct api_response *r;
+    enum status st = cluster_find(o.secret.cluster, &c);
+    if (!st) st = secret_value_read(o.file, secret_text(), &args.bytes);
+    if (!st) st = rpc_ask(c, API_METHOD_SET_SECRET, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+
+    if (client.json)
+        printf("{}\n");
+    else
+        printf("Set the secret %s. Tasks get it when they start.\n", secret_text());
+    return STATUS_OK;
+}
+
+static const struct option set_options[] = {
+    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    VALUE("file", 'f', "FILE", parse_text, &o.file, "read the value from this file"),
+    OPTIONS_END,
+};
+
+const struct verb secret_set = {
+    .name = "set",
+    .summary = "Store a secret of a role, or give it a new value",
+    .description = "It asks for the value without echo, or reads standard input or --file. A byte order mark and one "
+                   "final line ending are removed. No command shows the value again. Running tasks keep the old one "
+                   "until they restart.",
+    .options = set_options,
+    .run = set,
+};
+
+/* ---- list ---- */
+
+static bool parse_cluster_or_role(const char *text, void *to, struct buf *why)
+{
+    const struct job_pattern *p = to;
+    if (parse_job_pattern(text, to, why) && strcmp(p->environment, "*") == 0 && strcmp(p->name, "*") == 0) return true;
+    buf_reset(why);
+    buf_addf(why, "'%s' is not a cluster or a role, such as devcluster/www-data", text);
+    return false;
+}
+
+static void print_secrets(const struct api_secrets_result *all)
+{
+    uint32_t n_unreadable = 0;
+    struct table_out table = { 0 };
+    table_row(&table, "SECRET", "SET", "BY", "KEY", "USED BY", NULL);
+    for (const struct api_secret_summary *s = all->secrets; s < all->secrets + all->n_secrets; s++) {
+        const char *name = arena_strf(&client.arena, "%s/%s", one_line(s->role), one_line(s->name)).p;
+        const char *key = arena_strf(&client.arena, "%s%s", one_line(s->key_id), s->readable ? "" : " (missing)").p;
+        table_row(&table, name, time_text(s->changed_ms), one_line(s->user), key, s->n_jobs ? jobs_text(s) : "-", NULL);
+        n_unreadable += !s->readable;
+    }
+    table_print(&table);
+
+    if (n_unreadable)
+        warn("The leading scheduler cannot decrypt %s: %s.", plural(n_unreadable, "secret"),
+             all->key_id.p ? "its -secrets_key_file lacks the key" : "it has no -secrets_key_file");
+}
+
+static enum status list(void)
+{
+    struct cluster *c = NULL;
+    struct api_secrets_result all = { 0 };
+    enum status st = pattern_complete(&secret_list, &o.pattern);
+    if (!st) st = cluster_find(o.pattern.cluster, &c);
+    if (!st) st = fetch_secrets(c, strpbrk(o.pattern.role, "*?[") ? NULL : o.pattern.role, &all);
+    if (st) return st;
+
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < all.n_secrets; i++) {
+        struct api_job_key any_job = { all.secrets[i].role, STR(""), STR("") };
+        if (any_job.role.p && job_pattern_fits(&o.pattern, &any_job)) all.secrets[n++] = all.secrets[i];
+    }
+    all.n_secrets = n;
+
+    if (client.json)
+        print_json(&api_secrets_result_desc, &all);
+    else if (n)
+        print_secrets(&all);
+    else
+        say("No stored secrets.%s", all.key_id.p ? "" : " The leading scheduler has no -secrets_key_file.");
+    return STATUS_OK;
+}
+
+static const struct option list_options[] = {
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE]", parse_cluster_or_role, &o.pattern, "the role; by default, all"),
+    OPTIONS_END,
+};
+
+const struct verb secret_list = {
+    .name = "list",
+    .summary = "List stored secrets, with the jobs that use them",
+    .description = "It shows no values, and no files of -secrets_dir.",
+    .options = list_options,
+    .run = list,
+};
+
+/* ---- delete ---- */
+
+static enum status delete_secret(void)
+{
+    struct cluster *c = NULL;
+    struct api_delete_secret_args args = {
+        .role = str_c(o.secret.role), .name = str_c(o.secret.name), .has_force = true, .force = o.force
+    };
+    struct api_response *r;
+    enum status st = cluster_find(o.secret.cluster, &c);
+    if (!st) st = rpc_ask(c, API_METHOD_DELETE_SECRET, &args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+
+    if (client.json)
+        printf("{}\n");
+    else
+        printf("Deleted the secret %s.\n", secret_text());
+    return STATUS_OK;
+}
+
+static const struct option delete_options[] = {
+    ARGUMENT("CLUSTER/ROLE/NAME", parse_secret_path, &o.secret, "the secret"),
+    FLAG("force", 0, &o.force, "also if a job uses it"),
+    OPTIONS_END,
+};
+
+const struct verb secret_delete = {
+    .name = "delete",
+    .summary = "Delete a stored secret",
+    .description = "Running tasks keep their value. New tasks that need it stay pending.",
+    .options = delete_options,
+    .run = delete_secret,
+};

@@ -1,0 +1,102 @@
+#include "admin/server/secret_calls.h"
+
+#include "core/base/logline.h"
+#include "core/sched/repeat.h"
+
+/* NULL without keys. */
+static struct secret_input *input_new(const struct secret_keys *keys, struct arena *a)
+{
+    if (!keys->n) return NULL;
+    struct str *ids = ARENA_ARRAY(a, struct str, keys->n);
+    for (uint32_t i = 0; i < keys->n; i++) ids[i] = str_c(keys->v[i].id);
+
+    struct secret_input *in = ARENA_NEW(a, struct secret_input);
+    *in = (struct secret_input){ .key_ids = ids, .n_keys = keys->n };
+    return in;
+}
+
+/* Returns NULL, or the end of a sentence about the value. */
+static const char *value_of(const struct api_set_secret_args *args, struct str *ret, struct arena *a)
+{
+    if (!args->value.p && !args->bytes.p) return "is missing: send \"value\" or \"bytes\"";
+    if (args->value.p && args->bytes.p) return "is ambiguous: send only one of \"value\" and \"bytes\"";
+    return secret_value_of(arena_str(a, args->value.p ? args->value : args->bytes), ret, a);
+}
+
+static void encrypt_value(const struct secret_keys *keys, struct sched_event *ev, struct arena *a)
+{
+    const struct api_set_secret_args *sent = ev->command.args;
+    struct api_set_secret_args *args = ARENA_NEW(a, struct api_set_secret_args);
+    *args = (struct api_set_secret_args){ .role = sent->role, .name = sent->name };
+    ev->command.args = args;
+
+    struct api_set_secret_args hashed = *args;
+    struct secret_input *in = input_new(keys, a);
+    struct str value = { 0 };
+    if (in) in->problem = value_of(sent, &value, a);
+    if (in && !in->problem) {
+        struct api_stored_secret *secret = ARENA_NEW(a, struct api_stored_secret);
+        *secret = (struct api_stored_secret){ .role = sent->role, .name = sent->name };
+        secret_encrypt(&keys->v[0], value, secret, a);
+        in->encrypted = secret;
+        in->n_encrypted = 1;
+        hashed.bytes = secret_digest(&keys->v[0], value, a);
+    }
+    ev->command.secrets = in;
+
+    /* The hash of a call with an Idempotency-Key is stored, and one of the value itself would confirm a guess. */
+    ev->command.options.hash = repeat_hash(ev->command.method, ev->command.user, &hashed);
+}
+
+static void encrypt_next_batch(const struct secret_keys *keys, const struct store *store, struct sched_event *ev,
+                               struct arena *a)
+{
+    struct secret_input *in = input_new(keys, a);
+    if (!in) return;
+    struct api_stored_secret *batch = ARENA_ARRAY(a, struct api_stored_secret, LIMIT_REENCRYPTED_SECRETS);
+    in->encrypted = batch;
+    ev->command.secrets = in;
+
+    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(store, e));) {
+        const struct secret_key *key = secret_keys_find(keys, e->key_id);
+        struct str value;
+        if (key == &keys->v[0]) continue;
+
+        if (key && in->n_encrypted == LIMIT_REENCRYPTED_SECRETS) {
+            in->n_remaining++;
+        } else if (!key || secret_decrypt(keys, e, &value, a)) {
+            in->n_unreadable++;
+        } else {
+            /* A deep copy, because storing it frees the old record. */
+            struct api_stored_secret *copy = thrift_clone(&api_stored_secret_desc, e, a);
+            secret_encrypt(&keys->v[0], value, copy, a);
+            batch[in->n_encrypted++] = *copy;
+        }
+    }
+}
+
+void secret_calls_prepare(const struct app *a, struct sched_event *ev, struct arena *scratch)
+{
+    const struct secret_keys *keys = &a->settings->secret_keys;
+    enum api_method method = method_id(ev->command.method);
+    if (method == API_METHOD_SET_SECRET) encrypt_value(keys, ev, scratch);
+    if (method == API_METHOD_LIST_SECRETS) ev->command.secrets = input_new(keys, scratch);
+    if (method == API_METHOD_REENCRYPT_SECRETS) encrypt_next_batch(keys, sched_store(a->sched), ev, scratch);
+}
+
+int64_t secret_calls_count_unreadable(void *app)
+{
+    const struct app *a = app;
+    return secret_keys_count_unreadable(&a->settings->secret_keys, sched_store(a->sched));
+}
+
+void secret_calls_report_keys(const struct app *a)
+{
+    const struct secret_keys *keys = &a->settings->secret_keys;
+    if (keys->n) logline(LOG_INFO, "secret-keys", "keys=%u encrypts=%s", keys->n, keys->v[0].id);
+
+    uint32_t n = secret_keys_count_unreadable(keys, sched_store(a->sched));
+    if (n)
+        logline(LOG_ERROR, "secrets-unreadable", "secrets=%u reason=\"%s; new tasks that use them stay pending\"", n,
+                keys->n ? "-secrets_key_file lacks their key" : "-secrets_key_file is not set");
+}

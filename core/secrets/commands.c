@@ -1,0 +1,191 @@
+#include "core/secrets/commands.h"
+
+#include "core/base/limits.h"
+#include "core/placement/secret_warnings.h"
+#include "core/sched/group_support.h"
+#include "core/secrets/users.h"
+#include "core/store/secret_records.h"
+#include "core/thrift/job_key.h"
+
+#include <assert.h>
+
+#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
+
+/* The message leaves out what it got, which may be a value in the wrong place. */
+static bool names_ok(struct command *c, struct str role, struct str name)
+{
+    if (secret_name_valid(role) && secret_name_valid(name)) return true;
+    return REJECT(c, "role and name must each have 1 to %d letters, digits or '_.-', and not start with a dot.",
+                  LIMIT_IDENTIFIER_BYTES);
+}
+
+static bool keys_ok(struct command *c)
+{
+    return c->ev->command.secrets ||
+           REJECT(c, "Stored secrets are off: the leading scheduler has no -secrets_key_file.");
+}
+
+static void record_secret(struct sched *s, struct api_stored_secret secret)
+{
+    struct api_remove_tasks carrier = { .has_task_ids = true, .secret = &secret };
+    step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
+}
+
+/* ---------------- setSecret ---------------- */
+
+static bool has_room_for_another(struct command *c, struct str role)
+{
+    const struct store *store = c->s->store;
+    if (store_secret_count(store) >= LIMIT_STORED_SECRETS)
+        return REJECT(c, "The cluster can have at most %d stored secrets.", LIMIT_STORED_SECRETS);
+
+    uint32_t n = 0;
+    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(store, e));) n += str_eq(e->role, role);
+    return n < LIMIT_ROLE_SECRETS || REJECT(c, "A role can have at most %d stored secrets.", LIMIT_ROLE_SECRETS);
+}
+
+void cmd_set_secret(struct command *c)
+{
+    const struct api_set_secret_args *args = c->args;
+    const struct secret_input *in = c->ev->command.secrets;
+    if (!names_ok(c, args->role, args->name) || !command_ready(c) || !keys_ok(c)) return;
+    if (!sched_group_supports(c->s, GROUP_FEATURES_0_4)) {
+        REJECT(c, "Stored secrets need release 0.4 or later on every scheduler: an older leader would lose them.");
+        return;
+    }
+    if (in->problem) {
+        REJECT(c, "The value %s.", in->problem);
+        return;
+    }
+
+    assert(in->n_encrypted == 1);
+    const struct api_stored_secret *old = store_secret(c->s->store, args->role, args->name);
+    if (!old && !has_room_for_another(c, args->role)) return;
+    if (!long_command_fits(c, in->encrypted->ciphertext.n)) return;
+    if (command_is_dry(c, "%s the secret %s/%s.", old ? "replace" : "create", args->role.p, args->name.p)) return;
+
+    /* Pending tasks recognize a new value by its time, whatever the clock does. */
+    int64_t changed_ms = c->s->wall_ms;
+    if (old && old->changed_ms >= changed_ms) changed_ms = old->changed_ms + 1;
+    record_secret(c->s, (struct api_stored_secret){ .role = args->role,
+                                                    .name = args->name,
+                                                    .has_changed_ms = true,
+                                                    .changed_ms = changed_ms,
+                                                    .user = c->ev->command.user,
+                                                    .key_id = in->encrypted->key_id,
+                                                    .ciphertext = in->encrypted->ciphertext });
+    secrets_warn_of_file(c, args->role, args->name);
+}
+
+/* ---------------- listSecrets ---------------- */
+
+struct listing {
+    struct secret_search search; /* first member */
+    struct str key_id;
+};
+
+static void finish_listing(struct command *c, struct batched_read *read)
+{
+    const struct listing *l = (struct listing *)read;
+    struct api_secrets_result *r = ARENA_NEW(c->a, struct api_secrets_result);
+    THRIFT_SET(r, secrets, l->search.secrets);
+    r->n_secrets = l->search.n_secrets;
+    r->key_id = l->key_id;
+    command_result(c)->secrets_result = r;
+}
+
+static bool has_key(const struct secret_input *in, struct str id)
+{
+    for (uint32_t i = 0; in && i < in->n_keys; i++)
+        if (str_eq(in->key_ids[i], id)) return true;
+    return false;
+}
+
+void cmd_list_secrets(struct command *c)
+{
+    static const struct batched_read_kind kind = { secret_search_continue, finish_listing };
+    const struct api_list_secrets_args *args = c->args;
+    const struct secret_input *in = c->ev->command.secrets;
+    if (!command_ready(c)) return;
+
+    struct listing *l = xcalloc(1, sizeof(*l));
+    struct secret_search *x = &l->search;
+    secret_search_init(x, c->s->store, args->role, (struct str){ 0 });
+    for (uint32_t i = 0; i < x->n_secrets; i++) THRIFT_SET(&x->secrets[i], readable, has_key(in, x->secrets[i].key_id));
+    if (in) l->key_id = arena_str(&x->read.arena, in->key_ids[0]);
+    batched_read_start(c, &x->read, &kind);
+}
+
+/* ---------------- deleteSecret ---------------- */
+
+struct deletion {
+    struct secret_search search; /* first member */
+    bool is_forced, is_dry;
+};
+
+static const char *users_text(struct command *c, const struct api_secret_summary *secret)
+{
+    const char *first = job_key_text(&secret->jobs[0], c->a).p;
+    if (secret->n_jobs == 1) return first;
+    return arena_strf(c->a, "%s and %s%s", first, secret->more_jobs ? "more than " : "",
+                      command_count(c, secret->n_jobs - 1, "other job"))
+        .p;
+}
+
+static void finish_deletion(struct command *c, struct batched_read *read)
+{
+    const struct deletion *d = (struct deletion *)read;
+    assert(d->search.n_secrets == 1);
+    const struct api_secret_summary *secret = d->search.secrets;
+    const char *name = arena_strf(c->a, "%s/%s", secret->role.p, secret->name.p).p;
+
+    if (secret->n_jobs && !d->is_forced) {
+        REJECT(c, "Secret %s is used by %s. To delete it anyway, use --force.", name, users_text(c, secret));
+        return;
+    }
+    if (secret->n_jobs)
+        command_warn(c, arena_strf(c->a, "new tasks of %s stay pending without %s", users_text(c, secret), name));
+
+    if (d->is_dry)
+        command_note(c, arena_strf(c->a, "Dry run: this would delete the secret %s.", name).p);
+    else
+        record_secret(c->s, (struct api_stored_secret){ .role = secret->role, .name = secret->name });
+}
+
+void cmd_delete_secret(struct command *c)
+{
+    static const struct batched_read_kind kind = { secret_search_continue, finish_deletion };
+    const struct api_delete_secret_args *args = c->args;
+    if (!names_ok(c, args->role, args->name) || !command_ready(c)) return;
+    if (!store_secret(c->s->store, args->role, args->name)) {
+        REJECT(c, "Secret %s/%s is not stored.", args->role.p, args->name.p);
+        return;
+    }
+
+    struct deletion *d = xcalloc(1, sizeof(*d));
+    d->is_forced = args->force;
+    d->is_dry = c->ev->command.options.dry_run;
+    secret_search_init(&d->search, c->s->store, args->role, args->name);
+    batched_read_start(c, &d->search.read, &kind);
+}
+
+/* ---------------- reencryptSecrets ---------------- */
+
+void cmd_reencrypt_secrets(struct command *c)
+{
+    const struct secret_input *in = c->ev->command.secrets;
+    if (!command_ready(c) || !keys_ok(c)) return;
+    if (command_is_dry(c, "encrypt %s with the key %s.", command_count(c, in->n_encrypted + in->n_remaining, "secret"),
+                       in->key_ids[0].p))
+        return;
+
+    /* The values stay the same, and so do their times. */
+    for (uint32_t i = 0; i < in->n_encrypted; i++) record_secret(c->s, in->encrypted[i]);
+
+    struct api_reencrypt_secrets_result *r = ARENA_NEW(c->a, struct api_reencrypt_secrets_result);
+    THRIFT_SET(r, reencrypted, (int32_t)in->n_encrypted);
+    THRIFT_SET(r, remaining, (int32_t)in->n_remaining);
+    THRIFT_SET(r, unreadable, (int32_t)in->n_unreadable);
+    r->key_id = arena_str(c->a, in->key_ids[0]);
+    command_result(c)->reencrypt_secrets_result = r;
+}

@@ -1,0 +1,170 @@
+#include "core/secrets/users.h"
+
+#include "core/base/limits.h"
+#include "core/launch/plan.h"
+#include "core/record/record.h"
+#include "core/store/secret_records.h"
+#include "core/thrift/job_key.h"
+
+#include <assert.h>
+
+/* The unit of work is a look at one task. */
+enum { BATCH_WORK = LIMIT_READ_TASK_LOOKS / 4, PLAN_WORK = 20, PLAN_BYTES_PER_WORK = 50 };
+
+static int by_name(const void *a, const void *b)
+{
+    const struct api_secret_summary *x = a, *y = b;
+    int order = str_cmp(x->role, y->role);
+    return order ? order : str_cmp(x->name, y->name);
+}
+
+static int by_job(const void *a, const void *b)
+{
+    const struct api_job_key *x = a, *y = b;
+    int order = str_cmp(x->environment, y->environment);
+    return order ? order : str_cmp(x->name, y->name);
+}
+
+static bool is_selected(const struct api_stored_secret *stored, struct str role, struct str name)
+{
+    return (!role.p || str_eq(stored->role, role)) && (!name.p || str_eq(stored->name, name));
+}
+
+void secret_search_init(struct secret_search *x, const struct store *store, struct str role, struct str name)
+{
+    struct arena *a = &x->read.arena;
+    x->role = arena_str(a, role);
+    x->read.image =
+        image_open(store, IMAGE_SECRETS | IMAGE_TASKS | IMAGE_CRON_JOBS | IMAGE_JOB_RECORDS | IMAGE_UPDATES);
+
+    uint32_t n = 0, at = 0;
+    const struct record_row *row;
+    while ((row = image_next_row(x->read.image, IMAGE_SECRETS, &at))) n += is_selected(row->value, role, name);
+    x->secrets = ARENA_ARRAY(a, struct api_secret_summary, n);
+
+    for (at = 0; (row = image_next_row(x->read.image, IMAGE_SECRETS, &at));) {
+        const struct api_stored_secret *stored = row->value;
+        if (!is_selected(stored, role, name)) continue;
+        x->secrets[x->n_secrets++] = (struct api_secret_summary){ .role = arena_str(a, stored->role),
+                                                                  .name = arena_str(a, stored->name),
+                                                                  .has_changed_ms = true,
+                                                                  .changed_ms = stored->changed_ms,
+                                                                  .user = arena_str(a, stored->user),
+                                                                  .key_id = arena_str(a, stored->key_id),
+                                                                  .has_jobs = true };
+    }
+    assert(x->n_secrets == n);
+    if (n) qsort(x->secrets, n, sizeof(*x->secrets), by_name);
+}
+
+/* ---------------- from a config to its secrets ---------------- */
+
+/* Keeps the jobs sorted. The array is full whenever their number is a power of two. */
+static void add_job(struct secret_search *x, struct api_secret_summary *secret, const struct api_job_key *job)
+{
+    struct arena *a = &x->read.arena;
+    uint32_t n = secret->n_jobs, at = 0;
+    while (at < n && by_job(&secret->jobs[at], job) < 0) at++;
+    x->work += 1 + at / 8;
+    if (at < n && by_job(&secret->jobs[at], job) == 0) return;
+
+    if (n == LIMIT_SECRET_JOBS) {
+        THRIFT_SET(secret, more_jobs, true);
+        return;
+    }
+    if (!(n & (n - 1))) {
+        struct api_job_key *larger = ARENA_ARRAY(a, struct api_job_key, n ? 2 * n : 1);
+        if (n) memcpy(larger, secret->jobs, n * sizeof(*larger));
+        secret->jobs = larger;
+    }
+    memmove(secret->jobs + at + 1, secret->jobs + at, (n - at) * sizeof(*secret->jobs));
+    secret->jobs[at] = (struct api_job_key){ secret->role, arena_str(a, job->environment), arena_str(a, job->name) };
+    secret->n_jobs++;
+}
+
+static bool may_use_secrets(const struct secret_search *x, const struct api_task_config *task)
+{
+    return task && job_key_valid(task->job) && (!x->role.p || str_eq(task->job->role, x->role));
+}
+
+static void add_config(struct secret_search *x, const struct api_task_config *task)
+{
+    if (!may_use_secrets(x, task)) return;
+    x->work += PLAN_WORK + task->n_metadata;
+    if (task->executor_config) x->work += task->executor_config->data.n / PLAN_BYTES_PER_WORK;
+
+    struct arena scratch = { 0 };
+    struct secret_list named = launch_plan_make(task, &scratch)->secrets;
+    for (uint32_t i = 0; i < named.n; i++) {
+        struct api_secret_summary wanted = { .role = task->job->role, .name = named.v[i].name };
+        struct api_secret_summary *found = bsearch(&wanted, x->secrets, x->n_secrets, sizeof(wanted), by_name);
+        if (found) add_job(x, found, task->job);
+    }
+    arena_release(&scratch);
+}
+
+/* ---------------- the parts of the image; each function visits one entry, and returns false at the end ---------------- */
+
+static bool visit_task(const struct sched *s, struct secret_search *x)
+{
+    (void)s;
+    const struct task *t = image_next_task(x->read.image, &x->at);
+    if (!t) return false;
+    if (!status_in(t->status, TASKS_ACTIVE)) return true;
+
+    /* The image keeps the configs, so an equal address means the same one. */
+    const struct config **seen = &x->seen[t->config->hash % SEEN_CONFIGS];
+    if (*seen != t->config) add_config(x, t->config->api);
+    *seen = t->config;
+    return true;
+}
+
+static bool visit_cron_job(const struct sched *s, struct secret_search *x)
+{
+    (void)s;
+    const struct record_row *row = image_next_row(x->read.image, IMAGE_CRON_JOBS, &x->at);
+    if (!row) return false;
+    add_config(x, ((const struct api_job_configuration *)row->value)->task_config);
+    return true;
+}
+
+static bool visit_record(const struct sched *s, struct secret_search *x)
+{
+    const struct record_row *row = image_next_row(x->read.image, IMAGE_JOB_RECORDS, &x->at);
+    if (!row) return false;
+
+    /* A job with one instance per agent has no task while no agent is eligible. */
+    const struct api_job_record *r = row->value;
+    bool follows_agents = r->per_agent && r->goal == API_JOB_GOAL_RUNNING;
+    if (follows_agents || r->goal == API_JOB_GOAL_STOPPED) add_config(x, record_job(s, r).task_config);
+    return true;
+}
+
+static bool visit_update(const struct sched *s, struct secret_search *x)
+{
+    (void)s;
+    const struct update_row *row = image_next_row(x->read.image, IMAGE_UPDATES, &x->at);
+    if (!row) return false;
+    if (!update_is_active(&row->details)) return true;
+
+    /* A rollback starts the earlier configs again. */
+    const struct api_job_update_instructions *in = row->details.update->instructions;
+    if (in->desired_state) add_config(x, in->desired_state->task);
+    for (uint32_t i = 0; i < in->n_initial_state; i++) add_config(x, in->initial_state[i].task);
+    return true;
+}
+
+bool secret_search_continue(struct sched *s, struct batched_read *read)
+{
+    static bool (*const stages[])(const struct sched *s, struct secret_search *x) = { visit_task, visit_cron_job,
+                                                                                      visit_record, visit_update };
+    struct secret_search *x = (struct secret_search *)read;
+    if (!x->n_secrets) return false;
+
+    for (x->work = 0; x->work < BATCH_WORK; x->work++) {
+        if (stages[x->stage](s, x)) continue;
+        x->at = 0;
+        if (++x->stage == sizeof(stages) / sizeof(*stages)) return false;
+    }
+    return true;
+}
