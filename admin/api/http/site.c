@@ -404,7 +404,10 @@ void site_on_request(struct http_request *r, void *site)
 {
     struct site *s = site;
     struct buf decoded = { 0 };
-    logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(r->target).text,
+
+    /* setSecret takes no value in its query, but a client may try. */
+    struct str shown = memmem(r->path.p, r->path.n, "setSecret", strlen("setSecret")) ? r->path : r->target;
+    logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(shown).text,
             r->body.n);
     if (!reject_foreign_host(s, r) && decode_path(r, &decoded)) {
         struct str path = { buf_cstr(&decoded), (uint32_t)decoded.len };

@@ -154,11 +154,43 @@ static void add_instance_row(struct table_out *table, const struct api_instance_
     buf_release(&ports);
 }
 
+static bool has_older_secret(const struct api_instance_status *i, struct str name)
+{
+    for (uint32_t k = 0; k < i->n_older_secrets; k++)
+        if (str_eq(i->older_secrets[k], name)) return true;
+    return false;
+}
+
+/* Adds nothing unless `first` is the first of these instances, so that each secret gets one line. */
+static void add_older_secret(struct buf *out, const struct api_job_status_result *status, uint32_t first,
+                             struct str name, struct arena *a)
+{
+    for (uint32_t i = first; i > 0; i--)
+        if (has_older_secret(&status->instances[i - 1], name)) return;
+
+    int32_t *ids = ARENA_ARRAY(a, int32_t, status->n_instances);
+    uint32_t n = 0;
+    for (const struct api_instance_status *i = status->instances + first; i < status->instances + status->n_instances;
+         i++)
+        if (has_older_secret(i, name) && (!n || ids[n - 1] != i->instance_id)) ids[n++] = i->instance_id;
+
+    struct buf text = { 0 };
+    buf_adds(&text, n == 1 ? "Instance " : "Instances ");
+    instances_text(&text, ids, n);
+    buf_addf(&text, " %s an older value of %s. 'aurora job restart' applies the new one.", n == 1 ? "has" : "have",
+             name.p);
+    diagnosis_add_line(out, "Secret: ", str_c(buf_cstr(&text)));
+    buf_release(&text);
+}
+
 static void print_verdict(struct cluster *c, const struct api_job_status_result *status)
 {
     struct buf out = { 0 };
     diagnosis_add_line(&out, "Status: ", status->summary);
     if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
+    for (uint32_t i = 0; i < status->n_instances; i++)
+        for (uint32_t k = 0; k < status->instances[i].n_older_secrets; k++)
+            add_older_secret(&out, status, i, status->instances[i].older_secrets[k], &client.arena);
     diagnosis_add_pending(&out, c, status);
     print_buf(&out);
 }

@@ -2,6 +2,7 @@
 
 #include "core/base/alloc.h"
 
+#include <arpa/inet.h>
 #include <curl/curl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -194,6 +195,35 @@ static CURLcode perform(struct transfer *t, struct http_exchange *x, const char 
     return code;
 }
 
+/* Whether a request to this URL leaves the machine unencrypted. */
+static bool is_exposed(const char *url)
+{
+    CURLU *parsed = curl_url();
+    char *scheme = NULL, *host = NULL;
+    bool is_plain = parsed && curl_url_set(parsed, CURLUPART_URL, url, CURLU_GUESS_SCHEME) == CURLUE_OK &&
+                    curl_url_get(parsed, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK &&
+                    curl_url_get(parsed, CURLUPART_HOST, &host, 0) == CURLUE_OK && strcmp(scheme, "http") == 0;
+
+    struct in_addr ip;
+    bool is_local = host && (strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
+                             (inet_pton(AF_INET, host, &ip) == 1 && ntohl(ip.s_addr) >> 24 == IN_LOOPBACKNET));
+    curl_free(scheme);
+    curl_free(host);
+    curl_url_cleanup(parsed);
+    return is_plain && !is_local;
+}
+
+/* A standby on this machine may have redirected to a leader on another one. */
+static void warn_of_plain_http(const struct transfer *t, const char *base)
+{
+    static bool warned;
+    char *last = NULL;
+    curl_easy_getinfo(t->handle, CURLINFO_EFFECTIVE_URL, &last);
+    if (warned || !(is_exposed(base) || (last && is_exposed(last)))) return;
+    warn("The value was sent over plain HTTP, which others on the network can read. Use the scheduler's -https_port.");
+    warned = true;
+}
+
 void http_run(struct http_exchange *x)
 {
     static bool warned;
@@ -205,6 +235,13 @@ void http_run(struct http_exchange *x)
     buf_addf(&url, "%s%s", base, x->path);
     CURLcode code = perform(&t, x, buf_cstr(&url));
     buf_release(&url);
+    if (t.downgrade && x->has_secret) {
+        buf_addf(&x->error, "%s redirects from HTTPS to %s. No secret is sent there.", base, t.downgrade);
+        x->is_untrusted = true;
+        free(t.downgrade);
+        return;
+    }
+    if (x->has_secret && code == CURLE_OK) warn_of_plain_http(&t, base);
     if (t.downgrade) {
         if (!warned) warn("%s redirects from HTTPS to %s. No credentials are sent there.", base, t.downgrade);
         warned = true;

@@ -10,6 +10,7 @@ struct http_exchange {
     const char *path; /* "/api", appended to the scheduler's URL */
     struct str body;  /* unset: GET, otherwise POST */
     const char *content_type;
+    bool has_secret; /* in the body: it follows no redirect from HTTPS to HTTP, and plain HTTP causes a warning */
     /* Gets each piece of the answer; ends the transfer by returning false. NULL: `answer` gets the whole. */
     bool (*on_piece)(struct str piece, void *arg);
     bool only_success; /* on_piece gets only a response with status 200; any other goes to `answer` */
@@ -23,7 +24,7 @@ struct http_exchange {
     long status;       /* 0: there was no answer, and `error` says why */
     struct buf answer; /* the caller releases it */
     struct buf error;
-    bool is_untrusted; /* the server's certificate cannot be verified, so a retry is useless */
+    bool is_untrusted; /* the server's certificate cannot be verified, or it has none, so a retry is useless */
 };
 
 void http_run(struct http_exchange *x);

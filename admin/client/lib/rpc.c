@@ -147,7 +147,8 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
         struct http_exchange x = { .cluster = c,
                                    .path = "/api",
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
-                                   .content_type = "application/vnd.apache.thrift.json" };
+                                   .content_type = "application/vnd.apache.thrift.json",
+                                   .has_secret = method == API_METHOD_SET_SECRET };
         if (!first) wait_before_retry(start);
         note("%s: %s", c->name, m->name);
         o = attempt(&x, a, ret);
