@@ -1,5 +1,6 @@
 /* `log initialize` and `log import`: the commands that create a log. Neither changes a log that has been used. */
 #include "admin/server/backup/backup_file.h"
+#include "admin/server/backup/backup_secrets.h"
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
@@ -236,6 +237,11 @@ static enum logtool_status write_state(struct logtool *t, struct storage *s, str
     made.promised = IMPORT_PROPOSAL;
     t->replica.end = m.next - 1;
     t->n_records = m.next;
+
+    struct arena a = { 0 };
+    struct str of_secrets = backup_secrets_text(state, &a);
+    if (of_secrets.p) (void)fprintf(t->err, "%s\n", of_secrets.p);
+    arena_release(&a);
     return store_voting(t, s, made);
 }
 

@@ -20,6 +20,7 @@ static enum status simple(enum api_method method, const void *args, const char *
     struct api_response *r;
     enum status st = admin_ask(method, args, RPC_ONCE, &r);
     if (!st) printf("%s\n", client.json ? "{}" : done);
+    if (!st && r->n_details) say("%s", rpc_messages(r, &client.arena).p);
     return st;
 }
 
@@ -49,6 +50,7 @@ static enum status backup_now(void)
         if (str_cmp(all.backups[i], newest) > 0) newest = all.backups[i];
     if (!newest.n) return fail(STATUS_FAILED, "No backup was written. See the scheduler's process log for the reason.");
     printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", newest.p);
+    if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
     return STATUS_OK;
 }
 

@@ -1,5 +1,6 @@
 #include "admin/server/backup/recovery.h"
 
+#include "admin/server/backup/backup_secrets.h"
 #include "admin/server/backup/staged.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
@@ -100,6 +101,17 @@ static void answer(struct recovery *r)
     rpc_call_respond(r->head->call, &(struct rpc_result){ r->head->response, r->head->tasks, done, r });
 }
 
+/* Does nothing for an unset text. */
+static void add_note(struct turn *t, struct str text)
+{
+    if (!text.p) return;
+    struct api_response *r = t->response;
+    struct api_response_detail *more = ARENA_ARRAY(&t->arena, struct api_response_detail, r->n_details + 1);
+    if (r->n_details) memcpy(more, r->details, r->n_details * sizeof(*more));
+    more[r->n_details++].message = text;
+    r->details = more;
+}
+
 static void answer_failure(struct recovery *r, enum api_response_code code, const char *why)
 {
     response_fail(r->head->response, &r->head->arena, code, why);
@@ -111,7 +123,10 @@ static void answer_failure(struct recovery *r, enum api_response_code code, cons
 /* Aurora answers OK to performBackup even if it fails, which shows in the statistics and the log. */
 static void on_backup(int err, void *arg)
 {
-    if (err != ERR_CLOSED) answer(arg);
+    struct recovery *r = arg;
+    if (err == ERR_CLOSED) return;
+    if (!err) add_note(r->head, backup_secrets_text(sched_store(r->c.sched), &r->head->arena));
+    answer(r);
 }
 
 static void on_snapshot(int err, void *arg)
@@ -159,7 +174,15 @@ static void in_pool(uv_work_t *w)
 static void after_pool(uv_work_t *w, int status)
 {
     assert(status == 0);
-    answer(w->data);
+    struct recovery *r = w->data;
+    struct turn *t = r->head;
+    bool has_loaded = method_id(rpc_call_request(t->call)->method) == API_METHOD_STAGE_RECOVERY &&
+                      t->response->response_code == API_RESPONSE_CODE_OK;
+    if (has_loaded) {
+        add_note(t, backup_secrets_text(r->staged.store, &t->arena));
+        add_note(t, backup_secrets_loss_text(r->staged.store, sched_store(r->c.sched), &t->arena));
+    }
+    answer(r);
 }
 
 static void run_staged(struct recovery *r)

@@ -1,0 +1,40 @@
+#include "admin/server/backup/backup_secrets.h"
+
+#include "core/base/buf.h"
+#include "core/base/limits.h"
+
+struct str backup_secrets_text(const struct store *backup, struct arena *a)
+{
+    uint32_t n = store_secret_count(backup);
+    if (!n) return (struct str){ 0 };
+
+    struct str ids[LIMIT_SECRET_KEYS];
+    struct buf list = { 0 };
+    uint32_t n_ids = 0;
+    for (const struct api_stored_secret *e = NULL; n_ids < LIMIT_SECRET_KEYS && (e = store_next_secret(backup, e));) {
+        uint32_t i = 0;
+        while (i < n_ids && !str_eq(ids[i], e->key_id)) i++;
+        if (i < n_ids) continue;
+        ids[n_ids++] = e->key_id;
+        buf_addf(&list, "%s%.*s", i ? ", " : "", STR_ARG(e->key_id));
+    }
+
+    struct str text =
+        arena_strf(a,
+                   "The backup has only the ciphertext of %u stored secret%s, and no key. Decrypting needs "
+                   "the key%s %s in -secrets_key_file.",
+                   n, n == 1 ? "" : "s", n_ids == 1 ? "" : "s", buf_cstr(&list));
+    buf_release(&list);
+    return text;
+}
+
+struct str backup_secrets_loss_text(const struct store *backup, const struct store *present, struct arena *a)
+{
+    uint32_t n = 0;
+    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(present, e));) {
+        const struct api_stored_secret *saved = store_secret(backup, e->role, e->name);
+        n += !saved || saved->changed_ms != e->changed_ms;
+    }
+    if (!n) return (struct str){ 0 };
+    return arena_strf(a, "Restoring it loses the present value of %u stored secret%s.", n, n == 1 ? "" : "s");
+}
