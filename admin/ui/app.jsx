@@ -12,6 +12,7 @@ import { InstancePage } from "./pages/instance.jsx";
 import { JobPage } from "./pages/job.jsx";
 import { FindPage, JobsPage } from "./pages/jobs.jsx";
 import { RolePage } from "./pages/role.jsx";
+import { SecretsPage } from "./pages/secrets";
 import { StatisticsPage } from "./pages/statistics.jsx";
 import { SubmitPage } from "./pages/submit.jsx";
 import { UpdatePage } from "./pages/update.jsx";
@@ -27,6 +28,7 @@ const PAGES = {
     find: ["jobs", FindPage],
     submit: ["jobs", SubmitPage],
     role: ["jobs", RolePage],
+    secrets: ["secrets", SecretsPage],
     job: ["jobs", JobPage],
     instance: ["jobs", InstancePage],
     update: ["updates", UpdatePage],

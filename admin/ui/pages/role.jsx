@@ -129,6 +129,9 @@ export function RolePage({ role, environment }) {
                 answer={<Answer jobs={jobs} quota={quota.data} />}
             >
                 <div className="acts">
+                    <a className="btn" href={`/scheduler?view=secrets&role=${encodeURIComponent(role)}`}>
+                        Secrets
+                    </a>
                     <a className="btn go" href="/scheduler?view=submit">
                         Submit a job
                     </a>

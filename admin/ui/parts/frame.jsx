@@ -78,6 +78,7 @@ const TABS = [
     ["jobs", "Jobs", "/scheduler?view=jobs"],
     ["updates", "Updates", "/updates"],
     ["agents", "Agents", "/scheduler?view=agents"],
+    ["secrets", "Secrets", "/scheduler?view=secrets"],
     ["statistics", "Metrics", "/graphview"],
 ];
 

@@ -1,0 +1,210 @@
+// The page of stored secrets: which are there, which jobs use them, and can the leader decrypt them?
+import { useState, type ReactNode } from "react";
+import { count, fullTime, moment, number } from "../lib/format.js";
+import { jobName, jobUrl } from "../lib/jobs.js";
+import { useCluster } from "../lib/live.js";
+import { secretName, useSecrets, type Secret, type Secrets } from "../lib/secrets";
+import { useDialog } from "../parts/actions.jsx";
+import { Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { Crumbs, Head } from "../parts/frame.jsx";
+import { Icon } from "../parts/icons.jsx";
+import { DeleteSecret, SetSecret } from "./secret-dialogs";
+
+const JOBS_SHOWN = 3;
+const ROWS_SHOWN = 200;
+
+function answerOf(all: Secrets | null) {
+    if (!all) return "\u00a0";
+    const { secrets, keyId } = all;
+    const unreadable = secrets.filter((secret) => !secret.readable).length;
+    if (unreadable) return <b>The leader can't decrypt {`${number(unreadable)} of ${count(secrets.length, "secret")}`}.</b>;
+    if (!keyId) return "Stored secrets are off.";
+    if (!secrets.length) return "No secret is stored.";
+
+    const used = secrets.filter((secret) => secret.jobs.length).length;
+    return (
+        <>
+            <b>{count(secrets.length, "stored secret")}</b>, {number(used)} in use. Values are never shown.
+        </>
+    );
+}
+
+function Users({ secret: { jobs, moreJobs } }: { secret: Secret }) {
+    const [showsAll, setShowsAll] = useState(false);
+    if (!jobs.length) return <span className="dim">No job</span>;
+    const shown = showsAll ? jobs : jobs.slice(0, JOBS_SHOWN);
+    return (
+        <div className="names">
+            {shown.map((job) => (
+                <Name key={jobName(job)} text={`${job.environment}/${job.name}`} href={jobUrl(job)} />
+            ))}
+            {shown.length < jobs.length && (
+                <div>
+                    <button className="link small" onClick={() => setShowsAll(true)}>
+                        {number(jobs.length - shown.length)} more
+                    </button>
+                </div>
+            )}
+            {showsAll && moreJobs && <span className="dim small">and others</span>}
+        </div>
+    );
+}
+
+interface RowProps {
+    secret: Secret;
+    onReplace?: (secret: Secret) => void;
+    onDelete: (secret: Secret) => void;
+}
+
+const Row = ({ secret, onReplace, onDelete }: RowProps) => (
+    <tr>
+        <td className="full">
+            <Name text={secretName(secret)} href={undefined} />
+            {!secret.readable && (
+                <p className="small t-failed">
+                    <Icon name="failed" /> The key {secret.keyId} is missing
+                </p>
+            )}
+        </td>
+        <td className="full">
+            <Users secret={secret} />
+        </td>
+        <td>
+            <time dateTime={new Date(secret.changedMs).toISOString()} title={fullTime(secret.changedMs)}>
+                {moment(secret.changedMs)}
+            </time>
+        </td>
+        <td>{secret.user !== "UNSECURE" && <Name text={secret.user} href={undefined} />}</td>
+        <td className="buttons full">
+            <button
+                className="btn s"
+                aria-label={`Replace ${secretName(secret)}`}
+                disabled={!onReplace}
+                onClick={() => onReplace?.(secret)}
+            >
+                Replace…
+            </button>
+            <button className="btn s" aria-label={`Delete ${secretName(secret)}`} onClick={() => onDelete(secret)}>
+                Delete…
+            </button>
+        </td>
+    </tr>
+);
+
+/** Secrets that can't be decrypted come first. */
+function SecretTable({ secrets, ...actions }: { secrets: Secret[] } & Omit<RowProps, "secret">) {
+    const [filter, setFilter] = useState("");
+    const found = secrets
+        .filter((secret) => secretName(secret).toLowerCase().includes(filter.trim().toLowerCase()))
+        .sort((a, b) => Number(a.readable) - Number(b.readable));
+    return (
+        <Panel
+            title={count(found.length, "secret")}
+            note={found.length > ROWS_SHOWN && `The first ${ROWS_SHOWN} are shown.`}
+            right={
+                <input
+                    type="search"
+                    aria-label="Filter the secrets"
+                    placeholder="Filter"
+                    value={filter}
+                    onChange={(e) => setFilter(e.target.value)}
+                />
+            }
+        >
+            <table className="list" aria-label="Stored secrets">
+                <thead>
+                    <tr>
+                        <th>Secret</th>
+                        <th>Used by</th>
+                        <th className="w120">Set</th>
+                        <th className="w120">By</th>
+                        <th className="num w200">Actions</th>
+                    </tr>
+                </thead>
+                <tbody>
+                    {found.slice(0, ROWS_SHOWN).map((secret) => (
+                        <Row key={secretName(secret)} secret={secret} {...actions} />
+                    ))}
+                </tbody>
+            </table>
+        </Panel>
+    );
+}
+
+function Advice({ all: { secrets, keyId } }: { all: Secrets }) {
+    if (secrets.some((secret) => !secret.readable)) {
+        return (
+            <Panel>
+                <Note icon="failed" title={keyId ? "A key is missing" : "The leading scheduler has no key"}>
+                    New tasks that use these secrets stay pending. Nothing is lost: give the schedulers the key with{" "}
+                    <code>-secrets_key_file</code>.
+                </Note>
+            </Panel>
+        );
+    }
+    if (secrets.length) return null;
+    return (
+        <Panel>
+            {keyId ? (
+                <Note icon="waiting" title="Set a secret, and name it in a job">
+                    With <code>{'secrets: {PASSWORD: db}'}</code>, a job finds its role's secret <code>db</code> in{" "}
+                    <code>$PASSWORD</code>. Files of <code>-secrets_dir</code> are not listed here.
+                </Note>
+            ) : (
+                <Note icon="waiting" title="The leading scheduler has no key">
+                    An operator turns stored secrets on with <code>-secrets_key_file</code>.
+                </Note>
+            )}
+        </Panel>
+    );
+}
+
+type Open = (dialog: unknown, props: object) => void;
+
+export function SecretsPage({ query }: { query: URLSearchParams }) {
+    const role = query.get("role") ?? "";
+    const cluster = useCluster();
+    const read = useSecrets(role);
+    const all = read.data as Secrets | null;
+    const [notes, setNotes] = useState<string[]>([]);
+    const [open, dialog] = useDialog() as [Open, ReactNode];
+
+    const common = { cluster, onDone: read.reloadNow };
+    const set = (path: { role: string; name?: string }) =>
+        open(SetSecret, { ...common, role: path.role, name: path.name, stored: all?.secrets, onNotes: setNotes });
+
+    return (
+        <>
+            <Head
+                crumbs={<Crumbs role={role} job={undefined} isBelow={false} />}
+                title="Secrets"
+                tag={role}
+                short={undefined}
+                answer={answerOf(all)}
+            >
+                <div className="acts">
+                    <button className="btn go" disabled={!all?.keyId} onClick={() => set({ role })}>
+                        Set a secret…
+                    </button>
+                </div>
+            </Head>
+            <ReadError of={read} what="the secrets" />
+            {notes.length > 0 && (
+                <Panel>
+                    <Note icon="waiting" title="The secret is stored">
+                        {notes.join(" ")}
+                    </Note>
+                </Panel>
+            )}
+            {all && <Advice all={all} />}
+            {all && all.secrets.length > 0 && (
+                <SecretTable
+                    secrets={all.secrets}
+                    onReplace={all.keyId ? set : undefined}
+                    onDelete={(secret) => open(DeleteSecret, { ...common, secret })}
+                />
+            )}
+            {dialog}
+        </>
+    );
+}
