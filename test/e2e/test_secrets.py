@@ -53,7 +53,7 @@ class SecretsTest(unittest.TestCase):
         self.assertEqual(plan["result"]["planJobResult"]["placement"]["placeable"], 0)
 
         self.apply("web", secrets={"TOKEN": "typo"})
-        reason = "Secret www-data/typo is missing, so the new version cannot start."
+        reason = "'aurora secret set' needs -secrets_key_file), so the new version cannot start."
         wait_until(lambda: reason in str(self.c.rpc("getJobUpdateDetails", query={"role": "www-data"})), 30)
         self.assertEqual([t["status"] for t in self.c.tasks()], ["RUNNING"])
         (self.dir / "www-data/typo").write_text(VALUE)

@@ -78,7 +78,7 @@ class TrialTest(unittest.TestCase):
                 self.assertIn(request(port, path, tls=stranger)[0], (0, 400))
 
     def check_files(self):
-        for name in ("secrets", "log", "mesos-key.pem", "aurora-scheduler.log"):
+        for name in ("secrets", "secrets.key", "log", "mesos-key.pem", "aurora-scheduler.log"):
             self.assertEqual(stat.S_IMODE((self.state / name).stat().st_mode) & 0o077, 0, name)
         job = {"service": False, "secrets": {"P": "db"}, "command": "echo has ${#P} characters"}
         self.assertIn("has 9 characters", self.aurora("job", "run", "www-data/test/a", "-", job=job).stdout)
