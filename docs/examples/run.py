@@ -275,7 +275,7 @@ def main():
         run.submit()
         run.show_output(run.follow())
         run.print_urls()
-        say(f"  secrets      {run.folder}/secrets/ROLE/NAME\n")
+        say(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/NAME`\n")
         say("Ctrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)
