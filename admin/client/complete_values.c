@@ -89,12 +89,21 @@ static void add_instances(struct completion *c, const struct str parts[3])
         completion_add(c, arena_strf(&client.arena, "%d", status->instances[i].instance_id), "");
 }
 
+static void add_secrets(struct completion *c, struct str role)
+{
+    struct api_list_secrets_args args = { role };
+    const struct api_result *r = ask(cluster_to_ask(c), API_METHOD_LIST_SECRETS, &args);
+    const struct api_secrets_result *all = r ? r->secrets_result : NULL;
+    for (uint32_t i = 0; all && i < all->n_secrets; i++) completion_add(c, all->secrets[i].name, "");
+}
+
 /* The last part that an argument may have. */
-enum key_end { ENDS_WITH_ROLE, ENDS_WITH_NAME, ENDS_WITH_INSTANCES };
+enum key_end { ENDS_WITH_ROLE, ENDS_WITH_SECRET, ENDS_WITH_NAME, ENDS_WITH_INSTANCES };
 
 static enum key_end key_end_of(const char *what)
 {
-    if (strcmp(what, "CLUSTER/ROLE") == 0) return ENDS_WITH_ROLE;
+    if (strcmp(what, "CLUSTER/ROLE") == 0 || strcmp(what, "CLUSTER[/ROLE]") == 0) return ENDS_WITH_ROLE;
+    if (strcmp(what, "CLUSTER/ROLE/NAME") == 0) return ENDS_WITH_SECRET;
     if (strstr(what, "INSTANCE")) return ENDS_WITH_INSTANCES;
     return ENDS_WITH_NAME;
 }
@@ -120,7 +129,9 @@ static void add_key_part(struct completion *c, enum key_end end)
     const struct str *job = parts + has_cluster;
     n -= has_cluster;
     if (n == 0) add_roles_of(c, only_role ? "" : "/");
-    if (n > 0 && n < 3 && !only_role) add_jobs(c, job[0], n == 2 ? job[1] : (struct str){ 0 });
+    if (n == 1 && end == ENDS_WITH_SECRET) add_secrets(c, job[0]);
+    if (only_role || end == ENDS_WITH_SECRET) return;
+    if (n > 0 && n < 3) add_jobs(c, job[0], n == 2 ? job[1] : (struct str){ 0 });
     if (n == 3 && end == ENDS_WITH_INSTANCES) add_instances(c, job);
 }
 

@@ -48,7 +48,7 @@ The trusted CAs for https:// URLs of the webhook and of SLA coordinators. Defaul
 Shut down gracefully. Tasks continue to run.
 .TP
 .B SIGHUP
-Reload the tiers, webhook settings, certificates, users and permissions, and reopen the audit log.
+Reload the tiers, webhook settings, keys of secrets, certificates, users and permissions, and reopen the audit log.
 {flags}.SH SEE ALSO
 .BR mesos-local (1),
 .BR recovery-tool (8)

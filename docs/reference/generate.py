@@ -144,7 +144,8 @@ METHODS = """## Methods of the RPC
 """
 SERVICES = [("ReadOnlyScheduler", "Methods that only read", "They need no permission without `-private_reads`."),
             ("AuroraSchedulerManager", "Methods that change jobs",
-             "They need the permission `thrift.AuroraSchedulerManager:METHOD:ROLE:ENVIRONMENT:JOB`."),
+             "They need the permission `thrift.AuroraSchedulerManager:METHOD:ROLE:ENVIRONMENT:JOB`; those for secrets "
+             "need it for the whole role."),
             ("AuroraAdmin", "Methods for operators", "They need the permission `thrift.AuroraAdmin:METHOD`.")]
 
 
