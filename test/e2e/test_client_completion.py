@@ -64,8 +64,11 @@ class Shell:
 class CompletionTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(agents=1))
         cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aurora-completion-"))
+        with open(f"{cls.home}/key", "w", encoding="utf-8") as f:
+            f.write("A" * 43 + "=")
+        cls.cluster = cls.enterClassContext(Cluster(agents=1, flags=[f"-secrets_key_file={cls.home}/key"]))
+        cls.cluster.rpc("setSecret", role="www-data", name="db", value="x")
         with open(f"{ROOT}/docs/examples/hello.json", encoding="utf-8") as f:
             cls.cluster.rpc("createJob", **json.load(f))
         os.mkdir(f"{cls.home}/.aurora")
@@ -103,13 +106,14 @@ class CompletionTest(unittest.TestCase):
         """Completion and the man pages have the same commands: all of Aurora's clients, and a few more."""
         found = {f"aurora {noun} {verb}" for noun in self.offered("aurora ") if noun not in ("status", "completion", "run")
                  for verb in self.offered(f"aurora {noun} ")}
-        found |= {f"aurora_admin {command}" for command in self.offered("aurora_admin ") if command != "replica"}
-        found |= {f"aurora_admin replica {verb}" for verb in self.offered("aurora_admin replica ")}
+        nouns = ("replica", "secret")
+        found |= {f"aurora_admin {command}" for command in self.offered("aurora_admin ") if command not in nouns}
+        found |= {f"aurora_admin {noun} {verb}" for noun in nouns for verb in self.offered(f"aurora_admin {noun} ")}
         pages = f"{self.home}/pages"
         os.mkdir(pages)
         subprocess.run(["/usr/bin/python3", f"{ROOT}/admin/packaging/man.py", os.environ["BUILD"], pages, "2026-01-01"], check=True)
         text = (read(f"{pages}/aurora.1") + read(f"{pages}/aurora_admin.1")).replace("\\", "")
-        self.assertEqual(found, set(re.findall(r"^\.SS (aurora (?!completion)[a-z]+ [a-z-]+|aurora_admin (?:replica )?\w+)", text, re.M)))
+        self.assertEqual(found, set(re.findall(r"^\.SS (aurora (?!completion)[a-z]+ [a-z-]+|aurora_admin (?:replica |secret )?\w+)", text, re.M)))
         recorded = read(f"{ROOT}/test/data/client/01-help.jsonl") + read(f"{ROOT}/test/data/client/20-admin-help.jsonl")
         known = set(re.findall(r'"command":"(aurora [a-z]+ [a-z-]+) --help"', recorded))
         known |= {f"aurora_admin {name}" for name in re.findall(r'"command":"aurora_admin help (\w+)","exit":0', recorded) if name != "help"}
@@ -118,6 +122,7 @@ class CompletionTest(unittest.TestCase):
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {"aurora volume list", "aurora volume delete"} |
+                         {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
                           "export endpoints plan run history revert scale stop start forget".split()} |
                          {f"aurora_admin replica {verb}" for verb in ("list", "add", "remove", "replace")})
@@ -130,6 +135,7 @@ class CompletionTest(unittest.TestCase):
                     "aurora job kill west/www-data/prod/hello/7,": "aurora job kill west/www-data/prod/hello/7,0 ",
                     "aurora job stop west/www-data/prod/hello/": "aurora job stop west/www-data/prod/hello/",
                     "aurora quota get west/": "aurora quota get west/www-data ",
+                    "aurora secret delete west/www-data/": "aurora secret delete west/www-data/db ",
                     "aurora_admin set_quota west ": "aurora_admin set_quota west www-data ",
                     "aurora_admin host_status west --hosts=": "aurora_admin host_status west --hosts=localhost "})
 

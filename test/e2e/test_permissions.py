@@ -23,6 +23,7 @@ from secured import (
 SECRET = "open-sesame"
 PAGES = ["quitquitquit", "abortabortabort", "logconfig", "massfailure"]
 DEPLOYS = ["applyJob", "createJob", "startJobUpdate", "scheduleCronJob", "replaceCronTemplate"]
+OF_ROLES = {"setSecret", "deleteSecret", "listSecrets"}  # a permission for one job is not enough
 JOBS = "thrift.AuroraSchedulerManager"
 
 
@@ -86,7 +87,7 @@ class PermissionsTest(unittest.TestCase):
             other["key"][part] = "test"
             self.assertEqual(self.allowed_methods("ann", other), set())
         self.assertEqual(self.allowed_methods("ann", job("web")),
-                         {m["name"] for m in self.methods if m["service"] == "AuroraSchedulerManager"})
+                         {m["name"] for m in self.methods if m["service"] == "AuroraSchedulerManager"} - OF_ROLES)
 
     def test_each_page_has_its_own_permission(self):
         self.use(users_file({page: f"http:{page}" for page in PAGES}))
@@ -126,7 +127,7 @@ class PermissionsTest(unittest.TestCase):
             args = usual_arguments(m, self.web)
             private = {"exportJob", "exportJobVersion", "planJob", "getJobUpdateDiff", "getJobHistory"}
             denied = [self.ask(user, f"/api/v1/{m['name']}", args)[0] == 403 for user in ("monitor", "ann")]
-            self.assertEqual(denied, [m["name"] in private, False], m["name"])
+            self.assertEqual(denied, [m["name"] in private | OF_ROLES, m["name"] in OF_ROLES], m["name"])
         self.assertEqual([self.ask(user, "/state")[0] for user in ("ann", "bob")], [403, 200])
 
     def test_an_own_job_key_does_not_open_another_job(self):

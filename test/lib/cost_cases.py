@@ -140,6 +140,8 @@ class Requests:
         args = {field: self.usual(node) for field, node in fields_of(METHODS[method]).items()}
         if method == "explain":
             args = {"description": args["description"]}
+        if method == "setSecret":
+            del args["bytes"]
         if method in ("scheduleCronJob", "replaceCronTemplate"):
             args = {field: {**value, "cronSchedule": "1 0 1 1 *"} for field, value in args.items()}
         return self.resized(METHODS[method], args, dimension.path, dimension, n) if dimension else args

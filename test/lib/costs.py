@@ -61,6 +61,8 @@ class MeteredCluster(Cluster):
             self.readings = mmap.mmap(f.fileno(), 0)
 
         s = self.scheduler
+        Path(self.dir, "key").write_text("A" * 43 + "=")
+        s.argv.append(f"-secrets_key_file={self.dir}/key")
         s.env.update(METER_FILE=str(meter), ASAN_OPTIONS=f"hard_rss_limit_mb={memory_mb}:quarantine_size_mb=16")
         cap = [] if self.build.endswith("asan") else ["prlimit", f"--data={memory_mb << 20}"]
         s.argv[:1] = [*cap, f"{self.build}/test/tool_metered"]
@@ -138,6 +140,8 @@ class MeteredCluster(Cluster):
             self.rpc("stopJob", job=job_key)
         if method == "deleteVolume":
             known["volume_id"] = self.prepare_volume(job_key)
+        if method in ("deleteSecret", "listSecrets"):
+            self.rpc("setSecret", **Requests(job_key).arguments("setSecret"))
         if method in NEEDS_UPDATE:
             known["update_id"] = self.prepare_update(method, job_key)
         if "Recovery" in method:

@@ -72,6 +72,8 @@ def usual_arguments(method, description):
     key = description["key"]
     values = {"job": key, "description": description, "config": description, "request": update_request(description),
               "key": {"job": key, "id": "none"}, "query": {"role": key["role"]}, "ownerRole": key["role"]}
+    if "Secret" in method["name"]:
+        values |= {"role": key["role"], "name": "db"}
     if method["name"] in ("applyJob", "planJob"):
         values["request"] = {"description": description}
     if method["name"] == "addInstances":

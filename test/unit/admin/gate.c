@@ -329,8 +329,9 @@ static void test_every_method(void **state)
         struct buf why = { 0 };
         void *args = arena_alloc(&arena, m->idl->args->size);
         bool reads = strcmp(m->idl->service, "ReadOnlyScheduler") == 0;
-        bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0;
-        assert_true(reads || by_job || strcmp(m->idl->service, "AuroraAdmin") == 0);
+        bool by_role = i == API_METHOD_SET_SECRET || i == API_METHOD_DELETE_SECRET;
+        bool by_job = strcmp(m->idl->service, "AuroraSchedulerManager") == 0 && !by_role;
+        assert_true(reads || by_job || by_role || strcmp(m->idl->service, "AuroraAdmin") == 0);
         assert_int_equal(auth_call(NULL, (struct str){ 0 }, m, args, &why), AUTH_ALLOWED);
         assert_int_equal(auth_call(f->auth, (struct str){ 0 }, m, args, &why), reads ? AUTH_ALLOWED : AUTH_LOGIN);
         enum auth_verdict denied = reads ? AUTH_ALLOWED : by_job ? AUTH_NO_JOB : AUTH_DENIED;

@@ -10,7 +10,7 @@
 static void every_method_has_its_row(void **state)
 {
     (void)state;
-    assert_int_equal(API_METHODS, 67);
+    assert_int_equal(API_METHODS, 71);
     assert_int_equal(api_n_methods, API_METHODS);
     for (int i = 0; i < API_METHODS; i++) {
         assert_ptr_equal(method_table[i].idl, &api_methods[i]);
@@ -97,8 +97,9 @@ static void every_path_exists(void **state)
         }
         assert_null(method_job(&method_table[i], args));
         assert_null(method_role(&method_table[i], args).p);
-        /* All of AuroraSchedulerManager's methods are about a job: its role must be permitted. */
-        if (strcmp(method_table[i].idl->service, "AuroraSchedulerManager") == 0) assert_non_null(method_table[i].job);
+        /* All of AuroraSchedulerManager's methods are about either a job or a role, which must be permitted. */
+        if (strcmp(method_table[i].idl->service, "AuroraSchedulerManager") == 0)
+            assert_true(!method_table[i].job != !method_table[i].role);
         arena_release(&a);
     }
 }
