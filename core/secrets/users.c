@@ -103,7 +103,9 @@ static void add_config(struct secret_search *x, const struct api_task_config *ta
     arena_release(&scratch);
 }
 
-/* ---------------- the parts of the image; each function visits one entry, and returns false at the end ---------------- */
+/* ---------------- the parts of the image ---------------- */
+
+/* Each of these functions visits one entry, and returns false if there is none. */
 
 static bool visit_task(const struct sched *s, struct secret_search *x)
 {

@@ -1,4 +1,5 @@
 """`aurora secret`: tasks get the values, nothing else shows them, and they outlive what the scheduler's state does."""
+
 import base64
 import hashlib
 import json
@@ -52,8 +53,14 @@ class SecretsTest(TaskClientTest):
         return {s["name"]: s for s in json.loads(self.aurora("secret", "list", self.ROLE, "--json").stdout)["secrets"]}
 
     def admin(self, *words, status=0):
-        done = subprocess.run([f"{self.c.build}/aurora_admin", *words], env=self.client_env(), capture_output=True,
-                              text=True, timeout=DEADLINE_S, check=False)
+        done = subprocess.run(
+            [f"{self.c.build}/aurora_admin", *words],
+            env=self.client_env(),
+            capture_output=True,
+            text=True,
+            timeout=DEADLINE_S,
+            check=False,
+        )
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout + done.stderr
 
@@ -64,11 +71,16 @@ class SecretsTest(TaskClientTest):
         def outputs():
             ids = [t["assignedTask"]["taskId"] for t in self.c.tasks(jobName=job, statuses=["RUNNING"])]
             return b"".join(self.c.scheduler.get(f"/api/v1/output?task={i}&file=stdout") for i in ids).decode()
+
         wait_until(lambda: hashlib.sha256(value).hexdigest() in outputs(), DEADLINE_S, what=f"{job} has {value[:40]}")
 
     def wait_reason(self, job, text):
-        wait_until(lambda: text in self.aurora("job", "status", f"{self.ROLE}/prod/{job}").stdout.decode(), DEADLINE_S,
-                   pause=0.2, what=text)
+        wait_until(
+            lambda: text in self.aurora("job", "status", f"{self.ROLE}/prod/{job}").stdout.decode(),
+            DEADLINE_S,
+            pause=0.2,
+            what=text,
+        )
 
     def check_value(self, job, secret, value=VALUE):
         self.use(job, secret)
@@ -77,7 +89,9 @@ class SecretsTest(TaskClientTest):
     def start_group(self):
         self.c = self.enterContext(keyed_cluster(schedulers=3))
         self.c.start()
-        wait_until(lambda: self.c.scheduler.replica()["features"], DEADLINE_S, what="the group has agreed on its features")
+        wait_until(
+            lambda: self.c.scheduler.replica()["features"], DEADLINE_S, what="the group has agreed on its features"
+        )
         return self.c
 
     def give_keys(self, scheduler, *keys):
@@ -88,8 +102,11 @@ class SecretsTest(TaskClientTest):
 
     def assert_no_file_has_a_value(self):
         """The replicated logs, backups, process logs and audit log. Agents keep what their tasks get."""
-        paths = [p for p in pathlib.Path(self.c.dir).rglob("*")
-                 if p.is_file() and not p.relative_to(self.c.dir).parts[0].startswith(("mesos", "input", "secrets"))]
+        paths = [
+            p
+            for p in pathlib.Path(self.c.dir).rglob("*")
+            if p.is_file() and not p.relative_to(self.c.dir).parts[0].startswith(("mesos", "input", "secrets"))
+        ]
         self.assertIn("data.mdb", [p.name for p in paths])
         for path in paths:
             content = path.read_bytes()
@@ -114,8 +131,10 @@ class OneSchedulerTest(SecretsTest):
         self.wait_value("db", VALUE)
         self.c.wait_statuses(["RUNNING"] * 3, jobName="db")
         self.assertNotIn(b"older value", self.aurora("job", "status", job).stdout)
-        self.assertRegex(self.aurora("secret", "list").stdout.decode(),
-                         r"www-data/db +\d{4}-\S+ \S+ +UNSECURE +[0-9a-f]{8} +prod/db\n")
+        self.assertRegex(
+            self.aurora("secret", "list").stdout.decode(),
+            r"www-data/db +\d{4}-\S+ \S+ +UNSECURE +[0-9a-f]{8} +prod/db\n",
+        )
 
         self.set("db", b"second")
         self.assertIn(b"Instances 0-2 have an older value of db.", self.aurora("job", "status", job).stdout)
@@ -137,14 +156,21 @@ class OneSchedulerTest(SecretsTest):
 
     def test_a_template_gets_it(self):
         self.set("page")
-        self.deploy("page", "sha256sum page; exec sleep 999", files={"page": {"text": "%secret:page%", "template": True}})
+        self.deploy(
+            "page", "sha256sum page; exec sleep 999", files={"page": {"text": "%secret:page%", "template": True}}
+        )
         self.wait_value("page", VALUE)
         self.assertEqual([j["name"] for j in self.listed()["page"]["jobs"]], ["page"])
 
     def test_values_are_read_like_files(self):
-        cases = {"echo": (b"a b \n", b"a b "), "two-lines": (b"a\n\n", b"a\n"), "latin1": (b"\xe4\xff\x01", b"\xe4\xff\x01"),
-                 "notepad": ("\ufeffé\r\n".encode(), "é".encode()), "powershell": ("é\r\n".encode("utf-16"), "é".encode()),
-                 "full": (b"x" * 16384 + b"\n", b"x" * 16384)}
+        cases = {
+            "echo": (b"a b \n", b"a b "),
+            "two-lines": (b"a\n\n", b"a\n"),
+            "latin1": (b"\xe4\xff\x01", b"\xe4\xff\x01"),
+            "notepad": ("\ufeffé\r\n".encode(), "é".encode()),
+            "powershell": ("é\r\n".encode("utf-16"), "é".encode()),
+            "full": (b"x" * 16384 + b"\n", b"x" * 16384),
+        }
         for name, (given, _) in cases.items():
             pathlib.Path(self.c.dir, "input").write_bytes(given)
             self.aurora("secret", "set", f"{self.ROLE}/{name}", "--file", "input")
@@ -158,12 +184,21 @@ class OneSchedulerTest(SecretsTest):
     def test_unusable_values_change_nothing(self):
         self.set("kept")
         before = self.listed()["kept"]
-        for value, status, reason in ((b"", 10, b"is empty"), (b"\r\n", 10, b"is empty"), (b"a\0b", 10, b"NUL byte"),
-                                      (b"x" * 16385, 10, b"too large"), (b"x" * 70000, 6, b"too large")):
+        for value, status, reason in (
+            (b"", 10, b"is empty"),
+            (b"\r\n", 10, b"is empty"),
+            (b"a\0b", 10, b"NUL byte"),
+            (b"x" * 16385, 10, b"too large"),
+            (b"x" * 70000, 6, b"too large"),
+        ):
             self.assertIn(reason, self.set("kept", value, status=status).stderr)
         self.aurora("secret", "set", "www-data/kept", "--file", "absent", status=6)
-        self.assertEqual(self.c.scheduler.request("POST", "/api/v1/setSecret?dryRun", json.dumps(
-            {"role": self.ROLE, "name": "kept", "value": "other"}))[0], 200)
+        self.assertEqual(
+            self.c.scheduler.request(
+                "POST", "/api/v1/setSecret?dryRun", json.dumps({"role": self.ROLE, "name": "kept", "value": "other"})
+            )[0],
+            200,
+        )
         self.assertEqual(self.listed()["kept"], before)
 
     def test_a_file_wins(self):
@@ -218,7 +253,9 @@ class OneSchedulerTest(SecretsTest):
     def test_on_the_way(self):
         """To the client, 0.0.0.0 is another machine. Linux connects it to this one."""
         port = self.c.scheduler.http_port
-        self.assertIn(b"plain HTTP", self.aurora("secret", "set", f"http://0.0.0.0:{port}/www-data/way", stdin=VALUE).stderr)
+        self.assertIn(
+            b"plain HTTP", self.aurora("secret", "set", f"http://0.0.0.0:{port}/www-data/way", stdin=VALUE).stderr
+        )
 
         ca = Authority(self.c.dir)
         plain, requests = recording_server(self, 401)
@@ -232,6 +269,7 @@ class OneSchedulerTest(SecretsTest):
         def post(value):
             body = json.dumps({"role": self.ROLE, "name": "retried", "value": value})
             return self.c.scheduler.request("POST", "/api/v1/setSecret", body, {"Idempotency-Key": "retried"})[0]
+
         self.assertEqual(post(MARK), 200)
         first = self.listed()["retried"]
         self.assertEqual((post(MARK), post("another")), (200, 400))
@@ -239,23 +277,47 @@ class OneSchedulerTest(SecretsTest):
 
     def test_nothing_shows_a_value(self):
         s = self.c.scheduler
-        seen = [self.aurora("secret", "set", "-v", "www-data/hidden", stdin=VALUE).stderr,
-                self.aurora("secret", "set", f"www-data/hidden={MARK}", status=2).stderr]
+        seen = [
+            self.aurora("secret", "set", "-v", "www-data/hidden", stdin=VALUE).stderr,
+            self.aurora("secret", "set", f"www-data/hidden={MARK}", status=2).stderr,
+            self.aurora("secret", "set", "www-data/hidden", MARK, status=2).stderr,
+            self.aurora("secret", "set", "www-data/hidden", f"--value={MARK}", status=2).stderr,
+        ]
         self.check_value("hidden", "hidden")
 
         whole = {"role": self.ROLE, "name": "hidden", "value": MARK}
-        wrong = [json.dumps(whole)[:-2], f"value={MARK}", *map(json.dumps, (
-            whole | {"value": [MARK]}, whole | {"value": MARK * 6000}, whole | {"value": MARK + "\0"}, whole | {"bytes": "eA=="},
-            whole | {"bytes": MARK}, whole | {"name": "../x"}, {"role": self.ROLE, "name": "hidden"}, {"value": MARK}))]
+        wrong = [
+            json.dumps(whole)[:-2],
+            f"value={MARK}",
+            *map(
+                json.dumps,
+                (
+                    whole | {"value": [MARK]},
+                    whole | {"value": MARK * 6000},
+                    whole | {"value": MARK + "\0"},
+                    whole | {"bytes": "eA=="},
+                    whole | {"bytes": MARK},
+                    whole | {"name": "../x"},
+                    {"role": self.ROLE, "name": "hidden"},
+                    {"value": MARK},
+                ),
+            ),
+        ]
         for api in ("api/v1", "apibeta"):
             for body in wrong:
                 seen.append(s.request("POST", f"/{api}/setSecret", body)[2])
                 self.assertNotIn(b'"OK"', seen[-1], body[:100])
-        seen += [s.request(method, f"/api/v1/setSecret?role=www-data&name=hidden&value={MARK}")[2] for method in ("GET", "POST")]
+        seen += [
+            s.request(method, f"/api/v1/setSecret?role=www-data&name=hidden&value={MARK}")[2]
+            for method in ("GET", "POST")
+        ]
 
         self.c.rpc("performBackup")
-        seen += [self.aurora("secret", "list", "--json").stdout, self.aurora("job", "status", "www-data", "--json").stdout,
-                 *(s.get(path) for path in ("/vars", "/metrics", "/state", "/api/v1/cluster"))]
+        seen += [
+            self.aurora("secret", "list", "--json").stdout,
+            self.aurora("job", "status", "www-data", "--json").stdout,
+            *(s.get(path) for path in ("/vars", "/metrics", "/state", "/api/v1/cluster")),
+        ]
         for text in seen:
             self.assertNotIn(MARK.encode(), text)
         audit = pathlib.Path(self.c.dir, "audit")
@@ -268,13 +330,17 @@ class PermissionsTest(SecretsTest):
     def test_each_role_has_its_own(self):
         self.c = self.enterContext(keyed_cluster(simulate=True))
         more = USERS.replace("[roles]", "setter = pw-setter, setter\nprod = pw-prod, prod\n[roles]")
-        more += "setter = thrift.AuroraSchedulerManager:setSecret:www\nprod = thrift.AuroraSchedulerManager:*:www:prod\n"
+        more += (
+            "setter = thrift.AuroraSchedulerManager:setSecret:www\nprod = thrift.AuroraSchedulerManager:*:www:prod\n"
+        )
         require_logins(self.c, "-private_reads=true", users=more)
         self.c.start()
 
         def allowed(method, **args):
-            statuses = {user: self.c.scheduler.request("POST", f"/api/v1/{method}?dryRun", json.dumps(args), login(user))[0]
-                        for user in (None, "root", "owner", "setter", "prod", "reader", "deployer", "stranger")}
+            statuses = {
+                user: self.c.scheduler.request("POST", f"/api/v1/{method}?dryRun", json.dumps(args), login(user))[0]
+                for user in (None, "root", "owner", "setter", "prod", "reader", "deployer", "stranger")
+            }
             self.assertEqual(statuses.pop(None), 401)
             self.assertLessEqual(set(statuses.values()), {200, 403})
             return [user for user, status in statuses.items() if status == 200]
@@ -321,8 +387,10 @@ class SurvivalTest(SecretsTest):
         self.give_keys(c.scheduler, key)
         self.wait_value("before", VALUE)
         self.check_value("after", "after")
-        self.assertEqual({name: s["changedMs"] for name, s in self.listed().items()},
-                         {name: s["changedMs"] for name, s in before.items()})
+        self.assertEqual(
+            {name: s["changedMs"] for name, s in self.listed().items()},
+            {name: s["changedMs"] for name, s in before.items()},
+        )
         self.assert_no_file_has_a_value()
 
     def test_a_leader_without_the_flag_loses_nothing(self):
@@ -375,8 +443,12 @@ class SurvivalTest(SecretsTest):
 
         s.stop()
         shutil.rmtree(f"{c.dir}/log")
-        imported = subprocess.run([s.argv[0], "log", "import", f"--path={c.dir}/log", "--quorum=1", f"--backup={backup}"],
-                                  capture_output=True, text=True, check=True)
+        imported = subprocess.run(
+            [s.argv[0], "log", "import", f"--path={c.dir}/log", "--quorum=1", f"--backup={backup}"],
+            capture_output=True,
+            text=True,
+            check=True,
+        )
         self.assertIn(said, imported.stderr)
         s.start()
         self.check_value("imported", "db")

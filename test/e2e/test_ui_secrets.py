@@ -1,4 +1,5 @@
 """The page of stored secrets: its buttons do what their commands do, and it shows no value."""
+
 import hashlib
 import os
 import pathlib
@@ -25,7 +26,9 @@ class SecretsPageTest(unittest.TestCase):
         self.axe = axe_source(f"{self.c.build}/axe-core")
 
     def look(self, picture):
-        self.assertNotRegex(self.browser.js("return document.documentElement.outerHTML"), "correct-horse|UNSECURE|undefined")
+        self.assertNotRegex(
+            self.browser.js("return document.documentElement.outerHTML"), "correct-horse|UNSECURE|undefined"
+        )
         self.assertEqual(violations(self.browser, self.axe), [])
         for width in (320, 800, 1440):
             self.browser.size(width)
@@ -34,9 +37,13 @@ class SecretsPageTest(unittest.TestCase):
                 self.browser.screenshot(f"{self.c.build}/screenshots/secrets-{picture}-{width}.png")
 
     def run_command_of_dialog(self):
-        pathlib.Path(self.c.dir, "clusters.json").write_text(f'[{{"name": "test", "scheduler_uri": "{self.browser.base}"}}]')
+        pathlib.Path(self.c.dir, "clusters.json").write_text(
+            f'[{{"name": "test", "scheduler_uri": "{self.browser.base}"}}]'
+        )
         env = {"PATH": f"{self.c.build}:/usr/bin:/bin", "AURORA_CONFIG_ROOT": self.c.dir}
-        subprocess.run(["sh", "-c", self.browser.find("dialog code.cli").text], env=env, input=b"x", timeout=60, check=True)
+        subprocess.run(
+            ["sh", "-c", self.browser.find("dialog code.cli").text], env=env, input=b"x", timeout=60, check=True
+        )
 
     def stored(self):
         return {s["name"]: s["changedMs"] for s in self.c.rpc("listSecrets")["result"]["secretsResult"]["secrets"]}
@@ -44,7 +51,9 @@ class SecretsPageTest(unittest.TestCase):
     def wait_value(self):
         task = wait_until(lambda: self.c.tasks(statuses=["RUNNING"]), 60)[0]["assignedTask"]["taskId"]
         digest = hashlib.sha256(VALUE.encode()).hexdigest().encode()
-        wait_until(lambda: digest in self.c.scheduler.get(f"/api/v1/output?task={task}&file=stdout"), 60, what="the value")
+        wait_until(
+            lambda: digest in self.c.scheduler.get(f"/api/v1/output?task={task}&file=stdout"), 60, what="the value"
+        )
 
     def test_set_replace_and_delete(self):
         b = self.browser
@@ -63,7 +72,9 @@ class SecretsPageTest(unittest.TestCase):
         b.wait("1 stored secret, 0 in use")
         self.assertTrue(all("400" in line for line in b.errors()))
 
-        self.c.rpc("applyJob", job="www/prod/web", secrets={"A": "db"}, command='printf %s "$A" | sha256sum; exec sleep 999')
+        self.c.rpc(
+            "applyJob", job="www/prod/web", secrets={"A": "db"}, command='printf %s "$A" | sha256sum; exec sleep 999'
+        )
         self.wait_value()
         self.c.rpc("setSecret", role="www", name="unused-" + "long" * 30, value="x")
         b.open(PAGE, "2 stored secrets, 1 in use")

@@ -75,6 +75,7 @@ const struct verb secret_set = {
                    "until they restart.",
     .options = set_options,
     .run = set,
+    .hint_for_unknown = "The value is no argument: type it at the prompt, or use standard input or --file.",
 };
 
 /* ---- list ---- */

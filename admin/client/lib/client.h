@@ -35,6 +35,7 @@ struct verb {
     const char *description; /* more for --help and the man page; NULL: none */
     const struct option *options;
     enum status (*run)(void);
+    const char *hint_for_unknown; /* printed in place of an unknown argument, which may be a secret; NULL: none */
 };
 
 /* The options that every verb has, and what belongs to the whole process. */

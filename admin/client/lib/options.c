@@ -166,6 +166,12 @@ struct reading {
     bool wants_help;
 };
 
+static enum status reject_unknown(const struct verb *v, const char *word)
+{
+    if (v->hint_for_unknown) return usage_error(v, "unrecognized arguments. %s", v->hint_for_unknown);
+    return usage_error(v, "unrecognized arguments: %s", word);
+}
+
 /* aurora_admin has STATUS_USAGE only for unknown options and choices. */
 static enum status argument_status(void)
 {
@@ -240,7 +246,7 @@ static enum status long_option(struct reading *r, const char *text)
     else if (s.n_similar)
         st = usage_error(r->verb, "ambiguous option: %s could match %s", text, buf_cstr(&s.candidates));
     else
-        st = usage_error(r->verb, "unrecognized arguments: %s", text);
+        st = reject_unknown(r->verb, text);
     buf_release(&s.candidates);
     return st;
 }
@@ -254,7 +260,7 @@ static enum status short_options(struct reading *r, const char *text)
             continue;
         }
         const struct option *o = find_letter(r->verb, *p);
-        if (!o) return usage_error(r->verb, "unrecognized arguments: %s", text);
+        if (!o) return reject_unknown(r->verb, text);
         bool is_last = o->kind != OPTION_FLAG;
         enum status st = use_option(r, o, is_last && p[1] ? p + 1 + (p[1] == '=') : NULL);
         if (st || is_last) return st;
@@ -282,7 +288,7 @@ static enum status set_arguments(struct reading *r)
         while (take-- && !st) st = set_value(l.v[i], r->arguments.v[at++]);
     }
     if (!st && more) {
-        usage_error(r->verb, "unrecognized arguments: %s", r->arguments.v[at]);
+        reject_unknown(r->verb, r->arguments.v[at]);
         st = argument_status();
     }
     free(l.v);

@@ -54,7 +54,10 @@ export function SetSecret({ cluster, role, name = "", stored, onNotes, onClose }
             steps={[
                 old && ["stopping", <b key="what">This replaces the present value, which can't be brought back.</b>],
                 ["done", "The value is stored encrypted, and is never shown again."],
-                old?.jobs.length && ["waiting", `Running tasks of ${usersText(old)} keep the old value until they restart.`],
+                old?.jobs.length && [
+                    "waiting",
+                    `Running tasks of ${usersText(old)} keep the old value until they restart.`,
+                ],
                 isExposed() && ["lost", "This page uses plain HTTP, so others on the network can read the value."],
             ]}
             command={`aurora secret set ${secretArgument(cluster, path)}`}

@@ -17,7 +17,8 @@ function answerOf(all: Secrets | null) {
     if (!all) return "\u00a0";
     const { secrets, keyId } = all;
     const unreadable = secrets.filter((secret) => !secret.readable).length;
-    if (unreadable) return <b>The leader can't decrypt {`${number(unreadable)} of ${count(secrets.length, "secret")}`}.</b>;
+    const share = `${number(unreadable)} of ${count(secrets.length, "secret")}`;
+    if (unreadable) return <b>The leader can't decrypt {share}.</b>;
     if (!keyId) return "Stored secrets are off.";
     if (!secrets.length) return "No secret is stored.";
 
@@ -136,8 +137,8 @@ function Advice({ all: { secrets, keyId } }: { all: Secrets }) {
         return (
             <Panel>
                 <Note icon="failed" title={keyId ? "A key is missing" : "The leading scheduler has no key"}>
-                    New tasks that use these secrets stay pending. Nothing is lost: give the schedulers the key with{" "}
-                    <code>-secrets_key_file</code>.
+                    New tasks that use these secrets stay pending. Nothing is lost: give the schedulers the key
+                    with <code>-secrets_key_file</code>.
                 </Note>
             </Panel>
         );
