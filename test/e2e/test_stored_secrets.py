@@ -35,7 +35,8 @@ def key_file(scheduler):
 
 def keyed_cluster(*flags, **options):
     """Not started yet. Each scheduler has a file of its own with the key c.key."""
-    c = Cluster(start=False, flags=["-vlog=FINEST", *flags], master_flags=["--allocation-interval=100ms"], **options)
+    quick = [] if os.environ.get("TEST_MESOS_BIN") else ["--allocation-interval=100ms"]
+    c = Cluster(start=False, flags=["-vlog=FINEST", *flags], master_flags=quick, **options)
     c.key = new_key()
     for s in c.schedulers:
         key_file(s).write_text(f"{c.key}\n")
@@ -424,7 +425,8 @@ class SurvivalTest(SecretsTest):
         s = c.scheduler
         self.set("db")
         task = self.deploy("unwanted")
-        said = f"only the ciphertext of 1 stored secret, and no key. Decrypting needs the key {self.listed()['db']['keyId']}"
+        key_id = self.listed()["db"]["keyId"]
+        said = f"only the ciphertext of 1 stored secret, and no key. Decrypting needs the key {key_id}"
         self.assertIn(said, self.admin("scheduler_backup_now"))
         backup = max(pathlib.Path(c.dir, "backups").glob("scheduler-backup-*"))
         self.set("db", b"later")
