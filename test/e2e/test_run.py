@@ -1,5 +1,6 @@
 """docs/examples/run.py and run_ha.py, which are `make run` and `make run-ha`, ended by Ctrl-C as on a terminal."""
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -67,7 +68,9 @@ class RunTest(unittest.TestCase):
         self.assertEqual(re.findall(r"^  \S+ \S+  ([A-Z]+) +www-data-prod-hello-0-", first, re.M),
                          ["PENDING", "ASSIGNED", "STARTING", "RUNNING"])
         self.assertRegex(first, r"Its own output:\n  hello number 1 from ")
+        key = pathlib.Path(self.build, "run/secrets.key").read_bytes()
         second = self.run_once()
+        self.assertEqual(pathlib.Path(self.build, "run/secrets.key").read_bytes(), key)
         self.assertIn("The job is still there from the last run.", second)
         self.assertEqual(re.findall(r"^  \S+ \S+  ([A-Z]+) +www-data-prod-hello-0-", second, re.M),
                          ["PENDING", "ASSIGNED", "STARTING", "RUNNING", "LOST"] + ["PENDING", "ASSIGNED", "STARTING", "RUNNING"])
