@@ -57,7 +57,9 @@ static void encrypt_next_batch(const struct secret_keys *keys, const struct stor
     in->encrypted = batch;
     ev->command.secrets = in;
 
-    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(store, e));) {
+    struct stored_secrets all = store_secrets(store, (struct str){ 0 });
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_stored_secret *e = all.v[i];
         const struct secret_key *key = secret_keys_find(keys, e->key_id);
         struct str value;
         if (key == &keys->v[0]) continue;

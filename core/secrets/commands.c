@@ -36,12 +36,11 @@ static void record_secret(struct sched *s, struct api_stored_secret secret)
 static bool has_room_for_another(struct command *c, struct str role)
 {
     const struct store *store = c->s->store;
-    if (store_secret_count(store) >= LIMIT_STORED_SECRETS)
+    if (store_secrets(store, (struct str){ 0 }).n >= LIMIT_STORED_SECRETS)
         return REJECT(c, "The cluster can have at most %d stored secrets.", LIMIT_STORED_SECRETS);
-
-    uint32_t n = 0;
-    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(store, e));) n += str_eq(e->role, role);
-    return n < LIMIT_ROLE_SECRETS || REJECT(c, "A role can have at most %d stored secrets.", LIMIT_ROLE_SECRETS);
+    if (store_secrets(store, role).n >= LIMIT_ROLE_SECRETS)
+        return REJECT(c, "A role can have at most %d stored secrets.", LIMIT_ROLE_SECRETS);
+    return true;
 }
 
 void cmd_set_secret(struct command *c)
@@ -79,26 +78,14 @@ void cmd_set_secret(struct command *c)
 
 /* ---------------- listSecrets ---------------- */
 
-struct listing {
-    struct secret_search search; /* first member */
-    struct str key_id;
-};
-
 static void finish_listing(struct command *c, struct batched_read *read)
 {
-    const struct listing *l = (struct listing *)read;
+    const struct secret_search *x = (struct secret_search *)read;
     struct api_secrets_result *r = ARENA_NEW(c->a, struct api_secrets_result);
-    THRIFT_SET(r, secrets, l->search.secrets);
-    r->n_secrets = l->search.n_secrets;
-    r->key_id = l->key_id;
+    THRIFT_SET(r, secrets, x->secrets);
+    r->n_secrets = x->n_secrets;
+    if (x->n_keys) r->key_id = x->key_ids[0];
     command_result(c)->secrets_result = r;
-}
-
-static bool has_key(const struct secret_input *in, struct str id)
-{
-    for (uint32_t i = 0; in && i < in->n_keys; i++)
-        if (str_eq(in->key_ids[i], id)) return true;
-    return false;
 }
 
 void cmd_list_secrets(struct command *c)
@@ -108,11 +95,10 @@ void cmd_list_secrets(struct command *c)
     const struct secret_input *in = c->ev->command.secrets;
     if (!command_ready(c)) return;
 
-    struct listing *l = xcalloc(1, sizeof(*l));
-    struct secret_search *x = &l->search;
-    secret_search_init(x, c->s->store, args->role, (struct str){ 0 });
-    for (uint32_t i = 0; i < x->n_secrets; i++) THRIFT_SET(&x->secrets[i], readable, has_key(in, x->secrets[i].key_id));
-    if (in) l->key_id = arena_str(&x->read.arena, in->key_ids[0]);
+    struct secret_search *x = xcalloc(1, sizeof(*x));
+    secret_search_init(x, c->s->store, store_secrets(c->s->store, args->role));
+    for (; in && x->n_keys < in->n_keys; x->n_keys++)
+        x->key_ids[x->n_keys] = arena_str(&x->read.arena, in->key_ids[x->n_keys]);
     batched_read_start(c, &x->read, &kind);
 }
 
@@ -157,7 +143,8 @@ void cmd_delete_secret(struct command *c)
     static const struct batched_read_kind kind = { secret_search_continue, finish_deletion };
     const struct api_delete_secret_args *args = c->args;
     if (!names_ok(c, args->role, args->name) || !command_ready(c)) return;
-    if (!store_secret(c->s->store, args->role, args->name)) {
+    const struct api_stored_secret *stored = store_secret(c->s->store, args->role, args->name);
+    if (!stored) {
         REJECT(c, "Secret %s/%s is not stored.", args->role.p, args->name.p);
         return;
     }
@@ -165,7 +152,7 @@ void cmd_delete_secret(struct command *c)
     struct deletion *d = xcalloc(1, sizeof(*d));
     d->is_forced = args->force;
     d->is_dry = c->ev->command.options.dry_run;
-    secret_search_init(&d->search, c->s->store, args->role, args->name);
+    secret_search_init(&d->search, c->s->store, (struct stored_secrets){ &stored, 1 });
     batched_read_start(c, &d->search.read, &kind);
 }
 

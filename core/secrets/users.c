@@ -1,15 +1,10 @@
 #include "core/secrets/users.h"
 
-#include "core/base/limits.h"
 #include "core/launch/plan.h"
 #include "core/record/record.h"
-#include "core/store/secret_records.h"
-#include "core/thrift/job_key.h"
-
-#include <assert.h>
 
 /* The unit of work is a look at one task. */
-enum { BATCH_WORK = LIMIT_READ_TASK_LOOKS / 4, PLAN_WORK = 20, PLAN_BYTES_PER_WORK = 50 };
+enum { BATCH_WORK = 2 * LIMIT_READ_ROWS, SECRET_WORK = 4, PLAN_WORK = 20, PLAN_BYTES_PER_WORK = 4 };
 
 static int by_name(const void *a, const void *b)
 {
@@ -25,36 +20,14 @@ static int by_job(const void *a, const void *b)
     return order ? order : str_cmp(x->name, y->name);
 }
 
-static bool is_selected(const struct api_stored_secret *stored, struct str role, struct str name)
+void secret_search_init(struct secret_search *x, const struct store *store, struct stored_secrets wanted)
 {
-    return (!role.p || str_eq(stored->role, role)) && (!name.p || str_eq(stored->name, name));
-}
-
-void secret_search_init(struct secret_search *x, const struct store *store, struct str role, struct str name)
-{
+    if (!wanted.n) return;
     struct arena *a = &x->read.arena;
-    x->role = arena_str(a, role);
-    x->read.image =
-        image_open(store, IMAGE_SECRETS | IMAGE_TASKS | IMAGE_CRON_JOBS | IMAGE_JOB_RECORDS | IMAGE_UPDATES);
-
-    uint32_t n = 0, at = 0;
-    const struct record_row *row;
-    while ((row = image_next_row(x->read.image, IMAGE_SECRETS, &at))) n += is_selected(row->value, role, name);
-    x->secrets = ARENA_ARRAY(a, struct api_secret_summary, n);
-
-    for (at = 0; (row = image_next_row(x->read.image, IMAGE_SECRETS, &at));) {
-        const struct api_stored_secret *stored = row->value;
-        if (!is_selected(stored, role, name)) continue;
-        x->secrets[x->n_secrets++] = (struct api_secret_summary){ .role = arena_str(a, stored->role),
-                                                                  .name = arena_str(a, stored->name),
-                                                                  .has_changed_ms = true,
-                                                                  .changed_ms = stored->changed_ms,
-                                                                  .user = arena_str(a, stored->user),
-                                                                  .key_id = arena_str(a, stored->key_id),
-                                                                  .has_jobs = true };
-    }
-    assert(x->n_secrets == n);
-    if (n) qsort(x->secrets, n, sizeof(*x->secrets), by_name);
+    size_t bytes = wanted.n * sizeof(void *);
+    x->wanted = (struct stored_secrets){ memcpy(arena_alloc_unset(a, bytes), wanted.v, bytes), wanted.n };
+    x->secrets = ARENA_ARRAY(a, struct api_secret_summary, wanted.n);
+    x->read.image = image_open(store, IMAGE_TASKS | IMAGE_CRON_JOBS | IMAGE_JOB_RECORDS | IMAGE_UPDATES);
 }
 
 /* ---------------- from a config to its secrets ---------------- */
@@ -65,7 +38,7 @@ static void add_job(struct secret_search *x, struct api_secret_summary *secret, 
     struct arena *a = &x->read.arena;
     uint32_t n = secret->n_jobs, at = 0;
     while (at < n && by_job(&secret->jobs[at], job) < 0) at++;
-    x->work += 1 + at / 8;
+    x->work += SECRET_WORK + at / 2;
     if (at < n && by_job(&secret->jobs[at], job) == 0) return;
 
     if (n == LIMIT_SECRET_JOBS) {
@@ -84,7 +57,9 @@ static void add_job(struct secret_search *x, struct api_secret_summary *secret, 
 
 static bool may_use_secrets(const struct secret_search *x, const struct api_task_config *task)
 {
-    return task && job_key_valid(task->job) && (!x->role.p || str_eq(task->job->role, x->role));
+    if (!task || !task->job || !task->job->environment.p || !task->job->name.p) return false;
+    struct str first = x->secrets[0].role, last = x->secrets[x->n_secrets - 1].role;
+    return str_cmp(first, task->job->role) <= 0 && str_cmp(task->job->role, last) <= 0;
 }
 
 static void add_config(struct secret_search *x, const struct api_task_config *task)
@@ -106,6 +81,26 @@ static void add_config(struct secret_search *x, const struct api_task_config *ta
 /* ---------------- the parts of the image ---------------- */
 
 /* Each of these functions visits one entry, and returns false if there is none. */
+
+static bool visit_secret(const struct sched *s, struct secret_search *x)
+{
+    (void)s;
+    if (x->n_secrets == x->wanted.n) return false;
+    const struct api_stored_secret *stored = x->wanted.v[x->n_secrets];
+    struct api_secret_summary *out = &x->secrets[x->n_secrets++];
+    struct arena *a = &x->read.arena;
+    *out = (struct api_secret_summary){ .role = arena_str(a, stored->role),
+                                        .name = arena_str(a, stored->name),
+                                        .has_changed_ms = true,
+                                        .changed_ms = stored->changed_ms,
+                                        .user = arena_str(a, stored->user),
+                                        .key_id = arena_str(a, stored->key_id),
+                                        .has_readable = true,
+                                        .has_jobs = true };
+    for (uint32_t i = 0; i < x->n_keys; i++) out->readable |= str_eq(x->key_ids[i], stored->key_id);
+    x->work += SECRET_WORK;
+    return true;
+}
 
 static bool visit_task(const struct sched *s, struct secret_search *x)
 {
@@ -158,10 +153,11 @@ static bool visit_update(const struct sched *s, struct secret_search *x)
 
 bool secret_search_continue(struct sched *s, struct batched_read *read)
 {
-    static bool (*const stages[])(const struct sched *s, struct secret_search *x) = { visit_task, visit_cron_job,
-                                                                                      visit_record, visit_update };
+    static bool (*const stages[])(const struct sched *s, struct secret_search *x) = { visit_secret, visit_task,
+                                                                                      visit_cron_job, visit_record,
+                                                                                      visit_update };
     struct secret_search *x = (struct secret_search *)read;
-    if (!x->n_secrets) return false;
+    if (!x->wanted.n) return false;
 
     for (x->work = 0; x->work < BATCH_WORK; x->work++) {
         if (stages[x->stage](s, x)) continue;

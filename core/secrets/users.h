@@ -4,24 +4,27 @@
 #ifndef AURORA_CORE_SECRETS_USERS_H
 #define AURORA_CORE_SECRETS_USERS_H
 
+#include "core/base/limits.h"
 #include "core/sched/read.h"
+#include "core/store/secret_records.h"
 
 enum { SEEN_CONFIGS = 251 };
 
 /* The first member of the caller's struct, which is malloc'ed and zeroed: see batched_read_start(). */
 struct secret_search {
     struct batched_read read;
-    struct api_secret_summary *secrets; /* sorted, in read.arena; `readable` is left to the caller */
+    struct str key_ids[LIMIT_SECRET_KEYS]; /* set by the caller, for `readable` */
+    uint32_t n_keys;
+    struct api_secret_summary *secrets; /* the result, in read.arena */
     uint32_t n_secrets;
 
-    struct str role;
-    uint32_t stage, at; /* the part of the image, and the place in it */
-    size_t work;        /* of this batch */
+    struct stored_secrets wanted; /* the image keeps them */
+    uint32_t stage, at;           /* the part of the image, and the place in it */
+    size_t work;                  /* of this batch */
     const struct config *seen[SEEN_CONFIGS];
 };
 
-/* Selects the secrets. An unset role or name means all. */
-void secret_search_init(struct secret_search *x, const struct store *store, struct str role, struct str name);
+void secret_search_init(struct secret_search *x, const struct store *store, struct stored_secrets wanted);
 /* For batched_read_kind.next_batch. */
 bool secret_search_continue(struct sched *s, struct batched_read *read);
 

@@ -5,13 +5,19 @@
 
 #include "core/store/store.h"
 
-/* Results are valid until the next change of that secret. NULL: there is none. */
+/* Sorted by role and name. */
+struct stored_secrets {
+    const struct api_stored_secret *const *v;
+    uint32_t n;
+};
+
+/* Those of a role, or all if it is unset. The array is valid until any secret changes. */
+struct stored_secrets store_secrets(const struct store *s, struct str role);
+/* Valid until that secret changes. NULL: there is none. */
 const struct api_stored_secret *store_secret(const struct store *s, struct str role, struct str name);
-/* The secret that was first stored after `previous`, or the first of all for NULL. */
-const struct api_stored_secret *store_next_secret(const struct store *s, const struct api_stored_secret *previous);
-uint32_t store_secret_count(const struct store *s);
 
 /* For store_apply(). A record without ciphertext is a removal. */
 int store_apply_secret(struct store *s, const struct api_stored_secret *secret);
+void store_clear_secrets(struct store *s);
 
 #endif

@@ -64,7 +64,7 @@ void store_reset(struct store *s)
     record_clear(s, &s->maintenance);
     record_clear(s, &s->answers);
     record_clear(s, &s->job_versions);
-    record_clear(s, &s->secrets);
+    store_clear_secrets(s);
     assert(!s->jobs.first && !s->roles);
 }
 

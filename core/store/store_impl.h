@@ -135,7 +135,9 @@ struct store {
     struct map volumes;                                      /* struct record */
     struct map volume_entries, volume_lists[VOLUME_INDEXES]; /* volume_records.c */
     uint64_t volume_version;
-    struct map secrets; /* struct record */
+    struct map secrets;                              /* struct record */
+    const struct api_stored_secret **sorted_secrets; /* the same, by role and name */
+    uint32_t cap_sorted_secrets;
     struct map updates;
     struct update_entry *updates_by_status[UPDATE_STATES];
     struct update_entry *updates_by_time; /* the most recently modified last, unless: */

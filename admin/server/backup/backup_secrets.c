@@ -5,13 +5,15 @@
 
 struct str backup_secrets_text(const struct store *backup, struct arena *a)
 {
-    uint32_t n = store_secret_count(backup);
+    struct stored_secrets all = store_secrets(backup, (struct str){ 0 });
+    uint32_t n = all.n;
     if (!n) return (struct str){ 0 };
 
     struct str ids[LIMIT_SECRET_KEYS];
     struct buf list = { 0 };
     uint32_t n_ids = 0;
-    for (const struct api_stored_secret *e = NULL; n_ids < LIMIT_SECRET_KEYS && (e = store_next_secret(backup, e));) {
+    for (uint32_t k = 0; k < n && n_ids < LIMIT_SECRET_KEYS; k++) {
+        const struct api_stored_secret *e = all.v[k];
         uint32_t i = 0;
         while (i < n_ids && !str_eq(ids[i], e->key_id)) i++;
         if (i < n_ids) continue;
@@ -31,7 +33,9 @@ struct str backup_secrets_text(const struct store *backup, struct arena *a)
 struct str backup_secrets_loss_text(const struct store *backup, const struct store *present, struct arena *a)
 {
     uint32_t n = 0;
-    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(present, e));) {
+    struct stored_secrets all = store_secrets(present, (struct str){ 0 });
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct api_stored_secret *e = all.v[i];
         const struct api_stored_secret *saved = store_secret(backup, e->role, e->name);
         n += !saved || saved->changed_ms != e->changed_ms;
     }

@@ -83,8 +83,8 @@ const struct secret_key *secret_keys_find(const struct secret_keys *keys, struct
 uint32_t secret_keys_count_unreadable(const struct secret_keys *keys, const struct store *store)
 {
     uint32_t n = 0;
-    for (const struct api_stored_secret *e = NULL; (e = store_next_secret(store, e));)
-        n += !secret_keys_find(keys, e->key_id);
+    struct stored_secrets all = store_secrets(store, (struct str){ 0 });
+    for (uint32_t i = 0; i < all.n; i++) n += !secret_keys_find(keys, all.v[i]->key_id);
     return n;
 }
 

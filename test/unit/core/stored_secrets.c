@@ -186,6 +186,7 @@ static void limits_count_names_not_values(void **state)
     assert_non_null(strstr(set_secret(r, "other", "beyond", "x"), "The cluster can have at most 10000"));
     assert_string_equal(set_secret(r, "role", "db", "second"), "OK");
     assert_int_equal(list(r)->n_secrets, LIMIT_ROLE_SECRETS);
+    assert_int_equal(rig_call_json(r, "listSecrets", "{}")->result->secrets_result->n_secrets, LIMIT_STORED_SECRETS);
 }
 
 static void setting_waits_for_the_group(void **state)
