@@ -220,6 +220,24 @@ void container_share_directory(Mesos__ContainerInfo *m, struct arena *a)
     m->volumes[m->n_volumes++] = v;
 }
 
+void container_mount_text(Mesos__ContainerInfo *m, struct str path, struct str text, struct arena *a)
+{
+    assert(m->type == MESOS__CONTAINER_INFO__TYPE__MESOS);
+    Mesos__Secret *content = proto_new(&mesos__secret__descriptor, a);
+    content->has_type = true;
+    content->type = MESOS__SECRET__TYPE__VALUE;
+    content->value = proto_new(&mesos__secret__value__descriptor, a);
+    content->value->data = (ProtobufCBinaryData){ text.n, (uint8_t *)proto_str(text, a) };
+
+    Mesos__Volume *v = volume(&(struct api_volume){ .container_path = path }, a);
+    v->source = proto_new(&mesos__volume__source__descriptor, a);
+    v->source->has_type = true;
+    v->source->type = MESOS__VOLUME__SOURCE__TYPE__SECRET;
+    v->source->secret = content;
+    make_room_for_volumes(m, 1, a);
+    m->volumes[m->n_volumes++] = v;
+}
+
 /* ---------------- mapped ports ---------------- */
 
 static Mesos__NetworkInfo *cni_network_new(const struct task *t, const struct api_command_task *c, struct arena *a)

@@ -29,6 +29,9 @@ void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *pla
 /* Gives a member with an image the directory `shared`. Others get a link from their script: a fetched archive could
  * replace the mount point by a link, and root would mount over any directory of the host. m may be NULL. */
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a);
+/* Mounts a file with this text in a container of the Mesos containerizer, also in one without an image. An agent
+ * without the isolator volume/secret omits it. */
+void container_mount_text(Mesos__ContainerInfo *m, struct str path, struct str text, struct arena *a);
 /* Gives the container a network of its own: Docker's bridge, or else the CNI network. All ports of the task are mapped,
  * those without a container port to their own number. */
 void container_map_ports(Mesos__ContainerInfo *m, const struct task *t, const struct api_command_task *c,

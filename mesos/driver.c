@@ -274,7 +274,7 @@ static void copy_strings(struct driver *d)
     struct str *all[] = {
         &d->c.framework.user, &d->c.framework.name,      &d->c.framework.id, &d->c.framework.hostname,
         &d->c.framework.role, &d->c.framework.webui_url, &d->c.principal,    &d->c.secret,
-        &d->c.cluster_name,   &d->c.cni_network,         &d->c.files_origin,
+        &d->c.cluster_name,   &d->c.cni_network,         &d->c.files_origin, &d->c.dns_domain,
     };
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) *all[i] = arena_str(&d->strings, *all[i]);
 }

@@ -48,6 +48,7 @@ struct driver_config {
     struct str cluster_name;
     bool populate_discovery_info;
     struct str cni_network;             /* for mapped ports */
+    struct str dns_domain;              /* for short names; unset without -dns_port */
     struct str files_origin;            /* mesos/task_files.h */
     struct str (*files_key)(void *arg); /* the same; may be NULL */
     struct driver_timing timing;

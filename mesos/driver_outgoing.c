@@ -239,6 +239,7 @@ static void build_launch(struct driver *d, const struct effect *e, const Mesos__
         .cluster_name = d->c.cluster_name,
         .populate_discovery_info = d->c.populate_discovery_info,
         .cni_network = d->c.cni_network,
+        .dns_domain = d->c.dns_domain,
         .files = { d->c.files_origin, d->c.files_key ? d->c.files_key(d->c.arg) : (struct str){ 0 } },
     };
     l->plain.task_infos = ARENA_ARRAY(a, Mesos__TaskInfo *, e->launch.n_tasks);

@@ -3,6 +3,7 @@
 #include "mesos/container.h"
 #include "mesos/process.h"
 #include "mesos/proto.h"
+#include "mesos/task_names.h"
 
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
@@ -121,8 +122,11 @@ Mesos__Offer__Operation__LaunchGroup *group_build(Mesos__TaskInfo *main_task, co
     Mesos__TaskGroupInfo *members = proto_new(&mesos__task_group_info__descriptor, a);
     members->tasks = ARENA_ARRAY(a, Mesos__TaskInfo *, plan->n_processes);
     members->tasks[members->n_tasks++] = main_task;
-    for (uint32_t i = 0; i < command->n_sidecars; i++)
-        members->tasks[members->n_tasks++] = sidecar_new(main_task, &instance, i, a);
+    for (uint32_t i = 0; i < command->n_sidecars; i++) {
+        Mesos__TaskInfo *sidecar = sidecar_new(main_task, &instance, i, a);
+        task_names_add(sidecar, plan, offer, c->dns_domain, a);
+        members->tasks[members->n_tasks++] = sidecar;
+    }
     for (size_t i = 0; i < members->n_tasks; i++) {
         if (launch_has_sidecars(plan)) container_share_directory(members->tasks[i]->container, a);
         separate_cgroups(members->tasks[i], a);

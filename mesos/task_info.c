@@ -4,6 +4,7 @@
 #include "mesos/container.h"
 #include "mesos/process.h"
 #include "mesos/proto.h"
+#include "mesos/task_names.h"
 
 #include "core/base/err.h"
 #include "core/store/store.h"
@@ -302,6 +303,7 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     int err = carve_all(&b, lt->task_resources, lt->n_task_resources, &b.info->n_resources, &b.info->resources);
     if (!err) err = set_what_runs(&b, lt, ret_why);
     if (err) return err;
+    task_names_add(b.info, b.plan, offer, c->dns_domain, a);
     if (c->populate_discovery_info) set_discovery(&b);
     *ret = b.info;
     return 0;

@@ -13,6 +13,7 @@ struct task_info_config {
     struct str cluster_name;
     bool populate_discovery_info;
     struct str cni_network;
+    struct str dns_domain; /* unset: there is no DNS server */
     struct task_files_source files;
 };
 

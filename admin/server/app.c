@@ -166,6 +166,7 @@ static int start_driver(struct app *a)
         .cluster_name = flag_str(f, FLAG_cluster_name),
         .populate_discovery_info = flag_bool(f, FLAG_populate_discovery_info),
         .cni_network = flag_str(f, FLAG_cni_network),
+        .dns_domain = a->settings->sched.dns_domain,
         .files_origin = files_origin(a, &files_url),
         .files_key = files_key,
         .seed = app_random_seed(),

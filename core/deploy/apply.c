@@ -8,7 +8,7 @@
 #include "core/jobs/docker_owner.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/jobspec/jobspec.h"
-#include "core/launch/plan.h"
+#include "core/launch/names.h"
 #include "core/record/instances.h"
 #include "core/placement/secret_warnings.h"
 #include "core/record/record.h"
@@ -135,6 +135,14 @@ static void warn_of_namesake(const struct deployment *d, struct command *c)
     }
 }
 
+static void warn_of_names(const struct deployment *d, struct command *c)
+{
+    struct str warning =
+        launch_names_warning(config_plan(d->config), d->job->instance_count, c->s->config.dns_domain, c->a);
+    if (warning.p) command_warn(c, warning);
+    warn_of_namesake(d, c);
+}
+
 bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request)
 {
     request = in_stored_form(c, request);
@@ -161,7 +169,7 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     d->pinned = stranded_check(c, d->config, end, d->diff.unchanged);
     if (!d->diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->diff))
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
-    if (c->s->config.has_dns) warn_of_namesake(d, c);
+    if (c->s->config.dns_domain.n) warn_of_names(d, c);
     if (d->action == API_DEPLOY_ACTION_NONE)
         compare_surge(d, c);
     else if (surge_applies(d->job->task_config))

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/names.h"
 #include "core/launch/placeholders.h"
 #include "core/launch/registry.h"
 #include "core/thrift/task_data.h"
@@ -233,5 +234,6 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     plan_data_mounts(plan, &command, a);
     plan_processes(plan, &command, a);
     plan_secrets_and_files(plan, a);
+    plan->names = launch_names_of(plan);
     return plan;
 }

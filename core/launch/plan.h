@@ -41,6 +41,13 @@ enum launch_stop {
     STOP_SIGNALS_FIRST,
 };
 
+/* How a task gets the search domain of its role and environment (names.h). */
+enum launch_names {
+    NAMES_UNCHANGED, /* it does not: the job or its executor configures the resolver */
+    NAMES_BY_DOCKER, /* as parameters */
+    NAMES_BY_MOUNT,  /* each process has a file of ours at /etc/resolv.conf */
+};
+
 /* The main process or a sidecar. */
 struct launch_process {
     struct str sidecar;              /* its name; unset for the main process */
@@ -66,6 +73,7 @@ struct launch_plan {
     enum launch_owner owner;
     enum launch_variables variables;
     enum launch_stop stop;
+    enum launch_names names;
     bool in_docker;     /* also with an executor */
     bool has_image;     /* of the main process, for either containerizer */
     bool is_unreadable; /* a later release has stored fields that this one does not know */

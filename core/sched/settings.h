@@ -68,7 +68,7 @@ struct sched_config {
     bool partition_aware;
     bool has_mesos_role;   /* which persistent volumes need */
     struct str mesos_role; /* its name */
-    bool has_dns;          /* -dns_port */
+    struct str dns_domain; /* unset without -dns_port */
     enum placement_policy placement_policy;
     enum offer_key offer_order[OFFER_ORDER_KEYS];
     uint32_t n_offer_order;
