@@ -25,7 +25,7 @@ static struct str attribute(const Mesos__Offer *offer, const char *name)
 
 static void add_search_domain(struct resolver *r, const struct launch_plan *plan, struct str domain)
 {
-    if (r->n_search < MAX_SEARCH_DOMAINS && launch_can_search(plan, domain)) r->search[r->n_search++] = domain;
+    if (r->n_search < MAX_SEARCH_DOMAINS && launch_can_search(plan->names, domain)) r->search[r->n_search++] = domain;
 }
 
 /* Leaves out what would keep the task from starting. */

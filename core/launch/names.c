@@ -66,6 +66,11 @@ struct str launch_search_domain(const struct api_job_key *key, struct str domain
     return arena_strf(a, "%s.%s.%.*s", folded(key->environment, a).p, folded(key->role, a).p, STR_ARG(domain));
 }
 
+struct str launch_dns_name(const struct api_job_key *key, struct str domain, struct arena *a)
+{
+    return arena_strf(a, "%s.%s", folded(key->name, a).p, launch_search_domain(key, domain, a).p);
+}
+
 static bool is_letter_or_digit(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
@@ -85,11 +90,11 @@ static bool is_label(struct str label, bool is_for_docker)
     return true;
 }
 
-bool launch_can_search(const struct launch_plan *plan, struct str search_domain)
+bool launch_can_search(enum launch_names way, struct str search_domain)
 {
     if (search_domain.n == 0 || search_domain.n > NAME_BYTES) return false;
     while (search_domain.n)
-        if (!is_label(str_cut(&search_domain, '.'), plan->in_docker)) return false;
+        if (!is_label(str_cut(&search_domain, '.'), way == NAMES_BY_DOCKER)) return false;
     return true;
 }
 
@@ -106,12 +111,12 @@ struct str launch_names_warning(const struct launch_plan *plan, int32_t instance
                               parts[i].what, LABEL_BYTES, parts[i].text.n);
 
     struct str search = launch_search_domain(key, domain, a);
-    struct str longest = arena_strf(a, "%d.all.%s.%s", instances - (instances > 0), folded(key->name, a).p, search.p);
+    struct str longest = arena_strf(a, "%d.all.%s", instances - (instances > 0), launch_dns_name(key, domain, a).p);
     if (longest.n > NAME_BYTES)
         return arena_strf(a, "the DNS name %s will not resolve: it must have at most %d characters (got %u)", longest.p,
                           NAME_BYTES, longest.n);
 
-    if (plan->names == NAMES_BY_DOCKER && !launch_can_search(plan, search))
+    if (plan->names == NAMES_BY_DOCKER && !launch_can_search(plan->names, search))
         return arena_strf(a,
                           "the job must call other jobs by their full names, such as NAME.%s: Docker accepts no search "
                           "domain with '_', or with '-' at either end of a part",

@@ -20,8 +20,10 @@ enum launch_names launch_names_of(const struct launch_plan *plan);
 
 /* ENV.ROLE.DOMAIN, as DNS spells it. */
 struct str launch_search_domain(const struct api_job_key *key, struct str domain, struct arena *a);
-/* Whether a task with this plan can have the search domain. Docker starts no container with one that it dislikes. */
-bool launch_can_search(const struct launch_plan *plan, struct str search_domain);
+/* NAME.ENV.ROLE.DOMAIN, likewise. */
+struct str launch_dns_name(const struct api_job_key *key, struct str domain, struct arena *a);
+/* Whether a task can get the search domain in this way. Docker starts no container with one that it rejects. */
+bool launch_can_search(enum launch_names way, struct str search_domain);
 
 /* What is wrong with the job's names, for its users. Unset if nothing is. */
 struct str launch_names_warning(const struct launch_plan *plan, int32_t instances, struct str domain, struct arena *a);

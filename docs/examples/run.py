@@ -27,8 +27,8 @@ JOB = json.load(open(HELLO, encoding="utf-8"))["description"]["key"]
 TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
 WAIT_S = 120
 # Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
-AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--attributes=host:127.0.0.%d;rack:r%d;zone:a",
-          "--shared-ports=[1024-9999]"]
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--shared-ports=[1024-9999]",
+          "--attributes=host:127.0.0.%d;rack:r%d;zone:a;aurora_dns:127.0.0.%d"]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
 
@@ -165,7 +165,7 @@ class Run:
             make_private_directory(f"{self.folder}/{name}")
         create_key_once(f"{self.folder}/secrets.key")
         scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
-        environment = self.start_mesos(AGENTS)
+        environment = self.start_mesos([*AGENTS, f"--dns-port={self.dns}"])
         self.start("aurora-scheduler",
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1", "-allowed_hosts=localhost",
                     "-enable_task_exec",

@@ -4,6 +4,8 @@
 
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "mesos/local/agent/gateway.h"
+#include "mesos/local/agent/own_hosts.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -118,6 +120,9 @@ static int usage(void)
 
 int main(int argc, char **argv)
 {
+    if (argc > 1 && strcmp(argv[1], GATEWAY_MODE) == 0) return gateway_main();
+    if (argc > 1 && strcmp(argv[1], OWN_HOSTS_MODE) == 0) return own_hosts_main(argc, argv);
+
     static struct program p;
     struct options o;
     struct buf err_text = { 0 };

@@ -37,6 +37,9 @@ static const struct option options[] = {
     { "container-engine", TEXT, AT(container_engine), "auto",
       "what runs images: docker, podman, none, or auto for the first that works" },
     { "cni-network", TEXT, AT(cni_network), "aurora", "name of the CNI network, in which ports can be mapped" },
+    { "dns-port", PORT, AT(dns_port), "0",
+      "the scheduler's -dns_port at --ip; lets tasks call jobs by name where the attribute aurora_dns is the agent's "
+      "address" },
     { "http-command-executor", SWITCH, AT(http_command_executor), NULL,
       "keep the result of a command that exits while its agent restarts" },
     { "simulate", SWITCH, AT(simulate), NULL, "run no commands: each task follows the script" },

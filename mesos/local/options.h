@@ -8,7 +8,7 @@
 struct options {
     const char *ip, *advertise_ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;
     const char *agent_hostname, *calls, *private_file, *container_engine, *cni_network, *shared_ports;
-    uint16_t port, advertise_port;
+    uint16_t port, advertise_port, dns_port;
     uint32_t agents, burst_limit;
     bool switch_user, simulate, authenticate, help, verbose;
     bool enforce_memory, http_command_executor;

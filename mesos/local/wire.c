@@ -342,6 +342,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .engine = o->container_engine,
                                   .cni_network = o->cni_network,
                                   .ip = o->ip,
+                                  .dns_port = o->dns_port,
                                   .guard = guard,
                                   .on_event = on_task_event,
                                   .on_health = on_task_health,

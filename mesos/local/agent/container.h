@@ -13,8 +13,15 @@
 
 struct container;
 
+enum container_network {
+    CONTAINER_ELSEWHERE, /* in none, in that of another container, or in one that the job has named */
+    CONTAINER_ON_HOST,
+    CONTAINER_ON_BRIDGE,
+};
+
 /* What to create. */
 struct container_request {
+    enum container_network network; /* that which the options choose */
     struct words options;
     struct words arguments;  /* those that follow the image */
     struct buf variables;    /* lines NAME=value */

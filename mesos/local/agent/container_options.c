@@ -96,6 +96,12 @@ static void add_sandbox_user(const struct translation *t)
     if (t->is_confined) WORDS_ADD(&t->out->options, "--security-opt=no-new-privileges");
 }
 
+static void use_host_network(const struct translation *t)
+{
+    t->out->network = CONTAINER_ON_HOST;
+    WORDS_ADD(&t->out->options, "--network=host");
+}
+
 /* ---------------- the Mesos containerizer ---------------- */
 
 static void add_json_words(struct words *out, const cJSON *list, int max)
@@ -147,7 +153,7 @@ static bool translate_mesos(const struct translation *t, const cJSON *image)
     if (network)
         words_addf(options, "--network=container:%s", container_name(network));
     else
-        WORDS_ADD(options, "--network=host");
+        use_host_network(t);
     /* As under Mesos, the program is not process 1, so it needs no handler for SIGTERM. */
     WORDS_ADD(options, "--pid=host");
     add_sandbox_user(t);
@@ -261,8 +267,9 @@ static bool add_docker_network(const struct translation *t, bool may_use_host)
     if (d->network == MESOS__CONTAINER_INFO__DOCKER_INFO__NETWORK__NONE) {
         WORDS_ADD(&t->out->options, "--network=none");
     } else if (on_host && may_use_host) {
-        WORDS_ADD(&t->out->options, "--network=host");
+        use_host_network(t);
     } else {
+        t->out->network = CONTAINER_ON_BRIDGE;
         /* The engine's default is a bridge. On Docker's, every user can bind every port. */
         WORDS_ADD(&t->out->options, "--sysctl=net.ipv4.ip_unprivileged_port_start=0");
         if (on_host) publish_own_ports(t);

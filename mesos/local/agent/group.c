@@ -77,6 +77,10 @@ static bool describe_holder(const cJSON *image, struct container_request *out, s
     WORDS_ADD(&out->options, "--hostname", g->id, "--sysctl=net.ipv4.ip_unprivileged_port_start=1024", "--cap-drop=ALL",
               "--entrypoint=/bin/sleep");
     WORDS_ADD(&out->arguments, "infinity");
+
+    /* The members' containers share its resolver. */
+    out->network = CONTAINER_ON_BRIDGE;
+    names_add_to_container(g->members->names, out);
     return true;
 }
 

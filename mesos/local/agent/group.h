@@ -4,7 +4,7 @@
 #ifndef AURORA_MESOS_LOCAL_GROUP_H
 #define AURORA_MESOS_LOCAL_GROUP_H
 
-#include "mesos/local/agent/container.h"
+#include "mesos/local/agent/names.h"
 
 struct group;
 
@@ -14,6 +14,7 @@ struct group_member {
     void (*on_network)(const char *failure, void *arg);
     void (*on_left)(void *arg);
     void *arg;
+    struct named_task *names; /* NULL without --dns-port */
 
     struct group *group; /* NULL: it is in none */
     bool wants_network;

@@ -4,6 +4,7 @@
 #include "core/base/buf.h"
 #include "mesos/local/agent/environment.h"
 #include "mesos/local/agent/executor_log.h"
+#include "mesos/local/agent/own_hosts.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -171,7 +172,7 @@ static void begin_check(struct health *h)
     uv_stdio_container_t output = { .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
     o.stdio = (uv_stdio_container_t[]){ { .flags = UV_IGNORE }, output, output };
     o.stdio_count = 3;
-    int err = uv_spawn(h->config.loop, &h->process, &o);
+    int err = own_hosts_spawn(h->config.loop, &h->process, &o, h->is_command ? h->config.hosts_file : NULL);
     if (fd >= 0) close(fd);
     if (err) {
         uv_close((uv_handle_t *)&h->process, on_process_closed);

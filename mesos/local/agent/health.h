@@ -16,6 +16,7 @@ struct health_config {
     const Mesos__HealthCheck *check; /* only read by health_start(), as are the containers */
     const struct sandbox *sandbox;   /* of the task, as are the environment and the user */
     char **env;
+    const char *hosts_file;            /* for a command on the host (own_hosts.h) */
     const struct container *container; /* in which a command runs; NULL: on the host */
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
     struct guard *guard;

@@ -26,6 +26,8 @@ struct run {
     char **env;
     struct task_limits limits;
 
+    struct named_task *names; /* NULL without --dns-port, and after the end */
+    const char *hosts_file;   /* of a process of the host; NULL: it has the host's */
     struct group_member member;
     struct container *container; /* NULL for a process of the host, and before and after */
     uv_process_t process;

@@ -7,10 +7,12 @@
 #include "mesos/local/agent/fetcher.h"
 #include "mesos/local/agent/health.h"
 #include "mesos/local/agent/mounts.h"
+#include "mesos/local/agent/own_hosts.h"
 #include "mesos/local/agent/registry_login.h"
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/volumes.h"
 #include "mesos/proto.h"
+#include "net/addr.h"
 
 #include "core/base/err.h"
 #include "core/base/rng.h"
@@ -21,6 +23,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#define DNS_DOMAIN "aurora"
 #define MEMORY_POLL_MS 200
 /* An engine reports the end by signal N as this status plus N. */
 #define STATUS_SIGNAL 128
@@ -30,6 +33,7 @@ struct runner {
     char *work_dir;
     struct rng rng;
     struct engine engine;
+    struct names *names; /* NULL without --dns-port, and once it has closed */
     struct run *runs;
     struct group *groups;
     bool closing;
@@ -41,7 +45,7 @@ struct runner {
 
 static void runner_maybe_closed(struct runner *r)
 {
-    if (!r->closing || r->runs) return;
+    if (!r->closing || r->runs || r->names) return;
     void (*cb)(void *) = r->cb;
     void *arg = r->arg;
     engine_release(&r->engine);
@@ -132,6 +136,9 @@ static void finish(struct run *run)
     uv_timer_stop(&run->timer);
     run->running = run->awaits_network = false;
     run->pid = 0;
+    names_leave(run->names);
+    run->names = NULL;
+    run->hosts_file = NULL;
     if (group_leave(&run->member)) report_outcome(run);
 }
 
@@ -193,6 +200,7 @@ static void start_checks(struct run *run)
                                .check = run->info->health_check,
                                .sandbox = &run->sandbox,
                                .env = run->env,
+                               .hosts_file = run->hosts_file,
                                .container = run->container,
                                .network = holder ? holder : run->container,
                                .guard = run->config->guard,
@@ -247,7 +255,7 @@ static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o,
     if (stdout_fd >= 0 && stderr_fd >= 0) {
         *ret_opened = true;
         run->open_parts++;
-        err = uv_spawn(run->config->loop, process, &o);
+        err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file);
     }
     if (stdout_fd >= 0) close(stdout_fd);
     if (stderr_fd >= 0) close(stderr_fd);
@@ -305,6 +313,7 @@ static void start_process(struct run *run)
         .exit_cb = on_exit_of, .file = c->shell ? "/bin/sh" : c->value, .args = argv.v, .env = run->env
     };
     executor_log_launch(&run->sandbox, run->task);
+    run->hosts_file = names_make_hosts_file(run->names);
     /* Only the command executor passes everything in one argument. */
     bool too_large = !run->sandbox.parent && launch_argument_too_long(c, run->env);
     int err = too_large ? UV_E2BIG : spawn(run, &run->process, o, &run->spawned);
@@ -327,6 +336,7 @@ static bool describe_container(const cJSON *image, struct container_request *out
     struct run *run = arg;
     assert(run->task);
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
+    names_add_to_container(run->names, out);
     say_starting(run);
     executor_log_launch(&run->sandbox, run->task);
     return true;
@@ -496,8 +506,27 @@ static void join_group(struct run *run)
                               .sandbox = s->parent ? s->parent : s->path,
                               .network = cni_network(run->info),
                               .address = run_agent_address(run) };
-    run->member = (struct group_member){ .on_network = on_network, .on_left = report_outcome, .arg = run };
+    run->member =
+        (struct group_member){ .on_network = on_network, .on_left = report_outcome, .arg = run, .names = run->names };
     if (s->parent || c.network) group_join(&run->r->groups, &c, &run->member);
+}
+
+/* From the loop, since the master may still be handling the launch. */
+static void start_soon(void *arg)
+{
+    struct run *run = arg;
+    uv_timer_start(&run->timer, on_start, 0, 0);
+}
+
+static void join_names(struct run *run)
+{
+    struct named_task_config c = { .info = run->info,
+                                   .sandbox = &run->sandbox,
+                                   .agent_address = run_agent_address(run),
+                                   .may_have_own_network = task_info_is_docker(run->info) || cni_network(run->info),
+                                   .on_ready = start_soon,
+                                   .arg = run };
+    run->names = names_join(run->r->names, &c);
 }
 
 /* Creates the sandbox. Sets the outcome if the task cannot start. */
@@ -517,6 +546,7 @@ static void prepare(struct run *run, struct buf *why)
         return;
     }
     task_set_sandbox(run->task, run->sandbox.path);
+    if (r->names) join_names(run);
     if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) ||
         !mounts_prepare(&run->sandbox, run->info, &run->volumes, why) || !attachments_record(run, why)) {
         set_launch_failure(run, buf_cstr(why));
@@ -552,8 +582,7 @@ void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info)
     buf_release(&why);
     uv_timer_init(r->config.loop, &run->timer);
     run->open_parts++;
-    /* Start it from the loop, since the master is still handling the launch. */
-    uv_timer_start(&run->timer, on_start, 0, 0);
+    if (!run->names) start_soon(run);
     return run;
 }
 
@@ -625,6 +654,10 @@ int runner_new(const struct runner_config *c, struct runner **ret)
         return ERR_IO;
     }
     engine_init(&r->engine, c->loop, c->guard, c->engine, r->work_dir);
+
+    struct sockaddr_storage dns_server = { 0 };
+    if (c->dns_port && addr_parse(c->ip, c->dns_port, &dns_server) == 0)
+        r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN);
     *ret = r;
     return 0;
 }
@@ -647,6 +680,13 @@ struct run *runner_find(struct runner *r, const char *container_id)
     return run;
 }
 
+static void on_names_closed(void *arg)
+{
+    struct runner *r = arg;
+    r->names = NULL;
+    runner_maybe_closed(r);
+}
+
 void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
 {
     struct run *run, *next;
@@ -657,5 +697,6 @@ void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
     {
         runner_forget(run);
     }
+    if (r->names) names_close(r->names, on_names_closed, r);
     runner_maybe_closed(r);
 }

@@ -19,6 +19,7 @@ struct runner_config {
     const char *engine;      /* see struct engine; this and the next two strings outlive the runner */
     const char *cni_network; /* the name of the only CNI network */
     const char *ip;          /* on which ports are published, unless the agent's host name is an address */
+    uint16_t dns_port;       /* of the scheduler, at `ip`; 0: tasks get no names (names.h) */
     uint64_t seed;           /* of container ids */
     struct guard *guard;     /* outlives the runner */
     void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);

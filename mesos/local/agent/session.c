@@ -2,6 +2,7 @@
 
 #include "core/launch/script.h"
 #include "mesos/local/agent/container.h"
+#include "mesos/local/agent/own_hosts.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -223,7 +224,7 @@ static int spawn(struct session *s, const struct descriptors *d)
 
     s->process.data = s;
     s->open_handles++;
-    int err = uv_spawn(s->c.loop, &s->process, &o);
+    int err = own_hosts_spawn(s->c.loop, &s->process, &o, run->hosts_file);
     if (err) uv_close((uv_handle_t *)&s->process, on_closed);
     words_release(&argv);
     return err;
