@@ -56,6 +56,7 @@ static void on_tick(uv_timer_t *t)
 {
     struct dns_port *d = t->data;
     (void)update_freshness(d, heartbeats_now_ms());
+    (void)dns_hosts_find(d->hosts, d->app->settings->hostname); /* ahead of a query for the name server */
     dns_hosts_refresh(d->hosts, sched_store(d->app->sched));
 }
 
@@ -92,7 +93,7 @@ int dns_port_open(struct app *a, struct buf *err_text)
     d->app = a;
     d->answering = stats_int(a->stats, "dns_answering");
     d->hosts = dns_hosts_new(a->loop, a->stats);
-    d->zone = dns_zone_new(a->sched, d->hosts);
+    d->zone = dns_zone_new(a->sched, d->hosts, a->settings->hostname);
     d->timer.data = d;
     (void)uv_timer_init(a->loop, &d->timer);
     (void)uv_timer_start(&d->timer, on_tick, TICK_MS, TICK_MS);

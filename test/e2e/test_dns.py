@@ -34,12 +34,13 @@ class Case(unittest.TestCase):
         cls.c.master.post("/control/agents/add", {"hostname": host, "attributes": f"kind:{kind}"})
 
     @classmethod
-    def deploy(cls, key, kind=None, instances=1, **fields):
+    def deploy(cls, key, kind=None, instances=1, available=None, **fields):
         job = {"job": key, "command": "sleep 600", "cpus": 0.01, "ram": "1 MB", "disk": "1 MB", "ports": ["http"],
                "instances": instances, **({"where": {"kind": kind}} if kind else {}), **fields}
         status, _, body = cls.c.scheduler.request("POST", "/api/v1/applyJob", json.dumps(job))
         assert status == 200, body
-        wait_until(lambda: len(cls.endpoints(key)) == instances, DEADLINE_S, what=f"{key} is available")
+        available = instances if available is None else available
+        wait_until(lambda: len(cls.endpoints(key)) == available, DEADLINE_S, what=f"{key} is available")
 
     @classmethod
     def endpoints(cls, key):
@@ -145,6 +146,38 @@ class Names(Case):
         self.kill("www/prod/slow", 1)
         self.assert_negative("NOERROR", "slow.prod.www.aurora")
         self.assert_negative("NOERROR", "_http._tcp.slow.prod.www.aurora", "SRV")
+
+    def test_all_has_the_instances_that_are_not_available(self):
+        script = {"label": "org.apache.aurora.metadata.kind", "value": "slow", "script": "running=3600000"}
+        self.c.master.post("/control/tasks/script", script)
+        self.deploy("www/prod/peers", ["v4", "also"], 3, available=0, metadata={"kind": "slow"},
+                    where={"kind": ["v4", "also"], "per host": 1})
+        wait_until(lambda: self.dig("all.peers.prod.www.aurora").data == ["10.1.0.1", "10.1.0.2"], DEADLINE_S)
+        self.assert_negative("NOERROR", "peers.prod.www.aurora")
+        self.assert_negative("NOERROR", "0.peers.prod.www.aurora")
+        for kind in ("A", "ANY"):
+            found = sorted(self.dig(f"{n}.all.peers.prod.www.aurora", kind).data for n in range(3))
+            self.assertEqual([[], ["10.1.0.1"], ["10.1.0.2"]], found, "one instance is pending")
+        for name in ("3.all", "all.all", "all.0", "_http.all", "0.0.all"):
+            self.assert_negative("NXDOMAIN", f"{name}.peers.prod.www.aurora")
+
+    def test_jobs_that_are_spelled_like_our_labels(self):
+        self.deploy("ns/prod/all", "also")
+        for name in ("all", "0.all", "all.all", "0.all.all"):
+            self.assertEqual(["10.1.0.2"], self.dig(f"{name}.prod.ns.aurora").data, name)
+
+    def test_the_name_server(self):
+        self.assertEqual([("aurora.", 2, "NS", "ns.aurora.")], self.dig("aurora", "NS").answer)
+        self.assertEqual(["127.0.0.1"], self.dig("ns.aurora").data)
+
+    def test_the_plan_warns_of_a_name_that_is_too_long(self):
+        def plan(key):
+            job = json.dumps({"job": key, "command": "true"})
+            return self.c.scheduler.request("POST", "/api/v1/planJob", job)[2].decode()
+
+        self.assertNotIn("DNS name", plan(f"www/prod/{'a' * 63}"))
+        self.assertIn("no DNS name: its name must have at most 63 characters for that (got 64)",
+                      plan(f"www/prod/{'a' * 64}"))
 
     def test_agents_with_host_names(self):
         self.deploy("www/prod/named", "named")

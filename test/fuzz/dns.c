@@ -57,7 +57,7 @@ static struct responder *open_responder(void)
     add_job(s, "c.D", 1);
 
     struct responder_config c = { .domain = "z",
-                                  .zone = dns_zone_new(s, dns_hosts_new(uv_default_loop(), stats)),
+                                  .zone = dns_zone_new(s, dns_hosts_new(uv_default_loop(), stats), STR("10.0.0.1")),
                                   .stats = stats,
                                   .is_current = always };
     struct responder *r = NULL;

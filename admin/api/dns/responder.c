@@ -107,6 +107,18 @@ static void add_soa(struct reply *p)
     for (size_t i = 0; i < sizeof(numbers) / sizeof(*numbers); i++) ldns_buffer_write_u32(out, numbers[i]);
 }
 
+static void add_name_server(struct reply *p)
+{
+    ldns_buffer *out = p->r->out;
+    size_t domain_at = LDNS_HEADER_SIZE + p->domain_at;
+    bool fits = begin_record(p, domain_at, LDNS_RR_TYPE_NS, 1 + strlen(ZONE_NAME_SERVER) + 2);
+    assert(fits);
+    ldns_buffer_write_u8(out, (uint8_t)strlen(ZONE_NAME_SERVER));
+    ldns_buffer_write_string(out, ZONE_NAME_SERVER);
+    ldns_buffer_write_u16(out, (uint16_t)(POINTER | domain_at));
+    p->n_answers++;
+}
+
 static void add_opt(struct reply *p, int rcode, bool dnssec_ok)
 {
     ldns_buffer *out = p->r->out;
@@ -170,7 +182,8 @@ static bool split_name(struct reply *p, const ldns_rdf *name, struct zone_query 
 /* ANY gets one type (RFC 8482). */
 static enum zone_type zone_type_of(ldns_rr_type type, const struct zone_query *q)
 {
-    if (type == LDNS_RR_TYPE_ANY) return q->n_labels == ZONE_MAX_LABELS ? ZONE_SRV : ZONE_A;
+    bool is_service = q->n_labels == ZONE_MAX_LABELS && q->labels[ZONE_MAX_LABELS - 1].p[0] == '_';
+    if (type == LDNS_RR_TYPE_ANY) return is_service ? ZONE_SRV : ZONE_A;
     if (type == LDNS_RR_TYPE_A) return ZONE_A;
     if (type == LDNS_RR_TYPE_AAAA) return ZONE_AAAA;
     return type == LDNS_RR_TYPE_SRV ? ZONE_SRV : ZONE_OTHER;
@@ -196,6 +209,10 @@ static int answer_question(struct reply *p, const ldns_rr *question)
     LDNS_AA_SET(header(p));
     if (a.n_records) {
         add_records(p, a, q.type);
+        return LDNS_RCODE_NOERROR;
+    }
+    if (q.n_labels == 0 && type == LDNS_RR_TYPE_NS) {
+        add_name_server(p);
         return LDNS_RCODE_NOERROR;
     }
     add_soa(p);

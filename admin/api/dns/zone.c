@@ -19,6 +19,7 @@ enum {
 struct dns_zone {
     const struct sched *sched;
     struct dns_hosts *hosts;
+    struct str own_host;
     struct zone_record records[LIMIT_DNS_RECORDS];
 
     /* The addresses in `records`, as a hash set. A slot is empty unless it has the number of the present query. */
@@ -34,16 +35,18 @@ struct search {
     const struct zone_query *q;
     struct str port; /* its folded name; unset: the query is for addresses */
     bool wants_udp;
+    bool wants_all;  /* also instances that are not available */
     bool keeps_lost; /* see serves() */
     uint32_t n_records;
     bool has_instance, has_port, lacks_address;
 };
 
-struct dns_zone *dns_zone_new(const struct sched *sched, struct dns_hosts *hosts)
+struct dns_zone *dns_zone_new(const struct sched *sched, struct dns_hosts *hosts, struct str own_host)
 {
     struct dns_zone *z = xcalloc(1, sizeof(*z));
     z->sched = sched;
     z->hosts = hosts;
+    z->own_host = own_host;
     return z;
 }
 
@@ -74,8 +77,15 @@ static bool keeps_lost_instances(const struct sched *s, const struct job *j)
     return reported_lost_still_serve(n[false], n[true]);
 }
 
+/* A process may look itself up before the scheduler hears that it runs, so this begins with the launch. */
+static bool is_on_reachable_agent(const struct task *t)
+{
+    return status_in(t->status, TASKS_SLAVE_ASSIGNED & ~ST(PARTITIONED));
+}
+
 static bool serves(const struct dns_zone *z, const struct search *s, const struct task *t)
 {
+    if (s->wants_all) return is_on_reachable_agent(t);
     return s->keeps_lost ? task_runs_healthy(t) : task_is_available(z->sched, t);
 }
 
@@ -153,6 +163,19 @@ static struct zone_answer find_instances(struct dns_zone *z, struct search *s, c
     return conclude(z, s, left == 0);
 }
 
+static struct zone_answer find_all_instances(struct dns_zone *z, struct search *s, const struct job *j)
+{
+    assert(s->wants_all);
+    uint32_t left = j->n_tasks - j->n_terminal;
+    const struct task *t = NULL;
+    for (uint32_t looks = 0; left && looks < LIMIT_DNS_TASKS && s->n_records < s->q->max_records; looks++, left--) {
+        t = store_job_previous(j, t);
+        assert(t);
+        add_instance(z, s, t);
+    }
+    return conclude(z, s, left == 0);
+}
+
 /* Only the canonical spelling of a number is a name. -1: the label is none. */
 static int32_t parse_instance(struct str label)
 {
@@ -182,6 +205,10 @@ static struct zone_answer find_in_job(struct dns_zone *z, const struct zone_quer
     if (q->n_labels == ZONE_JOB_LABELS) return find_instances(z, &s, j);
 
     struct str label = q->labels[ZONE_JOB_LABELS];
+    s.wants_all = str_eq(label, STR("all"));
+    if (s.wants_all && q->n_labels == ZONE_JOB_LABELS + 1) return find_all_instances(z, &s, j);
+    if (s.wants_all) return find_one_instance(z, &s, j, q->labels[ZONE_JOB_LABELS + 1]);
+
     s.wants_udp = str_eq(label, STR("_udp"));
     bool is_protocol = s.wants_udp || str_eq(label, STR("_tcp"));
     if (q->n_labels == ZONE_JOB_LABELS + 1)
@@ -209,11 +236,25 @@ static const struct job *choose_owner(const struct job *first, struct str folded
     return active ? active : first;
 }
 
+static struct zone_answer find_name_server(struct dns_zone *z, enum zone_type type)
+{
+    if (type != ZONE_A && type != ZONE_AAAA) return without_records(ZONE_FOUND);
+    const struct host_addresses *host = dns_hosts_find(z->hosts, z->own_host);
+    if (!host) return without_records(ZONE_UNKNOWN);
+    if (!host->has[type]) return without_records(ZONE_FOUND);
+
+    z->records[0] = (struct zone_record){ .host = host };
+    return (struct zone_answer){ ZONE_FOUND, z->records, 1 };
+}
+
 struct zone_answer dns_zone_find(struct dns_zone *z, const struct zone_query *q)
 {
     assert(q->n_labels <= ZONE_MAX_LABELS);
     assert(q->max_records > 0 && q->max_records <= LIMIT_DNS_RECORDS);
     if (q->n_labels == 0) return without_records(ZONE_FOUND);
+
+    /* A role has no address, so one with this name loses nothing. */
+    if (q->n_labels == 1 && str_eq(q->labels[0], STR(ZONE_NAME_SERVER))) return find_name_server(z, q->type);
 
     char text[ZONE_JOB_LABELS * (LABEL_BYTES + 1)];
     struct str folded = { text, 0 };

@@ -2,7 +2,10 @@
  *
  *     NAME.ENV.ROLE              the addresses of the agents with available instances
  *     N.NAME.ENV.ROLE            the address of instance N, while it is available
+ *     all.NAME.ENV.ROLE          the same two for all instances that are on an agent, healthy or not
+ *     N.all.NAME.ENV.ROLE
  *     _PORT._tcp.NAME.ENV.ROLE   an SRV record for each available instance; _udp for a UDP port
+ *     ns                         this scheduler, as the target of the domain's NS record
  *
  * The labels of a job are its folded key (core/store/job_names.h). A job that is spelled exactly so owns the name.
  * Otherwise it belongs to the only job with active tasks; if there are several, it has no answer. */
@@ -11,6 +14,8 @@
 
 #include "admin/api/dns/hosts.h"
 #include "core/sched/sched.h"
+
+#define ZONE_NAME_SERVER "ns"
 
 enum { ZONE_JOB_LABELS = 3, ZONE_MAX_LABELS = ZONE_JOB_LABELS + 2 };
 
@@ -42,8 +47,8 @@ struct zone_answer {
 
 struct dns_zone;
 
-/* Both are borrowed. */
-struct dns_zone *dns_zone_new(const struct sched *sched, struct dns_hosts *hosts);
+/* All are borrowed. own_host is the name or address of this scheduler. */
+struct dns_zone *dns_zone_new(const struct sched *sched, struct dns_hosts *hosts, struct str own_host);
 void dns_zone_free(struct dns_zone *z);
 /* Examines at most about LIMIT_DNS_TASKS tasks. */
 struct zone_answer dns_zone_find(struct dns_zone *z, const struct zone_query *q);
