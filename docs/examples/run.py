@@ -6,10 +6,13 @@ Needs Python's standard library and curl.
 """
 import argparse
 import base64
+import contextlib
 import ctypes
 import datetime
+import http.client
 import json
 import os
+import resource
 import shlex
 import shutil
 import signal
@@ -25,16 +28,20 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 HELLO = os.path.join(HERE, "hello.json")
 JOB = json.load(open(HELLO, encoding="utf-8"))["description"]["key"]
 TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
-WAIT_S = 120
+UNFINISHED = {"STAGING", "STARTING", "RUNNING", "KILLING"}
+WAIT_S, PROGRESS_S = 120, 5
 # Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
-AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--shared-ports=[1024-9999]",
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--shared-ports=[1024-9999]", "--stop-gracefully",
           "--attributes=host:127.0.0.%d;rack:r%d;zone:a;aurora_dns:127.0.0.%d"]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
 
 
 def say(text=""):
-    print(text, flush=True)
+    try:
+        print(text, flush=True)
+    except OSError:  # the terminal or the pipe is gone, and tasks must still be stopped
+        sys.stdout = open(os.devnull, "w", encoding="utf-8")
 
 
 def port_or_free(wanted):
@@ -95,14 +102,16 @@ class Process:
                 tail = "".join(f.readlines()[-15:])
             raise SystemExit(f"{self.name} exited with status {self.popen.returncode}; the end of {self.log}:\n{tail}")
 
+    def exits_within(self, seconds):
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.popen.wait(seconds)
+        return self.popen.returncode is not None
+
     def stop(self):
-        if self.popen.poll() is None:
-            self.popen.terminate()
-            try:
-                self.popen.wait(15)
-            except subprocess.TimeoutExpired:
-                self.popen.kill()
-                self.popen.wait()
+        self.popen.terminate()
+        if not self.exits_within(15):
+            self.popen.kill()
+            self.popen.wait()
 
 
 class Run:
@@ -177,7 +186,7 @@ class Run:
                     f"-secrets_dir={self.folder}/secrets", f"-dns_port={self.dns}",
                     # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against them that
                     # they were lost.
-                    "-reconciliation_initial_delay=1secs", "-flapping_task_threshold=1secs",
+                    "-reconciliation_initial_delay=1secs", "-mass_failure_max_tasks=0", "-flapping_task_threshold=1secs",
                     "-initial_flapping_task_delay=1secs", "-max_flapping_task_delay=5secs"],
                    environment)
         self.wait_for("the scheduler is registered",
@@ -255,9 +264,52 @@ Or talk to the scheduler from another terminal:
   targets      {base}/api/v1/targets
   logs         {self.folder}/*.log""")
 
+    def unfinished_jobs(self):
+        """The job of each process that has not ended."""
+        tasks = json.loads(self.get_from_mesos("/state?n=100000"))["tasks"]
+        return sorted(t["name"] for t in tasks if t["state"].removeprefix("TASK_") in UNFINISHED)
+
+    def stop_tasks(self, mesos):
+        """mesos-local gives tasks their grace period at the first signal, and kills them at the second."""
+        mesos.popen.terminate()
+        if mesos.exits_within(0.3):  # also, `make` and `timeout` can deliver one signal twice
+            return
+        signals = []
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, lambda received, _: signals.append(received))
+
+        say("Tasks get their grace period. Another Ctrl-C kills them, and they may lose data.")
+        shown, shown_at = [], 0
+        while not signals:
+            with contextlib.suppress(OSError, http.client.HTTPException):  # it exits with the last task
+                left = self.unfinished_jobs()
+                if left and (left != shown or time.monotonic() > shown_at + PROGRESS_S):
+                    jobs = list(dict.fromkeys(left))
+                    names = ", ".join(jobs[:5]) + (", ..." if jobs[5:] else "")
+                    say(f"  waiting for {len(left)} task{'s' * (len(left) > 1)}: {names}")
+                    shown, shown_at = left, time.monotonic()
+            if mesos.exits_within(0.1):
+                return
+        say("Killing the remaining tasks.")
+        mesos.popen.send_signal(signal.SIGINT)  # a second SIGTERM could merge with the first
+
     def stop_all(self):
-        for p in reversed(self.processes):  # the scheduler first
+        """Schedulers stop first. They then find their tasks lost at the next start, which is no failure of a job."""
+        ignore_signals()
+        for p in reversed(self.processes):
+            if p.name == "mesos-local":
+                self.stop_tasks(p)
             p.stop()
+
+
+def ignore_signals():
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)
+
+
+def leave(*_):
+    ignore_signals()
+    sys.exit(0)
 
 
 def main():
@@ -267,8 +319,13 @@ def main():
     ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     a = ap.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job of a shell has it ignored
+    signal.signal(signal.SIGTERM, leave)
+    signal.signal(signal.SIGINT, leave)  # a background job of a shell has it ignored
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
+        signal.signal(signal.SIGHUP, leave)
+    # mesos-local relays the connections between containers, with two descriptors each.
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
     run = Run(a.build, a.directory)
     try:
         run.start_all()
@@ -280,8 +337,6 @@ def main():
         while not a.once:
             time.sleep(0.5)
             run.check()
-    except KeyboardInterrupt:
-        pass
     finally:
         say("\nstopping")
         run.stop_all()

@@ -20,7 +20,7 @@ struct program {
     struct wire wire;
     struct guard guard;
     uv_signal_t signals[3];
-    bool ending;
+    bool is_stopping_tasks, ending;
 };
 
 static void log_line(enum log_level level, const char *line, void *arg)
@@ -35,14 +35,28 @@ static void nothing(void *arg)
     (void)arg;
 }
 
+static void end(void *arg)
+{
+    struct program *p = arg;
+    assert(!p->ending);
+    p->ending = true;
+    for (int i = 0; i < 3; i++) uv_close((uv_handle_t *)&p->signals[i], NULL);
+    wire_close(&p->wire, nothing, NULL);
+}
+
 static void on_signal(uv_signal_t *s, int signo)
 {
     struct program *p = s->data;
     if (p->ending) return;
-    p->ending = true;
+
+    if (p->wire.options.stop_gracefully && p->wire.runner && !p->is_stopping_tasks) {
+        logline(LOG_INFO, "stopping-tasks", "signal=%d", signo);
+        p->is_stopping_tasks = true;
+        runner_stop_tasks(p->wire.runner, end, p);
+        return;
+    }
     logline(LOG_INFO, "ending", "signal=%d", signo);
-    for (int i = 0; i < 3; i++) uv_close((uv_handle_t *)&p->signals[i], NULL);
-    wire_close(&p->wire, nothing, NULL);
+    end(p);
 }
 
 static void watch_signals(struct program *p)

@@ -42,6 +42,8 @@ static const struct option options[] = {
       "address" },
     { "http-command-executor", SWITCH, AT(http_command_executor), NULL,
       "keep the result of a command that exits while its agent restarts" },
+    { "stop-gracefully", SWITCH, AT(stop_gracefully), NULL,
+      "at the first signal, give tasks their grace period; a second one kills them" },
     { "simulate", SWITCH, AT(simulate), NULL, "run no commands: each task follows the script" },
     { "script", SCRIPT, AT(script), NULL,
       "what simulated tasks do: \"starting=0 running=0 lifetime=1000-5000 outcome=finished:9,failed:1 kill=0\"" },

@@ -11,7 +11,7 @@ struct options {
     uint16_t port, advertise_port, dns_port;
     uint32_t agents, burst_limit;
     bool switch_user, simulate, authenticate, help, verbose;
-    bool enforce_memory, http_command_executor;
+    bool enforce_memory, http_command_executor, stop_gracefully;
     uint64_t seed;
     int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms;
     struct sim_script script;

@@ -56,6 +56,11 @@ void group_join(struct group **list, const struct group_config *config, struct g
     DL_APPEND(m->group->members, m);
 }
 
+bool group_is_first(const struct group_member *m)
+{
+    return !m->group || m->group->members == m;
+}
+
 bool group_has_network(const struct group *g)
 {
     return g && g->has_network;

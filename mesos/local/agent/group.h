@@ -31,6 +31,8 @@ struct group_config {
 
 /* Adds the member to the group with this id in the list, or to a new one. Copies what it needs. */
 void group_join(struct group **list, const struct group_config *config, struct group_member *m);
+/* Whether no member that has joined earlier is left. Also true for a task without a group. */
+bool group_is_first(const struct group_member *m);
 bool group_has_network(const struct group *g);
 /* Returns true if the network is ready. Otherwise on_network follows. */
 bool group_await_network(struct group_member *m);

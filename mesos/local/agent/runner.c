@@ -15,6 +15,7 @@
 #include "net/addr.h"
 
 #include "core/base/err.h"
+#include "core/base/limits.h"
 #include "core/base/rng.h"
 
 #include <assert.h>
@@ -25,6 +26,7 @@
 
 #define DNS_DOMAIN "aurora"
 #define MEMORY_POLL_MS 200
+#define STOP_POLL_MS 50
 /* An engine reports the end by signal N as this status plus N. */
 #define STATUS_SIGNAL 128
 
@@ -36,6 +38,7 @@ struct runner {
     struct names *names; /* NULL without --dns-port, and once it has closed */
     struct run *runs;
     struct group *groups;
+    uv_timer_t *stopper; /* NULL until runner_stop_tasks() */
     bool closing;
     void (*cb)(void *arg);
     void *arg;
@@ -629,6 +632,35 @@ void runner_kill(void *handle, int64_t grace_ms)
     uv_timer_start(&run->timer, on_grace_over, grace, 0);
 }
 
+static int64_t grace_ms_of(const Mesos__TaskInfo *info)
+{
+    if (!info->kill_policy || !info->kill_policy->grace_period) return LIMIT_LOCAL_KILL_GRACE_MS;
+    return info->kill_policy->grace_period->nanoseconds / 1000000;
+}
+
+static void stop_remaining(uv_timer_t *stopper)
+{
+    struct runner *r = stopper->data;
+    for (struct run *run = r->runs; run; run = run->next) {
+        /* The end of a sidecar would cut the main process's time short. Sidecars follow it by the group's rule. */
+        if (run->task && !run->killed && group_is_first(&run->member)) runner_kill(run, grace_ms_of(run->info));
+    }
+    if (r->runs) return;
+    uv_timer_stop(stopper);
+    r->cb(r->arg);
+}
+
+void runner_stop_tasks(struct runner *r, void (*cb)(void *arg), void *arg)
+{
+    assert(!r->stopper && !r->closing);
+    r->cb = cb;
+    r->arg = arg;
+    r->stopper = xmalloc(sizeof(*r->stopper));
+    uv_timer_init(r->config.loop, r->stopper);
+    r->stopper->data = r;
+    uv_timer_start(r->stopper, stop_remaining, 0, STOP_POLL_MS);
+}
+
 void runner_forget(void *handle)
 {
     struct run *run = handle;
@@ -680,6 +712,11 @@ struct run *runner_find(struct runner *r, const char *container_id)
     return run;
 }
 
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
 static void on_names_closed(void *arg)
 {
     struct runner *r = arg;
@@ -697,6 +734,7 @@ void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
     {
         runner_forget(run);
     }
+    if (r->stopper) uv_close((uv_handle_t *)r->stopper, free_handle);
     if (r->names) names_close(r->names, on_names_closed, r);
     runner_maybe_closed(r);
 }
