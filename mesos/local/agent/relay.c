@@ -1,6 +1,7 @@
 #include "mesos/local/agent/relay.h"
 
 #include "core/base/buf.h"
+#include "net/addr.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -84,6 +85,22 @@ static struct watched *connect_to(uv_loop_t *loop, int type, const struct sockad
     if (fd < 0) return NULL;
     if (connect(fd, (const struct sockaddr *)target, sizeof(*target)) == 0 || errno == EINPROGRESS)
         return watch(loop, fd, owner);
+    close(fd);
+    return NULL;
+}
+
+/* For datagrams to a task. It is not connected, since a task that listens on all addresses responds from 127.0.0.1
+ * whichever loopback address was called. NULL on failure. */
+static struct watched *bind_beside(uv_loop_t *loop, const struct sockaddr_storage *target)
+{
+    struct sockaddr_in own;
+    assert(target->ss_family == AF_INET);
+    memcpy(&own, target, sizeof(own));
+    own.sin_port = 0;
+
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) return NULL;
+    if (bind(fd, (struct sockaddr *)&own, sizeof(own)) == 0) return watch(loop, fd, NULL);
     close(fd);
     return NULL;
 }
@@ -260,8 +277,10 @@ static void on_response(uv_poll_t *poll, int status, int events)
         return;
     }
 
-    ssize_t n = recv(f->socket->fd, datagram, sizeof(datagram), 0);
-    if (n < 0) return;
+    struct sockaddr_storage sender = { 0 };
+    ssize_t n = recvfrom(f->socket->fd, datagram, sizeof(datagram), 0, (struct sockaddr *)&sender,
+                         &(socklen_t){ sizeof(sender) });
+    if (n < 0 || addr_port(&sender) != addr_port(&f->target)) return;
     if (r->c.dns) r->c.dns->edit_response(datagram, (size_t)n, r->c.dns->arg);
     (void)sendto(r->datagrams->fd, datagram, (size_t)n, 0, (struct sockaddr *)&f->client, sizeof(f->client));
 }
@@ -279,7 +298,7 @@ static struct flow *use_flow(struct relay *r, const struct sockaddr_in *client, 
     }
 
     if (r->n_flows == MAX_FLOWS) close_flow(r->flows);
-    struct watched *socket = connect_to(r->c.loop, SOCK_DGRAM, target, NULL);
+    struct watched *socket = r->c.dns ? connect_to(r->c.loop, SOCK_DGRAM, target, NULL) : bind_beside(r->c.loop, target);
     if (!socket) return NULL;
 
     f = socket->poll.data = xmalloc(sizeof(*f));
@@ -303,7 +322,7 @@ static void on_datagram(uv_poll_t *poll, int status, int events)
     struct sockaddr_storage target = r->c.target;
     if (r->c.dns) target = r->c.dns->choose_server((struct str){ datagram, (uint32_t)n }, r->c.dns->arg);
     struct flow *f = use_flow(r, &client, &target);
-    if (f) (void)send(f->socket->fd, datagram, (size_t)n, 0);
+    if (f) (void)sendto(f->socket->fd, datagram, (size_t)n, 0, (struct sockaddr *)&target, sizeof(target));
 }
 
 /* ---------------- the relay ---------------- */

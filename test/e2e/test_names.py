@@ -1,0 +1,253 @@
+"""Inside a task, `db` is the job of that name: on the trial with each engine, and with $TEST_MESOS_BIN on a real Mesos.
+
+The host's own resolver listens on a loopback address, and knows wiki.corp.example.
+"""
+import os
+import socket
+import stat
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from cluster import Cluster, Process, free_port, wait_until
+from container_agents import AGENT_IP, container_agents
+from dns_client import dig
+from engines import BUSYBOX, PODMAN_SETTINGS, Engine, root_file_system
+from task_client import DEADLINE_S, TaskClientTest
+from tiers import extended
+from trial import Trial
+
+IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
+HOST_RESOLVER = "127.0.0.53"
+USER = 4321
+IMAGE = "busybox:test" if IS_REAL else BUSYBOX
+LAUNCHES = {
+    "plain": {},
+    "docker": {"docker": {"image": IMAGE}},
+    "bridge": {"docker": {"image": IMAGE}, "ports": {"p": {"container": 80}}},
+    "image": {"image": IMAGE},
+    "cni": {"image": IMAGE, "ports": {"p": {"container": 8080}}},
+    "group": {"image": IMAGE, "sidecars": {"idle": {"command": "exec sleep 999"}}},
+}
+# Prints a line for each call. A name of the host's domain leads to a closed port, whose address wget then reports.
+CALLS = """for name in db:5432 plain:7000 db.prod.www-data.aurora:5432 0.all.db.prod.www-data.aurora:5432 wiki:1 other:1
+do echo "$name=$(busybox wget -qO- http://$name/ 2>&1)"; done; echo done"""
+RESULTS = ["db:5432=hello", "plain:7000=plain", "db.prod.www-data.aurora:5432=hello",
+           "0.all.db.prod.www-data.aurora:5432=hello",
+           "wiki:1=wget: can't connect to remote host (127.0.0.9): Connection refused",
+           "other:1=wget: bad address 'other:1'", "done"]
+
+
+def replace_file(path, text):
+    """Only in this process's mount namespace."""
+    with tempfile.NamedTemporaryFile("w") as f:
+        f.write(text)
+        f.flush()
+        os.chmod(f.name, 0o644)
+        subprocess.run(["mount", "--bind", f.name, path], check=True)
+
+
+class Case(TaskClientTest):
+    ROLE = "www-data"
+
+    @classmethod
+    def start_engine(cls, name):
+        cls.engine = Engine(name).start()
+        cls.addClassCleanup(cls.engine.stop)
+        replace_file("/etc/resolv.conf", f"nameserver {HOST_RESOLVER}\nsearch under_score.example corp.example\n")
+        many = [f"--host-record=many.corp.example,10.9.0.{n}" for n in range(100)]
+        cls.start_resolver(HOST_RESOLVER, "--no-resolv", "--local=/#/", "--host-record=wiki.corp.example,127.0.0.9", *many)
+
+    @classmethod
+    def start_resolver(cls, address, *options):
+        argv = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-hosts", "--bind-interfaces"]
+        dnsmasq = Process(f"dnsmasq-{address}", [*argv, f"--listen-address={address}", *options], "/run")
+        dnsmasq.spawn()
+        cls.addClassCleanup(dnsmasq.stop)
+        dnsmasq.wait_ready(lambda: "started" in dnsmasq.log and dig(53, "wiki.corp.example", server=address).data)
+
+    def submit(self, key, command, **fields):
+        job = {"job": f"{self.ROLE}/{key}", "command": command, "cpus": 0.05, "ram": 64, **fields}
+        self.assertEqual("OK", self.c.rpc("applyJob", **job)["responseCode"])
+
+    def output(self, name, *options, last="done"):
+        """The lines of the task's stdout from those of its command on, once the last one is there."""
+        def lines():
+            ended = self.c.tasks(jobName=name, statuses=["FAILED", "LOST"])
+            self.assertEqual([], [t["taskEvents"][-1] for t in ended])
+            if not self.c.tasks(jobName=name, statuses=["RUNNING"]):
+                return None
+            text = self.aurora("task", "logs", *options, f"{self.ROLE}/prod/{name}/0").stdout.decode()
+            return last in text.splitlines() and text.splitlines()
+        return wait_until(lines, DEADLINE_S, pause=0.3, what=f"the output of {name}")
+
+    def start_servers(self):
+        """On the trial they have different agents, and one listens only on the address of its own."""
+        self.submit("test/other", "exec sleep 999")
+        self.submit("prod/plain", "echo plain >index.html; exec busybox httpd -f -p $AURORA_HOST:7000",
+                    ports={"http": {"host": 7000}}, **self.on_agent(2))
+        self.submit("prod/db", "exec httpd -f -p 80 -h /www", docker={"image": IMAGE},
+                    ports={"http": {"host": 5432, "container": 80}}, health={"path": "/", "every": "1s"},
+                    **self.on_agent(1))
+        for name in ("other", "plain", "db"):
+            wait_until(lambda n=name: self.c.tasks(jobName=n, statuses=["RUNNING"]), DEADLINE_S, what=name)
+
+    @staticmethod
+    def on_agent(number):
+        return {} if IS_REAL else {"where": {"host": f"127.0.0.{number}"}}
+
+    def check_each_launch(self, launches=LAUNCHES):
+        self.start_servers()
+        command = f"{CALLS}; exec sleep 999"
+        for name, fields in launches.items():
+            self.submit(f"prod/from-{name}", command, **fields)
+        self.submit("prod/from-sidecar", "exec sleep 999", sidecars={"s": {"command": command}})
+        for name in launches:
+            self.assertEqual(RESULTS, self.output(f"from-{name}")[-len(RESULTS):], name)
+        self.assertEqual(RESULTS, self.output("from-sidecar", "--sidecar", "s")[-len(RESULTS):])
+
+
+@unittest.skipIf(IS_REAL, "the trial has mesos-local")
+class Docker(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.start_engine("docker")
+        cls.c = Trial()
+        cls.addClassCleanup(lambda: cls.assertEqual(cls(), [], cls.engine.containers()))
+        cls.addClassCleanup(cls.c.close)
+        cls.c.start()
+
+    def exec(self, name, script):
+        return self.aurora("task", "exec", f"{self.ROLE}/prod/{name}/0", "--", "sh", "-c", script).stdout.decode()
+
+    def test_each_launch(self):
+        self.check_each_launch()
+
+    def test_running_tasks_see_a_job_come_and_go(self):
+        check = {"command": "busybox wget -qO- http://late:7001/", "every": "1s", "failures": 1000}
+        self.submit("prod/checked", "exec sleep 999", health=check)
+        self.deploy("early", docker={"image": IMAGE})
+        self.deploy("late", "echo late >index.html; exec busybox httpd -f -p 7001", ports={"http": {"host": 7001}})
+        wait_until(lambda: self.c.tasks(jobName="checked", statuses=["RUNNING"]), DEADLINE_S)
+
+        call = "busybox wget -qO- http://late:7001/ 2>&1; true"
+        for name in ("early", "checked"):
+            wait_until(lambda n=name: self.exec(n, call) == "late\n", DEADLINE_S)
+        self.c.rpc("killTasks", job={"role": self.ROLE, "environment": "prod", "name": "late"})
+        for name in ("early", "checked"):
+            wait_until(lambda n=name: "bad address" in self.exec(n, call), DEADLINE_S)
+
+    def test_what_passes_a_gateway(self):
+        server = """import os, socket, socketserver, threading, hashlib
+class Sum(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.wfile.write(hashlib.md5(self.rfile.read()).hexdigest().encode())
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request[1].sendto(self.request[0].upper(), self.client_address)
+threading.Thread(target=socketserver.UDPServer(("", 7002), Echo).serve_forever).start()
+socketserver.TCPServer(("", 7002), Sum).serve_forever()"""
+        self.deploy("sum", f"exec /usr/bin/python3 -c '{server}'", health={"port": "p", "every": "1s"},
+                    ports={"p": {"host": 7002}}, **self.on_agent(2))
+        self.deploy("caller", docker={"image": IMAGE})
+
+        # The server responds only after the client has closed its direction.
+        expected, received = self.exec("caller", "seq 3000000 | md5sum; seq 3000000 | nc sum 7002").split("  -\n")
+        self.assertEqual(expected, received)
+
+        gateway = self.exec("caller", "sed -n 's/^nameserver //p' /etc/resolv.conf").strip()
+        for transport in ("+notcp", "+tcp"):
+            self.assertEqual(100, len(dig(53, "many.corp.example", transport, server=gateway).data))
+            reply = dig(53, "_p._tcp.sum.prod.www-data.aurora", "SRV", transport, server=gateway)
+            self.assertRegex(reply.additional[0][3], r"^172\.17\.")
+        with socket.socket(type=socket.SOCK_DGRAM) as s:
+            s.settimeout(DEADLINE_S)
+            s.sendto(b"udp", (reply.additional[0][3], 7002))
+            self.assertEqual(b"UDP", s.recv(9))
+
+        # As another machine would, which has a route to the bridge.
+        subprocess.run(["ip", "address", "add", "192.0.2.7/32", "dev", "lo"], check=True)
+        with self.assertRaises(subprocess.CalledProcessError):
+            dig(53, "-b", "192.0.2.7", "+tcp", "wiki.corp.example", server=gateway)
+
+    def test_a_job_keeps_its_own_resolver(self):
+        self.deploy("own", docker={"image": IMAGE, "parameters": ["dns=192.0.2.53"]})
+        text = self.exec("own", "cat /etc/resolv.conf")
+        self.assertIn("nameserver 192.0.2.53\n", text)
+        self.assertNotIn("aurora", text)
+
+
+@extended
+@unittest.skipIf(IS_REAL, "the trial has mesos-local")
+class OtherTrials(Case):
+    def start_trial(self, **options):
+        self.c = Trial(**options)
+        self.addCleanup(self.doClassCleanups)
+        self.addCleanup(self.c.close)
+        self.c.start()
+
+    def add_user(self):
+        replace_file("/etc/passwd", Path("/etc/passwd").read_text() + f"trial:x:{USER}:{USER}::/run/home:/bin/sh\n")
+        os.mkdir("/run/home")
+        os.chown("/run/home", USER, USER)
+
+    def test_podman(self):
+        self.start_engine("podman")
+        self.start_trial()
+        self.check_each_launch()
+
+    def test_docker_without_root(self):
+        self.start_engine("docker")
+        self.add_user()
+        os.chown("/run/docker.sock", USER, USER)
+        self.start_trial(user=USER, env={"HOME": "/run/home"})
+        self.check_each_launch()
+
+    def test_rootless_podman(self):
+        self.start_engine("podman")
+        self.add_user()
+        for path in ("/etc/subuid", "/etc/subgid"):
+            replace_file(path, "trial:200000:65536\n")
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/net"], check=True)
+        os.mknod("/dev/net/tun", stat.S_IFCHR, os.makedev(10, 200))
+        os.chmod("/dev/net/tun", 0o666)
+        Path("/run/home/containers.conf").write_text(PODMAN_SETTINGS.replace("/run/", "/run/home/"))
+        Path("/run/home/storage.conf").write_text(
+            '[storage]\ndriver = "vfs"\nrunroot = "/run/home/run"\ngraphroot = "/run/home/images"\n')
+        env = {"HOME": "/run/home", "XDG_RUNTIME_DIR": "/run/home", "CONTAINERS_CONF": "/run/home/containers.conf",
+               "CONTAINERS_STORAGE_CONF": "/run/home/storage.conf"}
+
+        def podman(*words, data=None):
+            subprocess.run(["podman", *words], input=data, user=USER, group=USER, extra_groups=[], cwd="/",
+                           env=os.environ | env, check=True, stdout=subprocess.DEVNULL)
+
+        self.addClassCleanup(podman, "system", "migrate")  # ends the process that holds its user namespace
+        podman("import", "--change=ENV PATH=/bin", "-", IMAGE, data=root_file_system(["sh", "httpd", "sleep", "id"], {}))
+        self.start_trial(user=USER, env=env)
+        self.check_each_launch()
+
+
+@unittest.skipUnless(IS_REAL, "needs a real Mesos")
+class RealAgents(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.start_engine("docker")
+        cls.engine.run("tag", BUSYBOX, IMAGE)
+        port = free_port()
+        flags = [f"-dns_port={port}", "-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true"]
+        attributes = f"aurora_dns:{AGENT_IP};aurora_dns_search:under_score.example,corp.example"
+        cls.c = cls.enterClassContext(Cluster(agents=1, start=False, flags=flags, master_flags=[
+            f"--attributes={attributes}", "--shared-ports=[5432-5432,7000-7000]"]))
+        cls.enterClassContext(container_agents(cls.c, cls.engine, [IMAGE]))
+        for agent in cls.c.master.agents:  # TEMPORARY
+            agent.argv = [w + ",volume/secret" * (w.startswith("--isolation") and "secret" not in w) for w in agent.argv]
+        cls.start_resolver(AGENT_IP, f"--server=/aurora/127.0.0.1#{port}")
+        cls.c.start()
+
+    def test_each_launch(self):
+        self.check_each_launch()
+
+
+if __name__ == "__main__":
+    unittest.main()
