@@ -6,7 +6,6 @@ import os
 import socket
 import stat
 import subprocess
-import tempfile
 import unittest
 from pathlib import Path
 
@@ -41,11 +40,10 @@ RESULTS = ["db:5432=hello", "plain:7000=plain", "db.prod.www-data.aurora:5432=he
 
 def replace_file(path, text):
     """Only in this process's mount namespace."""
-    with tempfile.NamedTemporaryFile("w") as f:
-        f.write(text)
-        f.flush()
-        os.chmod(f.name, 0o644)
-        subprocess.run(["mount", "--bind", f.name, path], check=True)
+    source = Path("/run", Path(path).name)
+    source.write_text(text)
+    source.chmod(0o644)
+    subprocess.run(["mount", "--bind", source, path], check=True)
 
 
 class Case(TaskClientTest):
