@@ -58,6 +58,11 @@ void held_unpin(struct held *h)
     free(h);
 }
 
+struct arena *held_arena(struct held *h)
+{
+    return &h->update.arena;
+}
+
 const struct sched_update *held_update(const struct held *h)
 {
     return &h->update;

@@ -74,5 +74,7 @@ size_t pipeline_held_commands(const struct pipeline *p);
 void held_pin(struct held *h);
 void held_unpin(struct held *h);
 const struct sched_update *held_update(const struct held *h);
+/* Memory that lives as long as the response. */
+struct arena *held_arena(struct held *h);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/rpc/exchange.h"
+#include "admin/server/job_warnings.h"
 #include "admin/server/replica_calls.h"
 #include "admin/server/secret_calls.h"
 #include "core/base/err.h"
@@ -101,8 +102,8 @@ static void unpin(void *held)
 
 void ports_on_reply(uint64_t cookie, const struct api_response *response, struct held *h, void *app)
 {
-    (void)app;
     struct rpc_call *call = (struct rpc_call *)(uintptr_t)cookie;
+    response = job_warnings_add(app, rpc_call_request(call), response, held_arena(h));
     held_pin(h);
     rpc_call_respond(call, &(struct rpc_result){ response, held_update(h)->answer, unpin, h });
 }
