@@ -278,7 +278,7 @@ bench: deps-bench ## measure, side by side with the disk, nginx, etcd and NOMAD=
 	@$(PYTHON) test/bench/bench.py --build build $(if $(ONLY),--only $(ONLY))
 run: deps ## start a small Mesos cluster and a scheduler, and run docs/examples/hello.json
 	+@$(SUBMAKE) all
-	@$(PYTHON) docs/examples/run.py --build build
+	@$(PYTHON) docs/examples/run.py --build build $(if $(PORTS),--ports $(PORTS))
 run-ha: deps-ha ## start three schedulers with a ZooKeeper, kill the leader, and measure the failover
 	+@$(SUBMAKE) all
 	@$(PYTHON) docs/examples/run_ha.py --build build
@@ -323,7 +323,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     podman containernetworking-plugins iptables busybox-static \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry
-PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis
+PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless

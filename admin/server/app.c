@@ -5,6 +5,7 @@
 #include "admin/server/process/logsink.h"
 #include "admin/server/process/memory.h"
 #include "admin/server/process/procstats.h"
+#include "admin/server/trial_advice.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/origin.h"
@@ -88,6 +89,7 @@ static void on_master(const char *pid, void *arg)
     struct app *a = arg;
     if (a->phase == PHASE_STOPPING || !a->driver) return;
     agents_set_master(a->agents, pid);
+    trial_advice_set_master(a->trial_advice, pid);
     if (driver_set_master(a->driver, pid) != 0) app_stop(a, 1, "the master's address is malformed");
 }
 
@@ -631,6 +633,11 @@ static void close_parts(uv_timer_t *t)
     a->closing = 6 + 5 * (a->streams != NULL) + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) +
                  (a->master != NULL) + (a->snapshots != NULL) + (a->webhook != NULL);
     a->libprocess_users = 2;
+    if (a->trial_advice) {
+        a->closing++;
+        trial_advice_close(a->trial_advice, part_closed, a);
+        a->trial_advice = NULL;
+    }
     if (a->http) http_server_close(a->http, part_closed, a);
     if (a->thrift) http_server_close(a->thrift, part_closed, a);
     if (a->https) http_server_close(a->https, part_closed, a);

@@ -9,4 +9,10 @@
 const struct api_response *job_warnings_add(struct app *a, const struct rpc_request *q,
                                             const struct api_response *response, struct arena *arena);
 
+/* The job that the call plans or applies; NULL for any other call. */
+const struct api_job_configuration *job_warnings_job(const struct rpc_request *q);
+/* Returns the response itself, or a copy in the arena with a warning for each line. */
+const struct api_response *job_warnings_append(const struct api_response *response, struct str lines,
+                                               struct arena *arena);
+
 #endif

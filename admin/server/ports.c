@@ -7,6 +7,7 @@
 #include "admin/server/job_warnings.h"
 #include "admin/server/replica_calls.h"
 #include "admin/server/secret_calls.h"
+#include "admin/server/trial_advice.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -105,7 +106,8 @@ void ports_on_reply(uint64_t cookie, const struct api_response *response, struct
     struct rpc_call *call = (struct rpc_call *)(uintptr_t)cookie;
     response = job_warnings_add(app, rpc_call_request(call), response, held_arena(h));
     held_pin(h);
-    rpc_call_respond(call, &(struct rpc_result){ response, held_update(h)->answer, unpin, h });
+    trial_advice_respond(((struct app *)app)->trial_advice, call,
+                         &(struct rpc_result){ response, held_update(h)->answer, unpin, h }, held_arena(h));
 }
 
 /* ---------------- pages ---------------- */
@@ -213,6 +215,7 @@ static void open_site(struct app *a)
     open_streams(a);
     a->agents = agents_new(a->loop, a->mesos_tls);
     agents_set_logins(a->agents, a->settings->master_authorization, a->settings->agent_authorization);
+    a->trial_advice = trial_advice_new(a->loop, a->mesos_tls);
     a->sandbox = sandbox_new(a->loop, a->agents);
     a->job_usages = job_usages_new(a->loop, a->agents);
     a->execs = execs_new(&(struct execs_config){ a->loop, a->agents, a->auth, why_end_exec, a });

@@ -30,8 +30,9 @@ JOB = json.load(open(HELLO, encoding="utf-8"))["description"]["key"]
 TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
 UNFINISHED = {"STAGING", "STARTING", "RUNNING", "KILLING"}
 WAIT_S, PROGRESS_S = 120, 5
+FIXED_PORTS = "1024-9999"
 # Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
-AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", "--shared-ports=[1024-9999]", "--stop-gracefully",
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully",
           "--attributes=host:127.0.0.%d;rack:r%d;zone:a;aurora_dns:127.0.0.%d"]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
@@ -164,7 +165,7 @@ class Run:
         switches = dict.fromkeys(("ENABLED", "REQUIRE_CLIENT_CERT", "VERIFY_IPADD"), "true")
         return {"LIBPROCESS_IP": "127.0.0.1"} | {f"LIBPROCESS_SSL_{name}": value for name, value in (files | switches).items()}
 
-    def start_all(self):
+    def start_all(self, more_ports=()):
         os.makedirs(self.folder, 0o755, exist_ok=True)  # the users of jobs must reach their sandboxes
         if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
             raise SystemExit(f"{self.folder} belongs to another user; choose a directory with --directory")
@@ -174,7 +175,8 @@ class Run:
             make_private_directory(f"{self.folder}/{name}")
         create_key_once(f"{self.folder}/secrets.key")
         scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
-        environment = self.start_mesos([*AGENTS, f"--dns-port={self.dns}"])
+        ports = ",".join([FIXED_PORTS, *(f"{port}-{port}" for port in more_ports)])
+        environment = self.start_mesos([*AGENTS, f"--dns-port={self.dns}", f"--shared-ports=[{ports}]"])
         self.start("aurora-scheduler",
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1", "-allowed_hosts=localhost",
                     "-enable_task_exec",
@@ -302,6 +304,13 @@ Or talk to the scheduler from another terminal:
             p.stop()
 
 
+def port_list(text):
+    words = text.split(",")
+    if not all(word.isdecimal() and 1 <= int(word) <= 65535 for word in words):
+        raise argparse.ArgumentTypeError(f"must be numbers from 1 to 65535 with commas between them (got {text!r})")
+    return [int(word) for word in words]
+
+
 def ignore_signals():
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
@@ -317,6 +326,8 @@ def main():
                                  description="Starts a trial cluster on this machine, and runs an example job until Ctrl-C.")
     ap.add_argument("--build", default="build", metavar="DIR", help="where the programs are")
     ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
+    ap.add_argument("--ports", type=port_list, default=[], metavar="N,N",
+                    help=f"fixed ports that jobs may have besides {FIXED_PORTS}, such as 80,443")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, leave)
@@ -328,7 +339,7 @@ def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
     run = Run(a.build, a.directory)
     try:
-        run.start_all()
+        run.start_all(a.ports)
         run.submit()
         run.show_output(run.follow())
         run.print_urls()

@@ -5,6 +5,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "mesos/local/advice.h"
 #include "mesos/local/agent_api.h"
 #include "mesos/local/control.h"
 #include "mesos/local/private.h"
@@ -173,13 +174,17 @@ static void on_http(struct http_request *r, void *arg)
     struct wire *w = arg;
     if (str_eq(r->method, STR("POST")) && str_eq(r->path, STR("/api/v1")))
         agent_api_serve(w->api, r);
+    else if (w->advisor && str_eq(r->method, STR("POST")) && str_eq(r->path, STR("/advice")))
+        advisor_serve(w->advisor, r);
     else
         control_handle(r, w);
 }
 
 static void on_http_abandoned(struct http_request *r, void *wire)
 {
-    agent_api_abandoned(((struct wire *)wire)->api, r);
+    const struct wire *w = wire;
+    agent_api_abandoned(w->api, r);
+    if (w->advisor) advisor_abandoned(w->advisor, r);
 }
 
 static void on_http_drain(struct http_request *r, void *wire)
@@ -297,6 +302,10 @@ static void start_handles(struct wire *w)
     w->timer.data = w->restart.data = w->prepare.data = w;
     w->api = agent_api_new(w->loop, w->runner, w->guard);
     w->open_handles = 4;
+    if (w->runner && w->options.private_file) {
+        w->advisor = advisor_new(w->runner, w->m);
+        w->open_handles++;
+    }
     uv_prepare_start(&w->prepare, on_prepare);
 }
 
@@ -454,6 +463,8 @@ void wire_close(struct wire *w, void (*cb)(void *arg), void *arg)
         drop_connections(w, on_port_closed);
     }
     agent_api_close(w->api, on_port_closed, w);
+    if (w->advisor) advisor_close(w->advisor, on_port_closed, w);
+    w->advisor = NULL;
     /* This also ends the commands of its tasks. */
     master_free(w->m);
     w->m = NULL;

@@ -23,6 +23,7 @@ struct wire {
     struct master *m;
     struct runner *runner;
     struct agent_api *api;
+    struct advisor *advisor; /* NULL without --private, and while closing */
     struct guard *guard;
     struct authn *authn;
     struct faults *faults;

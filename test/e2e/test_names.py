@@ -69,27 +69,32 @@ class Case(TaskClientTest):
         job = {"job": f"{self.ROLE}/{key}", "command": command, "cpus": 0.05, "ram": 64, **fields}
         self.assertEqual("OK", self.c.rpc("applyJob", **job)["responseCode"])
 
-    def output(self, name, *options, last="done"):
-        """The lines of the task's stdout from those of its command on, once the last one is there."""
+    def is_running(self, name):
+        for task in self.c.tasks(jobName=name, statuses=["FAILED", "LOST"]):
+            key = "{role}/{environment}/{name}".format(**task["assignedTask"]["task"]["job"])
+            self.fail(f"{task['taskEvents'][-1]} {self.aurora('task', 'logs', '--previous', key).stderr.decode()}")
+        return self.c.tasks(jobName=name, statuses=["RUNNING"])
+
+    def output(self, name, *options):
+        """The lines of the task's stdout, once the last one is there."""
         def lines():
-            ended = self.c.tasks(jobName=name, statuses=["FAILED", "LOST"])
-            self.assertEqual([], [t["taskEvents"][-1] for t in ended])
-            if not self.c.tasks(jobName=name, statuses=["RUNNING"]):
+            if not self.is_running(name):
                 return None
             text = self.aurora("task", "logs", *options, f"{self.ROLE}/prod/{name}/0").stdout.decode()
-            return last in text.splitlines() and text.splitlines()
+            return "done" in text.splitlines() and text.splitlines()
         return wait_until(lines, DEADLINE_S, pause=0.3, what=f"the output of {name}")
 
     def start_servers(self):
         """On the trial they have different agents, and one listens only on the address of its own."""
         self.submit("test/other", "exec sleep 999")
         self.submit("prod/plain", "echo plain >index.html; exec busybox httpd -f -p $AURORA_HOST:7000",
-                    ports={"http": {"host": 7000}}, **self.on_agent(2))
+                    ports={"http": {"host": 7000}},
+                    health={"command": "busybox wget -qO- http://$AURORA_HOST:7000/", "every": "1s"}, **self.on_agent(2))
         self.submit("prod/db", "exec httpd -f -p 80 -h /www", docker={"image": IMAGE},
                     ports={"http": {"host": 5432, "container": 80}}, health={"path": "/", "every": "1s"},
                     **self.on_agent(1))
         for name in ("other", "plain", "db"):
-            wait_until(lambda n=name: self.c.tasks(jobName=n, statuses=["RUNNING"]), DEADLINE_S, what=name)
+            wait_until(lambda n=name: self.is_running(n), DEADLINE_S, what=name)
 
     @staticmethod
     def on_agent(number):

@@ -30,6 +30,16 @@ static bool allows_user(const char *user, struct buf *why)
     return false;
 }
 
+bool confinement_allows_role(const struct runner_config *config, const char *role, struct buf *why)
+{
+    if (!config->switch_user) return true;
+    if (config->is_private && !allows_user(role, why)) return false;
+    if (getpwnam(role)) return true;
+    buf_addf(why, "This machine has no account '%s'. Use the role www-data, or add one: useradd --system --shell "
+                  "/usr/sbin/nologin %s", role, role);
+    return false;
+}
+
 /* For a task that names no user and cannot be root: the role, with which the name of the task begins, or nobody. */
 static void choose_stand_in(const Mesos__TaskInfo *info, struct confinement *c)
 {

@@ -19,6 +19,8 @@ struct confinement {
 /* Also without --private. False, with a message in `why`, if the task must not run. */
 bool confinement_choose(const struct runner_config *config, const struct task *t, const Mesos__TaskInfo *info,
                         struct confinement *ret, struct buf *why);
+/* False, with a message in `why`, if a task that runs as this role would not start. */
+bool confinement_allows_role(const struct runner_config *config, const char *role, struct buf *why);
 /* Whether root in a container learns and changes nothing through this mount of a host path, which has no links. */
 bool confinement_allows_mount(const char *path, bool is_read_only);
 

@@ -8,6 +8,8 @@
 #include <strings.h>
 #include <unistd.h>
 
+#define NOT_ALLOWED "A trial cluster (mesos-local --private) does not allow "
+
 enum {
     CPU_PERIOD_US = 100000,
     CPU_SHARES_PER_CPU = 1024,
@@ -186,22 +188,30 @@ static bool has_parameter(const Mesos__ContainerInfo__DockerInfo *d, const char 
 
 static bool refuse_confined(const struct translation *t, const char *what, const char *name)
 {
-    buf_addf(t->err_text, "A trial cluster (mesos-local --private) does not allow %s%s", what, name);
+    buf_addf(t->err_text, NOT_ALLOWED "%s%s", what, name);
+    return false;
+}
+
+bool options_confined_allows(const char *key, struct buf *err_text)
+{
+    static const char *const harmless[] = { "entrypoint", "user",      "workdir",  "hostname",    "add-host", "dns",
+                                            "init",       "read-only", "shm-size", "stop-signal", "cap-drop", "env",
+                                            "env-file",   NULL };
+    if (is_one_of(key, harmless)) return true;
+    buf_addf(err_text, NOT_ALLOWED "the Docker parameter %s", key);
     return false;
 }
 
 static bool add_parameters(const struct translation *t, bool as_role)
 {
-    static const char *const harmless[] = { "entrypoint", "user",      "workdir",  "hostname",    "add-host", "dns",
-                                            "init",       "read-only", "shm-size", "stop-signal", "cap-drop", NULL };
     const Mesos__ContainerInfo__DockerInfo *d = t->info->container->docker;
     for (size_t i = 0; i < d->n_parameters; i++) {
         const char *key = d->parameters[i]->key;
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
 
         bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
-        if (t->is_confined && !is_volume_group && !is_one_of(key, harmless))
-            return refuse_confined(t, "the Docker parameter ", key);
+        if (t->is_confined && is_volume_group) continue;
+        if (t->is_confined && !options_confined_allows(key, t->err_text)) return false;
         if (as_role && strcmp(key, "user") == 0)
             return refuse_confined(t, "a directory of the host with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);
@@ -224,14 +234,20 @@ static uint64_t nth_port(const Mesos__TaskInfo *info, uint64_t n)
     return 0;
 }
 
+bool task_info_has_port(const Mesos__TaskInfo *info, uint32_t port)
+{
+    uint64_t own;
+    for (uint64_t n = 0; n <= UINT16_MAX && (own = nth_port(info, n)); n++)
+        if (own == port) return true;
+    return false;
+}
+
 static bool add_port_mappings(const struct translation *t)
 {
     const Mesos__ContainerInfo__DockerInfo *d = t->info->container->docker;
     for (size_t i = 0; i < d->n_port_mappings; i++) {
         const Mesos__ContainerInfo__DockerInfo__PortMapping *p = d->port_mappings[i];
-        uint64_t n = 0, port;
-        while ((port = nth_port(t->info, n)) && port != p->host_port && n < UINT16_MAX) n++;
-        if (!port || port != p->host_port) {
+        if (!task_info_has_port(t->info, p->host_port)) {
             buf_addf(t->err_text, "Port [%u] not included in resources", p->host_port);
             return false;
         }
@@ -310,10 +326,15 @@ static bool translate_docker(const struct translation *t)
     return add_parameters(t, as_role) && add_docker_network(t, !t->is_confined || as_role);
 }
 
+bool options_are_confined(const struct runner_config *config, const struct engine *engine)
+{
+    return config->is_private && !engine->is_rootless;
+}
+
 bool options_of_run(const struct run *run, const struct engine *engine, const cJSON *image,
                     struct container_request *out, struct buf *err_text)
 {
-    struct translation t = { run, run->info, engine, run->config->is_private && !engine->is_rootless, out, err_text };
+    struct translation t = { run, run->info, engine, options_are_confined(run->config, engine), out, err_text };
     add_limits(&t);
     if (task_info_image(t.info) && !mounts_add_options(run, t.is_confined, &out->options, err_text)) return false;
     if (!container_variables(run, t.is_confined, out, err_text)) return false;

@@ -14,12 +14,17 @@
 bool task_info_is_docker(const Mesos__TaskInfo *info);
 /* The name of the task's Docker image, under either containerizer; NULL if it has none. */
 const char *task_info_image(const Mesos__TaskInfo *info);
+bool task_info_has_port(const Mesos__TaskInfo *info, uint32_t port);
 /* The address on which the task's agent publishes ports. */
 const char *run_agent_address(const struct run *run);
 
 /* `image` is the "Config" of the image. False, with a reason in err_text, if the task cannot run. */
 bool options_of_run(const struct run *run, const struct engine *engine, const cJSON *image,
                     struct container_request *out, struct buf *err_text);
+
+bool options_are_confined(const struct runner_config *config, const struct engine *engine);
+/* False, with a reason in err_text, if a confined container cannot have the Docker parameter with this key. */
+bool options_confined_allows(const char *key, struct buf *err_text);
 
 /* A NULL protocol is TCP. */
 void options_publish(struct words *out, const char *address, uint32_t host_port, uint32_t container_port,

@@ -132,16 +132,27 @@ static bool is_public_and_fixed(char *path)
     }
 }
 
+/* `resolved` is NULL if the path does not exist. */
+static bool allows_resolved(const char *path, char *resolved, struct buf *err_text)
+{
+    if (resolved && is_public_and_fixed(resolved)) return true;
+    buf_addf(err_text,
+             "A trial cluster (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
+             "no other user can replace it",
+             path);
+    return false;
+}
+
+bool mounts_confined_allows(const char *path, struct buf *err_text)
+{
+    char resolved[PATH_MAX];
+    return allows_resolved(path, realpath(path, resolved), err_text);
+}
+
 static bool host_source(struct mounting *m, const char *path, bool is_read_only, char source[PATH_MAX])
 {
     bool exists = realpath(path, source) != NULL;
-    if (m->is_confined && !(exists && is_public_and_fixed(source))) {
-        buf_addf(m->err_text,
-                 "A trial cluster (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
-                 "no other user can replace it",
-                 path);
-        return false;
-    }
+    if (m->is_confined && !allows_resolved(path, exists ? source : NULL, m->err_text)) return false;
     if (m->is_confined && m->run->confinement.keeps_image_user && !confinement_allows_mount(source, is_read_only)) {
         buf_addf(m->err_text, "The path '%s' has changed while the task was starting", path);
         return false;

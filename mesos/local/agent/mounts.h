@@ -17,5 +17,7 @@ bool mounts_prepare(const struct sandbox *s, const Mesos__TaskInfo *info, const 
 /* After the fetcher: appends the options that mount the sandbox and the volumes in an image. For is_confined, see
  * container_options.h. False, with a reason in err_text. */
 bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text);
+/* False, with a reason in err_text, if a confined container cannot mount this absolute path of the host. */
+bool mounts_confined_allows(const char *path, struct buf *err_text);
 
 #endif

@@ -38,12 +38,15 @@ struct run {
     int open_parts;        /* the timer, the health checks, and each process after an attempt to spawn it */
     bool spawned, fetching, running, killed;
     bool said_starting, awaits_network;
+    bool has_own_network;        /* its ports are published at its agent's address */
     uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now() */
     struct session_process used; /* by all processes together, when it was last measured */
     struct outcome outcome;      /* if it is set before the start, the task does not start */
     struct run *prev, *next;
 };
 
+const struct runner_config *runner_config(const struct runner *r);
+struct engine *runner_engine(struct runner *r);
 /* The first of all runs. */
 struct run *runner_runs(struct runner *r);
 /* The run with this container id, if it is running; otherwise NULL. */

@@ -340,6 +340,7 @@ static bool describe_container(const cJSON *image, struct container_request *out
     assert(run->task);
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
     names_add_to_container(run->names, out);
+    run->has_own_network = out->network != CONTAINER_ON_HOST;
     say_starting(run);
     executor_log_launch(&run->sandbox, run->task);
     return true;
@@ -692,6 +693,16 @@ int runner_new(const struct runner_config *c, struct runner **ret)
         r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN);
     *ret = r;
     return 0;
+}
+
+const struct runner_config *runner_config(const struct runner *r)
+{
+    return &r->config;
+}
+
+struct engine *runner_engine(struct runner *r)
+{
+    return &r->engine;
 }
 
 struct run *runner_runs(struct runner *r)

@@ -182,6 +182,23 @@ static struct agent *agent_new(struct master *m, const struct agent_spec *spec, 
     return NULL;
 }
 
+static bool has_port(const struct res *r, uint16_t port)
+{
+    for (const struct res_item *item = r->v; item < r->v + r->n; item++) {
+        if (item->kind->type != MESOS__VALUE__TYPE__RANGES || strcmp(item->kind->name, "ports") != 0) continue;
+        for (uint32_t i = 0; i < item->n; i++)
+            if (item->ranges[i].begin <= port && port <= item->ranges[i].end) return true;
+    }
+    return false;
+}
+
+bool master_offers_port(const struct master *m, uint16_t port)
+{
+    for (const struct agent *a = m->agents; a; a = a->hh.next)
+        if (has_port(&a->total, port)) return true;
+    return false;
+}
+
 static int parse_shared_ports(struct master *m, struct res *ret, struct buf *err_text)
 {
     if (!m->config.shared_ports) return 0;

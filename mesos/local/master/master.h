@@ -95,6 +95,8 @@ struct agent_spec {
 /* Adds n agents, or none on an error: ERR_MALFORMED, or ERR_TOO_BIG for more than LIMIT_LOCAL_AGENTS. */
 int master_add_agents(struct master *m, const struct agent_spec *spec, uint32_t n, int64_t now_ms,
                       struct buf *err_text);
+/* Whether any agent has this port, free or not. */
+bool master_offers_port(const struct master *m, uint16_t port);
 /* Finds an agent by its id, by the part of the id from "S" on, or by its host name. */
 struct agent *master_find_agent(struct master *m, const char *name);
 
