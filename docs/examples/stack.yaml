@@ -78,7 +78,9 @@
 
 - job: www-data/prod/proxy
   instances: per agent
-  command: exec /usr/sbin/haproxy -db -f haproxy.cfg
+  command: |
+    export RESOLVER=$(awk '$1 == "nameserver" { print $2; exit }' /etc/resolv.conf)
+    exec /usr/sbin/haproxy -db -f haproxy.cfg
   ports: {http: {host: 8080}, health: {}}
   files:
     haproxy.cfg:
@@ -94,7 +96,8 @@
           option redispatch 1
         resolvers system
           parse-resolv-conf
-          accepted_payload_size 1232
+          nameserver large "tcp@${RESOLVER}:53"  # UDP carries about 25 instances
+          accepted_payload_size 65535
           hold obsolete 2s
         frontend health
           bind :%port:health%

@@ -162,8 +162,10 @@ static void review_port(struct review *r, const struct api_port_details *port)
     if (!holder && err == EADDRINUSE)
         buf_addf(&r->why, "Another program of this machine uses port %d", port->host);
     else if (is_other_job && (listens_everywhere(r) || !holder->has_own_network))
-        buf_addf(&r->why, "Its agents share one machine, where %s has port %d too; choose another, or listen only on "
-                          "$AURORA_HOST in both jobs", holder->info->name, port->host);
+        buf_addf(&r->why,
+                 "Its agents share one machine, where %s has port %d too; choose another, or listen only on "
+                 "$AURORA_HOST in both jobs",
+                 holder->info->name, port->host);
     else if (has_several && listens_everywhere(r))
         buf_addf(&r->why, "Its agents share one machine, so each instance must listen on port %d only at $AURORA_HOST",
                  port->host);

@@ -87,7 +87,7 @@ class Case(TaskClientTest):
     def start_servers(self):
         """On the trial they have different agents, and one listens only on the address of its own."""
         self.submit("test/other", "exec sleep 999")
-        self.submit("prod/plain", "echo plain >index.html; exec busybox httpd -f -p $AURORA_HOST:7000",
+        self.submit("prod/plain", "echo plain >index.html; exec busybox httpd -f -h . -p $AURORA_HOST:7000",
                     ports={"http": {"host": 7000}},
                     health={"command": "busybox wget -qO- http://$AURORA_HOST:7000/", "every": "1s"}, **self.on_agent(2))
         self.submit("prod/db", "exec httpd -f -p 80 -h /www", docker={"image": IMAGE},

@@ -1,4 +1,5 @@
 """docs/examples/stack.yaml with real HAProxy, Redis and dnsmasq, through updates, a drain and a failover."""
+import csv
 import http.client
 import json
 import os
@@ -58,6 +59,20 @@ class Visitor(threading.Thread):
                 self.failures.append(f"{time.strftime('%H:%M:%S', time.gmtime())} {e!r}")
 
 
+def forward_domain(test, ports):
+    """As the guide says."""
+    guide = pathlib.Path(ROOT, "docs/applications.md").read_text()
+    config = re.search(r"```ini\n(server=.*?)```", guide, re.S)[1]
+    path = pathlib.Path(test.c.dir, "dnsmasq.conf")
+    path.write_text(re.sub(r"10\.0\.0\.(\d)#8600", lambda m: f"127.0.0.1#{ports[int(m[1]) - 1]}", config))
+    # With --no-daemon, one TCP connection would block all other queries.
+    argv = ["dnsmasq", "--keep-in-foreground", "--log-facility=-", "--pid-file=", "--user=root", "--no-resolv"]
+    dnsmasq = Process("dnsmasq", [*argv, f"--conf-file={path}"], test.c.dir)
+    dnsmasq.spawn()
+    test.addCleanup(dnsmasq.stop)
+    dnsmasq.wait_ready(lambda: "started" in dnsmasq.log and dig(53, "aurora", "SOA").answer)
+
+
 @extended
 class Stack(unittest.TestCase):
     def setUp(self):
@@ -73,18 +88,7 @@ class Stack(unittest.TestCase):
         cluster = {"name": "local", "zk": c.zk.address, "scheduler_zk_path": "/aurora/scheduler"}
         pathlib.Path(c.dir, "clusters.json").write_text(json.dumps([cluster]))
         c.start()
-        self.forward_domain(ports)
-
-    def forward_domain(self, ports):
-        """As the guide says."""
-        guide = pathlib.Path(ROOT, "docs/applications.md").read_text()
-        config = re.search(r"```ini\n(server=.*?)```", guide, re.S)[1]
-        path = pathlib.Path(self.c.dir, "dnsmasq.conf")
-        path.write_text(re.sub(r"10\.0\.0\.(\d)#8600", lambda m: f"127.0.0.1#{ports[int(m[1]) - 1]}", config))
-        dnsmasq = Process("dnsmasq", ["dnsmasq", "--no-daemon", "--no-resolv", f"--conf-file={path}"], self.c.dir)
-        dnsmasq.spawn()
-        self.addCleanup(dnsmasq.stop)
-        dnsmasq.wait_ready(lambda: "started" in dnsmasq.log and dig(53, "aurora", "SOA").answer)
+        forward_domain(self, ports)
 
     def aurora(self, *args):
         env = {"AURORA_CONFIG_ROOT": self.c.dir, "HOME": self.c.dir, "PATH": os.environ["PATH"]}
@@ -173,6 +177,53 @@ class Stack(unittest.TestCase):
                                    env=dict(os.environ, REDISCLI_AUTH=PASSWORD), capture_output=True).stdout
         self.assertGreater(int(processed), len(responses) // 2, "the workers keep up")
         print(f"{len(responses)} requests")
+
+
+@extended
+class LargeJob(unittest.TestCase):
+    def start_proxy(self):
+        """With the example's resolver, and the command that finds its address."""
+        text = STACK.read_text()
+        resolvers = re.search(r"resolvers system\n.*?(?=frontend)", text, re.S)[0]
+        servers = re.search(r"server-template app \d+ (.*)", text)[1]
+        pathlib.Path(self.c.dir, "haproxy.cfg").write_text(f"""global
+            stats socket {self.c.dir}/stats
+            defaults
+            timeout connect 2s
+            {resolvers}
+            listen app
+            bind 127.0.0.1:{free_port()}
+            server-template app 400 {servers}\n""")
+        command = re.search(r"export RESOLVER.*\n.*", text)[0]
+        proxy = Process("haproxy", ["sh", "-c", f"cd '{self.c.dir}'; {command}"], self.c.dir)
+        proxy.spawn()
+        self.addCleanup(proxy.stop)
+        proxy.wait_ready(pathlib.Path(self.c.dir, "stats").exists)
+
+    def backends(self):
+        with socket.socket(socket.AF_UNIX) as s:
+            s.connect(f"{self.c.dir}/stats")
+            s.sendall(b"show stat\n")
+            rows = list(csv.DictReader(s.makefile()))
+        return sum(row["svname"].startswith("app") and not row["status"].startswith("MAINT") for row in rows)
+
+    def test_haproxy_follows_300_instances(self):
+        ports = [free_port() for _ in range(3)]  # only the last scheduler is up
+        self.c = self.enterContext(Cluster(agents=3, simulate=True, flags=[f"-dns_port={ports[2]}"],
+                                           master_flags=["--agent-hostname=agent%d"]))
+        forward_domain(self, ports)
+        self.c.rpc("applyJob", job="www-data/prod/app", command="true", instances=20, ports=["http"], cpus=0.01, ram=1,
+                   disk=1)
+        self.start_proxy()
+        wait_until(lambda: self.backends() == 20, DEADLINE_S)
+
+        for instances in (30, 300, 299):
+            self.c.rpc("scaleJob", job=Stack.key("app"), instances=instances)
+
+            def has_followed(wanted=instances):
+                self.assertGreaterEqual(found := self.backends(), 20)
+                return found == wanted
+            wait_until(has_followed, DEADLINE_S, pause=0.2, what=f"{instances} backends")
 
 
 if __name__ == "__main__":

@@ -194,9 +194,9 @@ static bool refuse_confined(const struct translation *t, const char *what, const
 
 bool options_confined_allows(const char *key, struct buf *err_text)
 {
-    static const char *const harmless[] = { "entrypoint", "user",      "workdir",  "hostname",    "add-host", "dns",
-                                            "init",       "read-only", "shm-size", "stop-signal", "cap-drop", "env",
-                                            "env-file",   NULL };
+    static const char *const harmless[] = { "entrypoint", "user", "workdir",   "hostname", "add-host",
+                                            "dns",        "init", "read-only", "shm-size", "stop-signal",
+                                            "cap-drop",   "env",  "env-file",  NULL };
     if (is_one_of(key, harmless)) return true;
     buf_addf(err_text, NOT_ALLOWED "the Docker parameter %s", key);
     return false;

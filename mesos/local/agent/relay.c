@@ -298,7 +298,8 @@ static struct flow *use_flow(struct relay *r, const struct sockaddr_in *client, 
     }
 
     if (r->n_flows == MAX_FLOWS) close_flow(r->flows);
-    struct watched *socket = r->c.dns ? connect_to(r->c.loop, SOCK_DGRAM, target, NULL) : bind_beside(r->c.loop, target);
+    struct watched *socket =
+        r->c.dns ? connect_to(r->c.loop, SOCK_DGRAM, target, NULL) : bind_beside(r->c.loop, target);
     if (!socket) return NULL;
 
     f = socket->poll.data = xmalloc(sizeof(*f));
