@@ -191,9 +191,9 @@ class OtherTrials(Case):
         self.c.start()
 
     def add_user(self):
-        replace_file("/etc/passwd", Path("/etc/passwd").read_text() + f"trial:x:{USER}:{USER}::/run/home:/bin/sh\n")
-        os.mkdir("/run/home")
-        os.chown("/run/home", USER, USER)
+        replace_file("/etc/passwd", Path("/etc/passwd").read_text() + f"trial:x:{USER}:{USER}::/run/trial:/bin/sh\n")
+        os.mkdir("/run/trial")
+        os.chown("/run/trial", USER, USER)
 
     def test_podman(self):
         self.start_engine("podman")
@@ -204,7 +204,7 @@ class OtherTrials(Case):
         self.start_engine("docker")
         self.add_user()
         os.chown("/run/docker.sock", USER, USER)
-        self.start_trial(user=USER, env={"HOME": "/run/home"})
+        self.start_trial(user=USER, env={"HOME": "/run/trial"})
         self.check_each_launch()
 
     def test_rootless_podman(self):
@@ -215,11 +215,11 @@ class OtherTrials(Case):
         subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/dev/net"], check=True)
         os.mknod("/dev/net/tun", stat.S_IFCHR, os.makedev(10, 200))
         os.chmod("/dev/net/tun", 0o666)
-        Path("/run/home/containers.conf").write_text(PODMAN_SETTINGS.replace("/run/", "/run/home/"))
-        Path("/run/home/storage.conf").write_text(
-            '[storage]\ndriver = "vfs"\nrunroot = "/run/home/run"\ngraphroot = "/run/home/images"\n')
-        env = {"HOME": "/run/home", "XDG_RUNTIME_DIR": "/run/home", "CONTAINERS_CONF": "/run/home/containers.conf",
-               "CONTAINERS_STORAGE_CONF": "/run/home/storage.conf"}
+        Path("/run/trial/containers.conf").write_text(PODMAN_SETTINGS.replace("/run/", "/run/trial/"))
+        Path("/run/trial/storage.conf").write_text(
+            '[storage]\ndriver = "vfs"\nrunroot = "/run/trial/run"\ngraphroot = "/run/trial/images"\n')
+        env = {"HOME": "/run/trial", "XDG_RUNTIME_DIR": "/run/trial", "CONTAINERS_CONF": "/run/trial/containers.conf",
+               "CONTAINERS_STORAGE_CONF": "/run/trial/storage.conf"}
 
         def podman(*words, data=None):
             subprocess.run(["podman", *words], input=data, user=USER, group=USER, extra_groups=[], cwd="/",

@@ -14,7 +14,7 @@ from tree import ROOT
 
 
 class Trial(Process):
-    """Not started yet. Its log has the output of all its starts. With a user, it runs from a copy that this user owns."""
+    """Not started yet. Its log has the output of all its starts. A user runs it from a copy."""
 
     def __init__(self, *options: str, user: int | None = None, env: dict[str, str] | None = None) -> None:
         self.build = os.path.abspath(os.environ["BUILD"])
