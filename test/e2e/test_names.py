@@ -243,8 +243,10 @@ class RealAgents(Case):
         cls.c = cls.enterClassContext(Cluster(agents=1, start=False, flags=flags, master_flags=[
             f"--attributes={attributes}", "--shared-ports=[5432-5432,7000-7000]"]))
         cls.enterClassContext(container_agents(cls.c, cls.engine, [IMAGE]))
-        for agent in cls.c.master.agents:  # TEMPORARY
-            agent.argv = [w + ",volume/secret" * (w.startswith("--isolation") and "secret" not in w) for w in agent.argv]
+        for agent in cls.c.master.agents:
+            isolation = next(word for word in agent.argv if word.startswith("--isolation="))
+            if "volume/secret" not in isolation:
+                agent.argv[agent.argv.index(isolation)] += ",volume/secret"
         cls.start_resolver(AGENT_IP, f"--server=/aurora/127.0.0.1#{port}")
         cls.c.start()
 
