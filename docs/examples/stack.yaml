@@ -96,7 +96,7 @@
           option redispatch 1
         resolvers system
           parse-resolv-conf
-          nameserver large "tcp@${RESOLVER}:53"  # UDP carries about 25 instances
+          nameserver large "tcp@${RESOLVER}:53"  # UDP carries about 25 instances; dnsmasq needs cache-size=0
           accepted_payload_size 65535
           hold obsolete 2s
         frontend health
