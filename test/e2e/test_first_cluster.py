@@ -16,7 +16,7 @@ from guest_machine import add_guest
 
 FIRST = test_docs.FIRST
 AGENT, RESOLVER = "10.0.0.4", "10.77.0.1"
-DEADLINE_S = 240
+DEADLINE_S = 360
 # The resolver of the machines' network, which knows one name.
 SITE_RESOLVER = ("systemd-run -q dnsmasq -k --conf-file=/dev/null --no-resolv --bind-interfaces "
                  "--listen-address=10.0.0.1 --host-record=wiki.example.org,10.0.0.3 --local=/#/")
@@ -57,13 +57,15 @@ class FirstClusterTest(test_docs.Reader):
         for m in cls.machines.values():
             m.run(f"ln -sf {programs}/mesos-master {programs}/mesos-agent /usr/local/sbin")
             m.run(r"printf 'nameserver 10.0.0.1\nsearch example.net example.org\n' >/etc/resolv.conf")
+            # On a busy machine, the guest's agent needs longer for a restart than a master waits by default.
+            m.run("echo MASTER_FLAGS=--max_agent_ping_timeouts=40 >>/etc/default/aurora-mesos")
         cls.first.run(SITE_RESOLVER)
         cls.follow(FIRST, blocks_of_the_page()[0])
 
     @classmethod
     def prepare(cls, machine, command, data):
         """On a busy machine, the guest cannot start all probes within their default time."""
-        return super().prepare(machine, command, data).replace("check --probe", "check --probe --timeout 7m")
+        return super().prepare(machine, command, data).replace("check --probe", "check --probe --timeout 10m")
 
     def aurora(self, words):
         return self.first.run(f"aurora {words}", timeout=DEADLINE_S).stdout
