@@ -9,11 +9,13 @@ import unittest
 
 from browser import Browser, axe_source, violations
 from cluster import Cluster, wait_until
+from tiers import extended
 
 VALUE = "correct-horse é\nsecond line"
 PAGE = "/scheduler?view=secrets"
 
 
+@extended
 class SecretsPageTest(unittest.TestCase):
     def setUp(self):
         self.c = self.enterContext(Cluster(start=False, master_flags=["--allocation-interval=100ms"]))
