@@ -63,7 +63,11 @@ static bool needs_engine(const struct launch_plan *plan)
 
 static void review_account(struct review *r)
 {
-    if (!launch_runs_command(r->plan) || r->plan->owner != OWNER_ROLE) return;
+    if (!launch_runs_command(r->plan)) return;
+
+    /* Under Docker, only a fetch is done as the role. */
+    if (r->plan->in_docker && !r->plan->task->n_mesos_fetcher_uris) return;
+
     const char *role = arena_str(r->arena, r->job->key->role).p;
     if (!confinement_allows_role(runner_config(r->advisor->runner), role, &r->why)) refuse(r);
 }

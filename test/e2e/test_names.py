@@ -54,8 +54,9 @@ class Case(TaskClientTest):
         cls.engine = Engine(name).start()
         cls.addClassCleanup(cls.engine.stop)
         replace_file("/etc/resolv.conf", f"nameserver {HOST_RESOLVER}\nsearch under_score.example corp.example\n")
+        wiki = "--host-record=wiki.corp.example,127.0.0.9"
         many = [f"--host-record=many.corp.example,10.9.0.{n}" for n in range(100)]
-        cls.start_resolver(HOST_RESOLVER, "--no-resolv", "--local=/#/", "--host-record=wiki.corp.example,127.0.0.9", *many)
+        cls.start_resolver(HOST_RESOLVER, "--no-resolv", "--local=/#/", wiki, *many)
 
     @classmethod
     def start_resolver(cls, address, *options):
@@ -89,7 +90,8 @@ class Case(TaskClientTest):
         self.submit("test/other", "exec sleep 999")
         self.submit("prod/plain", "echo plain >index.html; exec busybox httpd -f -h . -p $AURORA_HOST:7000",
                     ports={"http": {"host": 7000}},
-                    health={"command": "busybox wget -qO- http://$AURORA_HOST:7000/", "every": "1s"}, **self.on_agent(2))
+                    health={"command": "busybox wget -qO- http://$AURORA_HOST:7000/", "every": "1s"},
+                    **self.on_agent(2))
         self.submit("prod/db", "exec httpd -f -p 80 -h /www", docker={"image": IMAGE},
                     ports={"http": {"host": 5432, "container": 80}}, health={"path": "/", "every": "1s"},
                     **self.on_agent(1))
@@ -226,7 +228,8 @@ class OtherTrials(Case):
                            env=os.environ | env, check=True, stdout=subprocess.DEVNULL)
 
         self.addClassCleanup(podman, "system", "migrate")  # ends the process that holds its user namespace
-        podman("import", "--change=ENV PATH=/bin", "-", IMAGE, data=root_file_system(["sh", "httpd", "sleep", "id"], {}))
+        files = root_file_system(["sh", "httpd", "sleep", "id"], {})
+        podman("import", "--change=ENV PATH=/bin", "-", IMAGE, data=files)
         self.start_trial(user=USER, env=env)
         self.check_each_launch()
 

@@ -261,19 +261,26 @@ static void on_listener_event(uv_poll_t *poll, int status, int events)
 static void close_flow(struct flow *f)
 {
     close_watched(f->socket);
-    DL_DELETE(f->relay->flows, f);
-    f->relay->n_flows--;
     free(f);
+}
+
+static void remove_flow(struct relay *r, struct flow *f)
+{
+    assert(f && r->flows);
+    assert(f->next || r->flows->prev == f);
+    DL_DELETE(r->flows, f);
+    r->n_flows--;
+    close_flow(f);
 }
 
 static void on_response(uv_poll_t *poll, int status, int events)
 {
     struct flow *f = poll->data;
-    const struct relay *r = f->relay;
+    struct relay *r = f->relay;
     uint8_t datagram[CHUNK_BYTES];
     (void)events;
     if (status < 0) {
-        close_flow(f);
+        remove_flow(r, f);
         return;
     }
 
@@ -297,7 +304,7 @@ static struct flow *use_flow(struct relay *r, const struct sockaddr_in *client, 
         return f;
     }
 
-    if (r->n_flows == MAX_FLOWS) close_flow(r->flows);
+    if (r->n_flows == MAX_FLOWS) remove_flow(r, r->flows);
     struct watched *socket =
         r->c.dns ? connect_to(r->c.loop, SOCK_DGRAM, target, NULL) : bind_beside(r->c.loop, target);
     if (!socket) return NULL;
@@ -362,8 +369,14 @@ static void free_relay(uv_handle_t *pause)
 
 void relay_close(struct relay *r)
 {
-    while (r->connections) close_connection(r->connections);
-    while (r->flows) close_flow(r->flows);
+    for (struct connection *c = r->connections, *next; c; c = next) {
+        next = c->next;
+        close_connection(c);
+    }
+    for (struct flow *f = r->flows, *next; f; f = next) {
+        next = f->next;
+        close_flow(f);
+    }
     close_watched(r->listener);
     close_watched(r->datagrams);
     uv_close((uv_handle_t *)&r->pause, free_relay);
