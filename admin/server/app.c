@@ -90,6 +90,7 @@ static void on_master(const char *pid, void *arg)
     if (a->phase == PHASE_STOPPING || !a->driver) return;
     agents_set_master(a->agents, pid);
     trial_advice_set_master(a->trial_advice, pid);
+    survey_set_master(a->survey, pid);
     if (driver_set_master(a->driver, pid) != 0) app_stop(a, 1, "the master's address is malformed");
 }
 
@@ -180,6 +181,7 @@ static int start_driver(struct app *a)
         .on_fatal = on_driver_fatal,
         .arg = a,
     };
+    survey_set_files_origin(a->survey, c.files_origin);
     int err = driver_new(&c, &a->driver);
     buf_release(&url);
     buf_release(&files_url);
@@ -630,7 +632,7 @@ static void close_parts(uv_timer_t *t)
     struct app *a = t->data;
     uv_timer_start(t, end_at_once, STOP_TIMEOUT_MS, 0);
     /* libprocess, log, leadership, SLA statistics, the poster, and one for this function. */
-    a->closing = 6 + 5 * (a->streams != NULL) + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) +
+    a->closing = 6 + 6 * (a->streams != NULL) + (a->http != NULL) + (a->thrift != NULL) + (a->https != NULL) +
                  (a->master != NULL) + (a->snapshots != NULL) + (a->webhook != NULL);
     a->libprocess_users = 2;
     if (a->trial_advice) {

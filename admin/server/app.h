@@ -80,6 +80,7 @@ struct app {
     struct events *events;
     struct streams *streams;
     struct agents *agents;
+    struct agent_survey *survey;
     struct sandbox *sandbox;
     struct job_usages *job_usages;
     struct execs *execs;
@@ -178,7 +179,7 @@ void reload_files(struct app *a);
 /* Each opens its ports, with one line in err_text on failure. */
 int ports_open_http(struct app *a, struct buf *err_text);
 int ports_open_libprocess(struct app *a, struct buf *err_text);
-/* After the HTTP servers. Calls cb(a) for each of three parts. */
+/* After the HTTP servers. Calls cb(a) for each of six parts. */
 void ports_close_site(struct app *a, void (*cb)(void *app));
 /* See pipeline_config.charge. */
 void ports_on_charge(uint64_t cookie, size_t bytes);

@@ -1,12 +1,13 @@
 #include "admin/server/job_warnings.h"
 
+#include "admin/api/agents/feature_warnings.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 
 /* Each source of warnings is one call here. It appends lines, each of which ends with a newline. */
 static void collect_warnings(struct app *a, const struct launch_plan *plan, struct buf *lines)
 {
-    (void)a, (void)plan, (void)lines;
+    feature_warnings_add(survey_results(a->survey), sched_store(a->sched), plan, lines);
 }
 
 const struct api_job_configuration *job_warnings_job(const struct rpc_request *q)
@@ -21,6 +22,23 @@ const struct api_job_configuration *job_warnings_job(const struct rpc_request *q
     return request->description;
 }
 
+/* A request is not yet in the form that placement and launches read. This copy is, as far as they matter here. */
+static const struct api_task_config *as_stored(const struct api_task_config *sent, struct arena *a)
+{
+    struct api_task_config only_constraints = { .has_constraints = true,
+                                                .n_constraints = sent->n_constraints,
+                                                .constraints = sent->constraints };
+    struct api_task_config *sorted = thrift_clone(&api_task_config_desc, &only_constraints, a);
+    thrift_normalize(&api_task_config_desc, sorted, a);
+
+    struct api_task_config *task = ARENA_NEW(a, struct api_task_config);
+    *task = *sent;
+    task->n_constraints = sorted->n_constraints;
+    task->constraints = sorted->constraints;
+    jobspec_extend_image_check(task, a);
+    return task;
+}
+
 const struct api_response *job_warnings_add(struct app *a, const struct rpc_request *q,
                                             const struct api_response *response, struct arena *arena)
 {
@@ -30,7 +48,7 @@ const struct api_response *job_warnings_add(struct app *a, const struct rpc_requ
 
     struct buf lines = { 0 };
     struct arena scratch = { 0 };
-    collect_warnings(a, launch_plan_make(task, &scratch), &lines);
+    collect_warnings(a, launch_plan_make(as_stored(task, &scratch), &scratch), &lines);
     arena_release(&scratch);
     response = job_warnings_append(response, str_c(buf_cstr(&lines)), arena);
     buf_release(&lines);

@@ -197,6 +197,7 @@ void ports_close_site(struct app *a, void (*cb)(void *app))
 {
     streams_close(a->streams, cb, a);
     agents_close(a->agents, cb, a);
+    survey_close(a->survey, cb, a);
     sandbox_close(a->sandbox, cb, a);
     job_usages_close(a->job_usages, cb, a);
     execs_close(a->execs, cb, a);
@@ -210,9 +211,30 @@ static const char *why_end_exec(struct str task_id, void *app)
     return exec_why_end(store_task(sched_store(a->sched), task_id));
 }
 
+static bool is_connected_to_mesos(void *app)
+{
+    const struct app *a = app;
+    return a->driver && driver_connected(a->driver);
+}
+
+static void open_survey(struct app *a)
+{
+    struct survey_config c = { .loop = a->loop,
+                               .tls = a->mesos_tls,
+                               .master_login = a->settings->master_authorization,
+                               .agent_login = a->settings->agent_authorization,
+                               .framework = { .role = flag_str(a->flags, FLAG_mesos_role),
+                                              .is_root = str_eq(flag_str(a->flags, FLAG_executor_user), STR("root")),
+                                              .has_login = a->settings->principal.p != NULL },
+                               .is_connected = is_connected_to_mesos,
+                               .arg = a };
+    a->survey = survey_new(&c);
+}
+
 static void open_site(struct app *a)
 {
     open_streams(a);
+    open_survey(a);
     a->agents = agents_new(a->loop, a->mesos_tls);
     agents_set_logins(a->agents, a->settings->master_authorization, a->settings->agent_authorization);
     a->trial_advice = trial_advice_new(a->loop, a->mesos_tls);
@@ -235,6 +257,7 @@ static void open_site(struct app *a)
                               .events = a->events,
                               .streams = a->streams,
                               .agents = a->agents,
+                              .survey = a->survey,
                               .now_ms = app_now_ms,
                               .sandbox = a->sandbox,
                               .job_usages = a->job_usages,

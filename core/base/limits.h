@@ -230,6 +230,12 @@
 #define LIMIT_USAGE_AGENTS 16
 #define LIMIT_USAGE_REQUESTS 16
 #define LIMIT_CLIENT_USAGE_REQUESTS 8
+/* The survey of agents' flags: concurrent requests, and the time and size of one response. */
+#define LIMIT_SURVEY_REQUESTS 16
+#define LIMIT_SURVEY_MS 5000
+#define LIMIT_SURVEY_RESPONSE_BYTES (256u << 10)
+/* Agents times the cost of a job's constraints, above which the job gets no warnings about their flags. */
+#define LIMIT_WARNING_AGENT_LOOKS 30000
 /* Concurrent commands of `aurora task exec`: in total, and of one client. */
 #define LIMIT_EXEC_SESSIONS 64
 #define LIMIT_CLIENT_EXEC_SESSIONS 16

@@ -154,6 +154,7 @@ class OpenApiTest(unittest.TestCase):
 
         for source, pages in {
             "endpoints_sandbox.c": ["output", "files", "download", "usage", "jobusage"],
+            "endpoints_check.c": ["check"],
             "endpoints_exec.c": ["exec", "exec/input"],
             "endpoints_overview.c": ["cluster", "history"],
         }.items():

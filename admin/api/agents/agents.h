@@ -22,7 +22,9 @@ struct agent {
     struct str id, host;
     struct str ip; /* with a NUL at the end; unset: not known */
     uint16_t port;
-    bool active; /* it answers the master */
+    bool active;           /* it answers the master */
+    uint32_t version;      /* mesos_version_parse() */
+    int64_t registered_ms; /* its last registration with this master; 0: not known */
     double cpus, ram_mb, disk_mb;
     struct agent_attribute *attributes; /* by name */
 };

@@ -3,6 +3,7 @@
 #include "admin/api/agents/json.h"
 #include "core/base/alloc.h"
 #include "core/base/text.h"
+#include "core/launch/agent_facts.h"
 
 #include <stdlib.h>
 
@@ -43,12 +44,32 @@ static int read_pid(struct jsonin *in, struct agent *a)
     return 0;
 }
 
+static int read_version(struct jsonin *in, struct agent *a)
+{
+    struct str text;
+    int err = jsonin_string(in, &text);
+    if (!err) a->version = mesos_version_parse(text);
+    return err;
+}
+
+/* An agent that has registered again has two such fields. */
+static int read_registration(struct jsonin *in, struct agent *a)
+{
+    double seconds;
+    int err = json_number(in, &seconds);
+    if (!err && seconds < 1e12 && seconds * 1000 > (double)a->registered_ms)
+        a->registered_ms = (int64_t)(seconds * 1000);
+    return err;
+}
+
 static int on_member(struct jsonin *in, struct str name, void *agent)
 {
     struct agent *a = agent;
     if (str_eq(name, STR("id"))) return jsonin_string(in, &a->id);
     if (str_eq(name, STR("hostname"))) return jsonin_string(in, &a->host);
     if (str_eq(name, STR("pid"))) return read_pid(in, a);
+    if (str_eq(name, STR("version"))) return read_version(in, a);
+    if (str_eq(name, STR("registered_time")) || str_eq(name, STR("reregistered_time"))) return read_registration(in, a);
     if (str_eq(name, STR("resources"))) return json_each_member(in, on_resource, a);
     if (str_eq(name, STR("attributes"))) return json_each_member(in, on_attribute, a);
     if (!str_eq(name, STR("active"))) return jsonin_skip(in);

@@ -124,6 +124,9 @@ void page_events(struct page *p);
 /* ---- endpoints_overview.c ---- */
 void page_cluster(struct page *p);
 void page_history(struct page *p);
+/* ---- endpoints_check.c ---- */
+void page_check(struct page *p);
+void page_release(struct page *p);
 /* ---- endpoints_vars.c ---- */
 void page_vars(struct page *p);
 void page_vars_json(struct page *p);

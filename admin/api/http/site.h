@@ -5,6 +5,7 @@
 #include "admin/api/agents/exec.h"
 #include "admin/api/agents/job_usage.h"
 #include "admin/api/agents/sandbox.h"
+#include "admin/api/agents/survey.h"
 #include "admin/api/events/streams.h"
 #include "admin/api/http/host_check.h"
 #include "admin/api/rpc/calls.h"
@@ -34,6 +35,7 @@ struct site_config {
     struct events *events;
     struct streams *streams;
     struct agents *agents;
+    struct agent_survey *survey;
     struct sandbox *sandbox;
     struct job_usages *job_usages;
     struct execs *execs;

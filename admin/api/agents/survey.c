@@ -1,0 +1,466 @@
+#include "admin/api/agents/survey.h"
+
+#include "core/base/err.h"
+#include "core/base/limits.h"
+#include "core/json/tree.h"
+#include "net/http_client.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    TICK_MS = 100,                    /* each starts at most LIMIT_SURVEY_REQUESTS agents */
+    FIRST_PAUSE_MS = 1000,            /* between surveys. It doubles, since agents often start with their master */
+    LONGEST_PAUSE_MS = 30 * 1000,     /* unless the cluster is large: */
+    PAUSE_MS_PER_AGENT = 30,          /* five minutes for 10,000 agents */
+    FAILED_PAUSE_MS = 5 * 60 * 1000,  /* the longest one while the master refuses its list */
+    REQUESTED_PAUSE_MS_PER_AGENT = 1, /* before a survey that a caller has requested */
+    MAX_AGE_MS = 10 * 60 * 1000,      /* a requested survey asks again, to see that the agent is still reachable */
+};
+
+enum stage { STAGE_IDLE, STAGE_MASTER, STAGE_LIST, STAGE_AGENTS };
+
+/* The requests to one agent, or to the master. */
+struct visit {
+    struct http_call call; /* first */
+    bool is_busy;
+    uint32_t agent; /* in the list */
+    struct agent_facts facts;
+};
+
+struct agent_survey {
+    struct survey_config c;
+    struct agents *agents; /* its own, so that the age of the pages' list does not depend on surveys */
+    struct http_client *client;
+    struct http_header master_login;
+    uv_timer_t timer;
+    struct survey_results results;
+
+    char master_ip[INET6_ADDRSTRLEN]; /* "": none */
+    uint16_t master_port;
+    bool files_on_loopback;
+    uv_interface_address_t *interfaces;
+    int n_interfaces;
+
+    uint64_t started, completed;
+    uint64_t completed_ms, pause_ms;
+    bool is_requested;
+
+    /* The survey in progress. */
+    enum stage stage;
+    bool was_requested;
+    struct agents_waiter waiter;
+    uint32_t next_agent;
+    struct visit visits[LIMIT_SURVEY_REQUESTS];
+
+    bool is_closing;
+    unsigned open_parts;
+    void (*close_cb)(void *arg);
+    void *close_arg;
+};
+
+static void on_timer(uv_timer_t *t);
+
+/* ---------------- addresses ---------------- */
+
+static bool is_loopback(struct str host)
+{
+    return str_has_prefix(host, "127.") || str_eq(host, STR("localhost")) || str_has_prefix(host, "[::1]");
+}
+
+static bool is_this_machine(const struct agent_survey *s, struct str ip)
+{
+    struct sockaddr_in address;
+    if (is_loopback(ip)) return true;
+    if (uv_ip4_addr(ip.p, 0, &address) != 0) return false;
+    for (int i = 0; i < s->n_interfaces; i++) {
+        const struct sockaddr_in *own = &s->interfaces[i].address.address4;
+        if (own->sin_family == AF_INET && own->sin_addr.s_addr == address.sin_addr.s_addr) return true;
+    }
+    return false;
+}
+
+void survey_set_files_origin(struct agent_survey *s, struct str origin)
+{
+    (void)str_cut(&origin, '/');
+    (void)str_cut(&origin, '/');
+    struct str authority = str_cut(&origin, '/'), rest = authority;
+    s->files_on_loopback = is_loopback(authority) || is_loopback(str_cut(&rest, ':'));
+}
+
+/* What the master's list says about an agent. */
+static struct agent_facts listed_facts(const struct agent_survey *s, const struct agent *a)
+{
+    struct agent_facts facts = { .version = a->version };
+    const struct agent_attribute *resolver = a->attributes;
+    while (resolver && !str_eq(resolver->name, STR("aurora_dns"))) resolver = resolver->next;
+    if (!resolver) facts.lacks |= NEED_RESOLVER;
+
+    if (!a->ip.p) return facts;
+    if (is_loopback(a->ip)) facts.lacks |= NEED_OWN_ADDRESS;
+    if (s->files_on_loopback && !is_this_machine(s, a->ip)) facts.lacks |= NEED_SCHEDULER_ADDRESS;
+    return facts;
+}
+
+/* ---------------- requests ---------------- */
+
+/* Returns false if the request was not sent. */
+static bool send_request(struct agent_survey *s, struct visit *v, const char *target,
+                         void (*cb)(struct http_call *c, int err))
+{
+    v->call = (struct http_call){ .data = s,
+                                  .cb = cb,
+                                  .ip = s->master_ip,
+                                  .port = s->master_port,
+                                  .tls = s->c.tls,
+                                  .method = "GET",
+                                  .target = target,
+                                  .timeout_ms = LIMIT_SURVEY_MS,
+                                  .max_body_bytes = LIMIT_SURVEY_RESPONSE_BYTES };
+    if (s->stage == STAGE_AGENTS) {
+        const struct agent *a = &s->results.list->v[v->agent];
+        v->call.ip = a->ip.p;
+        v->call.port = a->port;
+        v->call.headers = agents_login(s->agents);
+    } else if (s->master_login.value.p) {
+        v->call.headers = &s->master_login;
+    }
+    v->call.n_headers = v->call.headers != NULL;
+    v->is_busy = v->call.ip && http_client_call(s->client, &v->call) == 0;
+    return v->is_busy;
+}
+
+static enum survey_outcome outcome_of(const struct http_call *c, int err)
+{
+    if (err == ERR_TOO_BIG || err == ERR_MALFORMED) return SURVEY_MALFORMED;
+    if (err) return SURVEY_UNREACHABLE;
+    if (c->status == 401 || c->status == 403) return SURVEY_DENIED;
+    return c->status == 200 ? SURVEY_READ : SURVEY_MALFORMED;
+}
+
+/* ---------------- the end of a survey ---------------- */
+
+static uint32_t count_agents(const struct agent_survey *s)
+{
+    return s->results.list ? s->results.list->n : 0;
+}
+
+static void start_timer(struct agent_survey *s)
+{
+    uint64_t pause_ms = s->pause_ms;
+    if (s->is_requested) pause_ms = TICK_MS + (uint64_t)count_agents(s) * REQUESTED_PAUSE_MS_PER_AGENT;
+
+    uint64_t due_ms = s->completed_ms + pause_ms, now_ms = uv_now(s->c.loop);
+    uv_timer_start(&s->timer, on_timer, due_ms > now_ms ? due_ms - now_ms : 1, 0);
+}
+
+static void complete_survey(struct agent_survey *s)
+{
+    uint64_t longest_ms = s->results.list_is_stale ? FAILED_PAUSE_MS : LONGEST_PAUSE_MS;
+    uint64_t shortest_ms = (uint64_t)count_agents(s) * PAUSE_MS_PER_AGENT;
+    s->pause_ms *= 2;
+    if (s->pause_ms > longest_ms) s->pause_ms = longest_ms;
+    if (s->pause_ms < shortest_ms) s->pause_ms = shortest_ms;
+
+    s->stage = STAGE_IDLE;
+    s->completed = s->started;
+    s->completed_ms = uv_now(s->c.loop);
+    start_timer(s);
+}
+
+/* ---------------- agents ---------------- */
+
+static void add_to_worst(struct agent_facts *worst, const struct agent_facts *facts)
+{
+    worst->lacks |= agent_facts_lacking(facts);
+    worst->has_cgroups_v2 |= facts->has_cgroups_v2;
+    if (facts->version && (!worst->version || facts->version < worst->version)) worst->version = facts->version;
+}
+
+static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
+{
+    struct surveyed *agent = &s->results.agents[v->agent];
+    v->is_busy = false;
+    agent->outcome = outcome;
+
+    /* After a failure, what was read from the same process is still true. */
+    if (outcome != SURVEY_READ) return;
+    agent->facts = v->facts;
+    agent->read_ms = uv_now(s->c.loop);
+    add_to_worst(&s->results.worst, &agent->facts);
+}
+
+static void on_processes(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    struct visit *v = (struct visit *)c;
+    if (s->is_closing) return;
+
+    /* An operator may have disabled this endpoint. Only a timeout is worth another attempt. */
+    enum survey_outcome outcome = outcome_of(c, err);
+    if (outcome == SURVEY_READ) agent_facts_read_processes(&v->facts, c->ret_body);
+    finish_visit(s, v, outcome == SURVEY_UNREACHABLE ? SURVEY_UNREACHABLE : SURVEY_READ);
+}
+
+static void on_agent_flags(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    struct visit *v = (struct visit *)c;
+    if (s->is_closing) return;
+
+    enum survey_outcome outcome = outcome_of(c, err);
+    if (outcome == SURVEY_READ && !agent_facts_read_flags(&v->facts, c->ret_body)) outcome = SURVEY_MALFORMED;
+    if (outcome != SURVEY_READ || !agent_facts_depend_on_cgroups(&v->facts))
+        finish_visit(s, v, outcome);
+    else if (!send_request(s, v, "/__processes__", on_processes))
+        finish_visit(s, v, SURVEY_UNREACHABLE);
+}
+
+static bool needs_visit(const struct agent_survey *s, const struct surveyed *agent)
+{
+    if (agent->outcome == SURVEY_INACTIVE || agent->facts.program == PROGRAM_LOCAL) return false;
+    if (agent->outcome != SURVEY_READ) return true;
+    return s->was_requested && uv_now(s->c.loop) - agent->read_ms > MAX_AGE_MS;
+}
+
+/* One tick: gives each idle visit its next agent. */
+static void visit_agents(struct agent_survey *s)
+{
+    const struct agent_list *list = s->results.list;
+    bool is_waiting = false;
+    for (struct visit *v = s->visits; v < s->visits + LIMIT_SURVEY_REQUESTS; v++) {
+        for (; !v->is_busy && s->next_agent < list->n; s->next_agent++) {
+            if (!needs_visit(s, &s->results.agents[s->next_agent])) continue;
+            v->agent = s->next_agent;
+            v->facts = listed_facts(s, &list->v[v->agent]);
+            if (!send_request(s, v, "/flags", on_agent_flags)) finish_visit(s, v, SURVEY_UNREACHABLE);
+        }
+        is_waiting |= v->is_busy;
+    }
+
+    if (is_waiting)
+        uv_timer_start(&s->timer, on_timer, TICK_MS, 0);
+    else
+        complete_survey(s);
+}
+
+/* `old` is what was known about the same process of the agent, or NULL. */
+static struct surveyed first_result(const struct agent_survey *s, const struct agent *a, const struct surveyed *old)
+{
+    struct surveyed result = { .facts = listed_facts(s, a) };
+    if (old) result = *old;
+    if (result.outcome == SURVEY_INACTIVE) result.outcome = SURVEY_PENDING;
+
+    /* Its agents are the master's own process. */
+    if (s->results.master.facts.program == PROGRAM_LOCAL) result = s->results.master;
+    if (!a->active) result.outcome = SURVEY_INACTIVE;
+    return result;
+}
+
+/* Takes the reference. Both lists are sorted by id. */
+static void replace_list(struct agent_survey *s, struct agent_list *list)
+{
+    struct survey_results *r = &s->results;
+    struct surveyed *agents = xcalloc((size_t)list->n + 1, sizeof(*agents));
+    uint32_t n_old = count_agents(s), old = 0;
+    r->worst = (struct agent_facts){ .program = r->master.facts.program };
+    for (uint32_t i = 0; i < list->n; i++) {
+        const struct agent *a = &list->v[i];
+        while (old < n_old && str_cmp(r->list->v[old].id, a->id) < 0) old++;
+        bool is_same =
+            old < n_old && str_eq(r->list->v[old].id, a->id) && r->list->v[old].registered_ms == a->registered_ms;
+        agents[i] = first_result(s, a, is_same ? &r->agents[old] : NULL);
+        add_to_worst(&r->worst, &agents[i].facts);
+    }
+
+    agents_return(r->list);
+    free(r->agents);
+    r->list = list;
+    r->agents = agents;
+}
+
+static void on_list(void *survey)
+{
+    struct agent_survey *s = survey;
+    if (s->is_closing) return;
+
+    struct agent_list *list = agents_hold(s->agents);
+    s->results.list_is_stale = !list || list == s->results.list;
+    if (s->results.list_is_stale) {
+        agents_return(list);
+        complete_survey(s);
+        return;
+    }
+
+    replace_list(s, list);
+    s->stage = STAGE_AGENTS;
+    s->next_agent = 0;
+    visit_agents(s);
+}
+
+/* ---------------- the master ---------------- */
+
+static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
+{
+    s->visits[0].is_busy = false;
+    s->results.master.outcome = outcome;
+    if (outcome == SURVEY_UNREACHABLE) {
+        s->results.list_is_stale = true;
+        complete_survey(s);
+        return;
+    }
+
+    s->stage = STAGE_LIST;
+    s->waiter = (struct agents_waiter){ on_list, s, NULL };
+    agents_want(s->agents, 0, &s->waiter);
+}
+
+static void on_master_flags(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    if (s->is_closing) return;
+
+    enum survey_outcome outcome = outcome_of(c, err);
+    if (outcome == SURVEY_READ) s->results.master_problem = master_flags_problem(c->ret_body, &s->c.framework);
+    finish_master(s, outcome);
+}
+
+static struct agent_facts read_version(struct str response)
+{
+    struct arena a = { 0 };
+    const char *at, *why;
+    const struct node *root = response.n ? node_parse(arena_str(&a, response), &a, &at, &why) : NULL;
+    const struct node *version = node_member(root, "version"), *program = node_member(root, "program");
+
+    struct agent_facts facts = { .version = version ? mesos_version_parse(version->string) : 0 };
+    if (program && str_eq(program->string, STR("mesos-local"))) facts.program = PROGRAM_LOCAL;
+    arena_release(&a);
+    return facts;
+}
+
+static void on_master_version(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    if (s->is_closing) return;
+
+    enum survey_outcome outcome = outcome_of(c, err);
+    if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body);
+    if (outcome == SURVEY_UNREACHABLE || s->results.master.facts.program == PROGRAM_LOCAL)
+        finish_master(s, outcome);
+    else if (!send_request(s, &s->visits[0], "/master/flags", on_master_flags))
+        finish_master(s, SURVEY_UNREACHABLE);
+}
+
+/* ---------------- the start of a survey ---------------- */
+
+static void start_survey(struct agent_survey *s)
+{
+    s->started++;
+    s->was_requested = s->is_requested;
+    s->is_requested = false;
+    s->stage = STAGE_MASTER;
+    s->results.master_problem = NULL;
+    if (!send_request(s, &s->visits[0], "/version", on_master_version)) finish_master(s, SURVEY_UNREACHABLE);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+    struct agent_survey *s = t->data;
+    if (s->stage == STAGE_AGENTS) {
+        visit_agents(s);
+        return;
+    }
+
+    assert(s->stage == STAGE_IDLE);
+    if (s->is_requested || s->c.is_connected(s->c.arg))
+        start_survey(s);
+    else
+        uv_timer_start(t, on_timer, FIRST_PAUSE_MS, 0);
+}
+
+void survey_set_master(struct agent_survey *s, const char *pid)
+{
+    struct str address = str_c(pid ? pid : "");
+    (void)str_cut(&address, '@');
+    (void)snprintf(s->results.master_address, sizeof(s->results.master_address), "%.*s", STR_ARG(address));
+    (void)snprintf(s->master_ip, sizeof(s->master_ip), "%.*s", (int)strcspn(s->results.master_address, ":"),
+                   s->results.master_address);
+    const char *colon = strchr(s->results.master_address, ':');
+    s->master_port = colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
+    agents_set_master(s->agents, pid);
+
+    s->pause_ms = FIRST_PAUSE_MS;
+    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+}
+
+uint64_t survey_request(struct agent_survey *s)
+{
+    s->is_requested = true;
+    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+    return s->started + 1;
+}
+
+uint64_t survey_last_started(const struct agent_survey *s)
+{
+    return s->started;
+}
+
+uint64_t survey_last_completed(const struct agent_survey *s)
+{
+    return s->completed;
+}
+
+const struct survey_results *survey_results(const struct agent_survey *s)
+{
+    return &s->results;
+}
+
+/* ---------------- life ---------------- */
+
+struct agent_survey *survey_new(const struct survey_config *c)
+{
+    struct agent_survey *s = xcalloc(1, sizeof(*s));
+    s->c = *c;
+    s->agents = agents_new(c->loop, c->tls);
+    agents_set_logins(s->agents, c->master_login, c->agent_login);
+    s->master_login = (struct http_header){ STR("Authorization"), c->master_login };
+    s->pause_ms = FIRST_PAUSE_MS;
+    if (uv_interface_addresses(&s->interfaces, &s->n_interfaces) != 0) s->n_interfaces = 0;
+
+    int err = http_client_new(c->loop, &s->client);
+    assert(err == 0);
+    uv_timer_init(c->loop, &s->timer);
+    s->timer.data = s;
+    return s;
+}
+
+static void on_part_closed(void *survey)
+{
+    struct agent_survey *s = survey;
+    if (--s->open_parts) return;
+
+    void (*cb)(void *arg) = s->close_cb;
+    void *arg = s->close_arg;
+    uv_free_interface_addresses(s->interfaces, s->n_interfaces);
+    agents_return(s->results.list);
+    free(s->results.agents);
+    free(s);
+    cb(arg);
+}
+
+static void on_timer_closed(uv_handle_t *timer)
+{
+    on_part_closed(timer->data);
+}
+
+void survey_close(struct agent_survey *s, void (*cb)(void *arg), void *arg)
+{
+    s->is_closing = true;
+    s->close_cb = cb;
+    s->close_arg = arg;
+    s->open_parts = 3;
+    agents_close(s->agents, on_part_closed, s);
+    http_client_close(s->client, on_part_closed, s);
+    uv_close((uv_handle_t *)&s->timer, on_timer_closed);
+}
