@@ -406,6 +406,30 @@ static int post_teardown(struct control *c)
     return 200;
 }
 
+static int post_response(struct control *c)
+{
+    const char *path = text_of(c, "path"), *body = text_of(c, "body");
+    if (!path || !body) return refuse(c, 400, "path and body must be strings");
+    if (!c->w->responses) c->w->responses = cJSON_CreateObject();
+    cJSON_DeleteItemFromObjectCaseSensitive(c->w->responses, path);
+    cJSON_AddStringToObject(c->w->responses, path, body);
+    buf_adds(&c->out, "{}\n");
+    return 200;
+}
+
+/* Returns whether a test has set the response to this request, which is then in `out`. */
+static bool add_given_response(struct control *c)
+{
+    const cJSON *given;
+    cJSON_ArrayForEach(given, c->w->responses)
+    {
+        if (!str_eq(c->r->path, str_c(given->string))) continue;
+        buf_adds(&c->out, given->valuestring);
+        return true;
+    }
+    return false;
+}
+
 /* ---------------- routing ---------------- */
 
 static const struct {
@@ -433,6 +457,7 @@ static const struct {
     { "POST", "/control/frameworks/teardown", post_teardown },
     { "POST", "/control/master/failover", post_failover },
     { "POST", "/control/offers/rescind", post_rescind },
+    { "POST", "/control/responses", post_response },
     { "POST", "/control/tasks/script", post_script },
     { "POST", "/control/tasks/update", post_task },
 };
@@ -455,6 +480,7 @@ static int dispatch(struct control *c)
 {
     bool known = false;
     struct str path = c->r->path;
+    if (str_eq(c->r->method, STR("GET")) && add_given_response(c)) return 200;
     if (path.n > 9 && memcmp(path.p, "/sandbox/", 9) == 0 && str_eq(c->r->method, STR("GET"))) return get_sandbox(c);
     for (size_t i = 0; i < sizeof(endpoints) / sizeof(*endpoints); i++) {
         if (!str_eq(path, str_c(endpoints[i].path))) continue;

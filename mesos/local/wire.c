@@ -14,6 +14,7 @@
 #include "mesos/scheduler.pb-c.h"
 
 #include <arpa/inet.h>
+#include <cjson/cJSON.h>
 #include <assert.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -318,6 +319,7 @@ static void free_parts(struct wire *w)
     if (!w->options.work_dir && w->work_dir[0]) rmdir(w->work_dir);
     timers_release(&w->timers);
     buf_release(&w->scratch);
+    cJSON_Delete(w->responses);
     if (w->calls) fclose(w->calls);
 }
 

@@ -27,6 +27,7 @@ struct wire {
     struct guard *guard;
     struct authn *authn;
     struct faults *faults;
+    struct cJSON *responses; /* bodies by path, from /control/responses; NULL: none */
     struct timers timers;
     uv_timer_t timer;
     uv_prepare_t prepare;
