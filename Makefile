@@ -237,7 +237,7 @@ test-all: deps-test ## also under sanitizers, with long fault runs and earlier r
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_client_follow,test_commands,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
 test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)

@@ -61,6 +61,7 @@ static enum status run(const struct verb *v, const char *command, int argc, char
     /* Help works even if clusters.json is broken. */
     enum status st = done ? STATUS_OK : clusters_load();
     if (!st) st = options_parse(v, argc, argv, &done);
+    if (st && st != STATUS_USAGE && v->is_monitor) return (enum status)MONITOR_UNKNOWN;
     return st || done ? st : v->run();
 }
 
@@ -153,6 +154,7 @@ static enum status run_command(const char *name, int argc, char **argv)
     if (!v && !n) return fail(STATUS_CRASH, "Unknown command '%s'. 'aurora_admin help' lists all commands.", name);
     enum status st =
         n ? run_noun(n, argc, argv) : run(v, arena_strf(&client.arena, "aurora_admin %s", v->name).p, argc, argv);
+    if (v && v->is_monitor) return st;
     return st == STATUS_OK || st == STATUS_USAGE ? st : STATUS_CRASH;
 }
 

@@ -45,7 +45,8 @@ const struct verb *noun_verb(const struct noun *n)
     return strcmp(n->verbs[0]->name, n->name) == 0 ? n->verbs[0] : NULL;
 }
 
-const struct verb *const admin_commands[] = { &admin_query,
+const struct verb *const admin_commands[] = { &admin_check,
+                                              &admin_query,
                                               &admin_prune_tasks,
                                               &admin_set_quota,
                                               &admin_increase_quota,

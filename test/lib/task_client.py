@@ -54,16 +54,17 @@ class TaskClientTest(unittest.TestCase):
         return {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere",
                 "HOME": self.c.dir, "PATH": os.environ["PATH"], "TERM": "vt220"}
 
-    def aurora(self, *words, status=0, stdin=b""):
-        done = subprocess.run([f"{self.c.build}/aurora", *words], env=self.client_env(), cwd=self.c.dir, input=stdin,
-                              capture_output=True, timeout=DEADLINE_S, check=False)
-        self.assertEqual(done.returncode, status, done.stderr)
+    def aurora(self, *words, status=0, stdin=b"", program="aurora", seconds=DEADLINE_S):
+        done = subprocess.run([f"{self.c.build}/{program}", *words], env=self.client_env(), cwd=self.c.dir, input=stdin,
+                              capture_output=True, timeout=seconds, check=False)
+        if status is not None:
+            self.assertEqual(done.returncode, status, done.stderr or done.stdout)
         return done
 
-    def spawn(self, *words, **options):
+    def spawn(self, *words, program="aurora", **options):
         """A client in the background, which ends with the test."""
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        client = self.enterContext(subprocess.Popen([f"{self.c.build}/aurora", *words], env=self.client_env(),
+        client = self.enterContext(subprocess.Popen([f"{self.c.build}/{program}", *words], env=self.client_env(),
                                                     **{**pipes, "start_new_session": True, **options}))
         self.addCleanup(client.kill)
         return client

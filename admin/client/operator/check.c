@@ -1,0 +1,164 @@
+/* aurora_admin check: the subcommand, and the findings that follow from the table of features. */
+#include "admin/client/operator/check.h"
+
+#include "admin/client/lib/output.h"
+#include "admin/client/verbs.h"
+#include "core/base/quantity.h"
+
+#include <math.h>
+
+enum { DEFAULT_TIMEOUT_MS = 120 * 1000, MAX_TIMEOUT_SECS = 86400 };
+
+static struct {
+    bool probe;
+    struct probe_options probes;
+    int64_t timeout_ms;
+} o = { .probes = { .role = "nobody", .environment = "test" }, .timeout_ms = DEFAULT_TIMEOUT_MS };
+
+static bool parse_timeout(const char *text, void *to, struct buf *why)
+{
+    double seconds;
+    if (!quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds) || seconds < 1 ||
+        seconds > MAX_TIMEOUT_SECS) {
+        buf_addf(why, "'%s' is not a duration from a second to a day, such as 90s or 10m", text);
+        return false;
+    }
+    *(int64_t *)to = llround(seconds * 1000);
+    return true;
+}
+
+static const struct option options[] = {
+    GROUP(admin_options),
+    GROUP(host_option_table),
+    FLAG("probe", 0, &o.probe, "also run a small task for each feature on the hosts (default: on three agents)"),
+    VALUE("image", 0, "IMAGE", parse_text, &o.probes.image, "an image with /bin/sh, to probe \"image\" and \"docker\""),
+    VALUE("secret", 0, "NAME", parse_text, &o.probes.secret, "a secret of the role, to probe \"secrets\""),
+    VALUE("role", 0, "ROLE", parse_text, &o.probes.role, "of the probes; a user of the agents (default: nobody)"),
+    VALUE("environment", 0, "ENV", parse_text, &o.probes.environment, "of the probes (default: test)"),
+    VALUE("timeout", 0, "TIME", parse_timeout, &o.timeout_ms,
+          "how long to wait for the agents' flags, and for each probe (default: 2m)"),
+    OPTIONS_END,
+};
+
+/* ---- findings ---- */
+
+const char *const cell_state_names[N_CELL_STATES] = {
+    [CELL_OK] = "ok",           [CELL_PASSED] = "passed",   [CELL_OFF] = "off",       [CELL_LIMITED] = "limited",
+    [CELL_UNKNOWN] = "unknown", [CELL_MISSING] = "missing", [CELL_FAILED] = "failed",
+};
+
+void check_add_finding(struct check *c, enum finding_level level, const char *host, const char *fmt, ...)
+{
+    struct buf message = { 0 };
+    va_list args;
+    va_start(args, fmt);
+    buf_vaddf(&message, fmt, args);
+    va_end(args);
+
+    struct finding **at = &c->findings;
+    while (*at && strcmp((*at)->message, buf_cstr(&message)) != 0) at = &(*at)->next;
+    if (!*at) {
+        *at = ARENA_NEW(&client.arena, struct finding);
+        **at = (struct finding){ level, .message = arena_str(&client.arena, str_c(buf_cstr(&message))).p };
+    }
+    buf_release(&message);
+    if (!host) return;
+
+    /* The list doubles in the arena. */
+    struct texts *hosts = &(*at)->hosts;
+    if (hosts->n == hosts->cap) {
+        hosts->cap = 2 * hosts->cap + 1;
+        const char **more = ARENA_ARRAY(&client.arena, const char *, hosts->cap);
+        for (uint32_t i = 0; i < hosts->n; i++) more[i] = hosts->v[i];
+        hosts->v = more;
+    }
+    hosts->v[hosts->n++] = host;
+}
+
+enum finding_level check_level(const struct check *c)
+{
+    enum finding_level level = LEVEL_NOTE;
+    for (const struct finding *f = c->findings; f; f = f->next)
+        if (f->level > level) level = f->level;
+    return level;
+}
+
+static bool is_missing_everywhere(const struct check *c, uint32_t feature)
+{
+    for (uint32_t i = 0; i < c->n_agents; i++)
+        if (c->agents[i].cells[feature].state != CELL_MISSING && c->agents[i].cells[feature].state != CELL_UNKNOWN)
+            return false;
+    return true;
+}
+
+static void find_in_feature(struct check *c, uint32_t feature)
+{
+    const char *name = c->features[feature];
+
+    /* Docker is a program of its own, which a cluster may do without. If only some agents have it, jobs fail. */
+    bool is_left_out = strcmp(name, "docker") == 0 && is_missing_everywhere(c, feature);
+
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
+        const struct check_cell *cell = &a->cells[feature];
+        if (cell->state == CELL_MISSING)
+            check_add_finding(c, is_left_out ? LEVEL_NOTE : LEVEL_WARNING, a->host, "%s: needs %s.", name,
+                              cell->reason);
+        if (cell->state == CELL_FAILED)
+            check_add_finding(c, LEVEL_WARNING, a->host, "%s: the probe failed: %s", name, cell->reason);
+        if (cell->state == CELL_LIMITED)
+            check_add_finding(c, LEVEL_NOTE, a->host, "%s: a known limit: %s.", name, cell->reason);
+        if (cell->state == CELL_OFF)
+            check_add_finding(c, LEVEL_NOTE, NULL, "%s: off; the scheduler would need %s.", name, cell->reason);
+    }
+}
+
+static void find_in_agents(struct check *c)
+{
+    uint32_t n_usable = 0;
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
+        if (*a->problem) check_add_finding(c, LEVEL_WARNING, a->host, "The agent %s.", a->problem);
+        n_usable += a->is_active && a->cells[0].state != CELL_MISSING && a->cells[0].state != CELL_FAILED;
+    }
+    if (!n_usable) check_add_finding(c, LEVEL_CRITICAL, NULL, "None of these agents can run a task.");
+
+    for (uint32_t feature = 0; feature < c->n_features; feature++) find_in_feature(c, feature);
+}
+
+/* ---- the subcommand ---- */
+
+static enum status run(void)
+{
+    static const enum monitor_status statuses[] = { [LEVEL_NOTE] = MONITOR_OK,
+                                                    [LEVEL_WARNING] = MONITOR_WARNING,
+                                                    [LEVEL_UNKNOWN] = MONITOR_UNKNOWN,
+                                                    [LEVEL_CRITICAL] = MONITOR_CRITICAL };
+    struct check c = { .timeout_ms = o.timeout_ms };
+    struct hosts hosts;
+    if (!o.probe && (o.probes.image || o.probes.secret))
+        return usage_error(&admin_check, "--image and --secret need --probe");
+    if (admin_cluster(&c.cluster) || hosts_read(host_options.list, host_options.file, &hosts))
+        return (enum status)MONITOR_UNKNOWN;
+
+    if (check_read(&c, &hosts)) {
+        o.probes.has_chosen_hosts = hosts.n > 0;
+        if (o.probe) check_probe(&c, &o.probes);
+        find_in_agents(&c);
+        if (!o.probe)
+            check_add_finding(&c, LEVEL_NOTE, NULL,
+                              "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "
+                              "that agents reach the scheduler.");
+    }
+    check_print(&c);
+    return (enum status)statuses[check_level(&c)];
+}
+
+const struct verb admin_check = {
+    .name = "check",
+    .summary = "Show whether the cluster can run jobs, and how to fix what cannot",
+    .description = "It reads the versions and flags of the schedulers, the leading master and the agents. The exit "
+                   "status is 0 if all is well, 1 if a feature or an agent does not work, 2 if no job can run, and 3 "
+                   "if the check itself has failed. The jobs of probes are removed, also if this program is killed.",
+    .options = options,
+    .run = run,
+    .is_monitor = true,
+};

@@ -1,0 +1,92 @@
+/* aurora_admin check. The scheduler judges each feature of each agent (GET /api/v1/check); the client adds the results
+ * of its probes, and prints.
+ *
+ *   check_read.c        asks the schedulers
+ *   check_probe.c       chooses agents and features to probe
+ *   probe_run.c         runs their jobs, and removes them
+ *   check.c             the subcommand, and the findings that follow from the table
+ *   check_print.c       text and JSON
+ *
+ * All memory is in client.arena. */
+#ifndef AURORA_ADMIN_CLIENT_OPERATOR_CHECK_H
+#define AURORA_ADMIN_CLIENT_OPERATOR_CHECK_H
+
+#include "admin/client/operator/admin.h"
+#include "core/json/tree.h"
+
+enum cell_state {
+    CELL_OK, /* by its flags and version */
+    CELL_PASSED,
+    CELL_OFF,
+    CELL_LIMITED,
+    CELL_UNKNOWN,
+    CELL_MISSING,
+    CELL_FAILED,
+    N_CELL_STATES
+};
+extern const char *const cell_state_names[N_CELL_STATES];
+
+/* One feature on one agent. */
+struct check_cell {
+    enum cell_state state;
+    const char *reason; /* may be "" */
+};
+
+struct check_agent {
+    const char *id, *host, *program, *version;
+    const char *selector; /* the value of a constraint "host" that matches it */
+    const char *problem;  /* why its flags were not read, or "" */
+    bool is_active, is_dedicated;
+    struct check_cell *cells; /* one for each feature; equal agents share them until they are probed */
+};
+
+/* By rising severity. A note does not change the exit status. */
+enum finding_level { LEVEL_NOTE, LEVEL_WARNING, LEVEL_UNKNOWN, LEVEL_CRITICAL };
+
+struct finding {
+    enum finding_level level;
+    const char *message;
+    struct texts hosts; /* the agents that it concerns; none: the cluster */
+    struct finding *next;
+};
+
+struct check_scheduler {
+    const char *address;
+    const char *release; /* "": unknown */
+};
+
+struct check {
+    struct cluster *cluster;
+    int64_t timeout_ms; /* of the survey, and of each probe */
+
+    struct check_scheduler *schedulers; /* the leader first */
+    uint32_t n_schedulers;
+    const char *master_address, *master_version;
+    const char **features; /* their names; the first is that of any task */
+    uint32_t n_features;
+    struct check_agent *agents; /* equal ones are adjacent */
+    uint32_t n_agents;
+    struct finding *findings;
+};
+
+/* `host` may be NULL. Findings with the same message are merged. */
+void check_add_finding(struct check *c, enum finding_level level, const char *host, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+enum finding_level check_level(const struct check *c);
+/* "" unless the field is a string. */
+const char *check_string(const struct node *object, const char *field);
+
+/* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run
+ * jobs or there is no report. */
+bool check_read(struct check *c, const struct hosts *only);
+
+struct probe_options {
+    const char *role, *environment;
+    const char *image, *secret; /* NULL: features that need one are not probed */
+    bool has_chosen_hosts;
+};
+void check_probe(struct check *c, const struct probe_options *options);
+
+void check_print(const struct check *c);
+
+#endif

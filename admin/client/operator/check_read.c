@@ -1,0 +1,248 @@
+/* aurora_admin check: reads the leader's report, and the release of each scheduler. */
+#include "admin/client/operator/check.h"
+
+#include "admin/client/lib/http.h"
+
+enum {
+    POLL_MS = 100,
+    LONGEST_POLL_MS = 1000,
+    REQUEST_MS = 15000,
+    OTHER_SCHEDULER_MS = 3000,
+    FAILOVER_MS = 10000, /* a monitor cannot wait for ten minutes, as other subcommands do */
+};
+
+struct page {
+    long status; /* 0: no response */
+    const struct node *root;
+    const char *error;
+    bool is_untrusted;
+};
+
+static struct page get_page(struct cluster *cluster, const char *path, long timeout_ms)
+{
+    struct http_exchange x = { .cluster = cluster, .path = path, .timeout_ms = timeout_ms };
+    const char *at, *why;
+    http_run(&x);
+    struct page page = { .status = x.status, .is_untrusted = x.is_untrusted };
+    page.root = node_parse(arena_str(&client.arena, str_c(buf_cstr(&x.answer))), &client.arena, &at, &why);
+    page.error = arena_str(&client.arena, str_c(buf_cstr(&x.error))).p;
+    http_release(&x);
+    return page;
+}
+
+const char *check_string(const struct node *object, const char *field)
+{
+    const struct node *n = node_member(object, field);
+    return n && n->kind == NODE_STRING ? n->string.p : "";
+}
+
+static double number_of(const struct node *object, const char *field)
+{
+    const struct node *n = node_member(object, field);
+    return n ? n->number : 0;
+}
+
+static const struct node *first_of(const struct node *object, const char *field)
+{
+    const struct node *n = node_member(object, field);
+    return n ? n->first : NULL;
+}
+
+/* ---- the report ---- */
+
+static bool is_absent(struct page page)
+{
+    return !page.is_untrusted && (page.status == 0 || page.status >= 502);
+}
+
+/* Has the leader survey the agents again. If that takes too long, it reports what it has. */
+static struct page wait_for_report(struct check *c)
+{
+    int64_t start_ms = client_now_ms(), heard_ms = start_ms;
+    double survey = 0;
+    for (;;) {
+        int64_t waited_ms = client_now_ms() - start_ms;
+        bool is_late = waited_ms >= c->timeout_ms;
+        const char *path = is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?survey=%.0f", survey).p;
+        struct page page = get_page(c->cluster, path, REQUEST_MS);
+
+        if (page.status == 202 && !is_late) {
+            survey = number_of(page.root, "survey");
+            heard_ms = client_now_ms();
+        } else if (!is_absent(page) || is_late || client_now_ms() - heard_ms >= FAILOVER_MS) {
+            if (is_late && page.status == 200)
+                check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all agents within --timeout.");
+            return page;
+        } else {
+            cluster_forget_url(c->cluster);
+        }
+        client_sleep_ms(waited_ms < LONGEST_POLL_MS ? POLL_MS : LONGEST_POLL_MS);
+    }
+}
+
+/* NULL after a finding. */
+static const struct node *fetch_report(struct check *c)
+{
+    struct page page = wait_for_report(c);
+    if (page.status == 200 && node_member(page.root, "groups") && first_of(page.root, "features")) return page.root;
+
+    if (page.is_untrusted)
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "%s", page.error);
+    else if (page.status == 0)
+        check_add_finding(c, LEVEL_CRITICAL, NULL, "No scheduler responds: %s", page.error);
+    else if (is_absent(page))
+        check_add_finding(c, LEVEL_CRITICAL, NULL,
+                          "No scheduler leads (HTTP status %ld). A leader needs a quorum and the Mesos master; see the "
+                          "schedulers' logs.",
+                          page.status);
+    else if (page.status == 401 || page.status == 403)
+        check_add_finding(c, LEVEL_UNKNOWN, NULL,
+                          "The scheduler denied access (HTTP status %ld). Check its credentials in ~/.netrc.",
+                          page.status);
+    else
+        check_add_finding(c, LEVEL_UNKNOWN, NULL,
+                          "The scheduler has no check (HTTP status %ld). Is it Java Aurora, or an older release?",
+                          page.status);
+    return NULL;
+}
+
+/* ---- schedulers ---- */
+
+/* Reports the flags that one scheduler has and the other lacks. */
+static void compare_flags(struct check *c, const struct node *with, const struct node *without, const char *name)
+{
+    for (const struct node *off = first_of(without, "off"); off; off = off->next)
+        if (off->kind == NODE_STRING && !node_member(node_member(with, "off"), off->name.p))
+            check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s lacks %s, which another one has.", name,
+                              off->string.p);
+}
+
+static void read_other_scheduler(struct check *c, const char *origin, const struct node *leader)
+{
+    struct cluster other = *c->cluster;
+    other.url = origin;
+    struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
+    const char *release = page.status == 200 ? check_string(page.root, "release") : "";
+    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release };
+
+    /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
+    if (!*release && page.status != 404) {
+        check_add_finding(c, LEVEL_NOTE, NULL, "The release and flags of scheduler %s cannot be read from here.",
+                          origin);
+        return;
+    }
+    if (strcmp(release, c->schedulers[0].release) != 0)
+        check_add_finding(c, LEVEL_WARNING, NULL, "Scheduler %s has another release than the leader.", origin);
+    if (!*release) return;
+    compare_flags(c, leader, page.root, origin);
+    compare_flags(c, page.root, leader, c->schedulers[0].address);
+}
+
+static void read_schedulers(struct check *c, const struct node *report)
+{
+    const struct node *leader = node_member(report, "leader"), *voters = node_member(report, "voters");
+    c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
+    c->schedulers[c->n_schedulers++] =
+        (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release") };
+
+    /* Each may be listed with both schemes. A password that was meant for HTTPS must not go out in the clear. */
+    const char *scheme = str_has_prefix(str_c(c->cluster->url), "https:") ? "https:" : "http:";
+    for (const struct node *other = first_of(report, "others"); other; other = other->next)
+        if (str_has_prefix(other->string, scheme)) read_other_scheduler(c, other->string.p, leader);
+
+    if (number_of(voters, "reachable") < number_of(voters, "places"))
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "Only %.0f of %.0f voters can be reached. See 'aurora_admin replica list'.",
+                          number_of(voters, "reachable"), number_of(voters, "places"));
+}
+
+/* ---- the master ---- */
+
+/* Returns whether the agents in the report are the present ones. */
+static bool read_master(struct check *c, const struct node *report)
+{
+    const struct node *master = node_member(report, "master");
+    const char *problem = check_string(master, "problem");
+    c->master_address = check_string(master, "address");
+    c->master_version = check_string(master, "version");
+
+    if (!*c->master_address) {
+        check_add_finding(c, LEVEL_CRITICAL, NULL, "The scheduler finds no Mesos master; check -mesos_master_address.");
+        return false;
+    }
+    if (number_of(report, "registered") == 0) {
+        check_add_finding(
+            c, LEVEL_CRITICAL, NULL, "The scheduler is not registered with the master %s. %s", c->master_address,
+            *problem ? problem : "The master must reach it at LIBPROCESS_IP and LIBPROCESS_PORT; see both logs.");
+        return false;
+    }
+
+    bool lists_agents = number_of(master, "listsAgents") > 0;
+    if (*problem)
+        check_add_finding(c, lists_agents ? LEVEL_WARNING : LEVEL_UNKNOWN, NULL, "Master %s: %s", c->master_address,
+                          problem);
+    return lists_agents;
+}
+
+/* ---- agents ---- */
+
+static struct check_cell *read_cells(const struct check *c, const struct node *group)
+{
+    struct check_cell *cells = ARENA_ARRAY(&client.arena, struct check_cell, c->n_features);
+    for (uint32_t i = 0; i < c->n_features; i++) {
+        const struct node *n = node_member(node_member(group, "features"), c->features[i]);
+        cells[i] = (struct check_cell){ CELL_UNKNOWN, check_string(n, "reason") };
+        for (enum cell_state state = 0; state < N_CELL_STATES; state++)
+            if (strcmp(check_string(n, "state"), cell_state_names[state]) == 0) cells[i].state = state;
+    }
+    return cells;
+}
+
+static void read_group(struct check *c, const struct node *group, const struct hosts *only)
+{
+    struct check_agent agent = { .program = check_string(group, "program"),
+                                 .version = check_string(group, "version"),
+                                 .problem = check_string(group, "problem"),
+                                 .is_active = number_of(group, "active") > 0,
+                                 .cells = read_cells(c, group) };
+    for (const struct node *n = first_of(group, "agents"); n; n = n->next) {
+        agent.id = check_string(n, "id");
+        agent.host = check_string(n, "host");
+        agent.selector = node_member(n, "hostAttribute") ? check_string(n, "hostAttribute") : agent.host;
+        agent.is_dedicated = node_member(n, "dedicated") != NULL;
+        if (!only->n || hosts_have(only, str_c(agent.host))) c->agents[c->n_agents++] = agent;
+    }
+}
+
+static void read_agents(struct check *c, const struct node *report, const struct hosts *only)
+{
+    c->features = ARENA_ARRAY(&client.arena, const char *, node_count(node_member(report, "features")));
+    for (const struct node *n = first_of(report, "features"); n; n = n->next)
+        c->features[c->n_features++] = check_string(n, "name");
+
+    size_t n_agents = 0;
+    for (const struct node *group = first_of(report, "groups"); group; group = group->next)
+        n_agents += node_count(node_member(group, "agents"));
+    c->agents = ARENA_ARRAY(&client.arena, struct check_agent, n_agents);
+    for (const struct node *group = first_of(report, "groups"); group; group = group->next) read_group(c, group, only);
+
+    for (uint32_t i = 0; i < only->n; i++) {
+        uint32_t k = 0;
+        while (k < c->n_agents && strcmp(c->agents[k].host, only->v[i].p) != 0) k++;
+        if (k == c->n_agents) check_add_finding(c, LEVEL_WARNING, only->v[i].p, "The master has no such agent.");
+    }
+}
+
+bool check_read(struct check *c, const struct hosts *only)
+{
+    const struct node *report = fetch_report(c);
+    if (!report) return false;
+
+    read_schedulers(c, report);
+    if (!read_master(c, report)) return false;
+
+    read_agents(c, report, only);
+    if (c->n_agents) return true;
+    check_add_finding(c, LEVEL_CRITICAL, NULL, "There is no agent to run a task. Start one, or see its log.");
+    return false;
+}
