@@ -1,9 +1,11 @@
 #include "mesos/command.h"
 
 #include "mesos/proto.h"
+#include "mesos/task_files.h"
 
 #include "core/base/text.h"
 #include "core/launch/script.h"
+#include "core/launch/variables.h"
 #include "core/thrift/job_key.h"
 
 /* ---------------- environment ---------------- */
@@ -61,11 +63,15 @@ Mesos__Environment *command_port_environment(const struct task *t, struct arena 
 
 Mesos__Environment *command_environment(const struct process *p, struct arena *a)
 {
-    const struct api_command_task *c = &p->planned->command;
-    uint32_t n = p->plan->variables == VARIABLES_FROM_MESOS ? c->n_environment : 0;
-    Mesos__Environment *m = environment_new(p->task, (size_t)IDENTITY_VARIABLES + n, a);
+    struct variable_list own = { 0 };
+    if (p->plan->variables == VARIABLES_FROM_MESOS) {
+        struct placeholder_values values = task_placeholder_values(p->task, a);
+        own = variables_public(p->planned, &values, a);
+    }
+
+    Mesos__Environment *m = environment_new(p->task, (size_t)IDENTITY_VARIABLES + own.n, a);
     add_identity(m, p->task, a);
-    for (uint32_t i = 0; i < n; i++) add_variable(m, c->environment_keys[i], c->environment[i], a);
+    for (uint32_t i = 0; i < own.n; i++) add_variable(m, own.v[i].name, own.v[i].value, a);
     return m;
 }
 
@@ -87,7 +93,10 @@ static Mesos__Environment__Variable *secret_variable(struct str name, struct str
 
 void command_add_secrets(Mesos__CommandInfo *m, const struct process *p, struct arena *a)
 {
-    struct secret_list secrets = p->planned->secrets;
+    if (!p->secrets.n) return;
+    struct placeholder_values values = task_placeholder_values(p->task, a);
+    values.secrets = p->secrets;
+    struct variable_list secrets = variables_secret(p->planned, &values, a);
     if (!secrets.n) return;
 
     /* A new list, because the health check shares the old one, and the master publishes health checks in /state. */
@@ -96,13 +105,10 @@ void command_add_secrets(Mesos__CommandInfo *m, const struct process *p, struct 
     e->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, plain->n_variables + secrets.n);
     for (size_t i = 0; i < plain->n_variables; i++) e->variables[e->n_variables++] = plain->variables[i];
 
-    for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++) {
-        const struct secret *read = secret_list_find(p->secrets, s->name);
-        if (!read) continue;
-
-        struct str name = s->variable;
+    for (uint32_t i = 0; i < secrets.n; i++) {
+        struct str name = secrets.v[i].name;
         if (p->plan->variables == VARIABLES_FROM_SCRIPT) name = arena_strf(a, SCRIPT_SECRET_PREFIX "%s", name.p);
-        e->variables[e->n_variables++] = secret_variable(name, read->value, a);
+        e->variables[e->n_variables++] = secret_variable(name, secrets.v[i].value, a);
     }
 }
 

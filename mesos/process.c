@@ -7,6 +7,7 @@
 
 #include "core/base/logline.h"
 #include "core/launch/script.h"
+#include "core/launch/variables.h"
 
 /* The entrypoint, if the job has one, and then the arguments. */
 static void set_arguments(Mesos__CommandInfo *m, const struct process *p, struct arena *a)
@@ -37,9 +38,10 @@ static void replace_entrypoint(Mesos__TaskInfo *info, const struct process *p, s
 /* As parameters they reach the container without entering the environment of a root process on the host. */
 static void give_variables_to_docker(Mesos__ContainerInfo *container, const struct process *p, struct arena *a)
 {
-    const struct api_command_task *c = &p->planned->command;
-    for (uint32_t i = 0; i < c->n_environment; i++) {
-        struct str pair = arena_strf(a, "%.*s=%.*s", STR_ARG(c->environment_keys[i]), STR_ARG(c->environment[i]));
+    struct placeholder_values values = task_placeholder_values(p->task, a);
+    struct variable_list own = variables_public(p->planned, &values, a);
+    for (uint32_t i = 0; i < own.n; i++) {
+        struct str pair = arena_strf(a, "%.*s=%.*s", STR_ARG(own.v[i].name), STR_ARG(own.v[i].value));
         container_add_parameter(container, STR("env"), pair, a);
     }
     if (p->plan->has_secrets_file) container_add_parameter(container, STR("env-file"), STR(DOCKER_SECRETS_FILE), a);

@@ -5,6 +5,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/launch/registry.h"
+#include "core/launch/variables.h"
 #include "core/store/task.h"
 
 #include <archive.h>
@@ -205,11 +206,11 @@ static void add_registry_login(struct writer *w, struct str name, struct secret_
     add_private_file(w, STR(REGISTRY_LOGIN_FILE), registry_logins(config->value, a));
 }
 
-static void add_docker_secrets(struct writer *w, struct secret_list secrets)
+static void add_docker_secrets(struct writer *w, struct variable_list secrets)
 {
     struct buf lines = { 0 };
-    for (const struct secret *s = secrets.v; s < secrets.v + secrets.n; s++)
-        if (s->variable.p) buf_addf(&lines, "%.*s=%.*s\n", STR_ARG(s->variable), STR_ARG(s->value));
+    for (uint32_t i = 0; i < secrets.n; i++)
+        buf_addf(&lines, "%.*s=%.*s\n", STR_ARG(secrets.v[i].name), STR_ARG(secrets.v[i].value));
     add_private_file(w, STR(DOCKER_SECRETS_FILE), str_c(buf_cstr(&lines)));
     buf_release(&lines);
 }
@@ -219,7 +220,7 @@ static void add_secrets(struct writer *w, const struct launch_plan *plan, const 
 {
     for (uint32_t i = 0; i < plan->n_files; i++)
         if (plan->files[i].is_secret) add_content(w, plan, i, values, a);
-    if (plan->has_secrets_file) add_docker_secrets(w, values->secrets);
+    if (plan->has_secrets_file) add_docker_secrets(w, variables_secret(&plan->processes[0], values, a));
     if (plan->registry_secret.p) add_registry_login(w, plan->registry_secret, values->secrets, a);
 }
 

@@ -29,6 +29,12 @@
 /* Keys in -secrets_key_file, and the secrets that one call encrypts again. */
 #define LIMIT_SECRET_KEYS 16
 #define LIMIT_REENCRYPTED_SECRETS 50
+/* The secret variables of one process with `env_file` or templates, and the size of their names and values. */
+#define LIMIT_SECRET_VARIABLES 200
+#define LIMIT_SECRET_VARIABLE_BYTES (20u << 10)
+/* Entries of `env_file`; the size of one such file, and of its values. */
+#define LIMIT_TASK_ENV_FILES 16
+#define LIMIT_ENV_FILE_BYTES (128u << 10)
 /* The files of a task with their placeholders expanded; requests for files that wait for the values of secrets. */
 #define LIMIT_TASK_ARCHIVE_BYTES (4u << 20)
 #define LIMIT_TASK_DOWNLOADS 4096
@@ -36,7 +42,7 @@
 #define LIMIT_TASK_FILES 100
 #define LIMIT_TASK_FILE_BYTES (256u << 10)
 #define LIMIT_TASK_FILE_PATH_BYTES 255
-/* In the arguments and template files of one task. */
+/* In the arguments and templates of one task. */
 #define LIMIT_TASK_PLACEHOLDERS 1000
 #define LIMIT_TASK_SIDECARS 8
 #define LIMIT_TASK_DATA_MOUNTS 16

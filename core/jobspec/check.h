@@ -32,7 +32,10 @@ void check_shell_commands(const struct api_task_config *task, const struct api_c
                           struct jobspec_report *report);
 void check_docker_parameters(const struct api_task_config *task, struct jobspec_report *report);
 
-/* check_variables.c: only warnings, for any task. */
+/* check_variables.c */
+/* For the main process or a sidecar. */
+bool check_variables(struct checked_task *t, const char *where, const struct api_command_task *c);
+/* Only warnings, for any task. */
 void check_variable_names(const struct api_task_config *task, const struct api_command_task *command,
                           struct jobspec_report *report);
 

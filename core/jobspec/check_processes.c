@@ -94,15 +94,7 @@ static bool check_process(struct checked_task *t, const char *where, const struc
                        "run it, use \"entrypoint\"",
                        where, report_quote(r, c->arguments[0]));
 
-    for (uint32_t i = 0; i < c->n_environment && r->n_warnings < LIMIT_JOB_WARNINGS; i++) {
-        struct placeholder p;
-        struct str value = c->environment[i];
-        if (placeholder_next(&value, &p))
-            report_warning(
-                r, NULL,
-                "%senv: placeholders are not expanded in %s, only in \"args\", \"entrypoint\" and template files",
-                where, report_quote(r, c->environment_keys[i]));
-    }
+    if (!check_variables(t, where, c)) return false;
 
     bool has_shell = false;
     return check_arguments(t, arena_strf(r->arena, "%sentrypoint", where).p, c->entrypoint, c->n_entrypoint,

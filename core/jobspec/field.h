@@ -191,6 +191,12 @@ struct str read_word(struct draft *d, const struct field *f, const struct node *
 bool instances_are_per_agent(const struct draft *d, const struct field *f);
 bool metadata_is_per_agent(const struct api_metadata *m);
 bool check_per_agent(const struct api_task_config *task, struct jobspec_report *r);
+/* type_maps.c: a value of a map as text; the entries of a stored map as fields of a JSON object. */
+struct str read_map_value(struct draft *d, const struct field *f, const struct node *n);
+void json_add_map_fields(struct buf *out, const struct str *keys, const struct str *values, uint32_t n);
+/* type_variables.c: values of field.needs_0_4, which also look at the sidecars. */
+bool has_env_templates(const struct draft *d, const struct field *f);
+bool has_secret_env_files(const struct draft *d, const struct field *f);
 /* type_placement.c: whether `prefer` exports this entry. */
 bool metadata_is_preference(const struct api_metadata *m);
 /* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its

@@ -92,7 +92,9 @@ static struct str encode_command(const struct draft *d)
     if (c->command.p) json_add_string_field(&out, "command", c->command);
     if (c->has_environment) {
         json_add_name(&out, STR("environment"));
-        field_type_map.to_json(d, field_named("env"), &out);
+        buf_addc(&out, '{');
+        json_add_map_fields(&out, c->environment_keys, c->environment, c->n_environment);
+        buf_addc(&out, '}');
     }
     if (c->health_check) add_health_check(&out, c->health_check);
     add_optional_number(&out, "killGraceSecs", c->has_kill_grace_secs, c->kill_grace_secs);
@@ -130,7 +132,7 @@ static void check_combinations(struct draft *d, const struct node *object)
         const struct node *n = strip_prefix(&path, "command.") ? given_field(object, f->name) : NULL;
         if (n && (!f->needs_0_3 || f->needs_0_3(d, f)))
             report_error(d->report, n, "field \"%s\" requires \"command\" or an image, without \"executor\"%s", f->name,
-                         f->partly ? arena_strf(d->arena, ", if it has %s", f->partly).p : "");
+                         f->partly && f->needs_0_3 ? arena_strf(d->arena, ", if it has %s", f->partly).p : "");
     }
 }
 

@@ -1,11 +1,11 @@
-/* Field types whose names the user chooses: env, links, data.mounts and metadata. */
+/* Field types whose names the user chooses: links, data.mounts and metadata. */
 #include "core/jobspec/field.h"
 #include "core/thrift/value.h"
 
 #define EXPECTED_MAP "an object such as {\"name\": \"value\"}"
 
 /* A variable may be meant to hold JSON, so any value is accepted as its text. */
-static struct str read_map_value(struct draft *d, const struct field *f, const struct node *n)
+struct str read_map_value(struct draft *d, const struct field *f, const struct node *n)
 {
     if (n->kind == NODE_STRING) return n->string;
     if (n->kind != NODE_NUMBER && n->kind != NODE_BOOL)
@@ -34,6 +34,14 @@ static void read_map(struct draft *d, const struct field *f, const struct node *
     tfield_set_container(slot.field, slot.owner, count, keys, values);
 }
 
+void json_add_map_fields(struct buf *out, const struct str *keys, const struct str *values, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        json_add_name(out, keys[i]);
+        text_json_string(out, values[i], false);
+    }
+}
+
 static void write_map(const struct draft *d, const struct field *f, struct buf *out)
 {
     struct slot_ref slot = field_locate(d, f, false);
@@ -41,10 +49,7 @@ static void write_map(const struct draft *d, const struct field *f, struct buf *
 
     const struct str *keys = *tfield_keys(slot.field, slot.owner), *values = *tfield_array(slot.field, slot.owner);
     buf_addc(out, '{');
-    for (uint32_t i = 0; i < *tfield_count(slot.field, slot.owner); i++) {
-        json_add_name(out, keys[i]);
-        text_json_string(out, values[i], false);
-    }
+    json_add_map_fields(out, keys, values, *tfield_count(slot.field, slot.owner));
     buf_addc(out, '}');
 }
 

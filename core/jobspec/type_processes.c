@@ -40,13 +40,14 @@ const struct field_type field_type_arguments = { "a list of strings", .from_json
  *
  * A sidecar is read and written as a small job of its own, so its fields have the types and defaults of the table. */
 
-static const char *const sidecar_fields[] = { "command", "image", "entrypoint", "args",   "env",
-                                              "secrets", "cpus",  "ram",        "health", NULL };
+static const char *const sidecar_fields[] = { "command",  "image", "entrypoint", "args",   "env", "secrets",
+                                              "env_file", "cpus",  "ram",        "health", NULL };
 
 static struct draft process_draft(const struct draft *job)
 {
     return (struct draft){ .task = ARENA_NEW(job->arena, struct api_task_config),
                            .command = ARENA_NEW(job->arena, struct api_command_task),
+                           .files = job->files,
                            .arena = job->arena,
                            .report = job->report };
 }
@@ -94,6 +95,13 @@ static void read_sidecar(struct draft *d, const struct node *entry)
                                .n_environment = c->n_environment,
                                .environment_keys = c->environment_keys,
                                .environment = c->environment,
+                               .has_templates = c->has_templates,
+                               .n_templates = c->n_templates,
+                               .templates_keys = c->templates_keys,
+                               .templates = c->templates,
+                               .has_env_files = c->has_env_files,
+                               .n_env_files = c->n_env_files,
+                               .env_files = c->env_files,
                                .health_check = c->health_check };
     take_secrets(&process, s);
     for (uint32_t i = 0; i < process.task->n_resources; i++) {

@@ -40,6 +40,13 @@ bool placeholder_next(struct str *rest, struct placeholder *ret)
     return false;
 }
 
+bool placeholders_name_secret(struct str text)
+{
+    for (struct placeholder p; placeholder_next(&text, &p);)
+        if (p.kind == PLACEHOLDER_SECRET) return true;
+    return false;
+}
+
 static struct str value_of(const struct placeholder *p, const struct placeholder_values *values, struct arena *a)
 {
     if (p->kind == PLACEHOLDER_HOST) return values->host;

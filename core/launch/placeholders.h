@@ -1,4 +1,4 @@
-/* Placeholders in args, entrypoints and template files, which are expanded for each launch:
+/* Placeholders in args, entrypoints and the templates of files and variables, which are expanded for each launch:
  *
  *     %host%  %instance%  %job%  %port:NAME%  %host_port:NAME%  %secret:NAME%
  *
@@ -25,6 +25,7 @@ struct placeholder {
 
 /* Finds the first placeholder in *rest, which then holds the text after it. */
 bool placeholder_next(struct str *rest, struct placeholder *ret);
+bool placeholders_name_secret(struct str text);
 
 struct placeholder_port {
     struct str name;
@@ -38,7 +39,7 @@ struct placeholder_values {
     struct str host;
     const struct placeholder_port *ports;
     uint32_t n_ports;
-    struct secret_list secrets; /* with values; leave it empty except for files */
+    struct secret_list secrets; /* with values; leave it empty except for secret content */
 };
 
 /* A placeholder for a port or a secret that `values` lacks stays as it is. Validation has rejected those. */

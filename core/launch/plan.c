@@ -1,10 +1,9 @@
 #include "core/launch/plan.h"
 
 #include "core/base/limits.h"
-#include "core/base/text.h"
 #include "core/launch/names.h"
-#include "core/launch/placeholders.h"
 #include "core/launch/registry.h"
+#include "core/launch/variables.h"
 #include "core/thrift/task_data.h"
 
 #include <assert.h>
@@ -21,11 +20,11 @@ static bool has_mesos_image(const struct api_task_config *task)
     return task->container && task->container->mesos && task->container->mesos->image;
 }
 
-static bool has_secret_variables(const struct api_task_config *task)
+static bool has_secret_variables(const struct api_task_config *task, const struct api_command_task *command)
 {
     for (uint32_t i = 0; i < task->n_metadata; i++)
         if (secret_from_metadata(&task->metadata[i], &(struct secret){ 0 })) return true;
-    return false;
+    return command_names_secrets(command);
 }
 
 /* A group has resources of its own in the stored config, so this rule cannot change after a release. */
@@ -35,7 +34,7 @@ static bool is_group(const struct api_task_config *task, const struct api_comman
     if (!task_is_extended(task)) return false;
 
     /* Only a group has several processes, and only there is no executor that is root, or shows secrets to ps. */
-    return command->n_sidecars || has_mesos_image(task) || has_secret_variables(task);
+    return command->n_sidecars || has_mesos_image(task) || has_secret_variables(task, command);
 }
 
 enum launch_kind launch_kind_of(const struct api_task_config *task, const struct api_command_task *command)
@@ -133,15 +132,23 @@ static void add_secret(struct secret_list *all, struct str name)
         all->v[all->n++] = (struct secret){ .name = name };
 }
 
+static void add_secrets_of_template(struct secret_list *all, struct str text)
+{
+    for (struct placeholder p; placeholder_next(&text, &p);)
+        if (p.kind == PLACEHOLDER_SECRET) add_secret(all, p.name);
+}
+
+static void add_secrets_of_variables(struct secret_list *all, const struct api_command_task *c)
+{
+    for (uint32_t i = 0; i < c->n_templates; i++) add_secrets_of_template(all, c->templates[i]);
+    for (uint32_t i = 0; i < c->n_env_files; i++) add_secret(all, c->env_files[i].secret);
+}
+
 static struct launch_file plan_file(const struct api_task_file *file, struct secret_list *all)
 {
     struct launch_file planned = { .file = file };
-    struct placeholder p;
-    for (struct str rest = file->text; file->is_template && placeholder_next(&rest, &p);) {
-        if (p.kind != PLACEHOLDER_SECRET) continue;
-        planned.is_secret = true;
-        add_secret(all, p.name);
-    }
+    planned.is_secret = file->is_template && placeholders_name_secret(file->text);
+    if (planned.is_secret) add_secrets_of_template(all, file->text);
     return planned;
 }
 
@@ -157,8 +164,10 @@ static void plan_secrets_and_files(struct launch_plan *plan, struct arena *a)
     for (uint32_t i = 1; i < plan->n_processes; i++)
         for (uint32_t k = 0; k < plan->processes[i].secrets.n; k++)
             add_secret(&all, plan->processes[i].secrets.v[k].name);
+    for (uint32_t i = 0; i < plan->n_processes; i++) add_secrets_of_variables(&all, &plan->processes[i].command);
 
-    plan->has_secrets_file = plan->variables == VARIABLES_FROM_DOCKER && task_is_extended(plan->task) && variables.n;
+    plan->has_secrets_file = plan->variables == VARIABLES_FROM_DOCKER && task_is_extended(plan->task) &&
+                             has_secret_variables(plan->task, command);
     plan->has_secret_files = plan->has_secrets_file;
     if (command->registry && plan->in_docker) {
         plan->registry_secret = command->registry->secret;
@@ -174,15 +183,6 @@ static void plan_secrets_and_files(struct launch_plan *plan, struct arena *a)
     plan->secrets = secret_list_copy(all, a);
 }
 
-static bool is_line_of_text(struct str s)
-{
-    for (size_t at = 0, n; at < s.n; at += n) {
-        n = utf8_length((const uint8_t *)s.p + at, s.n - at);
-        if (!n || s.p[at] == '\n' || s.p[at] == '\r') return false;
-    }
-    return true;
-}
-
 struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a)
 {
     const struct secret *login = plan->registry_secret.p ? secret_list_find(values, plan->registry_secret) : NULL;
@@ -191,16 +191,7 @@ struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_
                           "Secret %.*s/%.*s must be a Docker config.json with a login in \"auths\" to be "
                           "\"registry.secret\" (a credential helper does not work)",
                           STR_ARG(plan->task->job->role), STR_ARG(login->name));
-    if (!plan->has_secrets_file) return (struct str){ 0 };
-
-    /* Docker reads one variable from each line of that file. */
-    for (const struct secret *s = values.v; s < values.v + values.n; s++)
-        if (s->variable.p && !is_line_of_text(s->value))
-            return arena_strf(a,
-                              "Secret %.*s/%.*s must be one line of UTF-8 to be a variable with \"docker\" (a template "
-                              "in \"files\" can hold it)",
-                              STR_ARG(plan->task->job->role), STR_ARG(s->name));
-    return (struct str){ 0 };
+    return variables_problem(plan, values, a);
 }
 
 /* ---------------- the plan ---------------- */

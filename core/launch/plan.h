@@ -52,7 +52,7 @@ enum launch_names {
 struct launch_process {
     struct str sidecar;              /* its name; unset for the main process */
     struct api_command_task command; /* what it runs; only the main process has ports, files and the like */
-    struct secret_list secrets;      /* its secret variables, without values */
+    struct secret_list secrets;      /* the variables of its field `secrets`, without values */
     bool has_image;
 };
 

@@ -1,14 +1,16 @@
 #include "core/launch/size.h"
 
 #include "core/base/limits.h"
+#include "core/launch/placeholders.h"
 #include "core/launch/script.h"
 
 #include <assert.h>
 
 enum {
-    AGENT_BYTES = 2944, /* what the agent and the scheduler add: MESOS_* and AURORA_* variables, paths, flags */
-    JOB_KEY_COPIES = 6, /* in those variables and paths */
-    PORT_BYTES = 100,   /* a port is two variables and a part of a third */
+    AGENT_BYTES = 2944,      /* what the agent and the scheduler add: MESOS_* and AURORA_* variables, paths, flags */
+    JOB_KEY_COPIES = 6,      /* in those variables and paths */
+    PLACEHOLDER_BYTES = 255, /* what %host% and %job% may become */
+    PORT_BYTES = 100,        /* a port is two variables and a part of a third */
 };
 
 /* The JSON around the strings of a variable and of a URI. */
@@ -30,6 +32,18 @@ static uint64_t escaped_bytes(struct str s, unsigned depth)
     return bytes;
 }
 
+/* One with a secret counts against LIMIT_SECRET_VARIABLE_BYTES instead, when the value is known. */
+static uint64_t template_bytes(const struct api_command_task *command, uint32_t index, unsigned depth)
+{
+    struct str text = command->templates[index];
+    if (placeholders_name_secret(text)) return 0;
+
+    uint64_t bytes = escaped_bytes(command->templates_keys[index], depth) + escaped_bytes(text, depth);
+    for (struct placeholder p; placeholder_next(&text, &p);)
+        if (p.kind == PLACEHOLDER_HOST || p.kind == PLACEHOLDER_JOB) bytes += PLACEHOLDER_BYTES;
+    return bytes;
+}
+
 static uint64_t environment_bytes(const struct launch_plan *plan, const struct api_command_task *command,
                                   unsigned depth)
 {
@@ -39,6 +53,7 @@ static uint64_t environment_bytes(const struct launch_plan *plan, const struct a
     for (uint32_t i = 0; plan->variables == VARIABLES_FROM_MESOS && i < command->n_environment; i++)
         bytes +=
             frame + escaped_bytes(command->environment_keys[i], depth) + escaped_bytes(command->environment[i], depth);
+    for (uint32_t i = 0; i < command->n_templates; i++) bytes += frame + template_bytes(command, i, depth);
     for (uint32_t i = 0; i < task->n_resources; i++)
         if (task->resources[i].named_port.p) bytes += PORT_BYTES + task->resources[i].named_port.n;
     return bytes;
@@ -69,6 +84,10 @@ static uint64_t docker_argument_bytes(const struct api_command_task *command, st
     uint64_t most = script.n + 1;
     for (uint32_t i = 0; i < command->n_environment; i++) {
         uint64_t bytes = (uint64_t)command->environment_keys[i].n + command->environment[i].n + 2;
+        if (bytes > most) most = bytes;
+    }
+    for (uint32_t i = 0; i < command->n_templates; i++) {
+        uint64_t bytes = template_bytes(command, i, 0) + 2;
         if (bytes > most) most = bytes;
     }
     return most;

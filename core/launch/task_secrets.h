@@ -10,7 +10,7 @@
 #define SECRET_OPTION_PREFIX "aurora.secret."
 
 struct secret {
-    struct str variable; /* of the main process; unset for a secret of a file or a sidecar */
+    struct str variable; /* of the main process; unset for a secret of a template, a file or a sidecar */
     struct str name;
     struct str value; /* unset until it has been read */
 };

@@ -45,19 +45,19 @@ An unknown field, a wrong type, or a key that is repeated with a different value
 
 During an upgrade, some fields [wait for the other schedulers](older-leaders.md).
 
-Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or `secrets`, and not `docker`,
-they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
+Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or secret variables, and not
+`docker`, they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
 
 ## Placeholders
 
-They are expanded at launch in `args`, `entrypoint` and template files. Other text with `%` stays as it is.
+They are expanded at launch in `args`, `entrypoint`, and the templates of `env` and `files`. Other text with `%` stays as it is.
 
 | placeholder | value |
 | --- | --- |
 | `%host%`, `%instance%`, `%job%` | the agent's host name, the instance number, and `role/environment/name` |
 | `%port:NAME%` | the port to listen on, like `$PORT_NAME` |
 | `%host_port:NAME%` | the port on the agent, which differs for a mapped port |
-| `%secret:NAME%` | a [secret](../secrets.md) of the role; only in files |
+| `%secret:NAME%` | a [secret](../secrets.md) of the role; only in templates |
 
 """
 
@@ -109,7 +109,7 @@ PORT_NUMBER = INTEGER | {"minimum": 1, "maximum": 65535}
 PORT = object_of([], host=PORT_NUMBER, container=PORT_NUMBER, protocol={"enum": ["tcp", "udp"]})
 FILE = object_of([], text=STRING, template=BOOLEAN, mount=STRING, mode=or_quoted("integer", "0?[0-7]{3}"),
                  **{"from": STRING}) | {"oneOf": [{"required": ["text"]}, {"required": ["from"]}]}
-SIDECAR_FIELDS = ("command", "image", "entrypoint", "args", "env", "secrets", "cpus", "ram", "health")
+SIDECAR_FIELDS = ("command", "image", "entrypoint", "args", "env", "secrets", "env_file", "cpus", "ram", "health")
 
 # For each type of the table: its name in the manual, and its schema.
 TYPES: dict[str, tuple[str, Schema]] = {
@@ -120,6 +120,8 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "parameters": ("list", one_or_list(STRING)),
     "arguments": ("list", one_or_list(WORD)),
     "ports": ("list or object", {"anyOf": [one_or_list(STRING), by_name(PORT)]}),
+    "env": ("object", by_name({"anyOf": [WORD, object_of(["template"], template=STRING)]})),
+    "env_files": ("list", one_or_list(STRING, object_of(["secret"], secret=STRING), object_of(["values"], values=MAP))),
     "files": ("object", by_name(FILE)),
     "sidecars": ("object", {}),
     "secrets": ("object", {"type": "object", "additionalProperties": STRING}),

@@ -23,6 +23,7 @@ from tiers import extended
 setUpModule = test_containers.setUpModule
 
 IDLE = "exec sleep 999"
+SHOW_VARIABLES = 'echo -n "$PLAIN $DB $PUBLIC $URL $FIRST $FILE"'
 HELPER = {"helper": {"command": IDLE, "cpus": 0.1, "ram": "32 MB"}}
 # The fields of each row, and the one that gets its script.
 ROWS = {
@@ -115,8 +116,12 @@ class Table(OnAgents):
         pull = {"pull": "always", "registry": {"secret": "login"}}
         if row.startswith("docker"):
             pull["docker"] = {"image": self.private_image}
+        (self.secrets / "variables").write_bytes(b"\xef\xbb\xbfexport FILE='a $b' # c\r\nPLAIN=lost\r\nPUBLIC=lost")
+        variables = {"secrets": {"DB": "db"}, "env_file": [{"values": {"FILE": "lost", "FIRST": 1}}, {"secret": "variables"}],
+                     "env": {"PLAIN": "x", "PUBLIC": {"template": "#%instance%"}, "URL": {"template": "u:%secret:db%@"}}}
+        shown = f"x {SECRET} #0 u:{SECRET}@ 1 a $b"
         return {
-            "secrets": ({"secrets": {"DB": "db"}, "env": {"PLAIN": "x"}}, 'echo -n "$PLAIN $DB"', f"x {SECRET}"),
+            "variables": (variables, SHOW_VARIABLES, shown),
             "files": ({"files": files}, "cat conf/app db" + " /etc/db" * has_image, "own " + SECRET * (1 + has_image)),
             "fetch": ({"fetch": [url], "files": {"conf/app": {"text": "own"}}}, "cat tool data/db conf/app",
                       "tool seed own"),
@@ -129,12 +134,12 @@ class Table(OnAgents):
                                                                  "echo -n fits", "fits"),
             "sidecars": ({"sidecars": writer}, "until cat shared/note 2>/dev/null; do sleep 0.1; done", "hello"),
             "checks": ({"health": check, "env": {"PLAIN": "x"}}, f"echo -n healthy; {IDLE}", "healthy"),
-            "exec": ({"env": {"PLAIN": "x"}, "secrets": {"DB": "db"}}, IDLE, f"x {SECRET}"),
+            "exec": (variables, IDLE, shown),
         }
 
     def execute(self, name):
         argv = [f"{self.c.build}/aurora", "task", "exec", f"www-data/prod/{name}/0", "--", "sh", "-c",
-                'echo -n "$PLAIN $DB"']
+                SHOW_VARIABLES]
         env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": self.c.dir}
         done = subprocess.run(argv, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=DEADLINE_S, check=False)

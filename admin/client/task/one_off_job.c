@@ -52,12 +52,11 @@ static bool is_assigned(const struct texts *assignments, uint32_t first, struct 
     return false;
 }
 
-static void add_entry(struct buf *entries, struct str name, struct str value)
+static void start_entry(struct buf *entries, struct str name)
 {
     if (entries->len) buf_addc(entries, ',');
     text_json_string(entries, name, false);
     buf_addc(entries, ':');
-    text_json_string(entries, value, false);
 }
 
 /* `env` or `secrets`. An option replaces a variable of either kind in the other job. */
@@ -66,12 +65,16 @@ static void add_variables(struct buf *out, const struct one_off *job, const stru
 {
     struct buf entries = { 0 };
     const struct node *inherited = node_member(like, name);
-    for (const struct node *n = inherited ? inherited->first : NULL; n; n = n->next)
-        if (!is_assigned(&job->variables, 0, n->name) && !is_assigned(&job->secrets, 0, n->name))
-            add_entry(&entries, n->name, n->string);
+    for (const struct node *n = inherited ? inherited->first : NULL; n; n = n->next) {
+        if (is_assigned(&job->variables, 0, n->name) || is_assigned(&job->secrets, 0, n->name)) continue;
+        start_entry(&entries, n->name);
+        buf_add_str(&entries, n->source);
+    }
     for (uint32_t i = 0; i < assignments->n; i++) {
         struct str value = str_c(assignments->v[i]), variable = str_cut(&value, '=');
-        if (!is_assigned(assignments, i + 1, variable)) add_entry(&entries, variable, value);
+        if (is_assigned(assignments, i + 1, variable)) continue;
+        start_entry(&entries, variable);
+        text_json_string(&entries, value, false);
     }
     if (entries.len) buf_addf(out, ",\"%s\":{%s}", name, buf_cstr(&entries));
     buf_release(&entries);
@@ -95,7 +98,15 @@ static void copy_docker(struct buf *out, const struct node *docker, bool is_owne
     buf_release(&kept);
 }
 
-/* Templates in files may refer to the ports. Fixed numbers would collide with the other job's. */
+static bool has_templates(const struct node *like)
+{
+    const struct node *env = node_member(like, "env");
+    for (const struct node *n = env ? env->first : NULL; n; n = n->next)
+        if (n->kind == NODE_OBJECT) return true;
+    return node_member(like, "files") != NULL;
+}
+
+/* Templates may refer to the ports. Fixed numbers would collide with the other job's. */
 static void copy_port_names(struct buf *out, const struct node *ports)
 {
     for (const struct node *n = ports ? ports->first : NULL; n; n = n->next) {
@@ -169,6 +180,7 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     }
     add_variables(&out, job, like, "env", &job->variables);
     add_variables(&out, job, like, "secrets", &job->secrets);
+    copy_field(&out, like, "env_file");
     add_setting(&out, like, "cpus", job->cpus);
     add_setting(&out, like, "ram", job->ram);
     add_setting(&out, like, "disk", job->disk);
@@ -177,7 +189,7 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     copy_field(&out, like, "files");
     copy_field(&out, like, "volumes");
     copy_field(&out, like, "where");
-    if (node_member(like, "files")) copy_port_names(&out, node_member(like, "ports"));
+    if (has_templates(like)) copy_port_names(&out, node_member(like, "ports"));
     buf_addc(&out, '}');
 
     *ret = arena_str(&client.arena, str_c(buf_cstr(&out)));

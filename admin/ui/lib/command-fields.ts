@@ -21,6 +21,8 @@ interface Process {
     arguments?: string[];
     entrypoint?: string[];
     environment?: Record<string, string>;
+    templates?: Record<string, string>;
+    envFiles?: { secret?: string; values?: Record<string, string> }[];
     secrets?: Record<string, string>;
     healthCheck?: HealthCheck;
 }
@@ -99,6 +101,11 @@ const processRows = (p: Process): Row[] => [
     ["Entrypoint", p.entrypoint],
     ["Arguments", p.arguments],
     ...Object.entries(p.environment ?? {}).map(([name, value]): Row => [`$${name}`, value || '""', true]),
+    ...Object.entries(p.templates ?? {}).map(([name, text]): Row => [`$${name}`, `template "${text}"`]),
+    ...objects(p.envFiles).map(({ secret, values }, i): Row => {
+        const lines = Object.entries(values ?? {}).map(([name, value]) => `${name}=${value}`);
+        return [`File of variables ${i + 1}`, secret ? `secret "${secret}"` : lines.join("\n")];
+    }),
     ...Object.entries(p.secrets ?? {}).map(([name, secret]): Row => [`$${name}`, `secret "${secret}"`]),
     ["Health check", p.healthCheck && healthText(p.healthCheck)],
 ];

@@ -585,6 +585,14 @@ struct TaskFile {
   5: optional i32 mode
 }
 
+/** One entry of `env_file`. It has one of its fields. */
+struct EnvFile {
+  /** The name of a secret with NAME=value lines. */
+  1: optional string secret
+  /** The variables of a file that the client has read. */
+  2: optional map<string, string> values
+}
+
 /** A further process of an instance. It has a command, an image, or both. */
 struct Sidecar {
   1: string name
@@ -600,6 +608,8 @@ struct Sidecar {
   8: double cpus
   9: i64 ramMb
   10: optional HealthCheck healthCheck
+  11: optional map<string, string> templates
+  12: optional list<EnvFile> envFiles
 }
 
 /** What the main process may use while its agent has it to spare. */
@@ -648,6 +658,10 @@ struct CommandTask {
   14: optional RegistryLogin registry
   /** Subdirectories of the persistent volume by name, each with its absolute path in the image. */
   15: optional map<string, string> dataMounts
+  /** Variables whose placeholders are expanded, also %secret:NAME%. */
+  17: optional map<string, string> templates
+  /** Later entries win, and all other variables win over them. */
+  18: optional list<EnvFile> envFiles
 }
 
 // ---------------------------------------------------------------- persistent volumes (not in Aurora)

@@ -1,0 +1,173 @@
+#include "core/launch/variables.h"
+
+#include "core/base/limits.h"
+#include "core/base/map.h"
+#include "core/base/text.h"
+
+#include <assert.h>
+
+bool command_names_secrets(const struct api_command_task *c)
+{
+    for (uint32_t i = 0; i < c->n_templates; i++)
+        if (placeholders_name_secret(c->templates[i])) return true;
+    return c->n_env_files > 0;
+}
+
+struct variable_list variables_public(const struct launch_process *process, const struct placeholder_values *values,
+                                      struct arena *a)
+{
+    const struct api_command_task *c = &process->command;
+    struct variable_list list = { ARENA_ARRAY(a, struct env_variable, (size_t)c->n_environment + c->n_templates), 0 };
+    for (uint32_t i = 0; i < c->n_environment; i++)
+        list.v[list.n++] = (struct env_variable){ c->environment_keys[i], c->environment[i] };
+
+    for (uint32_t i = 0; i < c->n_templates; i++) {
+        if (placeholders_name_secret(c->templates[i])) continue;
+        list.v[list.n++] =
+            (struct env_variable){ c->templates_keys[i], placeholders_expand(c->templates[i], values, a) };
+    }
+    return list;
+}
+
+/* ---------------- secret variables ---------------- */
+
+struct entry {
+    struct map_link by_name; /* first member */
+    struct str value;
+    struct str secret; /* the name of the one that the value is from; unset for a template and for plain values */
+};
+
+struct collector {
+    const struct placeholder_values *values;
+    struct arena *arena;
+    struct map entries;
+    struct str problem; /* the first one */
+};
+
+static void set_entry(struct collector *all, struct str name, struct str value, struct str secret)
+{
+    struct entry *entry = (struct entry *)map_find(&all->entries, name);
+    if (!entry) {
+        entry = ARENA_NEW(all->arena, struct entry);
+        map_add(&all->entries, &entry->by_name, name);
+    }
+    entry->value = value;
+    entry->secret = secret;
+}
+
+static void remove_entry(struct collector *all, struct str name)
+{
+    struct map_link *link = map_find(&all->entries, name);
+    if (link) map_remove(&all->entries, link);
+}
+
+static void collect_file(struct collector *all, const struct api_env_file *from)
+{
+    for (uint32_t i = 0; i < from->n_values; i++)
+        set_entry(all, from->values_keys[i], from->values[i], (struct str){ 0 });
+
+    const struct secret *secret = secret_list_find(all->values->secrets, from->secret);
+    if (!secret) return;
+
+    struct env_file file = env_file_parse(secret->value, NULL, all->arena);
+    if (file.problem && !all->problem.p)
+        all->problem = arena_strf(all->arena, "Secret %.*s/%.*s is not valid for \"env_file\": line %u: %s",
+                                  STR_ARG(all->values->job->role), STR_ARG(secret->name), file.line, file.problem);
+    for (uint32_t i = 0; i < file.n; i++) set_entry(all, file.v[i].name, file.v[i].value, secret->name);
+}
+
+static void collect(struct collector *all, const struct launch_process *process)
+{
+    const struct api_command_task *c = &process->command;
+    for (uint32_t i = 0; i < c->n_env_files; i++) collect_file(all, &c->env_files[i]);
+
+    for (const struct secret *s = process->secrets.v; s < process->secrets.v + process->secrets.n; s++) {
+        const struct secret *read = secret_list_find(all->values->secrets, s->name);
+        if (read) set_entry(all, s->variable, read->value, s->name);
+    }
+
+    for (uint32_t i = 0; all->entries.first && i < c->n_environment; i++) remove_entry(all, c->environment_keys[i]);
+    for (uint32_t i = 0; i < c->n_templates; i++) {
+        struct str name = c->templates_keys[i], template = c->templates[i];
+        if (placeholders_name_secret(template))
+            set_entry(all, name, placeholders_expand(template, all->values, all->arena), (struct str){ 0 });
+        else
+            remove_entry(all, name);
+    }
+}
+
+struct variable_list variables_secret(const struct launch_process *process, const struct placeholder_values *values,
+                                      struct arena *a)
+{
+    struct collector all = { .values = values, .arena = a };
+    collect(&all, process);
+
+    struct variable_list list = { ARENA_ARRAY(a, struct env_variable, map_count(&all.entries)), 0 };
+    while (all.entries.first) {
+        struct entry *entry = (struct entry *)all.entries.first;
+        list.v[list.n++] = (struct env_variable){ entry->by_name.key, entry->value };
+        map_remove(&all.entries, &entry->by_name);
+    }
+    return list;
+}
+
+/* ---------------- what keeps a task from starting ---------------- */
+
+static bool is_line_of_text(struct str s)
+{
+    for (size_t at = 0, n; at < s.n; at += n) {
+        n = utf8_length((const uint8_t *)s.p + at, s.n - at);
+        if (!n || s.p[at] == '\n' || s.p[at] == '\r') return false;
+    }
+    return true;
+}
+
+/* Docker reads one variable from each line of DOCKER_SECRETS_FILE. The name of a variable in a secret is secret too. */
+static struct str docker_problem(const struct launch_plan *plan, const struct entry *entry, struct arena *a)
+{
+    if (!plan->has_secrets_file || is_line_of_text(entry->value)) return (struct str){ 0 };
+    if (entry->secret.p)
+        return arena_strf(a,
+                          "Secret %.*s/%.*s must be one line of UTF-8 to be a variable with \"docker\" (a template "
+                          "in \"files\" can hold it)",
+                          STR_ARG(plan->task->job->role), STR_ARG(entry->secret));
+    return arena_strf(a,
+                      "Variable %.*s must be one line of UTF-8, with its secrets, under \"docker\" (a template in "
+                      "\"files\" can hold it)",
+                      STR_ARG(entry->by_name.key));
+}
+
+static struct str process_problem(const struct launch_plan *plan, const struct launch_process *process,
+                                  struct secret_list secrets, struct arena *a)
+{
+    struct placeholder_values values = { .job = plan->task->job, .command = &process->command, .secrets = secrets };
+    struct collector all = { .values = &values, .arena = a };
+    collect(&all, process);
+
+    uint64_t bytes = 0;
+    uint32_t count = map_count(&all.entries);
+    while (all.entries.first) {
+        struct entry *entry = (struct entry *)all.entries.first;
+        bytes += entry->by_name.key.n + entry->value.n;
+        if (!all.problem.p) all.problem = docker_problem(plan, entry, a);
+        map_remove(&all.entries, &entry->by_name);
+    }
+    if (all.problem.p) return all.problem;
+
+    /* Templates and files can multiply a secret. `secrets` alone has the limits of the secrets themselves. */
+    bool fits = count <= LIMIT_SECRET_VARIABLES && bytes <= LIMIT_SECRET_VARIABLE_BYTES;
+    if (fits || !command_names_secrets(&process->command)) return (struct str){ 0 };
+    return arena_strf(a,
+                      "A process may have %d secret variables, of %u bytes in total (a template in \"files\" can "
+                      "hold more)",
+                      LIMIT_SECRET_VARIABLES, LIMIT_SECRET_VARIABLE_BYTES);
+}
+
+struct str variables_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a)
+{
+    assert(plan->n_processes > 0);
+    struct str problem = { 0 };
+    for (uint32_t i = 0; !problem.p && i < plan->n_processes; i++)
+        problem = process_problem(plan, &plan->processes[i], values, a);
+    return problem;
+}
