@@ -25,8 +25,8 @@ SUBFOLDERS = {
              "update", "per_agent", "maintenance", "deploy", "status", "secrets"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["local/master", "local/agent", "local"],
-    "admin": ["client/lib", "client/jobfile", "client/update", "client/job", "client/task", "client/operator", "client",
-              "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
+    "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
+              "client/operator", "client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
               "api/dns", "server/cluster", "server/backup", "tools", "api/http", "server"],
 }
 # The same for the imports of the web interface.

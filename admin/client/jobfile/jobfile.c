@@ -201,6 +201,13 @@ static const struct node *first_job(const struct node *root)
     return root && root->kind == NODE_ARRAY ? root->first : root;
 }
 
+/* A file with "jobs", or Aurora's JSON, may have further fields of any name. */
+static bool is_compose_file(const struct node *root)
+{
+    const struct node *services = node_member(root, "services");
+    return services && services->kind == NODE_OBJECT && first_job(root) == root && !is_aurora_job(root);
+}
+
 static const struct node *parse_yaml(struct source *s)
 {
     struct yaml_reader r = { .arena = &client.arena,
@@ -246,6 +253,11 @@ static enum status read_file(struct source *s, struct jobs *ret)
     s->is_strict = read_json;
     const struct node *root = is_yaml(s) ? parse_yaml(s) : parse_json(s);
     if (!root) return STATUS_CONFIG;
+
+    if (is_compose_file(root))
+        return fail(STATUS_CONFIG,
+                    "%s is a Docker Compose file. Convert it first:\n  aurora job import --key ROLE/ENV %s >jobs.yaml",
+                    s->path, s->path);
 
     struct jobspec_report found = { .arena = &client.arena };
     struct json_text written = source_json(s);

@@ -1,0 +1,136 @@
+#include "admin/client/compose/item.h"
+
+#include <assert.h>
+
+struct item *item_first(const struct item *parent)
+{
+    return parent ? parent->first : NULL;
+}
+
+uint32_t item_count(const struct item *parent)
+{
+    uint32_t n = 0;
+    EACH_ITEM (child, parent) n++;
+    return n;
+}
+
+struct item *item_find(const struct item *map, struct str name)
+{
+    if (!map || map->kind != ITEM_MAP) return NULL;
+    EACH_ITEM (field, map)
+        if (str_eq(field->name, name)) return field;
+    return NULL;
+}
+
+struct item *item_take(const struct item *map, const char *name)
+{
+    struct item *field = item_find(map, str_c(name));
+    if (!field) return NULL;
+    field->is_read = true;
+    return field->kind == ITEM_NULL ? NULL : field;
+}
+
+void item_skip(struct item *item)
+{
+    if (item) item->is_read = true;
+    EACH_ITEM (child, item) item_skip(child);
+}
+
+bool item_is(const struct item *item, const char *text)
+{
+    return item && str_eq(item->text, str_c(text));
+}
+
+bool item_is_true(const struct item *item)
+{
+    return item && is_listed(item->text, "true True TRUE yes Yes YES on On ON y Y");
+}
+
+struct item *item_new(enum item_kind kind)
+{
+    struct item *item = ARENA_NEW(&client.arena, struct item);
+    item->kind = kind;
+    return item;
+}
+
+void item_append(struct item *parent, struct item *child)
+{
+    assert(parent->kind == ITEM_LIST || parent->kind == ITEM_MAP);
+    child->next = NULL;
+    if (parent->last)
+        parent->last->next = child;
+    else
+        parent->first = child;
+    parent->last = child;
+}
+
+struct item *item_copy(const struct item *item)
+{
+    struct item *copy = ARENA_NEW(&client.arena, struct item);
+    *copy = *item;
+    copy->first = copy->last = copy->next = NULL;
+    EACH_ITEM (child, item) item_append(copy, item_copy(child));
+    return copy;
+}
+
+void item_make_list(struct item *item)
+{
+    if (item->kind != ITEM_TEXT) return;
+    struct item *element = item_copy(item);
+    element->name = (struct str){ 0 };
+    item->kind = ITEM_LIST;
+    item_append(item, element);
+}
+
+struct item *item_field(struct item *map, struct str name, enum item_kind kind)
+{
+    struct item *field = item_find(map, name);
+    if (!field) {
+        field = ARENA_NEW(&client.arena, struct item);
+        field->name = name;
+        item_append(map, field);
+    }
+    field->kind = kind;
+    return field;
+}
+
+struct item *item_set_text(struct item *map, const char *name, struct str text)
+{
+    struct item *field = item_field(map, str_c(name), ITEM_TEXT);
+    field->text = text;
+    return field;
+}
+
+struct item *item_set_number(struct item *map, const char *name, double number)
+{
+    struct item *field = item_set_text(map, name, arena_strf(&client.arena, "%.15g", number));
+    field->is_bare = true;
+    return field;
+}
+
+void item_set_boolean(struct item *map, const char *name, bool value)
+{
+    item_set_text(map, name, value ? STR("true") : STR("false"))->is_bare = true;
+}
+
+struct item *item_add_element(struct item *list, enum item_kind kind, struct str text)
+{
+    struct item *element = item_new(kind);
+    element->text = text;
+    item_append(list, element);
+    return element;
+}
+
+struct str keep_text(struct buf *text)
+{
+    struct str copy = arena_str(&client.arena, (struct str){ buf_cstr(text), (uint32_t)text->len });
+    buf_release(text);
+    return copy;
+}
+
+bool is_listed(struct str word, const char *list)
+{
+    for (struct str rest = str_c(list); rest.n;)
+        if (str_eq(str_cut(&rest, ' '), word)) return true;
+    return false;
+}

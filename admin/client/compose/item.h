@@ -1,0 +1,60 @@
+/* A value of a Compose file or of the job file that is made from it. Everything is in client.arena. */
+#ifndef AURORA_ADMIN_CLIENT_COMPOSE_ITEM_H
+#define AURORA_ADMIN_CLIENT_COMPOSE_ITEM_H
+
+#include "admin/client/lib/client.h"
+
+enum item_kind { ITEM_NULL, ITEM_TEXT, ITEM_LIST, ITEM_MAP };
+
+struct item {
+    enum item_kind kind;
+    struct str name; /* of a field of a map */
+    struct str text; /* also of a number or a boolean */
+    struct item *first, *last, *next;
+
+    /* In a Compose file: */
+    const char *path;
+    unsigned line;
+    struct str masked; /* the text with %secret:NAME% for its passwords; unset if it has none */
+    bool is_read;
+
+    /* In the job file: */
+    bool is_bare; /* a number or a boolean, which gets no quotes */
+    const char *comment;
+};
+
+#define EACH_ITEM(child, parent) for (struct item *child = item_first(parent); child; (child) = (child)->next)
+
+/* `parent` may be NULL. */
+struct item *item_first(const struct item *parent);
+uint32_t item_count(const struct item *parent);
+/* The field of this name, or NULL. `map` may be NULL or any other kind of item. */
+struct item *item_find(const struct item *map, struct str name);
+/* The same, which marks the field as read, and is NULL for a field without a value. */
+struct item *item_take(const struct item *map, const char *name);
+/* Marks the item and everything in it as read. It may be NULL. */
+void item_skip(struct item *item);
+/* Whether it is this text. It may be NULL. */
+bool item_is(const struct item *item, const char *text);
+bool item_is_true(const struct item *item);
+
+struct item *item_new(enum item_kind kind);
+/* Appends an item that has no parent. */
+void item_append(struct item *parent, struct item *child);
+/* A deep copy without a parent. */
+struct item *item_copy(const struct item *item);
+/* Turns a string into a list of one, and leaves other items. */
+void item_make_list(struct item *item);
+/* The field of this name, which is appended if the map lacks it, and is given this kind. */
+struct item *item_field(struct item *map, struct str name, enum item_kind kind);
+struct item *item_set_text(struct item *map, const char *name, struct str text);
+struct item *item_set_number(struct item *map, const char *name, double number);
+void item_set_boolean(struct item *map, const char *name, bool value);
+struct item *item_add_element(struct item *list, enum item_kind kind, struct str text);
+
+/* Moves the content of the buffer into client.arena, and releases the buffer. */
+struct str keep_text(struct buf *text);
+/* Whether the word is in a list that is separated by spaces. */
+bool is_listed(struct str word, const char *list);
+
+#endif

@@ -1,0 +1,119 @@
+/* aurora job import */
+#include "admin/client/compose/project.h"
+#include "admin/client/lib/options.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/verbs.h"
+#include "core/json/write.h"
+#include "core/json/yaml.h"
+#include "core/thrift/job_key.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DEFAULT_ENVIRONMENT "devel"
+
+static struct {
+    const char *key, *file, *secret;
+} o;
+
+static bool parse_key(const char *text, void *to, struct buf *why)
+{
+    uint32_t parts = 0;
+    bool is_valid = text[0] && text[strlen(text) - 1] != '/';
+    for (struct str rest = str_c(text); rest.n; parts++) is_valid &= identifier_valid(str_cut(&rest, '/'));
+    if (is_valid && (parts == 2 || parts == 3)) return parse_text(text, to, why);
+    buf_addf(why, "'%s' must be ROLE/ENV or CLUSTER/ROLE/ENV", text);
+    return false;
+}
+
+static const struct option import_options[] = {
+    VALUE("key", 0, "[CLUSTER/]ROLE/ENV", parse_key, &o.key,
+          "the start of each job's key (default: the project's name as the role, and " DEFAULT_ENVIRONMENT ")"),
+    VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
+          "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
+    ARGUMENT("FILE", parse_text, &o.file, "the Compose file"),
+    OPTIONS_END,
+};
+
+/* As Compose normalizes it. */
+static struct str project_name(struct str text)
+{
+    struct buf name = { 0 };
+    for (uint32_t i = 0; i < text.n; i++) {
+        char c = (char)tolower((unsigned char)text.p[i]);
+        if (isalnum((unsigned char)c) || (name.len && (c == '-' || c == '_'))) buf_addc(&name, c);
+    }
+    if (!name.len) buf_adds(&name, "compose");
+    return keep_text(&name);
+}
+
+static struct str name_of_directory(const char *file)
+{
+    char directory[PATH_MAX];
+    if (!realpath(path_beside(&(struct item){ .path = file }, STR(".")), directory)) return project_name(STR(""));
+    return project_name(path_last_name(str_c(directory)));
+}
+
+/* COMPOSE_PROJECT_NAME wins over the field `name`, and that over the directory. */
+static void choose_names(struct project *p)
+{
+    const struct item *own = item_take(p->root, "name");
+    if (own) p->name = text_of(p, own);
+    p->name = project_name(project_variables(p).lookup(p, STR("COMPOSE_PROJECT_NAME")));
+    p->key = o.key ? str_c(o.key) : arena_strf(&client.arena, "%s/" DEFAULT_ENVIRONMENT, p->name.p);
+}
+
+static enum status print_secret(const struct project *p)
+{
+    const struct compose_secret *secret = secret_named(p, str_c(o.secret));
+    if (!secret || !secret->value.p)
+        return fail(STATUS_PARAMETER, "%s has no secret %s that comes from a variable.", o.file, o.secret);
+
+    /* `secret set` removes one line ending. */
+    printf("%s\n", secret->value.p);
+    return STATUS_OK;
+}
+
+static enum status print_jobs(const struct project *p)
+{
+    struct buf out = { 0 };
+    project_write(p, &out);
+    if (client.json) {
+        struct json_text json;
+        struct yaml_reader reader = { .arena = &client.arena, .max_bytes = UINT32_MAX };
+        if (!yaml_to_json(&reader, keep_text(&out), &json))
+            return fail(STATUS_CONFIG, "%s: %s", o.file, reader.error.p);
+        json_layout(&out, json.json, LAYOUT_PRETTY, 0);
+        buf_addc(&out, '\n');
+    }
+    print_buf(&out);
+
+    /* On a terminal, the comments have said the same. */
+    if (client.json || !output_is_terminal()) project_report(p);
+    return STATUS_OK;
+}
+
+static enum status run_import(void)
+{
+    struct project p = { .path = o.file, .name = name_of_directory(o.file), .environment = STR(DEFAULT_ENVIRONMENT) };
+    if (o.key) p.environment = path_last_name(str_c(o.key));
+
+    project_load(&p);
+    if (p.status) return p.status;
+    choose_names(&p);
+    project_translate(&p);
+    if (p.status) return p.status;
+    return o.secret ? print_secret(&p) : print_jobs(&p);
+}
+
+const struct verb job_import = {
+    .name = "import",
+    .summary = "Print a Docker Compose file as a job file",
+    .description = "Each service becomes a job. What has no equivalent is listed with its line and an alternative, in "
+                   "comments and on standard error. Passwords from .env and the shell become secrets. Does not contact "
+                   "the scheduler.",
+    .options = import_options,
+    .run = run_import,
+};

@@ -1,0 +1,504 @@
+/* `volumes`, `secrets` and `configs`: what becomes `data`, `files`, or a directory of the agent. */
+#include "admin/client/compose/project.h"
+#include "core/base/limits.h"
+#include "core/base/textfile.h"
+#include "core/launch/sandbox.h"
+
+#include <ctype.h>
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+/* A directory with more is data or source code, and no configuration. */
+enum { MAX_DIRECTORY_FILES = 20, MAX_DIRECTORY_DEPTH = 4, MAX_NAME_BYTES = 48 };
+
+enum mount_kind { MOUNT_NAMED, MOUNT_ANONYMOUS, MOUNT_PATH, MOUNT_TMPFS, MOUNT_UNKNOWN };
+
+struct mount {
+    const struct item *at;
+    enum mount_kind kind;
+    struct str source, target;
+    bool is_read_only;
+};
+
+/* What the mounts of one service have become so far. */
+struct mounter {
+    struct project *p;
+    struct service *s;
+    struct item *data; /* each directory of the volume, with its path in the image */
+    size_t file_bytes;
+};
+
+/* ---------------- names and paths ---------------- */
+
+/* Without repeated and last slashes. */
+static struct str clean_target(struct str path)
+{
+    struct buf clean = { 0 };
+    if (!str_has_prefix(path, "/")) return arena_str(&client.arena, path);
+    while (path.n) {
+        struct str name = str_cut(&path, '/');
+        if (name.n && !str_eq(name, STR("."))) buf_addf(&clean, "/%.*s", STR_ARG(name));
+    }
+    return keep_text(&clean);
+}
+
+/* A name that the map lacks, and that is valid in `files` and in `data.mounts`. */
+static const char *free_name(const struct item *map, struct str wanted)
+{
+    struct buf text = { 0 };
+    for (uint32_t i = 0; i < wanted.n && text.len < MAX_NAME_BYTES; i++) {
+        char c = wanted.p[i];
+        if (isalnum((unsigned char)c) || (text.len && strchr("._-", c))) buf_addc(&text, c);
+    }
+
+    struct str first = keep_text(&text), name = first;
+    bool is_reserved = !name.n || is_listed(name, "stdout stderr data containers");
+    for (unsigned n = 2; is_reserved || item_find(map, name); n++) {
+        name = arena_strf(&client.arena, "%s-%u", first.p, n);
+        is_reserved = false;
+    }
+    return name.p;
+}
+
+static const struct item *overlapping_data(const struct mounter *m, struct str target)
+{
+    EACH_ITEM (directory, m->data)
+        if (paths_overlap(directory->text, target)) return directory;
+    return NULL;
+}
+
+/* ---------------- files ---------------- */
+
+/* The new entry of `files`; or NULL, with a note. */
+static struct item *add_file(struct mounter *m, const struct item *at, struct str target, size_t bytes)
+{
+    struct item *files = item_field(m->s->job, STR("files"), ITEM_MAP);
+    const char *problem = mount_point_problem(target, MOUNT_OF_SANDBOX);
+    if (!problem && overlapping_data(m, target)) problem = "must be outside the job's volume";
+    EACH_ITEM (other, files)
+        if (!problem && paths_overlap(item_find(other, STR("mount"))->text, target))
+            problem = "is taken by another file";
+    if (problem) {
+        note_untranslated(m->p, at, "the file at %s: its path %s; mount it elsewhere, or put it into the image",
+                          target.p, problem);
+        return NULL;
+    }
+
+    if (item_count(files) == LIMIT_TASK_FILES || m->file_bytes + bytes > LIMIT_TASK_FILE_BYTES) {
+        note_untranslated(m->p, at, "the file at %s: a job has at most %d files, of %u KiB; put it into the image",
+                          target.p, LIMIT_TASK_FILES, LIMIT_TASK_FILE_BYTES >> 10);
+        return NULL;
+    }
+
+    m->file_bytes += bytes;
+    struct item *file = item_field(files, str_c(free_name(files, path_last_name(target))), ITEM_MAP);
+    item_set_text(file, "mount", target);
+    return file;
+}
+
+static void add_secret_file(struct mounter *m, const struct item *at, struct str target, struct compose_secret *secret)
+{
+    struct item *file = add_file(m, at, target, 0);
+    if (!file) return;
+
+    /* A secret loses its last line ending, without which a key in PEM is invalid. */
+    struct str content = STR("");
+    if (secret->path) path_read(secret->path, LIMIT_TASK_SECRET_BYTES, &content);
+    bool has_line_ending = content.n && content.p[content.n - 1] == '\n';
+    item_set_text(file, "text",
+                  arena_strf(&client.arena, "%%secret:%s%%%s", secret_use(secret).p, has_line_ending ? "\n" : ""));
+    item_set_boolean(file, "template", true);
+}
+
+/* The content, or unset if `files` cannot hold it. */
+static struct str read_small_text(const char *path)
+{
+    struct str text;
+    if (path_read(path, LIMIT_TASK_FILE_BYTES, &text) || text.n > LIMIT_TASK_FILE_BYTES) return (struct str){ 0 };
+    if (strlen(text.p) != text.n || textfile_invalid_line(text)) return (struct str){ 0 };
+    return text;
+}
+
+static void add_local_file(struct mounter *m, const struct item *at, const char *path, struct str target)
+{
+    struct str text = read_small_text(path), name = path_last_name(str_c(path));
+    if (!text.p) {
+        note_untranslated(m->p, at, "%s is no readable text of at most %u KiB; put it into the image, or use \"fetch\"",
+                          path, LIMIT_TASK_FILE_BYTES >> 10);
+        return;
+    }
+    service_mention(m->s, text);
+
+    /* Everyone who may read a job can read its files. */
+    if (str_eq(name, STR(".env")) || strstr(text.p, "PRIVATE KEY-----")) {
+        add_secret_file(m, at, target, secret_add(m->p, name, (struct compose_secret){ .path = path }));
+        return;
+    }
+
+    struct item *file = add_file(m, at, target, text.n);
+    if (!file) return;
+    item_set_text(file, "from", path_in_job_file(path));
+    struct stat st;
+    if (stat(path, &st) == 0 && st.st_mode & S_IXUSR) item_set_text(file, "mode", STR("755"));
+}
+
+/* Appends the paths below `directory`, each after `prefix`. False unless they are a few small text files. */
+static bool list_directory(const char *directory, const char *prefix, unsigned depth, struct item *paths, size_t *bytes)
+{
+    struct dirent **entries;
+    int n = depth < MAX_DIRECTORY_DEPTH ? scandir(directory, &entries, NULL, alphasort) : -1;
+    if (n < 0) return false;
+
+    bool is_small = n <= MAX_DIRECTORY_FILES + 2;
+    for (int i = 0; i < n; i++) {
+        struct str name = arena_strf(&client.arena, "%s/%s", prefix, entries[i]->d_name);
+        const char *path = arena_strf(&client.arena, "%s/%s", directory, entries[i]->d_name).p;
+        bool is_ignored = is_listed(str_c(entries[i]->d_name), ". .. .gitkeep .keep .gitignore .DS_Store");
+        free(entries[i]);
+        if (is_ignored || !is_small) continue;
+
+        struct stat st;
+        if (lstat(path, &st) == 0 && S_ISDIR(st.st_mode)) {
+            is_small = list_directory(path, name.p, depth + 1, paths, bytes);
+            continue;
+        }
+        struct str text = read_small_text(path);
+        *bytes += text.n;
+        item_add_element(paths, ITEM_TEXT, name);
+        is_small = text.p && *bytes <= LIMIT_TASK_FILE_BYTES && item_count(paths) <= MAX_DIRECTORY_FILES;
+    }
+    free((void *)entries);
+    return is_small;
+}
+
+/* ---------------- data ---------------- */
+
+/* False, with a note, if the volume cannot have this path. */
+static bool add_data(struct mounter *m, const struct mount *mount, struct str name)
+{
+    const char *problem = mount_point_problem(mount->target, MOUNT_OF_SANDBOX);
+    const struct item *outer = overlapping_data(m, mount->target);
+    if (problem)
+        note_untranslated(m->p, mount->at, "the volume at %s: its path %s", mount->target.p, problem);
+    else if (outer)
+        note_add(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
+    else if (item_count(m->data) == LIMIT_TASK_DATA_MOUNTS)
+        note_untranslated(m->p, mount->at, "the volume at %s: a job has at most %d; mount a common parent directory",
+                          mount->target.p, LIMIT_TASK_DATA_MOUNTS);
+    else
+        return item_set_text(m->data, free_name(m->data, name), mount->target) != NULL;
+    return false;
+}
+
+static void add_named_volume(struct mounter *m, const struct mount *mount)
+{
+    struct project *p = m->p;
+    if (!add_data(m, mount, mount->source)) return;
+
+    struct item *first_user = item_find(p->volume_users, mount->source);
+    if (first_user)
+        note_untranslated(p, mount->at,
+                          "sharing the volume %s with %s: this mount gets an empty one of its own; let one job serve "
+                          "the files, or mount a network file system with \"volumes\"",
+                          mount->source.p, first_user->text.p);
+    else
+        item_set_text(p->volume_users, mount->source.p, m->s->job_name);
+
+    if (mount->is_read_only && !first_user)
+        note_untranslated(p, mount->at, "the read-only mount of %s: a job can write its own volume", mount->source.p);
+}
+
+static void write_data(const struct mounter *m)
+{
+    if (!m->data->first) return;
+    struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
+    item_set_text(data, "size", STR("1 GB"));
+    data->comment = "the size cannot change later";
+    if (item_count(m->data) == 1) {
+        item_set_text(data, "mount", m->data->first->text);
+        return;
+    }
+
+    struct item *mounts = item_field(data, STR("mounts"), ITEM_MAP);
+    EACH_ITEM (directory, m->data) item_append(mounts, item_copy(directory));
+}
+
+/* ---------------- bind mounts ---------------- */
+
+static void add_host_path(struct mounter *m, const struct mount *mount)
+{
+    struct str entry =
+        arena_strf(&client.arena, "%s:%s%s", mount->source.p, mount->target.p, mount->is_read_only ? ":ro" : "");
+    item_add_element(item_field(m->s->job, STR("volumes"), ITEM_LIST), ITEM_TEXT, entry);
+    note_add(m->p, mount->at,
+             "%s is now a path of whichever agent runs the task; that requires -allow_container_volumes",
+             mount->source.p);
+}
+
+/* What a path on the user's machine becomes. */
+enum local_use { USE_FILE, USE_FILES, USE_DATA, USE_IMAGE };
+
+static enum local_use choose_use(const struct mounter *m, const struct mount *mount, const char *path,
+                                 struct item *files)
+{
+    struct stat st;
+    bool exists = stat(path, &st) == 0;
+    if (exists && !S_ISDIR(st.st_mode)) return USE_FILE;
+
+    size_t bytes = m->file_bytes;
+    bool is_small = !exists || list_directory(path, "", 0, files, &bytes);
+    bool is_empty = is_small && !files->first;
+
+    /* During development, the source code is often mounted over its copy in the image. */
+    if (!is_empty && service_builds_from(m->s, path)) return USE_IMAGE;
+    if (is_small && !is_empty) return USE_FILES;
+    return mount->is_read_only ? USE_IMAGE : USE_DATA;
+}
+
+static const char *local_path(const struct mount *mount)
+{
+    const char *home = getenv("HOME");
+    if (!home || !str_has_prefix(mount->source, "~")) return path_beside(mount->at, mount->source);
+    return arena_strf(&client.arena, "%s%s", home, mount->source.p + 1).p;
+}
+
+enum pass { PASS_DATA, PASS_FILES }; /* a file must know the volume's paths, to stay outside them */
+
+static void add_path(struct mounter *m, const struct mount *mount, enum pass pass)
+{
+    const char *path = local_path(mount);
+    if (str_has_prefix(mount->source, "/") && !path_is_in_project(m->p, path)) {
+        if (pass == PASS_DATA) add_host_path(m, mount);
+        return;
+    }
+
+    struct item files = { .kind = ITEM_LIST };
+    enum local_use use = choose_use(m, mount, path, &files);
+    if ((use == USE_DATA) != (pass == PASS_DATA)) return;
+
+    switch (use) {
+    case USE_FILE:
+        add_local_file(m, mount->at, path, mount->target);
+        break;
+    case USE_FILES:
+        EACH_ITEM (file, &files)
+            add_local_file(m, mount->at, arena_strf(&client.arena, "%s%s", path, file->text.p).p,
+                           arena_strf(&client.arena, "%s%s", mount->target.p, file->text.p));
+        if (!mount->is_read_only)
+            note_add(m->p, mount->at, "the files of %s are read-only copies; if the service writes there, use \"data\"",
+                     mount->source.p);
+        break;
+    case USE_DATA:
+        if (add_data(m, mount, path_last_name(mount->target)))
+            note_add(m->p, mount->at,
+                     "%s is now a volume, which starts empty; copy its content there, or into the image",
+                     mount->source.p);
+        break;
+    case USE_IMAGE:
+        note_untranslated(m->p, mount->at, "the directory %s: agents cannot mount it, so the image must have it at %s",
+                          mount->source.p, mount->target.p);
+        break;
+    }
+}
+
+/* ---------------- volumes ---------------- */
+
+/* [SOURCE:]TARGET[:OPTIONS] */
+static struct mount read_short_mount(struct project *p, const struct item *entry)
+{
+    struct str rest = text_of(p, entry), first = str_cut(&rest, ':'), second = str_cut(&rest, ':');
+    struct mount mount = { .at = entry, .kind = MOUNT_NAMED, .source = first, .target = second };
+    if (!second.n || (!rest.n && is_listed(second, "ro rw"))) {
+        mount.kind = MOUNT_ANONYMOUS;
+        mount.target = first;
+    } else if (!first.n) {
+        project_error(p, entry, "the source of a volume must not be empty");
+    } else if (strchr("./~", first.p[0])) {
+        mount.kind = MOUNT_PATH;
+    }
+
+    while (rest.n) {
+        struct str option = str_cut(&rest, ',');
+        mount.is_read_only |= str_eq(option, STR("ro"));
+        if (!is_listed(option, "ro rw z Z nocopy cached delegated consistent"))
+            note_untranslated(p, entry, "the option %.*s: a mount has no options", STR_ARG(option));
+    }
+    return mount;
+}
+
+static struct mount read_long_mount(struct project *p, const struct item *entry)
+{
+    const struct item *type = item_take(entry, "type"), *source = item_take(entry, "source");
+    const struct item *target = item_take(entry, "target");
+    struct mount mount = { .at = entry, .kind = MOUNT_UNKNOWN, .source = STR(""), .target = STR("") };
+    mount.is_read_only = item_is_true(item_take(entry, "read_only"));
+    if (source) mount.source = text_of(p, source);
+    if (target) mount.target = text_of(p, target);
+
+    if (item_is(type, "tmpfs"))
+        mount.kind = MOUNT_TMPFS;
+    else if (item_is(type, "bind") && source)
+        mount.kind = MOUNT_PATH;
+    else if (!type || item_is(type, "volume"))
+        mount.kind = mount.source.n ? MOUNT_NAMED : MOUNT_ANONYMOUS;
+    return mount;
+}
+
+static struct mount read_mount(struct project *p, const struct item *entry)
+{
+    struct mount mount = entry->kind == ITEM_MAP ? read_long_mount(p, entry) : read_short_mount(p, entry);
+    mount.source = arena_str(&client.arena, mount.source);
+    mount.target = clean_target(mount.target);
+    if (!str_has_prefix(mount.target, "/"))
+        project_error(p, entry, "the target of a volume must be an absolute path other than /");
+    return mount;
+}
+
+static void add_mount(struct mounter *m, const struct mount *mount, enum pass pass)
+{
+    if (mount->kind == MOUNT_PATH) add_path(m, mount, pass);
+    if (pass == PASS_FILES) return;
+
+    if (mount->kind == MOUNT_NAMED) add_named_volume(m, mount);
+    if (mount->kind == MOUNT_TMPFS) job_add_parameter(m->p, m->s, mount->at, "tmpfs", mount->target);
+    if (mount->kind == MOUNT_ANONYMOUS)
+        note_untranslated(m->p, mount->at,
+                          "the anonymous volume %s: its files last as long as a task; name it to keep them",
+                          mount->target.p);
+    if (mount->kind == MOUNT_UNKNOWN)
+        note_untranslated(m->p, mount->at, "this type of mount: put the files into the image, or use \"files\"");
+}
+
+/* An outer path comes before those in it. */
+static int compare_mounts(const void *a, const void *b)
+{
+    return str_cmp(((const struct mount *)a)->target, ((const struct mount *)b)->target);
+}
+
+static void translate_volumes(struct mounter *m)
+{
+    const struct item *volumes = expect(m->p, item_take(m->s->from, "volumes"), ITEM_LIST);
+    struct mount *mounts = ARENA_ARRAY(&client.arena, struct mount, item_count(volumes) + 1);
+    uint32_t n = 0;
+    EACH_ITEM (entry, volumes) {
+        /* With `extends`, a later entry replaces the one with its target. */
+        struct mount mount = read_mount(m->p, entry);
+        uint32_t i = 0;
+        while (i < n && !str_eq(mounts[i].target, mount.target)) i++;
+        mounts[i] = mount;
+        if (i == n) n++;
+    }
+    if (m->p->status) return;
+
+    qsort(mounts, n, sizeof(*mounts), compare_mounts);
+    for (enum pass pass = PASS_DATA; pass <= PASS_FILES; pass++)
+        for (uint32_t i = 0; i < n; i++) add_mount(m, &mounts[i], pass);
+}
+
+/* ---------------- secrets and configs ---------------- */
+
+/* An entry of a service's `secrets` or `configs`. */
+struct grant {
+    const struct item *at;
+    struct item *definition; /* in the project's field of the same name; NULL after an error */
+    struct str target;
+};
+
+static struct grant read_grant(struct project *p, const struct item *entry, const char *field, const char *directory)
+{
+    const struct item *source = entry, *target = item_take(entry, "target");
+    if (entry->kind == ITEM_MAP) source = item_take(entry, "source");
+    struct grant grant = { .at = entry };
+    if (source) grant.definition = expect(p, item_find(item_take(p->root, field), text_of(p, source)), ITEM_MAP);
+    if (!grant.definition) {
+        project_error(p, entry, "this entry must name one of the \"%s\" at the top of the file", field);
+        return grant;
+    }
+
+    grant.definition->is_read = true;
+    grant.target = target ? text_of(p, target) : grant.definition->name;
+    if (!str_has_prefix(grant.target, "/"))
+        grant.target = arena_strf(&client.arena, "%s/%s", directory, grant.target.p);
+    grant.target = clean_target(grant.target);
+    return grant;
+}
+
+/* The secret that `environment` of a definition names, or NULL after an error. */
+static struct compose_secret *secret_from_variable(struct project *p, const struct item *variable)
+{
+    struct str name = text_of(p, variable), value = project_variables(p).lookup(p, name);
+    if (value.n) return secret_of_variable(p, name, value);
+    project_error(p, variable, "variable %s must be set, in the shell or in .env", name.p);
+    return NULL;
+}
+
+static void translate_secret(struct mounter *m, struct grant grant)
+{
+    struct project *p = m->p;
+    const struct item *file = item_take(grant.definition, "file"), *name = item_take(grant.definition, "name");
+    const struct item *variable = item_take(grant.definition, "environment");
+    item_skip(item_find(grant.definition, STR("external")));
+
+    struct compose_secret *secret;
+    if (variable) {
+        secret = secret_from_variable(p, variable);
+    } else if (file) {
+        secret = secret_add(p, grant.definition->name,
+                            (struct compose_secret){ .path = path_beside(file, text_of(p, file)) });
+    } else {
+        /* It exists outside the project, under its own name. */
+        struct str own = name ? text_of(p, name) : grant.definition->name;
+        if (!secret_name_valid(own))
+            project_error(p, grant.definition, "a name must consist of letters, digits and \"_-.\"");
+        secret = secret_named(p, own);
+        if (!secret) secret = secret_add(p, own, (struct compose_secret){ .name = own });
+    }
+    if (secret) add_secret_file(m, grant.at, grant.target, secret);
+}
+
+static void translate_config(struct mounter *m, struct grant grant)
+{
+    struct project *p = m->p;
+    const struct item *file = item_take(grant.definition, "file"), *content = item_take(grant.definition, "content");
+    const struct item *variable = item_take(grant.definition, "environment");
+    if (file) {
+        add_local_file(m, grant.at, path_beside(file, text_of(p, file)), grant.target);
+        return;
+    }
+    if (variable) {
+        struct compose_secret *secret = secret_from_variable(p, variable);
+        if (secret) add_secret_file(m, grant.at, grant.target, secret);
+        return;
+    }
+    if (!content) {
+        item_skip(grant.definition);
+        note_untranslated(p, grant.at, "the external config %s: add its file to \"files\"", grant.definition->name.p);
+        return;
+    }
+
+    struct item *entry = add_file(m, grant.at, grant.target, content->text.n);
+    if (!entry) return;
+    bool is_template = content->masked.p && secrets_use_masked(p, content);
+    struct str text = is_template ? content->masked : text_of(p, content);
+    item_set_text(entry, "text", text);
+    if (is_template) item_set_boolean(entry, "template", true);
+    service_mention(m->s, text);
+}
+
+void translate_mounts(struct project *p, struct service *s)
+{
+    struct item data = { .kind = ITEM_MAP };
+    struct mounter m = { .p = p, .s = s, .data = &data };
+    translate_volumes(&m);
+    write_data(&m);
+
+    EACH_ITEM (entry, expect(p, item_take(s->from, "secrets"), ITEM_LIST)) {
+        struct grant grant = read_grant(p, entry, "secrets", "/run/secrets");
+        if (grant.definition) translate_secret(&m, grant);
+    }
+    EACH_ITEM (entry, expect(p, item_take(s->from, "configs"), ITEM_LIST)) {
+        struct grant grant = read_grant(p, entry, "configs", "");
+        if (grant.definition) translate_config(&m, grant);
+    }
+}

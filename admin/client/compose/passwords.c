@@ -1,0 +1,162 @@
+/* Which values are passwords, and the secrets that take their place in the job file. */
+#include "admin/client/compose/project.h"
+#include "core/launch/placeholders.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <strings.h>
+
+enum {
+    MAX_NAME_BYTES = 100,
+    LEAST_DISTINCT_BYTES = 8, /* a shorter password may be a part of another value by chance */
+};
+
+/* The name with an underscore before it, so that one ending matches both PW and DB_PW. */
+static bool names_password(struct str name)
+{
+    static const char *const endings[] = { "PASSWORD", "PASSWD", "PASSPHRASE", "SECRET", "TOKEN",     "APIKEY", "_PASS",
+                                           "_PW",      "_PWD",   "_KEY",       "_SALT",  "_KEY_BASE", "_AUTH" };
+    if (str_eq(name, STR("PWD"))) return false;
+    struct str word = arena_strf(&client.arena, "_%.*s", STR_ARG(name));
+    for (size_t i = 0; i < sizeof(endings) / sizeof(*endings); i++) {
+        size_t n = strlen(endings[i]);
+        if (word.n >= n && strcasecmp(word.p + word.n - n, endings[i]) == 0) return true;
+    }
+    return false;
+}
+
+/* scheme://user:password@host */
+static bool is_url_with_password(struct str value)
+{
+    const char *start = memmem(value.p, value.n, "://", 3);
+    if (!start) return false;
+    struct str rest = { start + 3, (uint32_t)(value.p + value.n - start - 3) };
+    struct str authority = str_cut(&rest, '/'), login = str_cut(&authority, '@');
+    return authority.n && memchr(login.p, ':', login.n);
+}
+
+bool is_password(struct env_variable variable)
+{
+    /* Such as MYSQL_ALLOW_EMPTY_PASSWORD=yes, and the path of a file that has the password. */
+    struct str value = variable.value;
+    if (!value.n || is_listed(value, "true false yes no 0 1") || str_has_prefix(value, "/run/secrets/")) return false;
+    return names_password(variable.name) || is_url_with_password(value);
+}
+
+struct compose_secret *secret_named(const struct project *p, struct str name)
+{
+    struct compose_secret *secret = p->secrets;
+    while (secret && !str_eq(secret->name, name)) secret = secret->next;
+    return secret;
+}
+
+/* "prod-db-password" for DB_PASSWORD. */
+static struct str unique_name(const struct project *p, struct str wanted)
+{
+    struct buf text = { 0 };
+    buf_addf(&text, "%s-", p->environment.p);
+    for (uint32_t i = 0; i < wanted.n && text.len < MAX_NAME_BYTES; i++) {
+        if (isalnum((unsigned char)wanted.p[i]))
+            buf_addc(&text, (char)tolower((unsigned char)wanted.p[i]));
+        else if (text.data[text.len - 1] != '-')
+            buf_addc(&text, '-');
+    }
+
+    struct str first = keep_text(&text), name = first;
+    for (unsigned n = 2; secret_named(p, name); n++) name = arena_strf(&client.arena, "%s-%u", first.p, n);
+    return name;
+}
+
+/* Services that name one file or one variable share its secret. */
+static bool has_same_source(const struct compose_secret *a, const struct compose_secret *b)
+{
+    if (a->path && b->path) return strcmp(a->path, b->path) == 0;
+    return a->variable.p && str_eq(a->variable, b->variable);
+}
+
+struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source)
+{
+    struct compose_secret **end = &p->secrets;
+    uint32_t count = 0;
+    for (; *end; end = &(*end)->next, count++)
+        if (has_same_source(*end, &source)) return *end;
+
+    struct compose_secret *secret = ARENA_NEW(&client.arena, struct compose_secret);
+    *secret = source;
+    if (count == LIMIT_COMPOSE_ENTRIES) {
+        secret->name = STR("");
+        if (!p->status) p->status = fail(STATUS_CONFIG, "%s must have at most %u secrets", p->path, count);
+        return secret;
+    }
+    if (!secret->name.p) secret->name = unique_name(p, name);
+    *end = secret;
+    return secret;
+}
+
+struct compose_secret *secret_of_variable(struct project *p, struct str variable, struct str value)
+{
+    assert(value.n > 0);
+    struct compose_secret source = { .variable = arena_str(&client.arena, variable), .value = value };
+    return secret_add(p, variable, source);
+}
+
+static bool is_built_from(struct str value, struct str password)
+{
+    return password.n >= LEAST_DISTINCT_BYTES && value.n > password.n && strstr(value.p, password.p);
+}
+
+bool has_password(const struct project *p, struct env_variable variable)
+{
+    if (!variable.value.n) return false;
+    if (is_password(variable)) return true;
+
+    for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next) {
+        if (str_eq(secret->variable, variable.name) || is_built_from(variable.value, secret->value)) return true;
+    }
+    for (const struct env_variable *other = p->dotenv.v; other < p->dotenv.v + p->dotenv.n; other++) {
+        if (is_built_from(variable.value, other->value) && is_password(*other)) return true;
+    }
+    return false;
+}
+
+struct str secret_use(struct compose_secret *secret)
+{
+    secret->is_used = true;
+    return secret->name;
+}
+
+/* The text around a secret may look like a placeholder too, and a template has no escape for that. */
+static bool expands_to_text(const struct project *p, const struct item *item)
+{
+    struct buf expanded = { 0 };
+    struct str rest = item->masked;
+    struct placeholder found;
+    for (const char *done = rest.p; placeholder_next(&rest, &found); done = rest.p) {
+        const struct compose_secret *secret = secret_named(p, found.name);
+        buf_add(&expanded, done, (size_t)(found.whole.p - done));
+        if (found.kind == PLACEHOLDER_SECRET && secret) buf_add_str(&expanded, secret->value);
+    }
+    buf_add_str(&expanded, rest);
+    return str_eq(keep_text(&expanded), item->text);
+}
+
+bool secrets_use_masked(struct project *p, const struct item *item)
+{
+    assert(item->masked.p);
+    if (!expands_to_text(p, item)) return false;
+
+    struct placeholder found;
+    for (struct str rest = item->masked; placeholder_next(&rest, &found);) secret_use(secret_named(p, found.name));
+    return true;
+}
+
+struct str text_of(struct project *p, const struct item *item)
+{
+    if (item->kind == ITEM_NULL) project_error(p, item, "a value is missing");
+    if (!expect(p, (struct item *)item, ITEM_TEXT)) return STR("");
+    if (item->masked.p)
+        note_add(p, item,
+                 "the job file now has a password, because no secret can stand here; let the program read it from a "
+                 "variable in \"secrets\", or from a template in \"files\"");
+    return item->text;
+}

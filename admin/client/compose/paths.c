@@ -1,0 +1,90 @@
+/* The files that a Compose file names, and how the job file names them. */
+#include "admin/client/compose/project.h"
+#include "admin/client/jobfile/neighbours.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* With its last slash; empty for a name alone. */
+static struct str directory_of(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return (struct str){ path, slash ? (uint32_t)(slash + 1 - path) : 0 };
+}
+
+struct str path_last_name(struct str path)
+{
+    while (path.n && path.p[path.n - 1] == '/') path.n--;
+    struct str name = path;
+    while (path.n) name = str_cut(&path, '/');
+    return arena_str(&client.arena, name);
+}
+
+const char *path_beside(const struct item *at, struct str path)
+{
+    while (str_has_prefix(path, "./") && path.n > 2 && path.p[2] != '/') path = (struct str){ path.p + 2, path.n - 2 };
+    while (path.n > 1 && path.p[path.n - 1] == '/') path.n--;
+    if (str_has_prefix(path, "/")) return arena_str(&client.arena, path).p;
+    return arena_strf(&client.arena, "%.*s%.*s", STR_ARG(directory_of(at->path)), STR_ARG(path)).p;
+}
+
+/* The absolute path of the directory that has this file, with a last slash. Unset if it does not exist. */
+static struct str real_directory_of(const char *path)
+{
+    char real[PATH_MAX];
+    if (!realpath(arena_strf(&client.arena, "%.*s.", STR_ARG(directory_of(path))).p, real)) return (struct str){ 0 };
+    return arena_strf(&client.arena, "%s%s", real, strcmp(real, "/") == 0 ? "" : "/");
+}
+
+bool path_is_in_project(const struct project *p, const char *path)
+{
+    struct str project = real_directory_of(p->path), directory = real_directory_of(path);
+    return project.n > 1 && directory.p && str_has_prefix(directory, project.p);
+}
+
+const char *service_build_directory(const struct service *s)
+{
+    const struct item *build = item_find(s->from, STR("build")), *context = item_find(build, STR("context"));
+    if (!build || build->kind == ITEM_NULL) return NULL;
+    if (build->kind == ITEM_TEXT) context = build;
+    if (!context || !context->text.n) return path_beside(build, STR("."));
+    return path_beside(context, context->text);
+}
+
+bool service_builds_from(const struct service *s, const char *directory)
+{
+    const char *build = service_build_directory(s);
+    if (!build) return false;
+    struct str outer = real_directory_of(arena_strf(&client.arena, "%s/", build).p);
+    struct str inner = real_directory_of(arena_strf(&client.arena, "%s/", directory).p);
+    return outer.p && inner.p && str_has_prefix(inner, outer.p);
+}
+
+/* Unset unless standard output is a file. */
+static struct str directory_of_output(void)
+{
+    struct stat st;
+    char path[PATH_MAX];
+    if (fstat(STDOUT_FILENO, &st) < 0 || !S_ISREG(st.st_mode) || !realpath("/proc/self/fd/1", path))
+        return (struct str){ 0 };
+    return real_directory_of(path);
+}
+
+struct str path_in_job_file(const char *path)
+{
+    /* Without a better guess, the job file will be in the working directory. */
+    struct str output = directory_of_output(), directory = real_directory_of(path);
+    if (!output.p || !directory.p) return str_c(path);
+
+    const char *start = directory.p;
+    if (str_has_prefix(directory, output.p)) start += output.n;
+    return arena_strf(&client.arena, "%s%s", start, path_last_name(str_c(path)).p);
+}
+
+const char *path_read(const char *path, uint32_t max_bytes, struct str *ret)
+{
+    struct jobspec_files files = files_beside("");
+    return files.load(&files, str_c(path), max_bytes + 1, ret);
+}

@@ -1,0 +1,160 @@
+/* The state of one import, and what the files of this directory share. See README.md.
+ *
+ * After an error, project.status is set and the steps go on with harmless values. Only the first error is printed. */
+#ifndef AURORA_ADMIN_CLIENT_COMPOSE_PROJECT_H
+#define AURORA_ADMIN_CLIENT_COMPOSE_PROJECT_H
+
+#include "admin/client/compose/item.h"
+#include "core/base/env_file.h"
+
+enum {
+    LIMIT_COMPOSE_BYTES = 4 << 20, /* of a file with its aliases expanded, and of all values with their variables */
+    LIMIT_COMPOSE_ENTRIES = 1000,  /* of one map or list */
+    LIMIT_COMPOSE_SERVICES = 200,
+    LIMIT_COMPOSE_FILES = 32, /* that `extends` reads */
+    LIMIT_COMPOSE_EXTENDS_DEPTH = 16,
+};
+
+enum service_order { ORDER_NOT_YET, ORDER_VISITING, ORDER_PLACED };
+
+struct service {
+    struct item *from; /* its name is that of the service */
+    struct str job_name;
+    struct item *job;
+    struct item *mentions; /* its variables, arguments and files, which may name other services */
+    bool is_batch;         /* another service waits until it has completed */
+    enum service_order order;
+    struct service *next; /* in the job file */
+};
+
+struct compose_secret {
+    struct str name;
+    struct str variable; /* of the shell or of .env, if the value is from there */
+    struct str value;    /* unset: see `path` */
+    const char *path;    /* the file that has the value; NULL for a secret that exists outside the project */
+    bool is_used;
+    struct compose_secret *next;
+};
+
+struct compose_note {
+    const struct service *service; /* NULL: about the whole file */
+    const struct item *at;
+    struct str text;
+    struct compose_note *next;
+};
+
+struct project {
+    const char *path;
+    struct str name;
+    struct str key; /* [cluster/]role/environment */
+    struct str environment;
+    enum status status;
+
+    struct env_file dotenv;
+    struct item *root;
+    struct item *files; /* the root of each file that has been loaded, by its path */
+    size_t loaded_bytes;
+
+    struct service *services; /* the first of the job file */
+    struct service *current;  /* the one that new notes are about */
+    struct compose_secret *secrets;
+    struct compose_note *notes, *last_note;
+    struct item *volume_users; /* the first job with each named volume */
+    struct item *not_needed;   /* the names of such fields */
+};
+
+/* ---- load.c ---- */
+
+/* Sets p->root, in which `extends` is resolved. `environment`, `labels` and `depends_on` of a service are maps. */
+void project_load(struct project *p);
+/* The variables of the shell, and then those of .env. */
+struct variable_source project_variables(struct project *p);
+/* Turns a list of NAME=value into a map. A name alone has no value. */
+void item_make_map(struct project *p, struct item *item);
+
+/* ---- services.c ---- */
+
+/* Sets p->services, each with its job. */
+void project_translate(struct project *p);
+/* Adds to s->mentions. */
+void service_mention(struct service *s, struct str text);
+/* The first place in `text` where it has this host name, or NULL. */
+const char *find_host(struct str text, struct str host);
+/* Whether `user` depends on the other service, or mentions its name. */
+bool service_uses(const struct service *user, const struct service *used);
+/* Whether the name of its image, without registry and tag, is in a list that is separated by spaces. */
+bool service_has_image(const struct service *s, const char *names);
+
+/* ---- the fields of a job ---- */
+
+void translate_settings(struct project *p, struct service *s);
+void translate_commands(struct project *p, struct service *s);
+void translate_variables(struct project *p, struct service *s);
+void translate_mounts(struct project *p, struct service *s);
+void translate_ports(struct project *p, struct service *s);
+/* commands.c: appends a part of a word, in quotes if a shell needs them. */
+void add_shell_text(struct buf *out, struct str text);
+/* settings.c: adds to docker.parameters. */
+void job_add_parameter(struct project *p, struct service *s, const struct item *at, const char *name, struct str value);
+/* settings.c: in seconds. An invalid one is an error. */
+double duration_of(struct project *p, const struct item *item);
+void job_set_duration(struct item *map, const char *name, double secs);
+
+/* ---- passwords.c ---- */
+
+/* A guess from the name and the value of a variable. */
+bool is_password(struct env_variable variable);
+/* The same for a variable from outside the Compose file, which may also be used as a password, or contain one. */
+bool has_password(const struct project *p, struct env_variable variable);
+/* The name gets the environment as a prefix, since a role's environments share their secrets, and is made unique. */
+struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source);
+/* The secret of a variable of the shell or of .env, which is added if it is new. */
+struct compose_secret *secret_of_variable(struct project *p, struct str variable, struct str value);
+struct compose_secret *secret_named(const struct project *p, struct str name);
+/* Marks the secret as used, and returns its name. */
+struct str secret_use(struct compose_secret *secret);
+/* Whether item->masked, as a template, expands to item->text. If so, its secrets are marked as used. */
+bool secrets_use_masked(struct project *p, const struct item *item);
+/* The text of an item, for a place where no secret can stand. Any other kind of item is an error, and yields "". */
+struct str text_of(struct project *p, const struct item *item);
+
+/* ---- paths.c ---- */
+
+/* A path that the Compose file of `at` names, as seen from the working directory. */
+const char *path_beside(const struct item *at, struct str path);
+/* The same path as the job file must name it. */
+struct str path_in_job_file(const char *path);
+/* Whether the path is in the directory of the Compose file, or below. */
+bool path_is_in_project(const struct project *p, const char *path);
+/* The directory from which the service's image is built, or NULL. */
+const char *service_build_directory(const struct service *s);
+/* Whether the directory is that one, or in it. */
+bool service_builds_from(const struct service *s, const char *directory);
+struct str path_last_name(struct str path);
+/* Returns NULL, or why the file cannot be read. A file that is larger has max_bytes + 1 in *ret. */
+const char *path_read(const char *path, uint32_t max_bytes, struct str *ret);
+
+/* ---- notes.c ---- */
+
+void project_error(struct project *p, const struct item *at, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Reports an error unless the item is NULL or of this kind. Returns it, or NULL after an error. */
+struct item *expect(struct project *p, struct item *item, enum item_kind kind);
+/* Something that works differently, or that the user must do. */
+void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* Something that the job file lacks. The text says what to do instead. */
+void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* A field that jobs do without. It may be NULL. */
+void note_not_needed(struct project *p, struct item *field);
+/* Reports the fields in `parent`, at any depth, that have not been read. */
+void notes_add_unread(struct project *p, const struct item *parent, struct str prefix);
+
+/* ---- write.c ---- */
+
+/* Appends the job file, with the notes as comments. */
+void project_write(const struct project *p, struct buf *out);
+/* Prints the notes, and the commands that set the secrets, on standard error. */
+void project_report(const struct project *p);
+
+#endif

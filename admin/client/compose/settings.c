@@ -1,0 +1,280 @@
+/* The image of a job, its resources and lifecycle, and the options of `docker run`. */
+#include "admin/client/compose/project.h"
+#include "core/base/quantity.h"
+#include "core/base/text.h"
+
+#include <math.h>
+
+/* Compose limits nothing by default, and a job must name its resources. */
+#define DEFAULT_CPUS 0.25
+enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, DEFAULT_STOP_SECS = 10 };
+/* How long `job run` watches a new instance, with and without a check that tells when it is ready. */
+enum { WATCH_CHECKED_SECS = 1, WATCH_UNCHECKED_SECS = 3 };
+
+/* Images that do not start with DEFAULT_RAM_MB. */
+static const char large_images[] = "elasticsearch opensearch logstash kibana azure-sql-edge cassandra kafka cp-kafka "
+                                   "redpanda keycloak mysql minecraft-server sonarqube gitlab-ce neo4j";
+
+/* ---------------- values ---------------- */
+
+double duration_of(struct project *p, const struct item *item)
+{
+    double secs = 0;
+    if (!quantity_duration(text_of(p, item), QUANTITY_SECONDS, QUANTITY_UNIT_REQUIRED, &secs))
+        project_error(p, item, "\"%s\" must be a duration such as 30s or 1m30s", item->name.p);
+    return secs;
+}
+
+void job_set_duration(struct item *map, const char *name, double secs)
+{
+    item_set_text(map, name, arena_strf(&client.arena, "%.15gs", ceil(secs * 1000 - 1e-6) / 1000));
+}
+
+/* 0 for NULL. */
+static double megabytes_of(struct project *p, const struct item *item)
+{
+    double bytes = 0;
+    if (item && !quantity_size(text_of(p, item), QUANTITY_BYTES, QUANTITY_UNIT_OPTIONAL, &bytes))
+        project_error(p, item, "\"%s\" must be a size such as 512m", item->name.p);
+    return ceil(bytes / QUANTITY_MB);
+}
+
+/* 0 for NULL. */
+static double cpus_of(struct project *p, const struct item *item)
+{
+    double cpus = 0;
+    if (item && !quantity_cpus(text_of(p, item), &cpus))
+        project_error(p, item, "\"%s\" must be a number such as 0.5", item->name.p);
+    return cpus;
+}
+
+static struct item *set_size(struct item *map, const char *name, double megabytes)
+{
+    if (fmod(megabytes, 1024) == 0)
+        return item_set_text(map, name, arena_strf(&client.arena, "%.0f GB", megabytes / 1024));
+    return item_set_text(map, name, arena_strf(&client.arena, "%.0f MB", megabytes));
+}
+
+/* Compose has two spellings for some settings. */
+static struct item *either(struct item *preferred, struct item *other)
+{
+    return preferred ? preferred : other;
+}
+
+/* ---------------- the image ---------------- */
+
+static void translate_image(struct project *p, struct service *s)
+{
+    struct item *image = item_take(s->from, "image"), *build = item_take(s->from, "build");
+    if (!image && !build) project_error(p, s->from, "service \"%s\" must have \"image\" or \"build\"", s->from->name.p);
+
+    /* `docker compose build` gives an image this name. */
+    struct str name = arena_strf(&client.arena, "%s-%s", p->name.p, s->job_name.p);
+    if (image) name = text_of(p, image);
+    if (image && (!name.n || strpbrk(name.p, " \t\n")))
+        project_error(p, image, "\"image\" must be the name of an image");
+    item_set_text(item_field(s->job, STR("docker"), ITEM_MAP), "image", name);
+
+    item_skip(build);
+    if (build)
+        note_add(p, build, "build the image %s, push it to a registry that the agents reach, and name it in \"docker\"",
+                 name.p);
+
+    struct item *policy = item_take(s->from, "pull_policy");
+    if (item_is(policy, "always"))
+        item_set_text(s->job, "pull", STR("always"));
+    else if (policy && !is_listed(text_of(p, policy), "missing if_not_present build"))
+        note_untranslated(p, policy,
+                          "pull_policy: an agent pulls an image that it lacks, or always with \"pull: always\"");
+}
+
+/* ---------------- resources ---------------- */
+
+static void translate_resources(struct project *p, struct service *s, const struct item *deploy)
+{
+    struct item *resources = expect(p, item_take(deploy, "resources"), ITEM_MAP);
+    struct item *limits = expect(p, item_take(resources, "limits"), ITEM_MAP);
+    struct item *reserved = expect(p, item_take(resources, "reservations"), ITEM_MAP);
+
+    double most_cpus = cpus_of(p, either(item_take(limits, "cpus"), item_take(s->from, "cpus")));
+    double cpus = cpus_of(p, item_take(reserved, "cpus"));
+    if (cpus == 0) cpus = DEFAULT_CPUS;
+    if (most_cpus > 0) cpus = fmin(cpus, most_cpus);
+    item_set_number(s->job, "cpus", cpus);
+    if (most_cpus >= cpus) item_set_number(item_field(s->job, STR("limits"), ITEM_MAP), "cpus", most_cpus);
+
+    /* A task that exceeds `ram` is killed, unless it has a higher limit. */
+    double most_ram = megabytes_of(p, either(item_take(limits, "memory"), item_take(s->from, "mem_limit")));
+    double ram = megabytes_of(p, either(item_take(reserved, "memory"), item_take(s->from, "mem_reservation")));
+    bool is_guess = most_ram == 0;
+    if (is_guess) most_ram = fmax(ram, service_has_image(s, large_images) ? LARGE_RAM_MB : DEFAULT_RAM_MB);
+    if (ram == 0 || ram > most_ram) ram = most_ram;
+
+    struct item *limit = set_size(s->job, "ram", ram);
+    if (most_ram > ram) limit = set_size(item_field(s->job, STR("limits"), ITEM_MAP), "ram", most_ram);
+    if (is_guess) limit->comment = "a guess; a task that needs more is killed";
+}
+
+static void translate_instances(struct project *p, struct service *s, const struct item *deploy)
+{
+    struct item *mode = item_take(deploy, "mode");
+    struct item *replicas = either(item_take(deploy, "replicas"), item_take(s->from, "scale"));
+    int64_t count = 1;
+    if (replicas && (!text_parse_i64(text_of(p, replicas), &count) || count < 0 || count > INT32_MAX))
+        project_error(p, replicas, "\"%s\" must be a whole number from 0", replicas->name.p);
+
+    if (item_is(mode, "global"))
+        item_set_text(s->job, "instances", STR("per agent"));
+    else if (count > 1)
+        item_set_number(s->job, "instances", (double)count);
+    else if (count == 0)
+        note_untranslated(p, replicas, "%s: a job starts with one instance; remove the job, or use `aurora job stop`",
+                          replicas->name.p);
+
+    if (item_is(mode, "replicated-job"))
+        s->is_batch = true;
+    else if (mode && !is_listed(text_of(p, mode), "global replicated"))
+        note_untranslated(p, mode, "deploy.mode: a batch job has \"service: false\", and a number of \"instances\"");
+}
+
+/* ---------------- the lifecycle ---------------- */
+
+static void translate_lifecycle(struct project *p, struct service *s)
+{
+    struct item *grace = item_take(s->from, "stop_grace_period"), *restart = item_take(s->from, "restart");
+    job_set_duration(s->job, "stop", grace ? duration_of(p, grace) : DEFAULT_STOP_SECS);
+
+    struct str rest = restart ? text_of(p, restart) : STR("always"), policy = str_cut(&rest, ':');
+    int64_t retries;
+    if (s->is_batch) {
+        item_set_boolean(s->job, "service", false);
+        if (text_parse_i64(rest, &retries)) item_set_number(s->job, "retries", (double)retries);
+        if (!rest.n && str_eq(policy, STR("on-failure"))) item_set_text(s->job, "retries", STR("unlimited"));
+        return;
+    }
+
+    if (!is_listed(policy, "always unless-stopped"))
+        note_add(p, restart, "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
+    bool has_check = item_find(item_find(s->from, STR("healthcheck")), STR("test"));
+    job_set_duration(item_field(s->job, STR("update"), ITEM_MAP), "watch",
+                     has_check ? WATCH_CHECKED_SECS : WATCH_UNCHECKED_SECS);
+}
+
+static void translate_labels(struct project *p, struct service *s)
+{
+    struct item *labels = item_take(s->from, "labels");
+    item_skip(labels);
+    EACH_ITEM (label, labels) {
+        struct str value = label->kind == ITEM_NULL ? STR("") : text_of(p, label);
+        item_set_text(item_field(s->job, STR("metadata"), ITEM_MAP), label->name.p, value);
+    }
+    if (item_first(labels))
+        note_add(p, labels,
+                 "labels are now \"metadata\", which Docker does not see; a proxy finds jobs through DNS or "
+                 "`aurora job endpoints`");
+}
+
+/* ---------------- options of `docker run` ---------------- */
+
+void job_add_parameter(struct project *p, struct service *s, const struct item *at, const char *name, struct str value)
+{
+    struct item *parameters = item_field(item_field(s->job, STR("docker"), ITEM_MAP), STR("parameters"), ITEM_LIST);
+    if (!parameters->first) note_add(p, at, "\"docker.parameters\" requires the scheduler's -allow_docker_parameters");
+    item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
+}
+
+enum parameter_form {
+    FORM_SWITCH,
+    FORM_WORDS, /* one value or a list */
+    FORM_PAIRS, /* NAME=value, as a list or a map */
+    FORM_HOSTS, /* the same, which Docker takes as NAME:value */
+};
+
+static const struct {
+    const char *field, *option;
+    enum parameter_form form;
+} parameters[] = {
+    { "user", "user", FORM_WORDS },
+    { "working_dir", "workdir", FORM_WORDS },
+    { "hostname", "hostname", FORM_WORDS },
+    { "stop_signal", "stop-signal", FORM_WORDS },
+    { "init", "init", FORM_SWITCH },
+    { "read_only", "read-only", FORM_SWITCH },
+    { "privileged", "privileged", FORM_SWITCH },
+    { "shm_size", "shm-size", FORM_WORDS },
+    { "tmpfs", "tmpfs", FORM_WORDS },
+    { "cap_add", "cap-add", FORM_WORDS },
+    { "cap_drop", "cap-drop", FORM_WORDS },
+    { "security_opt", "security-opt", FORM_WORDS },
+    { "group_add", "group-add", FORM_WORDS },
+    { "devices", "device", FORM_WORDS },
+    { "sysctls", "sysctl", FORM_PAIRS },
+    { "ulimits", "ulimit", FORM_PAIRS },
+    { "extra_hosts", "add-host", FORM_HOSTS },
+    { "pids_limit", "pids-limit", FORM_WORDS },
+    { "platform", "platform", FORM_WORDS },
+    { "runtime", "runtime", FORM_WORDS },
+};
+
+/* A limit may be {soft, hard}. */
+static struct str pair_value(struct project *p, const struct item *field)
+{
+    const struct item *soft = item_take(field, "soft"), *hard = item_take(field, "hard");
+    if (soft && hard) return arena_strf(&client.arena, "%s:%s", text_of(p, soft).p, text_of(p, hard).p);
+    return text_of(p, field);
+}
+
+static void add_pairs(struct project *p, struct service *s, struct item *pairs, const char *option, char separator)
+{
+    item_make_map(p, pairs);
+    EACH_ITEM (pair, pairs) {
+        pair->is_read = true;
+
+        /* In a list of hosts, "name:address" has no equals sign and is complete. */
+        struct str value = pair->name;
+        if (pair->kind != ITEM_NULL)
+            value = arena_strf(&client.arena, "%s%c%s", pair->name.p, separator, pair_value(p, pair).p);
+        job_add_parameter(p, s, pair, option, value);
+    }
+}
+
+static void add_words(struct project *p, struct service *s, const struct item *words, const char *option)
+{
+    if (words->kind != ITEM_LIST) {
+        job_add_parameter(p, s, words, option, text_of(p, words));
+        return;
+    }
+    EACH_ITEM (word, words)
+        if (word->kind != ITEM_MAP) job_add_parameter(p, s, word, option, text_of(p, word));
+}
+
+static void translate_parameters(struct project *p, struct service *s)
+{
+    struct item *hostname = item_find(s->from, STR("hostname"));
+    if (item_is(hostname, s->from->name.p)) note_not_needed(p, hostname);
+
+    for (size_t i = 0; i < sizeof(parameters) / sizeof(*parameters); i++) {
+        const struct item *found = item_find(s->from, str_c(parameters[i].field));
+        if (!found || found->is_read) continue;
+        struct item *field = item_take(s->from, parameters[i].field);
+        if (!field) continue;
+
+        if (parameters[i].form == FORM_WORDS)
+            add_words(p, s, field, parameters[i].option);
+        else if (parameters[i].form != FORM_SWITCH)
+            add_pairs(p, s, field, parameters[i].option, parameters[i].form == FORM_HOSTS ? ':' : '=');
+        else if (item_is_true(field))
+            job_add_parameter(p, s, field, parameters[i].option, STR("true"));
+    }
+}
+
+void translate_settings(struct project *p, struct service *s)
+{
+    struct item *deploy = expect(p, item_take(s->from, "deploy"), ITEM_MAP);
+    translate_image(p, s);
+    translate_parameters(p, s);
+    translate_resources(p, s, deploy);
+    translate_instances(p, s, deploy);
+    translate_lifecycle(p, s);
+    translate_labels(p, s);
+}
