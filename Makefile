@@ -237,7 +237,7 @@ test-all: deps-test ## also under sanitizers, with long fault runs and earlier r
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
 test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)
@@ -324,6 +324,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
+PKGS_TEST += postgresql
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless

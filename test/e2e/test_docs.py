@@ -34,6 +34,7 @@ NOT_RUN = {
     r".*(stack\.yaml|change-me|www-data\.aurora)": "test_stack; it needs a forwarded domain",
     r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
+    r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",

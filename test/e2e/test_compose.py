@@ -1,0 +1,120 @@
+"""docs/compose.md: the example is imported and runs unchanged, on the trial or with $TEST_MESOS_BIN on two real agents."""
+
+import os
+import re
+import subprocess
+import unittest
+from pathlib import Path
+
+import official_images
+from cluster import Cluster, Process, free_port, wait_until
+from container_agents import AGENT_IP, container_agents
+from engines import Engine
+from task_client import DEADLINE_S, TaskClientTest
+from test_containers import get
+from tree import ROOT
+from trial import Trial
+
+IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
+GUIDE = Path(ROOT, "docs/compose.md").read_text(encoding="utf-8")
+JOBS = ("db", "redis", "app", "web")
+
+
+class Example(TaskClientTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.engine = Engine("docker").start()
+        cls.addClassCleanup(cls.engine.stop)
+        official_images.add_nginx(cls.engine, "nginx:1.27")
+        official_images.add_postgres(cls.engine, "postgres:17")
+        official_images.add_redis(cls.engine, "redis:7")
+        if IS_REAL:
+            cls.prepare_real_cluster()
+        else:
+            cls.c = Trial()
+            cls.addClassCleanup(cls.c.close)
+        cls.c.start()
+        Path(cls.c.dir, "docs").symlink_to(Path(ROOT, "docs"))
+
+    @classmethod
+    def prepare_real_cluster(cls):
+        port = free_port()
+        flags = [f"-dns_port={port}", "-allowed_container_types=MESOS,DOCKER", "-mesos_role=aurora"]
+        options = [f"--attributes=aurora_dns:{AGENT_IP}", "--shared-ports=[1024-9999]"]
+        cls.c = cls.enterClassContext(Cluster(agents=2, start=False, flags=flags, master_flags=options))
+        cls.enterClassContext(container_agents(cls.c, cls.engine, []))
+
+        argv = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--bind-interfaces"]
+        argv += [f"--listen-address={AGENT_IP}", f"--server=/aurora/127.0.0.1#{port}"]
+        dnsmasq = Process("dnsmasq", argv, cls.c.dir)
+        dnsmasq.spawn()
+        cls.addClassCleanup(dnsmasq.stop)
+        dnsmasq.wait_ready(lambda: "started" in dnsmasq.log)
+
+    def type(self, command, **variables):
+        env = self.client_env() | {"PATH": f"{self.c.build}:{os.environ['PATH']}"} | variables
+        done = subprocess.run(
+            ["bash", "-eo", "pipefail", "-c", command],
+            env=env,
+            cwd=self.c.dir,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=4 * DEADLINE_S,
+            check=False,
+        )
+        self.assertEqual(done.returncode, 0, f"{command}\n{done.stdout}{done.stderr}")
+        return done.stdout
+
+    def running(self):
+        return {t["assignedTask"]["taskId"] for t in self.c.tasks(role="shop", statuses=["RUNNING"])}
+
+    def page(self, path):
+        """Once all four services respond."""
+
+        def response():
+            addresses = self.aurora("job", "endpoints", "shop/prod/web").stdout.decode().split()
+            status, body = get(addresses[0], path) if addresses else (0, "")
+            return status == 200 and body
+
+        return wait_until(response, DEADLINE_S, pause=0.3, what="the page")
+
+    def restart(self):
+        before = self.running()
+        if IS_REAL:
+            for job in JOBS:
+                self.type(f"aurora job restart --watch-secs=1 shop/prod/{job}")
+        else:
+            self.c.stop(DEADLINE_S)
+            self.c.start()
+        wait_until(lambda: len(self.running() - before) == len(JOBS), DEADLINE_S, what="new tasks")
+
+    def test_it_runs_as_the_guide_says_and_keeps_its_data(self):
+        *commands, visit, shown = re.search(r"```console\n(.*?)\n```", GUIDE, re.S)[1].replace("$ ", "").split("\n")
+        for command in commands:
+            self.type(command)
+        self.assertEqual(self.page("/"), "PostgreSQL: 0, Redis: 0\n")
+        self.assertEqual(self.type(visit), shown + "\n")
+        self.assertEqual([], self.c.tasks(role="shop", statuses=["FAILED", "LOST"]))
+
+        owners = {p.name: p.stat().st_uid for p in Path(self.c.dir).glob("**/volumes/**/roles/*/*/*")}
+        self.assertEqual((owners["PG_VERSION"], owners["appendonlydir"]), (999, 998))
+
+        self.restart()
+        self.assertEqual(self.page("/"), "PostgreSQL: 1, Redis: 1\n")
+        self.assertEqual(self.type(visit), "PostgreSQL: 2, Redis: 2\n")
+
+    @unittest.skipIf(IS_REAL, "this cluster stores no secrets")
+    def test_the_printed_command_sets_the_password(self):
+        password = {"DB_PASSWORD": "open-sesame"}
+        jobs = self.type("aurora job import --key shop/test docs/examples/compose/compose.yaml | tee t.yaml", **password)
+        self.assertNotIn("sesame", jobs)
+        self.assertIn("Secret shop/test-db-password is missing", self.type("aurora job plan t.yaml 2>&1"))
+
+        (command,) = re.findall(r"^#   (aurora .*)", jobs, re.M)
+        self.type(command, **password)
+        self.assertNotIn("Secret shop", self.type("aurora job plan t.yaml 2>&1"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,100 @@
+"""Stand-ins for the official images of nginx, PostgreSQL and Redis, made of this machine's Debian packages.
+
+Like the originals, each starts as root, gives its data to a user of its own, and becomes that user.
+"""
+
+import io
+import re
+import subprocess
+import tarfile
+from pathlib import Path
+
+from engines import PROGRAM, Engine, root_file_system
+
+USERS = """root:x:0:0::/root:/bin/sh
+nginx:x:101:101::/:/bin/false
+redis:x:998:998::/:/bin/false
+postgres:x:999:999::/var/lib/postgresql:/bin/sh
+"""
+GROUPS = "root:x:0:\nnginx:x:101:\nredis:x:998:\npostgres:x:999:\n"
+SETPRIV = "/usr/bin/setpriv"
+
+POSTGRES_ENTRYPOINT = f"""set -e
+case $1 in -*) set -- postgres "$@" ;; esac
+[ "$1" = postgres ] || exec "$@"
+if [ "$(id -u)" = 0 ]; then
+    mkdir -p "$PGDATA" /var/run/postgresql
+    chmod 700 "$PGDATA"
+    find "$PGDATA" /var/run/postgresql ! -user postgres -exec chown postgres {{}} +
+    exec {SETPRIV} --reuid=postgres --regid=postgres --clear-groups /bin/sh "$0" "$@"
+fi
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+    printf '%s\\n' "${{POSTGRES_PASSWORD:?}}" >/tmp/password
+    initdb --no-sync --auth-host=scram-sha-256 --pwfile=/tmp/password
+    rm /tmp/password
+    echo "host all all all scram-sha-256" >>"$PGDATA/pg_hba.conf"
+    echo "listen_addresses = '*'" >>"$PGDATA/postgresql.conf"
+fi
+exec "$@"
+"""
+REDIS_ENTRYPOINT = f"""set -e
+case $1 in -*) set -- redis-server "$@" ;; esac
+if [ "$1" = redis-server ] && [ "$(id -u)" = 0 ]; then
+    find . ! -user redis -exec chown redis {{}} +
+    exec {SETPRIV} --reuid=redis --regid=redis --clear-groups /bin/sh "$0" "$@"
+fi
+umask 077
+exec "$@" --protected-mode no
+"""
+NGINX_ENTRYPOINT = """mkdir -p /var/log/nginx /var/lib/nginx /run
+exec "$@"
+"""
+NGINX_SETTINGS = """user nginx;
+error_log stderr;
+events {}
+http {
+    access_log off;
+    include /etc/nginx/conf.d/*.conf;
+}
+"""
+
+
+def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str], settings: list[str]) -> None:
+    """Busybox, the given files of this machine with their libraries, and the entrypoint /etc/entrypoint."""
+    paths = [*paths, Path(SETPRIV)]
+    binaries = [str(path) for path in paths if path.suffix == ".so" or "bin" in path.parent.name]
+    libraries = re.findall(r"(/\S+) \(0x", subprocess.check_output(["ldd", *binaries], text=True))
+
+    commands = subprocess.check_output([PROGRAM, "--list"], text=True).split()
+    data = io.BytesIO(root_file_system(commands, {"etc/passwd": USERS, "etc/group": GROUPS, **files}))
+    with tarfile.open(fileobj=data, mode="a", dereference=True) as tar:
+        wanted = {*paths, *map(Path, libraries)}
+        directories = {parent for path in wanted for parent in path.parents[:-1]}
+        for path in sorted(wanted | directories):
+            tar.add(path, recursive=False)
+
+    changes = ['ENTRYPOINT ["/bin/sh", "/etc/entrypoint"]', "ENV PATH=/bin:/usr/bin:/usr/sbin", *settings]
+    engine.run("import", *(f"--change={line}" for line in changes), "-", name, data=data.getvalue())
+
+
+def add_postgres(engine: Engine, name: str) -> None:
+    """With psql and Perl, as the original has."""
+    home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
+    paths = [home / "bin" / program for program in ("postgres", "initdb", "psql", "pg_isready")]
+    paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
+    for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
+        paths += [path for path in directory.rglob("*") if path.is_file() and "man" not in path.parts]
+
+    settings = [f"ENV PATH={home}/bin:/bin:/usr/bin", "ENV PGDATA=/var/lib/postgresql/data", 'CMD ["postgres"]']
+    add_image(engine, name, paths, {"etc/entrypoint": POSTGRES_ENTRYPOINT}, settings)
+
+
+def add_redis(engine: Engine, name: str) -> None:
+    settings = ["WORKDIR /data", 'CMD ["redis-server"]']
+    add_image(engine, name, [Path("/usr/bin/redis-server")], {"etc/entrypoint": REDIS_ENTRYPOINT}, settings)
+
+
+def add_nginx(engine: Engine, name: str) -> None:
+    files = {"etc/entrypoint": NGINX_ENTRYPOINT, "etc/nginx/nginx.conf": NGINX_SETTINGS}
+    files["etc/nginx/conf.d/default.conf"] = "server { listen 80; return 404; }\n"
+    add_image(engine, name, [Path("/usr/sbin/nginx")], files, ['CMD ["nginx", "-g", "daemon off;"]'])
