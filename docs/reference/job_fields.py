@@ -50,7 +50,8 @@ Quota and placement count an instance's sidecars. If such a job has `sidecars`, 
 
 ## Placeholders
 
-They are expanded at launch in `args`, `entrypoint`, and the templates of `env` and `files`. Other text with `%` stays as it is.
+They are expanded at launch in `args`, `entrypoint`, and the templates of `env` and `files`. Other text with `%`
+stays as it is.
 
 | placeholder | value |
 | --- | --- |

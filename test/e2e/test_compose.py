@@ -1,4 +1,4 @@
-"""docs/compose.md: the example is imported and runs unchanged, on the trial or with $TEST_MESOS_BIN on two real agents."""
+"""docs/compose.md: its example runs unchanged, on the trial, or with $TEST_MESOS_BIN on two real agents."""
 
 import os
 import re
@@ -107,7 +107,9 @@ class Example(TaskClientTest):
     @unittest.skipIf(IS_REAL, "this cluster stores no secrets")
     def test_the_printed_command_sets_the_password(self):
         password = {"DB_PASSWORD": "open-sesame"}
-        jobs = self.type("aurora job import --key shop/test docs/examples/compose/compose.yaml | tee t.yaml", **password)
+        jobs = self.type(
+            "aurora job import --key shop/test docs/examples/compose/compose.yaml | tee t.yaml", **password
+        )
         self.assertNotIn("sesame", jobs)
         self.assertIn("Secret shop/test-db-password is missing", self.type("aurora job plan t.yaml 2>&1"))
 

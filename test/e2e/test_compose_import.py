@@ -1,4 +1,4 @@
-"""`aurora job import`: what each part of a Compose file becomes. A scheduler then plans every job file that it prints."""
+"""`aurora job import`: what each part of a Compose file becomes. A scheduler plans every job file that it prints."""
 
 import json
 import re
@@ -66,8 +66,7 @@ class Import(TaskClientTest):
                 # Imported from compose.yaml. Jobs are deployed from top to bottom.
                 # Not needed for jobs: container_name, version.
 
-                # compose.yaml:3: build the image myshop-web, push it to a registry that the agents reach, and name it in
-                #   "docker"
+                # compose.yaml:3: build the image myshop-web, push it to a registry, and name it in "docker"
                 - job: myshop/devel/web
                   docker: {image: myshop-web}
                   ports: {http: {host: 8080, container: 80}}
@@ -87,7 +86,11 @@ class Import(TaskClientTest):
     def test_commands(self):
         for fields, entrypoint, args in (
             (r"""command: sh -c "printf 'a\tb' \"$$X\" >y" ''""", None, ["sh", "-c", "printf 'a\\tb' \"$X\" >y", ""]),
-            ("command: --rule=Label(`a`,b) a\\ b ^/(sys|dev)($|/)", None, ["--rule=Label(`a`,b)", "a b", "^/(sys|dev)($|/)"]),
+            (
+                "command: --rule=Label(`a`,b) a\\ b ^/(sys|dev)($|/)",
+                None,
+                ["--rule=Label(`a`,b)", "a b", "^/(sys|dev)($|/)"],
+            ),
             ("command: |\n  run \\\n    --fast\n  100%", None, ["run", "--fast", "100%"]),
             ("command: [a b, 1.10, no, '0755']", None, ["a b", "1.10", "no", "0755"]),
             ("entrypoint: /init -v\ncommand: x", ["/init", "-v"], ["x"]),
@@ -102,9 +105,9 @@ class Import(TaskClientTest):
         self.assert_noted("4: no shell reads", "4: %host% is a placeholder")
 
     def test_values_arrive_as_they_are(self):
-        values = ["", " ", "true", "no", "null", "~", "1e3", "0x1f", "010", "1_000", "12:30", "-", "- a", "--", "a: b", "a #b",
-                  "[a]", "a, b", "*a", "'", '"\\', "50%", "%secret:x%", "\t", "a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n b\n\nc\n",
-                  "é€😀", "\x1b[2J\x7f\x85\u2028\ufeff", "x" * 300, "a  b", "10s"]  # fmt: skip
+        values = ["", " ", "true", "no", "null", "~", "1e3", "0x1f", "010", "1_000", "12:30", "10s", "-", "- a", "--"]
+        values += ["a: b", "a #b", "[a]", "a, b", "*a", "'", '"\\', "50%", "%secret:x%", "a  b", "x" * 300, "é€😀"]
+        values += ["\t", "a\nb", "a\nb\n", "a\n\n", " a\nb", "a\n b\n\nc\n", "\x1b[2J\x7f\x85\u2028\ufeff"]
         env = {f"V{i}": value for i, value in enumerate(values)} | {"a.b": "c", "no": "y"}
         words = json.dumps(env, ensure_ascii=False)
         words = re.sub("[\x7f\x85\u2028\ufeff]", lambda m: f"\\u{ord(m[0]):04x}", words)
@@ -238,8 +241,12 @@ class Import(TaskClientTest):
             {name: [port["host"] for port in job.get("ports", {}).values()] for name, job in jobs.items()},
             {"web": [], "app": [8080, 8000], "api": [81], "db": [5432], "cache": [], "built": [3000], "unknown": []},
         )
-        self.assert_noted("6: port 5432, which Compose kept private", "7: without ports", "9: web uses this service",
-                          '9: not translated: the host name "es"')  # fmt: skip
+        self.assert_noted(
+            "6: port 5432, which Compose kept private",
+            "7: without ports",
+            "9: web uses this service",
+            '9: not translated: the host name "es"',
+        )
 
     def test_volumes(self):
         jobs = self.jobs(
@@ -262,19 +269,38 @@ class Import(TaskClientTest):
               b: {build: conf, volumes: [one:/one, ./conf:/src]}
             volumes: {one: ~, two: {external: true}}
             """,
-            **{"conf/a": "", "conf/d/a": "", "run.sh": "", "binary": b"\0", "key.pem": f"PRIVATE KEY-----\n{PASSWORD}\n"},
+            **{
+                "conf/a": "",
+                "conf/d/a": "",
+                "run.sh": "",
+                "binary": b"\0",
+                "key.pem": f"PRIVATE KEY-----\n{PASSWORD}\n",
+            },
         )
         self.assertEqual(jobs["a"]["data"]["mounts"], {"one": "/one", "state": "/state", "two": "/two"})
         self.assertEqual(jobs["b"]["data"], {"size": "1 GB", "mount": "/one"})
         self.assertEqual(jobs["a"]["volumes"], ["/etc/localtime:/etc/localtime:ro"])
         self.assertEqual(
             {file["mount"]: file.get("from", file.get("text")) for file in jobs["a"]["files"].values()},
-            {"/data": "run.sh", "/etc/conf/a": "conf/a", "/etc/conf/d/a": "conf/d/a", "/key.pem": "%secret:prod-key-pem%\n"},
+            {
+                "/data": "run.sh",
+                "/etc/conf/a": "conf/a",
+                "/etc/conf/d/a": "conf/d/a",
+                "/key.pem": "%secret:prod-key-pem%\n",
+            },
         )
-        self.assert_noted("6: /one/inner is now a part", "8: not translated: volumes.volume.subpath", "9: .* starts empty",
-                          "10: .* anonymous", "11: .*-allow_container_volumes", "14: .* outside the job's volume",
-                          "15: .* no readable text", "17: .* sharing the volume one with a", "17: .* directory ./conf",
-                          "18: not translated: volumes.external")  # fmt: skip
+        self.assert_noted(
+            "6: /one/inner is now a part",
+            "8: not translated: volumes.volume.subpath",
+            "9: .* starts empty",
+            "10: .* anonymous",
+            "11: .*-allow_container_volumes",
+            "14: .* outside the job's volume",
+            "15: .* no readable text",
+            "17: .* sharing the volume one with a",
+            "17: .* directory ./conf",
+            "18: not translated: volumes.external",
+        )
 
     def test_paths_are_those_from_the_job_file(self):
         self.job("volumes: [./a.conf:/a.conf]", **{"a.conf": "a"})
@@ -382,11 +408,20 @@ class Import(TaskClientTest):
             ["user=1:2", "init=true", "ulimit=nofile=1:2", "add-host=a:10.0.0.1", "add-host=b:10.0.0.2"],
         )
         self.assertEqual(
-            sorted(re.findall(r"(?m)^compose.yaml:(\d+): not translated: (\S+): \w", self.notes), key=lambda n: int(n[0])),
-            [("1", "compose.override.yml"), ("6", "deploy.resources.limits.pids"), ("7", "deploy.placement"),
-             ("15", "imgae"), ("16", "bad?[2J?field"), ("17", "network_mode"), ("18", "networks.aliases"),
-             ("20", "include")],
-        )  # fmt: skip
+            sorted(
+                re.findall(r"(?m)^compose.yaml:(\d+): not translated: (\S+): \w", self.notes), key=lambda n: int(n[0])
+            ),
+            [
+                ("1", "compose.override.yml"),
+                ("6", "deploy.resources.limits.pids"),
+                ("7", "deploy.placement"),
+                ("15", "imgae"),
+                ("16", "bad?[2J?field"),
+                ("17", "network_mode"),
+                ("18", "networks.aliases"),
+                ("20", "include"),
+            ],
+        )
         self.assertEqual(self.notes.count("Not needed for jobs: networks.\n"), 1)
 
     def test_errors_have_a_line_and_no_output(self):
@@ -402,7 +437,7 @@ class Import(TaskClientTest):
             ("services:\n  a: {extends: a}", "2: .* cycle"),
             ("services:\n  a: {image: '${TAG:?set it}'}", "2: variable TAG is required: set it"),
             ("services:\n  a: {image: '${TAG'}", "2: .* write [$][$]"),
-            ("services:\n  a: {image: a, command: \"a 'b\"}", "2: .* closing quote"),
+            ('services:\n  a: {image: a, command: "a \'b"}', "2: .* closing quote"),
             ("services:\n  a: {image: a, ports: [65536]}", "2: a port must be"),
             ("services:\n  a: {image: a, ports: [$DB_PASSWORD]}", "2: a port must be"),
             ("services:\n  a: {image: a, ports: 80}", '2: "ports" must be a list'),

@@ -117,8 +117,10 @@ class Table(OnAgents):
         if row.startswith("docker"):
             pull["docker"] = {"image": self.private_image}
         (self.secrets / "variables").write_bytes(b"\xef\xbb\xbfexport FILE='a $b' # c\r\nPLAIN=lost\r\nPUBLIC=lost")
-        variables = {"secrets": {"DB": "db"}, "env_file": [{"values": {"FILE": "lost", "FIRST": 1}}, {"secret": "variables"}],
-                     "env": {"PLAIN": "x", "PUBLIC": {"template": "#%instance%"}, "URL": {"template": "u:%secret:db%@"}}}
+        env = {"PLAIN": "x", "PUBLIC": {"template": "#%instance%"}, "URL": {"template": "u:%secret:db%@"}}
+        variables = {"env": env,
+                     "env_file": [{"values": {"FILE": "lost", "FIRST": 1}}, {"secret": "variables"}],
+                     "secrets": {"DB": "db"}}
         shown = f"x {SECRET} #0 u:{SECRET}@ 1 a $b"
         return {
             "variables": (variables, SHOW_VARIABLES, shown),

@@ -76,9 +76,7 @@ static void translate_image(struct project *p, struct service *s)
     item_set_text(item_field(s->job, STR("docker"), ITEM_MAP), "image", name);
 
     item_skip(build);
-    if (build)
-        note_add(p, build, "build the image %s, push it to a registry that the agents reach, and name it in \"docker\"",
-                 name.p);
+    if (build) note_add(p, build, "build the image %s, push it to a registry, and name it in \"docker\"", name.p);
 
     struct item *policy = item_take(s->from, "pull_policy");
     if (item_is(policy, "always"))
