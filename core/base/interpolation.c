@@ -41,8 +41,10 @@ static bool take_braced(struct str *rest, struct str *ret)
 static void add_variable(struct interpolation *in, struct str name, struct buf *out)
 {
     struct str value = in->source.lookup(in->source.arg, name);
-    if (!value.p && !in->unset.p) in->unset = name;
-    buf_add_str(out, value);
+    if (value.p)
+        buf_add_str(out, value);
+    else if (!in->unset.p)
+        in->unset = name;
 }
 
 static const char *add_text(struct interpolation *in, struct str text, unsigned depth, struct buf *out);

@@ -23,7 +23,7 @@ struct item {
     const char *comment;
 };
 
-#define EACH_ITEM(child, parent) for (struct item *child = item_first(parent); child; (child) = (child)->next)
+#define EACH_ITEM(child, parent) for (struct item * (child) = item_first(parent); child; (child) = (child)->next)
 
 /* `parent` may be NULL. */
 struct item *item_first(const struct item *parent);
