@@ -118,7 +118,7 @@ class CompletionTest(unittest.TestCase):
         known = set(re.findall(r'"command":"(aurora [a-z]+ [a-z-]+) --help"', recorded))
         known |= {f"aurora_admin {name}" for name in re.findall(r'"command":"aurora_admin help (\w+)","exit":0', recorded) if name != "help"}
         self.assertEqual(known - found, set())
-        self.assertEqual(found - known, {"aurora update promote", "aurora cron list", "aurora_admin check"} |
+        self.assertEqual(found - known, {"aurora update promote", "aurora cron list", "aurora_admin check", "aurora job import"} |
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {"aurora volume list", "aurora volume delete"} |
