@@ -79,7 +79,8 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
     const struct launch_plan *plan = config_plan(t->config);
     if (plan->kind != LAUNCH_GROUP) return NULL;
     const struct api_command_task c = *launch_command(plan);
-    if (!c.n_sidecars && !launch_fetches(plan) && !(c.health_check && c.health_check->command.p)) return NULL;
+    bool has_command_check = c.health_check && c.health_check->command.p;
+    if (!c.n_sidecars && !launch_fetches(plan) && !has_command_check) return NULL;
 
     struct instance *in = xcalloc(1, sizeof(*in));
     struct arena *a = &in->arena;
@@ -126,18 +127,34 @@ static bool is_done(const struct member *m, const struct task *t)
     return m->sidecar.p && m->state == MEMBER_ENDED && m->end.state == MESOS_FINISHED && !t->config->api->is_service;
 }
 
+/* Whether the member does its part. A health check must pass only before the task first runs. */
+static bool is_ready(const struct member *m, bool task_has_run)
+{
+    if (m->state != MEMBER_RUNNING) return false;
+    if (task_has_run || !m->has_check) return true;
+    return m->health == HEALTH_GOOD;
+}
+
+static enum task_health group_health(bool all_ready, bool any_failing)
+{
+    if (any_failing) return HEALTH_BAD;
+    if (all_ready) return HEALTH_GOOD;
+    return HEALTH_UNKNOWN;
+}
+
 static struct status_update running_status(const struct instance *in, const struct task *t, struct status_update u)
 {
     bool has_run = task_has_run(t), all_ready = true, any_failing = false;
     for (const struct member *m = in->members; m < in->members + in->n; m++) {
         if (is_done(m, t)) continue;
-        all_ready &= m->state == MEMBER_RUNNING && (has_run || !m->has_check || m->health == HEALTH_GOOD);
+        all_ready &= is_ready(m, has_run);
         any_failing |= m->health == HEALTH_BAD;
     }
 
+    /* A task that has run never goes back to STARTING. */
     u.task_id = t->id;
     u.state = all_ready || has_run ? MESOS_RUNNING : MESOS_STARTING;
-    u.health = any_failing ? HEALTH_BAD : all_ready ? HEALTH_GOOD : HEALTH_UNKNOWN;
+    u.health = group_health(all_ready, any_failing);
     return u;
 }
 
@@ -176,22 +193,30 @@ static enum evidence evidence_against(const struct member *m)
     return EVIDENCE_FAILED_CHECK;
 }
 
+/* The member whose end becomes that of the task. */
 static const struct member *cause_of_end(const struct instance *in, const struct task *t)
 {
-    const struct member *main_process = &in->members[0], *first = NULL;
-    bool was_killed = main_process->end.state == MESOS_KILLED && status_stop_cause(&main_process->end) == STOP_NONE;
-    if (!was_killed || status_in(t->status, TASKS_STOPPING)) return main_process;
+    const struct member *main_process = &in->members[0];
 
+    /* The scheduler has asked for the end, so no member is to blame. */
+    if (status_in(t->status, TASKS_STOPPING)) return main_process;
+
+    /* The main process has ended by itself, or its update names a cause. */
+    if (main_process->end.state != MESOS_KILLED) return main_process;
+    if (status_stop_cause(&main_process->end) != STOP_NONE) return main_process;
+
+    /* The strongest evidence decides, and among equals the earliest end. */
+    const struct member *cause = main_process;
     enum evidence best = EVIDENCE_NONE;
     for (const struct member *m = in->members; m < in->members + in->n; m++) {
         if (m->state != MEMBER_ENDED || is_done(m, t) || is_verdict_of_master(&m->end)) continue;
         enum evidence evidence = evidence_against(m);
-        if (evidence > best || (first && evidence == best && m->end.timestamp_ms < first->end.timestamp_ms)) {
-            best = evidence;
-            first = m;
-        }
+        if (evidence == EVIDENCE_NONE || evidence < best) continue;
+        if (evidence == best && m->end.timestamp_ms >= cause->end.timestamp_ms) continue;
+        best = evidence;
+        cause = m;
     }
-    return first ? first : main_process;
+    return cause;
 }
 
 static void end_task(struct sched *s, const struct instance *in, const struct task *t)

@@ -50,9 +50,10 @@ struct task_search {
 
 static uint32_t most_results(const struct store *store, const struct api_task_query *q)
 {
+    uint64_t offset = q->offset > 0 ? (uint64_t)q->offset : 0;
+    uint64_t limit = q->limit > 0 ? (uint64_t)q->limit : INT32_MAX;
     uint64_t n = store_query_bound(store, q);
-    uint64_t page_end = (uint64_t)(q->offset > 0 ? q->offset : 0) + (uint64_t)(q->limit > 0 ? q->limit : INT32_MAX);
-    return (uint32_t)(n < page_end ? n : page_end);
+    return (uint32_t)(n < offset + limit ? n : offset + limit);
 }
 
 struct task_search *read_tasks(struct command *c, struct api_task_query *q, size_t large_bytes)
@@ -155,7 +156,11 @@ static enum slice run_batch(struct sched *s, struct long_command *l)
     if (!r->kind->next_batch(s, r)) return SLICE_LAST;
     struct queued_reads others = find_queued_reads(s);
     r->is_rejected = others.n >= LIMIT_BATCHED_READS;
-    return r->is_rejected ? SLICE_LAST : others.one_proceeds ? SLICE_WAITS : SLICE_MORE;
+    if (r->is_rejected) return SLICE_LAST;
+
+    /* Only one read proceeds at a time. */
+    if (others.one_proceeds) return SLICE_WAITS;
+    return SLICE_MORE;
 }
 
 static void finish_read(struct command *c, struct long_command *l)
