@@ -121,6 +121,13 @@ struct census {
     int32_t highest;          /* number of a regular instance; -1: there is none */
 };
 
+/* Whether an unavailable instance needs no extra in its place. */
+static bool is_excused(struct sched *s, const struct task *t, const struct surge_terms *terms)
+{
+    if (terms->is_excused) return terms->is_excused(s, t, terms->arg);
+    return surge_gave_up_on(s, t);
+}
+
 static struct census take_census(struct sched *s, const struct job *j, const struct surge_terms *terms)
 {
     struct census c = { .highest = -1 };
@@ -139,9 +146,10 @@ static struct census take_census(struct sched *s, const struct job *j, const str
             continue;
         }
         if (t->instance_id > c.highest) c.highest = t->instance_id;
-        if (is_available || task_is_leaving(t)) continue;
-        c.down += !(terms->is_excused ? terms->is_excused(s, t, terms->arg) : surge_gave_up_on(s, t));
+        if (!is_available && !task_is_leaving(t) && !is_excused(s, t, terms)) c.down++;
     }
+
+    /* Extras with another config stand in first. Only one that is left over can be spared. */
     if (others <= c.down) c.spare = NULL;
     c.down = others < c.down ? c.down - others : 0;
     return c;
@@ -259,10 +267,15 @@ void surge_remove(struct sched *s, const struct task *extra)
                                       .cause = "surge" });
 }
 
+/* `w` may be NULL. */
 static bool drain_wants_extras(const struct sched *s, const struct surging_job *w)
 {
-    return w && (s->mono_ms < w->kept_until_ms || (w->is_inherited && store_table_size(s->store, STORE_MAINTENANCE) &&
-                                                   s->mono_ms - sched_connected_since(s) < TAKEOVER_MS));
+    if (!w) return false;
+    if (s->mono_ms < w->kept_until_ms) return true;
+
+    /* A new leader cannot know which drain the extras were for, so it gives all drains time to ask again. */
+    if (!w->is_inherited || !store_table_size(s->store, STORE_MAINTENANCE)) return false;
+    return s->mono_ms - sched_connected_since(s) < TAKEOVER_MS;
 }
 
 /* One available extra stays for each regular instance that is on its way back. */
@@ -396,7 +409,9 @@ static void adopt_extras_in_use(struct sched *s, const struct job *j)
 {
     struct job_versions versions = store_job_versions(s->store, &j->key);
     const struct api_stored_job_version *v = versions.n ? versions.v[0] : NULL;
-    if (!v || v->info->has_failure || (j->record && v->info->number <= j->record->newest_release)) return;
+    if (!v || v->info->has_failure) return;
+    bool is_on_record = j->record && v->info->number <= j->record->newest_release;
+    if (is_on_record) return;
 
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++) {
