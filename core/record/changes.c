@@ -81,16 +81,30 @@ void record_kill_begins(struct sched *s, const struct api_job_key *key, enum kil
     record_store(s, r);
 }
 
+static bool kill_concerns_record(const struct job *j, bool killed_any, enum kill_scope scope)
+{
+    if (!j || !j->record) return false;
+
+    /* The schedule of a cron job stays. */
+    if (j->record->kind == API_JOB_KIND_CRON) return false;
+
+    /* A stopped job stays stopped, unless it is killed as a whole. */
+    if (job_is_stopped(j)) return scope == KILL_OF_JOB;
+
+    /* A job with one instance per agent can be killed while it has no instance. */
+    return killed_any || job_follows_agents(j);
+}
+
 void record_killed(struct sched *s, const struct api_job_key *key, bool killed_any, enum kill_scope scope)
 {
     const struct job *j = store_job(s->store, key);
-    if (!j || !j->record || j->record->kind == API_JOB_KIND_CRON) return; /* its schedule stays */
-    if (job_is_stopped(j) ? scope != KILL_OF_JOB : !killed_any && !job_follows_agents(j)) return;
+    if (!kill_concerns_record(j, killed_any, scope)) return;
 
     int32_t size = job_size(s, j);
     if (size && j->record->kind == API_JOB_KIND_BATCH) return; /* its run has the news */
     if (size && j->record->per_agent) return;                  /* the killed instances return unless all follow */
 
+    /* The first of a series of kills notes which instances the service had. */
     struct api_job_record *r = edit_record(s, key);
     if (scope != KILL_OF_INSTANCES || r->kind != API_JOB_KIND_SERVICE || r->per_agent) {
         forget_kills(r);

@@ -4,6 +4,8 @@
 
 #include "core/base/map.h"
 
+#include <assert.h>
+
 static int64_t created_ms(const struct task *t)
 {
     return t->n_events ? t->events[0].timestamp_ms : 0;
@@ -12,7 +14,11 @@ static int64_t created_ms(const struct task *t)
 const struct task *job_next_older(const struct job *j, const struct task *t)
 {
     const struct task *next = store_job_previous(j, t);
-    return next || (t && status_in(t->status, TASKS_TERMINAL)) ? next : store_job_last_terminal(j);
+    if (next) return next;
+
+    /* The terminal tasks follow the active ones, and nothing follows them. */
+    if (t && status_in(t->status, TASKS_TERMINAL)) return NULL;
+    return store_job_last_terminal(j);
 }
 
 int64_t job_launched_ms(const struct job *j)
@@ -24,22 +30,31 @@ int64_t job_launched_ms(const struct job *j)
     return newest;
 }
 
-/* Fills in when the last runs began, newest first, and returns their number. Runs do not overlap: going back in time, a
- * run is complete at the first task that terminated before it began. */
+/* Runs do not overlap, so a task that had terminated when a run began is of an earlier one. `retried` has the ids of
+ * the tasks whose successors are in that run. */
+static bool precedes_run(const struct task *t, int64_t started_ms, const struct map *retried)
+{
+    if (!status_in(t->status, TASKS_TERMINAL)) return false;
+    if (map_find(retried, t->id)) return false;
+    return created_ms(t) < started_ms && task_last_event_ms(t) <= started_ms;
+}
+
+/* Fills in when the last runs began, newest first, and returns their number. */
 static uint32_t find_starts(const struct job *j, int64_t starts[LIMIT_JOB_RUNS])
 {
     struct map retried = { 0 };
     struct arena links = { 0 };
-    bool start_is_known = false;
+    bool start_is_known = false; /* a first attempt of the run has been seen */
     uint32_t n = 0, looks = LIMIT_RECORD_LOOKS;
     for (const struct task *t = job_next_older(j, NULL); t && looks--; t = job_next_older(j, t)) {
-        if (!n || (start_is_known && !map_find(&retried, t->id) && status_in(t->status, TASKS_TERMINAL) &&
-                   created_ms(t) < starts[n - 1] && task_last_event_ms(t) <= starts[n - 1])) {
+        bool is_another_run = !n || (start_is_known && precedes_run(t, starts[n - 1], &retried));
+        if (is_another_run) {
             if (n == LIMIT_JOB_RUNS || t->config->api->is_service) break;
             starts[n++] = created_ms(t);
             start_is_known = false;
         }
 
+        assert(n > 0);
         if (created_ms(t) < starts[n - 1]) starts[n - 1] = created_ms(t);
         if (!t->ancestor_id.p)
             start_is_known = true;
@@ -55,13 +70,22 @@ static uint32_t find_starts(const struct job *j, int64_t starts[LIMIT_JOB_RUNS])
 /* Whether the state machine has left this terminal task without a successor, which may have been pruned. */
 static bool is_final_attempt(const struct task *t)
 {
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_KILLING) return true;
-    int32_t max_failures = t->config->api->max_task_failures;
-    if (t->status == API_SCHEDULE_STATUS_FAILED)
-        return task_has_failed(t) && max_failures != -1 && t->failure_count >= max_failures;
+    /* A task that somebody has killed is not retried, however it ends. */
+    if (task_was_killing(t)) return true;
+
+    /* A failure is retried until the job's limit; -1 means forever. */
+    if (t->status == API_SCHEDULE_STATUS_FAILED) {
+        int32_t max_failures = t->config->api->max_task_failures;
+        if (!task_has_failed(t) || max_failures == -1) return false;
+        return t->failure_count >= max_failures;
+    }
+
+    /* A task that was lost, or killed by Mesos, is always retried. */
     if (t->status != API_SCHEDULE_STATUS_FINISHED) return false;
-    return t->n_events < 2 || !status_in(t->events[t->n_events - 2].status, TASKS_STOPPING);
+
+    /* So is one that finished while it was being restarted, drained or preempted. */
+    bool was_stopping = t->n_events >= 2 && status_in(t->events[t->n_events - 2].status, TASKS_STOPPING);
+    return !was_stopping;
 }
 
 struct run_tasks {

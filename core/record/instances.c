@@ -124,7 +124,11 @@ void record_set_instances(struct api_job_record *r, struct instance_set set)
 {
     assert(set.count >= 0);
     record_set_count(r, r->per_agent ? 1 : set.count);
-    if (!set.n || (!r->per_agent && instance_set_end(&set) == set.count)) return;
+    if (!set.n) return;
+
+    /* The count alone describes the instances 0 to count - 1. */
+    if (!r->per_agent && instance_set_end(&set) == set.count) return;
+
     THRIFT_SET(r, instance_ids, set.v);
     r->n_instance_ids = set.n;
 }

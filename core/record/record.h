@@ -112,6 +112,8 @@ struct api_task_exit *task_exit(const struct task *t, struct arena *a);
 struct api_stored_run *run_in_progress(const struct api_job_record *r);
 /* The newest run that was started and is over, or NULL. */
 const struct api_stored_run *run_last_completed(const struct api_job_record *r);
+/* SUCCEEDED, FAILED, or STOPPED for a run without a result. */
+enum api_job_state state_after_run(enum api_job_reason outcome);
 /* As clients see it, in `a`. */
 struct api_job_run run_describe(const struct api_stored_run *run, struct arena *a);
 

@@ -51,14 +51,25 @@ struct api_task_exit *task_exit(const struct task *t, struct arena *a)
     return e;
 }
 
-/* A task that is killed before it has an agent is deleted, and never becomes terminal. */
+bool task_was_killing(const struct task *t)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_KILLING) return true;
+    return false;
+}
+
 enum api_job_reason attempt_outcome(const struct task *t)
 {
+    /* A task that is killed before it has an agent is deleted, and never becomes terminal. */
     if (!status_in(t->status, TASKS_TERMINAL)) return API_JOB_REASON_RUN_KILLED;
+
     if (task_has_failed(t)) return API_JOB_REASON_RUN_FAILED;
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_KILLING) return API_JOB_REASON_RUN_KILLED;
-    return t->status == API_SCHEDULE_STATUS_FINISHED ? API_JOB_REASON_RUN_SUCCEEDED : API_JOB_REASON_RUN_KILLED;
+
+    /* A command that exits with 0 when it is told to stop has not done its work. */
+    if (task_was_killing(t)) return API_JOB_REASON_RUN_KILLED;
+
+    if (t->status == API_SCHEDULE_STATUS_FINISHED) return API_JOB_REASON_RUN_SUCCEEDED;
+    return API_JOB_REASON_RUN_KILLED;
 }
 
 /* ---------------- the list ---------------- */
@@ -87,13 +98,16 @@ struct api_stored_run *run_add(struct api_job_record *r, struct api_stored_run r
     return r->runs;
 }
 
-static int severity(enum api_job_reason outcome)
+/* A run has the worst outcome of its attempts. In ascending order. */
+enum severity { SEVERITY_NONE, SEVERITY_UNKNOWN, SEVERITY_KILLED, SEVERITY_REPLACED, SEVERITY_FAILED };
+
+static enum severity severity(enum api_job_reason outcome)
 {
-    static const enum api_job_reason ascending[] = { API_JOB_REASON_RUN_UNKNOWN, API_JOB_REASON_RUN_KILLED,
-                                                     API_JOB_REASON_RUN_REPLACED, API_JOB_REASON_RUN_FAILED };
-    for (int i = 0; i < (int)(sizeof(ascending) / sizeof(*ascending)); i++)
-        if (ascending[i] == outcome) return i + 1;
-    return 0;
+    if (outcome == API_JOB_REASON_RUN_FAILED) return SEVERITY_FAILED;
+    if (outcome == API_JOB_REASON_RUN_REPLACED) return SEVERITY_REPLACED;
+    if (outcome == API_JOB_REASON_RUN_KILLED) return SEVERITY_KILLED;
+    if (outcome == API_JOB_REASON_RUN_UNKNOWN) return SEVERITY_UNKNOWN;
+    return SEVERITY_NONE;
 }
 
 bool run_worsen(struct api_stored_run *run, enum api_job_reason outcome)
@@ -112,6 +126,13 @@ void run_close(struct api_job_record *r, struct api_stored_run *run, int64_t fin
     if (run->outcome == API_JOB_REASON_RUN_SUCCEEDED) release_set_available(r, run->release);
 }
 
+enum api_job_state state_after_run(enum api_job_reason outcome)
+{
+    if (outcome == API_JOB_REASON_RUN_SUCCEEDED) return API_JOB_STATE_SUCCEEDED;
+    if (outcome == API_JOB_REASON_RUN_FAILED) return API_JOB_STATE_FAILED;
+    return API_JOB_STATE_STOPPED;
+}
+
 struct api_job_run run_describe(const struct api_stored_run *run, struct arena *a)
 {
     struct api_job_run shown = { 0 };
@@ -126,10 +147,7 @@ struct api_job_run run_describe(const struct api_stored_run *run, struct arena *
 
     THRIFT_SET(&shown, finished_ms, run->finished_ms);
     THRIFT_SET(&shown, reason_code, run->outcome);
-    THRIFT_SET(&shown, state,
-               run->outcome == API_JOB_REASON_RUN_SUCCEEDED ? API_JOB_STATE_SUCCEEDED
-               : run->outcome == API_JOB_REASON_RUN_FAILED  ? API_JOB_STATE_FAILED
-                                                            : API_JOB_STATE_STOPPED);
+    THRIFT_SET(&shown, state, state_after_run(run->outcome));
     if (run->last_exit) {
         shown.last_exit = thrift_clone(&api_task_exit_desc, run->last_exit, a);
         set_exit_status(shown.last_exit); /* the storage form cannot tell 0 from none */
@@ -203,6 +221,16 @@ void runs_on_task_changed(struct sched *s, const struct task_changed *c)
     s->records->ended = e;
 }
 
+static bool exit_explains_run(const struct task *t, const struct api_stored_run *run)
+{
+    /* A task that was deleted before it had an agent has no exit. */
+    if (!status_in(t->status, TASKS_TERMINAL)) return false;
+
+    /* The success of the last instance says nothing about a run that another one has spoiled. */
+    bool has_succeeded = attempt_outcome(t) == API_JOB_REASON_RUN_SUCCEEDED;
+    return has_succeeded == (run->outcome == API_JOB_REASON_RUN_SUCCEEDED);
+}
+
 void runs_on_step_end(struct sched *s)
 {
     for (const struct ended_attempt *e = s->records->ended; e; e = e->next) {
@@ -211,10 +239,7 @@ void runs_on_step_end(struct sched *s)
 
         struct api_job_record *r = record_as_stored(s, &j->key, &s->step.scratch);
         struct api_stored_run *run = run_in_progress(r);
-        bool has_succeeded = attempt_outcome(e->task) == API_JOB_REASON_RUN_SUCCEEDED;
-        if (!run->last_exit && status_in(e->task->status, TASKS_TERMINAL) &&
-            has_succeeded == (run->outcome == API_JOB_REASON_RUN_SUCCEEDED))
-            run->last_exit = task_exit(e->task, &s->step.scratch);
+        if (!run->last_exit && exit_explains_run(e->task, run)) run->last_exit = task_exit(e->task, &s->step.scratch);
         run_close(r, run, s->wall_ms);
         record_store(s, r);
     }

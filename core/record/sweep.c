@@ -12,16 +12,21 @@ static void keep_place(struct records *p, const struct api_job_key *key, int32_t
     p->kept_number = number;
 }
 
-/* A job that was killed goes with its last task or update, as in Aurora. The outcome of a batch job stays for as long
- * as that of an update, unless there are too many. A stopped job stays until a user forgets it. */
 static bool has_expired(const struct sched *s, const struct job *j)
 {
     const struct api_job_record *r = j->record;
     if (!r || j->is_in_use || job_follows_agents(j)) return false;
-    if (r->goal == API_JOB_GOAL_STOPPED || long_command_of(s, &j->key)) return false;
+    if (long_command_of(s, &j->key)) return false;
+
+    /* A stopped job stays until a user forgets it. */
+    if (r->goal == API_JOB_GOAL_STOPPED) return false;
+
+    /* A job that was killed goes with its last task or update, as in Aurora. */
     if (r->goal == API_JOB_GOAL_ENDED || !r->n_runs) return true;
-    return store_job_counts(s->store)->idle > LIMIT_IDLE_JOBS ||
-           s->wall_ms - r->runs[0].finished_ms >= s->config.job_update_history_pruning_threshold;
+
+    /* The outcome of a batch job stays for as long as that of an update, unless there are too many. */
+    if (store_job_counts(s->store)->idle > LIMIT_IDLE_JOBS) return true;
+    return s->wall_ms - r->runs[0].finished_ms >= s->config.job_update_history_pruning_threshold;
 }
 
 /* Returns whether more jobs remain. */
@@ -66,8 +71,11 @@ static void sweep_batch(struct sched *s, struct sched_timer *t)
 {
     struct records *p = s->records;
     int64_t delay_ms = 1;
-    if (!(p->is_at_versions ? sweep_versions(s, p) : sweep_jobs(s, p))) {
+    bool has_more = p->is_at_versions ? sweep_versions(s, p) : sweep_jobs(s, p);
+    if (!has_more) {
         keep_place(p, NULL, 0);
+
+        /* The versions follow the jobs, except in a leader's first sweep, which prunes nothing. */
         p->is_at_versions = p->has_checked_all && !p->is_at_versions;
         p->has_checked_all = true;
         if (!p->is_at_versions) delay_ms = s->config.job_update_history_pruning_interval;
