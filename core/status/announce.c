@@ -10,13 +10,17 @@
 
 #include <assert.h>
 
-enum { SETTLE_MS = 1000 };
+enum {
+    SETTLE_MS = 1000,
+    NO_REASON = -1,                        /* the job needs no attention, and has no metric */
+    MAX_JOB_COST = LIMIT_RECORD_LOOKS / 8, /* in tasks, beyond those that its verdict has examined */
+};
 
 /* A job that is due for a look, or has a metric. */
 struct watched_job {
     struct map_link by_text; /* first member */
     struct timer due;
-    int shown_reason; /* in the job's metric; -1: it has none */
+    int shown_reason; /* in the job's metric, or NO_REASON */
     struct api_job_key key;
     char bytes[];
 };
@@ -50,7 +54,7 @@ static struct watched_job *watch_job(struct verdicts *all, const struct job *j)
     w->key.role = (struct str){ w->bytes, j->key.role.n };
     w->key.environment = (struct str){ w->bytes + j->key.role.n + 1, j->key.environment.n };
     w->key.name = (struct str){ w->bytes + j->text.n - j->key.name.n, j->key.name.n };
-    w->shown_reason = -1;
+    w->shown_reason = NO_REASON;
     map_add(&all->jobs, &w->by_text, (struct str){ w->bytes, j->text.n });
     return all->found = w;
 }
@@ -112,14 +116,16 @@ static const char *metric_name(struct sched *s, const struct watched_job *w)
     return arena_strf(&s->step.scratch, "job_needs_attention_%s/%s", w->bytes, reason).p;
 }
 
-/* Only jobs that need attention have a metric of their own. `reason` is -1 for the others. */
+/* Only jobs that need attention have a metric of their own. */
 static void show_reason(struct sched *s, struct watched_job *w, int reason)
 {
     if (reason == w->shown_reason) return;
-    if (w->shown_reason >= 0) stats_remove(s->stats, metric_name(s, w));
-    stat_add(s->verdicts->n_need_attention, (reason >= 0) - (w->shown_reason >= 0));
+    bool had_metric = w->shown_reason != NO_REASON, has_metric = reason != NO_REASON;
+
+    if (had_metric) stats_remove(s->stats, metric_name(s, w));
+    stat_add(s->verdicts->n_need_attention, has_metric - had_metric);
     w->shown_reason = reason;
-    if (reason >= 0) stat_set(stats_int_untracked(s->stats, metric_name(s, w)), 1);
+    if (has_metric) stat_set(stats_int_untracked(s->stats, metric_name(s, w)), 1);
 }
 
 /* Returns the number of tasks examined. */
@@ -128,8 +134,9 @@ static uint32_t announce_verdict(struct sched *s, struct watched_job *w, const s
     struct api_job_record *r = record_load(s, &j->key, &s->step.scratch);
     struct verdict v;
     job_verdict(s, j, r, &v);
-    show_reason(s, w, reason_needs_attention(v.reason) ? (int)v.reason : -1);
+    show_reason(s, w, reason_needs_attention(v.reason) ? (int)v.reason : NO_REASON);
 
+    /* Time alone may prove the version or change the verdict. The next look is at the earlier of these. */
     int64_t wait_ms = 0;
     bool is_proven = release_prove(s, r, PROOF_WATCHED, &wait_ms);
     if (v.expires_ms && (!wait_ms || v.expires_ms < wait_ms)) wait_ms = v.expires_ms;
@@ -156,12 +163,13 @@ static void look_at_due_jobs(struct sched *s, struct sched_timer *t)
 
         struct watched_job *w = container_of(due, struct watched_job, due);
         const struct job *j = store_job(s->store, &w->key);
-        if (j)
-            looks +=
-                announce_verdict(s, w, j) + (j->n_tasks < LIMIT_RECORD_LOOKS / 8 ? j->n_tasks : LIMIT_RECORD_LOOKS / 8);
-        else
-            show_reason(s, w, -1);
-        if (!timer_is_set(&w->due) && w->shown_reason < 0) unwatch_job(all, w);
+        if (j) {
+            looks += announce_verdict(s, w, j);
+            looks += j->n_tasks < MAX_JOB_COST ? j->n_tasks : MAX_JOB_COST;
+        } else {
+            show_reason(s, w, NO_REASON);
+        }
+        if (!timer_is_set(&w->due) && w->shown_reason == NO_REASON) unwatch_job(all, w);
     }
     set_tick(s);
 }

@@ -21,10 +21,18 @@ void attention_begin(struct attention_search *search, struct image *image, struc
 static bool is_plainly_running(const struct sched *s, const struct job_row *row)
 {
     const struct job *j = &row->job;
-    if (drain_waits_for_job(s, j->text)) return false;
-    if (row->latest && row->latest->config->is_per_agent) return false; /* it may lack instances */
-    return j->n_tasks && j->n_in[API_SCHEDULE_STATUS_RUNNING] + j->n_in[API_SCHEDULE_STATUS_KILLED] == j->n_tasks &&
-           j->n_in[API_SCHEDULE_STATUS_RUNNING] && !j->n_unhealthy && !j->cron && !row->has_update;
+
+    /* A drain, an update or the runs of a cron job may be in trouble although every task runs. */
+    if (drain_waits_for_job(s, j->text) || row->has_update || j->cron) return false;
+
+    /* A job with one instance per agent may lack instances. */
+    if (row->latest && row->latest->config->is_per_agent) return false;
+
+    uint32_t running = j->n_in[API_SCHEDULE_STATUS_RUNNING];
+    if (!running || j->n_unhealthy) return false;
+
+    /* In any other state, a task may be a sign of trouble. */
+    return running + j->n_in[API_SCHEDULE_STATUS_KILLED] == j->n_tasks;
 }
 
 static int compare_ids(const void *a, const void *b)

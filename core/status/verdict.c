@@ -35,7 +35,9 @@ static const struct task *crashed_ancestor(const struct sched *s, const struct t
 static void examine_crashes(const struct sched *s, const struct task *t, struct instance_verdict *v)
 {
     int64_t uptime_ms = task_uptime_ms(s, t), needed_ms = RECOVERY_MS;
-    const struct task *last = uptime_ms < 2 * (int64_t)CRASH_LOOP_MS ? crashed_ancestor(s, t) : NULL, *first = last;
+    if (uptime_ms >= 2 * (int64_t)CRASH_LOOP_MS) return; /* no series of crashes asks for more */
+
+    const struct task *last = crashed_ancestor(s, t), *first = last;
     if (!last) return;
 
     int32_t n = 1;
@@ -53,36 +55,47 @@ static void examine_crashes(const struct sched *s, const struct task *t, struct 
     v->recovery_ms = t->status == API_SCHEDULE_STATUS_RUNNING ? needed_ms - uptime_ms : 0;
 }
 
-/* A batch job is retried, so its troubles are a wait: only its run can fail. */
 static enum api_job_state state_of_instances(enum api_job_reason reason, bool is_service)
 {
     if (reason <= API_JOB_REASON_RUN_IN_PROGRESS) return API_JOB_STATE_RUNNING;
-    return reason >= API_JOB_REASON_UNHEALTHY && is_service ? API_JOB_STATE_FAILING : API_JOB_STATE_WAITING;
+
+    /* A batch job is retried, so its troubles are a wait: only its run can fail. */
+    if (reason >= API_JOB_REASON_UNHEALTHY && is_service) return API_JOB_STATE_FAILING;
+    return API_JOB_STATE_WAITING;
+}
+
+static enum api_job_reason reason_without_trouble(bool is_service)
+{
+    return is_service ? API_JOB_REASON_AVAILABLE : API_JOB_REASON_RUN_IN_PROGRESS;
+}
+
+/* Also fills in the crashes in `v`, if they matter. */
+static enum api_job_reason reason_of_instance(const struct sched *s, const struct task *t, struct instance_verdict *v)
+{
+    /* Earlier crashes say nothing about an instance that is stopping, or that nobody can reach. */
+    if (status_in(t->status, TASKS_STOPPING)) return API_JOB_REASON_STOPPING;
+    if (t->status == API_SCHEDULE_STATUS_PARTITIONED || brake_doubts(s, t->id)) return API_JOB_REASON_UNREACHABLE;
+
+    bool is_service = t->config->api->is_service;
+    if (is_service) examine_crashes(s, t, v);
+    if (t->status == API_SCHEDULE_STATUS_THROTTLED) return API_JOB_REASON_THROTTLED;
+
+    /* An instance that has crashed is failing until it has recovered, even while it is available. */
+    if (v->n_crashes > 1) return API_JOB_REASON_CRASH_LOOP;
+    if (v->last_crash) return API_JOB_REASON_CRASHED;
+
+    if (task_is_available(s, t)) return reason_without_trouble(is_service);
+    if (t->status == API_SCHEDULE_STATUS_RUNNING) return API_JOB_REASON_UNHEALTHY;
+    if (t->status == API_SCHEDULE_STATUS_PENDING) return API_JOB_REASON_PENDING;
+    return API_JOB_REASON_STARTING;
 }
 
 struct instance_verdict instance_verdict(const struct sched *s, const struct task *t)
 {
     assert(!status_in(t->status, TASKS_TERMINAL));
     struct instance_verdict v = { 0 };
-    bool is_service = t->config->api->is_service;
-    bool is_unreachable = t->status == API_SCHEDULE_STATUS_PARTITIONED || brake_doubts(s, t->id);
-    if (is_service && !is_unreachable && !status_in(t->status, TASKS_STOPPING)) examine_crashes(s, t, &v);
-
-    if (status_in(t->status, TASKS_STOPPING))
-        v.reason = API_JOB_REASON_STOPPING;
-    else if (is_unreachable)
-        v.reason = API_JOB_REASON_UNREACHABLE;
-    else if (t->status == API_SCHEDULE_STATUS_THROTTLED)
-        v.reason = API_JOB_REASON_THROTTLED;
-    else if (v.last_crash)
-        v.reason = v.n_crashes > 1 ? API_JOB_REASON_CRASH_LOOP : API_JOB_REASON_CRASHED;
-    else if (task_is_available(s, t))
-        v.reason = is_service ? API_JOB_REASON_AVAILABLE : API_JOB_REASON_RUN_IN_PROGRESS;
-    else if (t->status == API_SCHEDULE_STATUS_RUNNING)
-        v.reason = API_JOB_REASON_UNHEALTHY;
-    else
-        v.reason = t->status == API_SCHEDULE_STATUS_PENDING ? API_JOB_REASON_PENDING : API_JOB_REASON_STARTING;
-    v.state = state_of_instances(v.reason, is_service);
+    v.reason = reason_of_instance(s, t, &v);
+    v.state = state_of_instances(v.reason, t->config->api->is_service);
     return v;
 }
 
@@ -103,6 +116,12 @@ static void note_failing(struct verdict *v, const struct task *t, int64_t since_
     if (!v->since_ms || since_ms < v->since_ms) v->since_ms = since_ms;
 }
 
+/* The verdict may change after this time although no task does. */
+static void expire_within(struct verdict *v, int64_t ms)
+{
+    if (!v->expires_ms || ms < v->expires_ms) v->expires_ms = ms;
+}
+
 /* An instance that has not recovered is the successor of one of the job's latest terminal tasks. */
 static void find_crashes(const struct sched *s, const struct job *j, struct verdict *v)
 {
@@ -118,8 +137,7 @@ static void find_crashes(const struct sched *s, const struct job *j, struct verd
         note_failing(v, t, instance.since_ms);
         v->n_crashes += instance.n_crashes;
         if (!v->culprit) v->culprit = instance.last_crash;
-        if (instance.recovery_ms && (!v->expires_ms || instance.recovery_ms < v->expires_ms))
-            v->expires_ms = instance.recovery_ms;
+        if (instance.recovery_ms) expire_within(v, instance.recovery_ms);
     }
 }
 
@@ -140,7 +158,7 @@ static void find_unavailable(const struct sched *s, const struct job *j, bool is
         note_failing(v, t, task_last_event_ms(t));
         if (!v->culprit) v->culprit = t;
     }
-    if (brake.waiting && (!v->expires_ms || v->expires_ms > RECOVERY_MS)) v->expires_ms = RECOVERY_MS;
+    if (brake.waiting) expire_within(v, RECOVERY_MS);
 }
 
 static enum api_job_reason reason_of_update(const struct api_job_update_details *update)
@@ -169,7 +187,7 @@ static void find_holdup(const struct sched *s, const struct job *j, struct verdi
     if (!is_rolling && !j->n_extra && !drain_waits_for_job(s, j->text)) return;
 
     /* A holdup begins and ends without a change of a task. */
-    if (!v->expires_ms || v->expires_ms > RECOVERY_MS) v->expires_ms = RECOVERY_MS;
+    expire_within(v, RECOVERY_MS);
 
     /* The trouble of a regular instance is the likely cause, and says more. */
     if (v->reason >= API_JOB_REASON_PENDING) return;
@@ -198,10 +216,9 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
         n_in[t->status]--;
         n_unhealthy -= t->unhealthy && t->status == API_SCHEDULE_STATUS_RUNNING;
     }
-    v->reason = !latest      ? API_JOB_REASON_STARTING
-                : is_service ? API_JOB_REASON_AVAILABLE
-                             : API_JOB_REASON_RUN_IN_PROGRESS;
 
+    /* The worst reason wins. Without an active task, the job waits for an update or for an agent. */
+    v->reason = latest ? reason_without_trouble(is_service) : API_JOB_REASON_STARTING;
     note_instances(v, API_JOB_REASON_STOPPING,
                    n_in[API_SCHEDULE_STATUS_KILLING] + n_in[API_SCHEDULE_STATUS_RESTARTING] +
                        n_in[API_SCHEDULE_STATUS_DRAINING] + n_in[API_SCHEDULE_STATUS_PREEMPTING]);
@@ -212,47 +229,57 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
     note_instances(v, API_JOB_REASON_UNREACHABLE, n_in[API_SCHEDULE_STATUS_PARTITIONED]);
     note_instances(v, API_JOB_REASON_UNHEALTHY, n_unhealthy);
     note_instances(v, API_JOB_REASON_THROTTLED, n_in[API_SCHEDULE_STATUS_THROTTLED]);
-    if (latest && j->n_tasks - j->n_terminal == j->n_extra) note_instances(v, API_JOB_REASON_STOPPING, j->n_extra);
+    bool has_only_extras = latest && j->n_tasks - j->n_terminal == j->n_extra;
+    if (has_only_extras) note_instances(v, API_JOB_REASON_STOPPING, j->n_extra);
+
     if (is_service) find_crashes(s, j, v);
     find_unavailable(s, j, is_service, v);
     find_holdup(s, j, v);
-    /* These end without a change of a task. */
-    if (job_follows_agents(j) && (!latest || per_agent_falls_short(s, j)) && !v->expires_ms)
-        v->expires_ms = RECOVERY_MS;
+
+    /* The wait for agents may end without a change of a task. */
+    bool awaits_agents = job_follows_agents(j) && (!latest || per_agent_falls_short(s, j));
+    if (awaits_agents && !v->expires_ms) v->expires_ms = RECOVERY_MS;
     v->state = state_of_instances(v->reason, is_service);
 }
 
 /* ---------------- the record ---------------- */
 
-/* Whether a cron job's runs do not finish in time: the one in progress has caused a skip, or the last was replaced. */
+/* Whether a cron job's runs do not finish in time. */
 static bool runs_are_overdue(const struct api_job_record *r)
 {
-    const struct api_stored_run *open = run_in_progress(r), *last = run_last_completed(r);
     if (r->kind != API_JOB_KIND_CRON || r->goal != API_JOB_GOAL_RUNNING) return false;
+
+    /* The run in progress is being replaced, or has caused a skip. */
+    const struct api_stored_run *open = run_in_progress(r);
     if (open && (open->outcome == API_JOB_REASON_RUN_REPLACED || r->runs[0].skipped)) return true;
+
+    /* The last one was replaced, since the job was scheduled. */
+    const struct api_stored_run *last = run_last_completed(r);
     return last && last->outcome == API_JOB_REASON_RUN_REPLACED && last->finished_ms >= r->changed_ms;
+}
+
+static enum api_job_reason reason_of_idle_job(const struct api_job_record *r)
+{
+    if (r->goal == API_JOB_GOAL_STOPPED) return API_JOB_REASON_STOPPED;
+    if (!r->has_goal || r->goal == API_JOB_GOAL_ENDED) return API_JOB_REASON_ENDED;
+
+    /* A service has no runs to speak for it. */
+    if (r->kind == API_JOB_KIND_SERVICE) return API_JOB_REASON_ENDED;
+
+    bool is_cron = r->kind == API_JOB_KIND_CRON;
+    const struct api_stored_run *last = run_last_completed(r);
+    if (!last) return is_cron ? API_JOB_REASON_SCHEDULED : API_JOB_REASON_ENDED;
+
+    /* A run that was killed by a stop says nothing about the job that was started afterwards. */
+    bool has_result = state_after_run(last->outcome) != API_JOB_STATE_STOPPED;
+    if (is_cron && !has_result && last->started_ms < r->changed_ms) return API_JOB_REASON_SCHEDULED;
+    return last->outcome;
 }
 
 static void judge_idle_job(const struct api_job_record *r, struct verdict *v)
 {
-    const struct api_stored_run *last = run_last_completed(r);
-    bool has_result =
-        last && (last->outcome == API_JOB_REASON_RUN_SUCCEEDED || last->outcome == API_JOB_REASON_RUN_FAILED);
-    v->state = API_JOB_STATE_STOPPED;
-
-    if (r->goal == API_JOB_GOAL_STOPPED) {
-        v->reason = API_JOB_REASON_STOPPED;
-    } else if (!r->has_goal || r->goal == API_JOB_GOAL_ENDED || r->kind == API_JOB_KIND_SERVICE) {
-        v->reason = API_JOB_REASON_ENDED;
-    } else if (r->kind == API_JOB_KIND_CRON && (!last || (!has_result && last->started_ms < r->changed_ms))) {
-        /* A run that was killed by a stop says nothing about the job that was started afterwards. */
-        v->state = API_JOB_STATE_SCHEDULED;
-        v->reason = API_JOB_REASON_SCHEDULED;
-    } else {
-        v->reason = last ? last->outcome : API_JOB_REASON_ENDED;
-        if (has_result)
-            v->state = v->reason == API_JOB_REASON_RUN_FAILED ? API_JOB_STATE_FAILED : API_JOB_STATE_SUCCEEDED;
-    }
+    v->reason = reason_of_idle_job(r);
+    v->state = v->reason == API_JOB_REASON_SCHEDULED ? API_JOB_STATE_SCHEDULED : state_after_run(v->reason);
 }
 
 /* The user of `aurora run` has seen the failure, or has stopped waiting for it. */
@@ -299,6 +326,17 @@ static struct str holdup_text(const struct sched *s, const struct job *j, const 
     return arena_strf(a, "The update is stuck.%s%.*s", waiting_for.n ? " " : "", STR_ARG(waiting_for));
 }
 
+static struct str condition_text(const struct api_job_record *r, const struct verdict *v, const char *condition,
+                                 struct arena *a)
+{
+    if (v->reason == API_JOB_REASON_THROTTLED && r->kind != API_JOB_KIND_SERVICE) condition = "waiting for a retry";
+    const char *subject = v->n_instances == 1 ? "instance is" : "instances are";
+    struct str text = arena_strf(a, "%u %s %s.", v->n_instances, subject, condition);
+
+    if (v->reason != API_JOB_REASON_CRASHED && v->reason != API_JOB_REASON_CRASH_LOOP) return text;
+    return arena_strf(a, "%s Last exit: %s", text.p, task_exit(v->culprit, a)->message.p);
+}
+
 struct str verdict_text(const struct sched *s, const struct job *j, const struct api_job_record *r,
                         const struct verdict *v, struct arena *a)
 {
@@ -339,12 +377,8 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
     /* An outcome may have been stored by a later release. */
     bool is_known = (size_t)v->reason < sizeof(words) / sizeof(*words);
     const char *condition = is_known ? words[v->reason].condition : NULL;
-    if (!condition || !v->n_instances)
-        return str_c(is_known && words[v->reason].sentence ? words[v->reason].sentence : "No instance is active.");
+    if (condition && v->n_instances) return condition_text(r, v, condition, a);
 
-    if (v->reason == API_JOB_REASON_THROTTLED && r->kind != API_JOB_KIND_SERVICE) condition = "waiting for a retry";
-    bool has_crashed = v->reason == API_JOB_REASON_CRASHED || v->reason == API_JOB_REASON_CRASH_LOOP;
-    return arena_strf(a, "%u %s %s.%s%s", v->n_instances, v->n_instances == 1 ? "instance is" : "instances are",
-                      condition, has_crashed ? " Last exit: " : "",
-                      has_crashed ? task_exit(v->culprit, a)->message.p : "");
+    const char *sentence = is_known ? words[v->reason].sentence : NULL;
+    return str_c(sentence ? sentence : words[API_JOB_REASON_ENDED].sentence);
 }
