@@ -493,15 +493,24 @@ static struct claimed sum_claims(struct sched *s, const struct contender *who, c
     const struct claim *own = who->own && is_on_agent(who->own, at) ? who->own : NULL;
     uint32_t n = 0;
     for (struct claim *c = at->claims->claims; c; c = c->next, n++) {
-        if (c == who->own || !is_on_agent(c, at) || (own && comes_before(own, c))) continue;
+        if (c == who->own || !is_on_agent(c, at)) continue;
+
+        /* A contender with a claim here yields only to those that come before it. */
+        if (own && comes_before(own, c)) continue;
+
         if (who->skips_stopping && c->predecessor && c->predecessor->status == API_SCHEDULE_STATUS_KILLING) continue;
+
+        /* The instances in a plan take the place of the job's present ones. */
         if (who->is_plan && job_key_eq(c->config->api->job, who->config->api->job)) continue;
 
         const struct booking *booking = c->group && c->group->head ? c->group->head->booking : NULL;
         if (booked == SKIP_BOOKED && booking && booking->agent == at->offer) continue;
 
+        /* A less important claim binds only a contender that has none here, and does not ask to override it. */
         bool is_weaker = is_more_important(who->config->api, who->request, c->config->api, &c->request);
-        if ((is_weaker && (own || who->overrides)) || !has_prospect(s, c, at)) continue;
+        if (is_weaker && (own || who->overrides)) continue;
+
+        if (!has_prospect(s, c, at)) continue;
         sum.can_override |= is_weaker;
         add_claim(s, &sum, c, who);
     }

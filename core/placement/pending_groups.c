@@ -10,6 +10,15 @@ void pending_groups_walk(const struct sched *s, struct cursor *c)
     cursor_begin(c, &p->cursors, group_of(p->groups.first), map_count(&p->groups));
 }
 
+/* `g` may be NULL. */
+static bool waits_because_of_vetoes(const struct group *g)
+{
+    if (!g || !g->unbooked) return false;
+
+    /* A secret or a volume is the reason then, whatever the offers lack. */
+    return !g->secrets.error.p && !g->data.is_pinned;
+}
+
 struct api_veto *pending_vetoes(const struct sched *s, struct str task_id, uint32_t *ret_n, struct arena *a)
 {
     static const enum api_veto_kind kinds[VETO_TYPES] = {
@@ -20,7 +29,7 @@ struct api_veto *pending_vetoes(const struct sched *s, struct str task_id, uint3
         [VETO_INSUFFICIENT_RESOURCES] = API_VETO_KIND_CPUS, /* the others follow in the order of enum resource_kind */
     };
     const struct group *g = pending_group_of(s, task_id);
-    *ret_n = g && !g->secrets.error.p && !g->data.is_pinned && g->unbooked ? g->nearest.vetoes.n : 0;
+    *ret_n = waits_because_of_vetoes(g) ? g->nearest.vetoes.n : 0;
     struct api_veto *shown = ARENA_ARRAY(a, struct api_veto, *ret_n);
     for (uint32_t i = 0; i < *ret_n; i++) {
         const struct veto *v = &g->nearest.vetoes.v[i];

@@ -9,8 +9,12 @@
 
 static bool is_wanted(const struct store *store, const struct job *j, const struct api_persistent_volume *v)
 {
-    return job_key_eq(v->job, &j->key) && store_instance_volume(store, v->job, v->instance) == v &&
-           (store_job_instance(j, v->instance) || (j->record && record_has_instance(j->record, v->instance)));
+    if (!job_key_eq(v->job, &j->key)) return false;
+    if (store_instance_volume(store, v->job, v->instance) != v) return false;
+    if (store_job_instance(j, v->instance)) return true;
+
+    /* An instance that is on record has no task at present, but is expected back. */
+    return j->record && record_has_instance(j->record, v->instance);
 }
 
 /* Of its role, which is quicker to tell. */

@@ -118,13 +118,22 @@ static bool needs_instance(const struct sched *s, const struct capacity *x, cons
            !bsearch(&number, x->kept, x->n_kept, sizeof(*x->kept), compare_ids);
 }
 
+/* `offer` may be NULL. */
+static bool is_worth_filling(struct sched *s, struct capacity *x, const struct api_host_attributes *host,
+                             const struct held_offer *offer)
+{
+    if (x->config->is_per_agent) return needs_instance(s, x, host);
+
+    /* An agent without an offer may be full. If it has no task either, it is taken to be gone. */
+    return offer || store_host_active(s->store, host->host);
+}
+
 /* Places instances on the agent until something prevents the next one. Returns the work done. */
 static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api_host_attributes *host)
 {
     static const struct bag nothing = { 0 };
     const struct held_offer *offer = offers_find_agent(s, host->slave_id);
-    if (x->config->is_per_agent ? !needs_instance(s, x, host) : !offer && !store_host_active(s->store, host->host))
-        return 1;
+    if (!is_worth_filling(s, x, host, offer)) return 1;
     int32_t most = x->config->is_per_agent ? x->result.placeable + 1 : x->result.needed;
     if (agent_trust(s, host->slave_id) == AGENT_RESTS) {
         count_obstacle(x, "Agent is quarantined");

@@ -13,13 +13,19 @@ static int amount_index(const struct sched *s, const struct request *r, int kind
     return kind + (r->revocable && resource_is_revocable((enum resource_kind)kind, &s->config) ? RES_KINDS : 0);
 }
 
+static bool claim_is_valid(const struct api_agent_claim *claim)
+{
+    if (!claim->host.n || claim->n_amounts != AMOUNTS) return false;
+    for (int k = 0; k < AMOUNTS; k++)
+        if (claim->amounts[k] <= -MAX_AMOUNT || claim->amounts[k] >= MAX_AMOUNT) return false;
+    return true;
+}
+
 bool claims_ok(struct command *c, const struct api_agent_claims *claims)
 {
     for (uint32_t i = 0; claims && i < claims->n_agents; i++) {
         const struct api_agent_claim *claim = &claims->agents[i];
-        bool ok = claim->host.n && claim->n_amounts == AMOUNTS && (!i || str_cmp(claim[-1].host, claim->host) < 0);
-        for (int k = 0; ok && k < AMOUNTS; k++) ok = claim->amounts[k] > -MAX_AMOUNT && claim->amounts[k] < MAX_AMOUNT;
-        if (!ok)
+        if (!claim_is_valid(claim) || (i && str_cmp(claim[-1].host, claim->host) >= 0))
             return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                                 "taken.agents[%u]: must be a sum of claims from plans, in the order of hosts.", i);
     }

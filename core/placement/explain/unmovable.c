@@ -108,15 +108,20 @@ static void forget_group(struct unmovable *x, struct leaving_group *g)
     x->is_limited = false;
 }
 
+static const char *why_unmovable(const struct unmovable *x, const struct api_task_config *config)
+{
+    if (task_data_mb(config)) return "its volume is on this host";
+    if (x->is_limited) return "a limit in \"where\" is reached on all other agents";
+    if (config->n_constraints) return "\"where\" allows no other host that is in service";
+    return "no other agent can take it";
+}
+
 /* The tasks that are left cannot move. */
 static void report_group(struct unmovable *x, struct leaving_group *g)
 {
     const struct api_task_config *config = g->config->api;
     struct api_job_key *job = g->tasks ? thrift_clone(&api_job_key_desc, config->job, &x->arena) : NULL;
-    const char *reason = task_data_mb(config)    ? "its volume is on this host"
-                         : x->is_limited         ? "a limit in \"where\" is reached on all other agents"
-                         : config->n_constraints ? "\"where\" allows no other host that is in service"
-                                                 : "no other agent can take it";
+    const char *reason = why_unmovable(x, config);
     for (const struct leaving_task *t = g->tasks; t && x->n_found < LIMIT_PINNED_INSTANCES; t = t->next) {
         ARRAY_GROW(x->found, x->n_found + 1, x->cap_found);
         x->found[x->n_found++] = (struct api_pinned_instance){
