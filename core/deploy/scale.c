@@ -61,8 +61,9 @@ static const char *find_obstacle(const struct job *stored, const struct api_job_
             return "has instances of several versions. Deploy or revert it first";
 
     const struct task *t = stored && stored->n_leaving ? store_job_previous(stored, NULL) : NULL;
+    bool grows = (uint32_t)count > present.n;
     for (; t; t = store_job_previous(stored, t))
-        if (task_is_leaving(t) && (t->instance_id < count || (uint32_t)count > present.n))
+        if (task_is_leaving(t) && (grows || t->instance_id < count))
             return "has instances that are still stopping. Retry when they have terminated";
     return NULL;
 }

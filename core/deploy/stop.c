@@ -112,14 +112,24 @@ void job_resume(struct command *c, const struct api_job_record *r, int32_t insta
     deployment_of_release(c, job, release, instances ? NULL : r, STR("Started"), true);
 }
 
+/* `j` may be NULL. */
+static bool is_started(const struct sched *s, const struct job *j, const struct api_job_record *r)
+{
+    if (!j) return false;
+
+    /* These are started even while they have no instance. */
+    if (j->cron || job_follows_agents(j)) return true;
+
+    return r->goal == API_JOB_GOAL_RUNNING && job_size(s, j) > 0;
+}
+
 void cmd_start_job(struct command *c)
 {
     const struct api_job_key *key = ((const struct api_start_job_args *)c->args)->job;
     if (!job_is_known(c, key) || !deployment_may_begin(c, key)) return;
 
     const struct api_job_record *r = record_load(c->s, key, c->a);
-    const struct job *j = store_job(c->s->store, key);
-    if (j && (j->cron || job_follows_agents(j) || (r->goal == API_JOB_GOAL_RUNNING && job_size(c->s, j)))) {
+    if (is_started(c->s, store_job(c->s->store, key), r)) {
         struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
         result->key = r->key;
         THRIFT_SET(result, action, API_DEPLOY_ACTION_NONE);

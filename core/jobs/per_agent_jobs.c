@@ -11,15 +11,22 @@
 
 static bool runs_per_agent(const struct job *j)
 {
-    const struct task *latest = j && job_present(j) ? store_job_latest_task(j) : NULL;
-    return j && (job_follows_agents(j) || (latest && latest->config->is_per_agent));
+    if (!j) return false;
+    if (job_follows_agents(j)) return true;
+    if (!job_present(j)) return false;
+
+    const struct task *latest = store_job_latest_task(j);
+    return latest && latest->config->is_per_agent;
 }
 
 bool per_agent_mode_ok(struct command *c, const struct api_task_config *task)
 {
     const struct job *j = store_job(c->s->store, task->job);
     bool is_per_agent = runs_per_agent(j);
-    if (is_per_agent == task_is_per_agent(task) || !(is_per_agent || (j && job_present(j)))) return true;
+    if (is_per_agent == task_is_per_agent(task)) return true;
+
+    bool is_running = is_per_agent || (j && job_present(j));
+    if (!is_running) return true;
     return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                         "Job %s cannot change between \"instances\": \"per agent\" and a number while it is running. "
                         "Stop it first, or use another name.",

@@ -154,13 +154,18 @@ static void write_batch(const struct draft *d, const struct field *f, struct buf
     if (size > 1) text_i64(out, size);
 }
 
+/* `strategy` may be NULL. */
+static bool pauses_after_batch(const struct api_job_update_strategy *strategy)
+{
+    if (!strategy) return false;
+    if (strategy->batch_strategy && strategy->batch_strategy->autopause_after_batch) return true;
+    return strategy->var_batch_strategy && strategy->var_batch_strategy->autopause_after_batch;
+}
+
 static void write_pause(const struct draft *d, const struct field *f, struct buf *out)
 {
     (void)f;
-    const struct api_job_update_strategy *strategy = d->settings ? d->settings->update_strategy : NULL;
-    if (strategy && ((strategy->batch_strategy && strategy->batch_strategy->autopause_after_batch) ||
-                     (strategy->var_batch_strategy && strategy->var_batch_strategy->autopause_after_batch)))
-        buf_adds(out, "true");
+    if (d->settings && pauses_after_batch(d->settings->update_strategy)) buf_adds(out, "true");
 }
 
 const struct field_type field_type_batch = { .from_json = read_batch, .to_json = write_batch };

@@ -103,5 +103,6 @@ int json_file_check_object(const struct json_file *f, const struct node *n, cons
 
 struct str json_file_scalar(const struct node *n)
 {
-    return !n ? STR("") : n->kind == NODE_STRING ? n->string : n->source;
+    if (!n) return STR("");
+    return n->kind == NODE_STRING ? n->string : n->source;
 }

@@ -207,10 +207,18 @@ const struct node *node_at(const struct node *root, struct str path)
     return at;
 }
 
+/* `at` may be NULL, or outside the text. */
+static uint32_t nearest_offset(struct str text, const char *at)
+{
+    if (!at || at < text.p) return 0;
+    if (at > text.p + text.n) return text.n;
+    return (uint32_t)(at - text.p);
+}
+
 struct text_location text_cursor_move(struct text_cursor *c, struct str text, const char *at)
 {
     if (!c->where.line || c->text.p != text.p || c->text.n != text.n) *c = (struct text_cursor){ text, 0, { 1, 1 } };
-    uint32_t to = !at || at < text.p ? 0 : at > text.p + text.n ? text.n : (uint32_t)(at - text.p);
+    uint32_t to = nearest_offset(text, at);
 
     /* Columns can be counted only forwards, so a move to an earlier line goes on to the start of that line. */
     bool left_line = false;

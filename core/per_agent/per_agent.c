@@ -262,16 +262,21 @@ static void visit(struct sched *s, struct follower *f, const struct api_host_att
 
 /* ---------------- jobs ---------------- */
 
-/* A version that has yet to show that it works goes to no further agent, nor does one that is being rolled back. */
 static const struct api_task_config *config_for_new_instances(const struct sched *s, const struct job *j)
 {
     const struct api_job_update_details *d = j->active_update;
-    if (!d || (!update_turned_back(d) && canary_has_passed(d))) return record_job(s, j->record).task_config;
+    if (!d) return record_job(s, j->record).task_config;
+
+    /* A version that has yet to show that it works goes to no further agent, nor does one that is being rolled back. */
+    bool is_trusted = !update_turned_back(d) && canary_has_passed(d);
+    if (is_trusted) return record_job(s, j->record).task_config;
 
     const struct api_stored_job_version *v = store_job_version(s->store, &j->key, j->record->release);
     const struct api_stored_job_version *replaced = v ? store_job_version(s->store, &j->key, v->replaced) : NULL;
-    const struct api_job_update_instructions *in = d->update->instructions;
     if (replaced) return replaced->job->task_config;
+
+    /* If the earlier version is not stored, the update knows what the instances had. */
+    const struct api_job_update_instructions *in = d->update->instructions;
     return in->n_initial_state ? in->initial_state[0].task : NULL;
 }
 
@@ -447,8 +452,13 @@ static bool is_obstructed(const struct sched *s, const struct follower *f)
 
 bool per_agent_falls_short(const struct sched *s, const struct job *j)
 {
-    const struct follower *f = j && job_follows_agents(j) ? find_follower(s, j) : NULL;
-    return f && (is_obstructed(s, f) || (f->was_scanned && j->n_tasks == j->n_terminal));
+    if (!j || !job_follows_agents(j)) return false;
+    const struct follower *f = find_follower(s, j);
+    if (!f) return false;
+    if (is_obstructed(s, f)) return true;
+
+    /* That it has no instance means something only after all agents have been examined. */
+    return f->was_scanned && j->n_tasks == j->n_terminal;
 }
 
 struct str per_agent_shortfall(const struct sched *s, const struct job *j, struct arena *a)

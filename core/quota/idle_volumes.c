@@ -12,8 +12,9 @@ static bool ranges_have(const struct api_range *v, uint32_t n, int32_t instance)
 static bool is_counted(const struct sched *s, const struct api_persistent_volume *v, enum quota_class class)
 {
     if (volume_needs_quota(s, volume_quota_class(v))) return true;
-    return volume_quota_class(v) == QUOTA_PROD_SHARED &&
-           (class != QUOTA_PROD_SHARED || store_volume_is_idle(s->store, v));
+    if (volume_quota_class(v) != QUOTA_PROD_SHARED) return false;
+    if (class != QUOTA_PROD_SHARED) return true;
+    return store_volume_is_idle(s->store, v);
 }
 
 struct usage idle_volumes_reused(const struct sched *s, const struct api_task_config *task,

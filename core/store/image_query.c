@@ -25,18 +25,27 @@ static int compare_job_keys(const void *a, const void *b)
     return thrift_compare(&api_job_key_desc, a, b);
 }
 
+static bool job_matches(const struct api_task_query *q, const struct api_job_key *key)
+{
+    if (!query_has_key_parts(q, key)) return false;
+    if (!q->n_job_keys) return true;
+    return bsearch(key, q->job_keys, q->n_job_keys, sizeof(*q->job_keys), compare_job_keys) != NULL;
+}
+
 static bool task_matches(struct task_filter *f, const struct task *t)
 {
     const struct api_task_query *q = f->q;
     if (!status_in(t->status, f->statuses)) return false;
     if (t->config != f->config) {
         f->config = t->config;
-        f->config_matches = query_has_key_parts(q, task_job(t)) &&
-                            (!q->n_job_keys ||
-                             bsearch(task_job(t), q->job_keys, q->n_job_keys, sizeof(*q->job_keys), compare_job_keys));
+        f->config_matches = job_matches(q, task_job(t));
     }
-    return f->config_matches && query_has_instance(q, t->instance_id) &&
-           (!q->n_slave_hosts || map_find(&f->hosts, t->slave_host)) && (!q->n_task_ids || map_find(&f->ids, t->id));
+    if (!f->config_matches || !query_has_instance(q, t->instance_id)) return false;
+
+    /* An empty list selects all. */
+    if (q->n_slave_hosts && !map_find(&f->hosts, t->slave_host)) return false;
+    if (q->n_task_ids && !map_find(&f->ids, t->id)) return false;
+    return true;
 }
 
 struct task_list image_query(const struct image *image, const struct api_task_query *q, uint32_t max, struct arena *a)

@@ -121,8 +121,8 @@ static bool check_struct(struct request_check *check, const struct tdesc *d, con
 
     sum->bytes += own.bytes;
     sum->elements += own.elements;
-    return (!d->max_total_bytes || is_at_most(check, own.bytes, d->max_total_bytes, "bytes in total")) &&
-           (!d->max_total_elements || is_at_most(check, own.elements, d->max_total_elements, "elements in total"));
+    if (d->max_total_bytes && !is_at_most(check, own.bytes, d->max_total_bytes, "bytes in total")) return false;
+    return !d->max_total_elements || is_at_most(check, own.elements, d->max_total_elements, "elements in total");
 }
 
 bool request_check_limits(struct request_check *check, const struct tdesc *d, const void *obj)

@@ -62,17 +62,28 @@ void progress_end_wait(struct sched *s, struct instance *i)
 
 /* ---------------- the deadline ---------------- */
 
-/* Time without Mesos does not count against the update. A watch that has begun may finish, but only one: an instance
- * whose health keeps changing would begin the next one forever. */
+static bool any_watch_has_begun(struct sched *s, struct updater *u)
+{
+    if (!u->working) return false;
+    for (const struct instance *i = u->working; i; i = i->working_next)
+        if (is_watched(s, i)) return true;
+    return u->surge && extras_are_watched(s, u);
+}
+
 static void on_deadline(struct sched *s, struct sched_timer *t)
 {
     struct updater *u = container_of(t, struct updater, deadline);
     for (const struct instance *i = u->working; i; i = i->working_next) excuse_wait(s, i);
+
+    /* Time without Mesos does not count against the update. */
     int64_t from_ms = sched_connected_since(s) > u->deadline_from_ms ? sched_connected_since(s) : u->deadline_from_ms;
     int64_t left_ms = from_ms + deadline_ms(u) - s->mono_ms;
-    for (const struct instance *i = u->working; i && left_ms <= 0 && !u->deadline_extended; i = i->working_next) {
-        u->deadline_extended = is_watched(s, i) || (i == u->working && u->surge && extras_are_watched(s, u));
-        if (u->deadline_extended) left_ms = (int64_t)u->settings->min_wait_in_instance_running_ms + 1;
+
+    /* A watch that has begun may finish, but only one: an instance whose health keeps changing would begin the next
+     * one forever. */
+    if (left_ms <= 0 && !u->deadline_extended && any_watch_has_begun(s, u)) {
+        u->deadline_extended = true;
+        left_ms = (int64_t)u->settings->min_wait_in_instance_running_ms + 1;
     }
     if (left_ms > 0) {
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, left_ms, on_deadline);
