@@ -117,12 +117,17 @@ static void adopt(struct log *l, const struct membership *m, const struct action
     if (g->hooks.on_changed) g->hooks.on_changed(g->hooks.arg);
 }
 
-/* A directory with entries has no proof that they are of this log, unless the membership names it or names nobody. */
 bool log_may_join(const struct log *l, const struct membership *m)
 {
+    /* A replica joins one log, once, and never by a membership that is older than its own. */
     const struct membership *own = &l->group.membership;
     if (own->log || !m->log || m->changes < own->changes) return false;
-    return l->group.is_blank || membership_find(m, l->record.replica) || (m->open && m->changes == own->changes);
+
+    if (l->group.is_blank) return true;
+
+    /* A directory with entries has no proof that they are of this log, unless the membership names it or nobody. */
+    if (membership_find(m, l->record.replica)) return true;
+    return m->open && m->changes == own->changes;
 }
 
 void log_adopt(struct log *l, const struct membership *m)

@@ -50,7 +50,8 @@ static int read_latest_copy(int fd, struct copy *ret)
     for (int i = 0; i < COPIES; i++) {
         struct copy c;
         if (pread(fd, &c, sizeof(c), (off_t)i * COPY_BYTES) != sizeof(c)) continue;
-        if (c.crc != copy_crc(&c) || c.n > sizeof(c.bytes) || (latest >= 0 && c.sequence <= ret->sequence)) continue;
+        if (c.crc != copy_crc(&c) || c.n > sizeof(c.bytes)) continue;
+        if (latest >= 0 && c.sequence <= ret->sequence) continue;
         *ret = c;
         latest = i;
     }

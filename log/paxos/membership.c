@@ -72,7 +72,10 @@ unsigned membership_features(const struct membership *m)
 bool membership_supersedes(const struct membership *heard, const struct membership *own)
 {
     if (!heard->log || heard->log != own->log) return false;
-    return heard->epoch > own->epoch || (heard->epoch == own->epoch && heard->open && !own->open);
+    if (heard->epoch != own->epoch) return heard->epoch > own->epoch;
+
+    /* Within one epoch, the open membership is the later one. */
+    return heard->open && !own->open;
 }
 
 bool membership_may_follow(const struct membership *m, const struct membership *next)
