@@ -73,7 +73,8 @@ int agent_find_container(struct str response, struct str framework_id, struct st
     struct jsonin in = { .p = (const uint8_t *)response.p, .end = (const uint8_t *)response.p + response.n, .a = &a };
     int err = json_each_member(&in, on_field, &(struct task_search){ framework_id, task_id, out });
     arena_release(&a);
-    return err == FOUND ? 0 : err ? err : ERR_NOT_FOUND;
+    if (err == FOUND) return 0;
+    return err ? err : ERR_NOT_FOUND;
 }
 
 /* ---- requests ---- */

@@ -34,6 +34,13 @@ static bool starts_with(struct str s, const char *prefix)
     return s.n >= strlen(prefix) && memcmp(s.p, prefix, strlen(prefix)) == 0;
 }
 
+/* In a pattern, 9 stands for any digit. */
+static bool fits_pattern(char c, char pattern)
+{
+    if (pattern == '9') return c >= '0' && c <= '9';
+    return c == pattern;
+}
+
 /* Matches "I20240131 10:00:00.000000  4242 executor.cpp:". Older versions of glog omit the year. */
 static bool starts_record(struct str s)
 {
@@ -41,7 +48,7 @@ static bool starts_record(struct str s)
     uint32_t at = 1;
     for (const char *run = "9 9:9:9.9 9 "; *run; run++) {
         uint32_t from = at;
-        while (at < s.n && (*run == '9' ? s.p[at] >= '0' && s.p[at] <= '9' : s.p[at] == *run)) at++;
+        while (at < s.n && fits_pattern(s.p[at], *run)) at++;
         if (at == from) return false;
     }
 
@@ -73,7 +80,8 @@ void own_output_filter(struct str text, struct buf *out)
         uint32_t n = 0;
         for (; n < text.n; n++) {
             struct str rest = { text.p + n, text.n - n };
-            if (starts_record(rest) || ((n == 0 || text.p[n - 1] == '\n') && starts_mesos_line(rest))) break;
+            bool starts_line = n == 0 || text.p[n - 1] == '\n';
+            if (starts_record(rest) || (starts_line && starts_mesos_line(rest))) break;
         }
         buf_add(out, text.p, n);
         text = (struct str){ text.p + n, text.n - n };

@@ -142,11 +142,15 @@ static struct host *get_host(struct dns_hosts *h, struct str name)
     return host;
 }
 
-/* The first lookup of a host with tasks goes before those of retired hosts, which may each take until a timeout. */
 static void look_up_if_due(struct dns_hosts *h, struct host *host, bool has_tasks)
 {
     bool is_first = host->due_ms == 0;
-    if (host == h->resolving || uv_now(h->loop) < host->due_ms || (!has_tasks && !is_first)) return;
+    if (host == h->resolving || uv_now(h->loop) < host->due_ms) return;
+
+    /* The address of a host without tasks is not refreshed. */
+    if (!has_tasks && !is_first) return;
+
+    /* The first lookup of a host with tasks goes before those of retired hosts, which may each take until a timeout. */
     if (is_first && has_tasks) {
         if (host->is_queued) DL_DELETE(h->queue, host);
         DL_PREPEND(h->queue, host);

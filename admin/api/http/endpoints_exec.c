@@ -36,15 +36,27 @@ static bool read_extent(const struct node *n, uint16_t *ret)
     return true;
 }
 
+static bool read_terminal_field(const struct node *n, struct exec_request *r)
+{
+    if (str_eq(n->name, STR("rows"))) return read_extent(n, &r->terminal.rows);
+    if (str_eq(n->name, STR("columns"))) return read_extent(n, &r->terminal.columns);
+    if (str_eq(n->name, STR("type"))) return read_text(n, &r->terminal_type);
+    return false;
+}
+
 static bool read_terminal(const struct node *object, struct exec_request *r)
 {
-    bool ok = object->kind == NODE_OBJECT;
     r->terminal = (struct window_size){ DEFAULT_ROWS, DEFAULT_COLUMNS };
-    for (const struct node *n = object->first; ok && n; n = n->next)
-        ok = str_eq(n->name, STR("rows"))      ? read_extent(n, &r->terminal.rows)
-             : str_eq(n->name, STR("columns")) ? read_extent(n, &r->terminal.columns)
-                                               : str_eq(n->name, STR("type")) && read_text(n, &r->terminal_type);
-    return ok;
+    if (object->kind != NODE_OBJECT) return false;
+    for (const struct node *n = object->first; n; n = n->next)
+        if (!read_terminal_field(n, r)) return false;
+    return true;
+}
+
+static int refuse(int status, const char *reason, struct buf *why)
+{
+    buf_adds(why, reason);
+    return status;
 }
 
 static bool read_words(const struct node *array, struct arena *a, struct exec_request *r)
@@ -126,13 +138,15 @@ static struct str typed_command(const struct exec_request *r, struct arena *a)
 /* Fills in the query. Returns 0, or a status with its reason in `why`. */
 static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, struct buf *why)
 {
+    const char *error = why_forbidden(p);
+    if (error) return refuse(403, error, why);
+
     struct exec_request r = { 0 };
-    const char *forbidden = why_forbidden(p), *error = forbidden ? forbidden : read_request(p->request->body, a, &r);
-    const struct task *t = error ? NULL : store_task(sched_store(p->view->sched), r.task);
-    if (!t) {
-        buf_adds(why, error ? error : "There is no such task");
-        return forbidden ? 403 : error ? 400 : 404;
-    }
+    error = read_request(p->request->body, a, &r);
+    if (error) return refuse(400, error, why);
+
+    const struct task *t = store_task(sched_store(p->view->sched), r.task);
+    if (!t) return refuse(404, "There is no such task", why);
 
     q->audit.job = job_key_text(t->config->api->job, a);
     describe_request(&r, a, &q->audit);
@@ -141,18 +155,13 @@ static int prepare_query(struct page *p, struct arena *a, struct exec_query *q, 
 
     struct task_place place;
     error = task_place_find(t, r.sidecar, p->view->settings->executors, a, &place);
-    if (error) {
-        buf_adds(why, error);
-        return 404;
-    }
+    if (error) return refuse(404, error, why);
 
     q->script = task_place_script(&place, r.words, r.n_words, r.terminal_type, a);
-    error = t->slave_id.n ? exec_why_end(t) : "The task has no agent yet";
-    if (!error && !q->script.p) error = "A command cannot enter the image of a Thermos task";
-    if (error) {
-        buf_adds(why, error);
-        return 409;
-    }
+    if (!t->slave_id.n) return refuse(409, "The task has no agent yet", why);
+    error = exec_why_end(t);
+    if (error) return refuse(409, error, why);
+    if (!q->script.p) return refuse(409, "A command cannot enter the image of a Thermos task", why);
 
     q->command = typed_command(&r, a);
     q->job = *t->config->api->job;

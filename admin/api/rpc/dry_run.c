@@ -13,8 +13,10 @@ static bool is_within_edits(const char *a, const char *b, int edits)
     while (*a && *a == *b) a++, b++;
     if (!*a && !*b) return true;
     if (!edits) return false;
-    return (*a && is_within_edits(a + 1, b, edits - 1)) || (*b && is_within_edits(a, b + 1, edits - 1)) ||
-           (*a && *b && is_within_edits(a + 1, b + 1, edits - 1));
+
+    if (*a && is_within_edits(a + 1, b, edits - 1)) return true; /* a deletion */
+    if (*b && is_within_edits(a, b + 1, edits - 1)) return true; /* an insertion */
+    return *a && *b && is_within_edits(a + 1, b + 1, edits - 1); /* a substitution */
 }
 
 /* The letters of the string, in lower case, in `out`. */

@@ -11,15 +11,20 @@ static const struct tfield *deploy_argument(const struct rpc_request *q)
     return args->n_fields && args->fields[0].type.st == &api_deploy_request_desc ? args->fields : NULL;
 }
 
+/* Whether the body is an empty object, or one that begins with an argument of a deployment. */
+static bool looks_like_arguments(struct str body)
+{
+    struct jsonin in = { .p = (const uint8_t *)body.p, .end = (const uint8_t *)body.p + body.n };
+    if (!jsonin_accept(&in, '{')) return false;
+    if (jsonin_accept(&in, '}')) return true;
+    return jsonin_accept_word(&in, STR("\"request\"")) || jsonin_accept_word(&in, STR("\"taken\""));
+}
+
 bool rpc_take_body_as_job_file(struct rpc_request *q)
 {
     const struct tfield *argument = deploy_argument(q);
     if (!argument || q->form != RPC_V1 || !q->body.n) return false;
-
-    struct jsonin in = { .p = (const uint8_t *)q->body.p, .end = (const uint8_t *)q->body.p + q->body.n };
-    if (jsonin_accept(&in, '{') && (jsonin_accept(&in, '}') || jsonin_accept_word(&in, STR("\"request\"")) ||
-                                    jsonin_accept_word(&in, STR("\"taken\""))))
-        return false;
+    if (looks_like_arguments(q->body)) return false;
 
     struct api_deploy_request *request = ARENA_NEW(&q->arena, struct api_deploy_request);
     request->file = q->body;
