@@ -118,6 +118,19 @@ struct pending_change {
     struct rpc_call *call;
 };
 
+/* An earlier attempt may have made the first step before a failover. */
+static bool replacement_has_begun(const struct api_replica_group *g, const struct reconfigure_goal *goal)
+{
+    /* Either it has vacated the old replica's place, */
+    const struct api_replica *old = replica_with_id(g, goal->remove);
+    if (!old || !old->voter) return g->vacancies > 0;
+
+    /* or it has made the new one the latest voter of a group of even size. */
+    const struct api_replica *added = replica_with_id(g, goal->add);
+    if (!added || !added->voter) return false;
+    return g->places % 2 == 0 && added - g->replicas == g->places - 1;
+}
+
 /* Turns the names in the request into ids. */
 static int read_goal(const struct api_replica_group *g, const struct rpc_request *q, struct reconfigure_goal *ret,
                      struct buf *why)
@@ -145,13 +158,7 @@ static int read_goal(const struct api_replica_group *g, const struct rpc_request
         return ERR_INVALID;
     }
 
-    /* An earlier attempt may have made the first step before a failover: it has vacated the old replica's place, or
-     * made the new one the latest voter of a group of even size. */
-    const struct api_replica *old = replica_with_id(g, ret->remove), *new = replica_with_id(g, ret->add);
-    if (old && old->voter)
-        ret->begun = new &&new->voter && g->places % 2 == 0 && new - g->replicas == g->places - 1;
-    else
-        ret->begun = g->vacancies > 0;
+    ret->begun = replacement_has_begun(g, ret);
     return 0;
 }
 

@@ -68,7 +68,8 @@ static void on_write_due(uv_timer_t *t)
              promised, buf_cstr(&b->log_name));
 
     bool current = strcmp(buf_cstr(&data), buf_cstr(&b->stored)) == 0;
-    if (b->disabled || !may_lead(b) || (current && (b->in_group || promised > b->promised_before)))
+    bool is_final = b->in_group || promised > b->promised_before;
+    if (b->disabled || !may_lead(b) || (current && is_final))
         uv_timer_stop(t);
     else if (!current)
         (void)datanode_write(b->node, str_c(buf_cstr(&data)), on_written, b);

@@ -264,8 +264,11 @@ bool leadership_confirmed(const struct leadership *l, uint64_t now_ms, uint64_t 
 
 bool leadership_reaches(const struct leadership *l, const struct contact *p, uint64_t now_ms)
 {
-    bool heard = contact_is_reached(&l->contacts, p) && now_ms < p->echo_ms + p->last.patience_ms;
-    return p->member && (heard || (!l->fast && contact_responds(p, now_ms)));
+    if (!p->member) return false;
+    if (contact_is_reached(&l->contacts, p) && now_ms < p->echo_ms + p->last.patience_ms) return true;
+
+    /* Without fast failover a member may send no heartbeats, so its other responses count. */
+    return !l->fast && contact_responds(p, now_ms);
 }
 
 unsigned leadership_reachable(const struct leadership *l, uint64_t now_ms)
@@ -308,22 +311,38 @@ static uint64_t next_streak(const struct leadership *l)
     return latest->last.streak < STREAK_MAX ? latest->last.streak + 1 : STREAK_MAX;
 }
 
+static bool is_eligible(const struct leadership *l, bool worse_for_mesos)
+{
+    /* Without fast failover, ZooKeeper alone chooses. */
+    if (!l->fast) return true;
+
+    /* A leader needs the votes of a quorum, its own among them. */
+    if (!l->facts.votes || !quorum_agrees(l, is_present, 0)) return false;
+
+    /* It gives way to a candidate that would serve better, or sooner. */
+    return !worse_for_mesos && !lags_behind_candidate(l);
+}
+
+/* A leader may outlive its candidate, so being first in ZooKeeper is not enough (compare Raft's pre-vote). */
+static bool is_vacant(const struct leadership *l)
+{
+    if (l->facts.pinned_by_other) return false;
+    if (l->fast) return quorum_agrees(l, sees_no_leader, 0);
+    return !member_saying(l, HEARTBEAT_SEES_LEADER);
+}
+
 /* Stands for election while it could lead, clears the way when all candidates before it are gone, and takes over. */
 static void step_standby(struct leadership *l)
 {
     const struct leadership_facts *f = &l->facts;
-    bool worse = is_worse_for_mesos(l, MESOS_WITHDRAW_MS);
-    bool eligible = !l->fast || (f->votes && quorum_agrees(l, is_present, 0) && !worse && !lags_behind_candidate(l));
+    bool eligible = is_eligible(l, is_worse_for_mesos(l, MESOS_WITHDRAW_MS));
     if (!eligible || l->state == LEADERSHIP_FOLLOWING) {
         l->state = eligible && f->quorum_safe ? LEADERSHIP_CANDIDATE : LEADERSHIP_FOLLOWING;
         l->since.unsafe = 0;
         return;
     }
 
-    /* A leader may outlive its candidate, so being first in ZooKeeper is not enough (compare Raft's pre-vote). */
-    bool vacant = l->fast ? quorum_agrees(l, sees_no_leader, 0) : !member_saying(l, HEARTBEAT_SEES_LEADER);
-    vacant = vacant && !f->pinned_by_other;
-
+    bool vacant = is_vacant(l);
     l->out.evict = l->fast && vacant && f->n_ahead;
     for (unsigned i = 0; i < f->n_ahead; i++)
         l->out.evict &= quorum_agrees(l, suspects, f->ahead[i]) || lacks_zookeeper(l, f->ahead[i]);
@@ -355,11 +374,19 @@ static uint64_t failed_candidates_ballot(struct leadership *l, bool leased)
     return held_for(l, &l->since.outbid, failed, FAILED_CANDIDATE_MS) && leased ? ballot : 0;
 }
 
+/* Whether the loss of the ZooKeeper session ends this leadership. */
+static bool needs_session(const struct leadership *l)
+{
+    if (l->c.alone) return false;
+
+    /* A lease can take the place of the session only after the takeover, and only without a pin. */
+    return !l->fast || l->out.pin || !is_leading(l);
+}
+
 /* Stops the process if it has lost the leadership, or if another scheduler would serve better. */
 static void check_tenure(struct leadership *l)
 {
     const struct leadership_facts *f = &l->facts;
-    bool needs_session = !l->c.alone && (!l->fast || l->out.pin || !is_leading(l));
     bool unconfirmed =
         f->ballot && !has_authority(l, l->now_ms) && l->now_ms >= l->lease.confirmed_ms + CONTACT_SILENCE_MS;
     uint64_t limit_ms =
@@ -369,7 +396,7 @@ static void check_tenure(struct leadership *l)
 
     if (f->deleted)
         leadership_stop(l, 0, "our candidate node was deleted");
-    else if (needs_session && !f->elected)
+    else if (needs_session(l) && !f->elected)
         leadership_stop(l, 0, "the ZooKeeper session was lost");
     else if (unconfirmed && is_leading(l) && higher_promise(l))
         leadership_stop(l, 0, "another scheduler has taken over");
@@ -385,13 +412,21 @@ static void check_tenure(struct leadership *l)
         leadership_stop(l, 0, "max_leading_duration has passed");
 }
 
+static bool wants_pin(const struct leadership *l, bool leased)
+{
+    if (!l->c.heartbeats) return false;
+    if (!l->fast) return true;
+
+    /* After the last member without heartbeats has left, the pin stays until a lease replaces it. */
+    return l->out.pin && !leased;
+}
+
 static void step_leader(struct leadership *l)
 {
     const struct leadership_facts *f = &l->facts;
     bool leased = l->fast && l->now_ms < l->lease.until_ms;
 
-    /* After the last member without heartbeats has left, the pin stays until a lease replaces it. */
-    l->out.pin = l->c.heartbeats && (!l->fast || (l->out.pin && !leased));
+    l->out.pin = wants_pin(l, leased);
     /* After a lost session the leader's new candidate is at the end of the line. The others line up again behind it. */
     l->out.evict = leased && f->n_ahead;
     l->out.raise_above = failed_candidates_ballot(l, leased);
@@ -422,6 +457,15 @@ static void advance_clock(struct leadership *l, uint64_t now_ms)
     contacts_advance(&l->contacts, now_ms);
 }
 
+static bool allows_fast_failover(const struct leadership *l)
+{
+    if (!l->c.heartbeats || l->c.quorum <= 1) return false;
+
+    /* Every scheduler must send heartbeats, as far as this one or any member that it reaches knows. */
+    if (l->facts.foreign || (l->own.flags & HEARTBEAT_MIXED)) return false;
+    return !member_saying(l, HEARTBEAT_MIXED);
+}
+
 void leadership_step(struct leadership *l, const struct leadership_facts *facts, uint64_t now_ms)
 {
     advance_clock(l, now_ms);
@@ -434,8 +478,7 @@ void leadership_step(struct leadership *l, const struct leadership_facts *facts,
     if (facts->epoch != l->facts.epoch) lease_reconfigure(&l->lease);
     l->facts = *facts;
     describe_self(l);
-    l->fast = l->c.heartbeats && l->c.quorum > 1 && !facts->foreign && !(l->own.flags & HEARTBEAT_MIXED) &&
-              !member_saying(l, HEARTBEAT_MIXED);
+    l->fast = allows_fast_failover(l);
     if (l->c.heartbeats) lease_step(&l->lease, &l->contacts, &l->own, l->c.quorum);
 
     if ((l->own.flags & HEARTBEAT_LACKS_MESOS) || member_saying(l, HEARTBEAT_LACKS_MESOS))

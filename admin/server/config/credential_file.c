@@ -79,6 +79,19 @@ static void warn_about(const struct properties *r, struct str key, const char *w
     log_settings_warning(arena_strf(r->arena, "%s:%u: %s %s", r->path, r->line, key.p, what).p);
 }
 
+/* NULL for a key that is not ours. */
+static struct str *setting_of(struct settings *s, struct str key)
+{
+    if (str_eq(key, STR(PRINCIPAL))) return &s->principal;
+    if (str_eq(key, STR(SECRET))) return &s->secret;
+    return NULL;
+}
+
+static bool is_quoted(struct str value)
+{
+    return value.n > 1 && strchr("\"'", *value.p) && value.p[value.n - 1] == *value.p;
+}
+
 static void read_property(struct properties *r, struct settings *s)
 {
     struct str key = read_token(r, SPACES "=:\n");
@@ -88,11 +101,11 @@ static void read_property(struct properties *r, struct settings *s)
     r->dropped_backslash = false;
     struct str value = read_token(r, "\n");
 
-    struct str *to = str_eq(key, STR(PRINCIPAL)) ? &s->principal : str_eq(key, STR(SECRET)) ? &s->secret : NULL;
+    struct str *to = setting_of(s, key);
     if (!to || r->problem) return;
     if (to->p) warn_about(r, key, "is repeated; the last value is used");
     if (r->dropped_backslash) warn_about(r, key, "has a backslash that is dropped; double it to keep it");
-    if (strstr(value.p, " #") || (value.n > 1 && strchr("\"'", *value.p) && value.p[value.n - 1] == *value.p))
+    if (strstr(value.p, " #") || is_quoted(value))
         warn_about(r, key, "has quotes or a comment, which are part of the value in a properties file");
     *to = value;
 }
