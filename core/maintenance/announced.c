@@ -30,25 +30,20 @@ static void move_task(struct sched *s, const struct task *t, int64_t left_ms)
     if (left_ms <= 0) sla_ask(s, &(struct sla_question){ .task = t, .surge = q.surge, .stop = q.stop });
 }
 
-static bool has_capacity(const struct step *st)
-{
-    return st->n_changes < LIMIT_STEP_CHANGED_TASKS && st->sla_looks < LIMIT_STEP_SLA_LOOKS && !step_full(st);
-}
-
 /* What the gate denies, or a step cannot do, is left for the next inverse offer. Hosts and tasks are taken from a
  * random position on, so that those that have to wait do not starve the rest. */
 void maintenance_announced(struct sched *s, const struct sched_event *ev)
 {
     enum { QUESTION_COST = 10 };
     uint64_t first = rng_below(&s->rng, UINT32_MAX);
-    for (uint32_t i = 0; i < ev->inverse_offers.n && has_capacity(&s->step); i++) {
+    for (uint32_t i = 0; i < ev->inverse_offers.n && step_has_capacity(&s->step); i++) {
         const struct inverse_offer *o = &ev->inverse_offers.v[(first + i) % ev->inverse_offers.n];
         int64_t left_ms = o->unavailable_from_ms - s->wall_ms;
         if (!o->hostname.p || left_ms >= s->config.unavailability_threshold) continue;
 
         uint32_t active = store_host_active(s->store, o->hostname);
         struct task_list l = store_host_current_tasks(s->store, o->hostname, active, &s->step.scratch);
-        for (uint32_t k = 0; k < l.n && has_capacity(&s->step); k++) {
+        for (uint32_t k = 0; k < l.n && step_has_capacity(&s->step); k++) {
             const struct task *t = l.v[(first + k) % l.n];
             s->step.sla_looks += QUESTION_COST;
             /* The instance of a job with one per agent has nowhere to go, and serves until the end. */

@@ -416,12 +416,6 @@ static bool begin_next_host(struct sched *s)
     return true;
 }
 
-static bool step_has_room(const struct step *st, uint32_t looks)
-{
-    return looks < LIMIT_STEP_AGENT_VISITS && !step_full(st) && st->n_changes < LIMIT_STEP_CHANGED_TASKS &&
-           st->sla_looks < LIMIT_STEP_SLA_LOOKS;
-}
-
 static void on_work(struct sched *s, struct sched_timer *t)
 {
     struct per_agent *p = s->per_agent;
@@ -429,7 +423,7 @@ static void on_work(struct sched *s, struct sched_timer *t)
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_work);
     if (!refresh_followers(s)) return;
 
-    for (uint32_t looks = 0; step_has_room(&s->step, looks); looks++) {
+    for (uint32_t looks = 0; looks < LIMIT_STEP_AGENT_VISITS && step_has_capacity(&s->step); looks++) {
         if (!p->next_job && !begin_next_host(s)) {
             if (!p->has_outdated) sched_timer_cancel(s, t);
             return;

@@ -80,6 +80,11 @@ bool step_full(const struct step *st)
     return st->bytes >= LIMIT_STEP_BYTES;
 }
 
+bool step_has_capacity(const struct step *st)
+{
+    return !step_full(st) && st->n_changes < LIMIT_STEP_CHANGED_TASKS && st->sla_looks < LIMIT_STEP_SLA_LOOKS;
+}
+
 uint32_t step_room(const struct step *st, size_t task_bytes)
 {
     if (step_full(st)) return 0;

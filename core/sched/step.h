@@ -33,6 +33,8 @@ void step_end(struct step *st);
 /* The operations are as large as those of one step should be. Whatever else has to be done belongs into the next one.
  */
 bool step_full(const struct step *st);
+/* Whether the step may still ask the SLA gate and change tasks: it is not full, and within its limits for both. */
+bool step_has_capacity(const struct step *st);
 /* How many more tasks of that size fit into the step; at least 1 if it has changed none. */
 uint32_t step_room(const struct step *st, size_t task_bytes);
 

@@ -276,9 +276,7 @@ static void work_on(struct sched *s, struct active_update *a)
 static void on_work(struct sched *s, struct sched_timer *t)
 {
     struct updates *us = s->updates;
-    for (int i = 0; us->queue && i < LIMIT_STEP_UPDATE_LOOKS; i++) {
-        if (step_full(&s->step) || s->step.n_changes >= LIMIT_STEP_CHANGED_TASKS) break;
-        if (s->step.sla_looks >= LIMIT_STEP_SLA_LOOKS) break;
+    for (int i = 0; us->queue && i < LIMIT_STEP_UPDATE_LOOKS && step_has_capacity(&s->step); i++) {
         struct active_update *a = us->queue;
         dequeue(us, a);
         work_on(s, a);
