@@ -99,8 +99,3 @@ void offer_table_rescind(struct offer_table *t, struct str id)
     /* uthash iterates in order of insertion, so the head is the oldest. */
     if (HASH_COUNT(t->bans) > LIMIT_DRIVER_RESCINDS) drop_ban(t, t->bans);
 }
-
-size_t offer_table_count(const struct offer_table *t)
-{
-    return HASH_COUNT(t->offers);
-}

@@ -26,6 +26,5 @@ bool offer_table_remove(struct offer_table *t, struct str id);
 /* Removes the offer. If it is unknown, offer_table_add() will refuse it. The table remembers the last
  * LIMIT_DRIVER_RESCINDS such ids. */
 void offer_table_rescind(struct offer_table *t, struct str id);
-size_t offer_table_count(const struct offer_table *t);
 
 #endif

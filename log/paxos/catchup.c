@@ -179,10 +179,3 @@ uint64_t catchup_deadline(const struct catchup *c)
     if (c->state == CATCHUP_STOPPED) return UINT64_MAX;
     return is_filling(c) ? filler_deadline(&c->filler) : c->due_ms;
 }
-
-uint64_t catchup_lag(const struct catchup *c)
-{
-    uint64_t end = c->local->end > c->end ? c->local->end : c->end;
-    uint64_t first = replica_next_missing(c->local, 0, end);
-    return first == UINT64_MAX ? 0 : end + 1 - first;
-}

@@ -58,7 +58,5 @@ void catchup_advance(struct catchup *c, uint64_t now_ms, struct coordinator_outp
 void catchup_hear_writer(struct catchup *c, uint64_t decided, uint64_t now_ms);
 /* See coordinator_deadline(). */
 uint64_t catchup_deadline(const struct catchup *c);
-/* How many positions the own replica lags behind the highest one reported. */
-uint64_t catchup_lag(const struct catchup *c);
 
 #endif

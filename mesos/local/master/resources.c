@@ -329,11 +329,6 @@ bool res_contains(const struct res *a, const struct res *b)
     return true;
 }
 
-bool res_eq(const struct res *a, const struct res *b)
-{
-    return res_contains(a, b) && res_contains(b, a);
-}
-
 struct res res_copy(const struct res *a)
 {
     struct res r = { a->n ? xmalloc(a->n * sizeof(*r.v)) : NULL, a->n };

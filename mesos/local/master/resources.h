@@ -57,7 +57,6 @@ void res_add(struct res *a, const struct res *b);
 /* Subtracts b from a. Ignores what is only in b. */
 void res_sub(struct res *a, const struct res *b);
 bool res_contains(const struct res *a, const struct res *b);
-bool res_eq(const struct res *a, const struct res *b);
 struct res res_copy(const struct res *a);
 void res_release(struct res *r);
 /* Sorts the items into the order of `like`. */

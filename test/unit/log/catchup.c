@@ -96,6 +96,14 @@ static void rig_init(struct rig *g)
     assert_int_equal(g->sent->kind, MESSAGE_RECOVER_REQUEST);
 }
 
+/* How many positions the own replica lags behind the highest one reported. */
+static uint64_t catchup_lag(const struct catchup *c)
+{
+    uint64_t end = c->local->end > c->end ? c->local->end : c->end;
+    uint64_t first = replica_next_missing(c->local, 0, end);
+    return first == UINT64_MAX ? 0 : end + 1 - first;
+}
+
 static void rig_release(struct rig *g)
 {
     free(g->sent);
