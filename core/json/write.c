@@ -32,6 +32,93 @@ void json_add_number(struct buf *out, double value)
     }
 }
 
+void json_add_int_field(struct buf *out, const char *name, int64_t value)
+{
+    json_add_name(out, str_c(name));
+    buf_add_decimal(out, value);
+}
+
+void json_add_bool_field(struct buf *out, const char *name, bool value)
+{
+    json_add_name(out, str_c(name));
+    buf_adds(out, value ? "true" : "false");
+}
+
+void json_add_base64_field(struct buf *out, const char *name, struct str bytes)
+{
+    json_add_name(out, str_c(name));
+    buf_addc(out, '"');
+    text_base64(out, bytes, true);
+    buf_addc(out, '"');
+}
+
+void json_add_raw_field(struct buf *out, const char *name, const char *fmt, ...)
+{
+    json_add_name(out, str_c(name));
+    va_list ap;
+    va_start(ap, fmt);
+    buf_vaddf(out, fmt, ap);
+    va_end(ap);
+}
+
+void json_add_string_element(struct buf *out, struct str value)
+{
+    json_add_separator(out);
+    text_json_string(out, value, false);
+}
+
+void json_add_int_element(struct buf *out, int64_t value)
+{
+    json_add_separator(out);
+    buf_add_decimal(out, value);
+}
+
+/* ---- objects and arrays ---- */
+
+void json_begin_object(struct buf *out)
+{
+    buf_addc(out, '{');
+}
+
+void json_begin_object_field(struct buf *out, const char *name)
+{
+    json_add_name(out, str_c(name));
+    buf_addc(out, '{');
+}
+
+void json_begin_object_element(struct buf *out)
+{
+    json_add_separator(out);
+    buf_addc(out, '{');
+}
+
+void json_end_object(struct buf *out)
+{
+    buf_addc(out, '}');
+}
+
+void json_end_objects(struct buf *out, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) json_end_object(out);
+}
+
+void json_begin_array_field(struct buf *out, const char *name)
+{
+    json_add_name(out, str_c(name));
+    buf_addc(out, '[');
+}
+
+void json_begin_array_element(struct buf *out)
+{
+    json_add_separator(out);
+    buf_addc(out, '[');
+}
+
+void json_end_array(struct buf *out)
+{
+    buf_addc(out, ']');
+}
+
 /* ---- layouts ---- */
 
 static void new_line(struct buf *out, unsigned indent)

@@ -1,5 +1,6 @@
-/* The JSON reader for files: comments, trailing commas, repeated keys, and the places of errors. */
+/* The JSON reader for files: comments, trailing commas, repeated keys, and the places of errors. Also the writer. */
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -87,6 +88,35 @@ static void test_a_full_arena_is_an_error(void **state)
     }
 }
 
+static void test_the_writer_puts_commas_only_between_values(void **state)
+{
+    (void)state;
+    struct buf out = { 0 };
+    json_begin_object(&out);
+    json_add_string_field(&out, "text", STR("\"{"));
+    json_add_int_field(&out, "least", INT64_MIN);
+    json_begin_array_field(&out, "list");
+    json_add_int_element(&out, 1);
+    json_add_string_element(&out, STR(","));
+    json_begin_array_element(&out);
+    json_end_array(&out);
+    json_begin_object_element(&out);
+    json_end_object(&out);
+    json_end_array(&out);
+    json_begin_object_field(&out, "inner");
+    json_add_bool_field(&out, "no", false);
+    json_add_base64_field(&out, "bytes", STR("a"));
+    json_add_raw_field(&out, "ratio", "%.2f", 0.5);
+    json_end_objects(&out, 2);
+
+    buf_addc(&out, '\n');
+    json_begin_object(&out);
+    json_end_object(&out);
+    assert_string_equal(buf_cstr(&out), "{\"text\":\"\\\"{\",\"least\":-9223372036854775808,\"list\":[1,\",\",[],{}],"
+                                        "\"inner\":{\"no\":false,\"bytes\":\"YQ==\",\"ratio\":0.50}}\n{}");
+    buf_release(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +125,7 @@ int main(void)
         cmocka_unit_test(test_a_cursor_finds_each_place_from_any_other),
         cmocka_unit_test(test_repeated_keys_are_found_at_any_depth),
         cmocka_unit_test(test_a_full_arena_is_an_error),
+        cmocka_unit_test(test_the_writer_puts_commas_only_between_values),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     arena_release(&arena);
