@@ -2,6 +2,7 @@
  * member of a group cannot add an entry without a quorum, so it only loses truncated records and free pages. */
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
+#include "core/json/write.h"
 #include "log/entry/snapshot.h"
 
 #include <errno.h>
@@ -110,9 +111,12 @@ enum logtool_status logtool_compact(struct logtool *t)
     arena_release(&arena);
     if (err) return LOGTOOL_FAILED;
 
-    buf_addf(&t->line,
-             "{\"summary\":\"compacted\",\"snapshot\":%s,\"bytes_before\":%" PRIu64 ",\"bytes_after\":%" PRIu64 "}",
-             snapshot ? "true" : "false", before, storage_data_bytes(t->storage));
+    json_begin_object(&t->line);
+    json_add_string_field(&t->line, "summary", STR("compacted"));
+    json_add_bool_field(&t->line, "snapshot", snapshot);
+    json_add_int_field(&t->line, "bytes_before", (int64_t)before);
+    json_add_int_field(&t->line, "bytes_after", (int64_t)storage_data_bytes(t->storage));
+    json_end_object(&t->line);
     logtool_print(t);
     return t->status;
 }

@@ -1,8 +1,8 @@
 #include "admin/api/agents/agent_calls.h"
 
 #include "admin/api/agents/json.h"
-#include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 #include "net/recordio.h"
 
 /* The value at a path of field names, or NULL. */
@@ -79,57 +79,119 @@ int agent_find_container(struct str response, struct str framework_id, struct st
 
 /* ---- requests ---- */
 
+/* Leaves two objects open: the call, and the field with its arguments. */
+static void begin_call(struct buf *out, const char *type, const char *field)
+{
+    json_begin_object(out);
+    json_add_string_field(out, "type", str_c(type));
+    json_begin_object_field(out, field);
+}
+
+static void end_call(struct buf *out)
+{
+    json_end_objects(out, 2);
+}
+
 static void add_tty_info(struct buf *out, struct window_size size)
 {
-    buf_addf(out, "\"tty_info\":{\"window_size\":{\"rows\":%u,\"columns\":%u}}", size.rows, size.columns);
+    json_begin_object_field(out, "tty_info");
+    json_begin_object_field(out, "window_size");
+    json_add_int_field(out, "rows", size.rows);
+    json_add_int_field(out, "columns", size.columns);
+    json_end_objects(out, 2);
+}
+
+struct str agent_nested_id(const char *name, const char *parent, struct arena *a)
+{
+    struct buf id = { 0 };
+    json_begin_object(&id);
+    json_add_string_field(&id, "value", str_c(name));
+    json_add_raw_field(&id, "parent", "%s", parent);
+    json_end_object(&id);
+
+    struct str kept = arena_str(a, str_c(buf_cstr(&id)));
+    buf_release(&id);
+    return kept;
+}
+
+void agent_write_get_tasks(struct buf *out)
+{
+    json_begin_object(out);
+    json_add_string_field(out, "type", STR("GET_TASKS"));
+    json_end_object(out);
 }
 
 void agent_write_launch(struct buf *out, const char *container, struct str script, struct str user,
                         struct window_size terminal)
 {
-    buf_addf(out,
-             "{\"type\":\"LAUNCH_NESTED_CONTAINER_SESSION\",\"launch_nested_container_session\":{\"container_id\":%s,"
-             "\"command\":{\"shell\":true,\"value\":",
-             container);
-    text_json_string(out, script, false);
-    if (user.p) {
-        buf_adds(out, ",\"user\":");
-        text_json_string(out, user, false);
-    }
-    buf_addc(out, '}');
+    begin_call(out, "LAUNCH_NESTED_CONTAINER_SESSION", "launch_nested_container_session");
+    json_add_raw_field(out, "container_id", "%s", container);
+
+    json_begin_object_field(out, "command");
+    json_add_bool_field(out, "shell", true);
+    json_add_string_field(out, "value", script);
+    if (user.p) json_add_string_field(out, "user", user);
+    json_end_object(out);
+
     if (terminal.rows) {
-        buf_adds(out, ",\"container\":{\"type\":\"MESOS\",");
+        json_begin_object_field(out, "container");
+        json_add_string_field(out, "type", STR("MESOS"));
         add_tty_info(out, terminal);
-        buf_addc(out, '}');
+        json_end_object(out);
     }
-    buf_adds(out, "}}");
+    end_call(out);
 }
 
 void agent_write_call(struct buf *out, const char *type, const char *field, const char *container)
 {
-    buf_addf(out, "{\"type\":\"%s\",\"%s\":{\"container_id\":%s}}", type, field, container);
+    begin_call(out, type, field);
+    json_add_raw_field(out, "container_id", "%s", container);
+    end_call(out);
 }
 
-#define INPUT_CALL "{\"type\":\"ATTACH_CONTAINER_INPUT\",\"attach_container_input\":{"
-#define PROCESS_IO INPUT_CALL "\"type\":\"PROCESS_IO\",\"process_io\":{"
+static void begin_input(struct buf *record, const char *type)
+{
+    begin_call(record, "ATTACH_CONTAINER_INPUT", "attach_container_input");
+    json_add_string_field(record, "type", str_c(type));
+}
+
+/* Leaves the object `field` open. */
+static void begin_process_io(struct buf *record, const char *type, const char *field)
+{
+    begin_input(record, "PROCESS_IO");
+    json_begin_object_field(record, "process_io");
+    json_add_string_field(record, "type", str_c(type));
+    json_begin_object_field(record, field);
+}
+
+static void end_process_io(struct buf *record)
+{
+    json_end_objects(record, 2);
+    end_call(record);
+}
 
 static void add_stdin(struct buf *out, struct buf *record, struct str data)
 {
-    buf_adds(record, PROCESS_IO "\"type\":\"DATA\",\"data\":{\"type\":\"STDIN\",\"data\":\"");
-    text_base64(record, data, true);
-    buf_adds(record, "\"}}}}");
+    begin_process_io(record, "DATA", "data");
+    json_add_string_field(record, "type", STR("STDIN"));
+    json_add_base64_field(record, "data", data);
+    end_process_io(record);
     recordio_add(out, record);
 }
 
 void agent_write_input(struct buf *out, const char *container, struct window_size resize, struct str data, bool eof)
 {
     struct buf record = { 0 };
-    buf_addf(&record, INPUT_CALL "\"type\":\"CONTAINER_ID\",\"container_id\":%s}}", container);
+    begin_input(&record, "CONTAINER_ID");
+    json_add_raw_field(&record, "container_id", "%s", container);
+    end_call(&record);
     recordio_add(out, &record);
+
     if (resize.rows) {
-        buf_adds(&record, PROCESS_IO "\"type\":\"CONTROL\",\"control\":{\"type\":\"TTY_INFO\",");
+        begin_process_io(&record, "CONTROL", "control");
+        json_add_string_field(&record, "type", STR("TTY_INFO"));
         add_tty_info(&record, resize);
-        buf_adds(&record, "}}}}");
+        end_process_io(&record);
         recordio_add(out, &record);
     }
     if (data.n) add_stdin(out, &record, data);
@@ -147,9 +209,10 @@ int agent_convert_output(struct str record, struct buf *out)
     struct str data = string_of(FIELD_AT(io, "data", "data"));
     if (data.n) {
         bool is_stderr = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDERR"));
-        buf_adds(out, is_stderr ? "{\"stderr\":" : "{\"stdout\":");
-        text_json_string(out, data, false);
-        buf_adds(out, "}\n");
+        json_begin_object(out);
+        json_add_string_field(out, is_stderr ? "stderr" : "stdout", data);
+        json_end_object(out);
+        buf_addc(out, '\n');
     }
     int err = io ? 0 : ERR_MALFORMED;
     arena_release(&a);

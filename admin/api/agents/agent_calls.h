@@ -2,6 +2,7 @@
 #ifndef AURORA_ADMIN_API_AGENTS_AGENT_CALLS_H
 #define AURORA_ADMIN_API_AGENTS_AGENT_CALLS_H
 
+#include "core/base/arena.h"
 #include "core/base/buf.h"
 
 struct window_size {
@@ -10,6 +11,9 @@ struct window_size {
 
 /* `container` is a ContainerID as JSON in all functions. */
 
+/* The ContainerID of a container inside `parent`, which is a ContainerID too. */
+struct str agent_nested_id(const char *name, const char *parent, struct arena *a);
+void agent_write_get_tasks(struct buf *out);
 /* Appends the ContainerID of a running task from the response to GET_TASKS, or to the master's /tasks. ERR_NOT_FOUND,
  * ERR_MALFORMED, ... */
 int agent_find_container(struct str response, struct str framework_id, struct str task_id, struct buf *out);

@@ -3,8 +3,8 @@
 #include "admin/api/agents/sandbox.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
-#include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/json/write.h"
 #include "core/store/store.h"
 #include "core/launch/script.h"
 #include "net/recordio.h"
@@ -63,10 +63,17 @@ static void end_session(struct session *s, const char *outcome, const char *deta
     reaper_dismiss(s);
 }
 
+/* Ends the object that `line` has begun, and sends it. */
+static void write_line(struct session *s, struct buf *line)
+{
+    json_end_object(line);
+    buf_addc(line, '\n');
+    http_stream_write(s->request, line);
+}
+
 static void write_last_line(struct session *s, struct buf *line)
 {
-    buf_adds(line, "}\n");
-    http_stream_write(s->request, line);
+    write_line(s, line);
     http_stream_end(s->request);
 }
 
@@ -75,8 +82,8 @@ void fail_session(struct session *s, int status, const char *why)
     if (!s->request) return;
     if (s->has_launched) {
         struct buf line = { 0 };
-        buf_adds(&line, "{\"error\":");
-        text_json_string(&line, str_c(why), false);
+        json_begin_object(&line);
+        json_add_string_field(&line, "error", str_c(why));
         write_last_line(s, &line);
     } else {
         sandbox_refuse(s->request, status, why);
@@ -106,7 +113,8 @@ static void report_exit(struct session *s)
     const char *kind = exited ? "exit" : "signal";
     int number = exited ? WEXITSTATUS(s->wait_status) : WTERMSIG(s->wait_status);
     struct buf line = { 0 };
-    buf_addf(&line, "{\"%s\":%d", kind, number);
+    json_begin_object(&line);
+    json_add_int_field(&line, kind, number);
     write_last_line(s, &line);
     end_session(s, "ENDED", arena_strf(&s->arena, "%s %d", kind, number).p);
 }
@@ -142,9 +150,10 @@ static void on_launched(struct session *s)
     s->heartbeat_ms = uv_now(s->e->c.loop);
     if (s->request) {
         struct buf line = { 0 };
-        buf_addf(&line, "{\"session\":\"%s\"}\n", s->id);
+        json_begin_object(&line);
+        json_add_string_field(&line, "session", str_c(s->id));
         http_stream_begin(s->request, 200, "application/x-ndjson", headers, sizeof(headers) / sizeof(*headers));
-        http_stream_write(s->request, &line);
+        write_line(s, &line);
         http_allow_pause(s->request, CLIENT_PAUSE_MS);
     }
 
@@ -279,7 +288,7 @@ static void start_in_container(struct session *s, struct str tasks)
         return;
     }
 
-    buf_addf(&s->container, "{\"value\":\"%s\",\"parent\":%s}", s->name, s->parent);
+    buf_add_str(&s->container, agent_nested_id(s->name, s->parent, &s->arena));
     s->q.script = script_with_mark(s->q.script, s->name, &s->arena);
 
     /* Docker does not kill a command whose connection is lost, so the reaper must be there before it. */
@@ -337,7 +346,7 @@ static void on_agents(void *session)
     } else if (s->request) {
         s->ip = arena_str(&s->arena, agent->ip).p;
         s->port = agent->port;
-        buf_adds(&s->calls[CALL_FIND].body, "{\"type\":\"GET_TASKS\"}");
+        agent_write_get_tasks(&s->calls[CALL_FIND].body);
         call_agent(s, CALL_FIND, on_tasks_of_agent, NULL);
     }
 }
@@ -374,8 +383,9 @@ static void send_heartbeat(struct session *s, uint64_t now)
     /* A client that lags has enough to read. */
     if (s->flow.client_lags) return;
     struct buf line = { 0 };
-    buf_adds(&line, "{\"alive\":true}\n");
-    http_stream_write(s->request, &line);
+    json_begin_object(&line);
+    json_add_bool_field(&line, "alive", true);
+    write_line(s, &line);
 }
 
 static void watch_session(struct session *s, uint64_t now)

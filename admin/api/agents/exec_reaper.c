@@ -74,7 +74,7 @@ void reaper_launch(struct session *s)
 {
     assert(s->reaper.state == REAPER_NONE);
     s->reaper.state = REAPER_STARTING;
-    s->reaper.container = arena_strf(&s->arena, "{\"value\":\"%s-reaper\",\"parent\":%s}", s->name, s->parent).p;
+    s->reaper.container = agent_nested_id(arena_strf(&s->arena, "%s-reaper", s->name).p, s->parent, &s->arena).p;
     agent_write_launch(&s->calls[CALL_REAPER].body, s->reaper.container, script_of_reaper(s->name, &s->arena),
                        s->q.unix_user, (struct window_size){ 0 });
     call_agent(s, CALL_REAPER, on_end, on_output);

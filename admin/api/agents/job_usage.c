@@ -3,7 +3,7 @@
 #include "admin/api/agents/sandbox.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
-#include "core/base/text.h"
+#include "core/json/write.h"
 #include "net/http_client.h"
 
 #include <assert.h>
@@ -58,23 +58,32 @@ static void free_survey(struct exchange *x)
     free_if_over(u);
 }
 
+static void write_instance(const struct usage_instance *instance, struct buf *out)
+{
+    assert(instance->state == USAGE_DONE);
+    json_begin_object_element(out);
+    json_add_int_field(out, "instance", instance->number);
+    json_add_string_field(out, "task", instance->task_id);
+    json_add_string_field(out, "host", instance->host);
+    json_add_raw_field(out, "cpuRequest", "%.15g", (double)instance->request.cpus / 1000);
+    json_add_int_field(out, "ramRequestMb", instance->request.ram_mb);
+    if (instance->fields.p)
+        buf_add_str(out, instance->fields);
+    else
+        json_add_string_field(out, "error", str_c(instance->error));
+    json_end_object(out);
+}
+
 static void respond(struct survey *s)
 {
     struct buf *out = &s->x.answer.body;
-    buf_adds(out, "{\"instances\":[");
-    for (uint32_t i = 0; i < s->q.n_instances; i++) {
-        const struct usage_instance *instance = &s->q.instances[i];
-        assert(instance->state == USAGE_DONE);
-        buf_addf(out, "%s{\"instance\":%d,\"task\":", i ? "," : "", instance->number);
-        text_json_string(out, instance->task_id, false);
-        buf_adds(out, ",\"host\":");
-        text_json_string(out, instance->host, false);
-        buf_addf(out, ",\"cpuRequest\":%.15g,\"ramRequestMb\":%lld%.*s}", (double)instance->request.cpus / 1000,
-                 (long long)instance->request.ram_mb, STR_ARG(instance->fields));
-    }
-    buf_addc(out, ']');
-    if (s->q.next_instance >= 0) buf_addf(out, ",\"next\":%d", s->q.next_instance);
-    buf_addc(out, '}');
+    json_begin_object(out);
+    json_begin_array_field(out, "instances");
+    for (uint32_t i = 0; i < s->q.n_instances; i++) write_instance(&s->q.instances[i], out);
+    json_end_array(out);
+    if (s->q.next_instance >= 0) json_add_int_field(out, "next", s->q.next_instance);
+    json_end_object(out);
+
     s->x.answer.status = 200;
     exchange_send(&s->x);
 }
@@ -85,7 +94,7 @@ static void complete_agent(struct survey *s, struct str agent_id, const char *wh
     for (struct usage_instance *i = s->q.instances; i < s->q.instances + s->q.n_instances; i++) {
         if (!str_eq(i->agent_id, agent_id)) continue;
         i->state = USAGE_DONE;
-        if (!i->fields.p) i->fields = arena_strf(&s->q.arena, ",\"error\":\"%s\"", why);
+        if (!i->fields.p && !i->error) i->error = why;
     }
 }
 

@@ -14,7 +14,8 @@ struct usage_instance {
     struct usage request;
     /* internal */
     enum { USAGE_WAITING, USAGE_ASKED, USAGE_DONE } state;
-    struct str fields; /* of the JSON object, each after a comma */
+    struct str fields; /* of the JSON object, each after a comma; unset: the agent has reported none */
+    const char *error; /* why not */
 };
 
 struct usage_query {

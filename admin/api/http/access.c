@@ -1,6 +1,6 @@
 #include "admin/api/http/access.h"
 
-#include "core/base/text.h"
+#include "core/json/write.h"
 
 enum auth_verdict access_check_read(struct auth *a, struct str user, const struct route *route, struct buf *why)
 {
@@ -15,9 +15,9 @@ bool access_allows_job(struct page *p, const struct api_job_key *job)
 
     p->status = 403;
     p->content_type = TYPE_JSON;
-    buf_adds(p->out, "{\"error\":");
-    text_json_string(p->out, str_c(buf_cstr(&why)), false);
-    buf_addc(p->out, '}');
+    json_begin_object(p->out);
+    json_add_string_field(p->out, "error", str_c(buf_cstr(&why)));
+    json_end_object(p->out);
     buf_release(&why);
     return false;
 }

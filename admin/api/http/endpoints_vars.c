@@ -4,6 +4,7 @@
 #include "admin/server/process/metrics.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "core/json/write.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -138,9 +139,10 @@ static int write_graph_error(const char *what, struct str which, struct buf *out
 {
     struct buf text = { 0 };
     buf_addf(&text, "%s %.*s", what, STR_ARG(which));
-    buf_adds(out, "{\"error\":");
+    json_begin_object(out);
+    json_add_name(out, STR("error"));
     json_write_string(out, (struct str){ buf_cstr(&text), (uint32_t)text.len }, JSON_GSON);
-    buf_addc(out, '}');
+    json_end_object(out);
     buf_release(&text);
     return 500; /* as in Aurora */
 }

@@ -1,7 +1,7 @@
 #include "admin/api/http/overview_jobs.h"
 
 #include "admin/api/events/events.h"
-#include "core/base/text.h"
+#include "core/json/write.h"
 
 #include <assert.h>
 
@@ -43,23 +43,23 @@ static void append_event(struct event *e, void *out)
 static void write_failing_job(const struct failing_job *job, struct buf *out)
 {
     const struct api_job_attention *entry = job->entry;
-    buf_adds(out, "{\"role\":");
-    text_json_string(out, entry->job->role, false);
-    buf_adds(out, ",\"environment\":");
-    text_json_string(out, entry->job->environment, false);
-    buf_adds(out, ",\"name\":");
-    text_json_string(out, entry->job->name, false);
-    buf_addf(out, ",\"reasonCode\":\"%s\",\"failures\":%d,\"since\":%lld,\"instances\":[",
-             tenum_name(&api_job_reason_enum, (int32_t)entry->reason_code), entry->failures,
-             (long long)entry->since_ms);
-    for (uint32_t i = 0; i < entry->n_instances; i++) buf_addf(out, "%s%d", i ? "," : "", entry->instances[i]);
+    json_begin_object_element(out);
+    json_add_string_field(out, "role", entry->job->role);
+    json_add_string_field(out, "environment", entry->job->environment);
+    json_add_string_field(out, "name", entry->job->name);
+    json_add_string_field(out, "reasonCode", str_c(tenum_name(&api_job_reason_enum, (int32_t)entry->reason_code)));
+    json_add_int_field(out, "failures", entry->failures);
+    json_add_int_field(out, "since", entry->since_ms);
+    json_begin_array_field(out, "instances");
+    for (uint32_t i = 0; i < entry->n_instances; i++) json_add_int_element(out, entry->instances[i]);
+    json_end_array(out);
 
     struct arena a = { 0 };
     struct api_scheduled_task task;
     task_to_api(job->last, &task, &a);
-    buf_adds(out, "],\"last\":");
+    json_add_name(out, STR("last"));
     event_each(&(struct api_op){ .save_tasks = &(struct api_save_tasks){ true, 1, &task } }, 0, append_event, out);
-    buf_addc(out, '}');
+    json_end_object(out);
     arena_release(&a);
 }
 
@@ -67,11 +67,12 @@ void overview_jobs_write(const struct overview_jobs *jobs, const struct store *s
 {
     const struct api_cluster_status_result *found = jobs->search.result;
     assert(found);
-    buf_adds(out, ",\"attention\":[");
+    json_begin_array_field(out, "attention");
     for (uint32_t i = 0; i < found->n_attention && i < LIMIT_DIGEST_JOBS; i++) {
-        if (i) buf_addc(out, ',');
+        json_add_separator(out);
         (void)json_write(out, &api_job_attention_desc, &found->attention[i], JSON_PLAIN);
     }
+    json_end_array(out);
 
     /* A task may have been pruned since its job was examined. */
     struct failing_job *failing = xcalloc(found->n_attention + 1, sizeof(*failing));
@@ -81,11 +82,9 @@ void overview_jobs_write(const struct overview_jobs *jobs, const struct store *s
         n += failing[n].last != NULL;
     }
     qsort(failing, n, sizeof(*failing), latest_first);
-    buf_adds(out, "],\"failing\":[");
-    for (uint32_t i = 0; i < n && i < LIMIT_DIGEST_JOBS; i++) {
-        if (i) buf_addc(out, ',');
-        write_failing_job(&failing[i], out);
-    }
-    buf_addc(out, ']');
+
+    json_begin_array_field(out, "failing");
+    for (uint32_t i = 0; i < n && i < LIMIT_DIGEST_JOBS; i++) write_failing_job(&failing[i], out);
+    json_end_array(out);
     free(failing);
 }

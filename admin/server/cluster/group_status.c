@@ -2,13 +2,9 @@
 
 #include "admin/server/cluster/heartbeats.h"
 #include "core/base/group_features.h"
+#include "core/json/write.h"
 
 #include <inttypes.h>
-
-static const char *json_bool(bool value)
-{
-    return value ? "true" : "false";
-}
 
 bool group_status_in_contact(const struct leadership *l)
 {
@@ -19,30 +15,43 @@ const char *group_status_reachable(const struct leadership *l, const char *pid)
 {
     struct upid parsed;
     const struct contact *p = upid_parse(str_c(pid), &parsed) == 0 ? heartbeats_contact(l, &parsed) : NULL;
-    bool reached = p && leadership_reaches(l, p, heartbeats_now_ms());
-    return reached || l->fast ? json_bool(reached) : "null";
+    if (p && leadership_reaches(l, p, heartbeats_now_ms())) return "true";
+
+    /* Silence means something only if all members send heartbeats. */
+    return l->fast ? "false" : "null";
 }
 
 void group_status_write(const struct leadership *l, struct buf *out)
 {
-    buf_addf(out, ",\"reachable\":%u,\"reachesQuorum\":%s,\"fastFailover\":%s",
-             leadership_reachable(l, heartbeats_now_ms()), json_bool(group_status_in_contact(l)), json_bool(l->fast));
+    json_add_int_field(out, "reachable", leadership_reachable(l, heartbeats_now_ms()));
+    json_add_bool_field(out, "reachesQuorum", group_status_in_contact(l));
+    json_add_bool_field(out, "fastFailover", l->fast);
+}
+
+static void add_id_field(struct buf *out, const char *name, uint64_t id)
+{
+    json_add_raw_field(out, name, "\"%016" PRIx64 "\"", id);
 }
 
 void group_status_write_membership(const struct log *log, const struct peers *peers, struct buf *out)
 {
     const struct membership *m = log_membership(log);
-    buf_addf(out, ",\"replica\":\"%016" PRIx64 "\",\"log\":\"%016" PRIx64 "\",\"epoch\":%" PRIu64,
-             log_quorum_record(log)->replica, m->log, m->epoch);
-    buf_addf(out, ",\"voters\":%u,\"open\":%s,\"features\":%u", m->n, json_bool(peers && m->open),
-             peers ? peers_features(peers) : GROUP_FEATURES_OWN);
+    add_id_field(out, "replica", log_quorum_record(log)->replica);
+    add_id_field(out, "log", m->log);
+    json_add_raw_field(out, "epoch", "%" PRIu64, m->epoch);
+    json_add_int_field(out, "voters", m->n);
+    json_add_bool_field(out, "open", peers && m->open);
+    json_add_int_field(out, "features", peers ? peers_features(peers) : GROUP_FEATURES_OWN);
 }
 
 void group_status_write_voters(const struct log *log, const struct leadership *l, struct buf *out)
 {
     const struct membership *m = log_membership(log);
-    buf_addf(out, ",\"voters\":{\"places\":%u,\"quorum\":%u,\"reachable\":%u}", m->size, membership_quorum(m),
-             leadership_reachable(l, heartbeats_now_ms()));
+    json_begin_object_field(out, "voters");
+    json_add_int_field(out, "places", m->size);
+    json_add_int_field(out, "quorum", membership_quorum(m));
+    json_add_int_field(out, "reachable", leadership_reachable(l, heartbeats_now_ms()));
+    json_end_object(out);
 }
 
 void group_status_export(const struct leadership *l, struct stats *stats)
