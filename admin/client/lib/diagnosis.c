@@ -3,6 +3,7 @@
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
+#include "core/json/write.h"
 #include "core/launch/task_members.h"
 
 #include <stdio.h>
@@ -94,19 +95,18 @@ void diagnosis_add_json(struct buf *out, struct cluster *c, const struct api_job
                         const struct api_task_exit *e)
 {
     if (!status) return;
-    buf_adds(out, ",\"status\":");
+    json_add_name(out, STR("status"));
     json_write(out, &api_job_status_result_desc, status, JSON_PLAIN);
 
     const struct api_explain_result *why = explain_pending(c, status, &client.arena);
     if (why) {
-        buf_adds(out, ",\"explanation\":");
+        json_add_name(out, STR("explanation"));
         json_write(out, &api_explain_result_desc, why, JSON_PLAIN);
     }
     if (e) {
         struct buf tail = { 0 };
         output_tail(c, e->task_id, failed_sidecar(e), TAIL_LINES, &tail);
-        buf_adds(out, ",\"output\":");
-        json_write_string(out, (struct str){ buf_cstr(&tail), (uint32_t)tail.len }, JSON_PLAIN);
+        json_add_string_field(out, "output", (struct str){ buf_cstr(&tail), (uint32_t)tail.len });
         buf_release(&tail);
     }
 }

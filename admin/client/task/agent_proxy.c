@@ -3,6 +3,7 @@
 #include "admin/client/lib/outputs.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -132,9 +133,10 @@ bool proxy_print_output(bool is_stderr, struct str data)
     FILE *to = is_stderr && !client.json ? stderr : stdout;
     struct buf line = { 0 };
     if (client.json) {
-        buf_adds(&line, is_stderr ? "{\"stderr\":\"" : "{\"stdout\":\"");
-        text_base64(&line, data, true);
-        buf_adds(&line, "\"}\n");
+        json_begin_object(&line);
+        json_add_base64_field(&line, is_stderr ? "stderr" : "stdout", data);
+        json_end_object(&line);
+        buf_addc(&line, '\n');
         data = (struct str){ buf_cstr(&line), (uint32_t)line.len };
     }
     bool ok = fwrite(data.p, 1, data.n, to) == data.n && fflush(to) == 0;

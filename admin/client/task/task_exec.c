@@ -5,6 +5,7 @@
 #include "admin/client/verbs.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -151,27 +152,24 @@ static bool on_tick(void *session)
 
 static void write_request(struct str task_id, bool has_terminal, struct buf *out)
 {
-    buf_adds(out, "{\"task\":");
-    text_json_string(out, task_id, false);
-    if (o.sidecar) {
-        buf_adds(out, ",\"sidecar\":");
-        text_json_string(out, str_c(o.sidecar), false);
-    }
-    buf_adds(out, ",\"command\":[");
-    for (uint32_t i = 0; i < o.command.n; i++) {
-        if (i) buf_addc(out, ',');
-        text_json_string(out, str_c(o.command.v[i]), false);
-    }
-    buf_addc(out, ']');
+    json_begin_object(out);
+    json_add_string_field(out, "task", task_id);
+    if (o.sidecar) json_add_string_field(out, "sidecar", str_c(o.sidecar));
+
+    json_begin_array_field(out, "command");
+    for (uint32_t i = 0; i < o.command.n; i++) json_add_string_element(out, str_c(o.command.v[i]));
+    json_end_array(out);
 
     if (has_terminal) {
         struct winsize size = exec_window_size();
         const char *type = getenv("TERM");
-        buf_addf(out, ",\"terminal\":{\"rows\":%u,\"columns\":%u,\"type\":", size.ws_row, size.ws_col);
-        text_json_string(out, str_c(type && *type ? type : "xterm"), false);
-        buf_addc(out, '}');
+        json_begin_object_field(out, "terminal");
+        json_add_int_field(out, "rows", size.ws_row);
+        json_add_int_field(out, "columns", size.ws_col);
+        json_add_string_field(out, "type", str_c(type && *type ? type : "xterm"));
+        json_end_object(out);
     }
-    buf_addc(out, '}');
+    json_end_object(out);
 }
 
 static enum status run(void)

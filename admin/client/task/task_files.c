@@ -5,6 +5,7 @@
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -144,9 +145,10 @@ static enum status download_file(void)
 
     struct buf out = { 0 };
     if (client.json) {
-        buf_adds(&out, "{\"file\":");
-        json_write_string(&out, str_c(file.path), JSON_PLAIN);
-        buf_addf(&out, ",\"bytes\":%lld}", (long long)d.offset);
+        json_begin_object(&out);
+        json_add_string_field(&out, "file", str_c(file.path));
+        json_add_int_field(&out, "bytes", d.offset);
+        json_end_object(&out);
     } else {
         buf_addf(&out, "Saved %s (%s).", file.path, plural((uint64_t)d.offset, "byte"));
     }

@@ -1,7 +1,6 @@
 #include "admin/client/jobfile/aurora/evaluate.h"
 
 #include "admin/client/jobfile/aurora/schema.h"
-#include "core/base/text.h"
 #include "core/json/write.h"
 
 #include <errno.h>
@@ -32,26 +31,26 @@ static const char *find_evaluator(void)
 
 static void write_request(struct buf *out, const struct source *s, const struct texts *binds)
 {
-    buf_adds(out, "{\"source\":\"");
-    text_base64(out, s->text, true);
-    buf_addc(out, '"');
+    json_begin_object(out);
+    json_add_base64_field(out, "source", s->text);
     json_add_string_field(out, "path", str_c(s->path));
     if (s->wanted) json_add_string_field(out, "name", s->wanted->job.name);
 
-    buf_adds(out, ",\"binds\":[");
-    for (uint32_t i = 0; i < binds->n; i++) {
-        json_add_separator(out);
-        text_json_string(out, str_c(binds->v[i]), false);
-    }
+    json_begin_array_field(out, "binds");
+    for (uint32_t i = 0; i < binds->n; i++) json_add_string_element(out, str_c(binds->v[i]));
+    json_end_array(out);
 
-    buf_adds(out, "],\"schema\":[");
+    json_begin_array_field(out, "schema");
     for (const struct schema_field *f = aurora_schema; f->owner; f++) {
-        json_add_separator(out);
-        buf_addf(out, "[\"%s\",\"%s\",\"%s\",", f->owner, f->name, f->type);
-        text_json_string(out, str_c(f->otherwise), false);
-        buf_addc(out, ']');
+        json_begin_array_element(out);
+        json_add_string_element(out, str_c(f->owner));
+        json_add_string_element(out, str_c(f->name));
+        json_add_string_element(out, str_c(f->type));
+        json_add_string_element(out, str_c(f->otherwise));
+        json_end_array(out);
     }
-    buf_adds(out, "]}");
+    json_end_array(out);
+    json_end_object(out);
 }
 
 /* What the job file prints goes to standard error, because standard output is for the result of the command. */
