@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 #include "mesos/local/agent/session.h"
 #include "net/recordio.h"
 
@@ -56,24 +57,48 @@ static struct winsize window_of(const struct node *object)
 
 /* ---- the containers of tasks ---- */
 
+static void add_id_field(struct buf *out, const char *name, const char *id)
+{
+    json_begin_object_field(out, name);
+    json_add_string_field(out, "value", str_c(id));
+    json_end_object(out);
+}
+
+/* Leaves two objects open: the message, and the field with its content. */
+static void begin_message(struct buf *out, const char *type, const char *field)
+{
+    json_begin_object(out);
+    json_add_string_field(out, "type", str_c(type));
+    json_begin_object_field(out, field);
+}
+
 static void write_task(const struct run *run, struct buf *out)
 {
+    json_begin_object_element(out);
+    add_id_field(out, "task_id", task_id(run->task));
+    add_id_field(out, "framework_id", task_framework_id(run->task));
+
     const char *parent = task_parent_container_id(run->task);
-    buf_adds(out, out->data[out->len - 1] == '[' ? "{\"task_id\":{\"value\":" : ",{\"task_id\":{\"value\":");
-    text_json_string(out, str_c(task_id(run->task)), false);
-    buf_addf(out, "},\"framework_id\":{\"value\":\"%s\"},", task_framework_id(run->task));
-    buf_addf(out, "\"statuses\":[{\"container_status\":{\"container_id\":{\"value\":\"%s\"", run_container_id(run));
-    if (parent) buf_addf(out, ",\"parent\":{\"value\":\"%s\"}", parent);
-    buf_adds(out, "}}}]}");
+    json_begin_array_field(out, "statuses");
+    json_begin_object_element(out);
+    json_begin_object_field(out, "container_status");
+    json_begin_object_field(out, "container_id");
+    json_add_string_field(out, "value", str_c(run_container_id(run)));
+    if (parent) add_id_field(out, "parent", parent);
+    json_end_objects(out, 3);
+    json_end_array(out);
+    json_end_object(out);
 }
 
 static void get_tasks(struct agent_api *api, struct http_request *r)
 {
     struct buf out = { 0 };
-    buf_adds(&out, "{\"type\":\"GET_TASKS\",\"get_tasks\":{\"launched_tasks\":[");
+    begin_message(&out, "GET_TASKS", "get_tasks");
+    json_begin_array_field(&out, "launched_tasks");
     for (const struct run *run = api->runner ? runner_runs(api->runner) : NULL; run; run = run->next)
         if (run->running && run->task) write_task(run, &out);
-    buf_adds(&out, "]}}");
+    json_end_array(&out);
+    json_end_objects(&out, 2);
     http_respond_buf(r, 200, "application/json", NULL, 0, &out);
 }
 
@@ -130,9 +155,10 @@ static void on_output(bool is_stderr, struct str data, void *nested)
     struct nested *n = nested;
     if (!n->output) return;
     struct buf record = { 0 }, out = { 0 };
-    buf_addf(&record, "{\"type\":\"DATA\",\"data\":{\"type\":\"%s\",\"data\":\"", is_stderr ? "STDERR" : "STDOUT");
-    text_base64(&record, data, true);
-    buf_adds(&record, "\"}}");
+    begin_message(&record, "DATA", "data");
+    json_add_string_field(&record, "type", is_stderr ? STR("STDERR") : STR("STDOUT"));
+    json_add_base64_field(&record, "data", data);
+    json_end_objects(&record, 2);
     recordio_add(&out, &record);
     buf_release(&record);
     if (!http_stream_write(n->output, &out)) session_pause(n->session, true);
@@ -149,7 +175,9 @@ static void on_written(bool ok, void *nested)
 static void respond_status(const struct nested *n, struct http_request *r)
 {
     struct buf out = { 0 };
-    buf_addf(&out, "{\"type\":\"WAIT_CONTAINER\",\"wait_container\":{\"exit_status\":%d}}", n->status);
+    begin_message(&out, "WAIT_CONTAINER", "wait_container");
+    json_add_int_field(&out, "exit_status", n->status);
+    json_end_objects(&out, 2);
     http_respond_buf(r, 200, "application/json", NULL, 0, &out);
 }
 

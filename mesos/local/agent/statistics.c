@@ -1,7 +1,7 @@
 /* The answer to an agent's /monitor/statistics, with one entry for each executor. */
 #include "mesos/local/agent/run.h"
 
-#include "core/base/text.h"
+#include "core/json/write.h"
 
 static void add_usage(struct session_process *sum, const struct session_process *p)
 {
@@ -66,15 +66,19 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     for (const struct run *other = run->next; run->member.group && other; other = other->next)
         if (other->member.group == run->member.group && is_listed(other)) add_usage(&used, &other->used);
 
-    buf_addf(out, "%s{\"framework_id\":\"%s\",\"executor_id\":", out->len > 1 ? "," : "", task_framework_id(run->task));
-    text_json_string(out, str_c(task_executor_id(run->task)), false);
-    buf_addf(out,
-             ",\"statistics\":{\"timestamp\":%.3f,\"cpus_user_time_secs\":%.2f,\"cpus_system_time_secs\":%.2f,"
-             "\"cpus_soft_limit\":%g,\"mem_rss_bytes\":%llu",
-             now_secs, used.user_secs, used.system_secs, limits.requested_cpus, (unsigned long long)used.memory_bytes);
-    if (limits.memory_bytes) buf_addf(out, ",\"mem_limit_bytes\":%llu", (unsigned long long)limits.memory_bytes);
-    if (limits.cpus > 0 && run->container) buf_addf(out, ",\"cpus_limit\":%g", limits.cpus);
-    buf_adds(out, "}}");
+    json_begin_object_element(out);
+    json_add_string_field(out, "framework_id", str_c(task_framework_id(run->task)));
+    json_add_string_field(out, "executor_id", str_c(task_executor_id(run->task)));
+
+    json_begin_object_field(out, "statistics");
+    json_add_raw_field(out, "timestamp", "%.3f", now_secs);
+    json_add_raw_field(out, "cpus_user_time_secs", "%.2f", used.user_secs);
+    json_add_raw_field(out, "cpus_system_time_secs", "%.2f", used.system_secs);
+    json_add_raw_field(out, "cpus_soft_limit", "%g", limits.requested_cpus);
+    json_add_int_field(out, "mem_rss_bytes", (int64_t)used.memory_bytes);
+    if (limits.memory_bytes) json_add_int_field(out, "mem_limit_bytes", (int64_t)limits.memory_bytes);
+    if (limits.cpus > 0 && run->container) json_add_raw_field(out, "cpus_limit", "%g", limits.cpus);
+    json_end_objects(out, 2);
 }
 
 void runner_write_statistics(struct runner *r, double now_secs, struct buf *out)
