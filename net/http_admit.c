@@ -35,7 +35,11 @@ static int charge_connection(struct http_conn *c)
 
     bool is_full = status || s->n_conns > s->cfg.max_connections ||
                    !is_within_budget(c, s->cfg.as_libprocess ? DESCRIPTOR_PEER : DESCRIPTOR_CLIENT);
-    return !is_full || (evict_idle_connection(s) && is_within_budget(c, DESCRIPTOR_OVERFLOW)) ? 0 : 503;
+    if (!is_full) return 0;
+
+    /* A full server admits a connection only in the place of an idle one. */
+    if (!evict_idle_connection(s)) return 503;
+    return is_within_budget(c, DESCRIPTOR_OVERFLOW) ? 0 : 503;
 }
 
 /* A full reserve drops its oldest connection, preferably one of an address that is above its share. */
