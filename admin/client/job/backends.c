@@ -22,12 +22,17 @@ static int index_of_port(const struct api_job_endpoint *e, const char *name)
     return -1;
 }
 
-/* The index of the port to list, or -1. An update that adds a port does not change the choice. */
+/* The index of the port to list, or -1. */
 static int choose_port(const struct api_job_endpoint *e, const struct backend_style *style)
 {
     if (style->port) return index_of_port(e, style->port);
+
+    /* An update that adds a port does not change the choice. */
     int listed = index_of_port(e, style->listed_port);
-    return listed >= 0 ? listed : e->n_ports == 1 ? 0 : index_of_port(e, "http");
+    if (listed >= 0) return listed;
+
+    if (e->n_ports == 1) return 0;
+    return index_of_port(e, "http");
 }
 
 /* Keeps the name of the listed port for as long as an instance has that port. */

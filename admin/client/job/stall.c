@@ -25,15 +25,25 @@ static bool has_stalled(struct stall *w, bool has_progressed, int64_t limit_ms)
     return w->stalled_ms >= limit_ms;
 }
 
+/* `waiting` instances are active, but not available. */
+static bool job_has_progressed(const struct stall *w, const struct api_job_status_result *status, int32_t waiting)
+{
+    /* The watch and a shutdown are deliberate waits. */
+    if (!waiting || status->reason_code == API_JOB_REASON_STOPPING) return true;
+
+    /* Instances of a batch job may queue while others run. */
+    if (!status->is_service && status->available) return true;
+
+    return waiting < w->least_waiting;
+}
+
 const char *stall_of_job(struct stall *w, const struct api_job_status_result *status, struct arena *a)
 {
     if (!w->deadline_ms) w->deadline_ms = status->progress_deadline_ms;
     if (w->deadline_ms <= 0) return NULL;
 
-    /* The watch and a shutdown are deliberate waits. Instances of a batch job may queue while others run. */
     int32_t waiting = status->active - status->available;
-    bool has_progressed = !waiting || waiting < w->least_waiting || status->reason_code == API_JOB_REASON_STOPPING ||
-                          (!status->is_service && status->available);
+    bool has_progressed = job_has_progressed(w, status, waiting);
     if (has_progressed || !w->least_waiting) w->least_waiting = waiting;
     if (!has_stalled(w, has_progressed, w->deadline_ms)) return NULL;
 

@@ -34,8 +34,10 @@ static const char *state_text(const struct api_persistent_volume *v)
 {
     if (v->state == API_VOLUME_STATE_CREATING) return "creating";
     if (v->state == API_VOLUME_STATE_DELETING) return "deleting";
-    if (v->other_role && !v->task_id.p) return "other role";
-    return v->task_id.p ? "in use" : v->spare ? "spare" : "unused";
+    if (v->task_id.p) return "in use";
+    if (v->other_role) return "other role";
+    if (v->spare) return "spare";
+    return "unused";
 }
 
 static enum status list(void)

@@ -193,13 +193,21 @@ static bool is_news(struct buf *last, struct buf *text)
     return true;
 }
 
+/* `status` may be NULL. */
+static struct str cause_of_wait(const struct api_job_status_result *status)
+{
+    if (!status) return STR("");
+    if (status->update_waiting_for.n) return status->update_waiting_for;
+    return status->summary;
+}
+
 void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const char *goal)
 {
     static struct buf last_wait, last_reason;
     struct arena a = { 0 };
     struct buf text = { 0 }, reason = { 0 };
     const struct api_job_status_result *status = diagnosis_fetch(c, key, &a);
-    struct str cause = !status ? STR("") : status->update_waiting_for.n ? status->update_waiting_for : status->summary;
+    struct str cause = cause_of_wait(status);
     diagnosis_add_line(&text, "", arena_strf(&a, "Waiting for %s.%s%.*s", goal, cause.n ? " " : "", STR_ARG(cause)));
     if (!is_news(&last_wait, &text)) buf_reset(&text);
 

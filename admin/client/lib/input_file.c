@@ -15,7 +15,8 @@ enum status input_file_read(const char *path, struct str *ret)
     struct buf content = { 0 };
     while (!feof(f) && !ferror(f) && content.len <= LIMIT_INPUT_FILE_BYTES)
         buf_commit(&content, fread(buf_reserve(&content, CHUNK_BYTES), 1, CHUNK_BYTES, f));
-    int err = ferror(f) ? errno : content.len > LIMIT_INPUT_FILE_BYTES ? EFBIG : 0;
+    int err = content.len > LIMIT_INPUT_FILE_BYTES ? EFBIG : 0;
+    if (ferror(f)) err = errno;
     (void)fclose(f);
 
     uint32_t line = 0;

@@ -39,9 +39,9 @@ enum status proxy_choose_task(const struct job_key *key, enum task_choice choice
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct api_scheduled_task *t = &tasks.v[i];
         bool is_newest = i == 0 || t[-1].assigned_task->instance_id != t->assigned_task->instance_id;
-        if (!task_has_sandbox(t) || (choice == TASK_RUNNING && !status_is_active(t->status)) ||
-            (choice == TASK_PREVIOUS && is_newest))
-            continue;
+        if (!task_has_sandbox(t)) continue;
+        if (choice == TASK_RUNNING && !status_is_active(t->status)) continue;
+        if (choice == TASK_PREVIOUS && is_newest) continue;
         if (choice == TASK_LATEST && !is_newest)
             warn("instance %d has no sandbox now; using its last run", t->assigned_task->instance_id);
         *ret_task_id = t->assigned_task->task_id;

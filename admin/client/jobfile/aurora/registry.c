@@ -62,6 +62,15 @@ static const char *authorize(CURL *h, const char *challenge)
     return error;
 }
 
+/* The URL without its scheme and its credentials. */
+static const char *from_host(const char *url)
+{
+    const char *at_sign = strrchr(url, '@');
+    if (at_sign) return at_sign + 1;
+    const char *scheme = strstr(url, "://");
+    return scheme ? scheme + 3 : url;
+}
+
 /* "host/name@sha256:..", or NULL after an error message. */
 static const char *resolve_image(const char *registry, const char *name, const char *tag)
 {
@@ -85,8 +94,7 @@ static const char *resolve_image(const char *registry, const char *name, const c
     curl_easy_cleanup(h);
     curl_slist_free_all(accept);
 
-    const char *user = strrchr(registry, '@'), *scheme = strstr(registry, "://");
-    const char *host = user ? user + 1 : scheme ? scheme + 3 : registry;
+    const char *host = from_host(registry);
     if (!error && (!*digest || digest[strspn(digest, "sh:0123456789abcdef")])) error = "the response has no digest";
     if (error) {
         fail(STATUS_CONFIG, "Cannot resolve the image %s:%s at %s: %s", name, tag, host, error);
