@@ -229,6 +229,23 @@ static void launch_session(struct agent_api *api, struct http_request *r, const 
     if (!uv_is_active((uv_handle_t *)&api->timer)) uv_timer_start(&api->timer, on_watch, WATCH_MS, WATCH_MS);
 }
 
+/* Returns 0 if the call may be carried out, or else the status. Both arguments may be NULL. */
+static int check_input(const struct node *call, const struct nested *n)
+{
+    if (!call) return 400;
+    if (!n || !n->session) return 404;
+    if (n->is_writing) return 409;
+    return 0;
+}
+
+/* Returns as attach_input(). `n` is NULL if the request had no record. */
+static int write_input(struct nested *n, struct buf *data, bool eof)
+{
+    if (!n) return 400;
+    if (!data->len && !eof) return 200;
+    return session_write(n->session, data, eof) ? 0 : 500;
+}
+
 /* Returns 0 if on_written() will respond, or else the status. */
 static int attach_input(struct agent_api *api, struct http_request *r, struct arena *a)
 {
@@ -242,7 +259,7 @@ static int attach_input(struct agent_api *api, struct http_request *r, struct ar
         if (recordio_next(&rest, LIMIT_EXEC_RECORD_BYTES, &record) == 0)
             call = node_member(node_parse(arena_str(a, record), a, &at, &why), "attach_container_input");
         if (!n) n = find_nested(api, call);
-        status = !call ? 400 : !n || !n->session ? 404 : n->is_writing ? 409 : 0;
+        status = check_input(call, n);
 
         const struct node *io = node_member(call, "process_io");
         struct winsize size = window_of(node_member(io, "control"));
@@ -257,7 +274,7 @@ static int attach_input(struct agent_api *api, struct http_request *r, struct ar
         eof |= length == 0;
     }
 
-    if (!status) status = !n ? 400 : !data.len && !eof ? 200 : session_write(n->session, &data, eof) ? 0 : 500;
+    if (!status) status = write_input(n, &data, eof);
     if (!status) {
         n->input = r;
         n->is_writing = true;
@@ -268,8 +285,10 @@ static int attach_input(struct agent_api *api, struct http_request *r, struct ar
 
 static void wait_container(struct nested *n, struct http_request *r)
 {
-    if (!n || n->wait)
-        respond_text(r, n ? 409 : 404, n ? "Another request waits for it" : "Container cannot be found");
+    if (!n)
+        respond_text(r, 404, "Container cannot be found");
+    else if (n->wait)
+        respond_text(r, 409, "Another request waits for it");
     else if (n->session)
         n->wait = r;
     else

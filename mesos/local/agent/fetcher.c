@@ -6,6 +6,21 @@
 
 #include <string.h>
 
+static const char *target_of(const Mesos__CommandInfo__URI *uri)
+{
+    if (uri->output_file) return uri->output_file;
+    const char *slash = strrchr(uri->value, '/');
+    return slash ? slash + 1 : uri->value;
+}
+
+/* The command of the script that follows the download. */
+static const char *last_step_of(const Mesos__CommandInfo__URI *uri)
+{
+    if (uri->executable) return "make_executable";
+    if (uri->extract) return "unpack";
+    return "true";
+}
+
 char **fetcher_arguments(const Mesos__CommandInfo *c)
 {
     static const char *const shell[] = { "sh", "-c", SCRIPT_FETCH, "fetcher" };
@@ -15,10 +30,9 @@ char **fetcher_arguments(const Mesos__CommandInfo *c)
 
     for (size_t i = 0; i < c->n_uris; i++) {
         const Mesos__CommandInfo__URI *uri = c->uris[i];
-        const char *slash = strrchr(uri->value, '/');
         words[n++] = xstrdup(uri->value);
-        words[n++] = xstrdup(uri->output_file ? uri->output_file : slash ? slash + 1 : uri->value);
-        words[n++] = xstrdup(uri->executable ? "make_executable" : uri->extract ? "unpack" : "true");
+        words[n++] = xstrdup(target_of(uri));
+        words[n++] = xstrdup(last_step_of(uri));
     }
     return words;
 }
