@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 
 
 def fewest_running(tasks):
@@ -34,10 +35,7 @@ class AvailabilityTest(unittest.TestCase):
             path = self.directory / "job.json"
             path.write_text(json.dumps({"cpus": 0.1, **job}))
             words.append(str(path))
-        done = subprocess.run([f"{os.environ['BUILD']}/{program}", *words], env=self.env, capture_output=True,
-                              text=True, timeout=120, check=False)
-        self.assertEqual(done.returncode, 0, done.stderr)
-        return done.stdout
+        return run_aurora(*words, env=self.env, program=program).stdout
 
     def create(self, name, job, until="RUNNING"):
         self.client(f"aurora job create --wait-until={until} www/prod/{name}", job)
@@ -102,9 +100,7 @@ class AvailabilityTest(unittest.TestCase):
         self.addCleanup(self.client, "aurora job killall --no-batching www/prod/new")
 
         def expect_deadline(*words):
-            done = subprocess.run([f"{os.environ['BUILD']}/aurora", "job", *words], input=json.dumps(job), env=self.env,
-                                  capture_output=True, text=True, timeout=60, check=False)
-            self.assertEqual(done.returncode, 4, done.stderr)
+            done = run_aurora("job", *words, env=self.env, job=job, status=4, timeout=60)
             self.assertIn("No progress within the deadline of 1 s. 0 of 1 instance available.", done.stderr)
             self.assertEqual(self.statuses("new"), ["PENDING"])
         expect_deadline("run", "www/prod/new", "-")

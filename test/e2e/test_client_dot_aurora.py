@@ -5,13 +5,13 @@ import http.server
 import json
 import os
 import shutil
-import subprocess
 import sys
 import threading
 import unittest
 from pathlib import Path
 
 from cluster import Cluster
+from command_line import run_aurora
 
 BUILD = Path(os.environ["BUILD"]).resolve()
 KEY = "test/www/prod/web"
@@ -90,11 +90,7 @@ class AuroraFilesTest(unittest.TestCase):
         env = {"PATH": os.environ["PATH"], "AURORA_CONFIG_ROOT": self.c.dir, "AURORA_CLIENT_SPEED": "10"}
         env["AURORA_PYTHON"] = python or os.environ.get("AURORA_PYTHON", sys.executable)
         env["ASAN_OPTIONS"] = os.environ.get("ASAN_OPTIONS", "")
-        done = subprocess.run(
-            [program, *args], env=env, cwd=self.dir, capture_output=True, text=True, timeout=90, check=False
-        )
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
-        return done
+        return run_aurora(*args, env=env, status=status, program=program, cwd=self.dir)
 
     def inspect(self, *args, key=KEY, **options):
         """The JobConfiguration, and the data of Thermos in it."""

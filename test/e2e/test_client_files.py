@@ -9,6 +9,7 @@ import subprocess
 import termios
 import unittest
 
+from command_line import run_aurora
 from replayer import leader
 
 DEADLINE_S = 60
@@ -30,10 +31,7 @@ class FilesTest(unittest.TestCase):
                        AURORA_URL=f"http://127.0.0.1:{cls.scheduler.http_port}")
 
     def aurora(self, *args, status=0, file=None):
-        done = subprocess.run([PROGRAM, *args], env=self.env, input=json.dumps(file), capture_output=True, text=True, timeout=DEADLINE_S,
-                              check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
-        return done.stdout
+        return run_aurora(*args, env=self.env, job=file, status=status, timeout=DEADLINE_S).stdout
 
     def on_terminal(self, columns, *args):
         """The lines that somebody sees."""

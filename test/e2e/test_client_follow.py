@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 
 DEADLINE_S = 60
 PROGRAM = os.path.join(os.environ["BUILD"], "aurora")
@@ -44,10 +45,7 @@ class FollowTest(unittest.TestCase):
         cls.c.close()
 
     def aurora(self, *args, status=0, file=None):
-        done = subprocess.run([PROGRAM, *args], env=self.env, input=json.dumps(file), capture_output=True, text=True, timeout=DEADLINE_S,
-                              check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
-        return done
+        return run_aurora(*args, env=self.env, job=file, status=status, timeout=DEADLINE_S)
 
     def follow(self, *args):
         return self.enterContext(Following(self.c.dir, self.env, *args))

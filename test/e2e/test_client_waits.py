@@ -10,6 +10,7 @@ import tempfile
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 
 SERVICE = {"command": "exec sleep 999", "update": {"watch": "0s"}}
 
@@ -34,9 +35,8 @@ class ClientWaitsTest(unittest.TestCase):
         return [f"{os.environ['BUILD']}/aurora", *line.replace("KEY", f"www-data/prod/{self.name}").split()]
 
     def aurora(self, line, job=None, status=0):
-        done = subprocess.run(self.command(line) + ["-"] * bool(job), input=json.dumps(job), env=self.env, text=True,
-                              capture_output=True, timeout=120, check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        _, *words = self.command(line + " -" * bool(job))
+        done = run_aurora(*words, env=self.env, job=job, status=status)
         return json.loads(done.stdout) if "--json" in line else done.stdout + done.stderr
 
     def hosts(self):

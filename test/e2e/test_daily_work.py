@@ -1,12 +1,12 @@
 """Deploying, reverting, scaling and diagnosing jobs through the command line."""
 import json
 import os
-import subprocess
 import unittest
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 
 
 def service(release, instances=1, **update):
@@ -27,11 +27,8 @@ class DailyWorkTest(unittest.TestCase):
     def aurora(self, line, job=None, status=0):
         """Returns the result of --json, or else all output."""
         words = line.replace("KEY", f"www-data/prod/{self.name}").split() + ["-"] * bool(job)
-        env = {"AURORA_URL": f"http://127.0.0.1:{self.cluster.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere",
-               "AURORA_CLIENT_SPEED": "5"}
-        done = subprocess.run([f"{os.environ['BUILD']}/aurora", *words], input=json.dumps(job), env=env, text=True,
-                              capture_output=True, timeout=90, check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        env = client_env(self.cluster.scheduler.http_port, AURORA_CLIENT_SPEED="5")
+        done = run_aurora(*words, env=env, job=job, status=status)
         return json.loads(done.stdout) if "--json" in words else done.stdout + done.stderr
 
     def status(self):

@@ -11,6 +11,7 @@ import unittest
 from pathlib import Path
 
 from cluster import Cluster, Process, free_port, wait_until
+from command_line import run_aurora
 from tiers import extended
 
 JOB, KEY = "www/prod/site", {"role": "www", "environment": "prod", "name": "site"}
@@ -83,9 +84,7 @@ class EndpointsTest(unittest.TestCase):
                 "AURORA_CONFIG_ROOT": self.c.dir}
 
     def cli(self, *args, program="aurora", status=0):
-        p = subprocess.run([f"{self.c.build}/{program}", *args], env=self.env(), capture_output=True, text=True,
-                           timeout=DEADLINE_S, check=False)
-        self.assertEqual(p.returncode, status, p.stdout + p.stderr)
+        p = run_aurora(*args, env=self.env(), status=status, build=self.c.build, program=program, timeout=DEADLINE_S)
         return p.stderr if status else p.stdout
 
     def spawn(self, name, *argv):

@@ -10,6 +10,7 @@ from pathlib import Path
 import jsonschema
 import random_jobs
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 from releases import build_release
 from tiers import extended
 from tree import ROOT
@@ -41,12 +42,9 @@ class Case(unittest.TestCase):
         """The job file is in the test's directory, and the client runs elsewhere."""
         path = self.directory / "job.json"
         path.write_text(json.dumps(job), encoding="utf-8")
-        env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME="/nowhere",
-                   AURORA_URL=f"http://127.0.0.1:{self.c.scheduler.http_port}")
-        done = subprocess.run([f"{self.c.build}/aurora", *words, *([path] if job else [])], cwd="/", env=env,
-                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120, check=False)
-        self.assertEqual(status, done.returncode, done.stdout)
-        return done.stdout
+        env = os.environ | client_env(self.c.scheduler.http_port, HOME="/nowhere")
+        return run_aurora(*words, *([path] if job else []), env=env, status=status, build=self.c.build, cwd="/",
+                          stderr=subprocess.STDOUT).stdout
 
     def running(self, name="web"):
         return self.c.tasks(jobName=name, statuses=["RUNNING"])

@@ -10,6 +10,7 @@ import time
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 from lab import DEADLINE_S, ELECTION, Lab, service
 from tiers import extended
 
@@ -156,8 +157,8 @@ class ZooKeeperTest(InLab):
     def aurora(self, *words):
         with open(f"{self.lab.dir}/clusters.json", "w") as f:
             json.dump([{"name": "test", "zk": self.lab.zookeepers[0].ip, "scheduler_zk_path": ELECTION}], f)
-        subprocess.run([f"{BUILD}/aurora", *words], env={"HOME": self.lab.dir, "AURORA_CONFIG_ROOT": self.lab.dir},
-                       check=True, timeout=DEADLINE_S, stdout=subprocess.DEVNULL)
+        env = {"HOME": self.lab.dir, "AURORA_CONFIG_ROOT": self.lab.dir}
+        run_aurora(*words, env=env, build=BUILD, timeout=DEADLINE_S)
 
     @extended
     def test_both_standbys_lose_their_sessions(self):

@@ -3,12 +3,12 @@ import glob
 import json
 import os
 import random
-import subprocess
 import unittest
 
 import jsonschema
 import random_jobs
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 from releases import build_release
 from tiers import extended
 from tree import ROOT
@@ -37,8 +37,7 @@ def changes(plan):
 
 def run_client(build, url, job, *args):
     env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME="/nowhere", AURORA_URL=url)
-    return subprocess.run([f"{build}/aurora", *args, "-"], input=json.dumps(job), env=env, text=True,
-                          capture_output=True, timeout=60, check=True)
+    return run_aurora(*args, "-", env=env, job=job, build=build)
 
 
 class Case(unittest.TestCase):

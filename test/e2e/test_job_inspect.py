@@ -1,18 +1,16 @@
 """`aurora job inspect` names the line of a value that the scheduler would reject, and still exits with status 0."""
 import json
-import os
-import subprocess
 import tempfile
 import unittest
 
+from command_line import client_env, run_aurora
 
-def inspect(text):
+
+def inspect(text, status=0):
     with tempfile.NamedTemporaryFile("w", suffix="job.json") as file:
         file.write(text)
         file.flush()
-        return subprocess.run([f"{os.environ['BUILD']}/aurora", "job", "inspect", "--raw", "www/prod/web", file.name],
-                              env={"AURORA_CONFIG_ROOT": "/nowhere", "AURORA_URL": "http://127.0.0.1:1"},
-                              text=True, capture_output=True, timeout=60, check=True)
+        return run_aurora("job", "inspect", "--raw", "www/prod/web", file.name, env=client_env(1), status=status)
 
 
 class InspectTest(unittest.TestCase):
@@ -40,9 +38,7 @@ class InspectTest(unittest.TestCase):
         for wrong, message in ((("2.5", 1, True), "not an integer"), (("", 1, True), "not an integer"),
                                ((2, "NaN", True), "not a number"), (("9" * 12, 1, True), "out of range"),
                                ((2, 1, "yes"), "not true or false")):
-            with self.assertRaises(subprocess.CalledProcessError) as caught:
-                inspect(job(*wrong))
-            self.assertIn(message, caught.exception.stderr)
+            self.assertIn(message, inspect(job(*wrong), status=3).stderr)
 
     def test_valid_jobs_get_no_warning(self):
         for fields in ({"cron": "@daily"}, {"ram": "1024k"}, {"health": {"port": 80}},

@@ -6,6 +6,7 @@ import unittest
 
 import releases
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 from tiers import extended
 
 WITHOUT_RECORDS = "679e382"
@@ -23,17 +24,15 @@ class JobCase(unittest.TestCase):
     def key(self):
         return {"role": "www-data", "environment": "prod", "name": self.name}
 
-    def command(self, line):
-        env = {"AURORA_URL": f"http://127.0.0.1:{self.cluster.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere",
-               "AURORA_CLIENT_SPEED": "5", "PATH": os.environ["PATH"]}
-        words = line.replace("KEY", f"www-data/prod/{self.name}").split()
-        return {"args": [f"{os.environ['BUILD']}/aurora", *words], "env": env, "text": True}
+    def env(self):
+        return client_env(self.cluster.scheduler.http_port, AURORA_CLIENT_SPEED="5", PATH=os.environ["PATH"])
+
+    def words(self, line):
+        return line.replace("KEY", f"www-data/prod/{self.name}").split()
 
     def aurora(self, line, job=None, status=0):
         """Returns the result of --json, or else all output."""
-        done = subprocess.run(**self.command(line + " -" * bool(job)), input=json.dumps(job), capture_output=True,
-                              timeout=90, check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        done = run_aurora(*self.words(line + " -" * bool(job)), env=self.env(), job=job, status=status)
         return json.loads(done.stdout) if "--json" in line else done.stdout + done.stderr
 
     def status(self):
@@ -135,8 +134,8 @@ class JobRecordTest(JobCase):
             self.assertEqual(entry | verdict, entry)
         self.assertEqual([f["instances"] for f in overview["failing"] if f["name"] == self.name], [[0]])
 
-        with subprocess.Popen(**self.command("events --json --kind=job --recent=100 KEY"),
-                              stdout=subprocess.PIPE) as stream:
+        argv = [f"{os.environ['BUILD']}/aurora", *self.words("events --json --kind=job --recent=100 KEY")]
+        with subprocess.Popen(argv, env=self.env(), text=True, stdout=subprocess.PIPE) as stream:
             try:
                 event = next(e for e in map(json.loads, stream.stdout) if e["reasonCode"] == "THROTTLED")
             finally:

@@ -1,11 +1,10 @@
 """Job files in YAML mean what the same JSON means, in the client and in the scheduler."""
 import json
-import os
-import subprocess
 import tempfile
 import unittest
 
 from cluster import Cluster
+from command_line import client_env, run_aurora
 
 HEAD = "job: www-data/prod/web\ncommand: sleep 1\n"
 
@@ -20,10 +19,8 @@ class YamlTest(unittest.TestCase):
         data = text if isinstance(text, bytes) else text.encode()
         with open(f"{self.dir}/{name}", "wb") as f:
             f.write(data)
-        env = {"AURORA_URL": f"http://127.0.0.1:{self.cluster.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere"}
-        done = subprocess.run([f"{os.environ['BUILD']}/aurora", *line, name], input=data, env=env, cwd=self.dir,
-                              capture_output=True, timeout=60, check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        env = client_env(self.cluster.scheduler.http_port)
+        done = run_aurora(*line, name, env=env, status=status, input=data, text=False, cwd=self.dir, timeout=60)
         return (done.stderr if status else done.stdout).decode()
 
     def fields(self, text, *words, name="job.yaml"):

@@ -10,6 +10,7 @@ import threading
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 from kdc import Realm
 from tiers import extended
 
@@ -93,9 +94,8 @@ class KerberosTest(unittest.TestCase):
                 wait_until(lambda s=standby: s.request("GET", "/leaderhealth")[0] == 503, 60, what="the standby knows the leader")
                 with open(f"{c.dir}/clusters.json", "w", encoding="utf-8") as f:
                     json.dump([{"name": "main", "scheduler_uri": f"http://localhost:{standby.http_port}", "auth_mechanism": "KERBEROS"}], f)
-                run = subprocess.run([f"{c.build}/aurora_admin", "set_quota", "main", "www", "1", "1GB", "1GB"], capture_output=True, text=True,
-                                     env=os.environ | {"AURORA_CONFIG_ROOT": c.dir} | self.users["sally"], timeout=60, check=False)
-                self.assertEqual(run.returncode, 0, run)
+                run_aurora("set_quota", "main", "www", "1", "1GB", "1GB", build=c.build, program="aurora_admin",
+                           env=os.environ | {"AURORA_CONFIG_ROOT": c.dir} | self.users["sally"])
                 wait_until(lambda c=c: "user=sally address=127.0.0.1 method=setQuota outcome=OK" in c.scheduler.log, 20, what="the audit line")
 
     def test_user_of_another_realm(self):

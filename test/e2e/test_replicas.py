@@ -15,6 +15,7 @@ import unittest
 from kazoo.client import KazooClient
 
 from cluster import Master, Scheduler, ZooKeeper, free_port, wait_until
+from command_line import run_aurora
 from releases import build_release
 from replicas import directory, fingerprint, log_tool, set_flags, write, written
 from resizing import DEADLINE_S, Group, Writer, name
@@ -168,7 +169,7 @@ class ResizeTest(GroupTest):
         down_id = down.replica()["replica"]
 
         def overview():
-            return subprocess.check_output([f"{BUILD}/aurora", "status", "test"], env=g.environment(), text=True)
+            return run_aurora("status", "test", env=g.environment(), build=BUILD).stdout
         wait_until(lambda: "Only" not in overview(), DEADLINE_S, what="all voters are reached")
         down.kill9()
         wait_until(lambda: "Only 2 of 3 voters can be reached, and a write needs 2" in overview(), DEADLINE_S,

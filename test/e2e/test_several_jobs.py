@@ -1,10 +1,10 @@
 """`job plan` and `job run` with a file of several jobs."""
 import json
 import os
-import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 
 
 def service(name, cpus=0.1, **fields):
@@ -25,12 +25,8 @@ class Case(unittest.TestCase):
                                            agent_resources="cpus:8;mem:4096;disk:4096;ports:[31000-31099]"))
 
     def aurora(self, status, jobs, *args):
-        env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME="/nowhere", AURORA_CLIENT_SPEED="10",
-                   AURORA_URL=f"http://127.0.0.1:{self.c.scheduler.http_port}")
-        done = subprocess.run([f"{self.c.build}/aurora", "job", *args, "-"], input=json.dumps(jobs), env=env, text=True,
-                              capture_output=True, timeout=120, check=False)
-        self.assertEqual(status, done.returncode, done.stdout + done.stderr)
-        return done
+        env = os.environ | client_env(self.c.scheduler.http_port, HOME="/nowhere", AURORA_CLIENT_SPEED="10")
+        return run_aurora("job", *args, "-", env=env, job=jobs, status=status, build=self.c.build)
 
 
 class SeveralJobs(Case):

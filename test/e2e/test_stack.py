@@ -12,6 +12,7 @@ import time
 import unittest
 
 from cluster import Cluster, Process, free_port, wait_until
+from command_line import run_aurora
 from dns_client import dig
 from private_network import enter_private_network
 from tiers import extended
@@ -93,9 +94,7 @@ class Stack(unittest.TestCase):
     def aurora(self, *args):
         env = {"AURORA_CONFIG_ROOT": self.c.dir, "HOME": self.c.dir, "PATH": os.environ["PATH"]}
         began = time.monotonic()
-        done = subprocess.run([f"{self.c.build}/aurora", *map(str, args)], env=env, stdin=subprocess.DEVNULL, text=True,
-                              capture_output=True, timeout=DEADLINE_S, check=False)
-        self.assertEqual(0, done.returncode, done.stdout + done.stderr)
+        done = run_aurora(*map(str, args), env=env, build=self.c.build, timeout=DEADLINE_S)
         print(time.strftime("%H:%M:%S", time.gmtime()), f"{time.monotonic() - began:5.1f} s", *args, flush=True)
         return done.stdout
 

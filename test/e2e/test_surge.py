@@ -1,12 +1,12 @@
 """update.surge and "instances": "per agent", through the command line, with real processes."""
 import json
 import os
-import subprocess
 import threading
 import unittest
 import urllib.request
 
 from cluster import Cluster, task_ports, wait_until
+from command_line import client_env, run_aurora
 from releases import build_release
 from test_maintenance import Coordinator
 from tiers import extended
@@ -23,11 +23,9 @@ class Case(unittest.TestCase):
                                            flags=list(flags)))
 
     def aurora(self, status, *args, job=None, build=None):
-        env = dict(os.environ, AURORA_CONFIG_ROOT="/nowhere", HOME="/nowhere", AURORA_CLIENT_SPEED="10",
-                   AURORA_URL=f"http://127.0.0.1:{self.c.scheduler.http_port}")
-        done = subprocess.run([f"{build or self.c.build}/aurora", *args, *(["-"] if job else [])],
-                              input=json.dumps(job), env=env, text=True, capture_output=True, timeout=180, check=False)
-        self.assertEqual(status, done.returncode, done.stdout + done.stderr)
+        env = os.environ | client_env(self.c.scheduler.http_port, HOME="/nowhere", AURORA_CLIENT_SPEED="10")
+        done = run_aurora(*args, *(["-"] if job else []), env=env, job=job, status=status, build=build or self.c.build,
+                          timeout=180)
         return done.stdout + done.stderr
 
     def status(self):

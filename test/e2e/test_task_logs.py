@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 
 RECORD = "I0101 10:00:00.000000  4242 checker_process.cpp:985] HTTP health check returned: 200"
 
@@ -27,11 +28,8 @@ class TaskLogsTest(unittest.TestCase):
         return {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere"}
 
     def logs(self, name, *options, status=0):
-        env = self.client_env()
-        done = subprocess.run([f"{self.c.build}/aurora", "task", "logs", *options, f"www/prod/{name}"], env=env,
-                              capture_output=True, text=True, timeout=60, check=False)
-        self.assertEqual(done.returncode, status, done.stderr)
-        return done
+        return run_aurora("task", "logs", *options, f"www/prod/{name}", env=self.client_env(), status=status,
+                          build=self.c.build)
 
     def get(self, path):
         return json.loads(self.c.scheduler.request("GET", f"/api/v1/{path}")[2])

@@ -1,6 +1,5 @@
 """The trial cluster runs images with a real Docker. It has no login, so as root it must not let a job reach root."""
 
-import json
 import os
 import pathlib
 import re
@@ -11,6 +10,7 @@ import tempfile
 import unittest
 
 from cluster import Process, wait_until
+from command_line import run_aurora
 from engines import BUSYBOX, NO_SHELL, Engine
 from test_local_containers import page
 from tiers import extended
@@ -46,15 +46,8 @@ class Trial(unittest.TestCase):
         cls.url = re.search(r"http://127\.0\.0\.1:\d+(?=/scheduler)", trial.log)[0]
 
     def aurora(self, *words, job=None):
-        done = subprocess.run(
-            [f"{BUILD}/aurora", *words],
-            env={"AURORA_URL": self.url, "HOME": str(self.home)},
-            check=False,
-            input=json.dumps(job),
-            capture_output=True,
-            text=True,
-            timeout=SECONDS,
-        )
+        env = {"AURORA_URL": self.url, "HOME": str(self.home)}
+        done = run_aurora(*words, env=env, job=job, status=None, build=BUILD, timeout=SECONDS)
         return done.stdout + done.stderr
 
     def batch(self, name, **job):

@@ -3,6 +3,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, free_port
+from command_line import run_aurora
 
 PASSWORD = "not-for-all"
 
@@ -32,7 +33,7 @@ class UrlCredentialsTest(unittest.TestCase):
         with Cluster(simulate=True) as c:
             host = f"127.0.0.1:{c.scheduler.http_port}"
             env = {"AURORA_URL": f"http://me:{PASSWORD}@{host}", "BROWSER": "/bin/echo", "HOME": c.dir}
-            output = subprocess.check_output([f"{c.build}/aurora", "job", "open", "www/prod/a"], env=env, text=True)
+            output = run_aurora("job", "open", "www/prod/a", env=env, build=c.build).stdout
             self.assertEqual(output, f"http://{host}/scheduler/www/prod/a\n")
 
 

@@ -2,11 +2,11 @@
 import json
 import os
 import pathlib
-import subprocess
 import unittest
 
 import releases
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 from tiers import extended
 
 KEY = "www-data/prod/db.v1"
@@ -25,12 +25,9 @@ class VolumeCase(unittest.TestCase):
         self.c = self.enterContext(Cluster(agents=2, flags=flags, master_flags=["--agent-hostname=host%d"]))
 
     def run_client(self, line, job=None, status=0):
-        env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere",
-               "PATH": os.environ["PATH"]}
-        argv = [f"{self.c.build}/aurora", *line.replace("KEY", KEY).split(), *["-"] * bool(job)]
-        done = subprocess.run(argv, env=env, input=json.dumps(job), text=True, capture_output=True, timeout=180,
-                              check=False)
-        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        env = client_env(self.c.scheduler.http_port, PATH=os.environ["PATH"])
+        words = [*line.replace("KEY", KEY).split(), *["-"] * bool(job)]
+        done = run_aurora(*words, env=env, job=job, status=status, build=self.c.build, timeout=180)
         return json.loads(done.stdout) if "--json" in line else done.stdout + done.stderr
 
     def volumes(self):

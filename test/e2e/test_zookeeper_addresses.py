@@ -15,6 +15,7 @@ import unittest
 from pathlib import Path
 
 from cluster import Master, Scheduler, ZooKeeper, free_port, wait_until
+from command_line import run_aurora
 from tiers import extended
 
 BUILD = os.environ["BUILD"]
@@ -138,9 +139,8 @@ class AddressTest(unittest.TestCase):
         with tempfile.TemporaryDirectory(dir=self.dir) as home:
             cluster = {"name": "test", "zk": zk, "scheduler_zk_path": self.path, **more}
             Path(home, "clusters.json").write_text(json.dumps([cluster]))
-            p = subprocess.run([f"{BUILD}/aurora", "job", "list", "test"], capture_output=True, text=True, check=False,
-                               env={"HOME": home, "AURORA_CONFIG_ROOT": home, **self.env}, timeout=DEADLINE_S)
-        self.assertEqual(p.returncode, 0, p.stderr)
+            env = {"HOME": home, "AURORA_CONFIG_ROOT": home, **self.env}
+            p = run_aurora("job", "list", "test", env=env, build=BUILD, timeout=DEADLINE_S)
         self.assertNotIn("ZooKeeper", p.stderr)
 
     def test_the_end_of_a_connection_does_not_prolong_the_session(self):

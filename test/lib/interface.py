@@ -8,10 +8,10 @@ import contextlib
 import json
 import os
 import re
-import subprocess
 import sys
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 from releases import build_release
 
 PAGES = """/ /index.html /scheduler /updates /graphview /agents /slaves /offers /pendingtasks /state /cron /tiers
@@ -112,8 +112,7 @@ def fields_of_text(source, text):
 
 def run(c, program, *words):
     env = {"HOME": c.dir, "AURORA_URL": f"http://127.0.0.1:{c.scheduler.http_port}", "AURORA_CLIENT_SPEED": "5"}
-    return subprocess.run([f"{c.build}/{program}", *words], env=env, cwd=c.dir, capture_output=True, text=True,
-                          timeout=120)
+    return run_aurora(*words, env=env, status=None, build=c.build, program=program, cwd=c.dir)
 
 
 def help_of(c, *command):

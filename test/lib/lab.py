@@ -28,6 +28,7 @@ from kazoo.exceptions import NoNodeError
 
 from children import finish
 from cluster import Process, wait_until
+from command_line import run_aurora
 
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -215,8 +216,8 @@ class SchedulerHost(Host):
 
     def replica_command(self, subcommand, *names, seconds=DEADLINE_S):
         """Runs `aurora_admin replica` against this scheduler. Returns the CompletedProcess."""
-        return subprocess.run([f"{self.lab.build}/aurora_admin", "replica", subcommand, f"http://{self.label}", *names],
-                              env={"HOME": self.lab.dir}, capture_output=True, text=True, timeout=seconds, check=False)
+        return run_aurora("replica", subcommand, f"http://{self.label}", *names, env={"HOME": self.lab.dir},
+                          status=None, build=self.lab.build, program="aurora_admin", timeout=seconds)
 
     def rpc(self, method, seconds=10, **args):
         """Calls this scheduler, whether it leads or not. Returns {} if there is no response."""
