@@ -71,11 +71,18 @@ static void derive_updating_service(struct derivation *d)
         if (d->n_new_versions || r->instances != count) record_set_count(r, count);
         return;
     }
-    /* It only scales the job, or Java Aurora has started it. */
+
+    /* The update has no version: it only scales the job, or Java Aurora has started it. */
     const struct api_instance_task_config *desired = update->instructions->desired_state;
-    struct api_job_configuration job = desired ? job_of_tasks(desired->task, 0) : (struct api_job_configuration){ 0 };
-    if (is_on_record && (!desired || release_holds(d, &job))) return;
-    r->release = desired ? newest_matching_release(d, &job) : release_of_tasks(d->job, &d->versions);
+    if (desired) {
+        struct api_job_configuration job = job_of_tasks(desired->task, 0);
+        if (is_on_record && release_holds(d, &job)) return;
+        r->release = newest_matching_release(d, &job);
+    } else {
+        /* It only removes instances. */
+        if (is_on_record) return;
+        r->release = release_of_tasks(d->job, &d->versions);
+    }
     take_instances_of_tasks(d);
 }
 
@@ -99,70 +106,140 @@ static int32_t instance_count_since(const struct job *j, int64_t since_ms)
     return highest < INT32_MAX ? highest + 1 : highest;
 }
 
+/* NULL if the record knows all versions. */
+static const struct api_stored_job_version *newest_unknown_version(const struct derivation *d)
+{
+    assert(d->n_new_versions <= d->versions.n);
+    return d->n_new_versions ? d->versions.v[0] : NULL;
+}
+
+/* Whether tasks that are no service, and have no schedule now, were started by one. */
+static bool was_cron_job(const struct derivation *d)
+{
+    const struct api_stored_job_version *newest = newest_unknown_version(d);
+    if (newest) return newest->job->cron_schedule.n > 0;
+
+    /* A run that the record does not know may be that of a batch job with the same key. */
+    if (d->has_new_run) return false;
+    return d->r->has_goal && d->r->kind == API_JOB_KIND_CRON;
+}
+
+static bool batch_job_is_on_record(const struct derivation *d)
+{
+    const struct api_job_record *r = d->r;
+    if (!r->has_goal || r->kind != API_JOB_KIND_BATCH) return false;
+
+    /* is_still_stopped() has found that the stop no longer holds. */
+    if (r->goal == API_JOB_GOAL_STOPPED) return false;
+    return !d->has_new_run && !d->n_new_versions;
+}
+
+/* Tasks that are killed while pending leave no trace, so the newest version may have none. */
+static bool has_left_no_trace(const struct derivation *d, const struct api_stored_job_version *v,
+                              const struct task *latest)
+{
+    bool has_active_task = store_job_previous(d->job, NULL) != NULL;
+    return !has_active_task && task_last_event_ms(latest) < v->info->timestamp_ms;
+}
+
 /* A batch job, or the last run of a cron job that is no longer scheduled. */
 static void derive_batch_job(struct derivation *d, const struct task *latest)
 {
     struct api_job_record *r = d->r;
-    struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
-    bool was_cron = d->n_new_versions ? d->versions.v[0]->job->cron_schedule.n > 0
-                                      : r->has_goal && r->kind == API_JOB_KIND_CRON && !d->has_new_run;
-    if (was_cron) {
+    const struct api_stored_job_version *newest = newest_unknown_version(d);
+    if (was_cron_job(d)) {
         set_goal(d, API_JOB_KIND_CRON, API_JOB_GOAL_ENDED);
-        if (!d->n_new_versions) return;
-        r->release = d->versions.v[0]->info->number;
-        record_set_count(r, d->versions.v[0]->job->instance_count);
+        if (!newest) return;
+        r->release = newest->info->number;
+        record_set_count(r, newest->job->instance_count);
         return;
     }
-    if (r->has_goal && r->kind == API_JOB_KIND_BATCH && !d->has_new_run && !d->n_new_versions &&
-        r->goal != API_JOB_GOAL_STOPPED)
-        return;
+    if (batch_job_is_on_record(d)) return;
 
-    /* Tasks that are killed while pending leave no trace, so the newest version may have none. */
-    const struct api_stored_job_version *newest = d->n_new_versions ? d->versions.v[0] : NULL;
-    bool left_no_trace =
-        newest && !store_job_previous(d->job, NULL) && task_last_event_ms(latest) < newest->info->timestamp_ms;
-    set_goal(d, API_JOB_KIND_BATCH, left_no_trace ? API_JOB_GOAL_ENDED : API_JOB_GOAL_RUNNING);
-    r->release = left_no_trace ? newest->info->number : newest_matching_release(d, &job);
-    record_set_count(r, left_no_trace ? 0 : instance_count_since(d->job, r->n_runs ? r->runs[0].started_ms : 0));
+    if (newest && has_left_no_trace(d, newest, latest)) {
+        set_goal(d, API_JOB_KIND_BATCH, API_JOB_GOAL_ENDED);
+        r->release = newest->info->number;
+        record_set_count(r, 0);
+    } else {
+        struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
+        set_goal(d, API_JOB_KIND_BATCH, API_JOB_GOAL_RUNNING);
+        r->release = newest_matching_release(d, &job);
+        record_set_count(r, instance_count_since(d->job, r->n_runs ? r->runs[0].started_ms : 0));
+    }
+
+    /* The tasks of the last instances may have been pruned, so the version knows better how many there were. */
     if (newest && r->release == newest->info->number && r->instances < newest->job->instance_count)
-        r->instances = newest->job->instance_count; /* the tasks of the last instances may have been pruned */
+        r->instances = newest->job->instance_count;
 }
 
-/* A job without instances, as it was when its last task began to stop, or else as its newest version. */
+/* The event before a task's last one is the order to stop it. */
+static int64_t began_to_stop_ms(const struct task *t)
+{
+    if (!status_in(t->status, TASKS_TERMINAL) || t->n_events < 2) return task_last_event_ms(t);
+    return t->events[t->n_events - 2].timestamp_ms;
+}
+
+/* The service ends as it was when its last task began to stop. */
+static void end_by_task(struct derivation *d, const struct task *latest)
+{
+    struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
+    set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_ENDED);
+    d->r->release = newest_matching_release(d, &job);
+    record_set_count(d->r, instance_count_since(d->job, began_to_stop_ms(latest)));
+}
+
+static enum api_job_kind kind_of_job(const struct api_job_configuration *job)
+{
+    if (job->cron_schedule.n) return API_JOB_KIND_CRON;
+    if (job->task_config->is_service) return API_JOB_KIND_SERVICE;
+    return API_JOB_KIND_BATCH;
+}
+
+static void end_by_version(struct derivation *d, const struct api_stored_job_version *v)
+{
+    set_goal(d, kind_of_job(v->job), API_JOB_GOAL_ENDED);
+    d->r->release = v->info->number;
+    record_set_count(d->r, v->job->instance_count);
+}
+
+/* A job without instances. `latest` is a task of a service, or NULL. */
 static void derive_ended_job(struct derivation *d, const struct task *latest)
 {
     struct api_job_record *r = d->r;
-    const struct api_stored_job_version *newest = d->n_new_versions ? d->versions.v[0] : NULL;
-    if (r->has_goal && !newest && (!latest || r->kind == API_JOB_KIND_SERVICE)) {
-        if (r->kind != API_JOB_KIND_BATCH) set_goal(d, r->kind, API_JOB_GOAL_ENDED);
+    const struct api_stored_job_version *newest = newest_unknown_version(d);
+
+    /* A version that the record does not know tells what the job was, unless a task has changed since. */
+    if (newest && (!latest || newest->info->timestamp_ms > task_last_event_ms(latest))) {
+        end_by_version(d, newest);
         return;
     }
 
-    if (latest && (!newest || newest->info->timestamp_ms <= task_last_event_ms(latest))) {
-        struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
-        bool has_stopped = status_in(latest->status, TASKS_TERMINAL) && latest->n_events > 1;
-        set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_ENDED);
-        r->release = newest_matching_release(d, &job);
-        int64_t stopped_ms =
-            has_stopped ? latest->events[latest->n_events - 2].timestamp_ms : task_last_event_ms(latest);
-        record_set_count(r, instance_count_since(d->job, stopped_ms));
-    } else if (newest) {
-        enum api_job_kind kind = newest->job->task_config->is_service ? API_JOB_KIND_SERVICE : API_JOB_KIND_BATCH;
-        set_goal(d, newest->job->cron_schedule.n ? API_JOB_KIND_CRON : kind, API_JOB_GOAL_ENDED);
-        r->release = newest->info->number;
-        record_set_count(r, newest->job->instance_count);
+    /* The task tells if the record is outdated, missing, or of another kind of job. */
+    if (latest && (newest || !r->has_goal || r->kind != API_JOB_KIND_SERVICE)) {
+        end_by_task(d, latest);
+        return;
     }
+
+    /* The record is of this job. A batch job keeps its goal: to be without instances is its normal end. */
+    if (r->has_goal && r->kind != API_JOB_KIND_BATCH) set_goal(d, r->kind, API_JOB_GOAL_ENDED);
 }
 
 /* Active tasks of a stopped job are either left from a stop that took several steps, or somebody has started it. */
 static bool is_still_stopped(const struct derivation *d)
 {
     const struct api_job_record *r = d->r;
-    if (!r->has_goal || r->goal != API_JOB_GOAL_STOPPED || d->n_new_versions) return false;
+    if (!r->has_goal || r->goal != API_JOB_GOAL_STOPPED) return false;
+
+    /* Somebody has deployed, scheduled or launched it since. */
+    if (d->n_new_versions) return false;
     assert(d->job);
     if (d->job->cron || d->job->active_update || job_launched_ms(d->job) > r->changed_ms) return false;
+
+    if (!job_size(d->s, d->job)) return true;
+
+    /* Instances can be left from the stop only if that was not complete, and is recent. */
     bool was_complete = r->has_reason && r->reason == API_JOB_REASON_STOPPED;
-    return !job_size(d->s, d->job) || (!was_complete && d->s->wall_ms - r->changed_ms < RESUME_STOP_MS);
+    return !was_complete && d->s->wall_ms - r->changed_ms < RESUME_STOP_MS;
 }
 
 /* Release 0.3.0 stores only the number of instances. The tasks that the stop has killed tell which they were. */
@@ -192,8 +269,10 @@ static bool derive_undone_update(struct derivation *d)
     assert(d->job); /* the record keeps it */
     if (d->job->active_update && !d->n_new_versions) return false;
 
+    /* The job is as before only if the update has failed and left no instance, and nothing has happened since. */
     bool has_failed = d->versions.n && d->versions.v[0]->info->has_failure;
-    if (d->n_new_versions || d->has_new_run || d->job->cron || !has_failed || job_size(d->s, d->job)) {
+    bool has_moved_on = d->n_new_versions || d->has_new_run || d->job->cron;
+    if (!has_failed || has_moved_on || job_size(d->s, d->job)) {
         r->before_update = NULL;
         return false;
     }
@@ -258,11 +337,13 @@ static void derive_wanted_state(struct derivation *d)
 static bool speaks_for_version(const struct sched *s, const struct task *t, const struct api_stored_job_version *v)
 {
     if (!t->config->api->is_service) return t->status == API_SCHEDULE_STATUS_FINISHED;
+
     int64_t uptime_ms = task_uptime_ms(s, t);
-    return uptime_ms >= release_proof_ms(v) || (uptime_ms > 0 && !t->ancestor_id.p && !task_has_failed(t));
+    if (uptime_ms >= release_proof_ms(v)) return true;
+    return uptime_ms > 0 && !t->ancestor_id.p && !task_has_failed(t);
 }
 
-/* By the tasks that it has left. A replaced version that has left none gets the benefit of the doubt. */
+/* By the tasks that it has left. */
 static bool seems_to_have_run(const struct derivation *d, const struct api_stored_job_version *v)
 {
     const struct config *compared = NULL;
@@ -277,7 +358,11 @@ static bool seems_to_have_run(const struct derivation *d, const struct api_store
         if (speaks_for_version(d->s, t, v)) return true;
         has_failed |= task_has_failed(t);
     }
-    return !has_failed && (v->info->number != d->r->release || d->r->goal != API_JOB_GOAL_RUNNING);
+    if (has_failed) return false;
+
+    /* Without evidence it gets the benefit of the doubt, unless it is running and can still prove itself. */
+    bool is_running = v->info->number == d->r->release && d->r->goal == API_JOB_GOAL_RUNNING;
+    return !is_running;
 }
 
 static void derive_releases(struct derivation *d)

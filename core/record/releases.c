@@ -26,9 +26,10 @@ static bool has_task_config(const struct api_stored_job_version *v, const struct
 bool release_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job)
 {
     if (!job->task_config || v->job->cron_schedule.n != job->cron_schedule.n) return false;
-    if (job->cron_schedule.n && (!str_eq(v->job->cron_schedule, job->cron_schedule) ||
-                                 v->job->cron_collision_policy != job->cron_collision_policy))
-        return false;
+    if (job->cron_schedule.n) {
+        if (!str_eq(v->job->cron_schedule, job->cron_schedule)) return false;
+        if (v->job->cron_collision_policy != job->cron_collision_policy) return false;
+    }
     return has_task_config(v, job->task_config);
 }
 
@@ -162,6 +163,7 @@ bool release_prove(const struct sched *s, struct api_job_record *r, enum proof p
         if (wait_ms > longest_wait_ms) longest_wait_ms = wait_ms;
     }
 
+    assert(good <= tried);
     if (2 * good > tried) {
         release_set_available(r, r->release);
         return true;
@@ -200,6 +202,14 @@ void release_adopt(struct api_job_record *r, int32_t number, int64_t now_ms)
     if (r->newest_release_ms < now_ms) r->newest_release_ms = now_ms;
 }
 
+/* Only an update validates its settings, and a union cannot be stored unless it has exactly one member. */
+static bool settings_can_be_stored(const struct api_job_update_settings *settings)
+{
+    const struct api_job_update_strategy *how = settings->update_strategy;
+    if (!how) return true;
+    return !!how->queue_strategy + !!how->batch_strategy + !!how->var_batch_strategy == 1;
+}
+
 struct api_stored_job_version *release_draft(struct command *c, struct api_job_configuration job)
 {
     struct api_stored_job_version *v = ARENA_NEW(c->a, struct api_stored_job_version);
@@ -215,10 +225,8 @@ struct api_stored_job_version *release_draft(struct command *c, struct api_job_c
     v->n_metadata = c->deployment->n_metadata;
     THRIFT_SET(v, metadata, c->deployment->metadata);
 
-    /* Only an update validates its settings, and a strategy without a member cannot be stored. */
     struct api_job_update_settings *settings = c->deployment->settings;
-    const struct api_job_update_strategy *how = settings ? settings->update_strategy : NULL;
-    if (!how || !!how->queue_strategy + !!how->batch_strategy + !!how->var_batch_strategy == 1) v->settings = settings;
+    if (settings && settings_can_be_stored(settings)) v->settings = settings;
     return v;
 }
 
