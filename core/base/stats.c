@@ -174,14 +174,6 @@ void stats_gauge(struct stats *s, const char *name, int64_t (*get)(void *arg), v
     st->get_arg = arg;
 }
 
-void stats_gauge_double(struct stats *s, const char *name, double (*get)(void *arg), void *arg)
-{
-    struct stat *st = stats_double(s, name);
-    if (st->get_double) return;
-    st->get_double = get;
-    st->get_arg = arg;
-}
-
 void stat_add(struct stat *st, int64_t delta)
 {
     int64_t limit = delta < 0 ? INT64_MIN : INT64_MAX;

@@ -31,7 +31,6 @@ struct stat *stats_double_untracked(struct stats *s, const char *name);
 void stats_string(struct stats *s, const char *name, struct str value);
 /* Gauges call get(arg) at each read and at each tick. */
 void stats_gauge(struct stats *s, const char *name, int64_t (*get)(void *arg), void *arg);
-void stats_gauge_double(struct stats *s, const char *name, double (*get)(void *arg), void *arg);
 
 /* Removes the stat with this name, as /vars shows it, if there is one. Pointers to it become invalid. Stats that belong
  * to a timer or to percentiles cannot be removed. */

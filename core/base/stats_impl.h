@@ -42,7 +42,6 @@ struct stat {
     char *string;
     size_t string_len;
     int64_t (*get_int)(void *arg);
-    double (*get_double)(void *arg);
     void *get_arg;
     union number shown; /* the double of shown_text, which saves formatting it at each read */
     uint8_t shown_len;
@@ -104,7 +103,6 @@ static inline union number value_of(const struct stat *st)
 {
     union number v = st->value;
     if (st->get_int) v.i = st->get_int(st->get_arg);
-    if (st->get_double) v.d = st->get_double(st->get_arg);
     if (st->kind == KIND_DOUBLE && v.d - v.d != 0) v.d = 0;
     return v;
 }

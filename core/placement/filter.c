@@ -239,13 +239,6 @@ uint32_t filter_cost(const struct api_task_config *config)
     return cost < HIGHEST_COST ? (uint32_t)cost : HIGHEST_COST;
 }
 
-bool vetoes_static(const struct vetoes *v)
-{
-    for (uint32_t i = 0; i < v->n; i++)
-        if (v->v[i].type == VETO_LIMIT_NOT_SATISFIED) return false;
-    return v->n > 0;
-}
-
 int64_t vetoes_score(const struct vetoes *v)
 {
     int64_t sum = 0;

@@ -66,8 +66,6 @@ bool filter_host(const struct api_host_attributes *host, const struct api_task_c
 /* Whether the host fails that test only because it is dedicated. */
 bool filter_only_dedicated(const struct api_host_attributes *host, const struct api_task_config *config);
 
-/* Whether the vetoes last as long as the offer is held: none of them depends on what runs elsewhere. */
-bool vetoes_static(const struct vetoes *v);
 int64_t vetoes_score(const struct vetoes *v);
 /* The resource that is missing; the first kind for a veto of another type. */
 enum resource_kind veto_resource(const struct veto *v);

@@ -103,7 +103,6 @@ static void resources_are_compared_to_the_last_milli(void **state)
     assert_string_equal(filter(f), "");
     task(f, "{\"resources\":[{\"numCpus\":4.001},{\"ramMb\":1025},{\"diskMb\":2049}]}");
     assert_string_equal(filter(f), "Insufficient: CPU, Insufficient: RAM, Insufficient: disk");
-    assert_true(vetoes_static(&f->vetoes));
     task(f, "{\"resources\":[{\"numCpus\":0.1},{\"numCpus\":0.2},{\"ramMb\":1},{\"diskMb\":1}]}");
     assert_int_equal(f->request.total[RES_CPUS], 300);
 }
@@ -229,12 +228,10 @@ static void limit_constraints_count_the_job(void **state)
     aggregate_add(&f->aggregate, &f->host, 1);
     assert_int_equal(aggregate_get(&f->aggregate, STR("rack"), STR("a")), 2);
     assert_string_equal(filter(f), "Limit not satisfied: rack");
-    assert_false(vetoes_static(&f->vetoes));
     attributes(f, "{\"host\":\"h\",\"attributes\":[{\"name\":\"rack\",\"values\":[\"b\"]}]}");
     assert_string_equal(filter(f), "");
     attributes(f, "{\"host\":\"h\"}");
     assert_string_equal(filter(f), "Constraint not satisfied: rack");
-    assert_true(vetoes_static(&f->vetoes));
 }
 
 static void value_constraints_come_before_limits(void **state)

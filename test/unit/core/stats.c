@@ -38,12 +38,6 @@ static int64_t get_seven(void *arg)
     return 7 + *(int64_t *)arg;
 }
 
-static double get_nan(void *arg)
-{
-    (void)arg;
-    return NAN;
-}
-
 static void test_lines_are_sorted_whole(void **state)
 {
     (void)state;
@@ -89,7 +83,7 @@ static void test_gauges_are_asked_and_first_wins(void **state)
     int64_t one = 1, two = 2;
     stats_gauge(s, "g", get_seven, &one);
     stats_gauge(s, "g", get_seven, &two);
-    stats_gauge_double(s, "n", get_nan, NULL);
+    stat_set_double(stats_double(s, "n"), NAN);
     assert_vars(s, "g 8\nn 0.0");
     one = 10;
     assert_vars(s, "g 17\nn 0.0");
