@@ -183,11 +183,12 @@ static const char *stop_label(enum status st)
 /* Adds a JSON element for a job that has no outcome of a rollout. */
 static void add_undeployed(struct buf *json, const struct set_job *j, bool failed, const char *message)
 {
-    json_add_separator(json);
-    buf_addc(json, '{');
+    json_begin_object_element(json);
     json_add_string_field(json, "job", str_c(j->key.text));
     json_add_string_field(json, "message", str_c(message));
-    buf_addf(json, ",\"action\":null,\"failed\":%s}", failed ? "true" : "false");
+    json_add_raw_field(json, "action", "null");
+    json_add_bool_field(json, "failed", failed);
+    json_end_object(json);
 }
 
 /* A later job may depend on an earlier one, so none begins until those before it are complete. */

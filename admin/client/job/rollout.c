@@ -6,6 +6,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/update/updates.h"
+#include "core/json/write.h"
 #include "core/launch/task_members.h"
 
 #include <stdio.h>
@@ -86,16 +87,32 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     return STATUS_OK;
 }
 
-/* The oldest run that was not there before. Consecutive skipped runs are one entry. */
+/* `known` may be NULL. */
+static bool is_later_run(const struct api_job_run *run, const struct api_job_run *known)
+{
+    if (!known) return true;
+    if (run->started_ms != known->started_ms) return run->started_ms > known->started_ms;
+
+    /* Consecutive skipped runs are one entry. */
+    return run->skipped > known->skipped;
+}
+
+/* The oldest run that was not there before. */
 static const struct api_job_run *find_new_run(const struct api_job_status_result *now,
                                               const struct api_job_status_result *before)
 {
     const struct api_job_run *found = NULL, *newest = before->n_runs ? before->runs : NULL;
     for (const struct api_job_run *run = now->runs; run < now->runs + now->n_runs; run++)
-        if (!newest || run->started_ms > newest->started_ms ||
-            (run->started_ms == newest->started_ms && run->skipped > newest->skipped))
-            found = run;
+        if (is_later_run(run, newest)) found = run;
     return found;
+}
+
+static const char *describe_ended_run(const struct api_job_run *run)
+{
+    if (run->skipped) return "The run was skipped.";
+    if (run->state == API_JOB_STATE_SUCCEEDED) return "The run succeeded.";
+    if (run->state == API_JOB_STATE_FAILED) return "The run failed.";
+    return "The run was stopped.";
 }
 
 static void judge_run(const struct rollout *r, struct outcome *o)
@@ -109,10 +126,7 @@ static void judge_run(const struct rollout *r, struct outcome *o)
 
     o->failed = run->state != API_JOB_STATE_SUCCEEDED;
     o->exit = run->last_exit && run->last_exit->task_id.n ? run->last_exit : NULL;
-    o->message = run->skipped                         ? "The run was skipped."
-                 : !o->failed                         ? "The run succeeded."
-                 : run->state == API_JOB_STATE_FAILED ? "The run failed."
-                                                      : "The run was stopped.";
+    o->message = describe_ended_run(run);
 }
 
 static void judge_job(const struct rollout *r, struct arena *a, struct outcome *o)
@@ -146,16 +160,15 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
 {
     struct buf out = { 0 };
     if (client.json) {
-        buf_addf(&out, "{\"job\":\"%s\",\"action\":\"%s\",\"failed\":%s,\"message\":", r->key->text,
-                 r->applied ? tenum_name(&api_deploy_action_enum, (int32_t)r->applied->action) : r->action,
-                 o->failed ? "true" : "false");
-        json_write_string(&out, str_c(o->message), JSON_PLAIN);
-        if (r->applied && r->applied->update) {
-            buf_adds(&out, ",\"updateId\":");
-            json_write_string(&out, r->applied->update->id, JSON_PLAIN);
-        }
+        const char *action = r->applied ? tenum_name(&api_deploy_action_enum, (int32_t)r->applied->action) : r->action;
+        json_begin_object(&out);
+        json_add_string_field(&out, "job", str_c(r->key->text));
+        json_add_string_field(&out, "action", str_c(action));
+        json_add_bool_field(&out, "failed", o->failed);
+        json_add_string_field(&out, "message", str_c(o->message));
+        if (r->applied && r->applied->update) json_add_string_field(&out, "updateId", r->applied->update->id);
         diagnosis_add_json(&out, r->cluster, o->status, o->exit);
-        buf_addc(&out, '}');
+        json_end_object(&out);
     } else {
         diagnosis_add_exit(&out, r->cluster, o->exit);
         add_one_line(&out, str_c(o->message));

@@ -7,6 +7,7 @@
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
 #include <stdio.h>
@@ -99,21 +100,26 @@ static void warn_of_unplaced(struct cluster *c, const struct tasks *moved)
     }
 }
 
+static void write_result(struct buf *out, const struct hosts *hosts, const char *state, uint32_t n_down)
+{
+    json_begin_object(out);
+    json_begin_array_field(out, "hosts");
+    for (uint32_t i = 0; i < hosts->n; i++) json_add_string_element(out, hosts->v[i]);
+    json_end_array(out);
+    json_add_string_field(out, "state", str_c(state));
+    json_add_int_field(out, "cannotMove", n_down);
+    json_end_object(out);
+}
+
 static void print_result(const struct hosts *hosts, const char *state, const char *words, uint32_t n_down)
 {
     struct buf out = { 0 };
-    if (client.json) buf_adds(&out, "{\"hosts\":[");
-    for (uint32_t i = 0; i < hosts->n; i++) {
-        if (i) buf_adds(&out, client.json ? "," : "\n");
-        if (client.json)
-            json_write_string(&out, hosts->v[i], JSON_PLAIN);
-        else
-            buf_addf(&out, "%s %s.", one_line(hosts->v[i]), words);
+    if (client.json) {
+        write_result(&out, hosts, state, n_down);
+    } else {
+        for (uint32_t i = 0; i < hosts->n; i++) buf_addf(&out, "%s%s %s.", i ? "\n" : "", one_line(hosts->v[i]), words);
+        if (n_down) buf_addf(&out, " %s cannot run until 'aurora agent activate'.", plural(n_down, "instance"));
     }
-    if (client.json)
-        buf_addf(&out, "],\"state\":\"%s\",\"cannotMove\":%u}", state, n_down);
-    else if (n_down)
-        buf_addf(&out, " %s cannot run until 'aurora agent activate'.", plural(n_down, "instance"));
     print_buf(&out);
 }
 

@@ -5,6 +5,7 @@
 #include "admin/client/lib/rpc.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -137,10 +138,11 @@ static enum status show_status(void)
         struct buf out = { 0 };
         json_write(&out, &api_cluster_status_result_desc, o.status, JSON_PLAIN);
         out.len--; /* continue the object */
-        buf_adds(&out, ",\"leader\":");
-        json_write_string(&out, str_c(leader), JSON_PLAIN);
-        if (o.voters) buf_addf(&out, ",\"voters\":%.*s", STR_ARG(o.voters->source));
-        buf_addf(&out, ",\"agents\":%u,\"replicas\":%.*s}", node_count(o.agents), STR_ARG(o.replicas->source));
+        json_add_string_field(&out, "leader", str_c(leader));
+        if (o.voters) json_add_raw_field(&out, "voters", "%.*s", STR_ARG(o.voters->source));
+        json_add_int_field(&out, "agents", node_count(o.agents));
+        json_add_raw_field(&out, "replicas", "%.*s", STR_ARG(o.replicas->source));
+        json_end_object(&out);
         print_buf(&out);
         return STATUS_OK;
     }
@@ -218,14 +220,17 @@ static enum status list_agents(void)
         return STATUS_OK;
     }
 
-    printf("[");
+    struct buf out = { 0 };
+    json_begin_array_element(&out);
     for (const struct node *a = o.agents->first; a; a = a->next) {
         int64_t start_ms = maintenance_start_ms(&o, a);
-        printf("%.*s", (int)a->source.n - 1, a->source.p); /* without its closing brace */
-        if (start_ms) printf(",\"maintenanceStartMs\":%lld", (long long)start_ms);
-        printf("}%s", a->next ? "," : "");
+        json_add_separator(&out);
+        buf_add(&out, a->source.p, a->source.n - 1); /* without its closing brace */
+        if (start_ms) json_add_int_field(&out, "maintenanceStartMs", start_ms);
+        json_end_object(&out);
     }
-    printf("]\n");
+    json_end_array(&out);
+    print_buf(&out);
     return STATUS_OK;
 }
 

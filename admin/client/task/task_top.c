@@ -5,6 +5,7 @@
 #include "admin/client/verbs.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -153,9 +154,9 @@ static void add_job(struct usage_report *report, const struct measured_job *job)
 
         if (report->n_running++) buf_addc(&report->json, ',');
         buf_add(&report->json, entry->source.p, entry->source.n - 1); /* without its closing brace */
-        if (!isnan(cpus)) buf_addf(&report->json, ",\"cpus\":%.3f", cpus);
-        if (pattern.cluster) buf_addf(&report->json, ",\"job\":\"%s\"", job->text);
-        buf_addc(&report->json, '}');
+        if (!isnan(cpus)) json_add_raw_field(&report->json, "cpus", "%.3f", cpus);
+        if (pattern.cluster) json_add_string_field(&report->json, "job", str_c(job->text));
+        json_end_object(&report->json);
     }
 }
 
