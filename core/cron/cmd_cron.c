@@ -83,9 +83,9 @@ static void put_template(struct command *c, const struct api_job_configuration *
     struct str zone_problem = cron_zone_problem(c->s, job, c->a);
     if (zone_problem.p) command_warn(c, zone_problem);
     if (!fits(c, job) || command_is_dry(c, "%s the cron job.", exists ? "replace" : "create")) return;
-    struct release release = release_begin(c, release_draft(c, *job));
+    struct deployed_version version = version_begin(c, version_draft(c, *job));
     save(c->s, job);
-    record_scheduled(c->s, job, release);
+    record_scheduled(c->s, job, version);
     stat_add(stats_int(c->s->stats, "thrift_workload_createOrUpdateCronTemplate"), job->instance_count);
 }
 

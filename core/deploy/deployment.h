@@ -15,7 +15,7 @@ struct deployment {
     struct api_job_update_settings *settings;
     struct config *config; /* of job->task_config; a counted reference */
     enum api_deploy_action action;
-    struct str new_surge; /* set if the request changes nothing but the release's update.surge */
+    struct str new_surge; /* set if the request changes nothing but the version's update.surge */
     struct diff diff;     /* empty for a cron job */
     struct pinned_starts pinned;
 };
@@ -34,12 +34,12 @@ bool deployment_may_begin(struct command *c, const struct api_job_key *key);
 void deployment_delegate(struct command *c, const struct api_deploy_request *request,
                          void (*handler)(struct command *c), const void *args);
 
-/* history.c: deploys `job` as applyJob would, at the pace and with the deadline of a stored release, which may be NULL.
- * `keeps_release`: the job only changes its size or starts again, which makes no new release. If `like` is set, the job
+/* history.c: deploys `job` as applyJob would, at the pace and with the deadline of a stored version, which may be NULL.
+ * `keeps_version`: the job only changes its size or starts again, which makes no new version. If `like` is set, the job
  * gets the instances of that record, whatever its own count. */
-void deployment_of_release(struct command *c, struct api_job_configuration job,
-                           const struct api_stored_job_version *release, const struct api_job_record *like,
-                           struct str message, bool keeps_release);
+void deployment_of_version(struct command *c, struct api_job_configuration job,
+                           const struct api_stored_job_version *version, const struct api_job_record *like,
+                           struct str message, bool keeps_version);
 
 /* stop.c: starts a job that has neither instances nor a schedule, with this many instances; 0: with those it had. */
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances);

@@ -53,7 +53,7 @@ static bool is_revert(struct command *c, const struct api_stored_job_version *v)
     int64_t number;
     if (!text_parse_i64(str_cut(&rest, ':'), &number) || number < 1 || number >= v->info->number) return false;
     const struct api_stored_job_version *restored = store_job_version(c->s->store, v->job->key, (int32_t)number);
-    return !restored || release_matches(restored, v->job);
+    return !restored || version_matches(restored, v->job);
 }
 
 /* The stored version whose update settings are the job's, or NULL. A revert runs without canaries and pauses, so the
@@ -65,7 +65,7 @@ static const struct api_stored_job_version *version_with_settings(struct command
     struct job_versions all = store_job_versions(c->s->store, key);
     for (uint32_t i = 0; own && i < all.n; i++) {
         const struct api_stored_job_version *v = all.v[i];
-        if (v->info->number <= number && !is_revert(c, v) && release_matches(v, own->job)) return v;
+        if (v->info->number <= number && !is_revert(c, v) && version_matches(v, own->job)) return v;
     }
     return own;
 }
@@ -110,7 +110,7 @@ static bool describe_job(struct command *c, const struct api_job_record *record,
     if (record->goal == API_JOB_GOAL_STOPPED)
         command_warn(c, STR("the job is stopped; applying this file starts it again"));
     else if (record->per_agent && record->goal == API_JOB_GOAL_RUNNING)
-        ret->instance_count = 1; /* its release is what new agents get, whichever instances there are */
+        ret->instance_count = 1; /* its version is what new agents get, whichever instances there are */
     else if (!active.n && !store_cron_job(c->s->store, key))
         command_warn(c, STR("the job has no active tasks; applying this file starts it again"));
     else if (!store_cron_job(c->s->store, key))

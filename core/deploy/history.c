@@ -10,22 +10,22 @@
 
 /* ---------------- the default of a revert ---------------- */
 
-static bool has_failed_run(const struct api_job_record *r, int32_t release)
+static bool has_failed_run(const struct api_job_record *r, int32_t version)
 {
     for (uint32_t i = 0; i < r->n_runs; i++)
-        if (r->runs[i].release == release && r->runs[i].outcome == API_JOB_REASON_RUN_FAILED) return true;
+        if (r->runs[i].release == version && r->runs[i].outcome == API_JOB_REASON_RUN_FAILED) return true;
     return false;
 }
 
-/* Whether deploying the release would restart or start anything. */
+/* Whether deploying the version would restart or start anything. */
 static bool would_change_job(struct sched *s, const struct api_job_record *r, const struct api_stored_job_version *v)
 {
     const struct job *j = store_job(s->store, r->key);
     struct api_job_configuration job = record_job(s, r);
     if (r->kind != API_JOB_KIND_BATCH && r->goal == API_JOB_GOAL_ENDED) return true;
-    if (!release_matches(v, &job)) return true;
+    if (!version_matches(v, &job)) return true;
 
-    /* After a failed or aborted update, some instances are not the job's release. */
+    /* After a failed or aborted update, some instances are not the job's version. */
     const struct config *first = NULL;
     const struct task *t = j && r->kind == API_JOB_KIND_SERVICE ? store_job_previous(j, NULL) : NULL;
     for (; t; t = store_job_previous(j, t)) {
@@ -36,15 +36,15 @@ static bool would_change_job(struct sched *s, const struct api_job_record *r, co
     return false;
 }
 
-/* The newest release that became available, whose update did not fail, and that would change the job. A cron or batch
- * job has no healthy instance to lose, so failing that, it may return to a release that has never been tried. */
-static const struct api_stored_job_version *previous_release(struct sched *s, const struct api_job_record *r,
+/* The newest version that became available, whose update did not fail, and that would change the job. A cron or batch
+ * job has no healthy instance to lose, so failing that, it may return to a version that has never been tried. */
+static const struct api_stored_job_version *previous_version(struct sched *s, const struct api_job_record *r,
                                                              const struct job_versions *all)
 {
     const struct api_stored_job_version *untried = NULL;
     for (uint32_t i = 0; i < all->n; i++) {
         const struct api_stored_job_version *v = all->v[i];
-        bool has_run = release_was_available(r, v->info->number);
+        bool has_run = version_was_available(r, v->info->number);
         bool is_untried = !untried && r->kind != API_JOB_KIND_SERVICE && !has_failed_run(r, v->info->number);
         if (v->info->has_failure || !(has_run || is_untried) || !would_change_job(s, r, v)) continue;
         if (has_run) return v;
@@ -53,11 +53,11 @@ static const struct api_stored_job_version *previous_release(struct sched *s, co
     return untried;
 }
 
-/* With the present release as it would count if it were replaced now. */
+/* With the present version as it would count if it were replaced now. */
 static const struct api_job_record *load_settled_record(struct command *c, const struct api_job_key *key)
 {
     struct api_job_record *r = record_load(c->s, key, c->a);
-    (void)release_prove(c->s, r, PROOF_SO_FAR, NULL);
+    (void)version_prove(c->s, r, PROOF_SO_FAR, NULL);
     return r;
 }
 
@@ -100,9 +100,9 @@ void cmd_get_job_history(struct command *c)
         shown->n_changes = 0;
 
         /* The record knows a scaling of release 0.2.0 by the version that was scaled. */
-        int32_t scaled = all.v[release_before_scaling(&all, i)]->info->number;
+        int32_t scaled = all.v[version_before_scaling(&all, i)]->info->number;
         THRIFT_SET(shown, available,
-                   release_was_available(record, shown->number) || release_was_available(record, scaled));
+                   version_was_available(record, shown->number) || version_was_available(record, scaled));
 
         const struct api_stored_job_version *replaced = replaced_version(&all, i);
         if (!replaced) continue;
@@ -118,7 +118,7 @@ void cmd_get_job_history(struct command *c)
         add_changes(shown, &before, all.v[i]->job, c->a);
     }
 
-    const struct api_stored_job_version *previous = previous_release(c->s, record, &all);
+    const struct api_stored_job_version *previous = previous_version(c->s, record, &all);
     if (record->release) THRIFT_SET(result, current, release_shown(c->s, record));
     if (previous) THRIFT_SET(result, previous, previous->info->number);
     command_result(c)->job_history_result = result;
@@ -139,7 +139,7 @@ static const struct api_stored_job_version *choose_version(struct command *c, co
         return NULL;
     }
 
-    const struct api_stored_job_version *previous = previous_release(c->s, record, &all);
+    const struct api_stored_job_version *previous = previous_version(c->s, record, &all);
     if (!previous)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s has no earlier version to revert to.%s",
                      job_key_text(args->job, c->a).p,
@@ -147,7 +147,7 @@ static const struct api_stored_job_version *choose_version(struct command *c, co
     return previous;
 }
 
-/* A copy that keeps the pace of the release's own update, but covers all instances and waits for no user. */
+/* A copy that keeps the pace of the version's own update, but covers all instances and waits for no user. */
 static struct api_job_update_settings *unattended_settings(const struct api_job_update_settings *own, struct arena *a)
 {
     struct api_job_update_settings *settings = thrift_clone(&api_job_update_settings_desc, own, a);
@@ -159,12 +159,12 @@ static struct api_job_update_settings *unattended_settings(const struct api_job_
     return settings;
 }
 
-/* A service that has surge now must not go down for a revert to a release from before that. */
+/* A service that has surge now must not go down for a revert to a version from before that. */
 static struct str surge_to_keep(struct command *c, const struct api_job_configuration *job,
-                                const struct api_stored_job_version *release)
+                                const struct api_stored_job_version *version)
 {
     struct str own =
-        metadata_value(release ? release->metadata : NULL, release ? release->n_metadata : 0, STR(OPTION_SURGE));
+        metadata_value(version ? version->metadata : NULL, version ? version->n_metadata : 0, STR(OPTION_SURGE));
     if (own.p) return arena_str(c->a, own);
     return surge_to_inherit(c, job->task_config);
 }
@@ -176,9 +176,9 @@ static bool can_keep_ids(const struct api_job_record *r, const struct api_job_co
     return r->per_agent == task_is_per_agent(job->task_config);
 }
 
-void deployment_of_release(struct command *c, struct api_job_configuration job,
-                           const struct api_stored_job_version *release, const struct api_job_record *like,
-                           struct str message, bool keeps_release)
+void deployment_of_version(struct command *c, struct api_job_configuration job,
+                           const struct api_stored_job_version *version, const struct api_job_record *like,
+                           struct str message, bool keeps_version)
 {
     struct instance_set kept = { 0 };
     if (like) job.instance_count = like->instances;
@@ -193,18 +193,18 @@ void deployment_of_release(struct command *c, struct api_job_configuration job,
                                           .message = message };
     if (task_is_per_agent(job.task_config)) request.description->instance_count = 1;
     struct api_metadata deadline = { .key = STR(OPTION_PROGRESS_DEADLINE) };
-    if (release) {
-        if (release->settings) request.settings = unattended_settings(release->settings, c->a);
-        deadline.value = arena_str(c->a, metadata_value(release->metadata, release->n_metadata, deadline.key));
+    if (version) {
+        if (version->settings) request.settings = unattended_settings(version->settings, c->a);
+        deadline.value = arena_str(c->a, metadata_value(version->metadata, version->n_metadata, deadline.key));
     }
     THRIFT_SET(&request, metadata, ARENA_ARRAY(c->a, struct api_metadata, 2));
     if (deadline.value.p) request.metadata[request.n_metadata++] = deadline;
-    struct api_metadata surge = { STR(OPTION_SURGE), surge_to_keep(c, &job, release) };
+    struct api_metadata surge = { STR(OPTION_SURGE), surge_to_keep(c, &job, version) };
     if (surge.value.p) request.metadata[request.n_metadata++] = surge;
 
-    c->release = keeps_release && release && release_matches(release, &job) ? release->info->number : 0;
+    c->kept_version = keeps_version && version && version_matches(version, &job) ? version->info->number : 0;
     deployment_apply(c, &request);
-    c->release = 0;
+    c->kept_version = 0;
     c->kept = NULL;
 }
 
@@ -222,7 +222,7 @@ void cmd_revert_job(struct command *c)
     /* The whole limit is the user's, so the prefix gives way. */
     if (message.n > LIMIT_AUDIT_MESSAGE) message = arena_str(c->a, args->message);
     c->is_revert = true;
-    deployment_of_release(c, *v->job, v, keeps_size ? record : NULL, message, false);
+    deployment_of_version(c, *v->job, v, keeps_size ? record : NULL, message, false);
     c->is_revert = false;
     if (c->response->response_code == API_RESPONSE_CODE_OK) command_note(c, message.p);
 }

@@ -1,5 +1,5 @@
 /* scaleJob. Afterwards the instances are 0 to N-1. It adds or kills them directly, because an update would lock the
- * job for as long as one of them is pending. Scaling makes no release. */
+ * job for as long as one of them is pending. Scaling makes no version. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
 #include "core/deploy/scale_down.h"
@@ -24,13 +24,13 @@ static void remove_instances(struct command *c, struct task_list present, int32_
     deployment_delegate(c, &(struct api_deploy_request){ .message = message }, cmd_kill_tasks, &kill);
 }
 
-/* Deploys the job's own release with another size. */
+/* Deploys the job's own version with another size. */
 static void deploy_size(struct command *c, struct api_job_configuration job, int32_t count, struct str message)
 {
     job = *(struct api_job_configuration *)thrift_clone(&api_job_configuration_desc, &job, c->a);
     job.instance_count = count;
-    int32_t release = record_load(c->s, job.key, c->a)->release;
-    deployment_of_release(c, job, store_job_version(c->s->store, job.key, release), NULL, message, true);
+    int32_t version = record_load(c->s, job.key, c->a)->release;
+    deployment_of_version(c, job, store_job_version(c->s->store, job.key, version), NULL, message, true);
 }
 
 static void scale_running_service(struct command *c, struct task_list present, int32_t count, struct str message)

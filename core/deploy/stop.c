@@ -20,7 +20,7 @@ static bool may_stop(struct command *c, const struct api_job_record *r)
     struct api_job_configuration job = record_job(c->s, r);
     if (!job.task_config) return reject(c, r->key, "has nothing left that could be started again");
 
-    /* In a full state a job can still be stopped if its record and its release are stored: they stand in for a copy. */
+    /* In a full state a job can still be stopped if its record and its version are stored: they stand in for a copy. */
     const struct job *j = store_job(c->s->store, r->key);
     bool is_stored = j && j->record && store_job_version(c->s->store, r->key, r->release);
     if (!is_stored && !long_command_fits(c, 3 * tbinary_size(&api_job_configuration_desc, &job))) return false;
@@ -53,7 +53,7 @@ void job_stop(struct command *c, const struct api_job_key *key, struct str messa
     if (command_is_dry(c, "stop the job.")) return;
 
     /* Copied now: tasks that are killed while pending take their config with them. */
-    (void)release_ensure(c->s, key);
+    (void)version_ensure(c->s, key);
     struct api_job_configuration as_it_is = record_job(c->s, record_load(c->s, key, c->a));
     const struct api_job_configuration *job = command_normal(c, &api_job_configuration_desc, &as_it_is);
 
@@ -95,21 +95,21 @@ static const struct api_stored_job_version *last_good_version(const struct job_v
 
 void job_resume(struct command *c, const struct api_job_record *r, int32_t instances)
 {
-    const struct api_stored_job_version *release = store_job_version(c->s->store, r->key, r->release);
+    const struct api_stored_job_version *version = store_job_version(c->s->store, r->key, r->release);
     struct api_job_configuration job = record_job(c->s, r);
 
     /* A user who kills a job after a failed update does not want that version back. */
-    if (r->goal == API_JOB_GOAL_ENDED && release && release->info->has_failure) {
+    if (r->goal == API_JOB_GOAL_ENDED && version && version->info->has_failure) {
         struct job_versions all = store_job_versions(c->s->store, r->key);
-        release = last_good_version(&all);
-        job = release ? *release->job : (struct api_job_configuration){ 0 };
+        version = last_good_version(&all);
+        job = version ? *version->job : (struct api_job_configuration){ 0 };
     }
     if (!job.task_config) {
         reject(c, r->key, "has no active instances and no good version. Deploy it, or revert to a version by number");
         return;
     }
     THRIFT_SET(&job, instance_count, instances);
-    deployment_of_release(c, job, release, instances ? NULL : r, STR("Started"), true);
+    deployment_of_version(c, job, version, instances ? NULL : r, STR("Started"), true);
 }
 
 /* `j` may be NULL. */

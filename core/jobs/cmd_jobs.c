@@ -30,9 +30,10 @@ static void insert_instances(struct command *c, const struct api_job_configurati
     struct new_instances wanted = { .config = config, .n = (uint32_t)job->instance_count };
     if (c->kept && instance_set_end(c->kept) != c->kept->count) wanted.ids = list_ids(c->s, c->kept);
     if (creation_may_start(c, wanted.n)) {
-        struct release release = release_begin(c, release_draft(c, job_of_tasks(config->api, job->instance_count)));
-        wanted.release = release.number;
-        wanted.version = release.version;
+        struct deployed_version version =
+            version_begin(c, version_draft(c, job_of_tasks(config->api, job->instance_count)));
+        wanted.release = version.number;
+        wanted.version = version.to_store;
         creation_start(c, &wanted);
     }
     config_unref(config);
@@ -253,7 +254,7 @@ void cmd_kill_tasks(struct command *c)
     if (!long_command_fits(c, n * args->message.n)) return; /* each task stores the message */
     if (is_dry_kill(c, args)) return;
     struct str user = command_user(c);
-    release_settle(c->s, args->job);
+    version_settle(c->s, args->job);
     struct kill *k = kill_new(args, "kill-tasks");
     if (!c->deployment) k->scope = args->n_instances ? KILL_OF_INSTANCES : KILL_OF_JOB;
     record_kill_begins(c->s, args->job, k->scope);

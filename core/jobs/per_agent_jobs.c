@@ -80,9 +80,9 @@ void per_agent_deploy(struct command *c, const struct api_task_config *task)
         return;
     }
 
-    /* The job is nothing but its release until it has instances, so that must fit, with the one that it replaces. */
+    /* The job is nothing but its version until it has instances, so that must fit, with the one that it replaces. */
     size_t bytes = 3 * tbinary_size(&api_task_config_desc, task) + (size_t)(missing + 10) * TASK_BYTES_WITHOUT_CONFIG;
     if (!quota_allows_instances(c, task, missing, NULL, 0) || !long_command_fits(c, bytes)) return;
     if (command_is_dry(c, "create %s.", command_count(c, missing, "instance"))) return;
-    record_deployed_per_agent(c->s, task->job, c->kept, release_begin(c, release_draft(c, job_of_tasks(task, 1))));
+    record_deployed_per_agent(c->s, task->job, c->kept, version_begin(c, version_draft(c, job_of_tasks(task, 1))));
 }

@@ -1,4 +1,4 @@
-/* What commands do differently for a job with one instance per agent. They store only its release and its record;
+/* What commands do differently for a job with one instance per agent. They store only its version and its record;
  * core/per_agent creates and removes its instances. */
 #ifndef AURORA_CORE_JOBS_PER_AGENT_JOBS_H
 #define AURORA_CORE_JOBS_PER_AGENT_JOBS_H
@@ -12,9 +12,9 @@ bool per_agent_mode_ok(struct command *c, const struct api_task_config *task);
 bool job_is_counted(struct command *c, const struct api_job_key *key);
 /* The same for a kill that names instances of such a job, unless it is, or may begin, the kill of all. */
 bool per_agent_kill_ok(struct command *c, const struct api_kill_tasks_args *args);
-/* Whether the job is running, and its release has this task. */
+/* Whether the job is running, and its version has this task. */
 bool per_agent_has_release(const struct sched *s, const struct api_task_config *task);
-/* Makes the valid task the job's release, for a job that has no instance to restart. */
+/* Makes the valid task the job's version, for a job that has no instance to restart. */
 void per_agent_deploy(struct command *c, const struct api_task_config *task);
 
 #endif

@@ -22,7 +22,7 @@ struct str maintenance_explain_wait(const struct sched *s, const struct task *t,
 
 /* Stops a task, which begins anew on another host. */
 void maintenance_stop_task(struct sched *s, const struct task *t);
-/* The extras that the job's release wants for moving the task: one for each instance on its host, up to the limit. */
+/* The extras that the job's version wants for moving the task: one for each instance on its host, up to the limit. */
 struct surge_terms maintenance_surge(struct sched *s, const struct task *t);
 /* In this state a task can be stopped; in others it is on its way out. */
 #define TASKS_TO_DRAIN (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))

@@ -32,7 +32,7 @@ struct follower {
     bool is_outdated;      /* the record has changed since `config` was chosen */
     bool was_updating, was_scanned, has_checked_numbers;
     int64_t unchecked;    /* the lowest number that has not been checked */
-    int32_t replacing;    /* the instance that is being stopped for the job's release; -1: none */
+    int32_t replacing;    /* the instance that is being stopped for the job's version; -1: none */
     const char *obstacle; /* completes "Some agents have no instance, because ..."; NULL: none */
     int64_t obstacle_ms;  /* when it was last met, on the monotonic clock */
     struct arena arena;

@@ -3,7 +3,7 @@
  * changed. A visit compares the store with the job's record, so a new leader needs nothing from the last one.
  *
  * Updates restart the instances that exist when they begin, and add those of the agents that they make eligible. An
- * instance that an update has missed, because its agent came later, was being drained or was full, gets the release
+ * instance that an update has missed, because its agent came later, was being drained or was full, gets the version
  * afterwards, one instance at a time. */
 #ifndef AURORA_CORE_PER_AGENT_PER_AGENT_H
 #define AURORA_CORE_PER_AGENT_PER_AGENT_H

@@ -35,7 +35,7 @@ static void begin_run(struct sched *s, struct api_job_record *r)
 }
 
 /* createJob, addInstances, scaling up, and the runs of cron jobs. */
-void record_on_instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t release)
+void record_on_instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version)
 {
     const struct job *j = store_job(s->store, config->api->job);
     assert(j && j->n_tasks - j->n_terminal >= n);
@@ -55,7 +55,7 @@ void record_on_instances_created(struct sched *s, const struct config *config, u
             record_set_instances(r, job_instances(s, j, &s->step.scratch));
         else
             record_set_count(r, (are_added ? r->instances : 0) + (int32_t)n);
-        if (!are_added || release) release_adopt(r, release, s->wall_ms);
+        if (!are_added || version) version_adopt(r, version, s->wall_ms);
     }
 
     if (!is_service && (!are_added || !run_in_progress(r))) {
@@ -118,7 +118,7 @@ void record_killed(struct sched *s, const struct api_job_key *key, bool killed_a
     if (size) {
         /* Of a job with several versions, only another one may be left. */
         struct job_versions all = store_job_versions(s->store, key);
-        if (all.n > 1) r->release = release_of_tasks(j, &all);
+        if (all.n > 1) r->release = version_of_tasks(j, &all);
         record_set_instances(r, job_instances(s, j, &s->step.scratch));
     } else {
         record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
@@ -145,12 +145,12 @@ void record_stopped(struct sched *s, const struct api_job_key *key, const struct
 
 /* ---------------- cron templates ---------------- */
 
-void record_scheduled(struct sched *s, const struct api_job_configuration *template, struct release release)
+void record_scheduled(struct sched *s, const struct api_job_configuration *template, struct deployed_version version)
 {
-    if (release.version) release_store(s, release.version);
+    if (version.to_store) version_store(s, version.to_store);
     struct api_job_record *r = edit_record(s, template->key);
     record_set_goal(r, API_JOB_KIND_CRON, API_JOB_GOAL_RUNNING, s->wall_ms);
-    release_adopt(r, release.number, s->wall_ms);
+    version_adopt(r, version.number, s->wall_ms);
     record_set_count(r, template->instance_count);
     r->has_per_agent = r->per_agent = false;
     record_store(s, r);
@@ -167,11 +167,11 @@ void record_descheduled(struct sched *s, const struct api_job_key *key)
 /* ---------------- updates ---------------- */
 
 static void adopt_service(struct sched *s, struct api_job_record *r, int32_t instances, const struct instance_set *kept,
-                          struct release release)
+                          struct deployed_version version)
 {
-    if (release.version) release_store(s, release.version);
+    if (version.to_store) version_store(s, version.to_store);
     record_set_goal(r, API_JOB_KIND_SERVICE, API_JOB_GOAL_RUNNING, s->wall_ms);
-    release_adopt(r, release.number, s->wall_ms);
+    version_adopt(r, version.number, s->wall_ms);
     record_set_count(r, instances);
     forget_kills(r);
     record_set_per_agent(s, r);
@@ -179,7 +179,7 @@ static void adopt_service(struct sched *s, struct api_job_record *r, int32_t ins
 }
 
 void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
-                         const struct instance_set *kept, struct release release)
+                         const struct instance_set *kept, struct deployed_version version)
 {
     struct api_job_record *r = edit_record(s, key);
     struct api_idle_job idle = { .has_goal = true,
@@ -193,7 +193,7 @@ void record_update_began(struct sched *s, const struct api_job_key *key, int32_t
                                  .instance_ids = r->instance_ids,
                                  .stopped = r->stopped };
     r->before_update = r->has_goal && r->goal != API_JOB_GOAL_RUNNING ? &idle : NULL;
-    adopt_service(s, r, instances, kept, release);
+    adopt_service(s, r, instances, kept, version);
     record_store(s, r);
 }
 
@@ -214,23 +214,23 @@ void record_undo_update(const struct sched *s, struct api_job_record *r)
 
 /* It is like an update that has no instance to restart. */
 void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
-                               struct release release)
+                               struct deployed_version version)
 {
     struct api_job_record *r = edit_record(s, key);
-    adopt_service(s, r, 1, kept, release);
+    adopt_service(s, r, 1, kept, version);
     THRIFT_SET(r, converges, true);
     record_store(s, r);
 }
 
-/* Such a job goes on even if no agent is eligible, so its tasks do not tell which release is left. */
+/* Such a job goes on even if no agent is eligible, so its tasks do not tell which version is left. */
 static void settle_per_agent(struct sched *s, struct api_job_record *r, enum api_job_update_status status)
 {
     bool has_succeeded = status == API_JOB_UPDATE_STATUS_ROLLED_FORWARD;
     THRIFT_SET(r, converges, has_succeeded || status == API_JOB_UPDATE_STATUS_ROLLED_BACK);
     if (has_succeeded)
-        (void)release_prove(s, r, PROOF_SO_FAR, NULL);
+        (void)version_prove(s, r, PROOF_SO_FAR, NULL);
     else
-        release_leave_failed(s, r);
+        version_leave_failed(s, r);
     record_store(s, r);
 }
 
@@ -246,7 +246,7 @@ static void mark_failed_version(struct sched *s, const struct api_job_update_key
     THRIFT_SET(&info, failure, how);
     failed.info = &info;
     s->step.bytes += store_job_version_bytes(s->store, &failed);
-    release_store(s, &failed);
+    version_store(s, &failed);
 }
 
 /* An update may cover some instances only, or end halfway. What it leaves behind is the wanted state from then on. */
@@ -284,10 +284,10 @@ void record_update_changed(struct sched *s, const struct api_job_update_details 
         record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
 
     if (has_succeeded) {
-        (void)release_prove(s, r, PROOF_SO_FAR, NULL);
+        (void)version_prove(s, r, PROOF_SO_FAR, NULL);
     } else if (size) {
         struct job_versions all = store_job_versions(s->store, update->job);
-        r->release = release_of_tasks(j, &all);
+        r->release = version_of_tasks(j, &all);
     }
     record_store(s, r);
 }

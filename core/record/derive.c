@@ -24,18 +24,18 @@ struct derivation {
 
 /* ---------------- the wanted state ---------------- */
 
-static int32_t newest_matching_release(const struct derivation *d, const struct api_job_configuration *job)
+static int32_t newest_matching_version(const struct derivation *d, const struct api_job_configuration *job)
 {
     for (uint32_t i = 0; i < d->versions.n; i++)
-        if (release_matches(d->versions.v[i], job)) return d->versions.v[i]->info->number;
+        if (version_matches(d->versions.v[i], job)) return d->versions.v[i]->info->number;
     return 0;
 }
 
-/* Whether the record's release is still that of the job. */
-static bool release_holds(const struct derivation *d, const struct api_job_configuration *job)
+/* Whether the record's version is still that of the job. */
+static bool version_holds(const struct derivation *d, const struct api_job_configuration *job)
 {
     const struct api_stored_job_version *v = store_job_version(d->s->store, d->r->key, d->r->release);
-    return !d->n_new_versions && v && release_matches(v, job);
+    return !d->n_new_versions && v && version_matches(v, job);
 }
 
 static void set_goal(struct derivation *d, enum api_job_kind kind, enum api_job_goal goal)
@@ -43,7 +43,7 @@ static void set_goal(struct derivation *d, enum api_job_kind kind, enum api_job_
     record_set_goal(d->r, kind, goal, d->s->wall_ms);
 }
 
-/* The release must be known. */
+/* The version must be known. */
 static void take_instances_of_tasks(struct derivation *d)
 {
     record_set_per_agent(d->s, d->r);
@@ -55,7 +55,7 @@ static void derive_cron_job(struct derivation *d)
     const struct api_job_configuration *template = d->job->cron;
     set_goal(d, API_JOB_KIND_CRON, API_JOB_GOAL_RUNNING);
     record_set_count(d->r, template->instance_count > 0 ? template->instance_count : 0);
-    if (!release_holds(d, template)) d->r->release = newest_matching_release(d, template);
+    if (!version_holds(d, template)) d->r->release = newest_matching_version(d, template);
 }
 
 static void derive_updating_service(struct derivation *d)
@@ -76,12 +76,12 @@ static void derive_updating_service(struct derivation *d)
     const struct api_instance_task_config *desired = update->instructions->desired_state;
     if (desired) {
         struct api_job_configuration job = job_of_tasks(desired->task, 0);
-        if (is_on_record && release_holds(d, &job)) return;
-        r->release = newest_matching_release(d, &job);
+        if (is_on_record && version_holds(d, &job)) return;
+        r->release = newest_matching_version(d, &job);
     } else {
         /* It only removes instances. */
         if (is_on_record) return;
-        r->release = release_of_tasks(d->job, &d->versions);
+        r->release = version_of_tasks(d->job, &d->versions);
     }
     take_instances_of_tasks(d);
 }
@@ -90,7 +90,7 @@ static void derive_running_service(struct derivation *d, const struct task *late
 {
     struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
     set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_RUNNING);
-    if (!release_holds(d, &job)) d->r->release = release_of_tasks(d->job, &d->versions);
+    if (!version_holds(d, &job)) d->r->release = version_of_tasks(d->job, &d->versions);
     take_instances_of_tasks(d);
 }
 
@@ -163,7 +163,7 @@ static void derive_batch_job(struct derivation *d, const struct task *latest)
     } else {
         struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
         set_goal(d, API_JOB_KIND_BATCH, API_JOB_GOAL_RUNNING);
-        r->release = newest_matching_release(d, &job);
+        r->release = newest_matching_version(d, &job);
         record_set_count(r, instance_count_since(d->job, r->n_runs ? r->runs[0].started_ms : 0));
     }
 
@@ -184,7 +184,7 @@ static void end_by_task(struct derivation *d, const struct task *latest)
 {
     struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
     set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_ENDED);
-    d->r->release = newest_matching_release(d, &job);
+    d->r->release = newest_matching_version(d, &job);
     record_set_count(d->r, instance_count_since(d->job, began_to_stop_ms(latest)));
 }
 
@@ -331,7 +331,7 @@ static void derive_wanted_state(struct derivation *d)
         derive_ended_job(d, latest);
 }
 
-/* ---------------- releases ---------------- */
+/* ---------------- versions ---------------- */
 
 /* Of a terminal task: it succeeded, passed its watch, or ran without a failure until it was stopped. */
 static bool speaks_for_version(const struct sched *s, const struct task *t, const struct api_stored_job_version *v)
@@ -339,7 +339,7 @@ static bool speaks_for_version(const struct sched *s, const struct task *t, cons
     if (!t->config->api->is_service) return t->status == API_SCHEDULE_STATUS_FINISHED;
 
     int64_t uptime_ms = task_uptime_ms(s, t);
-    if (uptime_ms >= release_proof_ms(v)) return true;
+    if (uptime_ms >= version_proof_ms(v)) return true;
     return uptime_ms > 0 && !t->ancestor_id.p && !task_has_failed(t);
 }
 
@@ -365,7 +365,7 @@ static bool seems_to_have_run(const struct derivation *d, const struct api_store
     return !is_running;
 }
 
-static void derive_releases(struct derivation *d)
+static void derive_versions(struct derivation *d)
 {
     struct api_job_record *r = d->r;
 
@@ -382,14 +382,14 @@ static void derive_releases(struct derivation *d)
     for (uint32_t at = 0; at < d->n_new_versions; at++) {
         const struct api_stored_job_version *v = d->versions.v[at];
         if (v->info->timestamp_ms > r->newest_release_ms) r->newest_release_ms = v->info->timestamp_ms;
-        bool is_scaling = release_before_scaling(&d->versions, at) != at;
-        if (!v->info->has_failure && !is_scaling && seems_to_have_run(d, v)) release_set_available(r, v->info->number);
+        bool is_scaling = version_before_scaling(&d->versions, at) != at;
+        if (!v->info->has_failure && !is_scaling && seems_to_have_run(d, v)) version_set_available(r, v->info->number);
     }
 
-    /* The job's release is the one that was scaled. */
+    /* The job's version is the one that was scaled. */
     for (uint32_t at = 0; at < d->n_new_versions; at++)
         if (d->versions.v[at]->info->number == r->release)
-            r->release = d->versions.v[release_before_scaling(&d->versions, at)]->info->number;
+            r->release = d->versions.v[version_before_scaling(&d->versions, at)]->info->number;
 }
 
 /* ---------------- the whole ---------------- */
@@ -410,8 +410,8 @@ void record_derive(const struct sched *s, struct api_job_record *r, bool may_clo
         d.has_new_run = r->n_runs && r->runs[0].started_ms != newest_start_ms;
     }
     derive_wanted_state(&d);
-    derive_releases(&d);
+    derive_versions(&d);
     record_set_per_agent(s, r);
-    if (r->per_agent && !(d.job && d.job->active_update)) release_leave_failed(s, r);
+    if (r->per_agent && !(d.job && d.job->active_update)) version_leave_failed(s, r);
     if (d.has_new_run && r->runs[0].is_open) r->runs[0].release = r->release;
 }

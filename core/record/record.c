@@ -21,14 +21,14 @@ struct api_job_configuration job_of_tasks(const struct api_task_config *task, in
 struct api_job_configuration record_job(const struct sched *s, const struct api_job_record *r)
 {
     const struct job *j = store_job(s->store, r->key);
-    const struct api_stored_job_version *release = store_job_version(s->store, r->key, r->release);
+    const struct api_stored_job_version *version = store_job_version(s->store, r->key, r->release);
     struct api_job_configuration job = { 0 };
     if (j && j->cron)
         job = *j->cron;
     else if (r->stopped)
         job = *r->stopped;
-    else if (release)
-        job = *release->job;
+    else if (version)
+        job = *version->job;
     else if (j && j->n_tasks)
         job = job_of_tasks(store_job_latest_task(j)->config->api, 0);
     THRIFT_SET(&job, instance_count, r->instances);
@@ -52,7 +52,7 @@ struct api_job_record *record_as_stored(const struct sched *s, const struct api_
     for (uint32_t i = 0; i < r->n_runs; i++) r->runs[i] = stored->runs[i];
     r->n_available_releases = 0;
     r->available_releases = ARENA_ARRAY(a, int32_t, LIMIT_JOB_VERSIONS);
-    for (uint32_t i = 0; i < stored->n_available_releases; i++) release_set_available(r, stored->available_releases[i]);
+    for (uint32_t i = 0; i < stored->n_available_releases; i++) version_set_available(r, stored->available_releases[i]);
     return r;
 }
 
@@ -160,7 +160,7 @@ void record_remove_job(struct sched *s, const struct api_job_key *job)
 {
     struct api_job_key *key = thrift_clone(&api_job_key_desc, job, &s->step.scratch); /* `job` may be the store's */
     struct job_versions all = store_job_versions(s->store, key);
-    for (uint32_t i = 0; i < all.n; i++) release_remove(s, all.v[i]);
+    for (uint32_t i = 0; i < all.n; i++) version_remove(s, all.v[i]);
 
     const struct job *j = store_job(s->store, key);
     if (j && j->record) append_record(s, &(struct api_job_record){ .key = key }, STR(""));

@@ -1,13 +1,15 @@
 /* The job record: what users have asked for, and what came of it. Each job has one in the store (JobRecord in
  * storage.thrift), with
  *
- *   the wanted state   its kind, its goal (running, stopped or ended), its release and its instances (instances.h)
- *   its releases       the stored versions (core/store/job_versions.h), and which of them became available
+ *   the wanted state   its kind, its goal (running, stopped or ended), its version and its instances (instances.h)
+ *   its versions       those that are stored (core/store/job_versions.h), and which of them became available
  *   its last runs      of a batch or cron job, each with an outcome that never changes once the run is over
  *
  * Every command that changes a job says so here, in the transaction of the change. Java Aurora and earlier releases do
  * not: they skip records in the log and drop them from snapshots. A new leader therefore checks each record once
- * against the tasks (derive.c). Until then, and on a standby, readers get a derived copy. */
+ * against the tasks (derive.c). Until then, and on a standby, readers get a derived copy.
+ *
+ * The stored fields `release`, `newestRelease` and `availableReleases` hold numbers of versions. */
 #ifndef AURORA_CORE_RECORD_RECORD_H
 #define AURORA_CORE_RECORD_RECORD_H
 
@@ -26,7 +28,7 @@ struct api_job_record *record_load(const struct sched *s, const struct api_job_k
 void record_save(struct sched *s, const struct api_job_record *r, struct str announcement);
 /* Checks the record of a job, unless this leader has done so. To be called before a command changes the job. */
 void record_check(struct sched *s, const struct api_job_key *key);
-/* Removes the record and the releases. */
+/* Removes the record and the versions. */
 void record_remove_job(struct sched *s, const struct api_job_key *key);
 
 /* A job of n such tasks, unless it has one per agent. It points to the task. */
@@ -36,14 +38,14 @@ struct api_job_configuration record_job(const struct sched *s, const struct api_
 
 /* ---------------- what commands report: changes.c ---------------- */
 
-/* A release that a command deploys. */
-struct release {
-    int32_t number;                         /* 0: the state has no room for it */
-    struct api_stored_job_version *version; /* to be stored with the change; NULL: it is stored, or never will be */
+/* A version that a command deploys. */
+struct deployed_version {
+    int32_t number;                          /* 0: the state has no room for it */
+    struct api_stored_job_version *to_store; /* with the change; NULL: it is stored, or never will be */
 };
 
 /* Each of these follows its change. New instances are reported through instances_created(). */
-void record_scheduled(struct sched *s, const struct api_job_configuration *template, struct release release);
+void record_scheduled(struct sched *s, const struct api_job_configuration *template, struct deployed_version version);
 void record_descheduled(struct sched *s, const struct api_job_key *key);
 enum kill_scope {
     KILL_FOR_FEATURE, /* scaling, stopping, or the next run of a cron job */
@@ -57,48 +59,48 @@ bool record_awaits_more_kills(const struct sched *s, const struct api_job_record
 void record_killed(struct sched *s, const struct api_job_key *key, bool killed_any, enum kill_scope scope);
 /* `job` is what startJob will start; NULL if the state has no room for it. */
 void record_stopped(struct sched *s, const struct api_job_key *key, const struct api_job_configuration *job);
-/* The job has one instance per agent, and gets this release without an update. `kept` is command.kept, also below. */
+/* The job has one instance per agent, and gets this version without an update. `kept` is command.kept, also below. */
 void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
-                               struct release release);
+                               struct deployed_version version);
 /* Precedes the update's first event. */
 void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
-                         const struct instance_set *kept, struct release release);
+                         const struct instance_set *kept, struct deployed_version version);
 void record_update_changed(struct sched *s, const struct api_job_update_details *d);
 
-/* ---------------- releases: releases.c ---------------- */
+/* ---------------- versions: versions.c ---------------- */
 
 /* The version that the command deploys, without its number. It points into the job and the command's arguments. */
-struct api_stored_job_version *release_draft(struct command *c, struct api_job_configuration job);
+struct api_stored_job_version *version_draft(struct command *c, struct api_job_configuration job);
 /* To be called after a deployment's last check, before its first change. A command that only scales or starts the job
- * keeps its release (command.release). */
-struct release release_begin(struct command *c, struct api_stored_job_version *draft);
-/* Before the instances of a job are replaced or killed: notes whether its release has become available. */
-void release_settle(struct sched *s, const struct api_job_key *key);
-/* The same, and a job that matches no release, as after an upgrade from Aurora, becomes one so that it can be restored.
- * Returns the number of the job's release. */
-int32_t release_ensure(struct sched *s, const struct api_job_key *key);
+ * keeps its version (command.kept_version). */
+struct deployed_version version_begin(struct command *c, struct api_stored_job_version *draft);
+/* Before the instances of a job are replaced or killed: notes whether its version has become available. */
+void version_settle(struct sched *s, const struct api_job_key *key);
+/* The same, and a job that matches no version, as after an upgrade from Aurora, becomes one so that it can be restored.
+ * Returns the number of the job's version. */
+int32_t version_ensure(struct sched *s, const struct api_job_key *key);
 
-/* Changes an option of the update in the job's release, for a deployment that restarts nothing. */
+/* Changes an option of the update in the job's version, for a deployment that restarts nothing. */
 void release_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option);
 
 /* Whether two jobs are the same, apart from their number of instances. */
-bool release_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
+bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
 /* Release 0.2.0 stored each scaling as a version, with the update settings of whichever version came before. Returns
  * the index of the version that all->v[at] has only scaled, or else `at`. */
-uint32_t release_before_scaling(const struct job_versions *all, uint32_t at);
+uint32_t version_before_scaling(const struct job_versions *all, uint32_t at);
 /* The version that users see as the job's: that of the record, or the last such scaling of it. */
 int32_t release_shown(const struct sched *s, const struct api_job_record *r);
 /* For how long an instance must stay available. `v` may be NULL. */
 int32_t release_watch_ms(const struct api_stored_job_version *v);
-bool release_was_available(const struct api_job_record *r, int32_t number);
+bool version_was_available(const struct api_job_record *r, int32_t number);
 
 enum proof {
-    PROOF_WATCHED, /* instances must have been available for the release's watch time */
+    PROOF_WATCHED, /* instances must have been available for the version's watch time */
     PROOF_SO_FAR,  /* or be available without ever having failed */
 };
-/* Marks a service's release in `r` if most of its instances prove it, and returns whether it did. Otherwise, if time
+/* Marks a service's version in `r` if most of its instances prove it, and returns whether it did. Otherwise, if time
  * alone may prove it, *ret_wait_ms says when to ask again. It may be NULL. */
-bool release_prove(const struct sched *s, struct api_job_record *r, enum proof proof, int64_t *ret_wait_ms);
+bool version_prove(const struct sched *s, struct api_job_record *r, enum proof proof, int64_t *ret_wait_ms);
 
 /* ---------------- runs: runs.c ---------------- */
 

@@ -27,7 +27,7 @@ struct api_job_record *record_as_stored(const struct sched *s, const struct api_
 void record_store(struct sched *s, const struct api_job_record *r);
 /* record_check() while a change of the job's tasks is being announced. */
 void record_check_during_change(struct sched *s, const struct job *j);
-/* Makes `perAgent` and what depends on it agree with the release. */
+/* Makes `perAgent` and what depends on it agree with the version. */
 void record_set_per_agent(const struct sched *s, struct api_job_record *r);
 void record_set_goal(struct api_job_record *r, enum api_job_kind kind, enum api_job_goal goal, int64_t now_ms);
 
@@ -50,23 +50,23 @@ int64_t job_launched_ms(const struct job *j);
 const struct task *job_next_older(const struct job *j, const struct task *t);
 
 /* ---- changes.c ---- */
-void record_on_instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t release);
+void record_on_instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version);
 /* The job returns to `beforeUpdate`, which must be set. */
 void record_undo_update(const struct sched *s, struct api_job_record *r);
 
-/* ---- releases.c ---- */
-void release_store(struct sched *s, const struct api_stored_job_version *v);
-void release_remove(struct sched *s, const struct api_stored_job_version *v);
-/* For how long an instance of a service must stay available to prove the release. */
-int64_t release_proof_ms(const struct api_stored_job_version *v);
-void release_set_available(struct api_job_record *r, int32_t number);
-/* Makes it the job's release. */
-void release_adopt(struct api_job_record *r, int32_t number, int64_t now_ms);
-/* The release that the active tasks have: the newest good one among them, or else the newest. 0: none. */
-int32_t release_of_tasks(const struct job *j, const struct job_versions *all);
-/* New agents get the release of a job with one instance per agent. If its update has not succeeded, the last good one
+/* ---- versions.c ---- */
+void version_store(struct sched *s, const struct api_stored_job_version *v);
+void version_remove(struct sched *s, const struct api_stored_job_version *v);
+/* For how long an instance of a service must stay available to prove the version. */
+int64_t version_proof_ms(const struct api_stored_job_version *v);
+void version_set_available(struct api_job_record *r, int32_t number);
+/* Makes it the job's version. */
+void version_adopt(struct api_job_record *r, int32_t number, int64_t now_ms);
+/* The version that the active tasks have: the newest good one among them, or else the newest. 0: none. */
+int32_t version_of_tasks(const struct job *j, const struct job_versions *all);
+/* New agents get the version of a job with one instance per agent. If its update has not succeeded, the last good one
  * takes its place. */
-void release_leave_failed(const struct sched *s, struct api_job_record *r);
+void version_leave_failed(const struct sched *s, struct api_job_record *r);
 
 /* ---- runs.c ---- */
 /* Adds a run as the newest, and drops the oldest if there are too many. */

@@ -123,7 +123,7 @@ void run_close(struct api_job_record *r, struct api_stored_run *run, int64_t fin
     assert(run->is_open);
     run->is_open = false;
     run->finished_ms = finished_ms > run->started_ms ? finished_ms : run->started_ms;
-    if (run->outcome == API_JOB_REASON_RUN_SUCCEEDED) release_set_available(r, run->release);
+    if (run->outcome == API_JOB_REASON_RUN_SUCCEEDED) version_set_available(r, run->release);
 }
 
 enum api_job_state state_after_run(enum api_job_reason outcome)

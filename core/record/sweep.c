@@ -62,7 +62,7 @@ static bool sweep_versions(struct sched *s, struct records *p)
         if (store_job(s->store, v->job->key))
             keep_place(p, v->job->key, v->info->number);
         else
-            release_remove(s, v);
+            version_remove(s, v);
     }
     return true;
 }

@@ -24,8 +24,8 @@ struct command {
     struct call_id call;
     const struct api_job_key *revised;           /* the job whose revision is in the answer; NULL: none */
     const struct api_deploy_request *deployment; /* set while core/deploy runs the handler of another method */
-    int32_t release; /* with `deployment`: the stored release that it scales or starts; 0: it makes a new one */
-    bool is_revert;  /* with `deployment`: it restores a stored version */
+    int32_t kept_version; /* with `deployment`: the stored version that it scales or starts; 0: it makes a new one */
+    bool is_revert;       /* with `deployment`: it restores a stored version */
     /* With `deployment`: the instances that the job keeps or gets back (core/record/instances.h); NULL: 0 to N - 1. */
     const struct instance_set *kept;
 };

@@ -21,7 +21,7 @@ struct creation {
     int32_t first;         /* instance id; the others follow, unless: */
     const int32_t *ids;    /* in arena */
     uint32_t n;
-    int32_t release;
+    int32_t version_number;
     size_t promised_bytes;                  /* 0 once the tasks are stored */
     struct api_stored_job_version *version; /* in arena; NULL: none */
 
@@ -60,7 +60,7 @@ static void insert_at_once(struct sched *s, struct creation *k)
     tasks_insert(s, k->config, ids, k->n, "create");
     struct api_remove_tasks carrier = { .job_version = k->version };
     if (k->version) step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
-    instances_created(s, k->config, k->n, k->release);
+    instances_created(s, k->config, k->n, k->version_number);
 }
 
 /* ---------------- large jobs ---------------- */
@@ -147,7 +147,7 @@ static void commit(struct sched *s, struct creation *k)
     keep_promise(s, k);
     log_created(s, k);
     step_commit(&s->step);
-    instances_created(s, k->config, k->n, k->release);
+    instances_created(s, k->config, k->n, k->version_number);
 }
 
 /* Features hear of the last change of a task that has been changed since. */
@@ -268,7 +268,7 @@ void creation_start(struct command *c, const struct new_instances *wanted)
     struct creation *k = creation_new(c->s, wanted->config, wanted->first, wanted->n);
     if (wanted->ids) k->ids = memcpy(ARENA_ARRAY(&k->arena, int32_t, k->n), wanted->ids, k->n * sizeof(*k->ids));
     if (wanted->version) k->version = copy_version(k, wanted->version);
-    k->release = wanted->release;
+    k->version_number = wanted->release;
     long_command_start(c, &k->l, &creation_kind);
 }
 

@@ -22,10 +22,10 @@ void task_changed(struct sched *s, const struct task *t, int from, bool deleted)
     add(s)->task = (struct task_changed){ task_ref(t), from, deleted };
 }
 
-void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t release)
+void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version)
 {
     for (const struct sched_feature *const *m = sched_features; *m; m++)
-        if ((*m)->on_instances_created) (*m)->on_instances_created(s, config, n, release);
+        if ((*m)->on_instances_created) (*m)->on_instances_created(s, config, n, version);
 }
 
 void job_changed(struct sched *s, const struct api_job_key *key)

@@ -46,7 +46,7 @@ struct sched_feature {
     void (*on_task_changed)(struct sched *s, const struct task_changed *c);
     void (*on_host_changed)(struct sched *s, const struct host_changed *c);
     /* These two are called immediately, and must not change tasks. See instances_created() and job_changed(). */
-    void (*on_instances_created)(struct sched *s, const struct config *config, uint32_t n, int32_t release);
+    void (*on_instances_created)(struct sched *s, const struct config *config, uint32_t n, int32_t version);
     void (*on_job_changed)(struct sched *s, const struct api_job_key *key);
     /* All changes of the step have been announced: the last chance to add effects. Must not change tasks. */
     void (*on_step_end)(struct sched *s);
@@ -177,7 +177,7 @@ static inline int64_t sched_connected_since(const struct sched *s)
 /* sched_changes.c */
 void task_changed(struct sched *s, const struct task *t, int from, bool deleted);
 /* A command or a cron run has stored n new instances, as this release of the job; 0: the release has not changed. */
-void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t release);
+void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version);
 /* The job's record or the state of its update has changed. */
 void job_changed(struct sched *s, const struct api_job_key *key);
 /* Stores a host's attributes and mode, unless they are stored like that already. */

@@ -14,7 +14,7 @@
 
 extern const struct sched_feature surge_feature;
 
-/* The `surge` of a job's release, which drains use, and of an update. 0: there is none. */
+/* The `surge` of a job's version, which drains use, and of an update. 0: there is none. */
 int32_t surge_of_job(const struct sched *s, const struct job *j);
 int32_t surge_of_update(const struct api_job_update_details *d);
 /* Whether a job with this task may have extras. */

@@ -1,5 +1,5 @@
 /* Judges a job a second after it has changed, and stores the verdict if that is new. Events are made from the log, so
- * this is how they show it; the delay keeps a busy job to one write a second. The same look finds out when a release
+ * this is how they show it; the delay keeps a busy job to one write a second. The same look finds out when a version
  * has become available. */
 #include "core/status/status.h"
 
@@ -138,7 +138,7 @@ static uint32_t announce_verdict(struct sched *s, struct watched_job *w, const s
 
     /* Time alone may prove the version or change the verdict. The next look is at the earlier of these. */
     int64_t wait_ms = 0;
-    bool is_proven = release_prove(s, r, PROOF_WATCHED, &wait_ms);
+    bool is_proven = version_prove(s, r, PROOF_WATCHED, &wait_ms);
     if (v.expires_ms && (!wait_ms || v.expires_ms < wait_ms)) wait_ms = v.expires_ms;
     if (wait_ms) timers_set(&s->verdicts->times, &w->due, s->mono_ms + (wait_ms > SETTLE_MS ? wait_ms : SETTLE_MS));
 

@@ -286,8 +286,8 @@ static void judge_idle_job(const struct api_job_record *r, struct verdict *v)
 static bool is_one_off(const struct sched *s, const struct api_job_record *r)
 {
     if (r->kind == API_JOB_KIND_CRON) return false;
-    const struct api_stored_job_version *release = store_job_version(s->store, r->key, r->release);
-    return release && option_positive(task_option(release->job->task_config, OPTION_ONE_OFF));
+    const struct api_stored_job_version *version = store_job_version(s->store, r->key, r->release);
+    return version && option_positive(task_option(version->job->task_config, OPTION_ONE_OFF));
 }
 
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret)

@@ -187,13 +187,13 @@ static void start(struct command *c, struct update_request *r, struct str messag
                        command_count(c, (uint32_t)ranges_count(&r->diff.replacements), "instance"), r->diff.removed.n))
         return;
 
-    struct api_stored_job_version *version = release_draft(c, job_of_tasks(r->config->api, r->api->instance_count));
+    struct api_stored_job_version *version = version_draft(c, job_of_tasks(r->config->api, r->api->instance_count));
     version->info->message = message;
     version->info->update_id = update.summary->key->id;
     version->settings = r->api->settings;
     version->n_metadata = r->api->n_metadata;
     THRIFT_SET(version, metadata, r->api->metadata);
-    record_update_began(c->s, job, r->api->instance_count, r->kept, release_begin(c, version));
+    record_update_began(c->s, job, r->api->instance_count, r->kept, version_begin(c, version));
 
     new_agents_number(c->s, &r->new_agents);
     update_history_make_room(c->s, job);

@@ -1,4 +1,4 @@
-/* The releases of a job: when one is recorded, and when it counts as available. */
+/* The versions of a job: when one is recorded, and when it counts as available. */
 #include "core/record/record_impl.h"
 
 #include "core/sched/availability.h"
@@ -12,8 +12,8 @@
 enum {
     DEFAULT_WATCH_MS = 45 * 1000, /* as in a job file, for a job that was created without update settings */
     MIN_WATCH_MS = 1000,          /* a watch of 0 must not prove a command that exits immediately */
-    SAMPLED_INSTANCES = 100,      /* of a larger job, those that changed last decide whether its release is available */
-    MAX_CONFIGS = 8,              /* of one job that are compared with its releases */
+    SAMPLED_INSTANCES = 100,      /* of a larger job, those that changed last decide whether its version is available */
+    MAX_CONFIGS = 8,              /* of one job that are compared with its versions */
 };
 
 /* ---------------- comparing ---------------- */
@@ -23,7 +23,7 @@ static bool has_task_config(const struct api_stored_job_version *v, const struct
     return thrift_compare(&api_task_config_desc, v->job->task_config, task) == 0;
 }
 
-bool release_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job)
+bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job)
 {
     if (!job->task_config || v->job->cron_schedule.n != job->cron_schedule.n) return false;
     if (job->cron_schedule.n) {
@@ -33,7 +33,7 @@ bool release_matches(const struct api_stored_job_version *v, const struct api_jo
     return has_task_config(v, job->task_config);
 }
 
-uint32_t release_before_scaling(const struct job_versions *all, uint32_t at)
+uint32_t version_before_scaling(const struct job_versions *all, uint32_t at)
 {
     assert(at < all->n);
     for (uint32_t before = at + 1; before < all->n; before++) {
@@ -42,7 +42,7 @@ uint32_t release_before_scaling(const struct job_versions *all, uint32_t at)
         if (v->info->update_id.p || v->replaced) break;
 
         if (all->v[before]->info->has_failure) continue;
-        if (!release_matches(all->v[before], v->job)) break;
+        if (!version_matches(all->v[before], v->job)) break;
         at = before;
     }
     return at;
@@ -52,11 +52,11 @@ int32_t release_shown(const struct sched *s, const struct api_job_record *r)
 {
     struct job_versions all = store_job_versions(s->store, r->key);
     for (uint32_t i = 0; i < all.n && all.v[i]->info->number > r->release; i++)
-        if (all.v[release_before_scaling(&all, i)]->info->number == r->release) return all.v[i]->info->number;
+        if (all.v[version_before_scaling(&all, i)]->info->number == r->release) return all.v[i]->info->number;
     return r->release;
 }
 
-int32_t release_of_tasks(const struct job *j, const struct job_versions *all)
+int32_t version_of_tasks(const struct job *j, const struct job_versions *all)
 {
     const struct config *configs[MAX_CONFIGS];
     uint32_t n = 0, looks = LIMIT_RECORD_LOOKS;
@@ -81,7 +81,7 @@ static bool is_good_per_agent(const struct api_stored_job_version *v)
     return v && !v->info->has_failure && task_is_per_agent(v->job->task_config);
 }
 
-void release_leave_failed(const struct sched *s, struct api_job_record *r)
+void version_leave_failed(const struct sched *s, struct api_job_record *r)
 {
     assert(r->per_agent);
     const struct api_stored_job_version *own = store_job_version(s->store, r->key, r->release);
@@ -100,20 +100,20 @@ int32_t release_watch_ms(const struct api_stored_job_version *v)
     return v && v->settings ? v->settings->min_wait_in_instance_running_ms : DEFAULT_WATCH_MS;
 }
 
-int64_t release_proof_ms(const struct api_stored_job_version *v)
+int64_t version_proof_ms(const struct api_stored_job_version *v)
 {
     return release_watch_ms(v) > MIN_WATCH_MS ? release_watch_ms(v) : MIN_WATCH_MS;
 }
 
-bool release_was_available(const struct api_job_record *r, int32_t number)
+bool version_was_available(const struct api_job_record *r, int32_t number)
 {
     for (uint32_t i = 0; i < r->n_available_releases; i++)
         if (r->available_releases[i] == number) return true;
     return false;
 }
 
-/* A release takes the place of the one that it has displaced in the ring of versions. */
-void release_set_available(struct api_job_record *r, int32_t number)
+/* A version takes the place of the one that it has displaced in the ring of versions. */
+void version_set_available(struct api_job_record *r, int32_t number)
 {
     if (number < 1) return;
     uint32_t i = 0;
@@ -129,32 +129,32 @@ static bool has_never_failed(const struct sched *s, const struct task *t)
     return !t->failure_count && !(ancestor && task_has_failed(ancestor));
 }
 
-bool release_prove(const struct sched *s, struct api_job_record *r, enum proof proof, int64_t *ret_wait_ms)
+bool version_prove(const struct sched *s, struct api_job_record *r, enum proof proof, int64_t *ret_wait_ms)
 {
-    if (r->kind != API_JOB_KIND_SERVICE || release_was_available(r, r->release)) return false;
+    if (r->kind != API_JOB_KIND_SERVICE || version_was_available(r, r->release)) return false;
     const struct job *j = store_job(s->store, r->key);
     if (!j || j->active_update || !j->n_in[API_SCHEDULE_STATUS_RUNNING]) return false;
     const struct api_stored_job_version *v = store_job_version(s->store, r->key, r->release);
     if (!v) return false;
 
-    /* No instance has been watched for longer than the release exists. This spares a large launch most of the looks. */
-    int64_t watch_ms = release_proof_ms(v), age_ms = s->wall_ms - v->info->timestamp_ms, longest_wait_ms = 0;
+    /* No instance has been watched for longer than the version exists. This spares a large launch most of the looks. */
+    int64_t watch_ms = version_proof_ms(v), age_ms = s->wall_ms - v->info->timestamp_ms, longest_wait_ms = 0;
     if (proof == PROOF_WATCHED && age_ms >= 0 && age_ms < watch_ms) {
         if (ret_wait_ms) *ret_wait_ms = watch_ms - age_ms;
         return false;
     }
 
-    /* Instances that have found no agent say nothing about the release. */
+    /* Instances that have found no agent say nothing about the version. */
     const struct config *compared = NULL;
-    bool is_of_release = false;
+    bool is_of_version = false;
     uint32_t tried = 0, good = 0, looks = SAMPLED_INSTANCES;
     const struct task *t = store_job_previous(j, NULL);
     for (uint32_t i = 0; t && looks && i < LIMIT_RECORD_LOOKS; t = store_job_previous(j, t), i++) {
         if (t->is_extra || (t->status == API_SCHEDULE_STATUS_PENDING && !t->ancestor_id.p)) continue;
-        if (t->config != compared) is_of_release = has_task_config(v, t->config->api);
+        if (t->config != compared) is_of_version = has_task_config(v, t->config->api);
         compared = t->config;
         looks--;
-        if (!is_of_release || status_in(t->status, TASKS_STOPPING)) continue;
+        if (!is_of_version || status_in(t->status, TASKS_STOPPING)) continue;
 
         tried++;
         if (!task_is_available(s, t)) continue;
@@ -165,36 +165,36 @@ bool release_prove(const struct sched *s, struct api_job_record *r, enum proof p
 
     assert(good <= tried);
     if (2 * good > tried) {
-        release_set_available(r, r->release);
+        version_set_available(r, r->release);
         return true;
     }
     if (ret_wait_ms) *ret_wait_ms = longest_wait_ms;
     return false;
 }
 
-void release_settle(struct sched *s, const struct api_job_key *key)
+void version_settle(struct sched *s, const struct api_job_key *key)
 {
     record_check(s, key);
     struct api_job_record *r = record_as_stored(s, key, &s->step.scratch);
-    if (r->has_goal && release_prove(s, r, PROOF_SO_FAR, NULL)) record_store(s, r);
+    if (r->has_goal && version_prove(s, r, PROOF_SO_FAR, NULL)) record_store(s, r);
 }
 
 /* ---------------- recording ---------------- */
 
 /* An empty RemoveTasks carries a version, as it does a record. */
-void release_store(struct sched *s, const struct api_stored_job_version *v)
+void version_store(struct sched *s, const struct api_stored_job_version *v)
 {
     struct api_remove_tasks carrier = { .job_version = (struct api_stored_job_version *)v };
     step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
 }
 
-void release_remove(struct sched *s, const struct api_stored_job_version *v)
+void version_remove(struct sched *s, const struct api_stored_job_version *v)
 {
     struct api_job_configuration only_key = { .key = v->job->key };
-    release_store(s, &(struct api_stored_job_version){ .info = v->info, .job = &only_key });
+    version_store(s, &(struct api_stored_job_version){ .info = v->info, .job = &only_key });
 }
 
-void release_adopt(struct api_job_record *r, int32_t number, int64_t now_ms)
+void version_adopt(struct api_job_record *r, int32_t number, int64_t now_ms)
 {
     r->release = number;
     if (number <= r->newest_release) return;
@@ -210,7 +210,7 @@ static bool settings_can_be_stored(const struct api_job_update_settings *setting
     return !!how->queue_strategy + !!how->batch_strategy + !!how->var_batch_strategy == 1;
 }
 
-struct api_stored_job_version *release_draft(struct command *c, struct api_job_configuration job)
+struct api_stored_job_version *version_draft(struct command *c, struct api_job_configuration job)
 {
     struct api_stored_job_version *v = ARENA_NEW(c->a, struct api_stored_job_version);
     v->job = ARENA_NEW(c->a, struct api_job_configuration);
@@ -242,9 +242,9 @@ static bool number_draft(const struct sched *s, struct api_stored_job_version *d
     return true;
 }
 
-int32_t release_ensure(struct sched *s, const struct api_job_key *key)
+int32_t version_ensure(struct sched *s, const struct api_job_key *key)
 {
-    release_settle(s, key);
+    version_settle(s, key);
     struct api_job_record *r = record_as_stored(s, key, &s->step.scratch);
     const struct job *j = store_job(s->store, key);
     bool is_there = j && (j->cron || j->n_tasks > j->n_terminal || r->stopped || job_follows_agents(j));
@@ -260,18 +260,18 @@ int32_t release_ensure(struct sched *s, const struct api_job_key *key)
     baseline.job = &job;
     THRIFT_SET(baseline.info, timestamp_ms, s->wall_ms);
     if (!number_draft(s, &baseline)) return r->release;
-    release_store(s, &baseline);
+    version_store(s, &baseline);
 
-    if (release_was_available(r, r->release)) release_set_available(r, baseline.info->number);
-    release_adopt(r, baseline.info->number, s->wall_ms);
-    (void)release_prove(s, r, PROOF_SO_FAR, NULL);
+    if (version_was_available(r, r->release)) version_set_available(r, baseline.info->number);
+    version_adopt(r, baseline.info->number, s->wall_ms);
+    (void)version_prove(s, r, PROOF_SO_FAR, NULL);
     record_store(s, r);
     return baseline.info->number;
 }
 
 void release_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option)
 {
-    const struct api_stored_job_version *stored = store_job_version(s->store, key, release_ensure(s, key));
+    const struct api_stored_job_version *stored = store_job_version(s->store, key, version_ensure(s, key));
     if (!stored) return;
 
     struct api_stored_job_version v = *stored;
@@ -281,28 +281,28 @@ void release_set_option(struct sched *s, const struct api_job_key *key, struct a
         if (!str_eq(stored->metadata[i].key, option.key)) v.metadata[v.n_metadata++] = stored->metadata[i];
     v.metadata[v.n_metadata++] = option;
     s->step.bytes += store_job_version_bytes(s->store, stored);
-    release_store(s, &v);
+    version_store(s, &v);
 }
 
-struct release release_begin(struct command *c, struct api_stored_job_version *draft)
+struct deployed_version version_begin(struct command *c, struct api_stored_job_version *draft)
 {
     struct sched *s = c->s;
     const struct api_job_key *key = draft->job->key;
-    if (c->release) {
+    if (c->kept_version) {
         record_check(s, key);
-        return (struct release){ .number = c->release };
+        return (struct deployed_version){ .number = c->kept_version };
     }
 
-    THRIFT_SET(draft, replaced, release_ensure(s, key));
+    THRIFT_SET(draft, replaced, version_ensure(s, key));
     const struct job *j = store_job(s->store, key);
     THRIFT_SET(draft, replaced_instances, j && j->record ? j->record->instances : 0);
 
     /* Tools schedule an unchanged cron job again and again. */
     const struct api_stored_job_version *present = store_job_version(s->store, key, draft->replaced);
     if (present && draft->job->cron_schedule.p && draft->job->instance_count == draft->replaced_instances &&
-        release_matches(present, draft->job))
-        return (struct release){ .number = draft->replaced };
+        version_matches(present, draft->job))
+        return (struct deployed_version){ .number = draft->replaced };
 
-    if (!number_draft(s, draft)) return (struct release){ 0 };
-    return (struct release){ draft->info->number, draft };
+    if (!number_draft(s, draft)) return (struct deployed_version){ 0 };
+    return (struct deployed_version){ draft->info->number, draft };
 }
