@@ -31,7 +31,7 @@ static uint32_t disabled_features(const struct page *p)
     if (!c->allow_container_volumes) disabled |= feature_bit(FEATURE_VOLUMES);
     if (!c->allow_docker) disabled |= feature_bit(FEATURE_DOCKER);
     if (!p->site->c.enable_exec) disabled |= feature_bit(FEATURE_EXEC);
-    if (!c->has_dns) disabled |= feature_bit(FEATURE_SHORT_NAMES);
+    if (!c->dns_domain.p) disabled |= feature_bit(FEATURE_SHORT_NAMES);
     return disabled;
 }
 
