@@ -1,5 +1,6 @@
 #include "core/sched/availability.h"
 
+#include "core/sched/members.h"
 #include "core/sched/brake.h"
 #include "core/sched/flapping.h"
 
@@ -16,6 +17,7 @@ const char *task_why_unavailable(const struct sched *s, const struct task *t)
     if (task_is_available(s, t)) return NULL;
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) return "is on an unreachable agent";
     if (brake_doubts(s, t->id)) return "is reported lost in a mass failure";
+    if (members_are_stopping(s, t)) return "is shutting down";
     if (t->status == API_SCHEDULE_STATUS_RUNNING) return "is failing its health check";
     if (t->status == API_SCHEDULE_STATUS_PENDING) return "is pending";
     if (t->status == API_SCHEDULE_STATUS_THROTTLED)

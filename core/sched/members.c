@@ -119,6 +119,15 @@ uint32_t members_sidecar_ids(const struct sched *s, const struct task *t, const 
     return in->n - 1;
 }
 
+bool members_are_stopping(const struct sched *s, const struct task *t)
+{
+    const struct instance *in = find(s, t->id);
+    if (!in || !in->is_ending || in->silent) return false;
+    for (uint32_t i = 0; i < in->n; i++)
+        if (in->members[i].health == HEALTH_BAD) return false;
+    return true;
+}
+
 /* ---------------- while it runs ---------------- */
 
 /* A sidecar of a batch task may finish its work early. */

@@ -16,6 +16,8 @@ extern const struct sched_feature members_feature;
 
 /* Returns false if the update is an ordinary one. Otherwise it has been applied, and is or will be acknowledged. */
 bool members_take_update(struct sched *s, const struct status_update *u);
+/* Whether a member has ended and the others are being killed, although no health check has failed. */
+bool members_are_stopping(const struct sched *s, const struct task *t);
 /* The Mesos task ids of the task's sidecars, if this leader has heard of the group. Valid during the step. */
 uint32_t members_sidecar_ids(const struct sched *s, const struct task *t, const struct str **ret_ids);
 

@@ -5,6 +5,7 @@
 #include "core/maintenance/held_jobs.h"
 #include "core/per_agent/per_agent.h"
 #include "core/record/record.h"
+#include "core/sched/members.h"
 #include "core/sched/availability.h"
 #include "core/sched/brake.h"
 #include "core/store/update_status.h"
@@ -85,6 +86,7 @@ static enum api_job_reason reason_of_instance(const struct sched *s, const struc
     if (v->last_crash) return API_JOB_REASON_CRASHED;
 
     if (task_is_available(s, t)) return reason_without_trouble(is_service);
+    if (members_are_stopping(s, t)) return API_JOB_REASON_STOPPING;
     if (t->status == API_SCHEDULE_STATUS_RUNNING) return API_JOB_REASON_UNHEALTHY;
     if (t->status == API_SCHEDULE_STATUS_PENDING) return API_JOB_REASON_PENDING;
     return API_JOB_REASON_STARTING;
@@ -154,6 +156,7 @@ static void find_unavailable(const struct sched *s, const struct job *j, bool is
         if (!t->unhealthy || !n_unhealthy) continue;
 
         n_unhealthy--;
+        if (members_are_stopping(s, t)) continue;
         if (v->n_failing == LIMIT_FAILING_INSTANCES || instance_verdict(s, t).last_crash) continue;
         note_failing(v, t, task_last_event_ms(t));
         if (!v->culprit) v->culprit = t;
@@ -202,6 +205,19 @@ static void find_holdup(const struct sched *s, const struct job *j, struct verdi
     if (v->holdup != HOLDUP_NONE) note_instances(v, API_JOB_REASON_PENDING, 1);
 }
 
+/* A group is marked as unhealthy while its members are being killed, so that it gets no requests. */
+static uint32_t count_stopping_groups(const struct sched *s, const struct job *j)
+{
+    uint32_t n = 0, n_unseen = j->n_unhealthy, looks = LIMIT_RECORD_LOOKS;
+    const struct task *t = store_job_previous(j, NULL);
+    for (; t && looks && n_unseen; t = store_job_previous(j, t), looks--) {
+        if (t->status != API_SCHEDULE_STATUS_RUNNING || !t->unhealthy) continue;
+        n_unseen--;
+        if (!t->is_extra && members_are_stopping(s, t)) n++;
+    }
+    return n;
+}
+
 static void judge_instances(const struct sched *s, const struct job *j, struct verdict *v)
 {
     const struct task *latest = store_job_previous(j, NULL);
@@ -219,15 +235,16 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
 
     /* The worst reason wins. Without an active task, the job waits for an update or for an agent. */
     v->reason = latest ? reason_without_trouble(is_service) : API_JOB_REASON_STARTING;
+    uint32_t n_stopping_groups = count_stopping_groups(s, j);
     note_instances(v, API_JOB_REASON_STOPPING,
-                   n_in[API_SCHEDULE_STATUS_KILLING] + n_in[API_SCHEDULE_STATUS_RESTARTING] +
+                   n_stopping_groups + n_in[API_SCHEDULE_STATUS_KILLING] + n_in[API_SCHEDULE_STATUS_RESTARTING] +
                        n_in[API_SCHEDULE_STATUS_DRAINING] + n_in[API_SCHEDULE_STATUS_PREEMPTING]);
     note_instances(v, API_JOB_REASON_STARTING, n_in[API_SCHEDULE_STATUS_ASSIGNED] + n_in[API_SCHEDULE_STATUS_STARTING]);
     if (j->active_update) note_instances(v, reason_of_update(j->active_update), 1);
     note_instances(v, API_JOB_REASON_PENDING, n_in[API_SCHEDULE_STATUS_PENDING]);
     if (per_agent_falls_short(s, j) && !n_in[API_SCHEDULE_STATUS_PENDING]) note_instances(v, API_JOB_REASON_PENDING, 1);
     note_instances(v, API_JOB_REASON_UNREACHABLE, n_in[API_SCHEDULE_STATUS_PARTITIONED]);
-    note_instances(v, API_JOB_REASON_UNHEALTHY, n_unhealthy);
+    note_instances(v, API_JOB_REASON_UNHEALTHY, n_unhealthy - n_stopping_groups);
     note_instances(v, API_JOB_REASON_THROTTLED, n_in[API_SCHEDULE_STATUS_THROTTLED]);
     bool has_only_extras = latest && j->n_tasks - j->n_terminal == j->n_extra;
     if (has_only_extras) note_instances(v, API_JOB_REASON_STOPPING, j->n_extra);

@@ -101,7 +101,8 @@ class Files(Case):
 class Advice(Case):
     def test_only_the_exit_of_the_main_process_suggests_a_batch_job(self):
         self.start(simulate=False)
-        job = {"job": "www-data/prod/main", "command": "true", "sidecars": {"s": {"command": "exec sleep 600"}}}
+        slow_to_stop = "trap '' TERM; exec sleep 600"
+        job = {"job": "www-data/prod/main", "command": "sleep 1", "sidecars": {"s": {"command": slow_to_stop}}}
         self.assertIn('"service": false', self.aurora("job", "run", job=job, status=4))
         job = {"job": "www-data/prod/side", "command": "exec sleep 600", "sidecars": {"s": {"command": "true"}}}
         shown = self.aurora("job", "run", job=job, status=4)

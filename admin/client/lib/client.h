@@ -39,7 +39,7 @@ struct verb {
     const struct option *options;
     enum status (*run)(void);
     const char *hint_for_unknown; /* printed in place of an unknown argument, which may be a secret; NULL: none */
-    bool is_monitor; /* its statuses are those of enum monitor_status, also in aurora_admin */
+    bool is_monitor;              /* its statuses are those of enum monitor_status, also in aurora_admin */
 };
 
 /* The options that every verb has, and what belongs to the whole process. */

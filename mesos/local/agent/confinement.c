@@ -35,8 +35,10 @@ bool confinement_allows_role(const struct runner_config *config, const char *rol
     if (!config->switch_user) return true;
     if (config->is_private && !allows_user(role, why)) return false;
     if (getpwnam(role)) return true;
-    buf_addf(why, "This machine has no account '%s'. Use the role www-data, or add one: useradd --system --shell "
-                  "/usr/sbin/nologin %s", role, role);
+    buf_addf(why,
+             "This machine has no account '%s'. Use the role www-data, or add one: useradd --system --shell "
+             "/usr/sbin/nologin %s",
+             role, role);
     return false;
 }
 
