@@ -32,14 +32,14 @@ static const struct option options[] = {
     ARGUMENT("LAST", parse_text, &o.last, "x"),
     OPTIONS_END,
 };
-static const struct verb verb = { "kill", "x", NULL, options, NULL };
+static const struct verb verb = { "kill", "x", .options = options };
 
 static const struct option several[] = {
     SEVERAL_ARGUMENTS("source", parse_texts, &o.sources, "x"),
     ARGUMENT("dest", parse_text, &o.last, "x"),
     OPTIONS_END,
 };
-static const struct verb copy = { "scp", "x", NULL, several, NULL };
+static const struct verb copy = { "scp", "x", .options = several };
 
 /* Splits the line at blanks and parses it. */
 static enum status parse(const struct verb *v, const char *line)
