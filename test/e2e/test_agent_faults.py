@@ -84,7 +84,8 @@ class AgentFaultTest(unittest.TestCase):
         return self.wait("batch", "FINISHED", "FAILED")["status"]
 
     def test_the_ready_agent_keeps_a_result_over_its_restart(self):
-        advised = re.findall(r"(?m)^--http_command_executor$", Path(ROOT, "admin/packaging/mesos/agent.flags").read_text())
+        ready = Path(ROOT, "admin/packaging/mesos/agent.flags").read_text()
+        advised = re.findall(r"(?m)^--http_command_executor$", ready)
         self.assertEqual(self.exit_during_restart(*(flag.replace("_", "-") for flag in advised)), "FINISHED")
 
     def test_a_default_agent_loses_it(self):

@@ -44,7 +44,8 @@ class BuildTest(unittest.TestCase):
         units, wanted = self.dir / "lib/systemd/system", self.dir / "etc/systemd/system/multi-user.target.wants"
         units.mkdir(parents=True)
         for name in ("old", "new"):
-            (units / f"{name}.service").write_text("[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n")
+            (units / f"{name}.service").write_text(
+                "[Service]\nExecStart=/bin/true\n[Install]\nWantedBy=multi-user.target\n")
 
         def configure(unit, path, more=""):
             script = (f"if deb-systemd-helper --quiet was-enabled {unit}; then deb-systemd-helper enable {unit}; "
