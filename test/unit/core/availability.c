@@ -108,14 +108,14 @@ static void a_reboot_is_no_failure_of_a_batch_task(void **state)
     (void)state;
     static const struct {
         bool has_started;
-        int64_t delay_ms;
         int source;
+        int64_t delay_ms;
         const char *tasks;
     } rows[] = {
-        { true, 0, SOURCE_SLAVE, "t0 LOST; t1 PENDING" },
-        { false, 10 * SECOND, SOURCE_SLAVE, "t0 LOST; t1 PENDING" },
-        { false, 0, SOURCE_SLAVE, "t0 FAILED" }, /* the agent has no containerizer for it */
-        { true, 0, SOURCE_EXECUTOR, "t0 FAILED" },
+        { true, SOURCE_SLAVE, 0, "t0 LOST; t1 PENDING" },
+        { false, SOURCE_SLAVE, 10 * SECOND, "t0 LOST; t1 PENDING" },
+        { false, SOURCE_SLAVE, 0, "t0 FAILED" }, /* the agent has no containerizer for it */
+        { true, SOURCE_EXECUTOR, 0, "t0 FAILED" },
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
         struct rig r;
