@@ -95,7 +95,7 @@ static const struct api_deploy_request *in_stored_form(struct command *c, const 
     return request;
 }
 
-/* Drains use the release's surge, so a file that changes nothing else must still change that. A file without the field,
+/* Drains use the version's surge, so a file that changes nothing else must still change that. A file without the field,
  * such as an export, leaves it alone. */
 static void compare_surge(struct deployment *d, struct command *c)
 {
@@ -106,7 +106,7 @@ static void compare_surge(struct deployment *d, struct command *c)
     command_warn(c, arena_strf(c->a, "update.surge becomes %d, which restarts no instance", option_positive(value)));
 }
 
-/* A new release has only the options of its own file. */
+/* A new version has only the options of its own file. */
 static void warn_of_lost_surge(const struct deployment *d, struct command *c)
 {
     const struct job *j = store_job(c->s->store, d->job->key);
@@ -118,6 +118,13 @@ static void warn_of_lost_surge(const struct deployment *d, struct command *c)
                                surge, surge));
 }
 
+static const char *fate_of_name(bool other_is_owner, bool job_is_owner)
+{
+    if (other_is_owner) return "which keeps it";
+    if (job_is_owner) return "so it takes the name over";
+    return "so the name will not resolve while both run";
+}
+
 /* The owner of a name is the job that is spelled like it, or else the only active one: admin/api/dns/zone.h. */
 static void warn_of_namesake(const struct deployment *d, struct command *c)
 {
@@ -127,9 +134,7 @@ static void warn_of_namesake(const struct deployment *d, struct command *c)
     for (int looks = 0; other && looks < MAX_LOOKS; other = store_next_namesake(other), looks++) {
         bool is_owner = str_eq(other->text, name);
         if (str_eq(other->text, key) || (!is_owner && other->n_tasks == other->n_terminal)) continue;
-        const char *result = is_owner            ? "which keeps it"
-                             : str_eq(key, name) ? "so it takes the name over"
-                                                 : "so the name will not resolve while both run";
+        const char *result = fate_of_name(is_owner, str_eq(key, name));
         command_warn(c, arena_strf(c->a, "the job has the same DNS name as %.*s, %s", STR_ARG(other->text), result));
         return;
     }
@@ -241,7 +246,7 @@ void deployment_execute(const struct deployment *d, struct command *c)
         deployment_delegate(c, d->request, cmd_start_job_update,
                             &(struct api_start_job_update_args){ &update, d->request->message });
     else if (d->new_surge.p && !command_is_dry(c, "change update.surge."))
-        release_set_option(c->s, d->job->key, (struct api_metadata){ STR(OPTION_SURGE), d->new_surge });
+        version_set_option(c->s, d->job->key, (struct api_metadata){ STR(OPTION_SURGE), d->new_surge });
 }
 
 void deployment_apply(struct command *c, const struct api_deploy_request *request)

@@ -119,7 +119,7 @@ void cmd_get_job_history(struct command *c)
     }
 
     const struct api_stored_job_version *previous = previous_version(c->s, record, &all);
-    if (record->release) THRIFT_SET(result, current, release_shown(c->s, record));
+    if (record->release) THRIFT_SET(result, current, version_shown(c->s, record));
     if (previous) THRIFT_SET(result, previous, previous->info->number);
     command_result(c)->job_history_result = result;
 }

@@ -32,7 +32,7 @@ static void insert_instances(struct command *c, const struct api_job_configurati
     if (creation_may_start(c, wanted.n)) {
         struct deployed_version version =
             version_begin(c, version_draft(c, job_of_tasks(config->api, job->instance_count)));
-        wanted.release = version.number;
+        wanted.version_number = version.number;
         wanted.version = version.to_store;
         creation_start(c, &wanted);
     }

@@ -47,6 +47,12 @@ static void check_options(const struct api_task_config *task, struct jobspec_rep
     }
 }
 
+static bool is_unsatisfiable(const struct api_task_constraint *rule)
+{
+    if (rule->limit && rule->limit->limit < 1) return true;
+    return rule->value && !rule->value->negated && !rule->value->n_values;
+}
+
 static void check_constraints(const struct api_task_config *task, struct jobspec_report *r)
 {
     for (uint32_t i = 0; i < task->n_constraints && r->n_warnings < LIMIT_JOB_WARNINGS; i++) {
@@ -54,8 +60,7 @@ static void check_constraints(const struct api_task_config *task, struct jobspec
         struct str name = task->constraints[i].name;
         if (!rule)
             report_warning(r, NULL, "constraint %s has neither values nor a limit", report_quote(r, name));
-        else if ((rule->limit && rule->limit->limit < 1) ||
-                 (rule->value && !rule->value->negated && !rule->value->n_values))
+        else if (is_unsatisfiable(rule))
             report_warning(r, NULL, "no agent can satisfy constraint %s", report_quote(r, name));
     }
 }

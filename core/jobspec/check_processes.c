@@ -74,11 +74,19 @@ static bool starts_with_program(const struct api_command_task *c)
     return first.n && first.p[0] == '/' && strstr(first.p, "bin/");
 }
 
+/* The field that gives the process as a list of words, or NULL. */
+static const char *field_with_words(const struct api_command_task *c)
+{
+    if (c->n_entrypoint) return "entrypoint";
+    if (c->n_arguments) return "args";
+    return NULL;
+}
+
 /* `where` is empty for the main process. */
 static bool check_process(struct checked_task *t, const char *where, const struct api_command_task *c, bool has_image)
 {
     struct jobspec_report *r = t->report;
-    const char *field = c->n_entrypoint ? "entrypoint" : c->n_arguments ? "args" : NULL;
+    const char *field = field_with_words(c);
     if (field && c->command.p)
         return report_error(r, NULL,
                             "%s\"%s\" cannot be combined with \"command\"; put the arguments into the command, "

@@ -298,6 +298,18 @@ void placement_delete_volume(struct sched *s, const struct api_persistent_volume
 
 /* ---------------- why a task waits ---------------- */
 
+/* Whether the group's vetoes say why it does not get the offer of its volume's agent. */
+static bool vetoes_explain_wait(const struct group *g, const struct held_offer *o, bool volume_is_absent)
+{
+    const struct vetoes *vetoes = &g->nearest.vetoes;
+    if (!vetoes->n) return false;
+    if (vetoes->v[0].type != VETO_INSUFFICIENT_RESOURCES) return true;
+
+    /* A shortage says nothing without an offer, or if only the volume may be missing from it. */
+    if (!o->is_held) return false;
+    return !volume_is_absent || !traits_may_fit(&o->traits, &g->need);
+}
+
 bool data_reason(const struct group *g, struct buf *out)
 {
     const struct sched *s = g->data.s;
@@ -309,9 +321,7 @@ bool data_reason(const struct group *g, struct buf *out)
     if (!v) return true;
 
     const struct held_offer *o = data_agent(s, v);
-    const struct vetoes *vetoes = &g->nearest.vetoes;
     bool is_absent = o && o->is_held && !volume_in_offer(v, &o->offer);
-    bool is_vetoed = vetoes->n && vetoes->v[0].type != VETO_INSUFFICIENT_RESOURCES;
     buf_addf(out, "Waiting for its volume on %.*s", STR_ARG(v->host));
 
     if (volume_has_other_role(s, v))
@@ -328,7 +338,7 @@ bool data_reason(const struct group *g, struct buf *out)
         buf_adds(out, ": the agent is quarantined");
     else if (!reservation_admits(s, o->offer.agent_id, g))
         buf_adds(out, ": the agent is reserved for another task");
-    else if (is_vetoed || (vetoes->n && o->is_held && (!is_absent || !traits_may_fit(&o->traits, &g->need)))) {
+    else if (vetoes_explain_wait(g, o, is_absent)) {
         buf_adds(out, ": ");
         return true;
     } else if (v->state == API_VOLUME_STATE_CREATING)

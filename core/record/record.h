@@ -81,7 +81,7 @@ void version_settle(struct sched *s, const struct api_job_key *key);
 int32_t version_ensure(struct sched *s, const struct api_job_key *key);
 
 /* Changes an option of the update in the job's version, for a deployment that restarts nothing. */
-void release_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option);
+void version_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option);
 
 /* Whether two jobs are the same, apart from their number of instances. */
 bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
@@ -89,9 +89,9 @@ bool version_matches(const struct api_stored_job_version *v, const struct api_jo
  * the index of the version that all->v[at] has only scaled, or else `at`. */
 uint32_t version_before_scaling(const struct job_versions *all, uint32_t at);
 /* The version that users see as the job's: that of the record, or the last such scaling of it. */
-int32_t release_shown(const struct sched *s, const struct api_job_record *r);
+int32_t version_shown(const struct sched *s, const struct api_job_record *r);
 /* For how long an instance must stay available. `v` may be NULL. */
-int32_t release_watch_ms(const struct api_stored_job_version *v);
+int32_t version_watch_ms(const struct api_stored_job_version *v);
 bool version_was_available(const struct api_job_record *r, int32_t number);
 
 enum proof {

@@ -48,7 +48,7 @@ uint32_t version_before_scaling(const struct job_versions *all, uint32_t at)
     return at;
 }
 
-int32_t release_shown(const struct sched *s, const struct api_job_record *r)
+int32_t version_shown(const struct sched *s, const struct api_job_record *r)
 {
     struct job_versions all = store_job_versions(s->store, r->key);
     for (uint32_t i = 0; i < all.n && all.v[i]->info->number > r->release; i++)
@@ -95,14 +95,14 @@ void version_leave_failed(const struct sched *s, struct api_job_record *r)
 
 /* ---------------- availability ---------------- */
 
-int32_t release_watch_ms(const struct api_stored_job_version *v)
+int32_t version_watch_ms(const struct api_stored_job_version *v)
 {
     return v && v->settings ? v->settings->min_wait_in_instance_running_ms : DEFAULT_WATCH_MS;
 }
 
 int64_t version_proof_ms(const struct api_stored_job_version *v)
 {
-    return release_watch_ms(v) > MIN_WATCH_MS ? release_watch_ms(v) : MIN_WATCH_MS;
+    return version_watch_ms(v) > MIN_WATCH_MS ? version_watch_ms(v) : MIN_WATCH_MS;
 }
 
 bool version_was_available(const struct api_job_record *r, int32_t number)
@@ -269,7 +269,7 @@ int32_t version_ensure(struct sched *s, const struct api_job_key *key)
     return baseline.info->number;
 }
 
-void release_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option)
+void version_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option)
 {
     const struct api_stored_job_version *stored = store_job_version(s->store, key, version_ensure(s, key));
     if (!stored) return;

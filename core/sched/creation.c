@@ -268,7 +268,7 @@ void creation_start(struct command *c, const struct new_instances *wanted)
     struct creation *k = creation_new(c->s, wanted->config, wanted->first, wanted->n);
     if (wanted->ids) k->ids = memcpy(ARENA_ARRAY(&k->arena, int32_t, k->n), wanted->ids, k->n * sizeof(*k->ids));
     if (wanted->version) k->version = copy_version(k, wanted->version);
-    k->version_number = wanted->release;
+    k->version_number = wanted->version_number;
     long_command_start(c, &k->l, &creation_kind);
 }
 

@@ -72,7 +72,7 @@ struct new_instances {
     uint32_t n;
     int32_t first;                                /* their ids are consecutive from this one on, unless: */
     const int32_t *ids;                           /* is set */
-    int32_t release;                              /* for instances_created() */
+    int32_t version_number;                       /* for instances_created() */
     const struct api_stored_job_version *version; /* is stored in the same transaction; may be NULL */
 };
 /* Whether the command may create n instances: there is room for them, and it is no dry run. */

@@ -36,7 +36,7 @@ struct inquiry {
     /* Of the active tasks so far: those with the lowest instances, the first of the worst, the first pending one. */
     const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
     uint32_t n_shown, n_serving_extras;
-    struct instance_verdict of_worst;
+    struct task_verdict of_worst;
     struct sched *s;
     struct arena *a;
     struct api_job_status_result *result;
@@ -118,7 +118,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
     out->host = t->slave_host;
     if (t->is_extra) THRIFT_SET(out, extra, true);
     out->problem = str_c(task_why_unavailable(q->s, t));
-    struct instance_verdict verdict = instance_verdict(q->s, t);
+    struct task_verdict verdict = task_verdict(q->s, t);
     THRIFT_SET(out, state, verdict.state);
     THRIFT_SET(out, reason_code, verdict.reason);
     if (t->status == API_SCHEDULE_STATUS_PENDING)
@@ -148,6 +148,14 @@ static void keep_lowest_instances(struct inquiry *q)
     if (q->n_shown > LIMIT_STATUS_ROWS) q->n_shown = LIMIT_STATUS_ROWS;
 }
 
+/* The reasons are numbered from the mildest to the worst. Among equals, the lowest instance is named. */
+static bool is_worst_so_far(const struct inquiry *q, const struct task *t, enum api_job_reason reason)
+{
+    if (!q->worst) return true;
+    if (reason != q->of_worst.reason) return reason > q->of_worst.reason;
+    return t->instance_id < q->worst->instance_id;
+}
+
 /* The order of the tasks does not matter. */
 static void count_active(struct inquiry *q, const struct task *t)
 {
@@ -160,15 +168,17 @@ static void count_active(struct inquiry *q, const struct task *t)
     }
 
     r->active++;
-    if (task_is_available(q->s, t) && (!r->available++ || task_age_ms(q->s, t) < r->steady_ms))
-        r->steady_ms = task_age_ms(q->s, t);
+    if (task_is_available(q->s, t)) {
+        /* The job has been steady for as long as its youngest available instance. */
+        if (!r->available || task_age_ms(q->s, t) < r->steady_ms) r->steady_ms = task_age_ms(q->s, t);
+        r->available++;
+    }
     if (t->status == API_SCHEDULE_STATUS_PENDING && (!q->pending || t->instance_id < q->pending->instance_id))
         q->pending = t;
 
-    struct instance_verdict v = instance_verdict(q->s, t);
+    struct task_verdict v = task_verdict(q->s, t);
     r->failing += v.state == API_JOB_STATE_FAILING;
-    if (!q->worst || v.reason > q->of_worst.reason ||
-        (v.reason == q->of_worst.reason && t->instance_id < q->worst->instance_id)) {
+    if (is_worst_so_far(q, t, v.reason)) {
         q->of_worst = v;
         q->worst = t;
     }
@@ -216,21 +226,31 @@ static void summarize_active(struct inquiry *q)
         r->summary = arena_strf(q->a, "%s Last exit: %s", r->summary.p, task_exit(ancestor, q->a)->message.p);
 }
 
+/* Completes "The last run ...". */
+static const char *outcome_words(enum api_job_reason outcome)
+{
+    if (outcome == API_JOB_REASON_RUN_SUCCEEDED) return "succeeded";
+    if (outcome == API_JOB_REASON_RUN_FAILED) return "failed";
+    return "was stopped";
+}
+
 /* The outcome of the last run comes with the exit that decided it. */
 static void summarize_inactive(struct inquiry *q, const struct api_job_record *record)
 {
     struct api_job_status_result *r = q->result;
-    const struct api_stored_run *run = run_last_completed(record);
-    bool ended_with_run = r->reason_code == API_JOB_REASON_ENDED && record->kind == API_JOB_KIND_BATCH;
     r->summary = r->reason;
-    if (!run || !run->last_exit || (r->reason_code != run->outcome && !ended_with_run)) return;
 
-    const char *outcome = run->outcome == API_JOB_REASON_RUN_SUCCEEDED ? "succeeded"
-                          : run->outcome == API_JOB_REASON_RUN_FAILED  ? "failed"
-                                                                       : "was stopped";
-    if (run->last_exit->task_id.n && run->outcome != API_JOB_REASON_RUN_UNKNOWN)
-        r->summary = arena_strf(q->a, "The last run %s. Instance %d: %.*s", outcome, run->last_exit->instance_id,
-                                STR_ARG(run->last_exit->message));
+    /* No exit has decided a run that could not be created, or whose outcome is unknown. */
+    const struct api_stored_run *run = run_last_completed(record);
+    if (!run || !run->last_exit || !run->last_exit->task_id.n) return;
+    if (run->outcome == API_JOB_REASON_RUN_UNKNOWN) return;
+
+    /* The verdict may be about something later, such as a stop. */
+    bool ended_with_run = r->reason_code == API_JOB_REASON_ENDED && record->kind == API_JOB_KIND_BATCH;
+    if (r->reason_code != run->outcome && !ended_with_run) return;
+
+    r->summary = arena_strf(q->a, "The last run %s. Instance %d: %.*s", outcome_words(run->outcome),
+                            run->last_exit->instance_id, STR_ARG(run->last_exit->message));
 }
 
 /* A question about some instances is answered for the worst of them. */
@@ -293,10 +313,10 @@ static void describe_record(struct inquiry *q, const struct api_job_record *reco
     THRIFT_SET(r, wanted, record->per_agent ? job_size(q->s, store_job(q->s->store, record->key)) : record->instances);
     if (record->per_agent) THRIFT_SET(r, per_agent, true);
     const struct api_stored_job_version *v = store_job_version(q->s->store, record->key, record->release);
-    THRIFT_SET(r, watch_ms, release_watch_ms(v));
+    THRIFT_SET(r, watch_ms, version_watch_ms(v));
     struct str deadline = metadata_value(v ? v->metadata : NULL, v ? v->n_metadata : 0, STR(OPTION_PROGRESS_DEADLINE));
     if (deadline.p) THRIFT_SET(r, progress_deadline_ms, option_positive(deadline));
-    if (record->release) THRIFT_SET(r, version, release_shown(q->s, record));
+    if (record->release) THRIFT_SET(r, version, version_shown(q->s, record));
     THRIFT_SET(r, runs, ARENA_ARRAY(q->a, struct api_job_run, record->n_runs));
     for (; r->n_runs < record->n_runs; r->n_runs++) r->runs[r->n_runs] = run_describe(&record->runs[r->n_runs], q->a);
 }

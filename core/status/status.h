@@ -12,7 +12,7 @@ void cmd_get_cluster_status(struct command *c);
 
 /* ---- verdict.c ---- */
 
-struct instance_verdict {
+struct task_verdict {
     enum api_job_state state;
     enum api_job_reason reason;
     /* If it has crashed and not recovered: */
@@ -22,7 +22,7 @@ struct instance_verdict {
     int64_t recovery_ms; /* for how much longer it must run; 0: it does not run */
 };
 /* Of an active task. */
-struct instance_verdict instance_verdict(const struct sched *s, const struct task *t);
+struct task_verdict task_verdict(const struct sched *s, const struct task *t);
 
 /* What keeps a job from its next state while its instances may all be available. Its reason is then PENDING. */
 enum holdup { HOLDUP_NONE, HOLDUP_EXTRA_CRASHES, HOLDUP_UPDATE, HOLDUP_DRAIN };

@@ -33,7 +33,7 @@ static const struct task *crashed_ancestor(const struct sched *s, const struct t
 /* An instance of a service has recovered when it has run twice as long as it ever did between its last crashes. One
  * that crashes every six minutes is thus failing all the time, and one that crashed at startup only briefly. A deploy
  * or a restart begins a new series. */
-static void examine_crashes(const struct sched *s, const struct task *t, struct instance_verdict *v)
+static void examine_crashes(const struct sched *s, const struct task *t, struct task_verdict *v)
 {
     int64_t uptime_ms = task_uptime_ms(s, t), needed_ms = RECOVERY_MS;
     if (uptime_ms >= 2 * (int64_t)CRASH_LOOP_MS) return; /* no series of crashes asks for more */
@@ -71,7 +71,7 @@ static enum api_job_reason reason_without_trouble(bool is_service)
 }
 
 /* Also fills in the crashes in `v`, if they matter. */
-static enum api_job_reason reason_of_instance(const struct sched *s, const struct task *t, struct instance_verdict *v)
+static enum api_job_reason reason_of_instance(const struct sched *s, const struct task *t, struct task_verdict *v)
 {
     /* Earlier crashes say nothing about an instance that is stopping, or that nobody can reach. */
     if (status_in(t->status, TASKS_STOPPING)) return API_JOB_REASON_STOPPING;
@@ -92,10 +92,10 @@ static enum api_job_reason reason_of_instance(const struct sched *s, const struc
     return API_JOB_REASON_STARTING;
 }
 
-struct instance_verdict instance_verdict(const struct sched *s, const struct task *t)
+struct task_verdict task_verdict(const struct sched *s, const struct task *t)
 {
     assert(!status_in(t->status, TASKS_TERMINAL));
-    struct instance_verdict v = { 0 };
+    struct task_verdict v = { 0 };
     v.reason = reason_of_instance(s, t, &v);
     v.state = state_of_instances(v.reason, t->config->api->is_service);
     return v;
@@ -132,7 +132,7 @@ static void find_crashes(const struct sched *s, const struct job *j, struct verd
         const struct task *t = store_job_instance(j, ended->instance_id);
         if (!t || t->is_extra || !t->ancestor_id.p || !str_eq(t->ancestor_id, ended->id)) continue;
         v->cost += CRASH_COST;
-        struct instance_verdict instance = instance_verdict(s, t);
+        struct task_verdict instance = task_verdict(s, t);
         if (!instance.last_crash) continue;
 
         if (instance.reason != API_JOB_REASON_THROTTLED) note_instances(v, instance.reason, 1); /* those are counted */
@@ -157,7 +157,7 @@ static void find_unavailable(const struct sched *s, const struct job *j, bool is
 
         n_unhealthy--;
         if (members_are_stopping(s, t)) continue;
-        if (v->n_failing == LIMIT_FAILING_INSTANCES || instance_verdict(s, t).last_crash) continue;
+        if (v->n_failing == LIMIT_FAILING_INSTANCES || task_verdict(s, t).last_crash) continue;
         note_failing(v, t, task_last_event_ms(t));
         if (!v->culprit) v->culprit = t;
     }
@@ -177,7 +177,7 @@ static const struct task *find_crashed_extra(const struct sched *s, const struct
 {
     uint32_t left = j->n_extra;
     for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra) {
-        const struct task *crash = t->is_extra ? instance_verdict(s, t).last_crash : NULL;
+        const struct task *crash = t->is_extra ? task_verdict(s, t).last_crash : NULL;
         if (crash) return crash;
     }
     return NULL;

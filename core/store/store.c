@@ -338,13 +338,6 @@ const struct api_host_maintenance_request *store_maintenance(const struct store 
     return record_get(&s->maintenance, hostname);
 }
 
-void store_each_maintenance(const struct store *s, bool (*fn)(const struct api_host_maintenance_request *r, void *arg),
-                            void *arg)
-{
-    for (struct record *r = record_of(s->maintenance.first); r; r = record_of(r->by_key.next))
-        if (!fn(r->obj, arg)) return;
-}
-
 const struct api_kept_answer *store_answer(const struct store *s, struct str key)
 {
     return record_get(&s->answers, key);

@@ -345,8 +345,6 @@ uint64_t store_host_version(const struct store *s);
 const struct api_kept_answer *store_answer(const struct store *s, struct str key);
 /* Requests to drain a host. */
 const struct api_host_maintenance_request *store_maintenance(const struct store *s, struct str hostname);
-void store_each_maintenance(const struct store *s, bool (*fn)(const struct api_host_maintenance_request *r, void *arg),
-                            void *arg);
 
 /* ---------------- the rest ---------------- */
 

@@ -24,12 +24,16 @@ static bool has_started(const struct task *t)
 }
 
 /* A task with `data` that has started on an agent proves that its instance has a volume there. Tasks are visited in the
- * order of their creation, so the latest one decides. A record of any other kind means that none was lost. */
+ * order of their creation, so the latest one decides. */
 static void infer_volume(struct sched *s, const struct task *t)
 {
     if (!t->slave_id.p || !t->slave_host.p || !task_data_mb(t->config->api) || !has_started(t)) return;
     const struct api_persistent_volume *known = store_first_instance_volume(s->store, task_job(t), t->instance_id);
-    if (known && (!known->inferred || !volume_is_kept(known) || str_eq(known->agent_id, t->slave_id))) return;
+    if (known) {
+        /* A record of any other kind means that none was lost. */
+        if (!known->inferred || !volume_is_kept(known)) return;
+        if (str_eq(known->agent_id, t->slave_id)) return;
+    }
 
     struct api_persistent_volume v = volume_draft(s, t->config, t->instance_id);
     if (known) v.id = known->id;

@@ -2,12 +2,12 @@
 import json
 import os
 import re
-import subprocess
 import sys
 import unittest
 from pathlib import Path
 
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 from recordings import ROOT
 
 
@@ -28,9 +28,8 @@ class AgentFaultTest(unittest.TestCase):
         return self.wait(name, *statuses)["taskEvents"][-1]["message"]
 
     def status(self, name):
-        env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": "/nowhere"}
-        return subprocess.run([f"{self.c.build}/aurora", "job", "status", f"www/prod/{name}"], env=env,
-                              capture_output=True, text=True, timeout=60, check=False).stdout
+        env = client_env(self.c.scheduler.http_port)
+        return run_aurora("job", "status", f"www/prod/{name}", env=env, status=None, build=self.c.build).stdout
 
     def test_messages_name_the_cause(self):
         self.cluster("--enforce-memory").start()

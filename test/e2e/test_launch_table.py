@@ -7,7 +7,6 @@ import hashlib
 import http.server
 import io
 import re
-import subprocess
 import tarfile
 import threading
 import unittest
@@ -15,6 +14,7 @@ import zipfile
 
 import test_containers
 from cluster import wait_until
+from command_line import run_aurora
 from container_agents import HAS_CGROUPS_V2
 from registry import Registry
 from test_containers import DEADLINE_S, ENDED, ENGINE, IS_REAL, SECRET, SHELL, archive
@@ -140,11 +140,9 @@ class Table(OnAgents):
         }
 
     def execute(self, name):
-        argv = [f"{self.c.build}/aurora", "task", "exec", f"www-data/prod/{name}/0", "--", "sh", "-c",
-                SHOW_VARIABLES]
+        words = ["task", "exec", f"www-data/prod/{name}/0", "--", "sh", "-c", SHOW_VARIABLES]
         env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": self.c.dir}
-        done = subprocess.run(argv, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=DEADLINE_S, check=False)
+        done = run_aurora(*words, env=env, status=None, build=self.c.build, timeout=DEADLINE_S)
         return done.stdout + done.stderr
 
     def check_cell(self, row, column, name, expected):

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from certs import Authority
 from cluster import Process, free_port, wait_until
+from command_line import run_aurora
 from examples import one_at_a_time
 from secured import DEADLINE_S, ROOT
 
@@ -57,8 +58,7 @@ class TrialTest(unittest.TestCase):
 
     def aurora(self, *args, job=None):
         env = self.proxy | {"AURORA_URL": f"http://127.0.0.1:{self.port}", "HOME": str(self.home)}
-        argv = [f"{self.build}/aurora", *args]
-        return subprocess.run(argv, env=env, input=json.dumps(job), capture_output=True, text=True, timeout=DEADLINE_S)
+        return run_aurora(*args, env=env, job=job, status=None, build=self.build, timeout=DEADLINE_S)
 
     def check_web_pages(self):
         job = json.dumps({"job": "www-data/test/page", "command": "true"})

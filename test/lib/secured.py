@@ -10,6 +10,7 @@ import subprocess
 import threading
 
 from cluster import wait_until
+from command_line import run_aurora
 
 DEADLINE_S = 60
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -99,8 +100,8 @@ def aurora(cluster, line, url=None, user=None, output=subprocess.PIPE, **env):
     write(cluster.dir, ".netrc", "".join(f"machine {host} login {user} password pw-{user}\n" for host in hosts))
     env |= {"HOME": cluster.dir, "AURORA_CONFIG_ROOT": cluster.dir, "PATH": f"{cluster.dir}:{os.environ['PATH']}",
             "AURORA_URL": url or f"http://127.0.0.1:{cluster.scheduler.http_port}", "ASAN_OPTIONS": "detect_leaks=0"}
-    return subprocess.run([f"{cluster.build}/aurora", *line.split()], env=env, stdout=output, stderr=subprocess.STDOUT,
-                          encoding="utf-8", timeout=DEADLINE_S, check=False)
+    return run_aurora(*line.split(), env=env, status=None, build=cluster.build, stdout=output, stderr=subprocess.STDOUT,
+                      encoding="utf-8", timeout=DEADLINE_S)
 
 
 def recording_server(test, status, location=None, certificate=None):

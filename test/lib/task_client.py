@@ -6,6 +6,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import run_aurora
 
 DEADLINE_S = 90
 
@@ -55,11 +56,8 @@ class TaskClientTest(unittest.TestCase):
                 "HOME": self.c.dir, "PATH": os.environ["PATH"], "TERM": "vt220"}
 
     def aurora(self, *words, status=0, stdin=b"", program="aurora", seconds=DEADLINE_S):
-        done = subprocess.run([f"{self.c.build}/{program}", *words], env=self.client_env(), cwd=self.c.dir, input=stdin,
-                              capture_output=True, timeout=seconds, check=False)
-        if status is not None:
-            self.assertEqual(done.returncode, status, done.stderr or done.stdout)
-        return done
+        return run_aurora(*words, env=self.client_env(), status=status, build=self.c.build, program=program,
+                          cwd=self.c.dir, input=stdin, text=False, timeout=seconds)
 
     def spawn(self, *words, program="aurora", **options):
         """A client in the background, which ends with the test."""

@@ -106,10 +106,10 @@ static bool folds_to(struct str name, struct str label)
 static const struct assigned_port *find_port(const struct search *s, const struct task *t)
 {
     const struct assigned_port *found = NULL;
-    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++)
-        if (folds_to(p->name, s->port) && (!found || str_eq(p->name, s->port)) &&
-            port_is_udp(t->config, p->name) == s->wants_udp)
-            found = p;
+    for (const struct assigned_port *p = t->ports; p < t->ports + t->n_ports; p++) {
+        if (!folds_to(p->name, s->port) || port_is_udp(t->config, p->name) != s->wants_udp) continue;
+        if (!found || str_eq(p->name, s->port)) found = p;
+    }
     return found;
 }
 
@@ -130,13 +130,20 @@ static void add_instance(struct dns_zone *z, struct search *s, const struct task
     s->has_instance = true;
     const struct assigned_port *port = s->port.p ? find_port(s, t) : NULL;
     s->has_port |= port != NULL;
+
+    /* A name with a port has only SRV records, and one without has only addresses. */
     enum zone_type type = s->q->type;
-    if (s->port.p ? !port || type != ZONE_SRV : type != ZONE_A && type != ZONE_AAAA) return;
+    if (s->port.p && (!port || type != ZONE_SRV)) return;
+    if (!s->port.p && type != ZONE_A && type != ZONE_AAAA) return;
 
     /* The target of an SRV record must resolve, too. */
     const struct host_addresses *host = dns_hosts_find(z->hosts, t->slave_host);
     s->lacks_address |= !host;
-    if (!host || (!port && (!host->has[type] || !claim_address(z, &host->ip[type])))) return;
+    if (!host) return;
+
+    /* Each address is listed once, however many instances it has. */
+    if (!port && (!host->has[type] || !claim_address(z, &host->ip[type]))) return;
+
     assert(s->n_records < s->q->max_records);
     z->records[s->n_records++] = (struct zone_record){ host, t->instance_id, port ? port->port : 0 };
 }
@@ -146,7 +153,11 @@ static struct zone_answer conclude(const struct dns_zone *z, const struct search
 {
     if (s->n_records) return (struct zone_answer){ ZONE_FOUND, z->records, s->n_records };
     if (s->lacks_address || (!is_complete && !s->has_instance)) return without_records(ZONE_UNKNOWN);
-    return without_records(is_complete && s->port.p && s->has_instance && !s->has_port ? ZONE_NO_NAME : ZONE_FOUND);
+
+    /* The name of a port does not exist if the job has instances, and none of them has that port. */
+    bool lacks_port = s->port.p && s->has_instance && !s->has_port;
+    if (is_complete && lacks_port) return without_records(ZONE_NO_NAME);
+    return without_records(ZONE_FOUND);
 }
 
 static struct zone_answer find_instances(struct dns_zone *z, struct search *s, const struct job *j)

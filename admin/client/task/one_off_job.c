@@ -4,7 +4,9 @@
 #include "admin/client/lib/http.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/json/write.h"
 #include "core/launch/script.h"
+#include "core/thrift/job_key.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,16 +21,10 @@ enum { TIME_LIMIT_MARGIN_SECS = 10, POLL_MS = 200 };
 
 /* ---- the job file ---- */
 
-static void add_string(struct buf *out, const char *name, const char *value)
-{
-    buf_addf(out, ",\"%s\":", name);
-    text_json_string(out, str_c(value), false);
-}
-
 static void copy_field(struct buf *out, const struct node *like, const char *name)
 {
     const struct node *n = node_member(like, name);
-    if (n) buf_addf(out, ",\"%s\":%.*s", name, STR_ARG(n->source));
+    if (n) json_add_raw_field(out, name, "%.*s", STR_ARG(n->source));
 }
 
 static void add_setting(struct buf *out, const struct node *like, const char *name, const char *option)
@@ -37,9 +33,9 @@ static void add_setting(struct buf *out, const struct node *like, const char *na
     if (!option)
         copy_field(out, like, name);
     else if (strcmp(name, "image") != 0 && text_parse_double(str_c(option), &number))
-        buf_addf(out, ",\"%s\":%s", name, option);
+        json_add_raw_field(out, name, "%s", option);
     else
-        add_string(out, name, option);
+        json_add_string_field(out, name, str_c(option));
 }
 
 /* Whether one of the assignments from `first` on sets this name. */
@@ -76,7 +72,7 @@ static void add_variables(struct buf *out, const struct one_off *job, const stru
         start_entry(&entries, variable);
         text_json_string(&entries, value, false);
     }
-    if (entries.len) buf_addf(out, ",\"%s\":{%s}", name, buf_cstr(&entries));
+    if (entries.len) json_add_raw_field(out, name, "{%s}", buf_cstr(&entries));
     buf_release(&entries);
 }
 
@@ -89,12 +85,14 @@ static void copy_docker(struct buf *out, const struct node *docker, bool is_owne
     for (const struct node *n = parameters ? parameters->first : NULL; n; n = n->next) {
         struct str rest = n->string, name = str_cut(&rest, '=');
         if (str_eq(name, STR("publish")) || str_eq(name, STR("name")) || str_eq(name, STR("entrypoint"))) continue;
-        buf_addf(&kept, "%s%.*s", kept.len ? "," : "", STR_ARG(n->source));
+        json_add_separator(&kept);
+        buf_add_str(&kept, n->source);
     }
-    buf_addf(out, ",\"docker\":{\"image\":%.*s", STR_ARG(image->source));
-    if (kept.len) buf_addf(out, ",\"parameters\":[%s]", buf_cstr(&kept));
-    if (is_owned_by_role) add_string(out, "owner", "role");
-    buf_addc(out, '}');
+    json_begin_object_field(out, "docker");
+    copy_field(out, docker, "image");
+    if (kept.len) json_add_raw_field(out, "parameters", "[%s]", buf_cstr(&kept));
+    if (is_owned_by_role) json_add_string_field(out, "owner", STR("role"));
+    json_end_object(out);
     buf_release(&kept);
 }
 
@@ -109,11 +107,11 @@ static bool has_templates(const struct node *like)
 /* Templates may refer to the ports. Fixed numbers would collide with the other job's. */
 static void copy_port_names(struct buf *out, const struct node *ports)
 {
-    for (const struct node *n = ports ? ports->first : NULL; n; n = n->next) {
-        buf_adds(out, n == ports->first ? ",\"ports\":[" : ",");
-        text_json_string(out, ports->kind == NODE_OBJECT ? n->name : n->string, false);
-        if (!n->next) buf_addc(out, ']');
-    }
+    if (!ports || !ports->first) return;
+    json_begin_array_field(out, "ports");
+    for (const struct node *n = ports->first; n; n = n->next)
+        json_add_string_element(out, ports->kind == NODE_OBJECT ? n->name : n->string);
+    json_end_array(out);
 }
 
 static enum status read_like(struct cluster *c, const struct one_off *job, const struct node **ret,
@@ -163,12 +161,16 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     if (st) return st;
 
     struct buf out = { 0 }, command = { 0 };
-    buf_addf(&out, "{\"job\":\"%s/%s/%s\",\"service\":false,\"one_off\":true", job->key.job.role.p,
-             job->key.job.environment.p, job->key.job.name.p);
+    json_begin_object(&out);
+    json_add_string_field(&out, "job", job_key_text(&job->key.job, &client.arena));
+    json_add_bool_field(&out, "service", false);
+    json_add_bool_field(&out, "one_off", true);
     write_command(&job->command, &command);
-    add_string(&out, "command", buf_cstr(&command));
-    if (job->timeout_secs)
-        buf_addf(&out, ",\"time_limit\":\"%llds\"", (long long)job->timeout_secs + TIME_LIMIT_MARGIN_SECS);
+    json_add_string_field(&out, "command", str_c(buf_cstr(&command)));
+    if (job->timeout_secs) {
+        long long secs = (long long)job->timeout_secs + TIME_LIMIT_MARGIN_SECS;
+        json_add_string_field(&out, "time_limit", arena_strf(&client.arena, "%llds", secs));
+    }
 
     add_setting(&out, like, "image", job->image);
     if (!job->image) {
@@ -190,7 +192,7 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     copy_field(&out, like, "volumes");
     copy_field(&out, like, "where");
     if (has_templates(like)) copy_port_names(&out, node_member(like, "ports"));
-    buf_addc(&out, '}');
+    json_end_object(&out);
 
     *ret = arena_str(&client.arena, str_c(buf_cstr(&out)));
     buf_release(&out);

@@ -241,12 +241,6 @@ static const char *const bad_ops[] = {
     "\"1\"},\"event\":{\"instanceId\":1}}}",
 };
 
-static bool count_request(const struct api_host_maintenance_request *r, void *arg)
-{
-    ++*(uint32_t *)arg;
-    return r->host.p != NULL;
-}
-
 static void every_op_is_kept_or_refused_whole(void **state)
 {
     (void)state;
@@ -272,9 +266,7 @@ static void every_op_is_kept_or_refused_whole(void **state)
     assert_null(store_quota(s, STR("q")));
     assert_int_equal(store_maintenance(s, STR("h1"))->timeout_secs, 5);
     assert_null(store_maintenance(s, STR("h2")));
-    uint32_t requests = 0;
-    store_each_maintenance(s, count_request, &requests);
-    assert_int_equal(requests, 1);
+    assert_int_equal(store_table_size(s, STORE_MAINTENANCE), 1);
     const struct api_job_key c = { STR("r"), STR("prod"), STR("c") }, d = { STR("r"), STR("prod"), STR("d") },
                              u = { STR("r"), STR("prod"), STR("u") };
     assert_int_equal(store_cron_job(s, &c)->instance_count, 2);
