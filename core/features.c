@@ -4,23 +4,28 @@
 #include "core/maintenance/calendar.h"
 #include "core/maintenance/maintenance.h"
 #include "core/per_agent/per_agent.h"
+#include "core/placement/agent_roster.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
-#include "core/placement/roster.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
-#include "core/sched/kills.h"
-#include "core/sched/members.h"
 #include "core/sched/sched_impl.h"
-#include "core/sched/time_limit.h"
 #include "core/sla/sla.h"
 #include "core/sla/surge.h"
 #include "core/status/status.h"
+#include "core/tasks/creation.h"
+#include "core/tasks/group_status.h"
+#include "core/tasks/kills.h"
+#include "core/tasks/reconcile.h"
+#include "core/tasks/status.h"
+#include "core/tasks/time_limit.h"
 #include "core/update/update.h"
 #include "core/volumes/volumes.h"
 
 /* clang-format off */
 const struct sched_feature *const sched_features[] = {
+    &status_update_feature,
+    &creation_feature,
     &volumes_feature,
     &placement_feature,
     &roster_feature,

@@ -7,6 +7,7 @@
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/store/task.h"
+#include "core/tasks/creation.h"
 #include "core/thrift/job_key.h"
 
 /* A new leader recognizes the tasks by it. */

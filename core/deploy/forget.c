@@ -3,7 +3,8 @@
 #include "core/jobs/checks.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/creation.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
 struct forgetting {

@@ -1,6 +1,6 @@
 #include "core/deploy/scale_down.h"
 
-#include "core/sched/availability.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>

@@ -6,6 +6,7 @@
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/store/job_versions.h"
+#include "core/tasks/creation.h"
 #include "core/thrift/job_key.h"
 
 struct str command_user(const struct command *c)

@@ -2,10 +2,10 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/jobs/commands.h"
-#include "core/sched/availability.h"
-#include "core/sched/brake.h"
 #include "core/sched/read.h"
 #include "core/store/config_ports.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/brake.h"
 
 /* A task that Mesos has reported lost in a mass failure. */
 struct lost_task {

@@ -7,7 +7,8 @@
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/creation.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 

@@ -3,7 +3,8 @@
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/sched/long_command.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/reconcile.h"
+#include "core/tasks/tasks.h"
 
 void cmd_force_task_state(struct command *c)
 {

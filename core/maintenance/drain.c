@@ -9,8 +9,8 @@
 #include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/maintenance/maintenance_impl.h"
-#include "core/sched/availability.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>

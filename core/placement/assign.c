@@ -9,7 +9,7 @@
 #include "core/base/stats.h"
 #include "core/placement/assignment.h"
 #include "core/placement/fixed_ports.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/tasks.h"
 
 #include <assert.h>
 

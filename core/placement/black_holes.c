@@ -5,7 +5,7 @@
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
-#include "core/sched/stop_cause.h"
+#include "core/tasks/stop_cause.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 

@@ -5,7 +5,7 @@
 #include "core/launch/task_members.h"
 #include "core/placement/assignment.h"
 #include "core/placement/black_holes.h"
-#include "core/sched/status.h"
+#include "core/tasks/status.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volume_check.h"
 

@@ -3,7 +3,7 @@
 #include "core/base/limits.h"
 #include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
-#include "core/sched/update_configs.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
 

@@ -13,6 +13,7 @@
  * in one go, but gets the numbers that it would get if tasks were dealt out one by one: 0, 3, 6, then 1, 4, 7. */
 #include "core/placement/assignment.h"
 #include "core/sched/long_command.h"
+#include "core/tasks/creation.h"
 
 #include <assert.h>
 #include <utlist.h>

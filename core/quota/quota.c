@@ -4,7 +4,8 @@
 #include "core/base/map.h"
 #include "core/quota/idle_volumes.h"
 #include "core/sched/long_command.h"
-#include "core/sched/update_configs.h"
+#include "core/tasks/creation.h"
+#include "core/tasks/update_configs.h"
 #include "core/volumes/volumes.h"
 
 /* Examining a stopping task takes about as long as writing so many bytes of a step. */

@@ -2,7 +2,7 @@
 
 #include "core/record/record_impl.h"
 #include "core/sched/read.h"
-#include "core/sched/update_configs.h"
+#include "core/tasks/update_configs.h"
 
 #include <assert.h>
 

@@ -3,8 +3,8 @@
 #include "core/record/record_impl.h"
 
 #include "core/base/text.h"
-#include "core/sched/stop_cause.h"
-#include "core/sched/time_limit.h"
+#include "core/tasks/stop_cause.h"
+#include "core/tasks/time_limit.h"
 
 #include <assert.h>
 

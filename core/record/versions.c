@@ -1,8 +1,8 @@
 /* The versions of a job: when one is recorded, and when it counts as available. */
 #include "core/record/record_impl.h"
 
-#include "core/sched/availability.h"
 #include "core/sched/long_command.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/field_limits.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"

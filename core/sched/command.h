@@ -1,5 +1,5 @@
 /* What the handlers of RPC methods (core/methods.h) share. A handler reads its arguments, may change tasks through
- * core/sched/tasks.h, and fills in the response, which is OK unless the handler calls command_fail(). */
+ * core/tasks/tasks.h, and fills in the response, which is OK unless the handler calls command_fail(). */
 #ifndef AURORA_CORE_SCHED_COMMAND_H
 #define AURORA_CORE_SCHED_COMMAND_H
 

@@ -113,8 +113,7 @@ static void save_framework_id(struct sched *s, struct str id)
 static void on_registered(struct sched *s, const struct sched_event *ev)
 {
     struct str id = ev->registered.framework_id, known = store_framework_id(s->store);
-    /* Mesos has killed all tasks with the old framework, and does not say so unless it is asked. */
-    if (known.p && !str_eq(known, id)) reconcile_explicit(s, (uint32_t)s->config.reconciliation_explicit_batch_size);
+    s->framework_is_new = known.p && !str_eq(known, id);
     if (ev->registered.first)
         save_framework_id(s, id);
     else
@@ -180,10 +179,9 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_COORDINATOR:
     case EV_SECRETS:
     case EV_TIERS:
-        return; /* features handle them */
     case EV_STATUS:
-        s->step.update->statuses_taken = status_updates(s, ev->status.v, ev->status.n);
-        return;
+    case EV_PREPARED:
+        return; /* features handle them */
     case EV_AGENT_LOST:
         stat_add(s->count.slaves_lost, 1);
         logline(LOG_WARN, "agent-lost", "agent=%.*s", STR_ARG(ev->agent_lost.agent_id));
@@ -193,9 +191,6 @@ static void handle(struct sched *s, const struct sched_event *ev)
         return;
     case EV_COMMAND:
         command_run(s, ev);
-        return;
-    case EV_PREPARED:
-        creation_prepared(s, ev->prepared.err);
         return;
     }
     assert(!"no such event");

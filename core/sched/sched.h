@@ -42,7 +42,7 @@ enum sched_event_type {
     EV_STATUS,
     EV_AGENT_LOST,
     EV_EXECUTOR_LOST,
-    EV_CONFIRM_FAILURE, /* an operator says that a mass failure is real: core/sched/brake.h */
+    EV_CONFIRM_FAILURE, /* an operator says that a mass failure is real: core/tasks/brake.h */
     EV_COMMAND,         /* an RPC, reads included */
     EV_PREPARED,        /* what sched_update.prepare asked for */
     EV_COORDINATOR,     /* the answer to an EFFECT_COORDINATOR */
@@ -87,7 +87,7 @@ struct status_update {
     uint8_t uuid[16];
     enum task_health health;
     int64_t timestamp_ms; /* -1 = unset */
-    bool never_ran;       /* set by members.c: the main process of a group has ended, and was only seen starting */
+    bool never_ran;       /* set by group_status.c: the main process of a group has ended, and was only seen starting */
 };
 
 /* What a client may ask for with any call. */

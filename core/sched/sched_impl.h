@@ -1,6 +1,6 @@
 /* The engine inside the scheduler, and how the parts of the scheduler plug into it. For core/ only.
  *
- * A step runs one event to its end. The handler of the event changes tasks through core/sched/tasks.h and hosts through
+ * A step runs one event to its end. The handler of the event changes tasks through core/tasks/tasks.h and hosts through
  * host_save(). Each change is applied to the store and recorded at once. When the handler has returned, the changes are
  * announced to all features, in the order in which they happened; that may cause further changes, which are announced
  * too. */
@@ -52,8 +52,8 @@ struct sched_feature {
     void (*on_step_end)(struct sched *s);
 };
 extern const struct sched_feature *const sched_features[]; /* ends with NULL */
-extern const struct sched_feature task_timers_feature, history_feature, reconcile_feature, task_stats_feature,
-    brake_feature, downloads_feature;
+extern const struct sched_feature task_timers_feature, history_feature, task_stats_feature, brake_feature,
+    downloads_feature;
 
 /* ---------------- timers ---------------- */
 
@@ -121,6 +121,7 @@ struct sched {
     bool leading;             /* EV_LEADING has come */
     int64_t leading_ms;       /* when, on the monotonic clock */
     bool registered;          /* EV_REGISTERED has come at least once since */
+    bool framework_is_new;    /* the latest EV_REGISTERED has replaced the stored id */
     bool connected;           /* no EV_DISCONNECTED has come after the latest EV_REGISTERED */
     int64_t connected_ms;     /* of the latest EV_REGISTERED, on the monotonic clock */
     int64_t mono_ms, wall_ms; /* of the step in progress */
@@ -176,7 +177,7 @@ static inline int64_t sched_connected_since(const struct sched *s)
 
 /* sched_changes.c */
 void task_changed(struct sched *s, const struct task *t, int from, bool deleted);
-/* A command or a cron run has stored n new instances, as this release of the job; 0: the release has not changed. */
+/* A command or a cron run has stored n new instances, as this version of the job; 0: the version has not changed. */
 void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version);
 /* The job's record or the state of its update has changed. */
 void job_changed(struct sched *s, const struct api_job_key *key);
@@ -185,24 +186,7 @@ void host_save(struct sched *s, struct api_host_attributes *h);
 /* Announces all changes to all features until there are no more. */
 void changes_announce(struct sched *s);
 
-/* status.c */
-/* Returns how many it has taken: at least one, and all unless the step is full. */
-uint32_t status_updates(struct sched *s, const struct status_update *v, uint32_t n);
-/* Whether the task has left its agent, or the agent is unreachable. */
-bool status_update_is_final(const struct status_update *u);
-
-/* reconcile.c */
-/* Both begin as soon as the framework has registered. An explicit run takes the place of one that is in progress. */
-void reconcile_explicit(struct sched *s, uint32_t batch_size);
-void reconcile_implicit(struct sched *s);
-/* Asks about the running tasks of one job immediately. */
-void reconcile_job(struct sched *s, const struct job *j);
-/* The time that the master is given to respond. */
-enum { RECONCILE_RESPONSE_MS = 2000 };
-/* Whether Mesos has had that time for every task that was on an agent at the latest registration. */
-bool reconcile_is_current(const struct sched *s);
-
-/* task_stats.c */
+/* counters.c */
 void sched_counters_init(struct sched *s);
 
 /* command.c */

@@ -53,7 +53,7 @@ struct sched_config {
     struct str stats_url_prefix; /* serverInfo; "" by default */
     struct str hostname;         /* TaskEvent.scheduler */
     uint64_t seed;               /* for task ids, jitter and ports; must differ in every process */
-    struct str new_files_key;    /* random; stored if the log has no key yet: core/sched/downloads.h */
+    struct str new_files_key;    /* random; stored if the log has no key yet: core/tasks/downloads.h */
     bool (*environment_ok)(struct str env, void *arg); /* whether it matches allowed_job_environments */
     void *environment_arg;
     struct executor_setting *executors;

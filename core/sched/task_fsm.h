@@ -1,5 +1,5 @@
 /* The life cycle of a task as one table: for each pair of states, whether the change is legal and which actions follow.
- * The table knows nothing about storage, Mesos or time; core/sched/tasks.c carries the actions out. */
+ * The table knows nothing about storage, Mesos or time; core/tasks/tasks.c carries the actions out. */
 #ifndef AURORA_CORE_SCHED_TASK_FSM_H
 #define AURORA_CORE_SCHED_TASK_FSM_H
 

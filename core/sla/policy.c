@@ -3,7 +3,7 @@
 
 #include "core/base/limits.h"
 #include "core/placement/explain/bound_fit.h"
-#include "core/sched/availability.h"
+#include "core/tasks/availability.h"
 
 #include <assert.h>
 

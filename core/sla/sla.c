@@ -1,8 +1,9 @@
 #include "core/sla/sla_impl.h"
 
 #include "core/base/hash.h"
-#include "core/sched/availability.h"
 #include "core/sla/surge.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/reconcile.h"
 
 #include <assert.h>
 

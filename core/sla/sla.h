@@ -1,5 +1,5 @@
 /* The one gate for stopping an instance. Job updates and maintenance ask here, and so share one budget per job: the
- * instances that it should have, less those that are available (core/sched/availability.h). docs/availability.md
+ * instances that it should have, less those that are available (core/tasks/availability.h). docs/availability.md
  * describes the rules for users. */
 #ifndef AURORA_CORE_SLA_SLA_H
 #define AURORA_CORE_SLA_SLA_H

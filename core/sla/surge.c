@@ -7,11 +7,11 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
-#include "core/sched/availability.h"
 #include "core/sched/group_support.h"
-#include "core/sched/tasks.h"
 #include "core/sla/sla_impl.h"
 #include "core/store/update_status.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 

@@ -3,7 +3,7 @@
 
 #include "core/maintenance/held_jobs.h"
 #include "core/record/record.h"
-#include "core/sched/brake.h"
+#include "core/tasks/brake.h"
 
 /* The cost of a batch is counted in rows. */
 enum { JUDGING_COST = 10, DERIVING_COST = 50, TASKS_PER_ROW = 4 };

@@ -2,9 +2,9 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/sched/stop_cause.h"
-#include "core/sched/update_configs.h"
 #include "core/store/task.h"
+#include "core/tasks/stop_cause.h"
+#include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
 
 enum { SHOWN_MESSAGE_BYTES = 200 };

@@ -1,6 +1,6 @@
 #include "core/update/carryover.h"
 
-#include "core/sched/availability.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/job_options.h"
 
 #include <assert.h>

@@ -1,9 +1,9 @@
 /* What surge (core/sla/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
 #include "core/record/instances.h"
-#include "core/sched/availability.h"
-#include "core/sched/stop_cause.h"
-#include "core/sched/tasks.h"
 #include "core/sla/surge.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/stop_cause.h"
+#include "core/tasks/tasks.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 

@@ -1,9 +1,9 @@
 #include "core/update/instance.h"
 
 #include "core/placement/placement.h"
-#include "core/sched/availability.h"
-#include "core/sched/stop_cause.h"
 #include "core/store/task.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/stop_cause.h"
 #include "core/thrift/thrift.h"
 
 enum instance_verdict instance_judge(const struct instance_facts *f)

@@ -1,10 +1,10 @@
 /* What a rolling update is waiting for, and the deadline that ends the wait. */
 #include "core/base/buf.h"
 #include "core/placement/placement.h"
-#include "core/sched/availability.h"
-#include "core/sched/kills.h"
 #include "core/sla/stall.h"
 #include "core/sla/surge.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/kills.h"
 #include "core/thrift/job_options.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"

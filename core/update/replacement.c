@@ -1,6 +1,6 @@
 #include "core/update/replacement.h"
 
-#include "core/sched/tasks.h"
+#include "core/tasks/tasks.h"
 
 static void insert_if_absent(struct sched *s, const struct api_task_config *api, int32_t id)
 {

@@ -3,7 +3,7 @@
 #ifndef AURORA_CORE_UPDATE_REPLACEMENT_H
 #define AURORA_CORE_UPDATE_REPLACEMENT_H
 
-#include "core/sched/update_configs.h"
+#include "core/tasks/update_configs.h"
 
 void replacement_on_task_changed(struct sched *s, const struct task_changed *c);
 

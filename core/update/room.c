@@ -4,7 +4,7 @@
  * or the update fails. One of a job with one instance per agent is skipped as soon as the version is known to work,
  * and core/per_agent catches up later. */
 #include "core/placement/explain/bound_fit.h"
-#include "core/sched/availability.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
 #include "core/update/updater_impl.h"
 

@@ -1,9 +1,9 @@
 #include "core/update/updater_impl.h"
 
 #include "core/base/buf.h"
-#include "core/sched/availability.h"
 #include "core/sla/surge.h"
 #include "core/store/update_status.h"
+#include "core/tasks/availability.h"
 #include "core/thrift/thrift.h"
 #include "core/update/canary.h"
 #include "core/update/carryover.h"

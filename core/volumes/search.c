@@ -2,9 +2,10 @@
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
 #include "core/launch/task_members.h"
-#include "core/sched/kills.h"
-#include "core/sched/status.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/kills.h"
+#include "core/tasks/reconcile.h"
+#include "core/tasks/status.h"
+#include "core/tasks/tasks.h"
 #include "core/volumes/volumes_impl.h"
 
 enum {

@@ -4,7 +4,7 @@
 #include "core/base/text.h"
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
-#include "core/sched/status.h"
+#include "core/tasks/status.h"
 #include "core/volumes/volumes_impl.h"
 
 #include <assert.h>

@@ -1,10 +1,10 @@
 #include "admin/api/dns/zone.h"
 
 #include "core/base/limits.h"
-#include "core/sched/availability.h"
-#include "core/sched/brake.h"
 #include "core/store/config_ports.h"
 #include "core/store/job_names.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/brake.h"
 #include "core/thrift/reported_lost.h"
 
 #include <assert.h>

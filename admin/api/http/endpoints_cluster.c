@@ -4,7 +4,7 @@
 #include "admin/server/config/settings.h"
 #include "core/base/map.h"
 #include "core/quota/quota.h"
-#include "core/sched/brake.h"
+#include "core/tasks/brake.h"
 
 static void json_str(struct buf *out, struct str s)
 {
@@ -267,7 +267,7 @@ void page_maintenance(struct page *p)
     page_from_pool(p, (struct pool_page){ .parts = IMAGE_HOSTS | IMAGE_TASKS, .write = write_maintenance });
 }
 
-/* The brake on mass failure (core/sched/brake.h). */
+/* The brake on mass failure (core/tasks/brake.h). */
 void page_massfailure(struct page *p)
 {
     struct brake_state b;

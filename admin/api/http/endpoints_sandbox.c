@@ -6,9 +6,9 @@
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
-#include "core/sched/downloads.h"
 #include "core/sched/sched.h"
 #include "core/store/store.h"
+#include "core/tasks/downloads.h"
 #include "core/thrift/job_key.h"
 #include "net/url.h"
 

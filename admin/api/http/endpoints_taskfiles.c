@@ -1,11 +1,11 @@
 /* /taskfiles/TASK/TOKEN: an archive of a task's files, for the agent's fetcher, until the task runs. The token takes
- * the place of a login. core/sched/downloads.h has the rule for secrets. */
+ * the place of a login. core/tasks/downloads.h has the rule for secrets. */
 #include "admin/api/http/endpoints.h"
 #include "admin/server/config/secret_files.h"
 #include "admin/server/config/settings.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
-#include "core/sched/downloads.h"
+#include "core/tasks/downloads.h"
 #include "mesos/task_files.h"
 
 #include <stdlib.h>

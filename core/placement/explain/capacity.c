@@ -1,11 +1,11 @@
 #include "core/placement/explain/capacity.h"
 
 #include "core/base/limits.h"
+#include "core/placement/agent_roster.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/explain/claims.h"
 #include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
-#include "core/placement/roster.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"

@@ -15,8 +15,8 @@
 #include "core/base/stats.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"
-#include "core/sched/brake.h"
-#include "core/sched/tasks.h"
+#include "core/tasks/brake.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>

@@ -8,7 +8,7 @@
 #include "core/placement/black_holes.h"
 #include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
-#include "core/sched/brake.h"
+#include "core/tasks/brake.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* The rules of docs/availability.md at their exact limits. test/sim/availability.c combines them at random. */
 #include "core/quota/quota.h"
-#include "core/sched/stop_cause.h"
+#include "core/tasks/stop_cause.h"
 #include "test/lib/update_rig.h"
 
 #include <setjmp.h>

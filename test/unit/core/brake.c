@@ -1,5 +1,5 @@
 /* The brake on mass failure. */
-#include "core/sched/brake.h"
+#include "core/tasks/brake.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

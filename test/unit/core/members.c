@@ -1,8 +1,8 @@
 /* An instance with sidecars against a model of Mesos that delays, repeats and loses messages, across failovers. */
-#include "core/sched/availability.h"
-#include "core/sched/status.h"
-#include "core/store/task.h"
 #include "core/launch/task_members.h"
+#include "core/store/task.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/status.h"
 #include "test/lib/random_value.h"
 #include "test/lib/sched_rig.h"
 

@@ -1,5 +1,5 @@
 /* A one-off task that an agent may have started gets no successor. */
-#include "core/sched/status.h"
+#include "core/tasks/status.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

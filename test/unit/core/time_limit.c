@@ -1,6 +1,6 @@
 /* Exits that a scheduler hears of only after it has stopped the task for its time limit. */
-#include "core/sched/stop_cause.h"
 #include "core/store/task.h"
+#include "core/tasks/stop_cause.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>

@@ -1,0 +1,41 @@
+/* Which agents exist, for jobs with one instance per agent. The store keeps every host that it has ever seen, so it
+ * cannot tell. An agent that has made an offer exists until Mesos reports it lost, even if it makes no further one.
+ *
+ * The instance of such a job on a host has the host's number (HostAttributes.agentNumber). A host gets it when the
+ * first of these jobs wants to run there, and keeps it. */
+#ifndef AURORA_CORE_PLACEMENT_AGENT_ROSTER_H
+#define AURORA_CORE_PLACEMENT_AGENT_ROSTER_H
+
+#include "core/sched/sched_impl.h"
+
+extern const struct sched_feature roster_feature;
+
+enum agent_presence {
+    AGENT_UNHEARD, /* since the latest registration; it has none of our tasks either */
+    AGENT_PRESENT,
+    AGENT_GONE,
+};
+enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host);
+/* Makes sure that the loss of the host's agent is noticed, although it may never make an offer. */
+void roster_watch(struct sched *s, const struct api_host_attributes *host);
+/* The function is called when an agent has appeared or is lost. */
+void roster_set_listener(struct sched *s, void (*changed)(struct sched *s, struct str host));
+
+static inline bool host_is_in_service(const struct api_host_attributes *host)
+{
+    return host->mode != API_MAINTENANCE_MODE_DRAINING && host->mode != API_MAINTENANCE_MODE_DRAINED;
+}
+/* Whether the host, which may be NULL, should get an instance with this config now. */
+bool roster_wants(const struct sched *s, const struct api_task_config *config, const struct api_host_attributes *host);
+/* The active task that has the host's number; NULL: none. `j` may be NULL. */
+const struct task *roster_task_on(const struct job *j, const struct api_host_attributes *host);
+/* How many hosts should get an instance, and have none. Visits all hosts. */
+uint32_t roster_count_missing(const struct sched *s, const struct api_task_config *config);
+/* How many hosts would get one if they were not dedicated. Visits all hosts. */
+uint32_t roster_count_dedicated(const struct sched *s, const struct api_task_config *config);
+/* Gives the host a number if it has none, which invalidates the pointer. */
+int32_t roster_number(struct sched *s, const struct api_host_attributes *host);
+/* The same with a given number, which no host has. Returns it. */
+int32_t roster_give_number(struct sched *s, const struct api_host_attributes *host, int32_t number);
+
+#endif

@@ -1,0 +1,44 @@
+#include "core/tasks/availability.h"
+
+#include "core/tasks/brake.h"
+#include "core/tasks/flapping.h"
+#include "core/tasks/group_status.h"
+
+/* A lookup among the tasks that are reported lost costs about as much as examining this many tasks. */
+enum { LOOKUP_COST = 4 };
+
+bool task_is_available(const struct sched *s, const struct task *t)
+{
+    return task_runs_healthy(t) && !brake_doubts(s, t->id);
+}
+
+const char *task_why_unavailable(const struct sched *s, const struct task *t)
+{
+    if (task_is_available(s, t)) return NULL;
+    if (t->status == API_SCHEDULE_STATUS_PARTITIONED) return "is on an unreachable agent";
+    if (brake_doubts(s, t->id)) return "is reported lost in a mass failure";
+    if (members_are_stopping(s, t)) return "is shutting down";
+    if (t->status == API_SCHEDULE_STATUS_RUNNING) return "is failing its health check";
+    if (t->status == API_SCHEDULE_STATUS_PENDING) return "is pending";
+    if (t->status == API_SCHEDULE_STATUS_THROTTLED)
+        return throttle_is_retry_delay(t) ? "is waiting for its retry" : "is throttled after repeated failures";
+    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING))) return "is starting";
+    return status_in(t->status, TASKS_STOPPING) ? "is shutting down" : "is not running";
+}
+
+/* Starts from the store's count of healthy tasks and subtracts those that are too young. These changed last, so the
+ * walk usually ends early. Only in a mass failure must it visit the whole job. */
+bool job_has_available(struct sched *s, const struct job *j, int64_t needed, int64_t duration_ms)
+{
+    struct brake_state brake;
+    brake_look(s, &brake);
+    int64_t n = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
+    if (needed <= 0 || (duration_ms < 0 && !brake.waiting)) return n >= needed;
+
+    for (const struct task *t = store_job_previous(j, NULL); t && n >= needed; t = store_job_previous(j, t)) {
+        if (!brake.waiting && task_last_event_ms(t) < s->wall_ms - duration_ms) break;
+        s->step.sla_looks += brake.waiting ? LOOKUP_COST : 1;
+        if (task_runs_healthy(t)) n -= task_age_ms(s, t) <= duration_ms || !task_is_available(s, t);
+    }
+    return n >= needed;
+}

@@ -1,0 +1,27 @@
+/* The one definition of an available instance: its task is RUNNING (so it is reachable and not being stopped), its
+ * latest health check has not failed, and Mesos has not reported it lost.
+ *
+ * Health is stored with the task (core/thrift/task_messages.h), and features see a change of it as a change from
+ * RUNNING to RUNNING. A report of loss leaves a task RUNNING only while core/tasks/brake.h holds the report back. */
+#ifndef AURORA_CORE_TASKS_AVAILABILITY_H
+#define AURORA_CORE_TASKS_AVAILABILITY_H
+
+#include "core/sched/sched_impl.h"
+
+/* The part of the definition that follows from the stored task, which followers know too. */
+static inline bool task_runs_healthy(const struct task *t)
+{
+    return t->status == API_SCHEDULE_STATUS_RUNNING && !t->unhealthy;
+}
+
+/* For an available task, task_age_ms() tells how long it has been available without interruption. */
+bool task_is_available(const struct sched *s, const struct task *t);
+
+/* Completes "the instance ...", for example with "is failing its health check". NULL if the task is available. */
+const char *task_why_unavailable(const struct sched *s, const struct task *t);
+
+/* Whether at least `needed` tasks of the job have been available for longer than duration_ms. A negative duration
+ * counts all available tasks. Adds the tasks that it examines to step.sla_looks. */
+bool job_has_available(struct sched *s, const struct job *j, int64_t needed, int64_t duration_ms);
+
+#endif

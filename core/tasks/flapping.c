@@ -1,0 +1,79 @@
+/* A task that dies soon after it was started is "flapping": its successors have to wait, each one longer than the last.
+ */
+#include "core/tasks/flapping.h"
+
+#include "core/tasks/stop_cause.h"
+#include "core/thrift/job_options.h"
+#include "core/thrift/task_messages.h"
+
+#include <math.h>
+
+int64_t truncated_backoff(struct sched *s, int64_t last, int64_t initial, int64_t max)
+{
+    int64_t h = last == 0 ? initial : last;
+    int64_t next = h + llround(rng_unit(&s->rng) * (double)h);
+    return next < max ? next : max;
+}
+
+/* Whether t failed by itself soon after it got as far as it did. A partition, the return from one and a change of
+ * health do not make a task young again. */
+static bool flapped(const struct sched *s, const struct task *t)
+{
+    if (task_stop_cause(t) != STOP_OWN_FAILURE) return false;
+
+    uint32_t seen = 0;
+    int64_t active_ms = INT64_MIN;
+    for (uint32_t i = 0; i < t->n_events; i++) {
+        const struct task_event *e = &t->events[i];
+        if (!status_in(e->status, TASKS_ACTIVE & ~ST(PARTITIONED) & ~seen)) continue;
+        seen |= STATUS_BIT(e->status);
+        if (e->timestamp_ms > active_ms) active_ms = e->timestamp_ms;
+    }
+    return seen && task_last_event_ms(t) - active_ms < s->config.flapping_task_threshold;
+}
+
+/* Walks through the ancestors of t, without t itself, back to the first one that lived long enough. */
+static int64_t flapping_penalty(struct sched *s, const struct task *t)
+{
+    int64_t penalty = 0;
+    const struct task *a = store_task(s->store, t->ancestor_id);
+    while (a && flapped(s, a)) {
+        int64_t next =
+            truncated_backoff(s, penalty, s->config.initial_flapping_task_delay, s->config.max_flapping_task_delay);
+        if (next == penalty) break;
+        penalty = next;
+        a = store_task(s->store, a->ancestor_id);
+    }
+    return penalty;
+}
+
+struct str throttle_message(struct sched *s, const struct task *ended)
+{
+    const struct api_task_config *config = ended->config->api;
+    bool is_own_failure = task_stop_cause(ended) == STOP_OWN_FAILURE;
+    int32_t delay_ms = config->is_service ? 0 : option_positive(task_option(config, OPTION_RETRY_DELAY));
+    if (delay_ms >= MIN_RETRY_DELAY_MS && (is_own_failure || ended->status == API_SCHEDULE_STATUS_FAILED))
+        return arena_strf(&s->step.scratch, MESSAGE_RETRY_DELAY "%d ms", delay_ms);
+
+    long long penalty = is_own_failure ? flapping_penalty(s, ended) : 0;
+    return penalty > 0 ? arena_strf(&s->step.scratch, MESSAGE_PENALTY "%lld ms for flapping", penalty)
+                       : (struct str){ 0 };
+}
+
+bool throttle_is_retry_delay(const struct task *t)
+{
+    const struct task_event *last = task_last_event(t);
+    return last && task_event_begins(last, STR(MESSAGE_RETRY_DELAY));
+}
+
+/* A task from a backup may have another message. */
+int64_t throttle_ms(struct sched *s, const struct task *t)
+{
+    const struct task_event *last = task_last_event(t);
+    struct str prefix = throttle_is_retry_delay(t) ? STR(MESSAGE_RETRY_DELAY) : STR(MESSAGE_PENALTY);
+    if (!last || !task_event_begins(last, prefix)) return flapping_penalty(s, t);
+
+    struct str rest = { last->message.p + prefix.n, last->message.n - prefix.n };
+    int32_t announced_ms = option_positive(str_cut(&rest, ' '));
+    return announced_ms ? announced_ms : flapping_penalty(s, t);
+}

@@ -1,0 +1,28 @@
+/* Every kill goes to Mesos through this file. Mesos does not acknowledge kills, so each is retried with backoff until
+ * a status update shows that the task is gone. */
+#ifndef AURORA_CORE_TASKS_KILLS_H
+#define AURORA_CORE_TASKS_KILLS_H
+
+#include "core/sched/sched_impl.h"
+
+extern const struct sched_feature kills_feature;
+
+/* Kills the task, unless it is still within its shutdown delay. If the task is in one of TASKS_STOPPING,
+ * core/tasks/task_timers.c retries. agent_id may be unset. */
+void kill_send(struct sched *s, struct str task_id, struct str agent_id);
+/* The same, counted and logged as a retry. */
+void kill_retry(struct sched *s, struct str task_id, struct str agent_id);
+/* The delay before the next retry; last_ms is 0 before the first. */
+int64_t kill_backoff(struct sched *s, int64_t last_ms);
+
+/* Retries the kill of a stray: a task that may be running although it is terminal or unknown here. */
+void kill_pursue_stray(struct sched *s, struct str task_id, struct str agent_id);
+/* Mesos has reported the task terminal or unreachable. */
+void kill_forget_stray(struct sched *s, struct str task_id);
+
+/* What remains of the shutdown delay of a task that is being stopped. A task that never ran has none. */
+int64_t kill_delay_left_ms(const struct sched *s, const struct task *t);
+/* How long the task's executor may take to stop it. Parses the executor's data. */
+int64_t kill_grace_ms(struct sched *s, const struct task *t);
+
+#endif

@@ -1,0 +1,14 @@
+/* Why a task with an image, files, sidecars or mapped ports did not start, where Mesos's message does not say it. */
+#ifndef AURORA_CORE_TASKS_LAUNCH_FAILURES_H
+#define AURORA_CORE_TASKS_LAUNCH_FAILURES_H
+
+#include "core/sched/sched_impl.h"
+
+/* Sentences that name the likely remedy, such as a flag of the agent. NULL if there is none. */
+const char *launch_advice(const struct status_update *u, const struct task *t);
+/* Whether an agent has come back without the task's container, as after a reboot. That is not the task's fault. */
+bool launch_lost_its_container(const struct status_update *u, const struct task *t, int64_t now_ms);
+/* Whether the agent could not fetch the task's files from the previous leader, which is not the task's fault. */
+bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t);
+
+#endif

@@ -1,0 +1,77 @@
+#include "core/tasks/status_message.h"
+
+#include "core/base/limits.h"
+#include "core/base/text.h"
+#include "core/launch/plan.h"
+#include "core/launch/task_group.h"
+#include "core/tasks/launch_failures.h"
+
+#include <assert.h>
+
+static bool ends_with(struct str text, struct str end)
+{
+    return text.n >= end.n && memcmp(text.p + text.n - end.n, end.p, end.n) == 0;
+}
+
+/* Mesos reports the container's limit, which includes the executor's share, and appends all of memory.stat. */
+static struct str out_of_memory(const struct task *t, struct str sidecar, struct arena *a)
+{
+    const struct launch_plan *plan = config_plan(t->config);
+    const struct api_command_task *c = launch_command(plan);
+    bool has_limit = !sidecar.p && c->limits && c->limits->has_ram_mb;
+    int64_t ram_mb = has_limit ? c->limits->ram_mb : group_main_share(plan->task, c).ram_mb;
+    for (uint32_t i = 0; i < c->n_sidecars; i++)
+        if (str_eq(c->sidecars[i].name, sidecar)) ram_mb = c->sidecars[i].ram_mb;
+    return arena_strf(a, "Memory limit exceeded: the task ran out of memory (%s: %lld MB).",
+                      has_limit ? "limits.ram" : "ram", (long long)ram_mb);
+}
+
+struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
+                          struct arena *a)
+{
+    assert(str_eq(u->task_id, t->id));
+    bool is_out_of_memory = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
+    if (str_eq(u->reason_name, STR("REASON_EXECUTOR_UNREGISTERED"))) return (struct str){ 0 };
+
+    /* Aurora's texts for updates without a message. */
+    if (!u->message.p && is_out_of_memory) return STR("Task used more memory than requested.");
+    if (!u->message.p && str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK")))
+        return STR("Task used more disk than requested.");
+
+    if (launch_lost_its_container(u, t, now_ms))
+        return arena_strf(a, "Agent %.*s came back without the task, as after a reboot.", STR_ARG(t->slave_host));
+
+    const char *advice = launch_advice(u, t);
+    if (advice) {
+        struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
+        return arena_strf(a, "%s Mesos reports: %.*s", advice, STR_ARG(text));
+    }
+    /* Mesos's own messages have a reason. Those of executors are the user's, whatever they say. */
+    if (!u->message.p || !u->reason_name.p) return utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
+
+    struct str isolator_words = STR("Memory limit exceeded");
+    if (is_out_of_memory && str_eq(utf8_cut(u->message, isolator_words.n), isolator_words))
+        return out_of_memory(t, sidecar, a);
+    /* The executor of a group puts the exit status first. */
+    if (is_out_of_memory && task_is_extended(t->config->api)) return out_of_memory(t, sidecar, a);
+
+    /* The agent puts the cause after the sandbox's long path. */
+    struct str role = t->config->api->job->role;
+    bool lacks_account =
+        u->source == SOURCE_SLAVE && ends_with(u->message, arena_strf(a, "No such user '%.*s'", STR_ARG(role)));
+    if (lacks_account && config_plan(t->config)->kind == LAUNCH_DOCKER)
+        return arena_strf(
+            a,
+            "No such user '%.*s' on agent %.*s: the job's role needs an account there, unless the job has "
+            "\"docker.owner\": \"executor_user\" and no \"fetch\".",
+            STR_ARG(role), STR_ARG(t->slave_host));
+    if (lacks_account)
+        return arena_strf(a, "No such user '%.*s' on agent %.*s: the job's role needs an account there.", STR_ARG(role),
+                          STR_ARG(t->slave_host));
+
+    /* The master calls its pings of an agent a health check. */
+    if (u->source == SOURCE_MASTER && ends_with(u->message, STR("health check timed out")))
+        return arena_strf(a, "Agent %.*s stopped responding to the Mesos master.", STR_ARG(t->slave_host));
+
+    return utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES);
+}

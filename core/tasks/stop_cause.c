@@ -1,0 +1,50 @@
+#include "core/tasks/stop_cause.h"
+
+#include "core/sched/sched_impl.h"
+#include "core/thrift/task_messages.h"
+
+enum stop_cause task_stop_cause(const struct task *t)
+{
+    /* The first request to stop decides, however the task exits afterwards. */
+    for (uint32_t i = 0; i < t->n_events; i++) {
+        if (status_in(t->events[i].status, ST(KILLING) | ST(RESTARTING))) return STOP_USER;
+        if (status_in(t->events[i].status, ST(DRAINING) | ST(PREEMPTING))) return STOP_PLATFORM;
+    }
+
+    if (!status_in(t->status, TASKS_TERMINAL)) return STOP_NONE;
+    if (status_in(t->status, ST(FAILED) | ST(FINISHED))) return STOP_OWN_FAILURE;
+
+    /* LOST, or KILLED although the scheduler did not ask for it, as in a drain by the Mesos master. */
+    const struct task_event *last = task_last_event(t);
+    return last && task_event_begins(last, STR(MESSAGE_OWN_FAILURE)) ? STOP_OWN_FAILURE : STOP_PLATFORM;
+}
+
+static const struct {
+    const char *reason; /* mesos.TaskStatus.Reason */
+    enum stop_cause cause;
+} reasons[] = {
+    { "REASON_COMMAND_EXECUTOR_FAILED", STOP_OWN_FAILURE },
+    { "REASON_CONTAINER_LAUNCH_FAILED", STOP_OWN_FAILURE },
+    { "REASON_CONTAINER_LIMITATION", STOP_OWN_FAILURE },
+    { "REASON_CONTAINER_LIMITATION_DISK", STOP_OWN_FAILURE },
+    { "REASON_CONTAINER_LIMITATION_MEMORY", STOP_OWN_FAILURE },
+    { "REASON_EXECUTOR_REGISTRATION_TIMEOUT", STOP_OWN_FAILURE },
+    { "REASON_EXECUTOR_TERMINATED", STOP_OWN_FAILURE },
+    { "REASON_TASK_INVALID", STOP_OWN_FAILURE },
+    { "REASON_TASK_UNAUTHORIZED", STOP_OWN_FAILURE },
+    { "REASON_CONTAINER_PREEMPTED", STOP_PLATFORM },
+    { "REASON_EXECUTOR_REREGISTRATION_TIMEOUT", STOP_PLATFORM },
+    { "REASON_INVALID_OFFERS", STOP_PLATFORM },
+    { "REASON_SLAVE_DISCONNECTED", STOP_PLATFORM },
+    { "REASON_SLAVE_DRAINING", STOP_PLATFORM },
+    { "REASON_SLAVE_REMOVED", STOP_PLATFORM },
+    { "REASON_SLAVE_REMOVED_BY_OPERATOR", STOP_PLATFORM },
+    { "REASON_SLAVE_RESTARTED", STOP_PLATFORM },
+};
+
+enum stop_cause status_stop_cause(const struct status_update *u)
+{
+    for (size_t i = 0; u->reason_name.p && i < sizeof(reasons) / sizeof(*reasons); i++)
+        if (str_eq(u->reason_name, str_c(reasons[i].reason))) return reasons[i].cause;
+    return STOP_NONE;
+}

@@ -1,0 +1,412 @@
+#include "core/tasks/tasks.h"
+
+#include "core/base/buf.h"
+#include "core/base/logline.h"
+#include "core/base/stats.h"
+#include "core/base/text.h"
+#include "core/base/uuid.h"
+#include "core/tasks/flapping.h"
+#include "core/tasks/kills.h"
+#include "core/tasks/stop_cause.h"
+#include "core/tasks/time_limit.h"
+#include "core/thrift/availability_options.h"
+#include "core/thrift/job_options.h"
+#include "core/thrift/task_messages.h"
+
+#include <assert.h>
+
+/* ---------------- ids ---------------- */
+
+static char id_char(char c)
+{
+    bool ok = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
+    return ok ? c : '-';
+}
+
+/* role-environment-name-instance-UUID, with '-' in place of any character that Mesos might not accept. The id is
+ * checked against the store because a leader with the seed of an earlier one would draw the same ids. */
+static void add_id_prefix(struct buf *b, const struct api_job_key *k, int32_t instance)
+{
+    const struct str names[] = { k->role, k->environment, k->name };
+    for (int i = 0; i < 3; i++) {
+        buf_add_str(b, names[i]);
+        buf_addc(b, '-');
+    }
+    for (size_t i = 0; i < b->len; i++) b->data[i] = (uint8_t)id_char((char)b->data[i]);
+    text_i64(b, instance);
+    buf_addc(b, '-');
+}
+
+struct str task_id_prefix(const struct api_job_key *job, int32_t instance, struct arena *a)
+{
+    struct buf b = { 0 };
+    add_id_prefix(&b, job, instance);
+    struct str prefix = arena_str(a, (struct str){ (char *)b.data, (uint32_t)b.len });
+    buf_release(&b);
+    return prefix;
+}
+
+static struct str new_task_id(struct sched *s, const struct api_job_key *k, int32_t instance)
+{
+    struct buf b = { 0 };
+    add_id_prefix(&b, k, instance);
+    struct str id;
+    do {
+        uuid_random((char *)buf_reserve(&b, UUID_SIZE), &s->rng);
+        id = (struct str){ (char *)b.data, (uint32_t)b.len + UUID_SIZE - 1 };
+    } while (store_task(s->store, id));
+    id = arena_str(&s->step.scratch, id);
+    buf_release(&b);
+    return id;
+}
+
+/* ---------------- drafts: the next version of a task ---------------- */
+
+/* A shallow copy with room for one more event, in the memory of the step. */
+static struct api_scheduled_task *draft_of(struct sched *s, const struct task *t)
+{
+    struct arena *a = &s->step.scratch;
+    struct api_scheduled_task *d = ARENA_NEW(a, struct api_scheduled_task);
+    task_to_api(t, d, a);
+    struct api_task_event *events = ARENA_ARRAY(a, struct api_task_event, d->n_task_events + 1);
+    if (d->n_task_events) memcpy(events, d->task_events, d->n_task_events * sizeof *events);
+    d->task_events = events;
+    return d;
+}
+
+/* A new task. */
+static struct api_scheduled_task *draft_new(struct sched *s, struct config *config, int32_t instance)
+{
+    struct arena *a = &s->step.scratch;
+    struct api_scheduled_task *d = ARENA_NEW(a, struct api_scheduled_task);
+    d->assigned_task = ARENA_NEW(a, struct api_assigned_task);
+    d->assigned_task->task = (struct api_task_config *)config->api;
+    d->assigned_task->instance_id = instance;
+    d->assigned_task->task_id = new_task_id(s, config->api->job, instance);
+    d->has_status = true;
+    d->status = API_SCHEDULE_STATUS_INIT;
+    d->task_events = ARENA_NEW(a, struct api_task_event);
+    return d;
+}
+
+/* An agent may come and go many times. Of repeated pairs of a state and PARTITIONED only one is kept. */
+static void compact_partitions(struct api_scheduled_task *d)
+{
+    uint32_t n = d->n_task_events;
+    const struct api_task_event *e = d->task_events;
+    if (n < 3 || e[n - 2].status != API_SCHEDULE_STATUS_PARTITIONED || e[n - 3].status != e[n - 1].status) return;
+    d->n_task_events = n - 2;
+}
+
+/* Partitions that return to different states are not compacted. The events from the first one to the second are dropped
+ * then, except those that tell the task's health. */
+static void drop_oldest_partition(struct api_scheduled_task *d)
+{
+    uint32_t n = d->n_task_events, partitions = 0;
+    d->n_task_events = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct api_task_event e = d->task_events[i];
+        partitions += e.status == API_SCHEDULE_STATUS_PARTITIONED;
+        if (partitions != 1 || is_health_event(e.status, e.message)) d->task_events[d->n_task_events++] = e;
+    }
+}
+
+static void draft_move(struct sched *s, struct api_scheduled_task *d, enum api_schedule_status to, struct str message)
+{
+    if (to == API_SCHEDULE_STATUS_PARTITIONED) {
+        d->times_partitioned++;
+        compact_partitions(d);
+        if (d->n_task_events >= LIMIT_TASK_EVENTS) drop_oldest_partition(d);
+    }
+    d->status = to;
+    d->task_events[d->n_task_events++] = (struct api_task_event){ .has_timestamp = true,
+                                                                  .timestamp = s->wall_ms,
+                                                                  .has_status = true,
+                                                                  .status = to,
+                                                                  .message = message,
+                                                                  .scheduler = s->config.hostname };
+}
+
+static const struct task *save(struct sched *s, const struct api_scheduled_task *d)
+{
+    return step_save_task(&s->step, d);
+}
+
+/* ---------------- changes ---------------- */
+
+static void log_transition(struct str id, const char *from, enum api_schedule_status to, const char *cause,
+                           struct str message)
+{
+    if (message.p)
+        logline(LOG_INFO, "task-transition", "task=%.*s from=%s to=%s cause=%s message=%s", STR_ARG(id), from,
+                status_name(to), cause, log_value(message).text);
+    else
+        logline(LOG_INFO, "task-transition", "task=%.*s from=%s to=%s cause=%s", STR_ARG(id), from, status_name(to),
+                cause);
+}
+
+static struct task_facts facts_of(const struct task *t)
+{
+    struct task_facts f = { 0 };
+    if (!t) return f;
+    f.is_service = t->config->api->is_service;
+    f.max_task_failures = t->config->api->max_task_failures;
+    f.failure_count = t->failure_count;
+    for (uint32_t i = 0; i < t->n_events; i++) f.was_killing |= t->events[i].status == API_SCHEDULE_STATUS_KILLING;
+    return f;
+}
+
+/* A one-off command that may have begun is repeated only if a user restarts it. */
+static bool runs_once(const struct task *t, const struct task_order *o)
+{
+    const struct api_task_config *config = t->config->api;
+    if (config->is_service || o->never_launched || !option_positive(task_option(config, OPTION_ONE_OFF))) return false;
+    return t->status != API_SCHEDULE_STATUS_RESTARTING || task_exceeded_time_limit(t);
+}
+
+static void enter(struct sched *s, struct api_scheduled_task *d, enum api_schedule_status to, struct str message,
+                  const char *cause)
+{
+    unsigned actions;
+    enum task_change legal = task_fsm(API_SCHEDULE_STATUS_INIT, to, &(struct task_facts){ 0 }, &actions);
+    assert(legal == TASK_CHANGED);
+    assert(actions == TASK_SAVE);
+    (void)legal;
+    draft_move(s, d, to, message);
+    const struct task *t = save(s, d);
+    log_transition(t->id, "INIT", to, cause, message);
+    task_changed(s, t, API_SCHEDULE_STATUS_INIT, false);
+}
+
+void tasks_insert(struct sched *s, struct config *config, const int32_t *instance_ids, uint32_t n, const char *cause)
+{
+    for (uint32_t i = 0; i < n; i++)
+        enter(s, draft_new(s, config, instance_ids[i]), API_SCHEDULE_STATUS_PENDING, (struct str){ 0 }, cause);
+}
+
+void task_insert_extra(struct sched *s, struct config *config, int32_t instance)
+{
+    enter(s, draft_new(s, config, instance), API_SCHEDULE_STATUS_PENDING, STR(MESSAGE_EXTRA), "surge");
+}
+
+void task_make_regular(struct sched *s, const struct task *t)
+{
+    assert(t->is_extra);
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    d->task_events[0].message = STR("Began as an extra instance.");
+    save(s, d);
+}
+
+void task_prepare(struct sched *s, const struct config *config, int32_t instance, int64_t created_ms, struct arena *a,
+                  struct api_scheduled_task *ret)
+{
+    struct api_assigned_task *assigned = ARENA_NEW(a, struct api_assigned_task);
+    struct api_task_event *event = ARENA_NEW(a, struct api_task_event);
+    *assigned = (struct api_assigned_task){ .task_id = arena_str(a, new_task_id(s, config->api->job, instance)),
+                                            .task = (struct api_task_config *)config->api,
+                                            .has_assigned_ports = true,
+                                            .has_instance_id = true,
+                                            .instance_id = instance };
+    *event = (struct api_task_event){ .has_timestamp = true,
+                                      .timestamp = created_ms,
+                                      .has_status = true,
+                                      .status = API_SCHEDULE_STATUS_PENDING,
+                                      .scheduler = s->config.hostname };
+    *ret = (struct api_scheduled_task){ .assigned_task = assigned,
+                                        .has_status = true,
+                                        .status = API_SCHEDULE_STATUS_PENDING,
+                                        .has_failure_count = true,
+                                        .has_task_events = true,
+                                        .n_task_events = 1,
+                                        .task_events = event,
+                                        .has_times_partitioned = true };
+}
+
+/* Creates the successor of t. */
+static void reschedule(struct sched *s, const struct task *t)
+{
+    struct str wait = throttle_message(s, t);
+    struct api_scheduled_task *d = draft_new(s, t->config, t->instance_id);
+    d->ancestor_id = t->id;
+    d->failure_count = t->failure_count;
+    struct str message = wait.p ? wait : STR("Rescheduled");
+    if (t->is_extra) message = arena_strf(&s->step.scratch, MESSAGE_EXTRA " %s", message.p);
+    enter(s, d, wait.p ? API_SCHEDULE_STATUS_THROTTLED : API_SCHEDULE_STATUS_PENDING, message, "reschedule");
+}
+
+static void delete_row(struct sched *s, const struct task *t)
+{
+    task_changed(s, t, (int)t->status, true);
+    step_remove_tasks(&s->step, &t->id, 1);
+}
+
+static const struct task *save_change(struct sched *s, const struct task *t, const struct task_order *o,
+                                      unsigned actions)
+{
+    struct api_scheduled_task *d = draft_of(s, t);
+    if (actions & TASK_COUNT_FAILURE) d->failure_count++;
+    if (o->is_in_time)
+        d->n_task_events--; /* the order to stop it came after its exit, and must not count as the cause */
+    draft_move(s, d, o->to, o->message);
+    const struct task *now = save(s, d);
+    task_changed(s, now, (int)t->status, false);
+    return now;
+}
+
+/* Carries the actions out in the order of enum task_action_order. */
+static void carry_out(struct sched *s, const struct task *t, struct str id, const struct task_order *o,
+                      unsigned actions)
+{
+    assert(!(actions & TASK_COUNT_FAILURE) || actions & TASK_SAVE);
+    const struct task *now = t;
+    if (actions & TASK_SAVE) now = save_change(s, t, o, actions);
+    if (actions & TASK_RESCHEDULE) reschedule(s, now);
+    if (actions & TASK_MAKE_LOST)
+        task_change(s, id,
+                    &(struct task_order){ .to = API_SCHEDULE_STATUS_LOST,
+                                          .only_from = -1,
+                                          .message = STR("Action performed on partitioned task, marking as LOST."),
+                                          .cause = "partitioned" });
+    if (actions & TASK_KILL) kill_send(s, id, t && t->slave_id.p ? t->slave_id : o->agent_id);
+    if (actions & TASK_DELETE) delete_row(s, t);
+}
+
+static enum task_result refused(struct sched *s, struct str id, const char *from, const struct task_order *o,
+                                enum task_change change)
+{
+    stat_add(s->count.illegal_transitions, 1);
+    bool kills = change == TASK_ILLEGAL_WITH_ACTIONS;
+    logline(LOG_INFO, "task-transition-refused", "task=%.*s from=%s to=%s cause=%s killed=%s", STR_ARG(id), from,
+            status_name(o->to), o->cause, kills ? "true" : "false");
+    return kills ? TASK_RESULT_ILLEGAL_WITH_SIDE_EFFECTS : TASK_RESULT_ILLEGAL;
+}
+
+enum task_result task_change(struct sched *s, struct str task_id, const struct task_order *o)
+{
+    assert(s->step.update);
+    const struct task *t = store_task(s->store, task_id);
+    enum api_schedule_status from = t ? t->status : TASK_ABSENT;
+    if (o->only_from >= 0 && (int)from != o->only_from) return TASK_RESULT_INVALID_CAS_STATE;
+    struct task_facts facts = facts_of(t);
+    facts.runs_once = t && status_in(o->to, TASKS_TERMINAL) && runs_once(t, o);
+    unsigned actions;
+    enum task_change change = task_fsm(from, o->to, &facts, &actions);
+    /* An update replaces the task that it kills, even after an abort. A later kill by a user must prevent that. */
+    if (t && change == TASK_NOOP && from == API_SCHEDULE_STATUS_KILLING && !task_is_leaving(t)) {
+        change = TASK_CHANGED;
+        actions = TASK_SAVE;
+    }
+    if (change == TASK_NOOP) return TASK_RESULT_NOOP;
+
+    /* However a task exits after its time limit, it has failed, and is retried only as often as any failed task. */
+    struct task_order failure;
+    if (o->is_in_time) {
+        assert(t && task_exceeded_time_limit(t));
+        change = task_fsm(API_SCHEDULE_STATUS_RUNNING, o->to, &facts, &actions);
+    } else if (t && change == TASK_CHANGED && status_in(o->to, TASKS_TERMINAL) && task_exceeded_time_limit(t)) {
+        unsigned kill = actions & TASK_KILL;
+        failure = *o;
+        failure.to = API_SCHEDULE_STATUS_FAILED;
+        failure.message = t->events[t->n_events - 1].message;
+        o = &failure;
+        change = task_fsm(API_SCHEDULE_STATUS_RUNNING, o->to, &facts, &actions);
+        actions |= kill;
+    }
+
+    if (t) step_pin(&s->step, t); /* the store replaces it by the new version */
+    carry_out(s, t, t ? t->id : task_id, o, actions);
+    const char *from_name = t ? status_name(from) : "absent";
+    if (change != TASK_CHANGED) return refused(s, task_id, from_name, o, change);
+    log_transition(t->id, from_name, o->to, o->cause, o->message);
+    return TASK_RESULT_SUCCESS;
+}
+
+/* Health may change without end, so only the latest failure and the recovery from it are kept. Partitions that become
+ * neighbours are compacted as usual. */
+static void drop_health_events(struct api_scheduled_task *d)
+{
+    uint32_t n = d->n_task_events;
+    d->n_task_events = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct api_task_event e = d->task_events[i];
+        if (is_health_event(e.status, e.message)) continue;
+        if (e.status == API_SCHEDULE_STATUS_PARTITIONED) compact_partitions(d);
+        d->task_events[d->n_task_events++] = e;
+    }
+}
+
+void task_set_health(struct sched *s, struct str task_id, bool healthy)
+{
+    const struct task *t = store_task(s->store, task_id);
+    if (!t || t->status != API_SCHEDULE_STATUS_RUNNING || t->unhealthy != healthy) return;
+
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    if (!healthy) drop_health_events(d);
+    draft_move(s, d, t->status, healthy ? STR(MESSAGE_HEALTHY) : STR(MESSAGE_UNHEALTHY));
+    task_changed(s, save(s, d), (int)t->status, false);
+    logline(LOG_INFO, "task-health", "task=%.*s healthy=%s", STR_ARG(t->id), healthy ? "true" : "false");
+}
+
+const struct task *task_assign(struct sched *s, const struct task *t, struct str agent_id, struct str host,
+                               const struct assigned_port *ports, uint32_t n_ports)
+{
+    unsigned actions;
+    struct task_facts facts = facts_of(t);
+    enum task_change legal = task_fsm(t->status, API_SCHEDULE_STATUS_ASSIGNED, &facts, &actions);
+    assert(legal == TASK_CHANGED);
+    assert(actions == TASK_SAVE);
+    (void)legal;
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    enum api_schedule_status from = t->status;
+    struct api_scheduled_task *d = draft_of(s, t);
+    struct api_assigned_task *at = d->assigned_task;
+    at->slave_id = agent_id;
+    at->slave_host = host;
+    at->n_assigned_ports = n_ports;
+    at->assigned_ports_keys = ARENA_ARRAY(&s->step.scratch, struct str, n_ports);
+    at->assigned_ports = ARENA_ARRAY(&s->step.scratch, int32_t, n_ports);
+    for (uint32_t i = 0; i < n_ports; i++) {
+        at->assigned_ports_keys[i] = ports[i].name;
+        at->assigned_ports[i] = ports[i].port;
+    }
+    draft_move(s, d, API_SCHEDULE_STATUS_ASSIGNED, (struct str){ 0 });
+    const struct task *now = save(s, d);
+    log_transition(now->id, status_name(from), API_SCHEDULE_STATUS_ASSIGNED, "assign", (struct str){ 0 });
+    task_changed(s, now, (int)from, false);
+    return now;
+}
+
+uint32_t tasks_delete(struct sched *s, const struct str *ids, uint32_t n, const char *cause)
+{
+    uint32_t deleted = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        const struct task *t = store_task(s->store, ids[i]);
+        if (!t) continue;
+        step_pin(&s->step, t);
+        logline(LOG_INFO, "task-deleted", "task=%.*s status=%s cause=%s", STR_ARG(t->id), status_name(t->status),
+                cause);
+        delete_row(s, t);
+        deleted++;
+    }
+    return deleted;
+}
+
+const char *task_result_name(enum task_result r)
+{
+    switch (r) {
+    case TASK_RESULT_NOOP:
+        return "NOOP";
+    case TASK_RESULT_SUCCESS:
+        return "SUCCESS";
+    case TASK_RESULT_ILLEGAL:
+        return "ILLEGAL";
+    case TASK_RESULT_ILLEGAL_WITH_SIDE_EFFECTS:
+        return "ILLEGAL_WITH_SIDE_EFFECTS";
+    case TASK_RESULT_INVALID_CAS_STATE:
+        return "INVALID_CAS_STATE";
+    }
+    assert(!"no such result");
+    return "";
+}
