@@ -254,7 +254,7 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
 
 struct str script_with_mark(struct str script, const char *mark, struct arena *a)
 {
-    return arena_strf(a, "export AURORA_SESSION=%s; %.*s", mark, STR_ARG(script));
+    return arena_strf(a, "export AURORA_SESSION=\"${AURORA_SESSION}[%s]\"; %.*s", mark, STR_ARG(script));
 }
 
 struct str script_of_reaper(const char *mark, struct arena *a)

@@ -27,7 +27,8 @@ struct str script_of_check(const struct launch_plan *plan, const struct launch_p
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a);
 
-/* The script with a mark that its programs inherit. A mark consists of letters, digits and dashes. */
+/* The script with a mark that its programs inherit. It keeps the marks that it has inherited itself, since mesos-local
+ * marks a session, too. A mark consists of letters, digits and dashes. */
 struct str script_with_mark(struct str script, const char *mark, struct arena *a);
 /* Suspends the processes with that mark at the line REAPER_SUSPEND, lets them continue at REAPER_RESUME, and kills them
  * when its input ends. */

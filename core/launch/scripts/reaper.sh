@@ -8,7 +8,7 @@ aurora_signal_marked() {
     for path in /proc/[0-9]*; do
         # `read` drops the NUL bytes between variables.
         while read -r line || [ -n "$line" ]; do
-            case $line in *AURORA_SESSION="$1"*)
+            case $line in *AURORA_SESSION=*"[$1]"*)
                 kill -s "$2" "${path##*/}"
                 signalled="${path##*/} $signalled"
                 ;;
