@@ -46,8 +46,9 @@ MESOS_LOCAL = "systemd-run --unit=mesos mesos-local --ip=10.0.0.1 --port=5050 --
 NO_MASTER = r"printf '#!/bin/sh\nexec sleep infinity\n' >/usr/local/sbin/mesos-master && chmod +x /usr/local/sbin/mesos-master"
 # What the text takes for granted. The reader does it before each attempt.
 BEFORE = {
-    r"echo SECRETS_KEY_FILE": """key=/var/lib/aurora/secrets.key
-        test -e $key || curl aurora1:9000$key | install -o aurora -m 600 /dev/stdin $key""",
+    r".*>/var/lib/aurora/secrets\.key": "rm -f /var/lib/aurora/secrets.key",
+    r"(?s).*SECRETS_KEY_FILE=": """key=/var/lib/aurora/secrets.key
+        test $(hostname) = aurora1 || curl aurora1:9000$key | install -o aurora -m 600 /dev/stdin $key""",
     r"curl .*/explain": """echo '{"cpus": 8, "command": "true"}' >web.json; aurora job create www-data/prod/web web.json""",
     r"aurora job status www-data/test/big": """echo '{"cpus": 64, "command": "true"}' >big.json; aurora job create www-data/test/big big.json""",
     r"curl .*key.id=ID": """echo '{"command": "date", "update": {"watch": "1s"}}' >new.json; aurora update start www-data/test/new new.json""",

@@ -133,7 +133,7 @@ class FirstClusterTest(test_docs.Reader):
                 self.assertRegex(output, r"(?s)\| www-data/prod/cni\n.*\| aurora3\n")
 
     def test_4_data_secrets_and_exec(self):
-        self.first.run("mkdir -p /etc/aurora/secrets/www-data && echo swordfish >/etc/aurora/secrets/www-data/db")
+        self.aurora("secret set www-data/db <<<swordfish")
         job = {"command": "echo ${#PASSWORD} >>data/runs; xargs <data/runs", "secrets": {"PASSWORD": "db"},
                "data": {"size": "10 MB"}, "service": False}
         self.assertIn("| 9\n", self.run_job("keeper", **job))
