@@ -95,6 +95,8 @@ TESTLIB_SRC := $(filter-out $(TOOL_SRC),$(wildcard test/lib/*.c))
 # An archive, so that a test takes only what it uses and needs only the modules that it may use.
 TESTLIB := $(B)/libtest.a
 
+# A step that fails or is interrupted must not leave a file that looks current.
+.DELETE_ON_ERROR:
 .PHONY: all reference run run-ha demo test test-mesos stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-test deps-deb deps-bench unit check
 .DEFAULT_GOAL := all
 
@@ -129,8 +131,8 @@ $(GEN)/assets.c: $(GEN)/ui/index.html admin/api/http/assets.py
 $(GEN)/build_info.h: FORCE
 	@mkdir -p $(@D)
 	@printf '#define BUILD_%s "%s"\n' VERSION '$(VERSION)' REVISION '$(word 1,$(BUILD_INFO))' DATE '$(word 2,$(BUILD_INFO))' \
-	    TIME '$(word 3,$(BUILD_INFO))' TAG '$(BUILD_TAG)' > $@.new
-	@cmp -s $@.new $@ && rm $@.new || mv $@.new $@
+	    TIME '$(word 3,$(BUILD_INFO))' TAG '$(BUILD_TAG)' > $@.$$$$ && \
+	    if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 .PHONY: FORCE
 
 # ---- objects ----
@@ -146,15 +148,15 @@ $(OBJ)/gen/%.o: $(GEN)/%.c | $(GEN_H)
 $(OBJ)/llhttp/%.o: /usr/share/llhttp/%.c
 	@mkdir -p $(@D)
 	@$(CC) $(CPPFLAGS) $(CFLAGS) -w -MMD -MP -c $< -o $@
+archive = rm -f $@.new && ar qcs $@.new $^ && mv $@.new $@
 $(B)/libllhttp.a: $(patsubst %,$(OBJ)/llhttp/%.o,api http llhttp)
-	@rm -f $@ && ar qcs $@ $^
+	@$(archive)
 define module_rules
 $(call lib,$(1)): $(call module_obj,$(1))
 	@mkdir -p $$(@D)
-	@rm -f $$@ && ar qcs $$@ $$^
+	@$$(archive)
 endef
 $(foreach r,$(MODULES),$(eval $(call module_rules,$(r))))
-# Line tables are enough for the reports of sanitizers, and compile faster than all debug information.
 ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
 $(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
@@ -182,7 +184,7 @@ $(B)/aurora_admin: $(B)/aurora
 
 # ---- tests: a unit test is linked with the modules that the module in its path may use ----
 $(TESTLIB): $(TESTLIB_SRC:%.c=$(OBJ)/%.o)
-	@rm -f $@ && ar qcs $@ $^
+	@$(archive)
 define unit_rule
 $(B)/test/$(call unit_name,$(1)): $(1:%.c=$(OBJ)/%.o) $(TESTLIB) $(foreach r,$(MODULES),$(call lib,$(r))) $(LLHTTP_ARCHIVE)
 	@mkdir -p $$(@D)
@@ -301,8 +303,9 @@ tidy: compile_commands.json ## check format, headers, language, and run clang-ti
 	@clang-format --dry-run --Werror $(FORMATTED)
 	@$(PYTHON) test/tidy.py $(CPPFLAGS)
 LINT_TOOLS := build/lint/tools
-.PHONY: lint
-lint: $(GEN_H) $(LINT_TOOLS)/installed ## lint and type-check new files, or some: make lint FILES="a.c b.py"
+.PHONY: lint deps-lint
+deps-lint: $(LINT_TOOLS)/installed
+lint: $(GEN_H) deps-lint ## lint and type-check new files, or some: make lint FILES="a.c b.py"
 	@$(PYTHON) test/lint/lint.py --cflags="$(CPPFLAGS) -std=gnu11" $(FILES)
 $(LINT_TOOLS)/installed: test/lint/requirements.txt test/lint/package.json
 	@$(call install_missing,clang-tidy shellcheck python3-venv $(if $(shell command -v npm),,npm))

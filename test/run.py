@@ -12,7 +12,7 @@ on the first one; those of SANITIZED_E2E run on the others, too.
 The tier "quick" has the first build only, a few seeds of each simulation, and the end-to-end tests that are not marked
 @extended (test/lib/tiers.py). The tier "extended" has everything else.
 
-Programs run side by side, unit tests first. Results are printed in a fixed order, so that two runs can be compared.
+Programs run side by side, the longest and the unit tests first. Results are printed in a fixed order, so that two runs can be compared.
 """
 import argparse
 import ast
@@ -44,6 +44,9 @@ SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_dns", "test_faul
                  "test_streaming"}
 # These count work (test/lib/work.h), which only the build with AddressSanitizer does.
 COUNTING_E2E = {"test_costs", "test_metric_pages"}
+
+# These start first, so that the run does not end with one of them alone.
+LONGEST = {"test_ui", "test_launch_commands", "test_releases"}
 
 Job = collections.namedtuple("Job", "name command env count")
 Result = collections.namedtuple("Result", "name passed failed skipped seconds output")
@@ -190,6 +193,14 @@ def simulations_apart(jobs):
     return [j for j in jobs if j not in simulations], simulations
 
 
+def run_all(pool, jobs):
+    """Yields the results in the order of the jobs."""
+    order = sorted(range(len(jobs)), key=lambda i: jobs[i].name.split()[0] not in LONGEST)
+    futures = {i: pool.submit(run, jobs[i]) for i in order}
+    for i in range(len(jobs)):
+        yield futures[i].result()
+
+
 def add_to_tally(path, counts):
     """Returns the sums of all runs that the file has seen."""
     with open(path, "a+", encoding="ascii") as f:
@@ -222,7 +233,7 @@ def main():
             for _ in range(os.cpu_count()):
                 children.start([sys.executable, "-c", "while True: pass"], None)
         for batch in [jobs] if a.tier == "quick" else simulations_apart(jobs):
-            for r in pool.map(run, batch):
+            for r in run_all(pool, batch):
                 report(r)
                 results.append(r)
     finally:
