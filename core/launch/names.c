@@ -98,6 +98,14 @@ bool launch_can_search(enum launch_names way, struct str search_domain)
     return true;
 }
 
+struct str launch_valid_dns_name(const struct api_job_key *key, struct str domain, struct arena *a)
+{
+    if (!domain.n) return (struct str){ 0 };
+    struct str name = launch_dns_name(key, domain, a);
+    if (!launch_can_search(NAMES_BY_MOUNT, name)) return (struct str){ 0 };
+    return name;
+}
+
 struct str launch_names_warning(const struct launch_plan *plan, int32_t instances, struct str domain, struct arena *a)
 {
     const struct api_job_key *key = plan->task->job;

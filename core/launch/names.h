@@ -22,6 +22,8 @@ enum launch_names launch_names_of(const struct launch_plan *plan);
 struct str launch_search_domain(const struct api_job_key *key, struct str domain, struct arena *a);
 /* NAME.ENV.ROLE.DOMAIN, likewise. */
 struct str launch_dns_name(const struct api_job_key *key, struct str domain, struct arena *a);
+/* The same, but unset without a domain, and if DNS cannot spell the name. */
+struct str launch_valid_dns_name(const struct api_job_key *key, struct str domain, struct arena *a);
 /* Whether a task can get the search domain in this way. Docker starts no container with one that it rejects. */
 bool launch_can_search(enum launch_names way, struct str search_domain);
 

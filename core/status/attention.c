@@ -28,6 +28,9 @@ static bool is_plainly_running(const struct sched *s, const struct job_row *row)
     /* A job with one instance per agent may lack instances. */
     if (row->latest && row->latest->config->is_per_agent) return false;
 
+    /* A batch job's failed instance may have been pruned. */
+    if (row->latest && !row->latest->config->api->is_service) return false;
+
     uint32_t running = j->n_in[API_SCHEDULE_STATUS_RUNNING];
     if (!running || j->n_unhealthy) return false;
 

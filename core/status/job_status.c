@@ -1,6 +1,7 @@
 /* getJobStatus. */
 #include "core/cron/cron.h"
 #include "core/jobs/checks.h"
+#include "core/launch/names.h"
 #include "core/launch/plan.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agent_roster.h"
@@ -10,6 +11,7 @@
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/group_status.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -134,6 +136,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
     struct config_facts facts = facts_of_config(q, t->config);
     if (facts.version) THRIFT_SET(out, version, facts.version);
     list_older_secrets(q, t, &facts, out);
+    members_describe_sidecars(q->s, t, out, q->a);
     if (t->status == API_SCHEDULE_STATUS_RUNNING && (facts.has_health_check || t->unhealthy))
         THRIFT_SET(out, healthy, !t->unhealthy);
     const struct task *ancestor = ancestor_of(q->s, t);
@@ -190,10 +193,8 @@ static void add_remarks(struct inquiry *q, const struct api_job_record *record)
     struct api_job_status_result *r = q->result;
     if (q->args->n_instances) return;
 
-    const struct api_stored_run *run = run_in_progress(record);
-    if (run && run->outcome == API_JOB_REASON_RUN_FAILED && run->last_exit)
-        r->summary = arena_strf(q->a, "%s The run will fail, because instance %d has no retry left: %.*s", r->summary.p,
-                                run->last_exit->instance_id, STR_ARG(run->last_exit->message));
+    const struct api_task_exit *final = run_final_failure(record);
+    if (final) r->summary = arena_strf(q->a, "%s %s", r->summary.p, final_failure_text(final, q->a).p);
 
     const struct job *j = store_job(q->s->store, q->args->job);
     const struct api_task_config *task = j && job_follows_agents(j) ? record_job(q->s, record).task_config : NULL;
@@ -374,6 +375,7 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
 
     const struct api_job_record *record = record_load(c->s, q->args->job, &c->s->step.scratch);
     describe_record(q, record);
+    r->dns_name = launch_valid_dns_name(q->args->job, c->s->config.dns_domain, q->a);
     judge_job(q, record);
     const struct api_job_configuration *cron = store_cron_job(c->s->store, q->args->job);
     struct str zone_problem = cron ? cron_zone_problem(c->s, cron, q->a) : (struct str){ 0 };

@@ -40,11 +40,15 @@ struct verdict {
     int64_t since_ms;
     const struct task *culprit; /* the task that crashed last, or else an unhealthy one */
     enum holdup holdup;
-    const struct task *crashed_extra; /* terminal; for HOLDUP_EXTRA_CRASHES */
+    const struct task *crashed_extra;          /* terminal; for HOLDUP_EXTRA_CRASHES */
+    const struct api_task_exit *final_failure; /* if the reason is CRASHED because of run_final_failure() */
 };
 /* `j` is NULL if only versions of the job are stored. */
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret);
 bool reason_needs_attention(enum api_job_reason reason);
+/* The exit of an instance without a retry left, which makes the run in progress fail. NULL if there is none. */
+const struct api_task_exit *run_final_failure(const struct api_job_record *r);
+struct str final_failure_text(const struct api_task_exit *e, struct arena *a);
 /* The reason in a sentence or two. */
 struct str verdict_text(const struct sched *s, const struct job *j, const struct api_job_record *r,
                         const struct verdict *v, struct arena *a);

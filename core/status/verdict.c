@@ -307,13 +307,39 @@ static bool is_one_off(const struct sched *s, const struct api_job_record *r)
     return version && option_positive(task_option(version->job->task_config, OPTION_ONE_OFF));
 }
 
+const struct api_task_exit *run_final_failure(const struct api_job_record *r)
+{
+    const struct api_stored_run *run = run_in_progress(r);
+    if (!run || run->outcome != API_JOB_REASON_RUN_FAILED) return NULL;
+    return run->last_exit;
+}
+
+/* A run that will fail needs attention before it ends. Programs take FAILED and RUN_FAILED for the end of a run, so
+ * until then the job is FAILING. */
+static void judge_open_run(const struct sched *s, const struct api_job_record *r, struct verdict *v)
+{
+    /* Other trouble keeps its reason, since it can still be remedied. */
+    if (reason_needs_attention(v->reason)) return;
+
+    /* A job that is being stopped needs none. */
+    if (r->goal != API_JOB_GOAL_RUNNING) return;
+
+    const struct api_task_exit *failure = run_final_failure(r);
+    if (!failure || is_one_off(s, r)) return;
+    v->final_failure = failure;
+    v->state = API_JOB_STATE_FAILING;
+    v->reason = API_JOB_REASON_CRASHED;
+}
+
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret)
 {
     *ret = (struct verdict){ 0 };
-    if (j && (j->n_tasks > j->n_terminal || j->active_update || job_follows_agents(j)))
+    if (j && (j->n_tasks > j->n_terminal || j->active_update || job_follows_agents(j))) {
         judge_instances(s, j, ret);
-    else
+        judge_open_run(s, r, ret);
+    } else {
         judge_idle_job(r, ret);
+    }
 
     if (ret->reason == API_JOB_REASON_RUN_FAILED && is_one_off(s, r))
         *ret = (struct verdict){ .state = API_JOB_STATE_STOPPED, .reason = API_JOB_REASON_ENDED };
@@ -341,6 +367,12 @@ static struct str holdup_text(const struct sched *s, const struct job *j, const 
     assert(v->holdup == HOLDUP_UPDATE);
     struct str waiting_for = update_waiting_for(s, j->active_update, a);
     return arena_strf(a, "The update is stuck.%s%.*s", waiting_for.n ? " " : "", STR_ARG(waiting_for));
+}
+
+struct str final_failure_text(const struct api_task_exit *e, struct arena *a)
+{
+    return arena_strf(a, "The run will fail, because instance %d has no retry left: %.*s", e->instance_id,
+                      STR_ARG(e->message));
 }
 
 static struct str condition_text(const struct api_job_record *r, const struct verdict *v, const char *condition,
@@ -382,6 +414,7 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
         [API_JOB_REASON_ENDED] = { NULL, "No instance is active." },
     };
     if (v->holdup != HOLDUP_NONE && v->reason == API_JOB_REASON_PENDING) return holdup_text(s, j, v, a);
+    if (v->final_failure && v->reason == API_JOB_REASON_CRASHED) return final_failure_text(v->final_failure, a);
     if (v->reason >= API_JOB_REASON_UPDATE_PAUSED && v->reason <= API_JOB_REASON_AWAITING_PULSE) {
         struct str waiting_for = update_waiting_for(s, j->active_update, a);
         return waiting_for.p ? waiting_for : STR("The update is not rolling.");

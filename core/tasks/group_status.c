@@ -119,6 +119,33 @@ uint32_t members_sidecar_ids(const struct sched *s, const struct task *t, const 
     return in->n - 1;
 }
 
+static enum api_schedule_status member_status(const struct member *m)
+{
+    assert(m->state != MEMBER_UNHEARD);
+    if (m->state == MEMBER_STARTING) return API_SCHEDULE_STATUS_STARTING;
+    if (m->state == MEMBER_RUNNING) return API_SCHEDULE_STATUS_RUNNING;
+    if (m->end.state == MESOS_FINISHED) return API_SCHEDULE_STATUS_FINISHED;
+    if (m->end.state == MESOS_KILLED) return API_SCHEDULE_STATUS_KILLED;
+    return API_SCHEDULE_STATUS_FAILED;
+}
+
+void members_describe_sidecars(const struct sched *s, const struct task *t, struct api_instance_status *out,
+                               struct arena *a)
+{
+    const struct instance *in = find(s, t->id);
+    for (uint32_t i = 1; in && i < in->n; i++) {
+        const struct member *m = &in->members[i];
+        if (m->state == MEMBER_UNHEARD) continue;
+
+        if (!out->has_sidecars) THRIFT_SET(out, sidecars, ARENA_ARRAY(a, struct api_sidecar_status, in->n - 1));
+        struct api_sidecar_status *sidecar = &out->sidecars[out->n_sidecars++];
+        sidecar->name = arena_str(a, m->sidecar);
+        THRIFT_SET(sidecar, status, member_status(m));
+        if (m->state == MEMBER_RUNNING && m->health != HEALTH_UNKNOWN)
+            THRIFT_SET(sidecar, healthy, m->health == HEALTH_GOOD);
+    }
+}
+
 bool members_are_stopping(const struct sched *s, const struct task *t)
 {
     const struct instance *in = find(s, t->id);

@@ -20,5 +20,8 @@ bool members_take_update(struct sched *s, const struct status_update *u);
 bool members_are_stopping(const struct sched *s, const struct task *t);
 /* The Mesos task ids of the task's sidecars, if this leader has heard of the group. Valid during the step. */
 uint32_t members_sidecar_ids(const struct sched *s, const struct task *t, const struct str **ret_ids);
+/* Sets the field `sidecars`, if this leader has heard of any. */
+void members_describe_sidecars(const struct sched *s, const struct task *t, struct api_instance_status *out,
+                               struct arena *a);
 
 #endif

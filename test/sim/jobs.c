@@ -327,6 +327,8 @@ static void check_runs(struct run *r, enum kind job, struct wished_runs *w)
     const struct wish_run *last = wished_last_run(w);
     if (wished_is_overdue(w))
         expect_state(r, job, status, "FAILING", "RUN_OVERDUE");
+    else if (w->active && w->life == LIFE_RUNNING && w->runs[0].outcome == OUTCOME_FAILED)
+        expect_state(r, job, status, "FAILING", "CRASHED");
     else if (w->active)
         expect_state(r, job, status, "RUNNING", "RUN_IN_PROGRESS");
     else if (w->life != LIFE_RUNNING)

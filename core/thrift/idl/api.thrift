@@ -929,7 +929,7 @@ enum JobReason {
   /** The agent is unreachable, or Mesos reports the task lost in a mass failure. */
   UNREACHABLE = 8,
   UNHEALTHY = 9,
-  /** The instance has crashed once, and has not run for 5 s since. */
+  /** The instance has crashed once, and has not run for 5 s since. Of a run in progress: it has no retry left. */
   CRASHED = 10,
   /** It has crashed repeatedly, and has not run for twice as long as between the crashes. */
   CRASH_LOOP = 11,
@@ -982,6 +982,15 @@ struct Veto {
   2: optional string attribute
 }
 
+/** What the leader has heard of a sidecar. */
+struct SidecarStatus {
+  1: string name
+  /** STARTING, RUNNING, FINISHED, FAILED or KILLED. */
+  2: ScheduleStatus status
+  /** Unset unless it runs and its health check has a result. */
+  3: optional bool healthy
+}
+
 struct InstanceStatus {
   1: i32 instanceId
   2: string taskId
@@ -1006,6 +1015,8 @@ struct InstanceStatus {
   14: optional list<Veto> vetoes
   /** The stored secrets that were set after its task was launched. */
   15: optional list<string> olderSecrets
+  /** Those that this leader has heard of. */
+  16: optional list<SidecarStatus> sidecars
   /** Set for an extra instance of update.surge. The job's numbers of instances and its state leave it out. */
   20: optional bool extra
 }
@@ -1069,6 +1080,8 @@ struct JobStatusResult {
   41: optional bool isCron
   /** Set if the job has one instance per agent. */
   40: optional bool perAgent
+  /** NAME.ENV.ROLE.DOMAIN. Unset without -dns_port, and if DNS cannot spell the key. */
+  50: optional string dnsName
 }
 
 struct JobAttention {

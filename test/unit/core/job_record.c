@@ -462,6 +462,19 @@ static void open_run_tells_of_its_failed_instance(void **state)
     assert_string_equal(status(r)->summary.p, "3 of 3 instances running.");
     report(r, 1, RIG_FAILED);
     assert_non_null(strstr(status(r)->summary.p, "running. The run will fail, because instance 1 has no retry left"));
+    assert_string_equal(verdict(r), "FAILING CRASHED!");
+    assert_non_null(strstr(status(r)->reason.p, "The run will fail, because instance 1"));
+
+    ACCEPTS(r, "pruneTasks", "{\"query\":{\"role\":\"role\"}}");
+    fail_over(r);
+    rig_run(r, 5000);
+    assert_string_equal(verdict(r), "FAILING CRASHED!");
+    assert_int_equal(stat_get(stats_int(r->stats, "jobs_need_attention")), 1);
+    assert_string_equal(runs(r), "IN_PROGRESS");
+
+    report(r, 0, RIG_FINISHED);
+    report(r, 2, RIG_FINISHED);
+    assert_string_equal(verdict(r), "FAILED RUN_FAILED!");
 }
 
 static void killed_pending_instance_is_no_success(void **state)

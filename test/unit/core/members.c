@@ -2,6 +2,7 @@
 #include "core/launch/task_members.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/group_status.h"
 #include "core/tasks/status.h"
 #include "test/lib/random_value.h"
 #include "test/lib/sched_rig.h"
@@ -227,6 +228,17 @@ static void sidecar_becomes_unhealthy(uint64_t seed)
         report(MAIN, MESOS_RUNNING, HEALTH_GOOD, NULL);
         settle();
         assert_int_equal(task_is_available(w.rig.s, task()), i % 2);
+
+        /* A new leader may not have heard of every member yet. */
+        if (seed) continue;
+        struct api_instance_status status = { 0 };
+        members_describe_sidecars(w.rig.s, task(), &status, &w.arena);
+        assert_int_equal(status.n_sidecars, 2);
+        assert_int_equal(status.sidecars[0].status, API_SCHEDULE_STATUS_RUNNING);
+        assert_false(status.sidecars[0].has_healthy);
+        assert_string_equal(status.sidecars[1].name.p, "proxy");
+        assert_true(status.sidecars[1].has_healthy);
+        assert_int_equal(status.sidecars[1].healthy, i % 2);
     }
 
     /* A new leader that has only reconciled cannot tell which of the two checks failed. */
