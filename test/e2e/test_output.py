@@ -74,7 +74,9 @@ class OutputTest(unittest.TestCase):
         self.c.master.post("/control/agents/lose", {"agent": "S0", "how": "unreachable"})
         self.c.scheduler.kill9()
         self.c.scheduler.start()
-        self.assertEqual(self.ask("output", file="stdout")[0], 502)
+        status, _, body = self.ask("output", file="stdout")
+        self.assertEqual(status, 502)
+        self.assertIn("no longer knows the task's agent", json.loads(body)["error"])
 
 
 if __name__ == "__main__":

@@ -2,7 +2,9 @@
 import json
 import os
 import pathlib
+import pty
 import random
+import select
 import signal
 import unittest
 
@@ -234,12 +236,24 @@ class ToolsTest(TaskClientTest):
         sidecars = {"a": {"command": "exec sleep 999", "ram": 48}}
         jobs = {"with-sidecar": ({"sidecars": sidecars}, 144, 144),
                 "with-secret": ({"secrets": {"A": "db"}, "files": {"a": {"text": ""}}}, 96, 96),
-                "with-limit": ({"sidecars": sidecars, "limits": {"ram": 100}}, 144, 180)}
+                "with-limit": ({"sidecars": sidecars, "limits": {"ram": 100, "cpus": 1}}, 144, 180)}
         for name, (fields, *expected) in jobs.items():
             self.deploy(name, **fields)
             self.addCleanup(self.c.rpc, "killTasks", job={"role": "www", "environment": "prod", "name": name})
             row, = json.loads(self.aurora("task", "top", "--json", f"www/prod/{name}").stdout)
             self.assertEqual([row["ramRequestMb"], row["ramLimitMb"]], expected, name)
+
+        self.assertEqual(len(self.aurora("task", "top", "www/prod/with-limit").stdout.splitlines()), 2)
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        self.assertEqual(self.spawn("task", "top", "www/prod/with-limit", stdout=theirs).wait(DEADLINE_S), 0)
+        screen = ""
+        while screen.count("\n") < 4:
+            self.assertTrue(select.select([ours], [], [], DEADLINE_S)[0], screen)
+            screen += os.read(ours, 4096).decode()
+        self.assertRegex(screen, r"main process +- +0\.05 +1\.00 +- +64 MB +100 MB")
+        self.assertRegex(screen, r"sidecar a +- +0\.\d\d +- +- +48 MB +48 MB")
 
     def test_top(self):
         busy = "x=$(head -c 20000000 /dev/zero | tr '\\0' a); while :; do :; done"

@@ -47,6 +47,7 @@ static void finish(struct agents *a, int err)
 {
     struct agents_waiter *w = a->waiters;
     a->busy = false;
+    a->err = err;
     a->waiters = NULL;
     if (err) logline(LOG_WARN, "agents-unknown", "error=%s", err_str(err));
     while (w) {
@@ -189,6 +190,12 @@ static int compare_id(const void *id, const void *agent)
 const struct agent *agents_find(const struct agents *a, struct str id)
 {
     return a->closing ? NULL : agent_list_find(a->list, id);
+}
+
+const char *agents_why_unknown(const struct agents *a)
+{
+    if (a->closing || a->err || !a->list) return "The Mesos master is unreachable, or did not list its agents";
+    return "Mesos no longer knows the task's agent: it is down, or has a new id, as after a restart of the trial";
 }
 
 const struct agent *agent_list_find(const struct agent_list *l, struct str id)

@@ -342,7 +342,7 @@ static void on_agents(void *session)
     const struct agent *agent = agents_find(s->e->c.agents, s->q.agent_id);
     s->awaits_agent = false;
     if (!agent || !agent->ip.p) {
-        fail_session(s, 502, "The Mesos master is unreachable, or does not know the task's agent");
+        fail_session(s, 502, agents_why_unknown(s->e->c.agents));
     } else if (s->request) {
         s->ip = arena_str(&s->arena, agent->ip).p;
         s->port = agent->port;

@@ -4,6 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/json/write.h"
+#include "core/launch/plan.h"
 #include "net/http_client.h"
 
 #include <assert.h>
@@ -58,6 +59,43 @@ static void free_survey(struct exchange *x)
     free_if_over(u);
 }
 
+void usage_list_processes(struct usage_instance *instance, const struct config *config, struct arena *a)
+{
+    const struct launch_plan *plan = config_plan(config);
+    if (!launch_has_sidecars(plan)) return;
+    const struct api_command_task *command = launch_command(plan);
+
+    struct usage_process *all = ARENA_ARRAY(a, struct usage_process, plan->n_processes);
+    all[0].request = group_main_share(plan->task, command);
+    for (uint32_t i = 0; i < command->n_sidecars; i++) {
+        all[i + 1].sidecar = arena_str(a, command->sidecars[i].name);
+        all[i + 1].request = group_sidecar_share(&command->sidecars[i]);
+    }
+
+    /* `limits` are those of the main process. Without one, memory ends at the request. */
+    for (uint32_t i = 0; i < plan->n_processes; i++) all[i].ram_limit_mb = all[i].request.ram_mb;
+    if (command->limits && command->limits->has_ram_mb) all[0].ram_limit_mb = command->limits->ram_mb;
+    if (command->limits && command->limits->has_cpus) all[0].cpu_limit = command->limits->cpus;
+
+    instance->processes = all;
+    instance->n_processes = plan->n_processes;
+}
+
+static void write_processes(const struct usage_instance *instance, struct buf *out)
+{
+    json_begin_array_field(out, "processes");
+    for (const struct usage_process *p = instance->processes; p < instance->processes + instance->n_processes; p++) {
+        json_begin_object_element(out);
+        if (p->sidecar.p) json_add_string_field(out, "sidecar", p->sidecar);
+        json_add_raw_field(out, "cpuRequest", "%.15g", (double)p->request.milli_cpus / 1000);
+        if (p->cpu_limit > 0) json_add_raw_field(out, "cpuLimit", "%.15g", p->cpu_limit);
+        json_add_int_field(out, "ramRequestMb", p->request.ram_mb);
+        json_add_int_field(out, "ramLimitMb", p->ram_limit_mb);
+        json_end_object(out);
+    }
+    json_end_array(out);
+}
+
 static void write_instance(const struct usage_instance *instance, struct buf *out)
 {
     assert(instance->state == USAGE_DONE);
@@ -67,6 +105,7 @@ static void write_instance(const struct usage_instance *instance, struct buf *ou
     json_add_string_field(out, "host", instance->host);
     json_add_raw_field(out, "cpuRequest", "%.15g", (double)instance->request.cpus / 1000);
     json_add_int_field(out, "ramRequestMb", instance->request.ram_mb);
+    if (instance->n_processes) write_processes(instance, out);
     if (instance->fields.p)
         buf_add_str(out, instance->fields);
     else
@@ -129,7 +168,7 @@ static const char *ask_agent(struct survey *s, struct agent_request *slot, struc
 {
     const struct agent *agent = agents_find(s->u->agents, agent_id);
     const struct http_header *login = agents_login(s->u->agents);
-    if (!agent || !agent->ip.p) return "The Mesos master is unreachable, or does not know the task's agent";
+    if (!agent || !agent->ip.p) return agents_why_unknown(s->u->agents);
     if (s->u->closing || !s->x.request || uv_now(s->u->loop) + AGENT_MS > s->deadline_ms)
         return "The agent was not asked, because others were slow";
 

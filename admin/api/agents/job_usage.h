@@ -3,15 +3,26 @@
 #define AURORA_ADMIN_API_AGENTS_JOB_USAGE_H
 
 #include "admin/api/agents/agents.h"
+#include "core/launch/task_group.h"
 #include "core/store/store.h"
 #include "net/http.h"
 
 struct job_usages;
 
+/* What the job gives one of the processes of an instance with sidecars. Agents measure only their sum. */
+struct usage_process {
+    struct str sidecar; /* unset: the main process */
+    struct group_share request;
+    double cpu_limit; /* 0: none */
+    int64_t ram_limit_mb;
+};
+
 struct usage_instance {
     int32_t number;
     struct str task_id, executor_id, agent_id, host;
     struct usage request;
+    const struct usage_process *processes;
+    uint32_t n_processes; /* 0 without sidecars */
     /* internal */
     enum { USAGE_WAITING, USAGE_ASKED, USAGE_DONE } state;
     struct str fields; /* of the JSON object, each after a comma; unset: the agent has reported none */
@@ -25,6 +36,9 @@ struct usage_query {
     int32_t next_instance; /* the first one that did not fit; -1: none */
     struct arena arena;    /* of all the above */
 };
+
+/* Sets `processes` for a task of this config. */
+void usage_list_processes(struct usage_instance *instance, const struct config *config, struct arena *a);
 
 struct job_usages *job_usages_new(uv_loop_t *loop, struct agents *agents);
 /* After the agents and the HTTP servers. */

@@ -133,7 +133,7 @@ static void find_agent(void *reader)
     const struct agent *a = agents_find(r->s->agents, r->q.agent_id);
     if (!a && look_again(r)) return;
     if (!a || !a->ip.p) {
-        fail(r, 502, "The Mesos master is unreachable, or does not know the task's agent");
+        fail(r, 502, agents_why_unknown(r->s->agents));
         return;
     }
     buf_reset(&r->ip);

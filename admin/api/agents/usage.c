@@ -1,6 +1,7 @@
 /* What a task uses now, from an agent's /monitor/statistics. */
 #include "admin/api/agents/json.h"
 #include "admin/api/agents/sandbox.h"
+#include "core/json/write.h"
 
 #include <math.h>
 
@@ -27,11 +28,37 @@ struct usage_search {
     struct str found; /* of the present element */
     double v[MEASURES];
     bool has[MEASURES];
+    struct disk_use {
+        bool is_volume, has_used;
+        double used_bytes;
+    } volume; /* of a task that has one */
 };
+
+static int on_disk_member(struct jsonin *in, struct str name, void *disk_use)
+{
+    struct disk_use *disk = disk_use;
+    if (str_eq(name, STR("used_bytes"))) {
+        disk->has_used = true;
+        return json_number(in, &disk->used_bytes);
+    }
+    if (str_eq(name, STR("persistence"))) disk->is_volume = true;
+    return jsonin_skip(in);
+}
+
+/* The isolator disk/du lists the sandbox and each volume, with their use once it has measured them. */
+static int on_disk(struct jsonin *in, void *search)
+{
+    struct usage_search *s = search;
+    struct disk_use disk = { 0 };
+    int err = json_each_member(in, on_disk_member, &disk);
+    if (disk.is_volume) s->volume = disk;
+    return err;
+}
 
 static int on_measure(struct jsonin *in, struct str name, void *search)
 {
     struct usage_search *s = search;
+    if (str_eq(name, STR("disk_statistics"))) return json_each_element(in, on_disk, s);
 
     /* Without CFS quotas an agent reports only the soft limit. */
     bool is_fallback = !s->each && str_eq(name, STR("cpus_soft_limit"));
@@ -66,6 +93,7 @@ static void write_usage(const struct usage_search *s, struct buf *out)
         if (i == TIME) sum = round(sum); /* agents measure more exactly, but times are whole milliseconds here */
         buf_addf(out, "%s\"%s\":%.15g", out->data[out->len - 1] == '{' ? "" : ",", last, sum);
     }
+    if (s->volume.has_used) json_add_raw_field(out, "dataMb", "%.15g", s->volume.used_bytes / (1 << 20));
     buf_addc(out, '}');
 }
 

@@ -158,6 +158,7 @@ static void add_instances(const struct page *p, const struct job *j, int64_t num
                                      .agent_id = arena_str(a, t->slave_id),
                                      .host = arena_str(a, t->slave_host),
                                      .request = t->config->usage };
+        usage_list_processes(&q->instances[q->n_instances - 1], t->config, a);
     }
     q->next_instance = number <= last ? (int32_t)number : -1;
 }

@@ -132,6 +132,19 @@ static void add_row(struct table_out *table, const char *instance, const struct 
               one_line(string_of(entry, "host")), NULL);
 }
 
+/* Programs read one row for each instance, so only a terminal gets these. */
+static void add_process_rows(struct table_out *table, const struct node *entry)
+{
+    const struct node *processes = node_member(entry, "processes");
+    if (!processes || !output_is_terminal()) return;
+    for (const struct node *process = processes->first; process; process = process->next) {
+        struct str sidecar = string_of(process, "sidecar");
+        const char *name = "  main process";
+        if (sidecar.n) name = arena_strf(&client.arena, "  sidecar %s", one_line(sidecar)).p;
+        add_row(table, name, process, (double)NAN);
+    }
+}
+
 struct usage_report {
     struct table_out table;
     struct buf json;
@@ -151,6 +164,7 @@ static void add_job(struct usage_report *report, const struct measured_job *job)
         if (error.n) warn("instance %s: %s", instance, one_line(error));
         report->n_measured += !isnan(number_of(entry, "cpuSecs")) || !isnan(number_of(entry, "ramMb"));
         add_row(&report->table, instance, entry, cpus);
+        add_process_rows(&report->table, entry);
 
         if (report->n_running++) buf_addc(&report->json, ',');
         buf_add(&report->json, entry->source.p, entry->source.n - 1); /* without its closing brace */
@@ -224,7 +238,8 @@ const struct verb task_top = {
     .description =
         "CPUs are averaged over one second. REQUEST is what the job reserves, and LIMIT what the agent "
         "reports. An agent without cgroup isolators does not enforce it, nor does mesos-local by default, "
-        "except in containers. Use and limit include the Mesos executor and all sidecars. The exit status is 4 if "
+        "except in containers. Use and limit include the Mesos executor and all sidecars. On a terminal, further "
+        "rows show what the job gives each process of an instance with sidecars. The exit status is 4 if "
         "instances run and none could be measured.",
     .options = options,
     .run = run,

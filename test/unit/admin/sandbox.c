@@ -84,12 +84,17 @@ static void test_usage(void **state)
     static const char text[] =
         "[{\"executor_id\":\"a\",\"statistics\":{\"cpus_limit\":9,\"disk_used_bytes\":1}},"
         "{\"statistics\":{\"timestamp\":1.5004,\"cpus_user_time_secs\":2,\"cpus_system_time_secs\":0.25,\"x\":[1],"
-        "\"mem_rss_bytes\":1572864},\"executor_id\":\"b\"},{\"executor_id\":\"c\"}]";
+        "\"mem_rss_bytes\":1572864},\"executor_id\":\"b\"},{\"executor_id\":\"c\"},"
+        "{\"executor_id\":\"data\",\"statistics\":{\"disk_statistics\":[{\"used_bytes\":3145728,"
+        "\"persistence\":{\"id\":\"v\"}},{\"used_bytes\":1}]}},"
+        "{\"executor_id\":\"new\",\"statistics\":{\"disk_statistics\":[{\"persistence\":{}},{\"used_bytes\":1}]}}]";
     static const struct {
         const char *executor, *answer;
     } rows[] = { { "a", "{\"cpuLimit\":9,\"diskMb\":9.5367431640625e-07}" },
                  { "b", "{\"at\":1500,\"cpuSecs\":2.25,\"ramMb\":1.5}" },
-                 { "c", "{}" } };
+                 { "c", "{}" },
+                 { "data", "{\"dataMb\":3}" },
+                 { "new", "{}" } };
     struct buf out = { 0 };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         buf_reset(&out);
