@@ -178,6 +178,9 @@ class EndpointsTest(unittest.TestCase):
         events = self.spawn("events", f"{self.c.build}/aurora", "events", "--json", "--recent=100", JOB)
         (self.dir / f"sick{sick['ports']['http']}").touch()
         self.assertEqual(self.wait_endpoints(1), [well])
+        labels = [target["labels"] for target in json.loads(self.c.scheduler.get("/api/v1/targets"))]
+        self.assertEqual({one["__meta_aurora_task"]: one["__meta_aurora_healthy"] for one in labels},
+                         {sick["taskId"]: "false", well["taskId"]: "true"})
 
         port = free_port()
         (self.dir / "haproxy.cfg").write_text(HAPROXY % port)

@@ -70,6 +70,7 @@ class MetricsTest(unittest.TestCase):
             self.assertEqual(group["labels"], {
                 "__meta_aurora_role": "www-data", "__meta_aurora_environment": "prod", "__meta_aurora_job": "web",
                 "__meta_aurora_instance": str(task["instanceId"]), "__meta_aurora_task": task["taskId"],
+                "__meta_aurora_healthy": "true",
                 "__meta_aurora_host": host, "__meta_aurora_port": "http", "__meta_aurora_metadata_team_name": 'search "1"'})
 
     def test_rules_and_dashboard(self):

@@ -53,6 +53,7 @@ static void write_target(const struct task *t, const struct assigned_port *port,
     write_label("task", t->id, out);
     write_label("host", t->slave_host, out);
     write_label("port", port->name, out);
+    write_label("healthy", t->unhealthy ? STR("false") : STR("true"), out);
     write_metadata(t->config->api, out);
     buf_adds(out, "}}");
 }
