@@ -106,8 +106,7 @@ void ports_on_reply(uint64_t cookie, const struct api_response *response, struct
     struct rpc_call *call = (struct rpc_call *)(uintptr_t)cookie;
     response = job_warnings_add(app, rpc_call_request(call), response, held_arena(h));
     held_pin(h);
-    trial_advice_respond(((struct app *)app)->trial_advice, call,
-                         &(struct rpc_result){ response, held_update(h)->answer, unpin, h }, held_arena(h));
+    trial_advice_respond(app, call, &(struct rpc_result){ response, held_update(h)->answer, unpin, h }, held_arena(h));
 }
 
 /* ---------------- pages ---------------- */

@@ -1,5 +1,5 @@
-/* On a trial, planJob and applyJob also say what mesos-local will refuse at launch. The rules and the facts are that
- * program's (mesos/local/advice.h), so it is asked, and the response waits a few seconds at most. */
+/* On a trial, planJob, applyJob and scaleJob also say what mesos-local will refuse at launch. The rules and the facts
+ * are that program's (mesos/local/advice.h), so it is asked, and the response waits a few seconds at most. */
 #ifndef AURORA_ADMIN_SERVER_TRIAL_ADVICE_H
 #define AURORA_ADMIN_SERVER_TRIAL_ADVICE_H
 
@@ -7,6 +7,7 @@
 
 #include <uv.h>
 
+struct app;
 struct trial_advice;
 struct tls;
 
@@ -17,9 +18,9 @@ void trial_advice_close(struct trial_advice *t, void (*cb)(void *arg), void *arg
 /* As agents_set_master(). */
 void trial_advice_set_master(struct trial_advice *t, const char *pid);
 
-/* As rpc_call_respond(), which follows immediately unless there is something to ask. `t` may be NULL. The arena lives
- * as long as the result. */
-void trial_advice_respond(struct trial_advice *t, struct rpc_call *call, const struct rpc_result *result,
+/* As rpc_call_respond(), which follows immediately unless app.trial_advice has something to ask. The arena lives as
+ * long as the result. */
+void trial_advice_respond(const struct app *app, struct rpc_call *call, const struct rpc_result *result,
                           struct arena *arena);
 
 #endif

@@ -5,11 +5,13 @@
 #include "core/thrift/job_options.h"
 #include "mesos/local/agent/confinement.h"
 #include "mesos/local/agent/container_options.h"
+#include "mesos/local/agent/container_variables.h"
 #include "mesos/local/agent/mounts.h"
 #include "mesos/local/agent/run.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -31,6 +33,7 @@ struct review {
     const struct launch_plan *plan;
     const struct engine *engine;
     struct arena *arena;
+    bool has_multiline_secret;
     struct buf why; /* the reason that is being written */
     struct buf lines;
 };
@@ -79,6 +82,17 @@ static void review_parameters(struct review *r)
         if (!options_confined_allows(arena_str(r->arena, docker->parameters[i].name).p, &r->why)) refuse(r);
 }
 
+static void review_user_of_mount(struct review *r, const char *path, const struct api_volume *volume)
+{
+    char resolved[PATH_MAX];
+    if (!r->plan->in_docker || !realpath(path, resolved)) return;
+    if (confinement_allows_mount(resolved, volume->mode == API_MODE_RO)) return;
+
+    buf_addf(&r->why, "It keeps the image's user only with public files that are mounted read-only, and '%s' is none",
+             path);
+    add_line(r, "the trial will run the container as the role");
+}
+
 static void review_volumes(struct review *r, const struct api_volume *volumes, uint32_t n, bool is_confined)
 {
     if (n && !r->plan->has_image) {
@@ -88,7 +102,11 @@ static void review_volumes(struct review *r, const struct api_volume *volumes, u
     }
     for (uint32_t i = 0; is_confined && i < n; i++) {
         const char *path = arena_str(r->arena, volumes[i].host_path).p;
-        if (path && path[0] == '/' && !mounts_confined_allows(path, &r->why)) refuse(r);
+        if (!path || path[0] != '/') continue;
+        if (mounts_confined_allows(path, &r->why))
+            review_user_of_mount(r, path, &volumes[i]);
+        else
+            refuse(r);
     }
 }
 
@@ -102,6 +120,12 @@ static void review_container(struct review *r)
     if (is_confined && container->docker) review_parameters(r);
     if (container->mesos) review_volumes(r, container->mesos->volumes, container->mesos->n_volumes, is_confined);
     review_volumes(r, command->volumes, command->n_volumes, is_confined);
+
+    if (r->has_multiline_secret && !variables_allow_multiline_secrets(is_confined)) {
+        buf_adds(&r->why, "A secret variable has several lines, which a trial that runs as root cannot pass to an "
+                          "image safely. Put the secret into a template in \"files\"");
+        refuse(r);
+    }
 }
 
 /* ---------------- fixed ports ---------------- */
@@ -193,6 +217,7 @@ static bool respond(const struct advisor *a, struct http_request *request, const
 {
     struct arena arena = { 0 };
     struct review r = { a, read_job(request, &arena), .engine = runner_engine(a->runner), .arena = &arena };
+    r.has_multiline_secret = str_eq(request->query, STR("multiline-secret"));
     if (r.job) r.plan = launch_plan_make(r.job->task_config, &arena);
     bool lacks_engine = r.job && needs_engine(r.plan) && !r.engine->program;
     if (lacks_engine && !search_failure) {

@@ -1,7 +1,8 @@
 /* POST /advice, with --private: why the tasks of a job would not start here, before the scheduler launches one.
  *
  * The request is a JobConfiguration in Thrift's binary form, and the response has a line of text for each reason. The
- * rules are those that the launch applies (mesos/local/agent); this file only puts a job's fields to them. */
+ * rules are those that the launch applies (mesos/local/agent); this file only puts a job's fields to them. The
+ * query "multiline-secret" says that a process with an image would get a secret variable of several lines. */
 #ifndef AURORA_MESOS_LOCAL_ADVICE_H
 #define AURORA_MESOS_LOCAL_ADVICE_H
 

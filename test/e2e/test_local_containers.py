@@ -114,6 +114,7 @@ class Cases:
             task("docker-value", program("b", value="a"), container=docker(self.app)),
             task("docker-facts", shell(facts, environment=own), container=docker(self.app)),
             task("docker-status", shell("echo oh >&2; exit 3"), container=docker(BUSYBOX)),
+            task("ignored-user", shell("echo oh >&2; exit 3"), container=image(self.app)),
         )
         for name, output in {
             "default": "entry default",
@@ -125,6 +126,9 @@ class Cases:
             "docker-facts": "1234 /www image task [] /mnt/mesos/sandbox",
         }.items():
             self.assertEqual(self.result(name), output + "\n", name)
+        self.assertEqual(self.end("ignored-user")[0], "TASK_FAILED")
+        self.assertRegex(self.output("ignored-user", "stderr"), r"(?s)oh\n.*keeps the image's USER")
+        self.assertNotIn("USER", self.output("facts", "stderr"))
         self.assertEqual(self.end("docker-status"), ("TASK_FAILED", "Container exited with status 3"))
         self.assertIn("\noh\n", self.output("docker-status", "stderr"))
         self.assertEqual(self.engine.containers(), [])

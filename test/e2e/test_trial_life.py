@@ -12,6 +12,7 @@ from trial import Trial
 
 ENGINE = Engine("podman")
 REFUSED = "warning: the trial will not start the tasks. "
+AS_ROLE = "warning: the trial will run the container as the role. "
 SHARED = "warning: tasks may fail to listen on the trial. "
 
 
@@ -24,7 +25,7 @@ class Case(TaskClientTest):
 
     def warnings(self, key="www-data/prod/new", **job):
         done = self.aurora("job", "plan", key, "-", stdin=json.dumps({"command": "true", **job}).encode())
-        return [line for line in done.stderr.decode().splitlines() if line.startswith((REFUSED, SHARED))]
+        return [line for line in done.stderr.decode().splitlines() if line.startswith((REFUSED, AS_ROLE, SHARED))]
 
     def assert_warns(self, start, text, *key, **job):
         warnings = self.warnings(*key, **job)
@@ -55,9 +56,21 @@ class Plans(Case):
         self.assert_warns(REFUSED, "Docker parameter privileged",
                           docker={"image": BUSYBOX, "parameters": ["privileged=true"]})
         self.assert_warns(REFUSED, "only into images", volumes=["/usr/share:/x"])
+        self.assert_warns(AS_ROLE, "'/usr/share'", docker={"image": BUSYBOX}, volumes=["/usr/share:/x:ro"])
+        self.assertEqual([], self.warnings(docker={"image": BUSYBOX}, volumes=["/etc/passwd:/x:ro"]))
         Path(self.c.dir, "state/secrets/role").mkdir()
         for path in ("/nowhere", f"{self.c.dir}/state/secrets/role"):
             self.assert_warns(REFUSED, "all users can reach it", docker={"image": BUSYBOX}, volumes=[f"{path}:/x"])
+
+    def test_a_secret_variable_of_several_lines(self):
+        self.aurora("secret", "set", "www-data/line", stdin=b"one\n")
+        self.aurora("secret", "set", "www-data/pem", stdin=b"one\ntwo\n")
+        self.assertEqual([], self.warnings(image=BUSYBOX, secrets={"A": "line", "B": "missing"}))
+        self.assertEqual([], self.warnings(secrets={"A": "pem"}))
+        self.assertEqual([], self.warnings(image=BUSYBOX, files={"a": {"text": "%secret:pem%", "template": True}}))
+        sidecar = {"image": BUSYBOX, "command": "true", "env": {"A": {"template": "x%secret:pem%"}}}
+        for job in ({"image": BUSYBOX, "secrets": {"A": "pem"}}, {"sidecars": {"side": sidecar}}):
+            self.assert_warns(REFUSED, "several lines", **job)
 
     def test_ports_that_are_not_offered(self):
         for port in (443, 1023, 10000):
@@ -79,6 +92,8 @@ class Plans(Case):
         self.deploy("first", "exec busybox httpd -f -p 7100", ports=ports, health={"port": "p", "every": "1s"})
         self.assert_warns(SHARED, "www-data/prod/first has port 7100 too", ports=ports)
         self.assertEqual([], self.warnings("www-data/prod/first", ports=ports))
+        scaled = self.aurora("job", "scale", "--detach", "www-data/prod/first", "2")
+        self.assertIn(f"{SHARED}Its agents share one machine", scaled.stderr.decode())
 
 
 class Stops(Case):

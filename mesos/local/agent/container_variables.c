@@ -75,6 +75,11 @@ static bool steers_client(const char *name)
     return getenv(name) != NULL;
 }
 
+bool variables_allow_multiline_secrets(bool is_confined)
+{
+    return !is_confined || geteuid() != 0;
+}
+
 /* An engine takes a value with a line break only from its command line, where everybody can read it, or from its
  * environment, where a job could steer it. */
 static bool add_unusual(const struct run *run, const char *name, const char *word, bool is_confined,
@@ -84,7 +89,7 @@ static bool add_unusual(const struct run *run, const char *name, const char *wor
         words_addf(&out->options, "--env=%s", word);
         return true;
     }
-    if ((is_confined && geteuid() == 0) || steers_client(name)) {
+    if (!variables_allow_multiline_secrets(is_confined) || steers_client(name)) {
         buf_addf(err_text,
                  "The secret variable %s is not one line of text, and mesos-local cannot pass it to the container "
                  "engine safely. Put it into a file of the job instead",

@@ -8,5 +8,7 @@
 /* Includes those of the Docker parameters `env` and `env-file`. False, with a reason in err_text, if one cannot be
  * passed. For is_confined, see container_options.h. */
 bool container_variables(const struct run *run, bool is_confined, struct container_request *out, struct buf *err_text);
+/* Such a value passes through the client's environment, which a confined job must not set for root. */
+bool variables_allow_multiline_secrets(bool is_confined);
 
 #endif

@@ -39,6 +39,7 @@ struct run {
     bool spawned, fetching, running, killed;
     bool said_starting, awaits_network;
     bool has_own_network;        /* its ports are published at its agent's address */
+    bool ignores_image_user;     /* its image names a user, which the Mesos containerizer does not take */
     uint64_t kill_at;            /* when SIGKILL follows, in the time of uv_now() */
     struct session_process used; /* by all processes together, when it was last measured */
     struct outcome outcome;      /* if it is set before the start, the task does not start */

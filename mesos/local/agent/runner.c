@@ -341,6 +341,8 @@ static bool describe_container(const cJSON *image, struct container_request *out
     if (!options_of_run(run, &run->r->engine, image, out, err_text)) return false;
     names_add_to_container(run->names, out);
     run->has_own_network = out->network != CONTAINER_ON_HOST;
+    const char *user = cJSON_GetStringValue(cJSON_GetObjectItem(image, "User"));
+    run->ignores_image_user = user && *user && !task_info_is_docker(run->info);
     say_starting(run);
     executor_log_launch(&run->sandbox, run->task);
     return true;
@@ -361,6 +363,10 @@ static void on_container_end(const struct container_end *end, void *arg)
         finish(run);
         return;
     }
+
+    /* Last in stderr, so that the tail of the output has it. */
+    if (end->status && !run->killed && run->ignores_image_user)
+        run_complain(run, "mesos-local", "\"image\" ran this as the job's role; \"docker\" keeps the image's USER");
     /* The Docker containerizer reports nothing but the status. */
     bool is_docker = task_info_is_docker(run->info);
     if (end->out_of_memory && is_docker)
