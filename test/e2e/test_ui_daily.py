@@ -7,7 +7,7 @@ import re
 import unittest
 
 from browser import Browser, axe_source, violations
-from cluster import Cluster, wait_until
+from cluster import Cluster, free_port, wait_until
 from scene import key
 from tiers import extended
 
@@ -21,7 +21,7 @@ class DailyTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(Cluster(
-            agents=2, flags=["-mesos_role=aurora"],
+            agents=2, flags=["-mesos_role=aurora", f"-dns_port={free_port()}"],
             master_flags=["--agent-hostname=node%d", "--allocation-interval=100ms"]))
         cls.b = Browser(f"http://127.0.0.1:{cls.c.scheduler.http_port}")
         cls.addClassCleanup(cls.b.close)
@@ -152,9 +152,21 @@ class DailyTest(unittest.TestCase):
         wait_until(lambda: "env.NEWER" in self.b.find("dialog").text, 20, what="the new diff")
         self.assertEqual(self.status("conf")["version"], 3)
 
+        self.b.open(self.serve("conf", env={f"POSTGRES_PASSWORD{i}": "x" for i in range(6)}), "Version 4")
+        self.b.js("document.querySelector('.versions details').open = true")
+        self.look("versions")
+        self.assertEqual(self.b.js("const line = document.createRange();"
+                                   "line.selectNodeContents(document.querySelector('.versions td'));"
+                                   "return new Set([...line.getClientRects()].map(r => r.top)).size"), 1)
+        self.assertEqual(self.b.js("const summary = document.querySelector('.versions summary');"
+                                   "const text = document.createRange(); text.selectNodeContents(summary);"
+                                   "return text.getBoundingClientRect().left > summary.getBoundingClientRect().left"),
+                         True)
+
     def test_a_job_with_sidecars_files_and_data(self):
         path = self.serve(
-            "app", instances=2, command=f"printf 'a&b' > 'shared/r é#1.txt'; echo from main; {SLEEP}",
+            "app", instances=2,
+            command=f"printf 'a&b' > 'shared/r é#1.txt'; printf 'from main'; echo warned $((6 * 7)) >&2; {SLEEP}",
             ports={"http": {}, "dns": {"protocol": "udp"}},
             files={"app.conf": {"text": "port = %port:http%\n", "template": True}},
             limits={"cpus": 2, "ram": "512 MB"}, data={"size": "16 MB"}, shutdown_delay="2s", metadata={"team": "a"},
@@ -166,13 +178,22 @@ class DailyTest(unittest.TestCase):
                     "dns (udp)", "File app.conf", "Shutdown delay\t\n2 s", "true, every 1 s", "128 MB in total"):
             self.b.wait(row)
         usage = "return document.querySelector('table[aria-label=\"Resource use\"]')?.innerText ?? ''"
-        measured = r"\d of 0\.04\s+no limit\s+[\d.]+ MB of 128 MB\s+limit 576 MB"
+        measured = r"\d of 0\.04\s+limit per process\s+[\d.]+ MB of 128 MB\s+limit 576 MB"
         wait_until(lambda: len(re.findall(measured, self.b.js(usage))) == 2, 60, pause=0.2, what="the use of both")
+        self.assertRegex(self.b.find("table[aria-label=Processes]").text,
+                         r"Main process 0.01 limit 2 64 MB limit 512 MB\sSidecar shipper 0.02 32 MB limit 32 MB")
+        first = self.status("app")["instances"][0]
+        self.b.wait("app.prod.www.aurora")
+        self.b.wait(f"{first['host']}:{first['ports']['http']}")
+        self.b.press("Table")
+        self.b.wait("shipper running")
         self.look("job")
         self.b.press("Change")
         self.b.wait("The job already matches this file")
 
-        self.b.open(f"{path}/0", "from main")
+        self.b.open(f"{path}/0", "from main\nwarned 42")
+        self.b.press("stdout")
+        self.b.wait_gone("warned 42")
         self.b.find("select[aria-label=Process]").send_keys("Sidecar")
         self.b.wait("from the 2nd")
         self.b.press("Files")
@@ -211,6 +232,22 @@ class DailyTest(unittest.TestCase):
         self.b.open("/scheduler/www/prod/helper/0", "side 42")
         self.b.open("/scheduler/www/prod/helper", "side 42")
 
+    def test_a_run_that_will_fail_needs_attention(self):
+        path = self.deploy("half", service=False, instances=2, retries=1,
+                           command=f'[ $AURORA_INSTANCE = 0 ] && {SLEEP}; exit 1')
+        self.addCleanup(self.c.rpc, "stopJob", job=key("www/prod/half"))
+        self.wait_status("half", state="FAILING", reasonCode="CRASHED")
+        for page in ("/scheduler", "/scheduler/www", path):
+            self.b.open(page, "The run will fail, because instance 1 has no retry left")
+
+        self.b.open(f"{path}/1", "Earlier runs")
+        self.look("runs")
+        self.b.size(400)
+        self.addCleanup(self.b.size, 1440)
+        edges = self.b.js("return [...document.querySelectorAll('.runs button')]"
+                          ".map(e => e.closest('tr').getBoundingClientRect().right - e.getBoundingClientRect().right)")
+        self.assertEqual(edges, [12])  # the padding of a row
+
     def test_an_image_with_arguments_survives_a_change(self):
         fields = {"image": "nginx:1.27", "args": ["-g", "daemon off;"], "entrypoint": ["nginx"], "cpus": 500,
                   "ports": {"http": {"host": 8080, "container": 80}},
@@ -235,8 +272,20 @@ class DailyTest(unittest.TestCase):
         self.assertNotIn("to keep it", self.b.text())
         self.b.press("Update 2 instances")
         self.b.wait("up to 1 extra instance")
+        self.b.wait("Extra, while instances are replaced")
+        self.b.wait("0%, 1 changing now")
+        self.assertEqual(self.b.js("return document.querySelectorAll('.prog rect').length"), 0)
+        self.b.wait("Checking availability before continuing")
+        self.assertNotIn("SLA", self.b.find(".feed").text)
+        self.look("surge-update")
         self.b.open("/scheduler/www/prod/surge", "Extra, while instances are replaced")
         self.b.wait("All 2 instances run")
+        self.b.wait("Update in progress")
+
+        def elapsed():
+            return re.search(r"Update in progress\s+(.+)", self.b.text())[1]
+        before = elapsed()
+        wait_until(lambda: elapsed() != before, 20, what="the time of the update advances")
         self.look("surge")
 
     def test_one_instance_per_agent(self):

@@ -9,7 +9,7 @@ class Library(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.browser = Browser()
-        cls.browser.js(library("config", "expression", "format", "line-diff", "links", "route", "uptime"))
+        cls.browser.js(library("config", "expression", "format", "line-diff", "links", "messages", "route", "uptime"))
 
     @classmethod
     def tearDownClass(cls):
@@ -33,6 +33,13 @@ class Library(unittest.TestCase):
     def evaluate(self, text):
         rows = [{"time": 0, "a": 1, "b": 10, "x-y/z": 7}, {"time": 1000, "a": 3, "b": 10, "x-y/z": 7}, {"time": 2000, "a": 9, "b": 10, "x-y/z": 7}]
         return self.browser.js("return lib.expression.parseExpression(arguments[0], new Set(['a', 'b', 'x-y/z'])).of(arguments[1], 2)", text, rows)
+
+    def test_the_words_of_an_update(self):
+        unavailable = "The instance was unavailable before the update."
+        self.assertIn("or had recently failed", self.call("messages.instanceEventMessage", unavailable, True))
+        for stored in ("Checking SLA before continuing.", "SLA check passed, continuing."):
+            self.assertEqual(self.call("messages.instanceEventMessage", stored, True), stored)
+            self.assertIn("vailability", self.call("messages.instanceEventMessage", stored, False))
 
     def test_expressions(self):
         for text, value in [("1 + 2 * 3", 9), ("1 + (2 * 3)", 7), ("b - a / 2", 0.5), ("rate(a)", 6), ("rate(2, a)", 4), ("rate(99, a)", 4), ("sqrt(a) * b", 30),

@@ -28,3 +28,13 @@ export const plainMessage = (message?: string) =>
             /^Rescheduled, penalized for (\d+) ms for flapping/,
             (_, ms) => `Restart delayed by ${duration(Number(ms))} after a crash`,
         );
+
+/** Of an instance's event in an update. The stored words stand for more than they say; `update info` agrees. */
+export function instanceEventMessage(message: string | undefined, isSlaAware: boolean): string | undefined {
+    if (message === "The instance was unavailable before the update.")
+        return "The instance was unavailable before the update, or had recently failed.";
+    if (isSlaAware) return message;
+    if (message === "Checking SLA before continuing.") return "Checking availability before continuing.";
+    if (message === "SLA check passed, continuing.") return "Availability check passed, continuing.";
+    return message;
+}

@@ -13,51 +13,66 @@ export const sandboxOf = (task, sidecar) => (sidecar ? { task, sidecar } : { tas
 /** The sidecar that made a task fail, or "". */
 export const failedSidecar = (task) => /^Sidecar ([\w-]+): /.exec(task.message ?? "")?.[1] ?? "";
 
-/** {text, error, size}. Follows the file as long as `follow`. */
-export function useOutput(taskId, file, { follow = true, length = 65536, own = 1, sidecar = "" } = {}) {
+/** {text, error}. Follows the files, and joins their pieces in the order in which they arrive, as `task logs` does. */
+export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = "" } = {}) {
     const [state, setState] = useState({ text: null, error: null });
     useEffect(() => {
         setState({ text: null, error: null });
-        if (!taskId || !file) return;
+        if (!taskId || !files.length) return;
         let gone = false;
         let timer = null;
-        let offset = null;
-        const read = async () => {
-            if (document.hidden && offset !== null) return again();
-            try {
-                const args = { ...sandboxOf(taskId, sidecar), file, length, own, ...(offset !== null && { offset }) };
-                const piece = await get(outputUrl("output", args));
-                if (gone) return;
-                const hasAdvanced = piece.next !== offset;
-                offset = piece.next;
-                setState((old) =>
-                    piece.data || old.text === null || old.error
-                        ? { text: ((old.text ?? "") + piece.data).slice(-KEPT), error: null }
-                        : old,
-                );
-                if (hasAdvanced && piece.next < piece.size) return read();
-            } catch (error) {
-                if (gone) return;
-                setState((old) => ({ ...old, error }));
-                if (error.status === 404) return;
+        let text = null;
+        let lastFile = null; // of the end of the text
+        const offsets = new Map();
+
+        /** Returns whether more is there already. */
+        const readPiece = async (file) => {
+            const offset = offsets.get(file);
+            const from = offsets.has(file) && { offset };
+            const piece = await get(outputUrl("output", { ...sandboxOf(taskId, sidecar), file, length, own, ...from }));
+            offsets.set(file, piece.next);
+            text ??= "";
+            if (piece.data) {
+                const endsOtherLine = text && file !== lastFile && !text.endsWith("\n");
+                text = (text + (endsOtherLine ? "\n" : "") + piece.data).slice(-KEPT);
+                lastFile = file;
             }
-            again();
+            return piece.next !== offset && piece.next < piece.size;
+        };
+        const read = async () => {
+            if (document.hidden && text !== null) return again();
+            const errors = [];
+            let hasMore = false;
+            for (const file of files) if (await readPiece(file).catch((error) => void errors.push(error))) hasMore = true;
+            if (gone) return;
+
+            // One missing file is no error while another is there.
+            const allAreMissing = errors.length === files.length && errors.every((e) => e.status === 404);
+            const error = (allAreMissing ? errors[0] : errors.find((e) => e.status !== 404)) ?? null;
+            setState((old) => (old.text === text && old.error === error ? old : { text, error }));
+            if (hasMore) read();
+            else if (!allAreMissing) again();
         };
         const again = () => {
-            if (follow && !gone) timer = setTimeout(read, PAUSE_MS);
+            timer = setTimeout(read, PAUSE_MS);
         };
         read();
         return () => {
             gone = true;
             clearTimeout(timer);
         };
-    }, [taskId, file, follow, length, own, sidecar]);
+    }, [taskId, JSON.stringify(files), length, own, sidecar]);
     return state;
 }
 
+export const STREAMS = ["stdout", "stderr"];
+
 const byNumber = (a, b) => b.name - a.name;
 
-/** Where the output of a task is: [{name, folder}]. Thermos keeps that of each process in sandbox/.logs/PROCESS/RUN. */
+/**
+ * Where the output of a task is: [{name, folder, streams}]. Thermos keeps that of each process in
+ * sandbox/.logs/PROCESS/RUN, and then `streams` are those that exist.
+ */
 export async function findOutputs(taskId) {
     const list = (args) => get(outputUrl("files", { task: taskId, ...args })).catch(() => []); // it may be too large
     const has = (files, name) => files.some((f) => f.folder && f.name === name);
@@ -69,16 +84,19 @@ export async function findOutputs(taskId) {
         processes.map(async ({ name }) => {
             const runs = await get(outputUrl("files", { task: taskId, path: `${logs}/${name}` }));
             const latest = runs.filter((r) => r.folder).sort(byNumber)[0];
-            return { name, folder: `${logs}/${name}/${latest?.name ?? 0}/` };
+            const run = `${logs}/${name}/${latest?.name ?? 0}`;
+            const files = await list({ path: run });
+            const streams = STREAMS.filter((stream) => files.some((f) => f.name === stream));
+            return { name, folder: `${run}/`, ...(streams.length > 0 && { streams }) };
         }),
     );
 }
 
-/** The first stream of a terminated task that is not empty. The executor's log says why a silent one was killed. */
+/** What to show first of a terminated task. The executor's log says why a silent one was killed. */
 export async function firstStream(taskId, { folder, sidecar }) {
-    for (const stream of ["stdout", "stderr"]) {
+    for (const stream of STREAMS) {
         const args = { ...sandboxOf(taskId, sidecar), file: folder + stream, length: 3000, own: 1 };
-        if ((await get(outputUrl("output", args))).data.trim()) return stream;
+        if ((await get(outputUrl("output", args))).data.trim()) return "both";
     }
     return "executor";
 }
@@ -86,7 +104,7 @@ export async function firstStream(taskId, { folder, sidecar }) {
 /** The last lines of each output file of a task, without the executor's log. */
 export async function readTail(taskId, linesPerFile, sidecar = "") {
     const outputs = sidecar ? [{ name: sidecar, folder: "" }] : await findOutputs(taskId);
-    const files = outputs.flatMap(({ name, folder }) => ["stdout", "stderr"].map((file) => [name, folder + file]));
+    const files = outputs.flatMap(({ name, folder }) => STREAMS.map((file) => [name, folder + file]));
     const tails = files.map(async ([name, file]) => {
         const { data } = await get(outputUrl("output", { ...sandboxOf(taskId, sidecar), file, length: 3000, own: 1 }));
         const lines = data.trim() ? data.trimEnd().split("\n").slice(-linesPerFile) : [];

@@ -21,11 +21,19 @@ export interface JobRun {
     lastExit?: TaskExit;
 }
 
+export interface SidecarStatus {
+    name: string;
+    status: string;
+    healthy?: boolean;
+}
+
 export interface InstanceStatus {
     instanceId: number;
     taskId: string;
     status: string;
     host?: string;
+    ports: Record<string, number>;
+    sidecars?: SidecarStatus[];
     healthy?: boolean;
     problem?: string;
     lastExit?: TaskExit;
@@ -36,7 +44,10 @@ export interface JobStatus {
     isService: boolean;
     perAgent?: boolean;
     cronSchedule?: string;
+    dnsName?: string;
+    instances: InstanceStatus[];
     active: number;
+    available: number;
     wanted: number;
     watchMs: number;
     runs: JobRun[];

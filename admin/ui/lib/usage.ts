@@ -6,6 +6,15 @@ const PAUSE_MS = 5000;
 /** CPU use is the difference of two measurements, so the second one follows sooner. */
 const FIRST_PAUSE_MS = 1000;
 
+/** What the job gives one process of an instance with sidecars. */
+export interface ProcessShare {
+    sidecar?: string;
+    cpuRequest: number;
+    cpuLimit?: number;
+    ramRequestMb: number;
+    ramLimitMb: number;
+}
+
 /** An entry of /api/v1/jobusage, with `cpus` added. */
 export interface InstanceUsage {
     instance: number;
@@ -18,6 +27,8 @@ export interface InstanceUsage {
     cpuLimit?: number;
     ramMb?: number;
     ramLimitMb?: number;
+    dataMb?: number;
+    processes?: ProcessShare[];
     cpus?: number;
 }
 

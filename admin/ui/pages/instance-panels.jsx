@@ -12,8 +12,8 @@ import { Facts, Panel, Quota } from "../parts/basics.jsx";
 import { FollowedLog, useFile } from "../parts/output.jsx";
 
 export function Output({ task, sidecars, isEarlier, onOpen }) {
-    const { file, own, sidecar, choice, controls } = useFile(task, sidecars);
-    const output = useOutput(task.id, file, { length: 8000, own, sidecar });
+    const { files, own, sidecar, choice, controls } = useFile(task, sidecars);
+    const output = useOutput(task.id, files, { length: 8000, own, sidecar });
     return (
         <Panel
             className="grow"

@@ -223,7 +223,7 @@ export const Earlier = ({ job, runs, now, all, setAll, onOpen }) => (
             )
         }
     >
-        <table className="list">
+        <table className="list runs">
             <thead>
                 <tr>
                     <th className="w100">Began</th>

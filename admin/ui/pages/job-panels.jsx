@@ -5,13 +5,16 @@ import { hasFailed, isUnhealthy } from "../lib/instances.js";
 import { changeUrl, instanceUrl, taskUrl, updateUrl } from "../lib/jobs.js";
 import { dashboard, taskLinks } from "../lib/links.js";
 import { FAMILIES, family, updateEnded, updateIcon, updateWord, word } from "../lib/states.js";
+import { useNow } from "../lib/live.js";
 import { DAY_MS, lately } from "../lib/uptime.js";
 import { byUser, plainMessage, userName } from "../lib/messages";
 import { Choice, Facts, Feed, FeedItem, Fold, Name, Panel } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
+import { Extras } from "../parts/extras";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
+import { SidecarStates } from "./job-sidecars";
 
 const MOST_GROUPS = 3; // configurations side by side
 
@@ -21,7 +24,7 @@ const portsText = (ports = {}) =>
         .join(", ");
 
 /** `status`: the InstanceStatus, if the scheduler has listed this instance. */
-const TaskRow = ({ job, i, status = {}, onOpen }) => (
+const TaskRow = ({ job, i, status = {}, hasSidecars, onOpen }) => (
     <tr key={i.number}>
         <td>
             <a href={instanceUrl(job, i.number)}>{i.number}</a>
@@ -30,7 +33,8 @@ const TaskRow = ({ job, i, status = {}, onOpen }) => (
             <Icon name={i.state} />{" "}
             {isUnhealthy(i.task, i.verdict) ? "Unhealthy" : status.healthy ? "Healthy" : word(i.task.status)}
         </td>
-        <td className="num dim" title={fullTime(i.task.at)}>
+        {hasSidecars && <SidecarStates sidecars={status.sidecars} />}
+        <td className={`num dim ${hasSidecars ? "opt" : ""}`} title={fullTime(i.task.at)}>
             {when(i.task.at)}
         </td>
         <td className="opt">{i.task.host && <Name text={i.task.host} />}</td>
@@ -51,6 +55,7 @@ const rank = Object.fromEntries(FAMILIES.map((f, i) => [f, i]));
 
 export function InstancesPanel({ job, instances, extras, status, onOpen }) {
     const statuses = new Map(status?.instances.map((s) => [s.taskId, s]));
+    const hasSidecars = !!status?.instances.some((s) => s.sidecars);
     const [view, setView] = useState("grid");
     const sorted = useMemo(
         () =>
@@ -87,13 +92,14 @@ export function InstancesPanel({ job, instances, extras, status, onOpen }) {
                     label="Instances, trouble first"
                     rows={sorted}
                     render={(i) => (
-                        <TaskRow key={i.number} job={job} i={i} status={statuses.get(i.task.id)} onOpen={onOpen} />
+                        <TaskRow key={i.number} {...{ job, i, hasSidecars, onOpen }} status={statuses.get(i.task.id)} />
                     )}
                     head={
                         <tr>
                             <th className="w60">No.</th>
                             <th className="w120">State</th>
-                            <th className="num w60">Since</th>
+                            {hasSidecars && <th>Sidecars</th>}
+                            <th className={`num w60 ${hasSidecars ? "opt" : ""}`}>Since</th>
                             <th className="opt">Host</th>
                             <th className="opt mid">Ports</th>
                             <th className="num w80 opt">Version</th>
@@ -105,16 +111,10 @@ export function InstancesPanel({ job, instances, extras, status, onOpen }) {
                     }
                 />
             )}
-            {extras.length > 0 && (
-                <p className="pf extras">
-                    <span className="dim">Extra, while instances are replaced:</span>
-                    {extras.map((i) => (
-                        <a key={i.number} href={instanceUrl(job, i.number)} title={word(i.task.status)}>
-                            <Icon name={i.state} /> {i.number}
-                        </a>
-                    ))}
-                </p>
-            )}
+            <Extras
+                job={job}
+                extras={extras.map((i) => ({ ...i, status: i.task.status, isFailing: i.state === "failed" }))}
+            />
         </Panel>
     );
 }
@@ -219,6 +219,8 @@ export function ServiceLevel({ job, instances, ended, config, summary, status })
 }
 
 export function Updates({ job, updates }) {
+    const now = useNow(1000);
+    const endOf = ({ status, lastModifiedTimestampMs }) => (updateEnded(status) ? lastModifiedTimestampMs : now);
     const list = updates.data?.updateSummaries ?? [];
     if (!list.length) return null;
     const isActive = list.some((u) => !updateEnded(u.state.status));
@@ -230,7 +232,7 @@ export function Updates({ job, updates }) {
                         key={u.key.id}
                         at={u.state.createdTimestampMs}
                         icon={updateIcon(u.state.status)}
-                        why={duration(u.state.lastModifiedTimestampMs - u.state.createdTimestampMs)}
+                        why={duration(endOf(u.state) - u.state.createdTimestampMs)}
                     >
                         <a href={updateUrl(job, u.key.id)}>Update {updateWord(u.state.status)}</a>
                         {byUser(u.user)}

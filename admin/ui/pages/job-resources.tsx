@@ -5,7 +5,7 @@ import type { JobKey } from "../lib/deploy";
 import { count, megabytes, number } from "../lib/format.js";
 import { agentUrl, instanceUrl, jobKey, jobName } from "../lib/jobs.js";
 import { useEvents, usePoll, useRead } from "../lib/live.js";
-import { useJobUsage, type InstanceUsage } from "../lib/usage";
+import { useJobUsage, type InstanceUsage, type ProcessShare } from "../lib/usage";
 import { Name, Panel } from "../parts/basics.jsx";
 
 const FEW = 8;
@@ -18,10 +18,12 @@ interface MeterProps {
     limit?: number;
     text: (amount: number) => string;
     isTight?: boolean;
+    /** Stands in for the limit if there is none. */
+    unlimited?: string;
 }
 
 /** The bar ends at the limit, and has a mark at the request. */
-function Meter({ used, request, limit, text, isTight }: MeterProps) {
+function Meter({ used, request, limit, text, isTight, unlimited = "no limit" }: MeterProps) {
     const whole = Math.max(request, limit ?? 0, used ?? 0) || 1;
     return (
         <div className="meter">
@@ -29,7 +31,7 @@ function Meter({ used, request, limit, text, isTight }: MeterProps) {
                 <b className={isTight ? "t-failed" : ""}>{used === undefined ? "–" : text(used)}</b>{" "}
                 <span className="dim">of {text(request)}</span>
             </span>
-            <span className="dim small">{limit ? `limit ${text(limit)}` : "no limit"}</span>
+            <span className="dim small">{limit ? `limit ${text(limit)}` : unlimited}</span>
             <svg className="bar thin" viewBox="0 0 100 1" preserveAspectRatio="none" aria-hidden="true">
                 <rect width={(100 * (used ?? 0)) / whole} height="1" className={isTight ? "f-failed" : "f-accent"} />
                 {request < whole && <path className="request" d={`M${(100 * request) / whole} 0v1`} />}
@@ -41,7 +43,11 @@ function Meter({ used, request, limit, text, isTight }: MeterProps) {
 const cpuText = (cpus: number) => number(Math.round(cpus * 100) / 100 || (cpus >= 0.001 ? cpus : 0));
 const isTight = ({ ramMb = 0, ramLimitMb }: InstanceUsage) => !!ramLimitMb && ramMb / ramLimitMb > TIGHT;
 
-const UsageRow = ({ job, usage }: { job: JobKey; usage: InstanceUsage }) => (
+/** An instance has no CPU limit as a whole while one of its processes has none. */
+const withoutCpuLimit = ({ processes }: InstanceUsage) =>
+    processes?.some((process) => process.cpuLimit) ? "limit per process" : undefined;
+
+const UsageRow = ({ job, usage, showsData }: { job: JobKey; usage: InstanceUsage; showsData: boolean }) => (
     <tr>
         <td>
             <a href={instanceUrl(job, usage.instance)}>{usage.instance}</a>
@@ -53,7 +59,13 @@ const UsageRow = ({ job, usage }: { job: JobKey; usage: InstanceUsage }) => (
         ) : (
             <>
                 <td>
-                    <Meter used={usage.cpus} request={usage.cpuRequest} limit={usage.cpuLimit} text={cpuText} />
+                    <Meter
+                        used={usage.cpus}
+                        request={usage.cpuRequest}
+                        limit={usage.cpuLimit}
+                        text={cpuText}
+                        unlimited={withoutCpuLimit(usage)}
+                    />
                 </td>
                 <td>
                     <Meter
@@ -66,8 +78,41 @@ const UsageRow = ({ job, usage }: { job: JobKey; usage: InstanceUsage }) => (
                 </td>
             </>
         )}
+        {showsData && <td className="num">{usage.dataMb === undefined ? "–" : megabytes(usage.dataMb)}</td>}
     </tr>
 );
+
+/** Agents measure only whole instances, so these rows have no use. */
+const ProcessTable = ({ processes }: { processes: ProcessShare[] }) => (
+    <table aria-label="Processes">
+        <thead>
+            <tr>
+                <th>Process</th>
+                <th>CPUs</th>
+                <th>Memory</th>
+            </tr>
+        </thead>
+        <tbody>
+            {processes.map(({ sidecar, cpuRequest, cpuLimit, ramRequestMb, ramLimitMb }) => (
+                <tr key={sidecar ?? ""}>
+                    <td>{sidecar ? `Sidecar ${sidecar}` : "Main process"}</td>
+                    <td>
+                        {cpuText(cpuRequest)} {cpuLimit && <span className="dim nowrap">limit {cpuText(cpuLimit)}</span>}
+                    </td>
+                    <td>
+                        {megabytes(ramRequestMb)} <span className="dim nowrap">limit {megabytes(ramLimitMb)}</span>
+                    </td>
+                </tr>
+            ))}
+        </tbody>
+    </table>
+);
+
+/** Those that all instances have. During an update they may differ. */
+function commonProcesses(instances: InstanceUsage[]) {
+    const kinds = new Set(instances.map((usage) => JSON.stringify(usage.processes)));
+    return kinds.size === 1 ? instances[0].processes : undefined;
+}
 
 export function UsagePanel({ job }: { job: JobKey }) {
     const [starts, setStarts] = useState([0]); // of the pages up to the present one
@@ -75,6 +120,8 @@ export function UsagePanel({ job }: { job: JobKey }) {
     const page = useJobUsage(jobName(job), starts[starts.length - 1]);
     const { instances = [], next, error } = page ?? {};
     const rows = [...instances.filter(isTight), ...instances.filter((usage) => !isTight(usage))];
+    const showsData = instances.some((usage) => usage.dataMb !== undefined);
+    const processes = commonProcesses(instances);
     const isPaged = next !== undefined || starts.length > 1;
     const range = rows.length > 0 && `instances ${instances[0].instance}–${instances[rows.length - 1].instance}`;
     return (
@@ -112,15 +159,17 @@ export function UsagePanel({ job }: { job: JobKey }) {
                             <th className="w60">No.</th>
                             <th>CPUs</th>
                             <th>Memory</th>
+                            {showsData && <th className="num w80">Volume</th>}
                         </tr>
                     </thead>
                     <tbody>
                         {rows.slice(0, showsAll ? undefined : FEW).map((usage) => (
-                            <UsageRow key={usage.task} job={job} usage={usage} />
+                            <UsageRow key={usage.task} job={job} usage={usage} showsData={showsData} />
                         ))}
                     </tbody>
                 </table>
             )}
+            {processes && <ProcessTable processes={processes} />}
             {error && (
                 <p className="pf dim">
                     {rows.length > 0 && "Not current: "}

@@ -16,6 +16,7 @@ import { Crumbs, Head } from "../parts/frame.jsx";
 import { Drawer } from "../parts/output.jsx";
 import { Restart } from "../parts/restart";
 import { JobActions, restartProps } from "./job-actions";
+import { AddressPanel } from "./job-addresses";
 import { Revert, Runs, Versions } from "./job-history";
 import { Configurations, EndedTasks, InstancesPanel, ServiceLevel, Updates } from "./job-panels.jsx";
 import { UsagePanel, VolumesPanel } from "./job-resources";
@@ -75,6 +76,7 @@ function useJob(job) {
 function Answer({ data, instances, counts, summary, ended, config, verdict }) {
     if (!data) return "\u00a0";
     if (["STOPPED", "RUN_OVERDUE"].includes(verdict?.reasonCode)) return <b>{verdict.reason}</b>;
+    if (verdict?.reasonCode === "CRASHED" && !verdict.isService) return <b>{verdict.reason}</b>; // the run will fail
     const total = instances.length;
     const cron = summary?.job.cronSchedule;
     if (!total) {
@@ -239,6 +241,7 @@ export function JobPage({ job }) {
                 </div>
                 <div className="stack">
                     {config && (config.isService || !isStopped) && <ServiceLevel {...view} status={status.data} />}
+                    {status.data && <AddressPanel status={status.data} />}
                     <VolumesPanel job={job} />
                     {runs.length > 0 && <Runs job={job} runs={runs} />}
                     <Updates job={job} updates={updates} />

@@ -4,7 +4,7 @@ import { count, duration, expand, ranges, when } from "../lib/format.js";
 import { instanceUrl } from "../lib/jobs.js";
 import { sentence } from "../lib/reasons.js";
 import { updateEnded, updateIcon, updateWord } from "../lib/states.js";
-import { byUser, plainMessage } from "../lib/messages";
+import { byUser, instanceEventMessage, plainMessage } from "../lib/messages";
 import { Bar, Facts, Feed, FeedItem, Panel } from "../parts/basics.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
 
@@ -57,6 +57,8 @@ function strategyOf(s) {
 
 export function Progress({ counts, total, settings, status, events, now }) {
     const done = counts.running + counts.failed;
+    const shown = done + counts.killed; // the bar and its percentage
+    const changing = counts.starting + counts.stopping;
     const { size } = strategyOf(settings);
     const left = total - done;
     const isRolling = status === "ROLLING_FORWARD";
@@ -74,13 +76,14 @@ export function Progress({ counts, total, settings, status, events, now }) {
                         parts={[
                             { value: counts.running, className: "f-running" },
                             { value: counts.failed, className: "f-failed" },
-                            { value: counts.starting + counts.stopping, className: "f-starting" },
                             { value: counts.killed, className: "f-done" },
                         ]}
                     />
                     <div className="ticks">
                         <span>
-                            <b>{Math.floor((100 * done) / Math.max(1, total))}%</b>
+                            <b>{Math.floor((100 * shown) / Math.max(1, total))}%</b>
+                            {counts.killed > 0 && `, ${counts.killed} rolled back`}
+                            {changing > 0 && !updateEnded(status) && `, ${changing} changing now`}
                             {size && isRolling
                                 ? `, batch ${Math.min(Math.ceil(total / size), Math.floor(done / size) + 1)} of ${Math.ceil(total / size)}`
                                 : ""}
@@ -94,7 +97,7 @@ export function Progress({ counts, total, settings, status, events, now }) {
 }
 
 /** Events of like kind within the same few seconds become one. */
-function eventsOf({ updateEvents, instanceEvents }) {
+function eventsOf({ update, updateEvents, instanceEvents }) {
     const out = updateEvents.map((e, i) => ({
         isFirst: i === 0,
         at: e.timestampMs,
@@ -105,14 +108,15 @@ function eventsOf({ updateEvents, instanceEvents }) {
     }));
     for (const e of instanceEvents) {
         const last = out[out.length - 1];
-        if (last?.action === e.action && last.message === e.message && e.timestampMs - last.at < 3000)
+        const message = instanceEventMessage(e.message, update.instructions.settings.slaAware);
+        if (last?.action === e.action && last.message === message && e.timestampMs - last.at < 3000)
             last.numbers.push(e.instanceId);
         else
             out.push({
                 at: e.timestampMs,
                 icon: ACTIONS[e.action][0],
                 action: e.action,
-                message: e.message,
+                message,
                 numbers: [e.instanceId],
             });
     }

@@ -9,6 +9,7 @@ import { reasonSentence } from "../lib/messages";
 import { useDialog } from "../parts/actions.jsx";
 import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { InstanceGrid } from "../parts/cells.jsx";
+import { Extras } from "../parts/extras";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Buttons } from "./update-actions.jsx";
 import { ACTIONS, Events, failuresAllowed, HowItProceeds, Progress, WhatChanges, wordsFor } from "./update-panels.jsx";
@@ -144,6 +145,9 @@ export function UpdatePage({ job, id }) {
     const counts = progressOf(items);
     const lastMessage = reasonSentence(d.updateEvents.findLast((e) => e.message)?.message);
     const live = jobStatus?.updateId === id ? jobStatus : {};
+    const extras = (live.instances ?? [])
+        .filter((i) => i.extra)
+        .map((i) => ({ number: i.instanceId, status: i.status, isFailing: i.state === "FAILING" }));
     const awaitsPromotion = updatePaused(status) && live.awaitsPromotion;
     const { settings } = instructions;
     const common = { job, cluster, status, counts, settings, total: items.length, awaitsPromotion };
@@ -172,6 +176,7 @@ export function UpdatePage({ job, id }) {
                                 urlOf={(i) => instanceUrl(job, i.number)}
                             />
                         </div>
+                        <Extras job={job} extras={extras} />
                     </Panel>
                     <div className="half">
                         <HowItProceeds {...common} summary={summary} />

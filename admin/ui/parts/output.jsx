@@ -1,6 +1,6 @@
 // What tasks print: as a panel, and as a drawer at the bottom of the page.
 import { useEffect, useMemo, useRef, useState } from "react";
-import { failedSidecar, findOutputs, firstStream, outputUrl, sandboxOf, useOutput } from "../lib/output.js";
+import { failedSidecar, findOutputs, firstStream, outputUrl, sandboxOf, STREAMS, useOutput } from "../lib/output.js";
 import { ENDED } from "../lib/states.js";
 import { Choice, Name } from "./basics.jsx";
 
@@ -65,7 +65,7 @@ export function FollowedLog({ text, error, isOver, label }) {
 }
 
 /**
- * The choice of what to read: {file, own, sidecar, choice, controls}. `choice` can be passed as `first` to another one.
+ * The choice of what to read: {files, own, sidecar, choice, controls}. `choice` can be passed as `first` to another one.
  * Without it, a terminated task opens where it has printed something.
  */
 export function useFile(task, sidecars = [], first = null) {
@@ -89,8 +89,8 @@ export function useFile(task, sidecars = [], first = null) {
     useEffect(() => {
         if (!output) return;
         const choose = (best) => setStream((old) => old ?? best);
-        if (stream || !ENDED.has(task.status)) choose("stdout");
-        else firstStream(task.id, output).then(choose, () => choose("stdout"));
+        if (stream || !ENDED.has(task.status)) choose("both");
+        else firstStream(task.id, output).then(choose, () => choose("both"));
     }, [!!output]);
 
     const controls = (
@@ -109,6 +109,7 @@ export function useFile(task, sidecars = [], first = null) {
                 value={stream}
                 onChange={setStream}
                 options={[
+                    ["both", "Both"],
                     ["stdout", "stdout"],
                     ["stderr", "stderr"],
                     ["executor", "Executor"],
@@ -117,14 +118,16 @@ export function useFile(task, sidecars = [], first = null) {
         </>
     );
     const common = { sidecar: output?.sidecar, choice: { stream, chosen: index }, controls };
-    if (stream === "executor") return { file: "stderr", own: 0, ...common };
-    return { file: output && stream ? output.folder + stream : null, own: 1, ...common };
+    if (stream === "executor") return { files: ["stderr"], own: 0, ...common };
+    if (!output || !stream) return { files: [], own: 1, ...common };
+    const streams = stream === "both" ? (output.streams ?? STREAMS) : [stream];
+    return { files: streams.map((name) => output.folder + name), own: 1, ...common };
 }
 
 /** task: {id, instance, host}. Follows its output until closed. */
 export function Drawer({ task, sidecars, first, onClose }) {
-    const { file, own, sidecar, controls } = useFile(task, sidecars, first);
-    const output = useOutput(task.id, file, { own, sidecar });
+    const { files, own, sidecar, controls } = useFile(task, sidecars, first);
+    const output = useOutput(task.id, files, { own, sidecar });
     const isOver = ENDED.has(task.status);
     const closeButton = useRef();
     useEffect(() => {
@@ -151,15 +154,16 @@ export function Drawer({ task, sidecars, first, onClose }) {
                     </span>
                 )}
                 <div className="right">
-                    {file && (
+                    {files.map((file) => (
                         <a
+                            key={file}
                             className="btn s opt"
                             href={outputUrl("download", { ...sandboxOf(task.id, sidecar), file, offset: 0 })}
                             download={file.split("/").pop()}
                         >
-                            Download
+                            Download {file.split("/").pop()}
                         </a>
-                    )}
+                    ))}
                     <button className="btn s" onClick={onClose} ref={closeButton}>
                         Close <span className="dim opt">Esc</span>
                     </button>
