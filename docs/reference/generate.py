@@ -90,7 +90,7 @@ A timer with the unit `nanos` is five numbers in `/vars`: `NAME_events`, `NAME_n
 also have `NAME_bucket`, and are in `/metrics` only.
 
 `/vars` also has strings: each flag as `flag_NAME`, the environment as `system_env_NAME`, the command line as
-`jvm_prop_sun.java.command`, and the version as `build.*`.
+`jvm_prop_sun.java.command`, and the release as `build.*`.
 
 """
 KINDS = {"COUNTER": "counter", "GAUGE": "gauge", "SUMMARY": "timer", "HISTOGRAM": "histogram"}

@@ -2,6 +2,7 @@
 
 On mesos-local the tasks run in Podman. With $TEST_MESOS_BIN they run on the guide's agents, with both containerizers.
 """
+import base64
 import contextlib
 import hashlib
 import http.client
@@ -110,8 +111,9 @@ class OnCluster(unittest.TestCase):
         cls.secrets = cls.dir / "build/run/secrets/www-data"
         cls.secrets.mkdir(parents=True)
         (cls.secrets / "db").write_text(SECRET)
+        (cls.dir / "secrets.key").write_bytes(base64.b64encode(os.urandom(32)))
         for s in cls.c.schedulers:
-            s.argv.append(f"-secrets_dir={cls.secrets.parent}")
+            s.argv += [f"-secrets_dir={cls.secrets.parent}", f"-secrets_key_file={cls.dir}/secrets.key"]
         if IS_REAL:
             cls.enterClassContext(container_agents(cls.c, ENGINE, [NGINX, SHELL], cls.without))
         cls.configure()

@@ -1,4 +1,5 @@
 """docs/examples/stack.yaml with real HAProxy, Redis and dnsmasq, through updates, a drain and a failover."""
+import base64
 import csv
 import http.client
 import json
@@ -80,16 +81,16 @@ class Stack(unittest.TestCase):
         c = self.c = self.enterContext(Cluster(
             agents=len(AGENTS), schedulers=3, start=False, session_ms=10000, flags=["-mesos_role=aurora"],
             master_flags=["--agent-hostname=agent%d", "--shared-ports=[6379-6379,8080-8080]"]))
-        secret = pathlib.Path(c.dir, "secrets/www-data/redis")
-        secret.parent.mkdir(parents=True)
-        secret.write_text(PASSWORD)
+        pathlib.Path(c.dir, "secrets.key").write_bytes(base64.b64encode(os.urandom(32)))
         ports = [free_port() for _ in c.schedulers]
         for s, port in zip(c.schedulers, ports, strict=True):
-            s.argv += [f"-dns_port={port}", f"-secrets_dir={c.dir}/secrets"]
+            s.argv += [f"-dns_port={port}", f"-secrets_key_file={c.dir}/secrets.key"]
         cluster = {"name": "local", "zk": c.zk.address, "scheduler_zk_path": "/aurora/scheduler"}
         pathlib.Path(c.dir, "clusters.json").write_text(json.dumps([cluster]))
         c.start()
         forward_domain(self, ports)
+        pathlib.Path(c.dir, "password").write_text(PASSWORD)
+        self.aurora("secret", "set", "--file", f"{c.dir}/password", "www-data/redis")
 
     def aurora(self, *args):
         env = {"AURORA_CONFIG_ROOT": self.c.dir, "HOME": self.c.dir, "PATH": os.environ["PATH"]}
