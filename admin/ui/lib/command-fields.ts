@@ -168,6 +168,7 @@ const OPTION_LABELS: Record<string, string | undefined> = {
 /** The scheduler's options have the prefix "aurora.", and their unit at the end of the key. */
 export function metadataRow({ key = "", value = "" }): Row {
     const [, name, unit] = /^aurora\.(.+?)(?:_(ms|mb))?$/.exec(key) ?? [];
+    if (key === "version") return ["Version label", value]; // a job's versions are numbered by the scheduler
     if (!name) return [key, value];
     if (name.startsWith("secret.")) return [`$${key.slice("aurora.secret.".length)}`, `secret "${value}"`];
     if (name.startsWith("prefer.")) return [`Prefers ${key.slice("aurora.prefer.".length)}`, value];

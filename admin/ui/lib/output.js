@@ -43,7 +43,13 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
             if (document.hidden && text !== null) return again();
             const errors = [];
             let hasMore = false;
-            for (const file of files) if (await readPiece(file).catch((error) => void errors.push(error))) hasMore = true;
+            for (const file of files) {
+                try {
+                    if (await readPiece(file)) hasMore = true;
+                } catch (error) {
+                    errors.push(error);
+                }
+            }
             if (gone) return;
 
             // One missing file is no error while another is there.

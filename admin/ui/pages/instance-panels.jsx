@@ -128,7 +128,7 @@ export function Where({ task, config }) {
     const near = useNeighbours(task.host, task.id);
     const ports = Object.entries(task.ports ?? {});
     const links = taskLinks(config?.taskLinks, task);
-    const version = fieldsOf(config ?? {}).find(([name]) => name === "version")?.[1];
+    const version = fieldsOf(config ?? {}).find(([name]) => name === "Version label")?.[1];
     const r = resourcesOf(config);
     const isThermos = config?.executorConfig?.name === "AuroraExecutor";
     return (
