@@ -9,6 +9,7 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
+#include "core/restart/restart.h"
 #include "core/sched/sched_impl.h"
 #include "core/sla/sla.h"
 #include "core/sla/surge.h"
@@ -45,6 +46,7 @@ const struct sched_feature *const sched_features[] = {
     &cron_feature,
     &update_feature,
     &update_history_feature,
+    &restart_feature,
     &per_agent_feature,
     &maintenance_feature,
     &maintenance_calendar_feature,

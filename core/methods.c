@@ -8,6 +8,7 @@
 #include "core/placement/explain/unmovable.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
+#include "core/restart/restart.h"
 #include "core/sched/command.h"
 #include "core/secrets/commands.h"
 #include "core/status/status.h"
@@ -58,6 +59,10 @@ const struct method method_table[] = {
     WRITES(APPLY_JOB, .job = "request.description.key", .checks_arguments = true, .run = cmd_apply_job),
     REMOVES(REVERT_JOB, .job = "job", .optional = "version", .run = cmd_revert_job),
     REMOVES(SCALE_JOB, .job = "job", .run = cmd_scale_job),
+    REMOVES(RESTART_JOB, .job = "job", .optional = "instances settings restartId", .also_for = "restartShards",
+            .run = cmd_restart_job),
+    WRITES(ABORT_JOB_RESTART, .urgent = true, .job = "job", .optional = "restartId", .also_for = "restartShards",
+           .run = cmd_abort_job_restart),
     REMOVES(STOP_JOB, .urgent = true, .job = "job", .run = cmd_stop_job),
     WRITES(START_JOB, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .job = "job", .run = cmd_forget_job),

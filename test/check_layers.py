@@ -22,7 +22,7 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tasks", "record", "volumes", "placement", "quota", "jobs", "sla", "cron",
-             "update", "per_agent", "maintenance", "deploy", "status", "secrets"],
+             "update", "restart", "per_agent", "maintenance", "deploy", "status", "secrets"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["local/master", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",

@@ -339,6 +339,9 @@
 #define LIMIT_SURGE 100
 /* Stored runs of one batch or cron job. */
 #define LIMIT_JOB_RUNS 10
+/* Stored rolling restarts of one job, and the instances of a batch that one step examines. */
+#define LIMIT_JOB_RESTARTS 5
+#define LIMIT_STEP_RESTART_LOOKS 1000
 /* Stopped jobs; and other jobs of which only the record is left. */
 #define LIMIT_STOPPED_JOBS 10000
 #define LIMIT_IDLE_JOBS 10000

@@ -281,12 +281,7 @@ static enum slice restart_slice(struct sched *s, struct long_command *l)
         const struct task *t = store_task(s->store, r->ids[r->at]);
         if (!t) continue; /* it has been deleted meanwhile */
         if (long_command_slice_full(s, task_bytes(t))) return SLICE_MORE;
-        /* A throttled task has no process to stop: the restart ends its penalty. */
-        bool throttled = t->status == API_SCHEDULE_STATUS_THROTTLED;
-        enum api_schedule_status to = throttled ? API_SCHEDULE_STATUS_PENDING : API_SCHEDULE_STATUS_RESTARTING;
-        task_change(
-            s, t->id,
-            &(struct task_order){ .to = to, .only_from = -1, .message = r->message, .cause = "restart-shards" });
+        task_restart(s, t, r->message);
     }
     return SLICE_LAST;
 }

@@ -4,6 +4,7 @@
  *   the wanted state   its kind, its goal (running, stopped or ended), its version and its instances (instances.h)
  *   its versions       those that are stored (core/store/job_versions.h), and which of them became available
  *   its last runs      of a batch or cron job, each with an outcome that never changes once the run is over
+ *   its last restarts  which belong to core/restart
  *
  * Every command that changes a job says so here, in the transaction of the change. Java Aurora and earlier releases do
  * not: they skip records in the log and drop them from snapshots. A new leader therefore checks each record once

@@ -149,6 +149,7 @@ struct sched {
     struct usage_stats *usage_stats;
     struct updates *updates;
     struct update_history *update_history;
+    struct restarts *restarts;
     struct roster *roster;
     struct per_agent *per_agent;
     struct maintenance *maintenance;

@@ -7,6 +7,7 @@
 #include "core/placement/agent_roster.h"
 #include "core/placement/pending_groups.h"
 #include "core/record/record.h"
+#include "core/restart/restart.h"
 #include "core/sched/read.h"
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
@@ -376,6 +377,7 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
     const struct api_job_record *record = record_load(c->s, q->args->job, &c->s->step.scratch);
     describe_record(q, record);
     r->dns_name = launch_valid_dns_name(q->args->job, c->s->config.dns_domain, q->a);
+    restart_describe(c->s, record, r, q->a);
     judge_job(q, record);
     const struct api_job_configuration *cron = store_cron_job(c->s->store, q->args->job);
     struct str zone_problem = cron ? cron_zone_problem(c->s, cron, q->a) : (struct str){ 0 };

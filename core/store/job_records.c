@@ -27,6 +27,13 @@ static bool can_start(const struct api_job_configuration *job, const struct api_
     return !job || (job->task_config && job_key_valid(job->key) && job_key_eq(job->key, key));
 }
 
+static bool restart_is_valid(const struct api_job_restart *r)
+{
+    if (!r->id.p || !r->settings || r->settings->batch_size < 1 || r->settings->watch_ms < 0) return false;
+    return ids_ascend(r->waiting, r->n_waiting) && ids_ascend(r->current, r->n_current) &&
+           ids_ascend(r->failed, r->n_failed);
+}
+
 /* What readers rely on without looking. */
 static bool record_is_valid(const struct api_job_record *r)
 {
@@ -37,6 +44,9 @@ static bool record_is_valid(const struct api_job_record *r)
     const struct api_idle_job *idle = r->before_update;
     if (idle && (idle->instances < 0 || idle->release < 0 || !can_start(idle->stopped, r->key))) return false;
     if (idle && !ids_ascend(idle->instance_ids, idle->n_instance_ids)) return false;
+
+    for (uint32_t i = 0; i < r->n_restarts; i++)
+        if (!restart_is_valid(&r->restarts[i])) return false;
 
     uint32_t n_open = 0;
     for (uint32_t i = 0; i < r->n_runs; i++) {

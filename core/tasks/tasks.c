@@ -410,3 +410,12 @@ const char *task_result_name(enum task_result r)
     assert(!"no such result");
     return "";
 }
+
+void task_restart(struct sched *s, const struct task *t, struct str message)
+{
+    /* A throttled task has no process to stop: the restart ends its penalty. */
+    bool throttled = t->status == API_SCHEDULE_STATUS_THROTTLED;
+    enum api_schedule_status to = throttled ? API_SCHEDULE_STATUS_PENDING : API_SCHEDULE_STATUS_RESTARTING;
+    task_change(s, t->id,
+                &(struct task_order){ .to = to, .only_from = -1, .message = message, .cause = "restart-shards" });
+}

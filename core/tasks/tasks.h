@@ -29,6 +29,8 @@ const char *task_result_name(enum task_result r); /* "NOOP", as in the names of 
 struct str task_id_prefix(const struct api_job_key *job, int32_t instance, struct arena *a);
 
 enum task_result task_change(struct sched *s, struct str task_id, const struct task_order *order);
+/* A user restarts the task. A pending one stays as it is. */
+void task_restart(struct sched *s, const struct task *t, struct str message);
 
 /* Inserts new PENDING tasks. The caller has checked that no active task has one of these instance ids. */
 void tasks_insert(struct sched *s, struct config *config, const int32_t *instance_ids, uint32_t n, const char *cause);

@@ -219,6 +219,7 @@ STORED_LIMITS = {
                 "An instance that needs another one stays PENDING."),
     "JOB_VERSIONS": ("versions of a job", "The oldest is dropped."),
     "JOB_RUNS": ("runs of a batch or cron job", "The oldest is dropped."),
+    "JOB_RESTARTS": ("rolling restarts of a job", "The oldest is dropped."),
     "STOPPED_JOBS": ("stopped jobs", "`stopJob` and scaling to 0 are rejected."),
     "IDLE_JOBS": ("completed batch jobs whose tasks have been pruned", "The next pruning drops the oldest."),
     "JOB_UPDATES": ("completed updates of a job, unless `-job_update_history_per_job_threshold` is higher",

@@ -72,6 +72,7 @@ class AuditTest(unittest.TestCase):
                 ("pruneTasks", {"query": query}, fields), ("deleteRecoveryTasks", {"query": query}, fields),
                 ("abortJobUpdate", {"key": {"job": KEY, "id": "u1"}}, "job=www/prod/a update=u1"),
                 ("restartShards", {"job": KEY, "shardIds": [3]}, "job=www/prod/a instances=3"),
+                ("restartJob", {"job": KEY, "instances": [3]}, "job=www/prod/a instances=3"),
                 ("scaleJob", {"job": KEY, "instances": 2}, "count=2"),
                 ("addInstances", {"key": {"jobKey": KEY, "instanceId": 0}, "count": 3}, "count=3"),
                 ("stageRecovery", {"backupId": "b1"}, "backup=b1"),

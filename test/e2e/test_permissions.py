@@ -23,6 +23,7 @@ from secured import (
 SECRET = "open-sesame"
 PAGES = ["quitquitquit", "abortabortabort", "logconfig", "massfailure"]
 DEPLOYS = ["applyJob", "createJob", "startJobUpdate", "scheduleCronJob", "replaceCronTemplate"]
+RESTARTS = {"restartShards", "restartJob", "abortJobRestart"}  # the first allows all
 OF_ROLES = {"setSecret", "deleteSecret", "listSecrets"}  # a permission for one job is not enough
 JOBS = "thrift.AuroraSchedulerManager"
 
@@ -78,7 +79,7 @@ class PermissionsTest(unittest.TestCase):
                 self.assertEqual(m["permission"], f"thrift.{m['service']}:{m['name']}")
         self.use(users_file(listed))
         for name in listed:
-            self.assertEqual(self.allowed_methods(name, job("other")), {name})
+            self.assertEqual(self.allowed_methods(name, job("other")), RESTARTS if name == "restartShards" else {name})
 
     def test_each_part_of_a_job_key_counts(self):
         self.use(users_file({"ann": f"{JOBS}:*:www:prod:web"}))
@@ -102,7 +103,7 @@ class PermissionsTest(unittest.TestCase):
         for user, password, role, methods, reads in (
                 ("operator", "example-1", "www", everything, True), ("deployer", "example-2", "shop", of_jobs, True),
                 ("deployer", "example-2", "www", set(), False), ("viewer", "example-3", "shop", set(), False),
-                ("ann", None, "www", {"killTasks", "restartShards", "drainHosts"}, False)):
+                ("ann", None, "www", {"killTasks", "drainHosts", *RESTARTS}, False)):
             other = job("other", role)
             self.assertEqual(self.allowed_methods(user, other, password), methods)
             self.assertEqual(self.allowed_pages(user, password), set(PAGES) if user == "operator" else set())

@@ -148,7 +148,7 @@ static void report(struct rig *r, const char *id)
     const struct task *t = rig_task(r, id);
     if (!t) return;
     int version = version_of(t->config->api);
-    if (t->status == API_SCHEDULE_STATUS_KILLING || t->status == API_SCHEDULE_STATUS_DRAINING)
+    if (status_in(t->status, ST(KILLING) | ST(DRAINING) | ST(RESTARTING)))
         rig_status(r, id, RIG_KILLED);
     else if (t->status == API_SCHEDULE_STATUS_ASSIGNED)
         rig_status(r, id, version == VERSION_HANGS ? RIG_STARTING : RIG_RUNNING);

@@ -229,6 +229,10 @@ static enum auth_verdict check_job(struct auth *a, struct str user, const struct
     struct str wanted[] = { STR("thrift.AuroraSchedulerManager"), str_c(m->idl->name), job->role, job->environment,
                             job->name };
     if (accounts_allow(a->accounts, user, wanted, 5)) return AUTH_ALLOWED;
+
+    wanted[1] = str_c(m->also_for);
+    if (m->also_for && accounts_allow(a->accounts, user, wanted, 5)) return AUTH_ALLOWED;
+
     struct arena arena = { 0 };
     buf_addf(why, "Subject %.*s is not permitted to JobScopedRpcPermission{rpc=%s, permittedJob=%s}.", STR_ARG(user),
              m->idl->name, job_key_java(job, &arena).p);

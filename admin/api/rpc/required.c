@@ -4,7 +4,9 @@
 
 static bool is_optional(const struct method *m, const char *argument)
 {
-    return strcmp(argument, "message") == 0 || (m->optional && strcmp(argument, m->optional) == 0);
+    for (struct str rest = str_c(m->optional); rest.n;)
+        if (str_eq(str_cut(&rest, ' '), str_c(argument))) return true;
+    return strcmp(argument, "message") == 0;
 }
 
 static bool is_key(const struct tdesc *d)

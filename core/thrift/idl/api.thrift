@@ -1035,6 +1035,56 @@ struct JobRun {
   7: optional i32 skipped
 }
 
+struct RestartSettings {
+  /** Instances that restart together; by default 1. */
+  1: optional i32 batchSize
+  /** For how long each must stay available before the next batch begins; by default the watch time of the job. */
+  2: optional i64 watchMs
+  /** The restart gives up after more failures than this. */
+  3: optional i32 maxFailures
+  /** How often an instance that has failed is restarted again, after the others. */
+  4: optional i32 maxRetries
+}
+
+enum RestartState {
+  RUNNING = 0,
+  COMPLETED = 1,
+  /** Too many instances did not stay up. */
+  FAILED = 2,
+  /** By a user, by an update of the job, or after a long interruption. */
+  ABORTED = 3,
+  /** The job was stopped or killed. */
+  JOB_STOPPED = 4
+}
+
+/** A rolling restart. */
+struct JobRestart {
+  1: string id
+  2: string user
+  3: RestartState state
+  4: RestartSettings settings
+  /** When it last changed, and when it last restarted an instance. */
+  5: i64 changedMs
+  6: i64 batchMs
+  /** Numbers of instances: all, and those that have passed their watch. */
+  7: i32 total
+  8: i32 restarted
+  /** How often an instance has had its turn, and how often one has failed. Retries count again. */
+  9: i32 turns
+  10: i32 failures
+  /** How often the instances of this round have failed before. */
+  11: i32 round
+  /** The instances of this round that wait for their turn, that are being watched, and that have failed. */
+  12: list<Range> waiting
+  13: list<Range> current
+  14: list<Range> failed
+  /** Instances that the present batch still has to restart. A large batch takes several steps. */
+  15: i32 unfilled
+  16: optional string lastFailure
+  /** Why it was aborted. */
+  17: optional string cause
+}
+
 struct JobStatusResult {
   1: JobState state
   /** The state in a sentence or two. */
@@ -1082,6 +1132,10 @@ struct JobStatusResult {
   40: optional bool perAgent
   /** NAME.ENV.ROLE.DOMAIN. Unset without -dns_port, and if DNS cannot spell the key. */
   50: optional string dnsName
+  /** The last rolling restarts, newest first; at most 5. Only the first can be running. */
+  31: optional list<JobRestart> restarts
+  /** The first of them in words, while it runs, and for an hour if it has failed or was aborted. */
+  32: optional string restartSummary
 }
 
 struct JobAttention {
@@ -1349,6 +1403,7 @@ union Result {
   51: PinnedInstancesResult pinnedInstancesResult
   55: SecretsResult secretsResult
   56: ReencryptSecretsResult reencryptSecretsResult
+  57: JobRestart jobRestart
   60: ReplicaGroup replicaGroup
 }
 
@@ -1444,6 +1499,13 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response revertJob(1: JobKey job, 2: i32 version, 3: string message)
   /** Sets the number of instances of a service or a cron job. No instance is restarted. */
   Response scaleJob(1: JobKey job, 2: i32 instances)
+  /**
+   * Begins a rolling restart of all instances, or the given ones; getJobStatus shows its progress. A call with the
+   * restartId of a recent restart returns that one. While another one is running, the rejection has it as its result.
+   */
+  Response restartJob(1: JobKey job, 2: set<i32> instances, 3: RestartSettings settings, 4: string restartId)
+  /** Ends the job's rolling restart, if one is running and has this restartId, if given. */
+  Response abortJobRestart(1: JobKey job, 2: string restartId)
   /** Kills the tasks of a job and suspends its schedule, but keeps the job. */
   Response stopJob(1: JobKey job)
   /** Starts a stopped, killed or completed job as it was. Responds like applyJob. */

@@ -129,6 +129,8 @@ struct JobRecord {
   21: optional bool converges
   /** Of such a job: when a client last killed some of its instances. */
   22: optional i64 killedMs
+  /** Newest first. */
+  23: optional list<api.JobRestart> restarts
 }
 
 struct SaveJobRecord {

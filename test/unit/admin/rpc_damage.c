@@ -47,6 +47,7 @@ struct subject {
 static const struct subject subjects[] = {
     { "killTasks", "{" JSON_KEY, "instances", "[3]", "}", "{" TJSON_KEY(4), "[\"i32\",1,3]", "}", 5, 'i', false },
     { "restartShards", "{" JSON_KEY, "shardIds", "[3]", "}", "{" TJSON_KEY(5), "[\"i32\",1,3]", "}", 3, 'i', false },
+    { "restartJob", "{" JSON_KEY, "instances", "[3]", "}", "{" TJSON_KEY(1), "[\"i32\",1,3]", "}", 2, 'i', false },
     QUERY("deleteRecoveryTasks"),
     QUERY("pruneTasks"),
 };

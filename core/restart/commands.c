@@ -1,0 +1,135 @@
+/* restartJob, abortJobRestart. */
+#include "core/restart/restart.h"
+
+#include "core/base/uuid.h"
+#include "core/jobs/checks.h"
+#include "core/jobs/ranges.h"
+#include "core/record/record.h"
+#include "core/sched/long_command.h"
+
+static void show_restart(struct command *c, const struct api_job_restart *r)
+{
+    command_result(c)->job_restart = thrift_clone(&api_job_restart_desc, r, c->a);
+}
+
+static const struct api_job_restart *find_restart(const struct job *j, struct str id)
+{
+    for (uint32_t i = 0; j && j->record && id.n && i < j->record->n_restarts; i++)
+        if (str_eq(j->record->restarts[i].id, id)) return &j->record->restarts[i];
+    return NULL;
+}
+
+static bool setting_ok(struct command *c, const char *name, int64_t value, int least)
+{
+    return value >= least || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                                          "settings.%s must be at least %d (got %lld).", name, least, (long long)value);
+}
+
+/* With the defaults. NULL after an error. */
+static struct api_restart_settings *accept_settings(struct command *c, const struct api_restart_job_args *args)
+{
+    struct api_restart_settings *s = ARENA_NEW(c->a, struct api_restart_settings);
+    if (args->settings) *s = *args->settings;
+    if (!s->has_batch_size) THRIFT_SET(s, batch_size, 1);
+    if (!s->has_watch_ms) {
+        int32_t version = record_load(c->s, args->job, c->a)->release;
+        THRIFT_SET(s, watch_ms, version_watch_ms(store_job_version(c->s->store, args->job, version)));
+    }
+
+    bool ok = setting_ok(c, "batchSize", s->batch_size, 1) && setting_ok(c, "watchMs", s->watch_ms, 0) &&
+              setting_ok(c, "maxFailures", s->max_failures, 0) && setting_ok(c, "maxRetries", s->max_retries, 0);
+    return ok ? s : NULL;
+}
+
+/* The instances that the call names, or else all. Returns false after an error. */
+static bool select_instances(struct command *c, const struct api_restart_job_args *args, struct ranges *ret)
+{
+    struct task_list l = job_active_tasks(c->s, args->job, args->instances, args->n_instances);
+    for (uint32_t i = 0; i < l.n; i++) {
+        int32_t id = l.v[i]->instance_id;
+        bool is_repeated = i > 0 && id == l.v[i - 1]->instance_id;
+        if (id >= 0 && !is_repeated) ranges_add(ret, id, id, c->a);
+    }
+
+    if (ranges_count(ret) < args->n_instances)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Not all requested instances are active.");
+    return ret->n || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The job has no active instances.");
+}
+
+/* Two restarts together would stop more instances at a time than either allows. */
+static bool no_running_restart(struct command *c, const struct api_job_key *key)
+{
+    const struct api_job_restart *running = restart_running(store_job(c->s->store, key));
+    if (!running) return true;
+    show_restart(c, running);
+    return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                        "The job is already being restarted by %.*s. Wait for that restart, or abort it.",
+                        STR_ARG(running->user));
+}
+
+void cmd_restart_job(struct command *c)
+{
+    struct api_restart_job_args *args = thrift_clone(&api_restart_job_args_desc, c->args, c->a);
+    struct api_restart_settings *sent = args->settings;
+    args->settings = NULL; /* only the instances are normalized: the settings must keep what is unset */
+    thrift_normalize(&api_restart_job_args_desc, args, c->a);
+    args->settings = sent;
+    if (!job_is_known(c, args->job)) return;
+
+    /* The client has lost the response to this call. */
+    const struct api_job_restart *known = find_restart(store_job(c->s->store, args->job), args->restart_id);
+    if (known) {
+        show_restart(c, known);
+        return;
+    }
+
+    struct ranges ids = { 0 };
+    struct api_restart_settings *settings = accept_settings(c, args);
+    if (!settings || !job_not_updating(c, args->job) || !select_instances(c, args, &ids)) return;
+
+    char uuid[UUID_SIZE];
+    uuid_random(uuid, &c->s->rng);
+    struct api_job_restart r = { .id = args->restart_id.n ? args->restart_id : str_c(uuid),
+                                 .user = command_user(c),
+                                 .settings = settings,
+                                 .n_waiting = ids.n };
+    THRIFT_SET(&r, state, API_RESTART_STATE_RUNNING);
+    THRIFT_SET(&r, total, (int32_t)ranges_count(&ids));
+    THRIFT_SET(&r, waiting, ids.v);
+    r.has_current = r.has_failed = true;
+
+    /* The job may have no record yet. */
+    size_t bytes = tbinary_size(&api_job_restart_desc, &r) +
+                   tbinary_size(&api_job_record_desc, record_load(c->s, args->job, c->a));
+    if (!no_running_restart(c, args->job) || !long_command_fits(c, bytes)) return;
+    if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
+                       settings->batch_size))
+        return;
+
+    record_check(c->s, args->job);
+    restart_save(c->s, args->job, &r);
+    thrift_normalize(&api_job_restart_desc, &r, c->a);
+    show_restart(c, &r);
+}
+
+void cmd_abort_job_restart(struct command *c)
+{
+    const struct api_abort_job_restart_args *args = c->args;
+    if (!job_is_known(c, args->job)) return;
+
+    const struct api_job_restart *running = restart_running(store_job(c->s->store, args->job));
+    if (!running || (args->restart_id.n && !str_eq(args->restart_id, running->id))) {
+        command_note(c, "No such restart is running.");
+        return;
+    }
+    if (command_is_dry(c, "abort the restart after %d of %s.", running->restarted,
+                       command_count(c, (uint32_t)running->total, "instance")))
+        return;
+
+    struct api_job_restart *r = thrift_clone(&api_job_restart_desc, running, c->a);
+    r->state = API_RESTART_STATE_ABORTED;
+    r->cause = arena_strf(c->a, "by %.*s", STR_ARG(command_user(c)));
+    record_check(c->s, args->job);
+    restart_save(c->s, args->job, r);
+    show_restart(c, r);
+}

@@ -1,0 +1,315 @@
+/* Looks at each running restart a few times a second, and moves it on. All that it knows is in the store. */
+#include "core/restart/restart.h"
+
+#include "core/base/logline.h"
+#include "core/base/map.h"
+#include "core/jobs/ranges.h"
+#include "core/record/record.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/stop_cause.h"
+#include "core/tasks/tasks.h"
+#include "core/thrift/job_key.h"
+#include "core/update/instance.h"
+
+#include <assert.h>
+
+enum {
+    LOOK_MS = 200,
+    PATIENCE_MS = 10 * 60 * 1000, /* an instance that is not available by then has failed */
+};
+
+/* A job with a running restart. */
+struct pacer {
+    struct map_link by_text; /* first member */
+    struct sched_timer timer;
+    bool has_looked;
+    struct api_job_key *key;
+    struct arena arena;
+};
+
+struct restarts {
+    struct map pacers;
+};
+
+/* ---------------- the record ---------------- */
+
+const struct api_job_restart *restart_running(const struct job *j)
+{
+    if (!j || !j->record || !j->record->n_restarts) return NULL;
+    return j->record->restarts[0].state == API_RESTART_STATE_RUNNING ? j->record->restarts : NULL;
+}
+
+void restart_save(struct sched *s, const struct api_job_key *key, struct api_job_restart *r)
+{
+    struct api_job_record *record = record_load(s, key, &s->step.scratch);
+    struct api_job_restart all[LIMIT_JOB_RESTARTS];
+    THRIFT_SET(r, changed_ms, s->wall_ms);
+    all[0] = *r;
+
+    uint32_t n = 1;
+    for (uint32_t i = 0; i < record->n_restarts && n < LIMIT_JOB_RESTARTS; i++)
+        if (!str_eq(record->restarts[i].id, r->id)) all[n++] = record->restarts[i];
+
+    bool is_new = !record->n_restarts || !str_eq(record->restarts[0].id, r->id);
+    if (is_new || r->state != API_RESTART_STATE_RUNNING)
+        logline(LOG_INFO, "restart", "job=%s id=%s state=%s restarted=%d failures=%d",
+                job_key_text(key, &s->step.scratch).p, log_value(r->id).text,
+                tenum_name(&api_restart_state_enum, (int32_t)r->state), r->restarted, r->failures);
+
+    THRIFT_SET(record, restarts, all);
+    record->n_restarts = n;
+    record_save(s, record, (struct str){ 0 });
+}
+
+/* ---------------- sets of instances ---------------- */
+
+/* Removes the lowest id from ranges that are not empty. */
+static int32_t take_first(struct api_range **v, uint32_t *n)
+{
+    assert(*n > 0);
+    struct api_range *range = *v;
+    int32_t id = range->first;
+    if (range->first < range->last) {
+        range->first++;
+    } else {
+        (*v)++;
+        (*n)--;
+    }
+    return id;
+}
+
+/* Adds ids to the ranges in *v and *n. */
+static void add_ids(struct api_range **v, uint32_t *n, const struct ranges *more, struct arena *a)
+{
+    struct ranges all = { 0 };
+    for (uint32_t i = 0, k = 0; i < *n || k < more->n;) {
+        bool old_is_next = k == more->n || (i < *n && (*v)[i].first < more->v[k].first);
+        struct api_range next = old_is_next ? (*v)[i++] : more->v[k++];
+
+        /* Only in a corrupt record do the two overlap. */
+        if (!all.n || next.first > all.v[all.n - 1].last) ranges_add(&all, next.first, next.last, a);
+    }
+    *v = all.v;
+    *n = all.n;
+}
+
+/* ---------------- the watch ---------------- */
+
+enum watch { WATCH_GOES_ON, WATCH_PASSED, WATCH_FAILED, WATCH_IS_MOOT };
+
+/* The task that has exited by itself, among the ancestors of t. NULL: it has been pruned. */
+static const struct task *find_exit(const struct sched *s, const struct task *t)
+{
+    do {
+        t = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
+    } while (t && task_stop_cause(t) != STOP_OWN_FAILURE);
+    return t;
+}
+
+/* The old task has left RUNNING in the step that restarted it, so an available task is a new one. */
+static enum watch watch_instance(struct sched *s, const struct job *j, const struct api_job_restart *r, int32_t id,
+                                 struct str *ret_why)
+{
+    const struct task *t = store_job_instance(j, id);
+
+    /* A user has removed the instance, or its agent has left. */
+    if (t && task_is_leaving(t)) return WATCH_IS_MOOT;
+    if (!t && j->record->kind == API_JOB_KIND_SERVICE) return WATCH_IS_MOOT;
+
+    /* An instance of a batch job gets no successor. */
+    if (!t) {
+        *ret_why = STR("The task has ended");
+        return WATCH_FAILED;
+    }
+
+    /* Its history also tells of a task that has crashed between two looks, or before its first health check. The
+     * failure that has led to a retry may have the timestamp of the batch. */
+    if (instance_failures(s->store, t, r->batch_ms + 1, 0) > 0) {
+        const struct task *exited = find_exit(s, t);
+        *ret_why = exited ? task_exit(exited, &s->step.scratch)->message : STR("The task has exited");
+        return WATCH_FAILED;
+    }
+
+    /* Time without Mesos counts neither for the instance nor against it. */
+    int64_t in_touch_ms = s->mono_ms - sched_connected_since(s);
+    if (task_is_available(s, t)) {
+        bool has_passed = task_age_ms(s, t) >= r->settings->watch_ms && in_touch_ms >= r->settings->watch_ms;
+        return has_passed ? WATCH_PASSED : WATCH_GOES_ON;
+    }
+    if (s->wall_ms - r->batch_ms < PATIENCE_MS || in_touch_ms < PATIENCE_MS) return WATCH_GOES_ON;
+
+    *ret_why = arena_strf(&s->step.scratch, "After 10 minutes it %s", task_why_unavailable(s, t));
+    return WATCH_FAILED;
+}
+
+/* Examines the lowest instances of the batch. Returns whether the watch of any is over. */
+static bool watch_batch(struct sched *s, const struct job *j, struct api_job_restart *r)
+{
+    struct arena *a = &s->step.scratch;
+    struct ranges watched = { 0 }, failed = { 0 };
+    bool has_changed = false;
+    for (int looks = 0; r->n_current && looks < LIMIT_STEP_RESTART_LOOKS; looks++, s->step.sla_looks++) {
+        int32_t id = take_first(&r->current, &r->n_current);
+        struct str why = { 0 };
+        enum watch watch = watch_instance(s, j, r, id, &why);
+        has_changed |= watch != WATCH_GOES_ON;
+
+        if (watch == WATCH_GOES_ON) ranges_add(&watched, id, id, a);
+        if (watch == WATCH_PASSED) r->restarted++;
+        if (watch == WATCH_FAILED) {
+            ranges_add(&failed, id, id, a);
+            r->failures++;
+            r->last_failure = arena_strf(a, "Instance %d did not stay up: %.*s", id, STR_ARG(why));
+        }
+    }
+    add_ids(&r->current, &r->n_current, &watched, a);
+    add_ids(&r->failed, &r->n_failed, &failed, a);
+    return has_changed;
+}
+
+/* ---------------- the next batch ---------------- */
+
+/* Restarts as many instances of the batch as the step has room for. */
+static void fill_batch(struct sched *s, const struct job *j, struct api_job_restart *r)
+{
+    struct str message = arena_strf(&s->step.scratch, "Restarted by %.*s", STR_ARG(r->user));
+    struct ranges begun = { 0 };
+    for (; r->unfilled > 0 && r->n_waiting && step_has_capacity(&s->step); r->unfilled--, s->step.sla_looks++) {
+        int32_t id = take_first(&r->waiting, &r->n_waiting);
+        r->turns++;
+        const struct task *t = store_job_instance(j, id);
+        if (!t || task_is_leaving(t)) continue;
+
+        ranges_add(&begun, id, id, &s->step.scratch);
+
+        /* One that is pending, or is stopping already, gets a new process anyway. */
+        if (t->status != API_SCHEDULE_STATUS_PENDING && !status_in(t->status, TASKS_STOPPING))
+            task_restart(s, t, message);
+    }
+    if (!r->n_waiting) r->unfilled = 0;
+    add_ids(&r->current, &r->n_current, &begun, &s->step.scratch);
+    r->batch_ms = s->wall_ms;
+}
+
+static bool has_too_many_failures(const struct api_job_restart *r)
+{
+    if (r->failures > r->settings->max_failures) return true;
+
+    /* Each instance of this round has failed `round` times before. */
+    return r->n_failed && r->round >= r->settings->max_retries;
+}
+
+/* Returns whether the restart has changed. */
+static bool advance(struct sched *s, const struct job *j, struct api_job_restart *r)
+{
+    if (r->unfilled > 0) {
+        fill_batch(s, j, r);
+        return true;
+    }
+
+    bool has_changed = watch_batch(s, j, r);
+    if (has_too_many_failures(r)) {
+        r->state = API_RESTART_STATE_FAILED;
+        return true;
+    }
+    if (r->n_current) return has_changed;
+
+    if (!r->n_waiting && !r->n_failed) {
+        r->state = API_RESTART_STATE_COMPLETED;
+        return true;
+    }
+
+    /* Those that have failed get another round. */
+    if (!r->n_waiting) {
+        r->waiting = r->failed;
+        r->n_waiting = r->n_failed;
+        r->n_failed = 0;
+        r->round++;
+    }
+    r->unfilled = r->settings->batch_size;
+    fill_batch(s, j, r);
+    return true;
+}
+
+/* Ends the restart, and returns true, if something else has happened to the job. */
+static bool give_way(const struct sched *s, const struct job *j, struct api_job_restart *r, bool is_first_look)
+{
+    /* The last run of a cron job outlasts its schedule, so the goal ENDED says nothing about its tasks. */
+    bool was_killed = j->record->kind != API_JOB_KIND_CRON && j->record->goal == API_JOB_GOAL_ENDED;
+    if (was_killed || job_is_stopped(j)) {
+        r->state = API_RESTART_STATE_JOB_STOPPED;
+        return true;
+    }
+
+    /* The update would count restarted instances as unavailable, and replaces most of them anyway. */
+    if (j->active_update) {
+        r->state = API_RESTART_STATE_ABORTED;
+        r->cause = STR("because an update of the job has begun");
+        return true;
+    }
+
+    /* An older release has led for long, or the record is from a backup. No user expects the restart any more. */
+    if (is_first_look && s->wall_ms - r->changed_ms - 2 * (int64_t)PATIENCE_MS > r->settings->watch_ms) {
+        r->state = API_RESTART_STATE_ABORTED;
+        r->cause = STR("because no scheduler has continued it for too long");
+        return true;
+    }
+    return false;
+}
+
+/* ---------------- the feature ---------------- */
+
+static void drop_pacer(struct sched *s, struct pacer *p)
+{
+    sched_timer_cancel(s, &p->timer);
+    map_remove(&s->restarts->pacers, &p->by_text);
+    arena_release(&p->arena);
+    free(p);
+}
+
+static void on_look(struct sched *s, struct sched_timer *timer)
+{
+    struct pacer *p = container_of(timer, struct pacer, timer);
+    const struct job *j = store_job(s->store, p->key);
+    if (!restart_running(j)) {
+        drop_pacer(s, p);
+        return;
+    }
+
+    sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, step_has_capacity(&s->step) ? LOOK_MS : 1, on_look);
+    if (!step_has_capacity(&s->step)) return;
+
+    struct api_job_restart *r = thrift_clone(&api_job_restart_desc, restart_running(j), &s->step.scratch);
+    bool has_ended = give_way(s, j, r, !p->has_looked);
+    p->has_looked = true;
+    if (has_ended || (s->connected && advance(s, j, r))) restart_save(s, p->key, r);
+    s->step.sla_looks += 1 + r->n_waiting + r->n_current + r->n_failed; /* for the copy */
+}
+
+/* Each change of the record leads to a look in the next step. A new leader also hears of every job in this way. */
+static void on_job_changed(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!restart_running(j)) return;
+
+    struct pacer *p = (struct pacer *)map_find(&s->restarts->pacers, j->text);
+    if (!p) {
+        p = xcalloc(1, sizeof(*p));
+        p->key = thrift_clone(&api_job_key_desc, key, &p->arena);
+        map_add(&s->restarts->pacers, &p->by_text, arena_str(&p->arena, j->text));
+    }
+    sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, 1, on_look);
+}
+
+static void init(struct sched *s)
+{
+    s->restarts = xcalloc(1, sizeof(*s->restarts));
+}
+
+static void release(struct sched *s)
+{
+    while (s->restarts->pacers.first) drop_pacer(s, (struct pacer *)s->restarts->pacers.first);
+    free(s->restarts);
+}
+
+const struct sched_feature restart_feature = { .init = init, .release = release, .on_job_changed = on_job_changed };

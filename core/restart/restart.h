@@ -1,0 +1,38 @@
+/* Rolling restarts: the instances of a job are restarted in batches, and each batch is watched before the next begins.
+ *
+ *     waiting ──its turn──► current ──available for the whole watch──► restarted
+ *        ▲                     │ exits, or is not available in time
+ *        └──the next round── failed
+ *
+ * A restart is a field of the job's record (JobRestart in api.thrift), and is stored in the transaction that restarts
+ * the tasks. A new leader therefore goes on where the last one has stopped. Java Aurora and releases up to 0.3.0 ignore
+ * the field, so under them the restart just does not continue.
+ *
+ * It is no job update. It makes no version, each instance keeps its config and its volume, and it locks nothing: it
+ * passes over instances that users have removed, and ends when the job is stopped or an update begins. */
+#ifndef AURORA_CORE_RESTART_RESTART_H
+#define AURORA_CORE_RESTART_RESTART_H
+
+#include "core/sched/command.h"
+
+/* ---------------- pace.c ---------------- */
+
+extern const struct sched_feature restart_feature;
+
+/* The job's running restart, in the store; NULL: none. `j` may be NULL. */
+const struct api_job_restart *restart_running(const struct job *j);
+/* Stores the restart as the job's newest. It replaces the newest one if that has its id. */
+void restart_save(struct sched *s, const struct api_job_key *key, struct api_job_restart *r);
+
+/* ---------------- describe.c ---------------- */
+
+/* Sets the fields about restarts, in `a`. */
+void restart_describe(const struct sched *s, const struct api_job_record *record, struct api_job_status_result *out,
+                      struct arena *a);
+
+/* ---------------- commands.c ---------------- */
+
+void cmd_restart_job(struct command *c);
+void cmd_abort_job_restart(struct command *c);
+
+#endif
