@@ -85,14 +85,30 @@ class DailyTest(unittest.TestCase):
         os.mkdir(broken)
         self.b.press("Restart")
         self.b.type("dialog input[name=watch]", "600")
-        self.b.wait("if you close it")
+        self.b.wait("continues if you close this page")
         self.look("restart")
         self.b.press("Restart 3 instances")
         self.b.wait("Instance 0 did not stay up", 60)
-        self.b.wait("Not restarted: 1–2")
+        self.b.wait("Not restarted: 1-2")
         self.look("restart-failed")
         self.assertEqual(self.task_ids("fragile")[1:], before[1:])
         self.c.rpc("stopJob", job=key("www/prod/fragile"))
+
+    def test_a_rolling_restart_continues_when_the_page_is_closed(self):
+        gate = f"{self.c.dir}/gate"
+        os.mkdir(gate)
+        check = f"test -e passed || (test -e {gate} && touch passed)"
+        health = {"command": check, "every": "100ms", "delay": "0s", "grace": "10m"}
+        self.b.open(self.serve("unattended", instances=2, health=health))
+        before = self.task_ids("unattended")
+        os.rmdir(gate)
+        self.b.press("Restart")
+        self.b.press("Restart 2 instances")
+        self.b.wait("0 of 2 instances restarted")
+        self.b.driver.get("about:blank")
+        os.mkdir(gate)
+        wait_until(lambda: self.status("unattended")["restarts"][0]["state"] == "COMPLETED", 60)
+        self.assertFalse(set(before) & set(self.task_ids("unattended")))
 
     @extended
     def test_a_rolling_restart_can_be_cancelled(self):
@@ -101,9 +117,10 @@ class DailyTest(unittest.TestCase):
         self.b.press("Restart")
         self.b.press("Restart 2 instances")
         wait_until(lambda: before[0] not in self.task_ids("steady"), 60)
-        self.b.wait("Watching 0 for 10 min")
+        self.b.open("/scheduler/www/prod/steady", "Instance 0 must stay healthy for 600 s")
+        self.look("restarting")
         self.b.press("Restart no more")
-        self.b.wait_gone("Restarting steady")
+        self.b.wait("The rolling restart has ended early")
         self.wait_status("steady", available=2)
         self.assertEqual(self.task_ids("steady")[1], before[1])
 

@@ -54,6 +54,8 @@ export interface JobStatus {
     updateId?: string;
     updateWaitingFor?: string;
     awaitsPromotion: boolean;
+    restarts?: { id: string; state: string }[];
+    restartSummary?: string;
 }
 
 export interface JobVersion {

@@ -14,7 +14,7 @@ import { Note, Panel, ReadError } from "../parts/basics.jsx";
 import { ConfigTable } from "../parts/diff.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
 import { Drawer } from "../parts/output.jsx";
-import { Restart } from "../parts/restart";
+import { Restart, RestartProgress } from "../parts/restart";
 import { JobActions, restartProps } from "./job-actions";
 import { AddressPanel } from "./job-addresses";
 import { Revert, Runs, Versions } from "./job-history";
@@ -184,6 +184,7 @@ export function JobPage({ job }) {
             </Head>
             <ReadError of={tasks} what="the job" />
             {status.data?.updateId && <ActiveUpdate job={job} status={status.data} />}
+            <RestartProgress job={job} status={status.data} onDone={onDone} />
             {failedRun && (
                 <Panel className="red" title="The last run failed" note={failedRun.message}>
                     <LastLines key={failedRun.id} task={failedRun} />

@@ -4,9 +4,9 @@ import { Icon } from "./icons.jsx";
 
 /**
  * The browser makes the page behind it inert, keeps the focus inside, and puts it back. The focus begins at what has
- * data-first. isSticky: a click beside it does not close it.
+ * data-first.
  */
-export function Dialog({ title, onClose, children, foot = null, isSticky = false }) {
+export function Dialog({ title, onClose, children, foot = null }) {
     const box = useRef();
     const id = useId();
     useEffect(() => {
@@ -20,7 +20,7 @@ export function Dialog({ title, onClose, children, foot = null, isSticky = false
             ref={box}
             aria-labelledby={id}
             onCancel={(e) => (e.preventDefault(), onClose())}
-            onClick={(e) => e.target === box.current && !isSticky && onClose()}
+            onClick={(e) => e.target === box.current && onClose()}
         >
             <div className="inside">
                 <h2 id={id}>{title}</h2>

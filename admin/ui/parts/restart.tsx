@@ -1,15 +1,15 @@
-// The dialog that restarts instances, concurrently or batch by batch.
-import { useEffect, useRef, useState } from "react";
+// The dialog that restarts instances, concurrently or batch by batch, and the progress of the latter.
+import { useState } from "react";
 import { call } from "../lib/api.js";
 import { jobArgument } from "../lib/commands";
 import type { JobKey } from "../lib/deploy";
-import { count, duration, number, ranges } from "../lib/format.js";
+import { count, number } from "../lib/format.js";
 import { jobKey } from "../lib/jobs.js";
-import { MAX_BATCH, restartRolling, type RestartProgress } from "../lib/restart";
+import { plainMessage } from "../lib/messages";
+import type { JobStatus } from "../lib/status";
 import { Numbers, subject, useNumbers } from "./actions.jsx";
-import { Bar } from "./basics.jsx";
-import { Confirm, Dialog } from "./dialog.jsx";
-import { Icon } from "./icons.jsx";
+import { Note, Panel } from "./basics.jsx";
+import { Confirm } from "./dialog.jsx";
 
 interface Props {
     job: JobKey;
@@ -23,70 +23,36 @@ interface Props {
     onClose: (done: boolean) => void;
 }
 
-interface Pace {
-    instances: number[];
-    batch: number;
-    watchMs: number;
-}
-
 const wholeNumber = (text: string) => (/^\d{1,6}$/.test(text.trim()) ? Number(text) : NaN);
 
-function Rolling({ job, pace, onClose }: Pick<Props, "job" | "onClose"> & { pace: Pace }) {
-    const [progress, setProgress] = useState<RestartProgress>({ done: 0, current: [], waitingFor: "" });
-    const [failure, setFailure] = useState("");
-    const close = useRef(onClose);
-    close.current = onClose;
-    useEffect(() => {
-        const stop = new AbortController();
-        addEventListener("beforeunload", (e) => e.preventDefault(), { signal: stop.signal });
-        restartRolling({ job, ...pace, signal: stop.signal, onProgress: setProgress })
-            .then(
-                () => stop.signal.aborted || close.current(true),
-                (error: Error) => setFailure(error.message),
-            )
-            .finally(() => stop.abort());
-        return () => stop.abort();
-    }, []);
+/** The rolling restart that is running, or that has lately ended early. */
+export function RestartProgress({ job, status, onDone }: { job: JobKey; status?: JobStatus; onDone: () => void }) {
+    const [error, setError] = useState("");
+    const restart = status?.restarts?.[0];
+    if (!restart || !status.restartSummary) return null;
 
-    const { done, current, waitingFor } = progress;
-    const total = pace.instances.length;
-    const left = pace.instances.slice(done + current.length);
+    const isRunning = restart.state === "RUNNING";
+    const abort = () => {
+        setError("");
+        call("abortJobRestart", { job: jobKey(job), restartId: restart.id }).then(onDone, (e: Error) =>
+            setError(e.message),
+        );
+    };
     return (
-        <Dialog
-            title={failure ? `The restart of ${job.name} has stopped` : `Restarting ${job.name}`}
-            onClose={() => onClose(true)}
-            isSticky
-        >
-            <div className="body">
-                <Bar
-                    size="tall"
-                    whole={total}
-                    parts={[
-                        { value: done, className: "f-running" },
-                        { value: current.length, className: failure ? "f-failed" : "f-starting" },
-                    ]}
-                />
-                <p role="status">
-                    <b>
-                        {number(done)} of {count(total, "instance")} restarted.
-                    </b>{" "}
-                    {!failure && (waitingFor || `Watching ${ranges(current)} for ${duration(pace.watchMs)}.`)}
-                    {failure && left.length > 0 && `Not restarted: ${ranges(left)}.`}
-                </p>
-                {failure ? (
-                    <p className="refused" role="alert">
-                        <Icon name="failed" /> {failure}
-                    </p>
-                ) : (
-                    <p className="dim">Keep this page open. If you leave it, no further instance is restarted.</p>
-                )}
-            </div>
-            <div className="foot">
-                <button className="btn" onClick={() => onClose(true)}>
-                    {failure ? "Close" : "Restart no more"}
-                </button>
-            </div>
-        </Dialog>
+        <Panel>
+            <Note
+                icon={isRunning ? "starting" : "failed"}
+                title={isRunning ? "A rolling restart is running" : "The rolling restart has ended early"}
+            >
+                {plainMessage(status.restartSummary)}{" "}
+                {isRunning && (
+                    <button className="btn" onClick={abort}>
+                        Restart no more
+                    </button>
+                )}{" "}
+                {isRunning && error && <b role="alert">{error}</b>}
+            </Note>
+        </Panel>
     );
 }
 
@@ -94,15 +60,12 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     const { text, setText, chosen, isAll } = useNumbers(all, isPartial, first);
     const [batchText, setBatchText] = useState(String(first?.length ?? (isService ? 1 : all.length)));
     const [watchText, setWatchText] = useState(String(Math.ceil(watchMs / 1000)));
-    const [pace, setPace] = useState<Pace | null>(null);
-    if (pace) return <Rolling job={job} pace={pace} onClose={onClose} />;
 
     const batch = Math.min(wholeNumber(batchText), chosen.length);
     const watch = wholeNumber(watchText);
     const isRolling = batch < chosen.length;
     let problem = "";
     if (isRolling && Number.isNaN(watch)) problem = "Enter the watch time in whole seconds.";
-    if (isRolling && batch > MAX_BATCH) problem = `A rolling restart takes at most ${number(MAX_BATCH)} at a time.`;
     if (!(batch > 0)) problem = "Enter how many instances restart at a time: 1 or more.";
     if (!chosen.length) problem = "Enter the numbers of active instances.";
 
@@ -111,13 +74,17 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
         ? `They restart ${number(batch)} at a time. The first failure ends the restart.`
         : `${together} again as soon as there is capacity.`;
     const options = `--batch-size=${batch}${isRolling ? ` --watch-secs=${watch}` : ""}`;
-    const stayOpen = "This page paces the restart: if you close it, the remaining instances are not restarted.";
+    const run = () => {
+        if (!isRolling) return call("restartShards", { job: jobKey(job), shardIds: chosen });
+        const settings = { batchSize: batch, watchMs: watch * 1000 };
+        return call("restartJob", { job: jobKey(job), instances: chosen, settings });
+    };
     return (
         <Confirm
             title={`Restart ${subject(chosen, isAll)} of ${job.name}?`}
             steps={[
                 ["stopping", <b key="what">{problem || what}</b>],
-                isRolling && ["waiting", stayOpen],
+                isRolling && ["waiting", "The restart continues if you close this page."],
                 ["done", "The configuration stays as it is."],
             ]}
             typed={isAll && all.length > 1 && !isRolling && !problem ? job.name : ""}
@@ -125,10 +92,8 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
             keep={chosen.length === 1 ? "Leave it running" : "Leave them running"}
             action={`Restart ${count(chosen.length, "instance")}`}
             isReady={!problem}
-            run={() => isRolling || call("restartShards", { job: jobKey(job), shardIds: chosen })}
-            onClose={(done: boolean) =>
-                done && isRolling ? setPace({ instances: chosen, batch, watchMs: watch * 1000 }) : onClose(done)
-            }
+            run={run}
+            onClose={onClose}
         >
             {all.length > 1 && (
                 <>
