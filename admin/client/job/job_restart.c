@@ -1,4 +1,5 @@
-/* aurora job restart */
+/* aurora job restart. The scheduler paces the restart, unless it is Java Aurora or a release up to 0.3.0. */
+#include "admin/client/job/rolling_restart.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
@@ -19,7 +20,7 @@ static struct {
     struct job_key key;
     int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
     const char *config;
-    bool strict, force, open_browser, dry_run;
+    bool strict, force, open_browser, dry_run, abort;
 } o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
 
 /* "90" or "1m30s" */
@@ -51,6 +52,7 @@ static const struct option options[] = {
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "seconds between status checks (default: 3)"),
     FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
+    FLAG("abort", 0, &o.abort, "restart nothing, but end the restart of the job that is running"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
     FLAG("force", 0, &o.force, NULL),                        /* there are no health checks by the client */
@@ -59,6 +61,8 @@ static const struct option options[] = {
     GROUP(timeout_options),
     OPTIONS_END,
 };
+
+/* ---- the pace, for a scheduler without restartJob ---- */
 
 /* An instance that is being restarted. */
 struct watched {
@@ -222,8 +226,7 @@ static enum status restart_round(struct cluster *c, struct queue *q)
 {
     for (uint32_t at = 0; at < q->n && !q->gave_up; at += (uint32_t)o.batch_size) {
         uint32_t left = q->n - at, n = left < (uint32_t)o.batch_size ? left : (uint32_t)o.batch_size;
-        if (!client.json) printf("Restarting %s, %u to go\n", plural(n, "instance"), left - n);
-        fflush(stdout);
+        print_restart_batch(n, left - n);
         enum status st = restart(c, q->v + at, n);
         if (st) return st;
         count_failures(q, q->v + at, n);
@@ -231,7 +234,7 @@ static enum status restart_round(struct cluster *c, struct queue *q)
     return STATUS_OK;
 }
 
-static enum status restart_all(struct cluster *c, struct queue *q)
+static enum status pace_restart(struct cluster *c, struct queue *q)
 {
     while (q->n && !q->gave_up) {
         enum status st = restart_round(c, q);
@@ -242,6 +245,30 @@ static enum status restart_all(struct cluster *c, struct queue *q)
         q->n = failed;
     }
     return STATUS_OK;
+}
+
+/* ---- the verb ---- */
+
+/* Aurora's client accepts negative numbers, and treats them as 0. */
+static int not_negative(int n)
+{
+    return n > 0 ? n : 0;
+}
+
+static enum status restart_all(struct cluster *c, struct queue *q)
+{
+    struct api_restart_settings settings = { 0 };
+    THRIFT_SET(&settings, batch_size, o.batch_size);
+    THRIFT_SET(&settings, watch_ms, client_real_ms((int64_t)not_negative(o.watch_secs) * 1000));
+    THRIFT_SET(&settings, max_failures, o.max_total_failures);
+    THRIFT_SET(&settings, max_retries, not_negative(o.max_per_instance_failures));
+
+    struct restart_outcome outcome;
+    enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, &outcome);
+    if (!st && outcome.is_unsupported) return pace_restart(c, q);
+    q->failures = outcome.failures;
+    q->gave_up = outcome.gave_up;
+    return st;
 }
 
 /* Those that were named, also if they do not exist: the scheduler refuses them. */
@@ -278,6 +305,7 @@ static enum status run(void)
     struct tasks active = { 0 };
     if (o.max_total_failures < 0) return fail(STATUS_PARAMETER, "--max-total-failures must not be negative");
     enum status st = cluster_find(o.key.cluster, &c);
+    if (!st && o.abort) return rolling_restart_abort(c, &o.key, o.dry_run);
     if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
     if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
     if (!st && o.strict) st = check_instances(&o.key, &active);
@@ -285,7 +313,7 @@ static enum status run(void)
     struct queue q = instances_to_restart(&active);
     if (!q.n) warn("%s has no active instances.", o.key.text);
     if (o.dry_run && q.n) return print_plan(c, &q);
-    st = restart_all(c, &q);
+    if (q.n) st = restart_all(c, &q);
     if (st) return st;
     if (client.json)
         printf("{\"job\":\"%s\",\"failures\":%d}\n", o.key.text, q.failures);
@@ -304,7 +332,8 @@ static enum status run(void)
 const struct verb job_restart = {
     .name = "restart",
     .summary = "Restart the instances of a job in batches",
-    .description = "As in Aurora, the exit status is 0 even if it gives up after too many failures.",
+    .description = "The scheduler paces the restart, and continues it after --timeout or a failover; Ctrl-C aborts it. "
+                   "As in Aurora, the exit status is 0 even if it gives up after too many failures.",
     .options = options,
     .run = run,
 };

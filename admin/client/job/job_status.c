@@ -188,6 +188,7 @@ static void print_verdict(struct cluster *c, const struct api_job_status_result 
     struct buf out = { 0 };
     diagnosis_add_line(&out, "Status: ", status->summary);
     if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
+    if (status->restart_summary.n) diagnosis_add_line(&out, "Restart: ", status->restart_summary);
     for (uint32_t i = 0; i < status->n_instances; i++)
         for (uint32_t k = 0; k < status->instances[i].n_older_secrets; k++)
             add_older_secret(&out, status, i, status->instances[i].older_secrets[k], &client.arena);

@@ -77,3 +77,8 @@ void client_sleep_ms(int64_t ms)
     struct timespec t = { us / 1000000, us % 1000000 * 1000 };
     nanosleep(&t, NULL);
 }
+
+int64_t client_real_ms(int64_t ms)
+{
+    return ms / speed();
+}

@@ -65,5 +65,7 @@ void note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
  * takes a hundredth of the time, and time limits pass as quickly. */
 int64_t client_now_ms(void);
 void client_sleep_ms(int64_t ms);
+/* How long a time on that clock really takes. */
+int64_t client_real_ms(int64_t ms);
 
 #endif
