@@ -46,7 +46,7 @@ const struct method method_table[] = {
           .run = cmd_plan_job),
     READS(EXPORT_JOB, .job = "job", .run = cmd_export_job),
     READS(EXPORT_JOB_VERSION, .job = "job", .optional = "version", .run = cmd_export_job_version),
-    READS(GET_JOB_STATUS, .for_all_users = true, .needs_leader = true, .job = "job", .optional = "instances",
+    READS(GET_JOB_STATUS, .for_all_users = true, .needs_leader = true, .job = "job", .optional = "instances wait",
           .run = cmd_get_job_status),
     READS(GET_JOB_HISTORY, .job = "job", .run = cmd_get_job_history),
     READS(GET_CLUSTER_STATUS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role",

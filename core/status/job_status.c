@@ -9,6 +9,7 @@
 #include "core/record/record.h"
 #include "core/restart/restart.h"
 #include "core/sched/read.h"
+#include "core/status/deadline.h"
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
 #include "core/tasks/availability.h"
@@ -48,6 +49,8 @@ struct inquiry {
     uint32_t n_configs;
     size_t config_bytes;     /* examined so far */
     int64_t ancestor_budget; /* lookups that are left for counting restarts */
+    int64_t quiet_ms;        /* the least task_quiet_ms() so far, if the call has `wait` */
+    int64_t quiet_budget;    /* lookups that are left for it */
 };
 
 /* ---------------- instances ---------------- */
@@ -172,6 +175,8 @@ static void count_active(struct inquiry *q, const struct task *t)
     }
 
     r->active++;
+    int64_t quiet_ms = q->args->wait ? task_quiet_ms(q->s, t, &q->quiet_budget) : 0;
+    if (quiet_ms < q->quiet_ms) q->quiet_ms = quiet_ms;
     if (task_is_available(q->s, t)) {
         /* The job has been steady for as long as its youngest available instance. */
         if (!r->available || task_age_ms(q->s, t) < r->steady_ms) r->steady_ms = task_age_ms(q->s, t);
@@ -384,6 +389,8 @@ static void finish_inquiry(struct command *c, struct batched_read *read)
     if (zone_problem.p)
         r->summary =
             r->n_next_runs_ms ? arena_strf(q->a, "%.*s %s", STR_ARG(r->summary), zone_problem.p) : zone_problem;
+    if (q->args->wait)
+        r->overdue = job_overdue(c->s, store_job(c->s->store, q->args->job), q->args->wait, r, q->quiet_ms, q->a);
     command_result(c)->job_status_result = r;
 }
 
@@ -397,7 +404,8 @@ void cmd_get_job_status(struct command *c)
     struct inquiry *q = xcalloc(1, sizeof(*q));
     q->s = c->s;
     q->a = &q->read.arena;
-    q->ancestor_budget = LIMIT_STATUS_LOOKS;
+    q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
+    q->quiet_ms = INT64_MAX;
     struct api_get_job_status_args *args = thrift_clone(&api_get_job_status_args_desc, sent, q->a);
     thrift_normalize(&api_get_job_status_args_desc, args, q->a);
     q->args = args;

@@ -1,6 +1,5 @@
 #include "admin/client/job/rollout.h"
 
-#include "admin/client/job/stall.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/line_diff.h"
 #include "admin/client/lib/output.h"
@@ -32,7 +31,6 @@ bool rollout_waits(void)
 struct outcome {
     const char *message; /* NULL: there is no outcome yet */
     bool failed;
-    bool is_rolling_back;
     const struct api_job_status_result *status;
     const struct api_task_exit *exit; /* of the task whose output is shown */
 };
@@ -62,7 +60,6 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     update_show_progress(&last_progress, d);
 
     enum api_job_update_status state = d->update->summary->state->status;
-    o->is_rolling_back = state == API_JOB_UPDATE_STATUS_ROLLING_BACK;
     if (o->status->awaits_promotion && update_is_active(state)) {
         if (output_is_terminal() && !client.json) printf("\n");
         o->message = arena_strf(a,
@@ -188,12 +185,16 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
     return o->failed ? STATUS_FAILED : STATUS_OK;
 }
 
-static enum status poll_outcome(const struct rollout *r, struct arena *a, struct outcome *o)
+static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, struct arena *a, struct outcome *o)
 {
     struct api_job_key job = r->key->job;
+    struct api_job_wait wait = { 0 };
+    THRIFT_SET(&wait, waited_ms, client_real_ms(waited_ms));
+    if (r->deadline_ms) THRIFT_SET(&wait, deadline_ms, r->deadline_ms);
+
     struct api_response *response;
-    enum status st = rpc_ask(r->cluster, API_METHOD_GET_JOB_STATUS, &(struct api_get_job_status_args){ .job = &job },
-                             RPC_REPEAT, a, &response);
+    struct api_get_job_status_args args = { .job = &job, .wait = &wait };
+    enum status st = rpc_ask(r->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, a, &response);
     if (st) return st;
     o->status = response->result->job_status_result;
     if (!o->status) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
@@ -210,16 +211,11 @@ static enum status poll_outcome(const struct rollout *r, struct arena *a, struct
         judge_job(r, a, o);
     }
     if (!st && !o->message) diagnosis_report_wait(r->cluster, r->key, goal);
+    if (!o->message && !r->stops_job && o->status->overdue.p) {
+        o->message = o->status->overdue.p;
+        o->failed = true;
+    }
     return st;
-}
-
-static void judge_stall(const struct rollout *r, struct stall *stall, struct arena *a, struct outcome *o)
-{
-    if (o->is_rolling_back)
-        o->message = stall_of_rollback(stall, o->status, a);
-    else if (!r->stops_job && !o->status->update_id.p)
-        o->message = stall_of_job(stall, o->status, a);
-    o->failed = o->message != NULL;
 }
 
 enum status rollout_follow(const struct rollout *r)
@@ -233,11 +229,10 @@ enum status rollout_follow(const struct rollout *r)
         printf("%s %s.\n", is_restart ? "Started" : actions[r->applied->action], r->key->text);
     if (detach) return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
 
-    for (struct stall stall = { .deadline_ms = r->deadline_ms };; client_sleep_ms(POLL_MS)) {
+    for (int64_t start_ms = client_now_ms();; client_sleep_ms(POLL_MS)) {
         struct arena a = { 0 };
         struct outcome o = { 0 };
-        enum status st = poll_outcome(r, &a, &o);
-        if (!st && !o.message) judge_stall(r, &stall, &a, &o);
+        enum status st = poll_outcome(r, client_now_ms() - start_ms, &a, &o);
         bool is_over = st || o.message;
         if (!st && is_over) st = print_outcome(r, &o);
         arena_release(&a);

@@ -25,7 +25,7 @@ struct rollout {
     bool is_start;                                  /* the job exists already */
     const char *action;                             /* without `applied`, for --json */
     const struct api_job_status_result *before_run; /* of a cron job whose next run is the goal */
-    int64_t deadline_ms;                            /* for progress; 0: that of the job's version */
+    int32_t deadline_ms;                            /* for progress; 0: that of the job's version */
     struct rollout_result *result;                  /* may be NULL */
 };
 

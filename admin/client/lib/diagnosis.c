@@ -30,7 +30,7 @@ struct api_result diagnosis_try(struct cluster *c, enum api_method method, const
 const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const struct job_key *key, struct arena *a)
 {
     struct api_job_key job = key->job;
-    struct api_get_job_status_args args = { &job, key->has_instances, key->n_instances, key->instances };
+    struct api_get_job_status_args args = { &job, key->has_instances, key->n_instances, key->instances, NULL };
     return diagnosis_try(c, API_METHOD_GET_JOB_STATUS, &args, a).job_status_result;
 }
 

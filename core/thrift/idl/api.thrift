@@ -1035,6 +1035,14 @@ struct JobRun {
   7: optional i32 skipped
 }
 
+/** A client waits for a job, and asks whether it should go on. */
+struct JobWait {
+  /** For how long it has been waiting. Time before that does not count against the job. */
+  1: i64 waitedMs
+  /** The progress deadline; by default that of the job's version. */
+  2: optional i32 deadlineMs
+}
+
 struct RestartSettings {
   /** Instances that restart together; by default 1. */
   1: optional i32 batchSize
@@ -1136,6 +1144,8 @@ struct JobStatusResult {
   31: optional list<JobRestart> restarts
   /** The first of them in words, while it runs, and for an hour if it has failed or was aborted. */
   32: optional string restartSummary
+  /** If the call has `wait`: why to stop waiting, once new instances or a rollback have missed the deadline. */
+  33: optional string overdue
 }
 
 struct JobAttention {
@@ -1479,7 +1489,7 @@ service ReadOnlyScheduler {
   /** Like exportJob, with the update settings that the job was deployed with; optionally of an earlier version. */
   Response exportJobVersion(1: JobKey job, 2: i32 version)
   /** The state of a job and its cause, its instances (all, or the given ones), and its last and next runs. */
-  Response getJobStatus(1: JobKey job, 2: set<i32> instances)
+  Response getJobStatus(1: JobKey job, 2: set<i32> instances, 3: JobWait wait)
   /** The last versions of a job, with their changes. */
   Response getJobHistory(1: JobKey job)
   /** The jobs of a role, or of all roles, that need attention, and the maintenance that is scheduled in Mesos. */

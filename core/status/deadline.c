@@ -1,0 +1,75 @@
+#include "core/status/deadline.h"
+
+#include <assert.h>
+
+enum { MIN_ROLLBACK_MS = 30 * 1000 }; /* most rollbacks complete, and the caller should see that */
+
+static bool has_run(const struct task *t)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_RUNNING) return true;
+    return false;
+}
+
+static int64_t least(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+int64_t task_quiet_ms(const struct sched *s, const struct task *t, int64_t *budget)
+{
+    /* It has become available, or has ceased to be, with its last event. */
+    if (has_run(t) || !t->n_events) return task_age_ms(s, t);
+
+    /* A task that is lost before it runs is no progress, and neither is its successor. */
+    while (t->ancestor_id.p && (*budget)-- > 0) {
+        const struct task *ancestor = store_task(s->store, t->ancestor_id);
+        if (!ancestor || !ancestor->n_events || has_run(ancestor)) break;
+        t = ancestor;
+    }
+
+    /* If the clock of an earlier leader was ahead, only the time of this one is known. */
+    int64_t created_ms = t->events[0].timestamp_ms;
+    if (created_ms > s->wall_ms) return s->mono_ms - s->leading_ms;
+    return s->wall_ms - created_ms;
+}
+
+/* Whether the job is waiting for something that may never happen. */
+static bool awaits_instances(const struct api_job_status_result *status)
+{
+    /* The watch and a shutdown are deliberate waits. */
+    if (status->available == status->active || status->reason_code == API_JOB_REASON_STOPPING) return false;
+
+    /* Instances of a batch job may queue while others run. */
+    return status->is_service || !status->available;
+}
+
+struct str job_overdue(const struct sched *s, const struct job *j, const struct api_job_wait *wait,
+                       const struct api_job_status_result *status, int64_t quiet_ms, struct arena *a)
+{
+    int64_t deadline_ms = wait->deadline_ms > 0 ? wait->deadline_ms : status->progress_deadline_ms;
+    if (!j || deadline_ms <= 0 || !awaits_instances(status)) return (struct str){ 0 };
+
+    /* Neither the time before the wait nor time without Mesos counts. */
+    quiet_ms = least(quiet_ms, least(wait->waited_ms, s->mono_ms - sched_connected_since(s)));
+
+    /* A task that has run and terminated has made way for the others. */
+    const struct task *last = store_job_last_terminal(j);
+    if (last && has_run(last)) quiet_ms = least(quiet_ms, task_age_ms(s, last));
+
+    const struct api_job_update_details *update = j->active_update;
+    if (!update) {
+        if (quiet_ms < deadline_ms) return (struct str){ 0 };
+        return arena_strf(a, "No progress within the deadline of %g s. %.*s The scheduler keeps trying.",
+                          (double)deadline_ms / 1000, STR_ARG(status->summary));
+    }
+
+    /* On the way forward the updater has the deadline, and a pause has none. */
+    if (update->update->summary->state->status != API_JOB_UPDATE_STATUS_ROLLING_BACK) return (struct str){ 0 };
+
+    assert(update->n_update_events > 0);
+    quiet_ms = least(quiet_ms, s->wall_ms - update->update_events[update->n_update_events - 1].timestamp_ms);
+    if (quiet_ms < deadline_ms || quiet_ms < MIN_ROLLBACK_MS) return (struct str){ 0 };
+    return arena_strf(a, "The update did not succeed, and its rollback is still waiting. %.*s",
+                      STR_ARG(status->update_waiting_for));
+}
