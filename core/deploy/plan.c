@@ -23,8 +23,9 @@ static struct str find_rejection(const struct deployment *d, const struct comman
     event.command.options.dry_run = true;
     method.writes = true;
 
-    deployment_execute(
-        d, &(struct command){ .s = c->s, .method = &method, .ev = &event, .a = c->a, .response = &response });
+    struct command dry = { .s = c->s, .method = &method, .ev = &event, .a = c->a, .response = &response };
+    dry.quota_taken = c->quota_taken;
+    deployment_execute(d, &dry);
     if (response.response_code == API_RESPONSE_CODE_OK) return (struct str){ 0 };
 
     struct str reason = response.details[0].message.p ? response.details[0].message : STR("The request is not valid.");
@@ -75,7 +76,9 @@ static struct api_quota_plan *plan_quota(const struct deployment *d, struct comm
     if (d->config->quota_class != QUOTA_PROD_SHARED) return NULL;
 
     struct str role = d->job->key->role;
-    struct usage used = quota_used(c->s, role, QUOTA_PROD_SHARED), after = used;
+    struct usage used = quota_used(c->s, role, QUOTA_PROD_SHARED);
+    usage_add(&used, c->quota_taken, 1);
+    struct usage after = used;
     const struct api_job_configuration *template = store_cron_job(c->s->store, d->job->key);
     if (template && config_quota_class(template->task_config) == QUOTA_PROD_SHARED)
         usage_add(&after, config_usage_of(template->task_config, template->instance_count), -1);
@@ -98,6 +101,44 @@ static struct api_quota_plan *plan_quota(const struct deployment *d, struct comm
     plan->before = quota_aggregate(c, used);
     plan->after = quota_aggregate(c, after);
     return plan;
+}
+
+/* Sets c->quota_taken. Returns false, with an error in the response, for amounts that no plan can have returned. */
+static bool accept_quota_claim(struct command *c, const struct api_quota_claim *claim)
+{
+    static const int64_t most = INT64_C(1) << 50;
+    if (!claim) return true;
+
+    const int64_t amounts[] = { claim->milli_cpus, claim->ram_mb, claim->disk_mb };
+    for (size_t i = 0; i < sizeof(amounts) / sizeof(*amounts); i++)
+        if (amounts[i] <= -most || amounts[i] >= most)
+            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "quotaTaken: must be that of a plan (got %lld).",
+                                (long long)amounts[i]);
+    c->quota_taken = (struct usage){ claim->milli_cpus, claim->ram_mb, claim->disk_mb };
+    return true;
+}
+
+/* For the plan of the role's next job. */
+static struct api_quota_claim *extend_quota_claim(struct command *c, const struct api_quota_claim *claim,
+                                                  const struct api_plan_job_result *plan)
+{
+    /* A job that is rejected still counts, so that one attempt shows all that the file lacks. */
+    struct usage change = { 0 }, sum = c->quota_taken;
+    if (plan->quota) {
+        change = quota_amount(plan->quota->after);
+        usage_add(&change, quota_amount(plan->quota->before), -1);
+    }
+
+    /* Otherwise the next job begins before this one has freed anything. */
+    if (!claim->is_sequential) change = usage_max(change, (struct usage){ 0 });
+    usage_add(&sum, change, 1);
+
+    struct api_quota_claim *next = ARENA_NEW(c->a, struct api_quota_claim);
+    THRIFT_SET(next, milli_cpus, sum.cpus);
+    THRIFT_SET(next, ram_mb, sum.ram_mb);
+    THRIFT_SET(next, disk_mb, sum.disk_mb);
+    THRIFT_SET(next, is_sequential, claim->is_sequential);
+    return next;
 }
 
 /* As many as the update would start: core/update/extras.c. */
@@ -160,7 +201,8 @@ void cmd_plan_job(struct command *c)
 {
     struct deployment d;
     const struct api_plan_job_args *args = c->args;
-    if (!long_command_room(c) || !claims_ok(c, args->taken) || !deployment_init(&d, c, args->request)) return;
+    if (!long_command_room(c) || !claims_ok(c, args->taken) || !accept_quota_claim(c, args->quota_taken)) return;
+    if (!deployment_init(&d, c, args->request)) return;
 
     struct api_plan_job_result *plan = ARENA_NEW(c->a, struct api_plan_job_result);
     command_result(c)->plan_job_result = plan;
@@ -180,6 +222,7 @@ void cmd_plan_job(struct command *c)
 
     plan->rejection = find_rejection(&d, c);
     plan->quota = plan_quota(&d, c, plan->added);
+    if (args->quota_taken) plan->quota_taken = extend_quota_claim(c, args->quota_taken, plan);
     add_diffs(&d, c, plan);
     warn_of_another_run(&d, c);
     if (!plan->rejection.p) warn_of_volume_limit(&d, c);

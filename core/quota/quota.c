@@ -113,16 +113,40 @@ static void add_excess(struct buf *text, const char *resource, int64_t excess, i
              (long long)(hundredths / 100), (long long)(hundredths % 100), unit);
 }
 
+/* The plan of one of several jobs names the sum, which no other output shows. `more` is what the job adds to it. */
+static void add_sum(struct buf *text, struct usage sum, struct usage quota, struct usage more)
+{
+    static const char lead[] = "with the jobs before it in the file, the role would use";
+    if (more.cpus && sum.cpus > quota.cpus)
+        buf_addf(text, "%s %g of %g CPU", lead, (double)sum.cpus / 1000, (double)quota.cpus / 1000);
+    else if (more.ram_mb && sum.ram_mb > quota.ram_mb)
+        buf_addf(text, "%s %lld of %lld MB of RAM", lead, (long long)sum.ram_mb, (long long)quota.ram_mb);
+    else if (more.disk_mb && sum.disk_mb > quota.disk_mb)
+        buf_addf(text, "%s %lld of %lld MB of disk", lead, (long long)sum.disk_mb, (long long)quota.disk_mb);
+}
+
+static bool usage_is_zero(struct usage u)
+{
+    return !u.cpus && !u.ram_mb && !u.disk_mb;
+}
+
 /* `wanted` is what the role would use of its quota. A role that is above its quota, as one may be after an upgrade, can
  * still make changes that need no more. */
 static bool suffices(struct command *c, struct str role, struct usage wanted)
 {
     struct buf text = { 0 };
     struct usage more = usage_above(wanted, quota_used(c->s, role, QUOTA_PROD_SHARED));
-    usage_add(&wanted, quota_amount(store_quota(c->s->store, role)), -1);
-    if (more.ram_mb) add_excess(&text, "RAM", wanted.ram_mb, 1, "MB");
-    if (more.cpus) add_excess(&text, "CPU", wanted.cpus, 1000, "core(s)");
-    if (more.disk_mb) add_excess(&text, "disk", wanted.disk_mb, 1, "MB");
+    struct usage quota = quota_amount(store_quota(c->s->store, role));
+    if (usage_is_zero(c->quota_taken)) {
+        usage_add(&wanted, quota, -1);
+        if (more.ram_mb) add_excess(&text, "RAM", wanted.ram_mb, 1, "MB");
+        if (more.cpus) add_excess(&text, "CPU", wanted.cpus, 1000, "core(s)");
+        if (more.disk_mb) add_excess(&text, "disk", wanted.disk_mb, 1, "MB");
+    } else {
+        usage_add(&wanted, c->quota_taken, 1);
+        add_sum(&text, wanted, quota, more);
+    }
+
     bool ok = !text.len ||
               command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Insufficient resource quota: %s", buf_cstr(&text));
     buf_release(&text);
@@ -184,11 +208,6 @@ bool quota_allows_cron(struct command *c, const struct api_job_configuration *jo
     usage_add(&wanted, usage_max(running, template_usage(c->s, job->key)), -1);
     usage_add(&wanted, idle_volumes_reused(c->s, job->task_config, &all, 1), -1);
     return suffices(c, job->key->role, wanted);
-}
-
-static bool usage_is_zero(struct usage u)
-{
-    return !u.cpus && !u.ram_mb && !u.disk_mb;
 }
 
 bool quota_allows_step(struct sched *s, const struct job *j, const struct task *present, const struct config *target)

@@ -28,6 +28,7 @@ struct command {
     bool is_revert;       /* with `deployment`: it restores a stored version */
     /* With `deployment`: the instances that the job keeps or gets back (core/record/instances.h); NULL: 0 to N - 1. */
     const struct instance_set *kept;
+    struct usage quota_taken; /* in a plan: how the jobs before it change what the role uses */
 };
 
 /* Returns false unless this is a dry run. Then the answer says what the command would do. To be called after the last

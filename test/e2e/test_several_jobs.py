@@ -97,6 +97,19 @@ class SeveralJobs(Case):
         self.aurora(10, [production("a", 1), production("b", 2)], "run", "--detach")
         self.aurora(0, [production("a", 1), production("b", 2)], "run")
 
+    def test_the_scheduler_adds_up_the_quota(self):
+        self.set_quota(3)
+        plans = json.loads(self.aurora(10, [production("a", 2), service("b"), production("c", 2)], "plan",
+                                       "--json").stdout)
+        self.assertIn({"numCpus": 4}, plans[2]["quota"]["after"]["resources"])
+
+        def plan(**taken):
+            return self.c.rpc("planJob", request={"file": json.dumps(production("c", 2))}, quotaTaken=taken)
+        for taken, fits in (1000, True), (1001, False):
+            result = plan(milliCpus=taken)["result"]["planJobResult"]
+            self.assertEqual(("rejection" not in result, result["quotaTaken"]["milliCpus"]), (fits, taken + 2000))
+        self.assertEqual(plan(ramMb=2**63 - 1)["responseCode"], "INVALID_REQUEST")
+
 
 class Plans(Case):
     AGENTS = 2

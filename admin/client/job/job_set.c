@@ -7,11 +7,7 @@
 #include "core/thrift/folded_name.h"
 #include "core/thrift/job_key.h"
 
-#include <math.h>
 #include <stdlib.h>
-
-/* How the scheduler begins such a rejection. */
-#define QUOTA_REJECTION "Insufficient resource quota: "
 
 /* ---- reading ---- */
 
@@ -55,98 +51,6 @@ enum status job_set_read(const char *path, const struct job_key *key, const char
         if (!st) st = prepare_request(&ret->v[i], &jobs.v[i], message);
     }
     return st;
-}
-
-/* ---- quota ---- */
-
-enum { MILLI_CPUS, RAM_MB, DISK_MB, RESOURCES };
-
-struct amount {
-    int64_t of[RESOURCES];
-};
-
-static struct amount amount_of(const struct api_resource_aggregate *a)
-{
-    struct amount sum = { 0 };
-    for (uint32_t i = 0; a && i < a->n_resources; i++) {
-        sum.of[MILLI_CPUS] += llround(a->resources[i].num_cpus * 1000);
-        sum.of[RAM_MB] += a->resources[i].ram_mb;
-        sum.of[DISK_MB] += a->resources[i].disk_mb;
-    }
-    return sum;
-}
-
-static bool ends_before_the_next(const struct set_job *j, bool waits)
-{
-    const struct api_job_configuration *job = j->request.description;
-    return waits && !job->task_config->is_service && !job->cron_schedule.p;
-}
-
-/* Adds how a job changes what its role uses, for the jobs after it. */
-static void add_lasting_change(struct amount *sum, const struct set_job *j, bool waits)
-{
-    if (!j->plan->quota || ends_before_the_next(j, waits)) return;
-
-    struct amount before = amount_of(j->plan->quota->before), after = amount_of(j->plan->quota->after);
-    for (int r = 0; r < RESOURCES; r++)
-        if (waits || after.of[r] > before.of[r]) sum->of[r] += after.of[r] - before.of[r];
-}
-
-static void change_aggregate(struct api_resource_aggregate *a, struct amount change)
-{
-    struct amount old = amount_of(a);
-    for (uint32_t i = 0; a && i < a->n_resources; i++) {
-        struct api_resource *r = &a->resources[i];
-        if (r->has_num_cpus) r->num_cpus = (double)(old.of[MILLI_CPUS] + change.of[MILLI_CPUS]) / 1000;
-        if (r->has_ram_mb) r->ram_mb += change.of[RAM_MB];
-        if (r->has_disk_mb) r->disk_mb += change.of[DISK_MB];
-    }
-}
-
-/* As in the scheduler, a role above its quota may still make changes that need no more. NULL: the quota suffices. */
-static const char *describe_excess(const struct api_quota_plan *q)
-{
-    struct amount after = amount_of(q->after), before = amount_of(q->before), quota = amount_of(q->quota);
-    for (int r = 0; r < RESOURCES; r++) {
-        int64_t used = after.of[r], limit = quota.of[r];
-        if (used <= before.of[r] || used <= limit) continue;
-        if (r == MILLI_CPUS)
-            return arena_strf(&client.arena, "%g of %g CPU", (double)used / 1000, (double)limit / 1000).p;
-        return arena_strf(&client.arena, "%lld of %lld MB of %s", (long long)used, (long long)limit,
-                          r == RAM_MB ? "RAM" : "disk")
-            .p;
-    }
-    return NULL;
-}
-
-static bool is_for_quota(struct str rejection)
-{
-    return rejection.p && strncmp(rejection.p, QUOTA_REJECTION, strlen(QUOTA_REJECTION)) == 0;
-}
-
-/* The scheduler has planned each job as if it were the only one. Goes backwards, since it rewrites the plans. */
-static void count_earlier_jobs(struct job_set *set, bool waits)
-{
-    for (uint32_t i = set->n; i-- > 0;) {
-        const struct set_job *j = &set->v[i];
-        struct api_plan_job_result *plan = j->plan;
-        if (!plan->quota) continue;
-
-        struct amount earlier = { 0 };
-        for (uint32_t k = 0; k < i; k++)
-            if (set->v[k].cluster == j->cluster && str_eq(set->v[k].key.job.role, j->key.job.role))
-                add_lasting_change(&earlier, &set->v[k], waits);
-        bool exceeds_alone = describe_excess(plan->quota) != NULL;
-        change_aggregate(plan->quota->before, earlier);
-        change_aggregate(plan->quota->after, earlier);
-
-        const char *excess = describe_excess(plan->quota);
-        if (excess && !plan->rejection.p)
-            plan->rejection = arena_strf(
-                &client.arena, QUOTA_REJECTION "with the jobs before it in the file, the role would use %s", excess);
-        else if (!excess && exceeds_alone && is_for_quota(plan->rejection))
-            plan->rejection = (struct str){ 0 };
-    }
 }
 
 /* ---- capacity ---- */
@@ -208,11 +112,27 @@ static void warn_of_namesakes(const struct job_set *set)
     }
 }
 
-/* `taken` is NULL unless the job is one of several. */
-static enum status ask_for_plan(struct set_job *j, struct api_agent_claims *taken)
+static bool ends_before_the_next(const struct set_job *j, bool waits)
+{
+    const struct api_job_configuration *job = j->request.description;
+    return waits && !job->task_config->is_service && !job->cron_schedule.p;
+}
+
+/* What the scheduler has returned for the last lasting job of the same role. */
+static struct api_quota_claim quota_taken_before(const struct set_job *first, const struct set_job *j, bool waits)
+{
+    struct api_quota_claim taken = { .has_is_sequential = true, .is_sequential = waits };
+    for (const struct set_job *k = first; k < j; k++)
+        if (k->cluster == j->cluster && str_eq(k->key.job.role, j->key.job.role) && k->quota_taken)
+            taken = *k->quota_taken;
+    return taken;
+}
+
+/* Both claims are NULL unless the job is one of several. */
+static enum status ask_for_plan(struct set_job *j, struct api_agent_claims *taken, struct api_quota_claim *quota_taken)
 {
     struct api_response *r;
-    struct api_plan_job_args args = { &j->request, taken };
+    struct api_plan_job_args args = { &j->request, taken, quota_taken };
     enum status st = rpc_call(j->cluster, API_METHOD_PLAN_JOB, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
 
@@ -236,7 +156,7 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
 {
     struct api_agent_claims taken = { .has_agents = true };
     enum status st = STATUS_OK;
-    for (struct set_job *j = first; j < end && !st; j++) {
+    for (struct set_job *j = first; j < end; j++) {
         if (j->cluster != first->cluster) continue;
         if (!claims_fit_request(&taken)) {
             warn("the placement from %s on ignores the jobs before it, which use too many agents or ports",
@@ -244,10 +164,16 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
             taken.n_agents = 0;
         }
         rpc_resume_warnings(j->key.text);
-        st = ask_for_plan(j, &taken);
-        if (st) say("%s could not be checked.", j->key.text);
+        struct api_quota_claim quota_taken = quota_taken_before(first, j, waits);
+        st = ask_for_plan(j, &taken, &quota_taken);
+        if (st) {
+            say("%s could not be checked.", j->key.text);
+            break;
+        }
 
-        struct api_placement_plan *place = st ? NULL : j->plan->placement;
+        if (!ends_before_the_next(j, waits)) j->quota_taken = j->plan->quota_taken;
+        j->plan->quota_taken = NULL;
+        struct api_placement_plan *place = j->plan->placement;
         if (!place || !place->claims) continue;
         if (!j->request.description->cron_schedule.p && !ends_before_the_next(j, waits))
             add_claims(&taken, place->claims);
@@ -259,7 +185,7 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
 
 enum status job_set_plan(struct job_set *set, bool waits)
 {
-    if (set->n == 1) return ask_for_plan(set->v, NULL);
+    if (set->n == 1) return ask_for_plan(set->v, NULL, NULL);
 
     for (struct set_job *j = set->v; j < set->v + set->n; j++) {
         enum status st = j->plan ? STATUS_OK : plan_cluster(j, set->v + set->n, waits);
@@ -267,7 +193,6 @@ enum status job_set_plan(struct job_set *set, bool waits)
     }
     rpc_skip_warnings(); /* applyJob would repeat them */
     warn_of_namesakes(set);
-    count_earlier_jobs(set, waits);
     return STATUS_OK;
 }
 

@@ -10,8 +10,9 @@ struct set_job {
     struct job_key key;
     struct cluster *cluster;
     struct api_deploy_request request;
-    struct api_plan_job_result *plan; /* after job_set_plan(); an invalid job's has only a rejection */
-    struct str warnings;              /* of the plan, one per line; may be empty */
+    struct api_plan_job_result *plan;    /* after job_set_plan(); an invalid job's has only a rejection */
+    struct str warnings;                 /* of the plan, one per line; may be empty */
+    struct api_quota_claim *quota_taken; /* for the next plan of its role; NULL: the job does not change it */
 };
 
 struct job_set {

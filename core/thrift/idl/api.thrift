@@ -825,6 +825,15 @@ struct PlacementPlan {
   4: optional AgentClaims claims
 }
 
+/** How much more of its quota a role uses after the earlier jobs of a file. An amount may be negative. */
+struct QuotaClaim {
+  1: i64 milliCpus
+  2: i64 ramMb
+  3: i64 diskMb
+  /** Each job is deployed completely before the next begins, so that it passes on what it frees. */
+  4: bool isSequential
+}
+
 /** The quota of the role, and what the role uses of it. */
 struct QuotaPlan {
   1: ResourceAggregate quota
@@ -856,6 +865,8 @@ struct PlanJobResult {
   21: optional string extrasObstacle
   /** The update would wait for its promotion after this many instances. */
   12: optional i32 canaries
+  /** The call's quotaTaken, if it has one, with this job. */
+  22: optional QuotaClaim quotaTaken
 }
 
 struct ApplyJobResult {
@@ -1480,9 +1491,10 @@ service ReadOnlyScheduler {
   Response getJobEndpoints(1: JobKey job)
   /**
    * What applyJob would do: the diff, placement and quota. In /api/v1 the body may be the job file itself. To plan
-   * several jobs, pass in `taken` the sum of the earlier plans' claims, sorted by host.
+   * several jobs, pass in `taken` the sum of the earlier plans' claims, sorted by host, and in `quotaTaken` the
+   * quotaTaken of the role's last plan.
    */
-  Response planJob(1: DeployRequest request, 2: AgentClaims taken)
+  Response planJob(1: DeployRequest request, 2: AgentClaims taken, 3: QuotaClaim quotaTaken)
   /** The job as a job file. */
   Response exportJob(1: JobKey job)
 
