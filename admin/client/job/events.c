@@ -3,6 +3,7 @@
 #include "admin/client/lib/event_stream.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 #include "net/url.h"
 
@@ -113,14 +114,14 @@ static void on_event(struct str kind, struct str data, void *arg)
 
 struct stream {
     struct event_stream events;
-    int64_t heard_at;
+    struct wait wait;
     bool said_lost;
 };
 
 static bool on_piece(struct str piece, void *arg)
 {
     struct stream *s = arg;
-    s->heard_at = client_now_ms();
+    wait_progress(&s->wait);
     s->said_lost = false;
     event_stream_feed(&s->events, piece);
     return fflush(stdout) == 0;
@@ -155,17 +156,16 @@ static const char *path_for(const struct stream *s)
 static enum status run(void)
 {
     struct cluster *c;
-    struct stream s = { .events.on_event = on_event, .heard_at = client_now_ms() };
+    struct stream s = { .events.on_event = on_event, .wait = { .pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS } };
     enum status st = pattern_complete(&events, &o.pattern);
     if (!st) st = cluster_find(o.pattern.cluster, &c);
-    while (!st && client_now_ms() - s.heard_at < PATIENCE_MS) {
+    while (!st && wait_round(&s.wait)) {
         st = rpc_stream(c, path_for(&s), on_piece, &s);
         if (st && st != STATUS_NETWORK) break;
         if (!s.said_lost) warn("Cannot connect to the scheduler of %s. Retrying for 10 minutes.", c->name);
         s.said_lost = true;
         st = STATUS_OK;
         buf_reset(&s.events.text);
-        client_sleep_ms(AGAIN_MS);
     }
     buf_release(&s.events.text);
     return st ? st : fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);

@@ -8,6 +8,7 @@
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/rpc.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
 #include "core/thrift/job_key.h"
@@ -211,7 +212,7 @@ static bool on_piece(struct str piece, void *arg)
 static enum status watch(struct watcher *w)
 {
     w->is_watching = true;
-    while (!w->fatal) {
+    for (struct wait retry = { .pause_ms = RECONNECT_MS }; !w->fatal && wait_round(&retry);) {
         struct http_exchange x = {
             .cluster = w->cluster, .path = w->events_path, .on_piece = on_piece, .on_tick = refresh_if_due, .arg = w
         };
@@ -220,7 +221,6 @@ static enum status watch(struct watcher *w)
         http_release(&x);
         buf_reset(&w->events.text);
         try_next_scheduler(w);
-        client_sleep_ms(RECONNECT_MS);
     }
     return w->fatal;
 }

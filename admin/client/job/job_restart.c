@@ -7,6 +7,7 @@
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/uptimes.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 #include "core/store/task_status.h"
 #include "core/thrift/task_messages.h"
@@ -172,20 +173,19 @@ static void look(struct cluster *c, struct watched *w, const struct tasks *activ
 /* Waits until each instance of the batch has run for long enough, or has failed. */
 static enum status watch(struct cluster *c, struct watched *batch, uint32_t n)
 {
-    int64_t start = client_now_ms();
-    for (uint32_t done = 0; done < n;) {
+    uint32_t done = 0;
+    for (struct wait w = { .pause_ms = (int64_t)o.interval_secs * 1000 }; done < n && wait_round(&w);) {
         struct arena a = { 0 };
         struct tasks active;
         enum status st = tasks_of_job(c, &o.key, true, false, &a, &active);
         done = 0;
         for (uint32_t i = 0; i < n && !st; i++) {
-            if (batch[i].state < HEALTHY) look(c, &batch[i], &active, start, &a);
+            if (batch[i].state < HEALTHY) look(c, &batch[i], &active, w.began_ms, &a);
             done += batch[i].state >= HEALTHY;
         }
         arena_release(&a);
         if (st) return st;
         if (done < n) diagnosis_report_wait(c, &o.key, "the restarted instances to stay up");
-        if (done < n) client_sleep_ms(o.interval_secs * 1000);
     }
     for (uint32_t i = 0; i < n; i++)
         if (batch[i].state == FAILED) diagnosis_report_failure(c, &o.key);
@@ -259,7 +259,7 @@ static enum status restart_all(struct cluster *c, struct queue *q)
 {
     struct api_restart_settings settings = { 0 };
     THRIFT_SET(&settings, batch_size, o.batch_size);
-    THRIFT_SET(&settings, watch_ms, client_real_ms((int64_t)not_negative(o.watch_secs) * 1000));
+    THRIFT_SET(&settings, watch_ms, client_real_time((int64_t)not_negative(o.watch_secs) * 1000));
     THRIFT_SET(&settings, max_failures, o.max_total_failures);
     THRIFT_SET(&settings, max_retries, not_negative(o.max_per_instance_failures));
 

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/wait.h"
 #include "core/json/write.h"
 
 #include <signal.h>
@@ -133,7 +134,7 @@ static enum status follow(struct follower *f, struct arena *a, bool *ret_done)
         return STATUS_OK;
     }
     if (r->state == API_RESTART_STATE_ABORTED)
-        return fail(STATUS_REFUSED, "The restart was aborted. %s", one_line(r->cause));
+        return fail(STATUS_REFUSED, "The restart was aborted %s.", one_line(r->cause));
 
     if (r->state == API_RESTART_STATE_JOB_STOPPED) warn("The job was stopped or killed.");
     f->outcome->gave_up = r->state != API_RESTART_STATE_COMPLETED;
@@ -169,11 +170,11 @@ enum status rolling_restart_run(struct cluster *c, const struct job_key *key, st
 
     void (*on_interrupt)(int) = signal(SIGINT, on_signal), (*on_terminate)(int) = signal(SIGTERM, on_signal);
     enum status st = STATUS_OK;
-    for (bool done = false;; client_sleep_ms(poll_ms)) {
+    bool done = false;
+    for (struct wait w = { .pause_ms = poll_ms }; !st && !done && wait_round(&w);) {
         struct arena a = { 0 };
         st = poll_restart(&f, &a, &done);
         arena_release(&a);
-        if (st || done) break;
     }
     (void)signal(SIGINT, on_interrupt);
     (void)signal(SIGTERM, on_terminate);

@@ -4,6 +4,7 @@
 #include "admin/client/lib/line_diff.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/update/updates.h"
 #include "core/json/write.h"
 #include "core/launch/task_members.h"
@@ -189,7 +190,7 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, stru
 {
     struct api_job_key job = r->key->job;
     struct api_job_wait wait = { 0 };
-    THRIFT_SET(&wait, waited_ms, client_real_ms(waited_ms));
+    THRIFT_SET(&wait, waited_ms, client_real_time(waited_ms));
     if (r->deadline_ms) THRIFT_SET(&wait, deadline_ms, r->deadline_ms);
 
     struct api_response *response;
@@ -229,15 +230,17 @@ enum status rollout_follow(const struct rollout *r)
         printf("%s %s.\n", is_restart ? "Started" : actions[r->applied->action], r->key->text);
     if (detach) return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
 
-    for (int64_t start_ms = client_now_ms();; client_sleep_ms(POLL_MS)) {
+    enum status st = STATUS_OK;
+    bool is_over = false;
+    for (struct wait w = { .pause_ms = POLL_MS }; !st && !is_over && wait_round(&w);) {
         struct arena a = { 0 };
         struct outcome o = { 0 };
-        enum status st = poll_outcome(r, client_now_ms() - start_ms, &a, &o);
-        bool is_over = st || o.message;
+        st = poll_outcome(r, wait_elapsed_ms(&w), &a, &o);
+        is_over = o.message != NULL;
         if (!st && is_over) st = print_outcome(r, &o);
         arena_release(&a);
-        if (is_over) return st;
     }
+    return st;
 }
 
 /* A missing job has no response code of its own, but is the only reason to reject a request for the history. */

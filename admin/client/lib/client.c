@@ -1,7 +1,6 @@
 #include "admin/client/lib/client.h"
 
 #include "admin/client/lib/terminal.h"
-#include "admin/client/lib/timeout.h"
 #include "core/base/mask.h"
 
 #include <stdarg.h>
@@ -71,14 +70,7 @@ int64_t client_now_ms(void)
     return ((int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000) * speed() / 1000;
 }
 
-void client_sleep_ms(int64_t ms)
+int64_t client_real_time(int64_t duration)
 {
-    int64_t us = timeout_shorten_us(ms * 1000 / speed());
-    struct timespec t = { us / 1000000, us % 1000000 * 1000 };
-    nanosleep(&t, NULL);
-}
-
-int64_t client_real_ms(int64_t ms)
-{
-    return ms / speed();
+    return duration / speed();
 }

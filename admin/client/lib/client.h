@@ -64,8 +64,7 @@ void note(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* The client's clock. $AURORA_CLIENT_SPEED=100 makes it run 100 times as fast, so that tests need not wait: sleeping
  * takes a hundredth of the time, and time limits pass as quickly. */
 int64_t client_now_ms(void);
-void client_sleep_ms(int64_t ms);
-/* How long a time on that clock really takes. */
-int64_t client_real_ms(int64_t ms);
+/* How long a duration on that clock really takes, in the same unit. */
+int64_t client_real_time(int64_t duration);
 
 #endif

@@ -1,6 +1,7 @@
 #include "admin/client/lib/rpc.h"
 
 #include "admin/client/lib/http.h"
+#include "admin/client/lib/wait.h"
 #include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
 #include "core/json/tree.h"
@@ -77,11 +78,9 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
 }
 
 /* A failover takes a fraction of a second, so the first retries come soon. Each doubles the time since the start. */
-static void wait_before_retry(int64_t start_ms)
-{
-    int64_t ms = FIRST_AGAIN_MS + client_now_ms() - start_ms;
-    client_sleep_ms(ms < AGAIN_MS ? ms : AGAIN_MS);
-}
+static const struct wait retries = {
+    .pause_ms = FIRST_AGAIN_MS, .growth_percent = 100, .max_pause_ms = AGAIN_MS, .limit_ms = PATIENCE_MS
+};
 
 /* STATUS_OK: try again. */
 static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char *why, bool is_first)
@@ -140,23 +139,21 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
     buf_addf(&body, "[1,\"%s\",%d,0,", m->name, TMSG_CALL);
     if (tjson_write(&body, m->args, args) < 0) return fail(STATUS_PARAMETER, "%s: the request is too large", m->name);
     buf_addc(&body, ']');
-    int64_t start = client_now_ms();
     enum status st = STATUS_OK;
     enum outcome o = AWAY;
-    for (bool first = true; !st && o != ANSWERED && client_now_ms() - start < PATIENCE_MS; first = false) {
+    for (struct wait w = retries; !st && o != ANSWERED && wait_round(&w);) {
         struct http_exchange x = { .cluster = c,
                                    .path = "/api",
                                    .body = { buf_cstr(&body), (uint32_t)body.len },
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .has_secret = method == API_METHOD_SET_SECRET };
-        if (!first) wait_before_retry(start);
         note("%s: %s", c->name, m->name);
         o = attempt(&x, a, ret);
         if (o == NO_SUCH_METHOD && repeat == RPC_IF_KNOWN) {
             *ret = &no_such_method;
             o = ANSWERED;
         }
-        if (o != ANSWERED) st = status_of(o, repeat, buf_cstr(&x.error), first);
+        if (o != ANSWERED) st = status_of(o, repeat, buf_cstr(&x.error), w.rounds == 1);
         if (o != ANSWERED) cluster_forget_url(c);
         http_release(&x);
     }
@@ -224,15 +221,13 @@ static enum status forbidden(struct http_exchange *x)
 
 enum status rpc_get(struct cluster *c, const char *path, struct buf *out, long *ret_http)
 {
-    int64_t start = client_now_ms();
-    for (bool first = true; client_now_ms() - start < PATIENCE_MS; first = false) {
+    for (struct wait w = retries; wait_round(&w);) {
         struct http_exchange x = { .cluster = c, .path = path };
-        if (!first) wait_before_retry(start);
         http_run(&x);
         *ret_http = x.status;
         bool answered = x.is_untrusted || (x.status && x.status != 503);
         if (answered) buf_add(out, x.answer.data, x.answer.len);
-        if (!answered && first)
+        if (!answered && w.rounds == 1)
             warn("%s. Retrying for 10 minutes.", x.status ? "There is no leading scheduler" : buf_cstr(&x.error));
         if (!answered) cluster_forget_url(c);
         enum status st = is_forbidden(&x) ? forbidden(&x) : STATUS_OK;

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/wait.h"
 #include "core/base/alloc.h"
 
 #include <stdlib.h>
@@ -78,20 +79,18 @@ static bool has_reached(const struct tasks *l, bool until_ended)
 
 enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_ended, int64_t patience_ms)
 {
-    int64_t start = client_now_ms(), pause = FIRST_LOOK_MS;
-    for (;;) {
+    struct wait w = { .pause_ms = FIRST_LOOK_MS, .growth_percent = 100, .max_pause_ms = LOOK_MS };
+    for (w.limit_ms = patience_ms; wait_round(&w);) {
         struct arena a = { 0 };
         struct tasks tasks;
         enum status st = tasks_of_job(c, key, true, false, &a, &tasks);
         bool done = !st && has_reached(&tasks, until_ended);
         arena_release(&a);
         if (st || done) return st;
-        if (patience_ms && client_now_ms() - start > patience_ms) return STATUS_TIMEOUT;
-        if (pause == LOOK_MS)
+        if (wait_elapsed_ms(&w) >= LOOK_MS - FIRST_LOOK_MS)
             diagnosis_report_wait(c, key, until_ended ? "the tasks to terminate" : "the tasks to run");
-        client_sleep_ms(pause);
-        pause = pause * 2 < LOOK_MS ? pause * 2 : LOOK_MS;
     }
+    return STATUS_TIMEOUT;
 }
 
 enum status tasks_wait_until(struct cluster *c, const struct job_key *key, const char *state)

@@ -23,27 +23,45 @@ static int64_t now_us(void)
     return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
 }
 
-static void time_out(int signal)
+static _Noreturn void time_out(int signal)
 {
     (void)signal;
     (void)!write(STDERR_FILENO, message.p, message.n);
     _exit(client.is_admin ? STATUS_CRASH : STATUS_TIMEOUT);
 }
 
+bool timeout_read(const char *text, double least, double most, const char *bounds, double *ret_secs, struct buf *why)
+{
+    bool is_duration = quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, ret_secs);
+    if (is_duration && *ret_secs >= least && *ret_secs <= most) return true;
+    buf_addf(why, "'%s' is not a duration %s, such as 90s or 10m", text, bounds);
+    return false;
+}
+
+void timeout_cancel(void)
+{
+    deadline_us = 0;
+    alarm(0);
+}
+
+void timeout_start(double seconds, unsigned grace_secs, const char *consequence)
+{
+    timeout_cancel();
+    if (seconds <= 0) return;
+
+    deadline_us = now_us() + llround(seconds * 1e6);
+    message = arena_strf(&client.arena, "%sTimed out after %g s. %s\n", isatty(STDERR_FILENO) ? "\n" : "", seconds,
+                         consequence);
+    (void)signal(SIGALRM, time_out);
+    alarm((unsigned)ceil(seconds) + grace_secs);
+}
+
 static bool parse_timeout(const char *text, void *to, struct buf *why)
 {
+    (void)to;
     double seconds;
-    if (!quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds) ||
-        seconds > MAX_TIMEOUT_SECS) {
-        buf_addf(why, "'%s' is not a duration of at most a year, such as 90s or 10m", text);
-        return false;
-    }
-
-    *(int64_t *)to = seconds > 0 ? now_us() + llround(seconds * 1e6) : 0;
-    message = arena_strf(&client.arena, "%sTimed out after %g s. Operations that the scheduler has started continue.\n",
-                         isatty(STDERR_FILENO) ? "\n" : "", seconds);
-    (void)signal(SIGALRM, time_out);
-    alarm(seconds > 0 ? (unsigned)ceil(seconds) + LAST_CALL_SECS : 0);
+    if (!timeout_read(text, 0, MAX_TIMEOUT_SECS, "of at most a year", &seconds, why)) return false;
+    timeout_start(seconds, LAST_CALL_SECS, "Operations that the scheduler has started continue.");
     return true;
 }
 
@@ -52,13 +70,13 @@ const struct option timeout_options[] = {
     OPTIONS_END,
 };
 
-int64_t timeout_shorten_us(int64_t us)
+int64_t timeout_left_us(void)
 {
-    if (!deadline_us) return us;
-    int64_t left_us = deadline_us - now_us();
-    if (left_us <= 0) {
-        (void)fflush(stdout);
-        time_out(0);
-    }
-    return us < left_us ? us : left_us;
+    return deadline_us ? deadline_us - now_us() : INT64_MAX;
+}
+
+void timeout_exit(void)
+{
+    (void)fflush(stdout);
+    time_out(0);
 }

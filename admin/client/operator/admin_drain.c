@@ -3,6 +3,7 @@
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 
 #include <errno.h>
@@ -89,8 +90,8 @@ static enum status drain(struct cluster *c, struct hosts *group, struct host_sta
     enum status st = maintenance_sla_drain(c, group, o.sla, DRAIN_TIMEOUT_SECS, ret);
 
     uint32_t remaining = UINT32_MAX;
-    for (int64_t progress_ms = client_now_ms(); !st && client_now_ms() - progress_ms < PATIENCE_MS;) {
-        client_sleep_ms(LOOK_MS);
+    for (struct wait w = { .pause_ms = LOOK_MS, .limit_ms = PATIENCE_MS }; !st && wait_round(&w);) {
+        if (w.rounds == 1) continue; /* the response to the drain was the first look */
         struct host_statuses earlier = *ret;
         st = maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, group, ret);
         maintenance_say_blocked(ret, &earlier);
@@ -101,7 +102,7 @@ static enum status drain(struct cluster *c, struct hosts *group, struct host_sta
         uint32_t before = remaining;
         st = maintenance_count_tasks(c, group, &remaining);
         if (st || !remaining || remaining >= before) continue;
-        progress_ms = client_now_ms();
+        wait_progress(&w);
         say("Waiting for %s to move", plural(remaining, "task"));
     }
     return st;

@@ -2,6 +2,7 @@
  * a retry after a failover must not hit another replica that has taken the name meanwhile. */
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/operator/admin.h"
 #include "admin/client/verbs.h"
 #include "core/base/err.h"
@@ -128,14 +129,14 @@ static bool is_voter(const struct api_replica_group *g, uint32_t id)
 static enum status find_replica(const char *name, enum replica_kind kind, const struct api_replica_group **ret_group,
                                 uint32_t *ret_id)
 {
-    int64_t until_ms = client_now_ms() + (kind == REPLICA_KIND_NEWCOMER ? APPEAR_MS : 0);
-    for (;; client_sleep_ms(APPEAR_POLL_MS)) {
+    const char *reason = "";
+    for (struct wait w = { .pause_ms = APPEAR_POLL_MS, .limit_ms = APPEAR_MS }; wait_round(&w);) {
         struct buf why = { 0 };
         enum status st = fetch_group(ret_group);
         if (st) return st;
 
         int err = replica_resolve(*ret_group, str_c(name), kind, ret_id, &why);
-        const char *reason = arena_str(&client.arena, str_c(buf_cstr(&why))).p;
+        reason = arena_str(&client.arena, str_c(buf_cstr(&why))).p;
         buf_release(&why);
         if (!err) return STATUS_OK;
         if ((*ret_group)->older_members) {
@@ -143,11 +144,10 @@ static enum status find_replica(const char *name, enum replica_kind kind, const 
                 "them first.");
             return STATUS_REFUSED;
         }
-        if (err != ERR_NOT_FOUND || client_now_ms() >= until_ms) {
-            say("%s", reason);
-            return STATUS_PARAMETER;
-        }
+        if (err != ERR_NOT_FOUND || kind != REPLICA_KIND_NEWCOMER) break;
     }
+    say("%s", reason);
+    return STATUS_PARAMETER;
 }
 
 static enum status add_voter(uint32_t id, struct api_response **ret)

@@ -4,6 +4,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/verbs.h"
 #include "core/json/tree.h"
@@ -63,7 +64,8 @@ static bool is_confirmed(void)
 static enum status wait_until_drained(struct cluster *c, struct hosts *hosts)
 {
     struct host_statuses now = { 0 };
-    for (uint32_t shown = 0;; client_sleep_ms(POLL_MS)) {
+    uint32_t shown = 0;
+    for (struct wait w = { .pause_ms = POLL_MS }; wait_round(&w);) {
         struct host_statuses before = now;
         uint32_t n_drained = 0, n_tasks;
         enum status st = maintenance_change(c, API_METHOD_MAINTENANCE_STATUS, hosts, &now);
@@ -75,11 +77,12 @@ static enum status wait_until_drained(struct cluster *c, struct hosts *hosts)
                 return fail(STATUS_FAILED, "The drain of %s was cancelled.", one_line(h->host));
             n_drained += h->mode == API_MAINTENANCE_MODE_DRAINED;
         }
-        if (n_drained == now.n) return STATUS_OK;
+        if (n_drained == now.n) break;
         if (n_tasks && n_tasks != shown) say("Waiting for %s to move.", plural(n_tasks, "task"));
         shown = n_tasks;
         maintenance_say_blocked(&now, &before);
     }
+    return STATUS_OK;
 }
 
 /* An empty agent does not mean that its tasks have found another. */
@@ -192,7 +195,8 @@ static enum status activate(void)
     enum status st = find_hosts(&c, &hosts);
     if (!st) st = maintenance_change(c, API_METHOD_END_MAINTENANCE, &hosts, &statuses);
 
-    for (uint32_t shown = UINT32_MAX, absent; !st && !o.detach; client_sleep_ms(POLL_MS)) {
+    uint32_t shown = UINT32_MAX, absent;
+    for (struct wait w = { .pause_ms = POLL_MS }; !st && !o.detach && wait_round(&w);) {
         st = find_absent(c, &hosts, &absent);
         if (st || absent == hosts.n) break;
         if (absent != shown) say("Waiting for the agent on %s to connect.", one_line(hosts.v[absent]));

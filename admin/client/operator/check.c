@@ -2,8 +2,8 @@
 #include "admin/client/operator/check.h"
 
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/timeout.h"
 #include "admin/client/verbs.h"
-#include "core/base/quantity.h"
 
 #include <math.h>
 
@@ -18,11 +18,7 @@ static struct {
 static bool parse_timeout(const char *text, void *to, struct buf *why)
 {
     double seconds;
-    if (!quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds) || seconds < 1 ||
-        seconds > MAX_TIMEOUT_SECS) {
-        buf_addf(why, "'%s' is not a duration from a second to a day, such as 90s or 10m", text);
-        return false;
-    }
+    if (!timeout_read(text, 1, MAX_TIMEOUT_SECS, "from a second to a day", &seconds, why)) return false;
     *(int64_t *)to = llround(seconds * 1000);
     return true;
 }

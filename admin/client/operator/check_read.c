@@ -2,6 +2,7 @@
 #include "admin/client/operator/check.h"
 
 #include "admin/client/lib/http.h"
+#include "admin/client/lib/wait.h"
 
 enum {
     POLL_MS = 100,
@@ -58,26 +59,29 @@ static bool is_absent(struct page page)
 /* Has the leader survey the agents again. If that takes too long, it reports what it has. */
 static struct page wait_for_report(struct check *c)
 {
-    int64_t start_ms = client_now_ms(), heard_ms = start_ms;
+    struct page page = { 0 };
     double survey = 0;
-    for (;;) {
-        int64_t waited_ms = client_now_ms() - start_ms;
-        bool is_late = waited_ms >= c->timeout_ms;
-        const char *path = is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?survey=%.0f", survey).p;
-        struct page page = get_page(c->cluster, path, REQUEST_MS);
 
-        if (page.status == 202 && !is_late) {
+    /* The limit is for a failover: each response of a leader starts it again. */
+    struct wait w = { .pause_ms = POLL_MS, .growth_percent = 50, .max_pause_ms = LONGEST_POLL_MS };
+    for (w.limit_ms = FAILOVER_MS; wait_round(&w);) {
+        bool is_late = wait_elapsed_ms(&w) >= c->timeout_ms;
+        const char *path = is_late ? "/api/v1/check" : arena_strf(&client.arena, "/api/v1/check?survey=%.0f", survey).p;
+        page = get_page(c->cluster, path, REQUEST_MS);
+        if (is_late && page.status == 200)
+            check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all agents within --timeout.");
+        if (is_late) break;
+
+        if (page.status == 202) {
             survey = number_of(page.root, "survey");
-            heard_ms = client_now_ms();
-        } else if (!is_absent(page) || is_late || client_now_ms() - heard_ms >= FAILOVER_MS) {
-            if (is_late && page.status == 200)
-                check_add_finding(c, LEVEL_WARNING, NULL, "The scheduler has not asked all agents within --timeout.");
-            return page;
-        } else {
+            wait_progress(&w);
+        } else if (is_absent(page)) {
             cluster_forget_url(c->cluster);
+        } else {
+            break;
         }
-        client_sleep_ms(waited_ms < LONGEST_POLL_MS ? POLL_MS : LONGEST_POLL_MS);
     }
+    return page;
 }
 
 /* NULL after a finding. */

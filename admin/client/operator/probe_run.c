@@ -1,5 +1,7 @@
 #include "admin/client/operator/probe_run.h"
 
+#include "admin/client/lib/wait.h"
+
 #include "admin/client/task/agent_proxy.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
@@ -73,11 +75,7 @@ static enum status kill_job(struct runner *r, struct probe *p)
 }
 
 /* The pause grows with the wait, to spare a machine that is slow already. */
-static void pause_polling(int64_t start_ms)
-{
-    int64_t ms = POLL_MS + (client_now_ms() - start_ms) / 10;
-    client_sleep_ms(ms < LONGEST_POLL_MS ? ms : LONGEST_POLL_MS);
-}
+static const struct wait polling = { .pause_ms = POLL_MS, .growth_percent = 10, .max_pause_ms = LONGEST_POLL_MS };
 
 /* ---- probing ---- */
 
@@ -213,11 +211,13 @@ static bool has_hung_up(int socket)
 
 static enum status probe_all(struct runner *r, int parent)
 {
-    for (int64_t start_ms = client_now_ms();; pause_polling(start_ms)) {
+    enum status st = STATUS_OK;
+    bool is_done = false;
+    for (struct wait w = polling; !st && !is_done && wait_round(&w);) {
         struct tasks tasks;
-        bool is_done = true;
+        is_done = true;
         arena_release(&r->arena);
-        enum status st = fetch_tasks(r, &tasks);
+        st = fetch_tasks(r, &tasks);
         for (struct probe *p = r->probes; p < r->end && !st; p++) {
             if (has_hung_up(parent)) return STATUS_INTERRUPTED;
             if (p->state > PROBE_STARTED) continue;
@@ -225,8 +225,8 @@ static enum status probe_all(struct runner *r, int parent)
             report(parent, REPORT_PROGRESS);
             is_done &= p->state > PROBE_STARTED;
         }
-        if (st || is_done) return st;
     }
+    return st;
 }
 
 /* ---- removal ---- */
@@ -262,7 +262,8 @@ static enum status remove_job(struct runner *r, struct probe *p, const struct ta
 
 static bool remove_all(struct runner *r)
 {
-    for (int64_t start_ms = client_now_ms(); client_now_ms() - start_ms < REMOVAL_MS;) {
+    struct wait w = polling;
+    for (w.limit_ms = REMOVAL_MS; wait_round(&w);) {
         struct tasks tasks;
         arena_release(&r->arena);
         if (fetch_tasks(r, &tasks)) return false;
@@ -275,7 +276,6 @@ static bool remove_all(struct runner *r)
             is_done &= !p->may_exist;
         }
         if (!can_proceed) return is_done;
-        pause_polling(start_ms);
     }
     return false;
 }

@@ -1,6 +1,7 @@
 #include "admin/client/task/agent_proxy.h"
 
 #include "admin/client/lib/outputs.h"
+#include "admin/client/lib/wait.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
@@ -79,7 +80,8 @@ static bool on_piece(struct str piece, void *transfer)
 enum status proxy_download(struct download *d)
 {
     enum status st = STATUS_OK;
-    for (int failures = 0; !st; client_sleep_ms(DOWNLOAD_RETRY_MS)) {
+    int failures = 0;
+    for (struct wait w = { .pause_ms = DOWNLOAD_RETRY_MS }; wait_round(&w);) {
         struct arena a = { 0 };
         struct transfer t = { .d = d };
         const char *path = output_path("download", d->task_id, d->sidecar, "file", d->file, &a);

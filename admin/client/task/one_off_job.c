@@ -2,6 +2,8 @@
 
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/http.h"
+#include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
@@ -212,15 +214,14 @@ static enum status remove_job(struct cluster *c, const struct one_off *job)
     struct api_job_key key = job->key.job;
     struct api_response *r;
     enum status st = STATUS_OK;
-    for (bool is_first = true; !st; is_first = false) {
+    for (struct wait w = { .pause_ms = POLL_MS }; !st && wait_round(&w);) {
         struct arena a = { 0 };
         struct tasks active = { 0 };
         st = tasks_of_job(c, &job->key, true, false, &a, &active);
-        if (!st && active.n && is_first)
+        if (!st && active.n && w.rounds == 1)
             st = rpc_ask(c, API_METHOD_KILL_TASKS, &(struct api_kill_tasks_args){ .job = &key }, RPC_REPEAT, &a, &r);
         arena_release(&a);
         if (!active.n) break;
-        client_sleep_ms(POLL_MS);
     }
     if (st || job->keep) return st;
 
@@ -234,6 +235,7 @@ static _Noreturn void keep_job(struct cluster *c, const struct one_off *job, str
     static const int signals[] = { SIGINT, SIGTERM, SIGHUP, SIGPIPE };
     for (size_t i = 0; i < sizeof(signals) / sizeof(*signals); i++) (void)signal(signals[i], SIG_IGN);
     http_forget_connections();
+    timeout_cancel(); /* the removal must outlast it */
 
     struct api_response *r;
     struct api_deploy_request request = { .file = file };

@@ -3,10 +3,11 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/terminal.h"
+#include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/task/one_off_job.h"
 #include "admin/client/verbs.h"
-#include "core/base/quantity.h"
 #include "core/base/text.h"
 #include "core/thrift/task_messages.h"
 
@@ -51,11 +52,7 @@ static bool parse_assignment(const char *text, void *to, struct buf *why)
 static bool parse_timeout(const char *text, void *to, struct buf *why)
 {
     double seconds;
-    if (!quantity_duration(str_c(text), QUANTITY_SECONDS, QUANTITY_UNIT_OPTIONAL, &seconds) ||
-        seconds > MAX_TIMEOUT_SECS) {
-        buf_addf(why, "'%s' is not a duration of at most 23 days, such as 90s or 10m", text);
-        return false;
-    }
+    if (!timeout_read(text, 0, MAX_TIMEOUT_SECS, "of at most 23 days", &seconds, why)) return false;
     *(int64_t *)to = (int64_t)ceil(seconds);
     return true;
 }
@@ -206,16 +203,14 @@ static enum status poll_job(struct cluster *c, int64_t waited_ms, struct arena *
 
 static enum status wait_for_command(struct cluster *c)
 {
-    int64_t start_ms = client_now_ms();
-    for (;; client_sleep_ms(POLL_MS)) {
+    for (struct wait w = { .pause_ms = POLL_MS, .ends_at_timeout = true }; wait_round(&w);) {
         struct arena a = { 0 };
         bool done = false;
-        enum status st = poll_job(c, client_now_ms() - start_ms, &a, &done);
+        enum status st = poll_job(c, wait_elapsed_ms(&w), &a, &done);
         arena_release(&a);
         if (st || done) return st;
-        if (o.timeout_secs && client_now_ms() - start_ms >= o.timeout_secs * 1000)
-            return fail(STATUS_TIMEOUT, "Timed out after %lld s. Killing the command.", (long long)o.timeout_secs);
     }
+    return fail(STATUS_TIMEOUT, "Timed out after %lld s. Killing the command.", (long long)o.timeout_secs);
 }
 
 /* A second signal ends only the wait. */
@@ -231,22 +226,12 @@ static void on_signal(int number)
     _exit(STATUS_SIGNAL_BASE + number);
 }
 
-/* The timeout has passed during a call that does not return. The keeper removes the job on its own. */
-static void on_alarm(int number)
-{
-    static const char text[] = "Timed out. The command is killed in the background.\n";
-    (void)number;
-    (void)!write(STDERR_FILENO, text, sizeof(text) - 1);
-    _exit(STATUS_TIMEOUT);
-}
-
 static enum status run(void)
 {
     struct cluster *c;
     struct str file;
     if (!o.command.n) return usage_error(&one_off_run, "a command is required");
-    (void)signal(SIGALRM, on_alarm);
-    alarm(o.timeout_secs ? (unsigned)o.timeout_secs + LAST_CALL_SECS : 0);
+    timeout_start((double)o.timeout_secs, LAST_CALL_SECS, "The command is killed in the background.");
     enum status st = proxy_check_words(&one_off_run, &o.command);
     if (!st) st = cluster_find(o.key.cluster, &c);
     if (!st) st = rpc_wait_ready(c);
@@ -260,7 +245,7 @@ static enum status run(void)
     st = one_off_create(c, &o, file);
     if (!st && o.keep) say("Created %s.", o.key.text);
     if (!st) st = wait_for_command(c);
-    if (st != STATUS_TIMEOUT) alarm(0); /* the command's own status stands, however long the removal takes */
+    if (st != STATUS_TIMEOUT) timeout_cancel(); /* the command's own status stands, however long the removal takes */
     proxy_hint_at_shell(st, &o.command);
     one_off_remove();
     return st;

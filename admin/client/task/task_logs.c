@@ -4,6 +4,7 @@
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/terminal.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
@@ -255,8 +256,7 @@ static enum status run(void)
     files.is_following = true;
     if (!st && !files.has_any && o.follow && active)
         warn("%s has not run yet; waiting for an instance to start", o.key.text);
-    while (!st && o.follow && active) {
-        client_sleep_ms(LOOK_MS);
+    for (struct wait w = { .pause_ms = LOOK_MS }; !st && o.follow && active && wait_round(&w);) {
         if (client_now_ms() - looked_at >= TASKS_MS) {
             looked_at = client_now_ms();
             st = find_tasks(c, &active);

@@ -1,6 +1,7 @@
 /* aurora task top */
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
 #include "admin/client/verbs.h"
 #include "core/base/text.h"
@@ -220,7 +221,7 @@ static enum status run(void)
         if (!st) st = take_sample(&jobs[i], &jobs[i].before);
         any_runs |= jobs[i].before.n > 0;
     }
-    if (!st && any_runs) client_sleep_ms(SAMPLE_MS);
+    if (!st && any_runs) wait_once(SAMPLE_MS);
     for (uint32_t i = 0; i < found.n && !st; i++)
         if (jobs[i].before.n) st = take_sample(&jobs[i], &jobs[i].now);
 

@@ -5,6 +5,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
 
@@ -163,26 +164,24 @@ enum status update_wait_for(struct cluster *c, struct api_job_update_key *key, e
 {
     const char *last = NULL;
     struct job_key job = { .job = *key->job };
-    for (;; client_sleep_ms(LOOK_MS)) {
+    enum api_job_update_status s = API_JOB_UPDATE_STATUS_ROLLING_FORWARD;
+    for (struct wait w = { .pause_ms = LOOK_MS }; update_is_active(s) && wait_round(&w);) {
         struct arena a = { 0 };
         const struct api_job_update_details *d;
         enum status st = update_details(c, key, &a, &d);
         if (!st && !d) st = fail(STATUS_PARAMETER, "Job update not found.");
         if (!st) update_show_progress(&last, d);
-        enum api_job_update_status s = st ? API_JOB_UPDATE_STATUS_ERROR : d->update->summary->state->status;
+        s = st ? API_JOB_UPDATE_STATUS_ERROR : d->update->summary->state->status;
         if (!st && !update_is_active(s) && s != wanted) {
             print_reason(d);
             diagnosis_report_exit(c, diagnosis_update_failure(diagnosis_fetch(c, &job, &a), d));
         }
         arena_release(&a);
         if (st) return st;
-        if (update_is_active(s)) {
-            diagnosis_report_wait(c, &job, "the update");
-            continue;
-        }
-        if (client.json) print_end(c, key, s);
-        return status_of_end(s, wanted);
+        if (update_is_active(s)) diagnosis_report_wait(c, &job, "the update");
     }
+    if (client.json) print_end(c, key, s);
+    return status_of_end(s, wanted);
 }
 
 /* ---- the verb ---- */
