@@ -130,14 +130,17 @@ static struct config_entry *entry_new(struct config_pool *pool, struct arena are
     return e;
 }
 
+static struct config *use_config(struct config_pool *pool, const struct api_task_config *api, struct config *c)
+{
+    pool->last_api = api;
+    pool->last = c;
+    return config_ref(c);
+}
+
 struct config *config_intern(struct config_pool *pool, const struct api_task_config *api)
 {
     struct config *known = known_by_address(pool, api);
-    if (known) {
-        pool->last_api = api;
-        pool->last = known;
-        return config_ref(known);
-    }
+    if (known) return use_config(pool, api, known);
 
     struct arena arena = { 0 };
     struct buf encoded = { 0 };
@@ -156,9 +159,21 @@ struct config *config_intern(struct config_pool *pool, const struct api_task_con
     } else {
         e = entry_new(pool, arena, encoded, hash, copy);
     }
-    pool->last_api = api;
-    pool->last = &e->pub;
-    return config_ref(&e->pub);
+    return use_config(pool, api, &e->pub);
+}
+
+struct config *config_intern_stored(struct config_pool *pool, const struct api_task_config *api)
+{
+    struct config *known = known_by_address(pool, api);
+    if (known) return use_config(pool, api, known);
+
+    struct buf encoded = { 0 };
+    struct config_entry *e = NULL;
+    if (tbinary_write(&encoded, &api_task_config_desc, api) == 0)
+        e = find_equal(pool, api, &encoded, hash_key(encoded.data, encoded.len));
+    buf_release(&encoded);
+    if (e) return use_config(pool, api, &e->pub);
+    return config_intern(pool, api);
 }
 
 const struct launch_plan *config_plan(const struct config *c)

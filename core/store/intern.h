@@ -77,6 +77,8 @@ struct config_pool {
 /* The interned form of api, with one more reference; NULL if api cannot be encoded. api needs no storage form and is
  * copied if it is new. */
 struct config *config_intern(struct config_pool *pool, const struct api_task_config *api);
+/* The same, but much faster if api has its storage form and is known, and otherwise a little slower. */
+struct config *config_intern_stored(struct config_pool *pool, const struct api_task_config *api);
 static inline struct config_entry *config_entry(const struct config *c)
 {
     return (struct config_entry *)c;

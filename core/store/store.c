@@ -125,6 +125,15 @@ static void fetch_tasks(const struct store *s, const struct api_save_tasks *op, 
     intern_fetch(&s->strings, places, n_places);
 }
 
+static struct config *intern_config_of(struct store *s, const struct api_save_tasks *op, uint32_t index)
+{
+    const struct api_task_config *api = op->tasks[index].assigned_task->task;
+
+    /* A step saves its tasks one by one. Several come from the log, where each repeats its job's config. */
+    if (op->n_tasks > 1) return config_intern_stored(&s->configs, api);
+    return config_intern(&s->configs, api);
+}
+
 /* Checks all tasks before it stores the first one, so that a bad op changes nothing. */
 static int save_tasks(struct store *s, const struct api_save_tasks *op)
 {
@@ -135,7 +144,7 @@ static int save_tasks(struct store *s, const struct api_save_tasks *op)
         configs[n] = NULL;
         if (!task_api_valid(&op->tasks[n]))
             err = ERR_INVALID;
-        else if (!(configs[n] = config_intern(&s->configs, op->tasks[n].assigned_task->task)))
+        else if (!(configs[n] = intern_config_of(s, op, n)))
             err = ERR_INVALID;
     }
     for (uint32_t i = 0; i < op->n_tasks && !err; i++) {

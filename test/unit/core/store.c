@@ -145,6 +145,34 @@ static void equal_configs_are_one(void **state)
     store_free(s);
 }
 
+static void configs_of_several_tasks_are_found_in_any_form(void **state)
+{
+    (void)state;
+    struct store *s = filled();
+    const struct config *known = store_task(s, STR("a0"))->config;
+    struct arena a = { 0 };
+    struct api_task_config *stored = thrift_clone(&api_task_config_desc, known->api, &a);
+    struct api_task_config brief = { .job = stored->job, .has_is_service = true, .is_service = true }, other = *stored;
+    other.has_priority = true;
+    other.priority = 1;
+    struct api_assigned_task assigned[] = { { .task_id = STR("stored"), .task = stored },
+                                            { .task_id = STR("brief"), .task = &brief },
+                                            { .task_id = STR("other"), .task = &other } };
+    struct api_scheduled_task tasks[3];
+    for (int i = 0; i < 3; i++)
+        tasks[i] = (struct api_scheduled_task){ .assigned_task = &assigned[i],
+                                                .has_status = true,
+                                                .status = API_SCHEDULE_STATUS_PENDING };
+    struct api_save_tasks op = { .has_tasks = true, .n_tasks = 3, .tasks = tasks };
+    assert_int_equal(store_apply(s, &(struct api_op){ .save_tasks = &op }), 0);
+    arena_release(&a);
+
+    assert_ptr_equal(store_task(s, STR("stored"))->config, known);
+    assert_ptr_equal(store_task(s, STR("brief"))->config, known);
+    assert_int_equal(store_task(s, STR("other"))->config->api->priority, 1);
+    store_free(s);
+}
+
 static void equal_large_configs_are_one(void **state)
 {
     (void)state;
@@ -466,6 +494,7 @@ int main(void)
         cmocka_unit_test(queries_use_every_field),
         cmocka_unit_test(indexes_follow_changes),
         cmocka_unit_test(equal_configs_are_one),
+        cmocka_unit_test(configs_of_several_tasks_are_found_in_any_form),
         cmocka_unit_test(equal_large_configs_are_one),
         cmocka_unit_test(versions_outlive_their_place),
         cmocka_unit_test(every_op_is_kept_or_refused_whole),
