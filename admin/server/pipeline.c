@@ -20,6 +20,7 @@ struct pipeline {
     struct held *first, **last;
     size_t n_held, n_commands;
     uint64_t durable;
+    int64_t allowance; /* the weight that may still be carried out; negative if the last step exceeded it */
     bool releasing, stepping;
     struct stat *held_stat, *commands_stat;
 };
@@ -76,16 +77,17 @@ static void count(struct pipeline *p, const struct held *h, int sign)
     stat_set(p->commands_stat, (int64_t)p->n_commands);
 }
 
-/* The approximate cost of an effect. A launch builds a message for each task. */
-static uint32_t weight(const struct effect *e)
-{
-    return e->type == EFFECT_LAUNCH ? e->launch.n_tasks : 1;
-}
-
-/* Returns the cost of what was carried out. */
-static uint32_t carry_out(struct pipeline *p, struct held *h)
+/* The approximate cost of carrying out the effects. A launch builds a message for each task. */
+static uint32_t weight(const struct sched_update *u)
 {
     uint32_t work = 1;
+    for (uint32_t i = 0; i < u->n_effects; i++)
+        work += u->effects[i].type == EFFECT_LAUNCH ? u->effects[i].launch.n_tasks : 1;
+    return work;
+}
+
+static void carry_out(struct pipeline *p, struct held *h)
+{
     if (h->then) h->then(h->arg);
     for (uint32_t i = 0; i < h->update.n_effects; i++) {
         const struct effect *e = &h->update.effects[i];
@@ -93,9 +95,7 @@ static uint32_t carry_out(struct pipeline *p, struct held *h)
             p->c.reply(e->reply.cookie, e->reply.response, h, p->c.arg);
         else
             p->c.carry_out[e->type](e, p->c.arg);
-        work += weight(e);
     }
-    return work;
 }
 
 bool pipeline_releasable(const struct pipeline *p)
@@ -103,21 +103,32 @@ bool pipeline_releasable(const struct pipeline *p)
     return p->first && p->first->after <= p->durable && (!p->c.may_release || p->c.may_release(p->c.arg));
 }
 
-void pipeline_durable(struct pipeline *p, uint64_t durable)
+/* Carries out whole steps until the allowance is used up. */
+static void release(struct pipeline *p, uint64_t durable)
 {
     assert(durable >= p->durable);
     p->durable = durable;
     if (p->releasing) return; /* called by an effect: the outer call continues */
     p->releasing = true;
-    for (uint32_t work = 0; pipeline_releasable(p) && work < LIMIT_RELEASE_WORK;) {
+    while (pipeline_releasable(p) && p->allowance > 0) {
         struct held *h = p->first;
         p->first = h->next;
         if (!p->first) p->last = &p->first;
         count(p, h, -1);
-        work += carry_out(p, h);
+        p->allowance -= weight(&h->update);
+        carry_out(p, h);
         held_unpin(h);
     }
     p->releasing = false;
+
+    /* Neither an allowance nor a debt outlasts the backlog. */
+    if (!pipeline_releasable(p)) p->allowance = 0;
+}
+
+void pipeline_durable(struct pipeline *p, uint64_t durable)
+{
+    if (!p->releasing) p->allowance = LIMIT_RELEASE_WORK;
+    release(p, durable);
 }
 
 static void enqueue(struct pipeline *p, struct held *h)
@@ -159,7 +170,11 @@ uint64_t pipeline_step(struct pipeline *p, struct sched_event *ev)
             p->c.charge(h->update.effects[i].reply.cookie, sched_update_bytes(&h->update));
     enqueue(p, h);
     p->stepping = false;
-    pipeline_durable(p, p->c.durable(p->c.arg));
+
+    /* A pass of the loop has many steps. Each carries out only as much as it has added, which keeps a backlog from
+     * growing. */
+    if (!p->releasing) p->allowance += weight(&h->update);
+    release(p, p->c.durable(p->c.arg));
     p->c.stepped(p->c.arg);
     return after;
 }

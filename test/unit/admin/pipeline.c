@@ -238,6 +238,26 @@ static void test_room_for_commands(void **state)
     assert_int_equal(f->n_replies, LIMIT_PENDING_COMMANDS + LIMIT_URGENT_COMMANDS);
 }
 
+/* Otherwise each step of a pass would carry out LIMIT_RELEASE_WORK. */
+static void test_a_step_releases_as_much_as_it_adds(void **state)
+{
+    struct fixture *f = *state;
+    create(f, 0);
+    for (unsigned i = 0; i < 2 * LIMIT_RELEASE_WORK; i++) command(f, i, "getTierConfigs", "{}");
+    f->durable = f->appended;
+    pipeline_durable(f->pipeline, f->durable);
+    size_t backlog = pipeline_held(f->pipeline);
+    assert_true(backlog > LIMIT_RELEASE_WORK);
+
+    for (unsigned i = 0; i < 10; i++) command(f, i, "getTierConfigs", "{}");
+    assert_in_range(pipeline_held(f->pipeline), backlog, backlog + 1);
+
+    /* Without a backlog, the answer leaves in its own step. */
+    while (pipeline_releasable(f->pipeline)) pipeline_durable(f->pipeline, f->durable);
+    command(f, 1, "getTierConfigs", "{}");
+    assert_int_equal(pipeline_held(f->pipeline), 0);
+}
+
 /* An answer that is still being encoded outlives the pipeline's own interest in it. */
 static void test_a_pinned_answer_stays(void **state)
 {
@@ -304,6 +324,7 @@ int main(void)
         TEST(test_the_order_is_kept),
         TEST(test_nothing_leaves_after_a_failed_append),
         TEST(test_room_for_commands),
+        TEST(test_a_step_releases_as_much_as_it_adds),
         TEST(test_a_pinned_answer_stays),
         TEST(test_what_is_held_is_dropped_at_the_end),
         TEST(test_a_page_waits_for_what_it_saw),
