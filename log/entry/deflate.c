@@ -8,9 +8,10 @@
 #include <libdeflate.h>
 
 enum { ENTRY_DEFLATED = 5, HEAD_BYTES = 7 };
-enum { LEVEL = 3, RAW_WINDOW_BITS = -15, MEMORY_LEVEL = 8, PIECE_BYTES = 1 << 30 };
+/* Tasks are so alike that higher levels do not make them smaller. */
+enum { LEVEL = 1, RAW_WINDOW_BITS = -15, MEMORY_LEVEL = 8, PIECE_BYTES = 1 << 30 };
 /* The header of a zlib stream of this level. */
-static const uint8_t zlib_head[2] = { 0x78, 0x5e };
+static const uint8_t zlib_head[2] = { 0x78, 0x01 };
 
 /* ---- parts ---- */
 
