@@ -2,12 +2,16 @@
 
 #include <malloc.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 /* Buffers of log entries and answers have some hundred kilobytes. On the heap, unlike in new mappings, they find pages
  * that are already there. */
 #define MMAP_FROM_BYTES (8 << 20)
 #define KEPT_AT_END_BYTES (32 << 20)
+/* Each heap keeps that much, and malloc_trim() shortens only the first. Without a limit every thread of the pool would
+ * get its own. These suffice for the loop, the log and four busy threads. */
+#define HEAPS 6
 /* Trim again if the heap has grown by a quarter since the last time, and by at least this much. */
 #define GROWN_BYTES ((int64_t)8 << 20)
 #define TRIM_INTERVAL_MS 600000
@@ -23,6 +27,7 @@ void memory_setup(void)
 {
     (void)mallopt(M_MMAP_THRESHOLD, MMAP_FROM_BYTES);
     (void)mallopt(M_TRIM_THRESHOLD, KEPT_AT_END_BYTES);
+    if (!getenv("MALLOC_ARENA_MAX")) (void)mallopt(M_ARENA_MAX, HEAPS);
 }
 
 bool memory_read(struct memory *ret)
