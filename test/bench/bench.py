@@ -9,6 +9,7 @@ import time
 import traceback
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
+import baseline  # noqa: E402
 import failover_faults  # noqa: E402
 import group_aurora  # noqa: E402
 import group_core  # noqa: E402
@@ -20,6 +21,7 @@ import group_job  # noqa: E402
 import group_limits  # noqa: E402
 import group_log  # noqa: E402
 import group_placement  # noqa: E402
+import group_release  # noqa: E402
 import group_resize  # noqa: E402
 import group_sizes  # noqa: E402
 import group_start  # noqa: E402
@@ -30,10 +32,11 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "failover": group_failover.run, "aurora": group_aurora.run, "placement": group_placement.run,
           "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run,
           "spread": group_placement.run_spread, "launch": group_placement.run_launch, "submit": group_submit.run,
-          "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run,
+          "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
+WITH_BASELINE = {"spread", "launch", "start", "release"}
 GROUP_S = 720 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
 
 
@@ -67,6 +70,8 @@ def main():
     for n in names:
         if n not in GROUPS | PARTS:
             ap.error(f"no group {n}")
+    if WITH_BASELINE.intersection(names) and baseline.name():
+        baseline.build()  # outside the time limit of a group
     signal.signal(signal.SIGALRM, on_alarm)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     failed = [n for n in names if not run_group(n, os.path.abspath(a.build), a.rounds)]

@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import baseline
 from cluster import Cluster, Process, free_port, wait_until
 from dns_client import ask_quickly, dig
 from table import median, percentile, row
@@ -14,6 +15,7 @@ from table import median, percentile, row
 JOBS, INSTANCES, AGENTS = 100, 3, 50
 LARGE_INSTANCES = 4000
 SECONDS = 2
+PREFIXES = {"A": "", "SRV": "_http._tcp."}
 
 
 def deploy(c, name, instances):
@@ -21,6 +23,21 @@ def deploy(c, name, instances):
            "ram": "1 MB", "disk": "1 MB"}
     status, _, body = c.scheduler.request("POST", "/api/v1/applyJob", json.dumps(job))
     assert status == 200, body
+
+
+def dns_cluster(build, side, port):
+    return baseline.cluster(build, side, agents=AGENTS, simulate=True, flags=[f"-dns_port={port}"],
+                            master_flags=["--agent-hostname=10.0.0.%d"])
+
+
+def deploy_jobs(c):
+    for i in range(JOBS):
+        deploy(c, f"job{i}", INSTANCES)
+    c.wait_statuses(["RUNNING"] * JOBS * INSTANCES)
+
+
+def names_of(kind):
+    return [f"{PREFIXES[kind]}job{i}.prod.www.aurora" for i in range(JOBS)]
 
 
 def start_dnsmasq(c, port):
@@ -64,8 +81,8 @@ def health_latencies_ms(c):
 
 
 def compare_throughput(c, ours, theirs, rounds):
-    for kind, prefix in (("A", ""), ("SRV", "_http._tcp.")):
-        names = [f"{prefix}job{i}.prod.www.aurora" for i in range(JOBS)]
+    for kind in PREFIXES:
+        names = names_of(kind)
         replies = [dig(port, names[0], kind) for port in (ours, theirs)]
         assert sorted(replies[0].answer + replies[0].additional) == sorted(replies[1].answer + replies[1].additional)
         queries = f"{c.dir}/{kind}.queries"
@@ -114,11 +131,8 @@ def measure_group(build, rounds):
 
 def run(build, rounds):
     ours, theirs = free_port(), free_port()
-    with Cluster(build=build, agents=AGENTS, simulate=True, flags=[f"-dns_port={ours}"],
-                 master_flags=["--agent-hostname=10.0.0.%d"]) as c:
-        for i in range(JOBS):
-            deploy(c, f"job{i}", INSTANCES)
-        c.wait_statuses(["RUNNING"] * JOBS * INSTANCES)
+    with dns_cluster(build, build, ours) as c:
+        deploy_jobs(c)
         dnsmasq = start_dnsmasq(c, theirs)
         try:
             dnsmasq.wait_ready(lambda: ask_quickly(theirs, "job0.prod.www.aurora")[1])

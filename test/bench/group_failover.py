@@ -10,7 +10,8 @@ import subprocess
 import tempfile
 import time
 
-from cluster import Cluster, wait_until
+import baseline
+from cluster import wait_until
 from etcd import Etcd
 from failover_faults import fault_rows, lagging_rows
 from first_write import ETCD_PUT, SET_QUOTA, first_write
@@ -32,13 +33,14 @@ DEADLINE_S = 120
 # ---------------- ours ----------------
 
 class Ours:
-    def __init__(self, build, tasks):
+    def __init__(self, build, tasks, side):
         self.tasks = tasks
-        self.c = Cluster(build=build, agents=tasks // TASKS_PER_AGENT, simulate=True, schedulers=3, session_ms=SESSION_MS,
-                         agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
-                         flags=[f"-max_tasks_per_job={TASKS_PER_JOB}"])
+        self.c = baseline.cluster(build, side, agents=tasks // TASKS_PER_AGENT, simulate=True, schedulers=3,
+                                  session_ms=SESSION_MS, agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
+                                  flags=[f"-max_tasks_per_job={TASKS_PER_JOB}"])
 
     def fill(self):
+        """Returns how long it took."""
         began = time.monotonic()
         for i in range(self.tasks // TASKS_PER_JOB):
             answer = self.c.rpc("createJob", description=job(f"fill-{i}", TASKS_PER_JOB))
@@ -46,7 +48,7 @@ class Ours:
                 raise RuntimeError(f"createJob: {answer}")
         wait_until(lambda: self.c.scheduler.var("task_store_RUNNING") >= self.tasks, 300, pause=0.2, what="all are running")
         self.wait_calm()
-        row(f"createJob of {self.tasks} tasks with 3 members, until all RUNNING", f"{time.monotonic() - began:.1f} s")
+        return time.monotonic() - began
 
     def wait_calm(self):
         """The leader has nothing left to write, and all standbys have applied it."""
@@ -159,6 +161,10 @@ def kill_etcd(etcd):
 
 # ---------------- the whole ----------------
 
+def fill_row(ours):
+    row(f"createJob of {ours.tasks} tasks with 3 members, until all RUNNING", f"{ours.fill():.1f} s")
+
+
 def kill_rows(ours, etcd, kills, goal):
     took, rejoin, etcd_took = [], [], []
     for _ in range(kills):
@@ -191,16 +197,16 @@ def run(build, rounds):
     lagging_rows(build, min(rounds, LAGGING_ROUNDS))
     with tempfile.TemporaryDirectory(dir=build) as d, contextlib.closing(Etcd(os.path.join(d, "etcd"), 3)) as etcd:
         etcd.start()
-        ours = Ours(build, TASKS)
+        ours = Ours(build, TASKS, build)
         with ours.c:
-            ours.fill()
+            fill_row(ours)
             kill_rows(ours, etcd, rounds, "300 ms, ratio 0.33")
             killed_replay_row(ours, "that log as it was written")
             snapshot_rows(ours)
             killed_replay_row(ours, "the same log after a snapshot")
             hand_over_row(ours, rounds)
 
-        ours = Ours(build, MANY_TASKS)
+        ours = Ours(build, MANY_TASKS, build)
         with ours.c:
-            ours.fill()
+            fill_row(ours)
             kill_rows(ours, etcd, MANY_TASKS_KILLS, "1000 ms")

@@ -1,57 +1,102 @@
-"""A cold start just after a large launch, and what the snapshots that keep it short cost the launch.
+"""A start after kill -9 at the worst moment of the launch of a million tasks, against a start from a snapshot.
 
-$START_TASKS sets the number of tasks. Each figure is from one run, since a run with a million tasks is long.
+What a start must replay grows until a snapshot is complete. The worst moment is therefore the end of the launch, or one
+at which a snapshot is being written. The log is copied at each of those, and a scheduler is started on every copy.
 """
 import os
+import shutil
+import signal
 import time
+from typing import NamedTuple
 
+import baseline
 from cluster import Cluster, wait_until
-from group_job import job
-from table import row
+from group_placement import MILLION, add_racks, create_jobs, racked_cluster
 
-TASKS = int(os.environ.get("START_TASKS", "1000000"))
-JOBS = 1000
-AGENTS = max(TASKS // 200, 1)
-
-
-def cluster(build, *flags):
-    return Cluster(build=build, agents=AGENTS, simulate=True, flags=[f"-max_tasks_per_job={TASKS}", *flags],
-                   master_flags=["--agent-hostname=h%d"],
-                   agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]")
+POLL_S = 0.01
+RECORD_BYTES = 512 << 10  # the default of -dlog_max_entry_size
+COPY_TIMEOUT = "-native_log_write_timeout=1mins"  # the scheduler stands still while its log is copied
 
 
-def launch(c):
-    """Seconds until all tasks are RUNNING and that is durable."""
-    wait_until(lambda: c.scheduler.var("outstanding_offers") >= AGENTS, 60)
-    began = time.perf_counter()
-    for i in range(JOBS):
-        assert c.rpc("createJob", description=job(f"job{i}", TASKS // JOBS))["responseCode"] == "OK"
-    wait_until(lambda: c.scheduler.var("task_store_RUNNING") == TASKS // JOBS * JOBS, 600, pause=0.2)
-    assert c.rpc("getQuota", ownerRole="nobody")["responseCode"] == "OK"  # waits for the writes before it
-    return time.perf_counter() - began
+class Starts(NamedTuple):
+    worst_s: float
+    from_snapshot_s: float
 
 
-def cold_start(c):
-    """Kills the scheduler. Seconds from the start of a new process until it has registered with Mesos."""
-    c.scheduler.kill9()
+class Moments:
+    """Copies the log once during each snapshot."""
+
+    def __init__(self, c: Cluster) -> None:
+        self.c = c
+        self.copies: dict[int, str] = {}  # by the number of snapshots before
+        self.last = c.scheduler.vars()
+
+    def poll(self) -> bool:
+        """Whether the launch is over and durable."""
+        now = self.c.scheduler.vars()
+        last, self.last = self.last, now
+
+        # Only a snapshot is an entry of several records here.
+        grown = now["scheduler_log_bytes_written"] - last["scheduler_log_bytes_written"]
+        is_same_entry = now["scheduler_log_entries_written"] == last["scheduler_log_entries_written"]
+        if is_same_entry and grown > RECORD_BYTES and now["scheduler_log_snapshots"] not in self.copies:
+            self.copy(now["scheduler_log_snapshots"])
+        return bool(now["task_store_RUNNING"] == MILLION.jobs * MILLION.tasks and now["pipeline_held_steps"] == 0)
+
+    def copy(self, number: int) -> None:
+        """What kill -9 would leave now."""
+        self.copies[number] = f"{self.c.dir}/log-at-{number}"
+        os.kill(self.c.scheduler.pid, signal.SIGSTOP)
+        os.waitid(os.P_PID, self.c.scheduler.pid, os.WSTOPPED)
+        shutil.copytree(f"{self.c.dir}/log", self.copies[number])
+        os.kill(self.c.scheduler.pid, signal.SIGCONT)
+
+
+def timed_start(c: Cluster) -> float:
+    """Seconds from the start of a process until it has registered with Mesos. It is then killed."""
+    os.sync()
     began = time.perf_counter()
     c.scheduler.start()
     seconds = time.perf_counter() - began
-    assert c.scheduler.var("task_store_RUNNING") == TASKS // JOBS * JOBS
+    c.scheduler.kill9()
     return seconds
 
 
-def run(build, _rounds):
-    with cluster(build, "-dlog_snapshot_min_size=1000GB") as c:
-        plain = launch(c)
-        assert c.scheduler.var("scheduler_log_snapshots") == 0, "the volume is too small for a log without snapshots"
-    with cluster(build) as c:
-        launched = launch(c)
-        snapshots = c.scheduler.var("scheduler_log_snapshots")
-        after_launch = cold_start(c)
+def measure(build: str, side: str) -> Starts:
+    with racked_cluster(build, side, flags=[COPY_TIMEOUT]) as c:
+        add_racks(c, MILLION)
+        moments = Moments(c)
+        with create_jobs(c, MILLION):
+            wait_until(moments.poll, 300, pause=POLL_S, what="all tasks run")
+        c.scheduler.kill9()
+        c.scheduler.argv.remove(COPY_TIMEOUT)
+
+        # A snapshot that passes between two polls is small, and so is the log before it.
+        snapshots = moments.last["scheduler_log_snapshots"]
+        assert not snapshots or snapshots - 1 in moments.copies, "the last snapshot has passed unnoticed"
+        at_end = timed_start(c)
+
+        c.scheduler.start()
+        assert c.scheduler.var("task_store_RUNNING") == MILLION.jobs * MILLION.tasks
         assert c.rpc("snapshot")["responseCode"] == "OK"
-        from_snapshot = cold_start(c)
-    row(f"cold start just after launching {TASKS:,} tasks", f"{after_launch:.2f} s",
-        f"from a snapshot: {from_snapshot:.2f} s", f"{after_launch / from_snapshot:.2f}", "<= 3")
-    row(f"that launch, with {snapshots} snapshots", f"{launched:.2f} s", f"without snapshots: {plain:.2f} s",
-        f"{launched / plain:.2f}", "<= 1.15")
+        c.scheduler.kill9()
+        from_snapshot = sorted(timed_start(c) for _ in range(3))[1]
+
+        in_snapshots = []
+        for copy in moments.copies.values():
+            shutil.rmtree(f"{c.dir}/log")
+            os.rename(copy, f"{c.dir}/log")
+            in_snapshots.append(timed_start(c))
+    listed = ", ".join(f"{seconds:.1f} s" for seconds in in_snapshots)
+    print(f"  {side}: killed during {len(in_snapshots)} of {snapshots} snapshots: {listed}; "
+          f"at the end: {at_end:.1f} s", flush=True)
+    return Starts(max([at_end, *in_snapshots]), from_snapshot)
+
+
+def run(build: str, _rounds: int) -> None:
+    results = baseline.in_turns(baseline.sides(build), 1, lambda side: measure(build, side))
+    baseline.compare(f"start after kill -9 at the worst moment of launching {MILLION.jobs * MILLION.tasks:,} tasks",
+                     results, lambda r: r.worst_s, "{:.1f} s")
+    baseline.compare("start from a snapshot of them", results, lambda r: r.from_snapshot_s, "{:.1f} s")
+    baseline.compare("the former over the latter", results, lambda r: r.worst_s / r.from_snapshot_s, "{:.2f}",
+                     "ours at most 2")
