@@ -38,7 +38,7 @@ struct outcome {
 
 /* An update has rolled forward, but it may have tolerated failures. That is a success only while they stay within the
  * tolerance, and some instance serves. */
-static void judge_updated_job(const struct api_job_update_details *d, struct outcome *o)
+static void judge_updated_job(const struct api_job_update_details *d, struct arena *a, struct outcome *o)
 {
     const struct api_job_status_result *s = o->status;
     int32_t steady = s->available < s->active - s->failing ? s->available : s->active - s->failing;
@@ -50,6 +50,12 @@ static void judge_updated_job(const struct api_job_update_details *d, struct out
     o->message = s->summary.p;
     o->failed = !is_tolerable;
     if (o->failed && s->failing) o->exit = s->last_failure;
+
+    /* An instance that keeps crashing may happen to run now. The summary would count it, and contradict the failure. */
+    if (o->failed && steady < s->available)
+        o->message = arena_strf(a, "%d of %s available without a recent crash. %.*s", steady,
+                                plural((uint32_t)s->active, "instance"), STR_ARG(s->reason))
+                         .p;
 }
 
 static enum status judge_update(const struct rollout *r, struct arena *a, struct outcome *o)
@@ -73,7 +79,7 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     if (update_is_active(state) || str_eq(o->status->update_id, r->applied->update->id)) return STATUS_OK;
 
     if (state == API_JOB_UPDATE_STATUS_ROLLED_FORWARD) {
-        judge_updated_job(d, o);
+        judge_updated_job(d, a, o);
         return STATUS_OK;
     }
     o->failed = true;
