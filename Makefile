@@ -25,17 +25,19 @@ CFLAGS ?= -O2 -g
 override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
 
 # Line tables are enough for the reports of sanitizers, and compile faster than all debug information.
+# If a run of tsan or fuzz is shorter than its build, SANITIZED_OPT=-O0 halves the time.
+SANITIZED_OPT ?= -O1
 ifeq ($(MODE),asan)
 override CFLAGS += -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -DSANITIZED=1
 override LDFLAGS += -fsanitize=address,undefined
 endif
 ifeq ($(MODE),tsan)
-override CFLAGS += -O1 -g1 -fsanitize=thread -DSANITIZED=1
+override CFLAGS += $(SANITIZED_OPT) -g1 -fsanitize=thread -DSANITIZED=1
 override LDFLAGS += -fsanitize=thread
 endif
 ifeq ($(MODE),fuzz)
 CC := clang
-override CFLAGS += -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
+override CFLAGS += $(SANITIZED_OPT) -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -DSANITIZED=1
 override LDFLAGS += -fsanitize=address,undefined
 endif
 
