@@ -14,8 +14,8 @@ const struct agent_feature agent_features[N_FEATURES] = {
                         .settings = NEED_MESOS_CONTAINERIZER | NEED_CONTROLLERS },
     [FEATURE_FILES] = { "files", "\"files\"", .settings = NEED_SCHEDULER_ADDRESS,
                         .docker_settings = NEED_SCHEDULER_ADDRESS },
-    [FEATURE_SECRETS] = { "secrets", "\"secrets\"", MESOS_VERSION(1, 3) /* 7009 */ },
-    [FEATURE_HEALTH] = { "health", "\"health\"", MESOS_VERSION(1, 1) /* HTTP, 2533; TCP, 3567 */ },
+    [FEATURE_SECRETS] = { "secrets", "\"secrets\"", .version = MESOS_VERSION(1, 3) /* 7009 */ },
+    [FEATURE_HEALTH] = { "health", "\"health\"", .version = MESOS_VERSION(1, 1) /* HTTP, 2533; TCP, 3567 */ },
     [FEATURE_SIDECARS] = { "sidecars", "a task group", MESOS_VERSION(1, 10), /* share_cgroups, 10045 */
                            .settings = NEED_EXECUTOR_LOGINS },
     [FEATURE_GROUP_CHECKS] = { "group_checks", "a command check in a task group", MESOS_VERSION(1, 3), /* 6280 */
@@ -50,7 +50,7 @@ const struct agent_feature agent_features[N_FEATURES] = {
     [FEATURE_RECOVERY] = { "recovery", "keeping a task's result while its agent restarts",
                            .settings = NEED_HTTP_EXECUTOR, .local_limit = "tasks end with mesos-local" },
     [FEATURE_APPC] = { "appc", "an Appc image", .settings = MOUNTS | NEED_APPC_PROVIDER },
-    [FEATURE_PARTITION] = { "partition", "\"partition\"", MESOS_VERSION(1, 1) /* 5344 */ },
+    [FEATURE_PARTITION] = { "partition", "\"partition\"", .version = MESOS_VERSION(1, 1) /* 5344 */ },
 };
 
 /* ---------------- what a job uses ---------------- */
