@@ -233,11 +233,11 @@ check: ## run only the unit tests, under sanitizers (quick)
 	@$(PYTHON) test/run.py --build build/asan --only unit
 asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 	+@$(SUBMAKE) MODE=asan unit
-test: deps-test ## run the unit tests and most end-to-end tests; ends with "N passed, M failed, K skipped"
+test: deps-test ## run the unit tests and the quick end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
 .PHONY: test-all
-test-all: deps-test ## also under sanitizers, with long fault runs and earlier releases; needs the git history
+test-all: deps-test ## run all tests, also under sanitizers; needs the git history
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)

@@ -10,7 +10,7 @@ unittest modules test/e2e/test_*.py, which find the build in $BUILD. Unit tests 
 on the first one; those of SANITIZED_E2E run on the others, too.
 
 The tier "quick" has the first build only, a few seeds of each simulation, and the end-to-end tests that are not marked
-@extended (test/lib/tiers.py). The tier "extended" has everything else.
+@extended (test/lib/tiers.py) or listed in EXTENDED_E2E. The tier "extended" has everything else.
 
 Programs run side by side, the longest and the unit tests first. Results are printed in a fixed order, so that two runs can be compared.
 """
@@ -45,8 +45,22 @@ SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_dns", "test_faul
 # These count work (test/lib/work.h), which only the build with AddressSanitizer does.
 COUNTING_E2E = {"test_costs", "test_metric_pages"}
 
+# End-to-end modules that the quick tier leaves out completely.
+EXTENDED_E2E = {"test_" + name for name in (
+    # Most pages in a browser.
+    "ui", "ui_commands", "ui_daily", "ui_failover",
+    # Container engines, and each kind of launch.
+    "check_probes", "compose", "containers", "launch_commands", "launch_table", "local_containers", "names", "stock_images",
+    "task_containers", "trial_containers", "volume_containers",
+    # Faults of replicas, disks and ZooKeeper.
+    "admission", "disks", "dns_failover", "failover", "faults", "membership", "model", "quorum", "rejected_start", "replica_faults",
+    "replicas", "scrub", "successor", "zookeeper", "zookeeper_addresses",
+    # Installing, upgrading, and the operator's manual.
+    "docs", "mesos_settings", "nginx", "package", "releases", "supervisors", "tls_rollout",
+    # Long scenarios of jobs.
+    "client_aurora", "surge", "volume_updates")}
 # These start first, so that the run does not end with one of them alone.
-LONGEST = {"test_ui", "test_launch_commands", "test_releases"}
+LONGEST = {"test_costs", "test_faults", "test_launch_commands", "test_releases", "test_ui"}
 
 Job = collections.namedtuple("Job", "name command env count")
 Result = collections.namedtuple("Result", "name passed failed skipped seconds output")
@@ -134,6 +148,9 @@ def report(r):
 
 def tests_of_tier(path, tier):
     """The arguments that select a tier's tests of an end-to-end module, or None if it has none."""
+    if os.path.basename(path)[:-3] in EXTENDED_E2E:
+        return None if tier == "quick" else []
+
     with open(path, encoding="utf-8") as f:
         module = ast.parse(f.read())
 

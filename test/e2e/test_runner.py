@@ -72,14 +72,18 @@ class RunnerTest(unittest.TestCase):
                   "class A(unittest.TestCase):\n def test_a(self): pass\n @extended\n def test_a_long(self): pass\n"
                   "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\nunittest.main()\n")
         with tempfile.TemporaryDirectory() as d, contextlib.chdir(d):
-            for path, text in [("e2e/test_a.py", module), ("sim/a.c", ""), ("unit/core/store.c", "")]:
-                os.makedirs(os.path.dirname(f"test/{path}"))
+            for path, text in [("e2e/test_a.py", module), ("e2e/test_admission.py", module), ("sim/a.c", ""), ("unit/core/store.c", "")]:
+                os.makedirs(os.path.dirname(f"test/{path}"), exist_ok=True)
                 with open(f"test/{path}", "w", encoding="utf-8") as f:
                     f.write(text)
             quick, rest, whole = map(contents, ("quick", "extended", "all"))
         self.assertEqual(sorted(quick + rest), sorted(whole))
         self.assertEqual([test for name, test in quick if name.startswith("test_a")], ["test_a"])
-        self.assertEqual(len(whole), 3 + 2 + 200)
+        self.assertEqual(len(whole), 2 * 3 + 2 + 200)
+
+    def test_the_listed_modules_exist(self):
+        listed = runner.EXTENDED_E2E | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
+        self.assertEqual([name for name in listed if not os.path.exists(f"{os.path.dirname(PATH)}/e2e/{name}.py")], [])
 
     def test_the_last_line_sums_up_the_runs_of_a_tally(self):
         with tempfile.TemporaryDirectory() as d:
