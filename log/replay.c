@@ -17,22 +17,8 @@ struct record {
 /* An operation or a snapshot to be applied. */
 struct item {
     uint64_t position;
-    const struct api_op *op; /* in the part's arena; NULL for a snapshot */
+    const struct api_op *op; /* in the batch's arena; NULL for a snapshot */
     struct store *state;     /* the state of a snapshot; else NULL */
-};
-
-/* Items that are decoded together. */
-struct part {
-    struct item *items;
-    uint32_t n, cap;
-    uint32_t next; /* to be applied */
-    struct arena arena;
-};
-
-enum ahead {
-    AHEAD_NONE,    /* the batch has no further part */
-    AHEAD_IN_POOL, /* it is being decoded, and the loop may touch only `current` and `apply_err` */
-    AHEAD_READY,
 };
 
 struct batch {
@@ -49,10 +35,10 @@ struct batch {
     bool decoding;              /* in the middle of an entry */
     struct entry_decoder decoder;
 
-    /* The loop applies one part while the pool decodes the next. */
-    struct part current, ahead;
-    enum ahead ahead_state;
-    int apply_err; /* of the operation at the replay's position */
+    /* The part that has been decoded and is being applied. */
+    struct item *items;
+    uint32_t n_items, cap_items;
+    struct arena arena;
 
     uint32_t n_entries; /* so far */
     int err;
@@ -62,8 +48,9 @@ struct batch {
 struct replay {
     struct replay_config c;
     struct batch *gathered, *running; /* NULL: none */
-    bool closing;
-    uint64_t position; /* of the item that was applied last */
+    bool applying, closing;
+    uint32_t item;     /* the next one to apply */
+    uint64_t position; /* of the last one */
     struct entry_reader reader;
     struct log_tail tail;
     uint64_t bad_frames, deflated; /* already added to the stats */
@@ -83,26 +70,24 @@ static struct batch *batch_new(struct replay *r)
     return b;
 }
 
-/* Frees its items, applied or not. */
-static void part_clear(struct part *p)
+/* Frees the decoded part, applied or not. */
+static void drop_part(struct batch *b)
 {
-    for (uint32_t i = 0; i < p->n; i++) store_free(p->items[i].state);
-    p->n = p->next = 0;
-    arena_release(&p->arena);
+    for (uint32_t i = 0; i < b->n_items; i++) store_free(b->items[i].state);
+    b->n_items = 0;
+    arena_release(&b->arena);
 }
 
 static void batch_free(struct batch *b)
 {
     if (!b) return;
-    part_clear(&b->current);
-    part_clear(&b->ahead);
+    drop_part(b);
     if (b->decoding) entry_decoder_release(&b->decoder);
     entry_reader_release(&b->reader);
     buf_release(&b->bytes);
     buf_release(&b->why);
     free(b->records);
-    free(b->current.items);
-    free(b->ahead.items);
+    free(b->items);
     free(b);
 }
 
@@ -130,9 +115,8 @@ bool replay_busy(const struct replay *r)
 
 static void add_item(struct batch *b, const struct api_op *op, struct store *state)
 {
-    struct part *p = &b->ahead;
-    ARRAY_GROW(p->items, p->n + 1, p->cap);
-    p->items[p->n++] = (struct item){ b->records[b->at - 1].position, op, state };
+    ARRAY_GROW(b->items, b->n_items + 1, b->cap_items);
+    b->items[b->n_items++] = (struct item){ b->records[b->at - 1].position, op, state };
 }
 
 static int begin_entry(struct batch *b, struct str entry)
@@ -176,7 +160,7 @@ static int decode_more(struct batch *b)
 {
     const struct api_op *op = NULL;
     int err = 0;
-    if (b->decoder.kind == ENTRY_TRANSACTION) err = entry_decoder_op(&b->decoder, &b->ahead.arena, &op, &b->why);
+    if (b->decoder.kind == ENTRY_TRANSACTION) err = entry_decoder_op(&b->decoder, &b->arena, &op, &b->why);
     if (b->decoder.kind == ENTRY_SNAPSHOT) err = build_state(b);
     if (err) return err;
     if (op)
@@ -195,9 +179,8 @@ static bool decoded_all(const struct batch *b)
 static void decode_part(uv_work_t *w)
 {
     struct batch *b = w->data;
-    part_clear(&b->ahead);
-    while (!decoded_all(b) && b->ahead.arena.used < REPLAY_PART_BYTES)
-        b->err = b->decoding ? decode_more(b) : next_record(b);
+    drop_part(b);
+    while (!decoded_all(b) && b->arena.used < REPLAY_PART_BYTES) b->err = b->decoding ? decode_more(b) : next_record(b);
     if (b->err) buf_addf(&b->why, ", at position %llu", (unsigned long long)b->records[b->at - 1].position);
 }
 
@@ -242,7 +225,6 @@ static void count_frames(struct replay *r)
 }
 
 static void decode(struct batch *b);
-static void on_slice(uv_idle_t *h);
 
 static void finish(struct replay *r, int err)
 {
@@ -266,52 +248,26 @@ static int apply_item(struct replay *r, struct item *i)
         dispose(r, r->c.on_snapshot(state, r->c.arg));
         return 0;
     }
-    return r->c.on_op(i->op, r->c.arg);
-}
-
-static bool has_items_to_apply(const struct batch *b)
-{
-    return !b->apply_err && b->current.next < b->current.n;
-}
-
-/* Takes the decoded part, and has the pool decode the one after it. */
-static void take_part(struct batch *b)
-{
-    assert(b->ahead_state == AHEAD_READY);
-    struct part applied = b->current;
-    b->current = b->ahead;
-    b->ahead = applied;
-    b->ahead_state = AHEAD_NONE;
-    if (!decoded_all(b)) decode(b);
+    int err = r->c.on_op(i->op, r->c.arg);
+    if (err)
+        buf_addf(&r->running->why, "an operation cannot be applied: %s, at position %llu", err_str(err),
+                 (unsigned long long)i->position);
+    return err;
 }
 
 static void apply_slice(struct replay *r)
 {
     struct batch *b = r->running;
-    if (!b->apply_err && !has_items_to_apply(b) && b->ahead_state == AHEAD_READY) take_part(b);
-
     uint64_t until = uv_hrtime() + REPLAY_SLICE_NS;
-    while (has_items_to_apply(b) && uv_hrtime() < until)
-        b->apply_err = apply_item(r, &b->current.items[b->current.next++]);
-
-    if (has_items_to_apply(b) || (!b->apply_err && b->ahead_state == AHEAD_READY)) {
-        uv_idle_start(&r->slice, on_slice);
-        return;
-    }
+    int err = 0;
+    while (!err && r->item < b->n_items && uv_hrtime() < until) err = apply_item(r, &b->items[r->item++]);
+    if (!err && r->item < b->n_items) return;
+    r->applying = false;
     uv_idle_stop(&r->slice);
-
-    /* Even after an error, the batch can end only when the pool has returned it. */
-    if (b->ahead_state == AHEAD_IN_POOL) return;
-
-    /* That error came first: the decoder was ahead. */
-    if (b->apply_err) {
-        buf_reset(&b->why);
-        buf_addf(&b->why, "an operation cannot be applied: %s, at position %llu", err_str(b->apply_err),
-                 (unsigned long long)r->position);
-        finish(r, b->apply_err);
-        return;
-    }
-    finish(r, b->err);
+    if (err || decoded_all(b))
+        finish(r, err ? err : b->err);
+    else
+        decode(b);
 }
 
 static void on_slice(uv_idle_t *h)
@@ -328,13 +284,14 @@ static void after_decode(uv_work_t *w, int status)
         batch_free(b);
         return;
     }
-    b->ahead_state = AHEAD_READY;
+    r->applying = true;
+    r->item = 0;
+    uv_idle_start(&r->slice, on_slice);
     apply_slice(r);
 }
 
 static void decode(struct batch *b)
 {
-    b->ahead_state = AHEAD_IN_POOL;
     int rc = uv_queue_work(b->replay->c.loop, &b->work, decode_part, after_decode);
     assert(rc == 0);
 }
@@ -402,7 +359,7 @@ void replay_close(struct replay *r, void (*cb)(void *arg), void *arg)
     r->close_arg = arg;
     batch_free(r->gathered);
     entry_reader_release(&r->reader);
-    if (r->running && r->running->ahead_state == AHEAD_IN_POOL)
+    if (r->running && !r->applying)
         r->running->replay = NULL; /* a pool thread uses it; after_decode() frees it */
     else
         batch_free(r->running);

@@ -14,8 +14,8 @@
 
 /* A batch is full when its records exceed this size. */
 #define REPLAY_BATCH_BYTES ((size_t)1 << 20)
-/* A batch is decoded in parts of about this size in memory. One is applied while the next one is decoded. */
-#define REPLAY_PART_BYTES ((size_t)256 << 10)
+/* A batch is decoded in parts of about this size in memory. Each part is applied before the next one is decoded. */
+#define REPLAY_PART_BYTES ((size_t)32 << 20)
 /* The duration of a slice. */
 #define REPLAY_SLICE_NS 2000000
 

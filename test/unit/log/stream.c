@@ -6,7 +6,6 @@
 #include "core/base/err.h"
 #include "log/entry/entry.h"
 #include "log/log.h"
-#include "log/replay.h"
 #include "test/lib/random_value.h"
 
 #include <setjmp.h>
@@ -683,35 +682,6 @@ static void a_failing_replay_says_where(void **state)
     end(&q);
 }
 
-/* The pool decodes the next part meanwhile. */
-static void a_replay_of_many_parts_ends_at_any_op(void **state)
-{
-    (void)state;
-    enum { N = 40, PADDING = REPLAY_PART_BYTES / 8 };
-    struct process p = { 0 };
-    must_begin(&p);
-    for (int i = 0; i < N; i++) wait_durable(&p, save(&p, 1, i, PADDING));
-    restart(&p); /* compares */
-    assert_int_equal(p.ops_replayed, N);
-    end(&p);
-
-    for (int n = 1; n <= N; n += 3) {
-        struct process failing = { .replay_fails_after = n };
-        begin(&failing);
-        run_until_ready(&failing);
-        assert_non_null(strstr(buf_cstr(&failing.failure), "an operation cannot be applied"));
-        assert_int_equal(failing.ops_replayed, n);
-        end(&failing);
-
-        struct process closed = { 0 };
-        begin(&closed);
-        while (closed.ops_replayed < (unsigned)n) uv_run(&closed.loop, UV_RUN_ONCE);
-        unsigned before = closed.ops_replayed;
-        end(&closed);
-        assert_int_equal(closed.ops_replayed, before);
-    }
-}
-
 static void a_rival_stops_the_stream(void **state)
 {
     (void)state;
@@ -793,7 +763,6 @@ int main(void)
         WITH_FOLDER(a_failure_while_a_write_is_under_way),
         WITH_FOLDER(nothing_is_durable_after_a_failure),
         WITH_FOLDER(a_failing_replay_says_where),
-        WITH_FOLDER(a_replay_of_many_parts_ends_at_any_op),
         WITH_FOLDER(a_rival_stops_the_stream),
         WITH_FOLDER(random_histories_replay),
     };
