@@ -54,6 +54,7 @@ static void release(struct sched *s)
     turns_release(s);
     victim_index_release(&s->placement->victim_index);
     job_hosts_release(s);
+    sched_timer_cancel(s, &s->placement->revive.timer);
     free(s->placement);
 }
 

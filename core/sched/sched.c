@@ -40,7 +40,12 @@ void sched_free(struct sched *s)
     long_commands_release(s);
     for (const struct sched_feature *const *m = sched_features; *m; m++)
         if ((*m)->release) (*m)->release(s);
-    for (int needs = 0; needs < TIMER_NEEDS; needs++) timers_release(&s->timers[needs]);
+
+    /* A timer that is still set lies in memory that its feature has freed. */
+    for (int needs = 0; needs < TIMER_NEEDS; needs++) {
+        assert(!s->timers[needs].n);
+        timers_release(&s->timers[needs]);
+    }
     free(s->changes.v);
     arena_release(&s->step.scratch); /* features may have used it before the first step */
     store_free(s->store);
