@@ -18,7 +18,12 @@
 
 #include <cmocka.h>
 
-enum { FAILURES_MAX = 10, REPEATED_RUNS = 3, RUN_CPU_SECONDS = 20 };
+enum { FAILURES_MAX = 10, REPEATED_RUNS = 3 };
+#ifdef SANITIZED
+enum { RUN_CPU_SECONDS = 80 }; /* the same work takes four times as long */
+#else
+enum { RUN_CPU_SECONDS = 20 };
+#endif
 
 /* In memory that parent and child share. */
 struct outcome {
