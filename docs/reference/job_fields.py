@@ -36,7 +36,7 @@ For completion and checks in an editor, set `"$schema"` to the path of [job-file
 | CPUs | `0.5` or `"500m"` |
 | numbers and booleans | They may be in quotes. Numbers are from 0 to 2147483647 unless the table gives limits. |
 | lists | A single value needs no brackets. |
-| `null` | The field has its default. In YAML, `~` and a missing value are null too, except in strings of your own, such as variables. |
+| `null` | The field has its default. In YAML, `~` and a missing value are null too, except in strings of your own. |
 | YAML | It may have aliases and merge keys. `no`, `0755` and `1.10` [keep their spelling](../client.md#job-files). |
 | `{{name}}` | `--bind name=value` replaces it. An unbound name is kept and causes a warning. |
 | key order | It restarts no task, unless the data of the executor exceeds 256 KiB. |
