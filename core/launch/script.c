@@ -219,18 +219,10 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
 {
     assert(launch_runs_command(plan));
     assert(process->command.command.p);
-    struct buf script = begin_script(plan);
+    struct buf script = begin_script(plan), run = { 0 };
     add_sandbox(&script, plan, process, policy, a);
-
-    /* Most launches export nothing, and need no second copy of the longest part. */
-    if (plan->variables != VARIABLES_FROM_SCRIPT) {
-        add_run(&script, plan, &process->command);
-        return finish_script(&script, a);
-    }
-
-    struct buf run = { 0 };
     add_run(&run, plan, &process->command);
-    return finish_with(&script, &run, plan, process, true, a);
+    return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
 }
 
 struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a)
