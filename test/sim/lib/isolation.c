@@ -20,7 +20,8 @@
 
 enum { FAILURES_MAX = 10, REPEATED_RUNS = 3 };
 #ifdef SANITIZED
-enum { RUN_CPU_SECONDS = 80 }; /* the same work takes four times as long */
+/* A run that loses its majority waits for ten virtual minutes, which takes over 20 s under sanitizers. */
+enum { RUN_CPU_SECONDS = 40 };
 #else
 enum { RUN_CPU_SECONDS = 20 };
 #endif
