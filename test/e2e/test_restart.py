@@ -119,6 +119,11 @@ class RestartTest(Case):
         self.wait_state("ABORTED")
         self.assertEqual(self.restarted(), [0, 0])
 
+    def test_the_timeout_ends_it(self):
+        self.serve()
+        self.aurora("job restart --watch-secs=10h --timeout=2s KEY", status=9)
+        self.wait_state("ABORTED")
+
     def test_a_second_restart_waits_for_the_first(self):
         self.serve()
         self.begin_long_watch().kill()

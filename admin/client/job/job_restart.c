@@ -332,7 +332,7 @@ static enum status run(void)
 const struct verb job_restart = {
     .name = "restart",
     .summary = "Restart the instances of a job in batches",
-    .description = "The scheduler paces the restart, and continues it after --timeout or a failover; Ctrl-C aborts it. "
+    .description = "The scheduler paces the restart, and continues it after a failover; Ctrl-C and --timeout abort it. "
                    "As in Aurora, the exit status is 0 even if it gives up after too many failures.",
     .options = options,
     .run = run,

@@ -2,6 +2,7 @@
 
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "core/json/write.h"
 
@@ -52,11 +53,16 @@ static void on_signal(int number)
     alarm(ABORT_SECS);
 }
 
-static _Noreturn void abort_and_exit(const struct follower *f)
+static enum status abort_own_restart(const struct follower *f)
 {
     struct api_abort_job_restart_args args = { f->args.job, f->args.restart_id };
     struct api_response *r;
-    if (rpc_ask(f->cluster, API_METHOD_ABORT_JOB_RESTART, &args, RPC_REPEAT, &client.arena, &r)) leave_running(0);
+    return rpc_ask(f->cluster, API_METHOD_ABORT_JOB_RESTART, &args, RPC_REPEAT, &client.arena, &r);
+}
+
+static _Noreturn void abort_and_exit(const struct follower *f)
+{
+    if (abort_own_restart(f)) leave_running(0);
     say("\nInterrupted. No further instance is restarted.");
     exit_by_signal();
 }
@@ -171,14 +177,18 @@ enum status rolling_restart_run(struct cluster *c, const struct job_key *key, st
     void (*on_interrupt)(int) = signal(SIGINT, on_signal), (*on_terminate)(int) = signal(SIGTERM, on_signal);
     enum status st = STATUS_OK;
     bool done = false;
-    for (struct wait w = { .pause_ms = poll_ms }; !st && !done && wait_round(&w);) {
+    for (struct wait w = { .pause_ms = poll_ms, .ends_at_timeout = true }; !st && !done && wait_round(&w);) {
         struct arena a = { 0 };
         st = poll_restart(&f, &a, &done);
         arena_release(&a);
     }
     (void)signal(SIGINT, on_interrupt);
     (void)signal(SIGTERM, on_terminate);
-    return st;
+    if (st || done) return st;
+
+    /* Scripts rely on --timeout to end the restart, as it does when the client paces it. */
+    if (!abort_own_restart(&f)) say("No further instance is restarted.");
+    timeout_exit();
 }
 
 enum status rolling_restart_abort(struct cluster *c, const struct job_key *key, bool is_dry)

@@ -11,8 +11,8 @@ struct restart_outcome {
     int failures;
 };
 
-/* First waits for a restart that is running. SIGINT and SIGTERM abort the restart, and end the process. STATUS_REFUSED
- * if it is rejected or aborted, or if the leader no longer knows it. */
+/* First waits for a restart that is running. SIGINT, SIGTERM and --timeout abort the restart, and end the process.
+ * STATUS_REFUSED if it is rejected or aborted, or if the leader no longer knows it. */
 enum status rolling_restart_run(struct cluster *c, const struct job_key *key, struct api_restart_settings *settings,
                                 int64_t poll_ms, struct restart_outcome *ret);
 /* Aborts the job's restart, whoever has begun it. */
