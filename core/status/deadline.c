@@ -1,15 +1,10 @@
 #include "core/status/deadline.h"
 
+#include "core/tasks/status.h"
+
 #include <assert.h>
 
 enum { MIN_ROLLBACK_MS = 30 * 1000 }; /* most rollbacks complete, and the caller should see that */
-
-static bool has_run(const struct task *t)
-{
-    for (uint32_t i = 0; i < t->n_events; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_RUNNING) return true;
-    return false;
-}
 
 static int64_t least(int64_t a, int64_t b)
 {
@@ -19,12 +14,12 @@ static int64_t least(int64_t a, int64_t b)
 int64_t task_quiet_ms(const struct sched *s, const struct task *t, int64_t *budget)
 {
     /* It has become available, or has ceased to be, with its last event. */
-    if (has_run(t) || !t->n_events) return task_age_ms(s, t);
+    if (task_has_run(t) || !t->n_events) return task_age_ms(s, t);
 
     /* A task that is lost before it runs is no progress, and neither is its successor. */
     while (t->ancestor_id.p && (*budget)-- > 0) {
         const struct task *ancestor = store_task(s->store, t->ancestor_id);
-        if (!ancestor || !ancestor->n_events || has_run(ancestor)) break;
+        if (!ancestor || !ancestor->n_events || task_has_run(ancestor)) break;
         t = ancestor;
     }
 
@@ -55,7 +50,7 @@ struct str job_overdue(const struct sched *s, const struct job *j, const struct 
 
     /* A task that has run and terminated has made way for the others. */
     const struct task *last = store_job_last_terminal(j);
-    if (last && has_run(last)) quiet_ms = least(quiet_ms, task_age_ms(s, last));
+    if (last && task_has_run(last)) quiet_ms = least(quiet_ms, task_age_ms(s, last));
 
     const struct api_job_update_details *update = j->active_update;
     if (!update) {
