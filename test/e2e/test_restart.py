@@ -67,7 +67,7 @@ class RestartTest(Case):
     @classmethod
     def setUpClass(cls):
         cls.c = cls.enterClassContext(Cluster(agents=2, flags=["-mesos_role=aurora", "-volume_reuse_delay=1ms"],
-                                              master_flags=["--agent-hostname=node%d", "--allocation-interval=100ms"]))
+                                              master_flags=["--agent-hostname=node%d"]))
 
     def test_output_and_versions_stay(self):
         self.serve()
