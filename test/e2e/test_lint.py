@@ -8,7 +8,8 @@ import unittest
 
 from tree import ROOT
 
-new_files = runpy.run_path(f"{ROOT}/test/lint/lint.py")["new_files"]
+lint = runpy.run_path(f"{ROOT}/test/lint/lint.py")
+new_files = lint["new_files"]
 
 
 def commit(script):
@@ -24,6 +25,15 @@ class NewFilesTest(unittest.TestCase):
             commit("echo rewritten > moved.c && mv added.c renamed.c && echo another > old.c")
             pathlib.Path("untracked.py").touch()
             self.assertEqual(new_files("HEAD~2"), ["old.c", "renamed.c", "untracked.py"])
+
+    def test_only_unchanged_files_get_the_small_budget(self):
+        with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
+            commit("git init -q && touch kept.c changed.c edited.c")
+            commit("echo 1 > changed.c && echo 2 > added.c")
+            pathlib.Path("edited.c").write_text("3")
+            analyzed = lint["unchanged_files"]("HEAD~")
+        commands = lint["commands"](["kept.c", "changed.c", "edited.c", "added.c"], [], analyzed)
+        self.assertEqual([lint["SMALL_BUDGET"][-1] in c for c in commands], [True, False, False, False])
 
 
 if __name__ == "__main__":

@@ -17,6 +17,8 @@ NODE_BIN = f"{TOOLS}/node_modules/.bin"
 DATA = ("test/data/", "test/fuzz/corpus/")
 # Added to the checks of .clang-tidy. The excluded one demands the functions of C11's Annex K, which glibc lacks.
 ANALYZER = "clang-analyzer-*,-clang-analyzer-security.insecureAPI.DeprecatedOrUnsafeBufferHandling"
+# A function with too many paths takes the analyzer's whole budget, by default 225,000 nodes.
+SMALL_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".bash": "shell", ".ts": "typescript",
              ".tsx": "typescript", ".js": "javascript", ".jsx": "javascript", ".cjs": "javascript",
              ".mjs": "javascript"}
@@ -49,12 +51,16 @@ def language(path: str) -> str | None:
     return "python" if interpreter[1] == b"python" else "shell"
 
 
-def commands(paths: list[str], cflags: list[str]) -> list[list[str]]:
+def unchanged_files(commit: str) -> set[str]:
+    return set(git("ls-tree", "-r", "--name-only", commit)) - set(git("diff", "--name-only", commit))
+
+
+def commands(paths: list[str], cflags: list[str], analyzed: set[str]) -> list[list[str]]:
     def written_in(*names: str) -> list[str]:
         return [p for p in paths if language(p) in names]
 
     found = [["clang-tidy", "--quiet", f"--checks={ANALYZER}", "--header-filter=^$", p, "--", "-xc",
-              f"-isystem{CONFIG}", *cflags] for p in written_in("c")]
+              f"-isystem{CONFIG}", *cflags, *(SMALL_BUDGET if p in analyzed else [])] for p in written_in("c")]
     # One run for each file, because scripts in different directories may have the same module name.
     found += [[f"{TOOLS}/bin/mypy", f"--config-file={CONFIG}/mypy.ini", p]
               for p in written_in("python") if not p.startswith("test/")]
@@ -78,14 +84,17 @@ def findings_of(command: list[str]) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--cflags", required=True)
+    parser.add_argument("--analyzed", metavar="COMMIT",
+                        help="it has passed: its files get a smaller budget of the analyzer unless they have changed")
     parser.add_argument("files", nargs="*", help="default: all new files")
     args = parser.parse_args()
 
     paths = [p for p in args.files or new_files(BASELINE) if language(p)]
     findings = [f"{p}: new files of the web interface must be TypeScript"
                 for p in paths if p.startswith("admin/ui/") and language(p) == "javascript"]
+    analyzed = unchanged_files(args.analyzed) if args.analyzed else set()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        findings += filter(None, pool.map(findings_of, commands(paths, shlex.split(args.cflags))))
+        findings += filter(None, pool.map(findings_of, commands(paths, shlex.split(args.cflags), analyzed)))
     print(*findings, f"lint: {len(paths)} files, {len(findings)} failed checks", sep="\n")
     sys.exit(1 if findings else 0)
 
