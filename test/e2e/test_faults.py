@@ -126,15 +126,12 @@ class Faulty(unittest.TestCase):
             self.assertFalse(k.is_alive())
             self.assertIsNone(k.error)
         for s in self.c.schedulers:
-            wait_until(lambda s=s: self.lag(s) <= 1, DEADLINE_S, what=f"{s.name} has caught up")
+            self.assertIsNone(s.popen.poll(), f"{s.name} has ended:\n{s.log[-3000:]}")
             self.assertEqual(s.pid, self.pids[s])
+        self.c.wait_caught_up(self.c.schedulers, DEADLINE_S)
         check(self, self.c, self.world)
         check_one_writer(self, self.world)
         self.check_steady()
-
-    def lag(self, s):
-        self.assertIsNone(s.popen.poll(), f"{s.name} has ended:\n{s.log[-3000:]}")
-        return s.replica()["lag"]
 
     def check_steady(self):
         tasks = self.c.tasks(role="ops")
@@ -146,10 +143,18 @@ class Faulty(unittest.TestCase):
     def names(self, schedulers):
         return [s.net_name for s in schedulers]
 
+    # ---- processes that are paused
 
-class FaultsTest(Faulty):
-    # ---- partitions
+    def freeze(self, process):
+        os.kill(process.pid, signal.SIGSTOP)
+        self.addCleanup(self.thaw, process, process.pid)
 
+    def thaw(self, process, pid=None):
+        if process.popen.poll() is None and process.pid == (pid or process.pid):
+            os.kill(process.pid, signal.SIGCONT)
+
+
+class LeaderTest(Faulty):
     def test_leader_cut_off_from_all(self):
         me = self.leader.net_name
         self.net.cut(*(w for other in self.names(self.followers) + ["zk"] for w in both(me, other)))
@@ -203,6 +208,18 @@ class FaultsTest(Faulty):
         self.heals([self.leader])
 
     @extended
+    def test_leader_frozen_for_a_moment(self):
+        """Clients wait, and the leader continues."""
+        self.freeze(self.leader)
+        threading.Event().wait(self.rng.uniform(0.2, 0.5))
+        self.thaw(self.leader)
+        self.progress(self.leader)
+        self.heals()
+        self.assertTrue(self.leader.leads())
+
+
+class FollowerTest(Faulty):
+    @extended
     def test_follower_cut_off(self):
         me, other = self.names(self.followers)
         self.net.cut(*both(me, self.leader.net_name), *both(me, other), *both(me, "zk"))
@@ -222,7 +239,7 @@ class FaultsTest(Faulty):
             self.net.cut(way)
             self.progress(self.leader)
             self.net.heal()
-            wait_until(lambda: max(s.replica()["lag"] for s in self.followers) <= 5, DEADLINE_S, what="the followers have caught up")
+            self.c.wait_caught_up(self.followers, DEADLINE_S)
         self.heals()
         self.assertTrue(self.leader.leads())
 
@@ -231,32 +248,6 @@ class FaultsTest(Faulty):
         self.progress(self.leader, 100)
         self.heals()
         self.assertTrue(self.leader.leads())
-
-    @extended
-    def test_zookeeper_loses_all(self):
-        """ZooKeeper loses its sessions, the election and the quorum record. The leader stays."""
-        self.c.zk.kill9()
-        shutil.rmtree(os.path.join(self.c.zk.data, "version-2"))
-        self.c.zk.start()
-        self.advertises_again()
-
-    # ---- processes that are paused
-
-    def freeze(self, process):
-        os.kill(process.pid, signal.SIGSTOP)
-        self.addCleanup(self.thaw, process, process.pid)
-
-    def thaw(self, process, pid=None):
-        if process.popen.poll() is None and process.pid == (pid or process.pid):
-            os.kill(process.pid, signal.SIGCONT)
-
-    def test_stopped_without_zookeeper(self):
-        """SIGTERM ends the leader in order, also while ZooKeeper does not answer."""
-        self.freeze(self.c.zk)
-        self.assertEqual(self.leader.stop(), 0)
-        self.thaw(self.c.zk)
-        self.another_leads()
-        self.heals([self.leader])
 
     def test_frozen_follower(self):
         f = self.followers[0]
@@ -267,15 +258,23 @@ class FaultsTest(Faulty):
         self.heals()
         self.assertTrue(self.leader.leads())
 
+
+class ZooKeeperTest(Faulty):
+    def test_stopped_without_zookeeper(self):
+        """SIGTERM ends the leader in order, also while ZooKeeper does not answer."""
+        self.freeze(self.c.zk)
+        self.assertEqual(self.leader.stop(), 0)
+        self.thaw(self.c.zk)
+        self.another_leads()
+        self.heals([self.leader])
+
     @extended
-    def test_leader_frozen_for_a_moment(self):
-        """Clients wait, and the leader continues."""
-        self.freeze(self.leader)
-        threading.Event().wait(self.rng.uniform(0.2, 0.5))
-        self.thaw(self.leader)
-        self.progress(self.leader)
-        self.heals()
-        self.assertTrue(self.leader.leads())
+    def test_zookeeper_loses_all(self):
+        """ZooKeeper loses its sessions, the election and the quorum record. The leader stays."""
+        self.c.zk.kill9()
+        shutil.rmtree(os.path.join(self.c.zk.data, "version-2"))
+        self.c.zk.start()
+        self.advertises_again()
 
     @extended
     def test_zookeeper_frozen_for_a_moment(self):

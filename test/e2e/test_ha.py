@@ -58,7 +58,7 @@ class LeaderTest(unittest.TestCase):
         """Waits until it is a standby again and has caught up."""
         scheduler.start(active=False)
         self.c.wait_votes()
-        wait_until(lambda: scheduler.replica()["lag"] <= 1, 60, what="the standby has caught up")
+        self.c.wait_caught_up([scheduler])
 
     def test_killed_leader(self):
         for _ in range(3):

@@ -26,6 +26,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+import uuid
 
 from children import Child, finish
 
@@ -386,6 +387,22 @@ class Cluster:
         if answer["responseCode"] != "OK":
             raise AssertionError(answer)
         return answer["result"]["scheduleStatusResult"]["tasks"]
+
+    def wait_caught_up(self, schedulers, seconds=60):
+        """Waits until each of them has applied all that the leader has written so far. Their lag cannot show this: it is never 0 while
+        the leader writes snapshots as fast as they load them."""
+        role = f"mark-{uuid.uuid4().hex}"
+        quota = {"resources": [{"numCpus": 1}, {"ramMb": 1}, {"diskMb": 1}]}
+        for _ in range(2):  # a follower may hear of a position only with the next one
+            answer = self.rpc("setQuota", ownerRole=role, quota=quota)
+            assert answer["responseCode"] == "OK", answer
+
+        def has_mark(s):
+            answer = s.rpc("getQuota?stale=true", ownerRole=role)
+            return answer["responseCode"] == "OK" and {"numCpus": 1} in answer["result"]["getQuotaResult"]["quota"]["resources"]
+
+        for s in schedulers:
+            wait_until(lambda s=s: has_mark(s), seconds, what=f"{s.name} has caught up")
 
     def wait_statuses(self, expected, seconds=60, **query):
         """Waits until the sorted statuses of the query's tasks are the expected ones."""
