@@ -29,7 +29,8 @@ class Browser:
 
     def __init__(self, base="", flags=()):
         self.base = base
-        fonts = tempfile.NamedTemporaryFile("w", suffix=".conf", delete=False)
+        self.files = tempfile.TemporaryDirectory(prefix="chromium-", ignore_cleanup_errors=True)  # it leaves some behind
+        fonts = open(f"{self.files.name}/fonts.conf", "w", encoding="utf-8")
         with fonts:
             fonts.write(FONTS)
         options = Options()
@@ -37,15 +38,14 @@ class Browser:
         for flag in [*FLAGS, *flags]:
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        service = Service("/usr/bin/chromedriver", env=dict(os.environ, FONTCONFIG_FILE=fonts.name))
+        service = Service("/usr/bin/chromedriver", env=dict(os.environ, FONTCONFIG_FILE=fonts.name, TMPDIR=self.files.name))
         self.driver = webdriver.Chrome(service=service, options=options)
-        self.fonts = fonts.name
         self.size(1440, 900)
         self.dark(False)
 
     def close(self):
         self.driver.quit()
-        os.unlink(self.fonts)
+        self.files.cleanup()
 
     def size(self, width, height=900):
         self.width = width

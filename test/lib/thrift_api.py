@@ -1,6 +1,8 @@
 """The API by an independent library: python3-thrift, with code that thrift-compiler makes from our IDL."""
+import atexit
 import importlib
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -41,6 +43,7 @@ def generate(with_storage=False):
     sys.path.insert(0, out)
     modules = [importlib.import_module("gen.apache.aurora." + name)
                for name in ("api.ttypes", "api.AuroraAdmin", "storage.ttypes")]
+    atexit.register(shutil.rmtree, out, ignore_errors=True)
     make_hashable(modules[0])
     make_hashable(modules[2])
     return tuple(modules if with_storage else modules[:2])
