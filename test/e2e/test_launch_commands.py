@@ -55,12 +55,14 @@ class Commands(test_containers.OnCluster):
         while len(ended) < len(COMMANDS):
             def make_progress():
                 before = len(ended)
-                for task in self.c.tasks():
+                jobs = [{"role": "www-data", "environment": "prod", "name": f"{kind}-{i}"}
+                        for i, command in enumerate(COMMANDS) if command not in ended]
+                for task in self.c.tasks(jobKeys=jobs, statuses=["RUNNING", *ENDED]):
                     job = task["assignedTask"]["task"]["job"]
-                    name, _, number = job["name"].rpartition("-")
-                    if name == kind and task["status"] in ENDED:
-                        ended[COMMANDS[int(number)]] = task
-                    elif task["status"] == "RUNNING" and "ready" in self.output(task):
+                    command = COMMANDS[int(job["name"].rpartition("-")[2])]
+                    if task["status"] in ENDED:
+                        ended[command] = task
+                    elif command in STOPPED and "ready" in self.output(task):
                         self.c.rpc("killTasks", job=job)
                 return len(ended) > before
             wait_until(make_progress, DEADLINE_S - 20, pause=0.2, what=f"{[c for c in COMMANDS if c not in ended][:8]}")
