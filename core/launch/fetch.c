@@ -42,6 +42,12 @@ struct str fetch_file_name(const struct api_mesos_fetcher_uri *uri)
     return last_name(uri->value);
 }
 
+/* From its cache, the fetcher goes by the name in the URL. It may also bypass the cache. */
+static bool mesos_may_see_archive(const struct api_mesos_fetcher_uri *uri)
+{
+    return is_archive(fetch_file_name(uri)) || (uri->cache && is_archive(uri->value));
+}
+
 /* Validation rejects more checksums than are searched here. */
 static struct str checksum_of(const struct api_command_task *command, const struct api_mesos_fetcher_uri *uri)
 {
@@ -98,7 +104,8 @@ struct launch_fetch launch_fetch(const struct launch_plan *plan, const struct la
     if (!uri->extract) return fetch;
 
     /* A checksum is verified by the script, before anything is unpacked. */
-    if (!fetch.sha256.p && (is_gzipped_file(fetch.name) || mesos_may_unpack(plan, policy)))
+    bool is_one_file = is_gzipped_file(fetch.name) && !mesos_may_see_archive(uri);
+    if (!fetch.sha256.p && (is_one_file || mesos_may_unpack(plan, policy)))
         fetch.unpacker = UNPACK_BY_MESOS;
     else if (is_archive(fetch.name) || is_gzipped_file(fetch.name))
         fetch.unpacker = UNPACK_BY_SCRIPT;
@@ -154,7 +161,9 @@ const char *launch_fetch_problem(const struct launch_plan *plan, const struct la
                 .p;
 
         /* An executor has no script either, but only a volume is at stake. */
-        if (!launch_runs_command(plan) && plan->has_data && fetch.unpacker == UNPACK_BY_MESOS && is_archive(fetch.name))
+        bool mesos_unpacks =
+            fetch.unpacker == UNPACK_BY_MESOS && mesos_may_see_archive(&plan->task->mesos_fetcher_uris[i]);
+        if (!launch_runs_command(plan) && plan->has_data && mesos_unpacks)
             return arena_strf(a,
                               "fetch: Mesos would unpack \"%.*s\" over the volume of \"data\"; set \"extract\": false "
                               "and let the task unpack it",

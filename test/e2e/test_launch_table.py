@@ -245,6 +245,14 @@ class Sandbox(OnAgents):
                            fetch=[self.serve(data.getvalue())[0] + "/a.tar"])
             self.assertEqual(self.run_batch("kept-" + row.replace("+", "-"), **job), "./lib.so.1\nruns\n")
 
+    def test_a_cached_archive_under_another_name_does_not_write_into_the_volume(self):
+        # Only a real agent has a cache. It must know the size of a file, which our server does not tell.
+        packed = self.dir / "cached.tar.gz"
+        packed.write_bytes(gzip.compress(archive({"data/db": b"archive"})))
+        fetch = [{"url": f"file://{packed}", "file": "b.gz", "cache": True}]
+        self.assertEqual(self.run_batch("cached", command="echo data/* b*", data={"size": "10 MB"}, fetch=fetch),
+                         "data/* b b.gz\n")
+
     def test_a_fetched_file_cannot_be_named_like_the_volume(self):
         for entry in ({"file": "data/db"}, {"file": ".//data"}, {"file": "data.gz"}, {"file": "x/../data/db"},
                       {"url": "http://h/data"}):

@@ -236,6 +236,27 @@ static void test_command_task(void **state)
     assert_string_equal(f->info->command->uris[0]->output_file, "out");
 }
 
+/* From its cache, Mesos would unpack what the URL names, whatever the name in the sandbox is. */
+static void test_mesos_unpacks_no_renamed_archive_for_docker(void **state)
+{
+    struct fixture *f = *state;
+    struct api_mesos_fetcher_uri uri = { .output_file = STR("b.gz"), .extract = true, .cache = true };
+    struct api_container container = { .docker = &(struct api_docker_container){ .image = STR("debian") } };
+    f->executor = (struct api_executor_config){ .name = STR("CommandExecutor"), .data = STR("true") };
+    f->config.container = &container;
+    f->config.mesos_fetcher_uris = &uri;
+    f->config.n_mesos_fetcher_uris = 1;
+    f->lt.n_executor_resources = 0;
+
+    uri.value = STR("http://y/a.tar.gz");
+    build(f);
+    assert_false(f->info->command->uris[0]->extract);
+
+    uri.value = STR("http://y/a.gz");
+    build(f);
+    assert_true(f->info->command->uris[0]->extract);
+}
+
 static void assert_variable(const Mesos__Environment *e, size_t i, const char *name, const char *value)
 {
     assert_true(i < e->n_variables);
@@ -505,6 +526,7 @@ int main(void)
         T(test_custom_executor),
         T(test_executor_data_is_the_assigned_task),
         T(test_command_task),
+        T(test_mesos_unpacks_no_renamed_archive_for_docker),
         T(test_a_command_learns_its_ports),
         T(test_options_of_a_command),
         T(test_a_check_runs_like_the_command),
