@@ -253,6 +253,18 @@ class Sandbox(OnAgents):
         self.assertEqual(self.run_batch("cached", command="echo data/* b*", data={"size": "10 MB"}, fetch=fetch),
                          "data/* b b.gz\n")
 
+    def test_an_archive_with_read_only_directories(self):
+        data = io.BytesIO()
+        with tarfile.open(fileobj=data, mode="w") as tar:
+            for name in (".", "./lib", "./data"):
+                directory = tarfile.TarInfo(name)
+                directory.type, directory.mode = tarfile.DIRTYPE, 0o555
+                tar.addfile(directory)
+                tar.addfile(tarfile.TarInfo(f"{name}/file"))
+        fetch = [self.serve(data.getvalue())[0] + "/a.tar", self.serve(archive({"next": b""}))[0] + "/b.tar"]
+        self.assertEqual(self.run_batch("read-only", command="stat -c %a lib; echo file* lib/* data/* nex?",
+                                        data={"size": "10 MB"}, fetch=fetch), "555\nfile lib/file data/* next\n")
+
     def test_a_fetched_file_cannot_be_named_like_the_volume(self):
         for entry in ({"file": "data/db"}, {"file": ".//data"}, {"file": "data.gz"}, {"file": "x/../data/db"},
                       {"url": "http://h/data"}):

@@ -9,9 +9,19 @@ aurora_verify() (
     exit 1
 )
 
+# Moves $1 to $2. Only root can move a directory that it may not write.
+aurora_rename() {
+    if [ -d "$1" ] && [ ! -L "$1" ] && [ ! -w "$1" ]; then
+        chmod u+w "$1" && mv "$1" "$2" && chmod u-w "$2"
+    else
+        mv "$1" "$2"
+    fi
+}
+
 # Moves the entries of the directory $1 into the sandbox, except for our files and the paths in $2.
 # Directories are merged.
 aurora_move() (
+    [ -w "$1" ] || chmod u+w "$1" || exit
     for from in "$1"/* "$1"/.[!.]* "$1"/..?*; do
         [ -e "$from" ] || [ -L "$from" ] || continue
         to=${from#*/}
@@ -22,7 +32,7 @@ aurora_move() (
         esac
 
         if [ -L "./$to" ] || [ ! -d "./$to" ]; then
-            rm -f "./$to" && mv "$from" "./$to" || exit
+            rm -f "./$to" && aurora_rename "$from" "./$to" || exit
         elif [ -d "$from" ] && [ ! -L "$from" ]; then
             aurora_move "$from" "$2" || exit
         else
@@ -41,5 +51,8 @@ aurora_unpack() (
     *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar -xof "../$1" ;;
     *) name=${1##*/} && gunzip <"../$1" >"./${name%.gz}" ;;
     esac || exit
-    cd .. && aurora_move .aurora-unpacked "$2" && rm -rf .aurora-unpacked
+    cd .. && aurora_move .aurora-unpacked "$2" || exit
+
+    # What was left out may have read-only directories.
+    rm -rf .aurora-unpacked 2>/dev/null || { chmod -R u+w .aurora-unpacked && rm -rf .aurora-unpacked; }
 )
