@@ -265,6 +265,15 @@ class Sandbox(OnAgents):
         self.assertEqual(self.run_batch("read-only", command="stat -c %a lib; echo file* lib/* data/* nex?",
                                         data={"size": "10 MB"}, fetch=fetch), "555\nfile lib/file data/* next\n")
 
+    def test_an_archive_is_unpacked_whatever_the_path_of_the_job(self):
+        tar = archive({"file": b""})
+        fetch = [{"url": self.serve(tar)[0] + "/a.tar", "sha256": hashlib.sha256(tar).hexdigest()}]
+        path = self.dir / "bin"
+        path.mkdir()
+        (path / "sh").symlink_to("/bin/sh")  # Mesos looks for it there
+        job = self.job("command", "echo $PATH fil?", env={"PATH": str(path)}, data={"size": "10 MB"}, fetch=fetch)
+        self.assertEqual(self.run_batch("path", **job), f"{path} file\n")
+
     def test_a_fetched_file_cannot_be_named_like_the_volume(self):
         for entry in ({"file": "data/db"}, {"file": ".//data"}, {"file": "data.gz"}, {"file": "x/../data/db"},
                       {"url": "http://h/data"}):

@@ -1,8 +1,11 @@
 # shellcheck shell=sh
 # Verifies and unpacks fetched files, as the task's user and after everything has been mounted.
+# The job's own PATH need not have the tools for that.
 
 # $1: a file in the sandbox. $2: the sha256 that it must have.
 aurora_verify() (
+    # shellcheck disable=SC2030,SC2031 # the command must not get it
+    PATH=$PATH:/usr/bin:/bin
     cd "$MESOS_SANDBOX" && sum=$(sha256sum <"./$1") || exit
     [ "${sum%% *}" != "$2" ] || exit 0
     printf '%s has the sha256 %s, not %s\n' "$1" "${sum%% *}" "$2" >&2
@@ -45,6 +48,8 @@ aurora_move() (
 # $1: an archive in the sandbox, in one of the formats that Mesos's fetcher knows.
 # $2: the paths that it must not write, such as volumes, each between two pairs of slashes.
 aurora_unpack() (
+    # shellcheck disable=SC2030,SC2031 # the command must not get it
+    PATH=$PATH:/usr/bin:/bin
     cd "$MESOS_SANDBOX" && mkdir .aurora-unpacked && cd .aurora-unpacked || exit
     case $1 in
     *.zip) unzip -oq "../$1" ;;
