@@ -9,8 +9,9 @@ import subprocess
 import tempfile
 import unittest
 
+from clock import Clock
 from cluster import Cluster, wait_until
-from command_line import run_aurora
+from command_line import client_env, run_aurora
 
 SERVICE = {"command": "exec sleep 999", "update": {"watch": "0s"}}
 
@@ -218,6 +219,26 @@ class ClientWaitsTest(unittest.TestCase):
         self.assertRegex(self.aurora(f"agent drain {host}"), rf"(?s)1 instance cannot run until.*{self.name}/0")
         self.aurora(f"agent activate {host}")
         wait_until(self.hosts, 60, what="the instance runs again")
+
+
+class RecentCrashTest(unittest.TestCase):
+    def test_a_failed_update_does_not_count_an_instance_that_has_just_crashed(self):
+        """Only the scheduler's date stands still, so the crash stays recent while its timers run."""
+        cluster = self.enterContext(Cluster(flags=["-initial_flapping_task_delay=1ms"], start=False))
+        clock = Clock(cluster.scheduler)
+        cluster.scheduler.env["FAKETIME_DONT_FAKE_MONOTONIC"] = "1"
+        cluster.start()
+        clock.freeze()
+
+        def run(job, status):
+            env = client_env(cluster.scheduler.http_port) | {"AURORA_CLIENT_SPEED": "5"}
+            return run_aurora("job", "run", "www-data/prod/web", "-", env=env, job=job, status=status)
+
+        run(SERVICE, 0)
+        crashes_once = {"command": f"mkdir {cluster.dir}/once && exit 1; touch up; exec sleep 999",
+                        "health": {"command": "test -e up", "every": "100ms", "grace": "1h"},
+                        "update": {"watch": "0s", "retries": 1}}
+        self.assertIn("0 of 1 instance available without a recent crash.", run(crashes_once, 4).stderr)
 
 
 if __name__ == "__main__":
