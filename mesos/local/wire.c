@@ -16,7 +16,10 @@
 #include <arpa/inet.h>
 #include <cjson/cJSON.h>
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -236,6 +239,26 @@ static int open_work_dir(struct wire *w, struct buf *err_text)
     return ERR_IO;
 }
 
+/* Tasks in their grace period outlast their scheduler, which would start them again here on the same volumes. The
+ * descriptor, and with it the lock, lasts as long as the process. */
+static int lock_work_dir(const struct wire *w, struct buf *err_text)
+{
+    struct buf path = { 0 };
+    buf_addf(&path, "%s/lock", w->work_dir);
+    int fd = open(buf_cstr(&path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    buf_release(&path);
+    if (fd < 0) {
+        buf_addf(err_text, "cannot write into the work directory %s", w->work_dir);
+        return ERR_IO;
+    }
+
+    /* Some file systems have no locks, which is no reason to stay down. */
+    if (flock(fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return 0;
+    close(fd);
+    buf_addf(err_text, "another mesos-local still uses %s; stop it, or wait until its tasks have stopped", w->work_dir);
+    return ERR_IO;
+}
+
 static void checkpoint_volumes(uint32_t agent, const Mesos__Offer__Operation__Reserve *list, void *arg)
 {
     volumes_checkpoint(((struct wire *)arg)->work_dir, agent, list);
@@ -342,6 +365,7 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
     make_parts(w);
     int err = credentials.p ? authn_load(w->authn, credentials, err_text) : 0;
     if (!err) err = open_work_dir(w, err_text);
+    if (!err && o->stop_gracefully && o->work_dir) err = lock_work_dir(w, err_text);
     if (!err) err = add_agents(w, err_text);
     if (!err) err = open_calls(w, err_text);
     struct runner_config rcfg = { .loop = loop,

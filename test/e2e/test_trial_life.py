@@ -121,6 +121,13 @@ class Stops(Case):
         wait_until(lambda: "waiting for 1 task: www-data/prod/deaf" in self.c.log, DEADLINE_S)
         self.assertEqual(["saved-alone", "saved-group"], self.notes()[3:])
         self.assertIsNone(self.c.popen.poll())
+
+        # The scheduler has released its log, and a second trial would start these tasks again on their volumes.
+        second = Trial("--directory", f"{self.c.dir}/state")
+        self.addCleanup(second.close)
+        with self.assertRaisesRegex(RuntimeError, "another mesos-local still uses"):
+            second.start()
+
         self.c.popen.send_signal(signal.SIGINT)
         self.assertEqual(0, self.c.popen.wait(DEADLINE_S))
 
