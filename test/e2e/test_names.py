@@ -129,6 +129,14 @@ class Docker(Case):
     def test_each_launch(self):
         self.check_each_launch()
 
+    def test_a_job_keeps_its_own_hosts_file(self):
+        command = "cat /etc/hosts; echo done; exec sleep 999"
+        files = {"hosts": {"text": "10.1.2.3 own\n", "mount": "/etc/hosts"}}
+        self.submit("prod/own-file", command, image=IMAGE, files=files)
+        self.submit("prod/own-volume", command, image=IMAGE, volumes=["/etc/passwd:/etc/hosts:ro"])
+        self.assertEqual(["10.1.2.3 own", "done"], self.output("own-file")[-2:])
+        self.assertIn(Path("/etc/passwd").read_text().splitlines()[0], self.output("own-volume"))
+
     def test_running_tasks_see_a_job_come_and_go(self):
         check = {"command": "busybox wget -qO- http://late:7001/", "every": "1s", "failures": 1000}
         self.submit("prod/checked", "exec sleep 999", health=check)

@@ -215,9 +215,22 @@ const char *names_make_hosts_file(struct named_task *t)
     return t->hosts_file;
 }
 
+static bool mounts_hosts_file(const Mesos__ContainerInfo *c)
+{
+    for (size_t i = 0; i < c->n_volumes; i++)
+        if (strcmp(c->volumes[i]->container_path, "/etc/hosts") == 0) return true;
+    return false;
+}
+
 void names_add_to_container(struct named_task *t, struct container_request *request)
 {
     if (!t || !t->wants_names) return;
+
+    /* An engine rejects two mounts at one path. */
+    if (request->network == CONTAINER_ON_HOST && mounts_hosts_file(t->c.info->container)) {
+        complain(t, "it has an /etc/hosts of its own");
+        return;
+    }
 
     if (request->network == CONTAINER_ON_HOST) {
         create_hosts_file(t);
