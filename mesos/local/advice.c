@@ -78,8 +78,11 @@ static void review_account(struct review *r)
 static void review_parameters(struct review *r)
 {
     const struct api_docker_container *docker = r->plan->task->container->docker;
-    for (uint32_t i = 0; i < docker->n_parameters; i++)
-        if (!options_confined_allows(arena_str(r->arena, docker->parameters[i].name).p, &r->why)) refuse(r);
+    for (uint32_t i = 0; i < docker->n_parameters; i++) {
+        /* The scheduler accepts a parameter without a name. */
+        const char *name = arena_str(r->arena, docker->parameters[i].name).p;
+        if (!options_confined_allows(name ? name : "", &r->why)) refuse(r);
+    }
 }
 
 static void review_user_of_mount(struct review *r, const char *path, const struct api_volume *volume)

@@ -62,6 +62,13 @@ class Plans(Case):
         for path in ("/nowhere", f"{self.c.dir}/state/secrets/role"):
             self.assert_warns(REFUSED, "all users can reach it", docker={"image": BUSYBOX}, volumes=[f"{path}:/x"])
 
+    def test_a_parameter_without_a_name(self):
+        key = {"role": self.ROLE, "environment": "prod", "name": "new"}
+        task = {"job": key, "resources": [{"numCpus": 1}, {"ramMb": 64}, {"diskMb": 64}],
+                "container": {"docker": {"image": BUSYBOX, "parameters": [{"value": "1"}]}}}
+        plan = self.c.rpc("planJob", request={"description": {"key": key, "instanceCount": 1, "taskConfig": task}})
+        self.assertIn("does not allow the Docker parameter", str(plan["details"]))
+
     def test_a_secret_variable_of_several_lines(self):
         self.aurora("secret", "set", "www-data/line", stdin=b"one\n")
         self.aurora("secret", "set", "www-data/pem", stdin=b"one\ntwo\n")
