@@ -334,6 +334,15 @@ class Import(TaskClientTest):
         self.assertIn("  aurora secret set shop/tls\n", self.notes)
         self.assertEqual(re.findall(r"(\d+): not translated: (\S+):", self.notes), [("4", "secrets.mode")])
 
+    def test_mounted_files_with_passwords(self):
+        files = {"pw.txt": PASSWORD, "aws/credentials": f"[default]\naws_secret_access_key = {PASSWORD}\n"}
+        files |= {"app.yml": f"db:\n  password: {PASSWORD}\n", "plain.conf": "key = a\n# password: b\nlisten 80;\n"}
+        mounts = "./pw.txt:/run/secrets/pw:ro, ./aws:/root/.aws:ro, ./app.yml:/app.yml, ./plain.conf:/plain.conf"
+        job = self.job(f"volumes: [{mounts}]", **files)
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:prod-pw-txt%")
+        self.assertEqual(re.findall(r"see the password in (\S+);", self.notes), ["app.yml:2", "aws/credentials:2"])
+        self.assertNotIn(PASSWORD, self.text + self.notes)
+
     def test_anchors_and_extends(self):
         jobs = self.jobs(
             """

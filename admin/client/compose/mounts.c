@@ -120,6 +120,25 @@ static struct str read_small_text(const char *path)
     return text;
 }
 
+/* The number of the first line such as NAME=value or "NAME": value that sets a password, or 0. */
+static unsigned password_line(struct str text)
+{
+    for (unsigned number = 1; text.n; number++) {
+        struct str value = str_trim(str_cut(&text, '\n')), name = { value.p, 0 };
+        if (str_has_prefix(value, "#")) continue;
+        while (name.n < value.n && !strchr("=:", value.p[name.n])) name.n++;
+        if (name.n == value.n) continue;
+
+        value = str_trim((struct str){ value.p + name.n + 1, value.n - name.n - 1 });
+        while (name.n && strchr(" \t\"'", name.p[name.n - 1])) name.n--;
+
+        /* By itself, this is the name of many other things. */
+        if (str_eq(name, STR("key"))) continue;
+        if (is_password((struct env_variable){ name, value })) return number;
+    }
+    return 0;
+}
+
 static void add_local_file(struct mounter *m, const struct item *at, const char *path, struct str target)
 {
     struct str text = read_small_text(path), name = path_last_name(str_c(path));
@@ -131,7 +150,7 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     service_mention(m->s, text);
 
     /* Everyone who may read a job can read its files. */
-    if (str_eq(name, STR(".env")) || strstr(text.p, "PRIVATE KEY-----")) {
+    if (str_eq(name, STR(".env")) || str_has_prefix(target, "/run/secrets/") || strstr(text.p, "PRIVATE KEY-----")) {
         add_secret_file(m, at, target, secret_add(m->p, name, (struct compose_secret){ .path = path }));
         return;
     }
@@ -139,6 +158,11 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     struct item *file = add_file(m, at, target, text.n);
     if (!file) return;
     item_set_text(file, "from", path_in_job_file(path));
+    unsigned line = password_line(text);
+    if (line)
+        note_add(m->p, at, "readers of the job see the password in %s:%u; list the file in Compose's \"secrets\"", path,
+                 line);
+
     struct stat st;
     if (stat(path, &st) == 0 && st.st_mode & S_IXUSR) item_set_text(file, "mode", STR("755"));
 }
