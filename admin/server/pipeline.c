@@ -7,7 +7,8 @@
 
 struct held {
     struct sched_update update;
-    uint64_t after; /* effects wait for this index to be durable */
+    uint64_t after;      /* effects wait for this index to be durable */
+    uint32_t n_released; /* effects that have been carried out */
     bool is_command;
     void (*then)(void *arg); /* set by pipeline_after(); there is no update then */
     void *arg;
@@ -20,7 +21,7 @@ struct pipeline {
     struct held *first, **last;
     size_t n_held, n_commands;
     uint64_t durable;
-    int64_t allowance; /* the weight that may still be carried out; negative if the last step exceeded it */
+    int64_t allowance; /* the weight that may still be carried out; negative if the last effect exceeded it */
     bool releasing, stepping;
     struct stat *held_stat, *commands_stat;
 };
@@ -77,25 +78,47 @@ static void count(struct pipeline *p, const struct held *h, int sign)
     stat_set(p->commands_stat, (int64_t)p->n_commands);
 }
 
-/* The approximate cost of carrying out the effects. A launch builds a message for each task. */
-static uint32_t weight(const struct sched_update *u)
+/* The approximate cost of carrying out an effect. A launch builds a message for each task. */
+static uint32_t weight(const struct effect *e)
+{
+    return e->type == EFFECT_LAUNCH ? e->launch.n_tasks : 1;
+}
+
+/* The end of a step costs 1. */
+static uint32_t step_weight(const struct sched_update *u)
 {
     uint32_t work = 1;
-    for (uint32_t i = 0; i < u->n_effects; i++)
-        work += u->effects[i].type == EFFECT_LAUNCH ? u->effects[i].launch.n_tasks : 1;
+    for (uint32_t i = 0; i < u->n_effects; i++) work += weight(&u->effects[i]);
     return work;
 }
 
-static void carry_out(struct pipeline *p, struct held *h)
+static void carry_out(struct pipeline *p, struct held *h, const struct effect *e)
 {
-    if (h->then) h->then(h->arg);
-    for (uint32_t i = 0; i < h->update.n_effects; i++) {
-        const struct effect *e = &h->update.effects[i];
-        if (e->type == EFFECT_REPLY)
-            p->c.reply(e->reply.cookie, e->reply.response, h, p->c.arg);
-        else
-            p->c.carry_out[e->type](e, p->c.arg);
+    p->allowance -= weight(e);
+    if (e->type == EFFECT_REPLY)
+        p->c.reply(e->reply.cookie, e->reply.response, h, p->c.arg);
+    else
+        p->c.carry_out[e->type](e, p->c.arg);
+}
+
+/* Carries out the next effect of the oldest step. */
+static void release_one(struct pipeline *p)
+{
+    struct held *h = p->first;
+    const struct sched_update *u = &h->update;
+    if (h->n_released + 1 < u->n_effects) {
+        carry_out(p, h, &u->effects[h->n_released++]);
+        return;
     }
+
+    /* The step leaves the queue before its last effect, which may ask for room. */
+    p->first = h->next;
+    if (!p->first) p->last = &p->first;
+    count(p, h, -1);
+    p->allowance--;
+    if (h->then) h->then(h->arg);
+    if (u->n_effects) carry_out(p, h, &u->effects[h->n_released]);
+    held_unpin(h);
 }
 
 bool pipeline_releasable(const struct pipeline *p)
@@ -103,22 +126,14 @@ bool pipeline_releasable(const struct pipeline *p)
     return p->first && p->first->after <= p->durable && (!p->c.may_release || p->c.may_release(p->c.arg));
 }
 
-/* Carries out whole steps until the allowance is used up. */
+/* Carries out effects until the allowance is used up. */
 static void release(struct pipeline *p, uint64_t durable)
 {
     assert(durable >= p->durable);
     p->durable = durable;
     if (p->releasing) return; /* called by an effect: the outer call continues */
     p->releasing = true;
-    while (pipeline_releasable(p) && p->allowance > 0) {
-        struct held *h = p->first;
-        p->first = h->next;
-        if (!p->first) p->last = &p->first;
-        count(p, h, -1);
-        p->allowance -= weight(&h->update);
-        carry_out(p, h);
-        held_unpin(h);
-    }
+    while (pipeline_releasable(p) && p->allowance > 0) release_one(p);
     p->releasing = false;
 
     /* Neither an allowance nor a debt outlasts the backlog. */
@@ -172,8 +187,9 @@ uint64_t pipeline_step(struct pipeline *p, struct sched_event *ev)
     p->stepping = false;
 
     /* A pass of the loop has many steps. Each carries out only as much as it has added, which keeps a backlog from
-     * growing. */
-    if (!p->releasing) p->allowance += weight(&h->update);
+     * growing. The rest of a large step leaves in the next passes. */
+    uint32_t added = step_weight(&h->update);
+    if (!p->releasing) p->allowance += added < LIMIT_RELEASE_WORK ? added : LIMIT_RELEASE_WORK;
     release(p, p->c.durable(p->c.arg));
     p->c.stepped(p->c.arg);
     return after;

@@ -51,8 +51,8 @@ struct pipeline *pipeline_new(const struct pipeline_config *c);
 void pipeline_free(struct pipeline *p);
 
 /* Stamps the event, runs a step with it, and carries out effects that are durable already: about as many as it has
- * added. Returns the index that the step's effects wait for. A step may take only some of the updates of an EV_STATUS:
- * the others stay in ev, for another step. */
+ * added, up to LIMIT_RELEASE_WORK. Returns the index that the step's effects wait for. A step may take only some of the
+ * updates of an EV_STATUS: the others stay in ev, for another step. */
 uint64_t pipeline_step(struct pipeline *p, struct sched_event *ev);
 /* Reports that everything up to this index is durable; the index must not decrease. Carries out the effects that have
  * waited for it, but at most about LIMIT_RELEASE_WORK, so that the loop is not blocked. If pipeline_releasable() then

@@ -18,7 +18,7 @@ struct fixture {
     uint64_t appended, durable;
     int64_t now_ms;
     uint64_t replies[16]; /* cookies, in order */
-    unsigned n_replies, n_stepped;
+    unsigned n_replies, n_stepped, n_effects;
     enum api_response_code last_code;
     bool log_fails;
     bool pin;
@@ -56,7 +56,8 @@ static uint64_t durable(void *arg)
 
 static void on_effect(const struct effect *e, void *arg)
 {
-    (void)e, (void)arg;
+    (void)e;
+    ((struct fixture *)arg)->n_effects++;
 }
 
 static void on_reply(uint64_t cookie, const struct api_response *response, struct held *h, void *arg)
@@ -258,6 +259,27 @@ static void test_a_step_releases_as_much_as_it_adds(void **state)
     assert_int_equal(pipeline_held(f->pipeline), 0);
 }
 
+/* Each status update causes an acknowledgement. */
+static void test_a_large_step_leaves_in_portions(void **state)
+{
+    enum { N = 2 * LIMIT_RELEASE_WORK, TASK_FINISHED = 2 };
+    struct fixture *f = *state;
+    struct status_update v[N];
+    for (int i = 0; i < N; i++)
+        v[i] = (struct status_update){ STR("task"), STR("agent"), TASK_FINISHED, .has_uuid = true };
+    f->n_effects = 0;
+    pipeline_step(f->pipeline, &(struct sched_event){ .type = EV_STATUS, .status = { v, N } });
+    assert_int_equal(f->n_effects, LIMIT_RELEASE_WORK);
+
+    /* A later answer waits for the rest. */
+    command(f, 1, "getTierConfigs", "{}");
+    assert_int_equal(f->n_replies, 0);
+    while (pipeline_releasable(f->pipeline)) pipeline_durable(f->pipeline, f->durable);
+    assert_int_equal(f->n_effects, N);
+    assert_int_equal(f->n_replies, 1);
+    assert_int_equal(pipeline_held(f->pipeline), 0);
+}
+
 /* An answer that is still being encoded outlives the pipeline's own interest in it. */
 static void test_a_pinned_answer_stays(void **state)
 {
@@ -325,6 +347,7 @@ int main(void)
         TEST(test_nothing_leaves_after_a_failed_append),
         TEST(test_room_for_commands),
         TEST(test_a_step_releases_as_much_as_it_adds),
+        TEST(test_a_large_step_leaves_in_portions),
         TEST(test_a_pinned_answer_stays),
         TEST(test_what_is_held_is_dropped_at_the_end),
         TEST(test_a_page_waits_for_what_it_saw),
