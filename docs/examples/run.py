@@ -32,8 +32,8 @@ UNFINISHED = {"STAGING", "STARTING", "RUNNING", "KILLING"}
 WAIT_S, PROGRESS_S = 120, 5
 FIXED_PORTS = "1024-9999"
 # Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
-AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully",
-          "--attributes=host:127.0.0.%d;rack:r%d;zone:a;aurora_dns:127.0.0.%d"]
+ATTRIBUTES = "--attributes=host:127.0.0.%d;rack:r%d;zone:a"
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully", ATTRIBUTES]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
 
@@ -165,7 +165,7 @@ class Run:
         switches = dict.fromkeys(("ENABLED", "REQUIRE_CLIENT_CERT", "VERIFY_IPADD"), "true")
         return {"LIBPROCESS_IP": "127.0.0.1"} | {f"LIBPROCESS_SSL_{name}": value for name, value in (files | switches).items()}
 
-    def start_all(self, more_ports=()):
+    def start_all(self, more_ports=(), has_names=True):
         os.makedirs(self.folder, 0o755, exist_ok=True)  # the users of jobs must reach their sandboxes
         if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
             raise SystemExit(f"{self.folder} belongs to another user; choose a directory with --directory")
@@ -176,7 +176,8 @@ class Run:
         create_key_once(f"{self.folder}/secrets.key")
         scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
         ports = ",".join([FIXED_PORTS, *(f"{port}-{port}" for port in more_ports)])
-        environment = self.start_mesos([*AGENTS, f"--dns-port={self.dns}", f"--shared-ports=[{ports}]"])
+        names = [f"{ATTRIBUTES};aurora_dns:127.0.0.%d", f"--dns-port={self.dns}"] if has_names else []
+        environment = self.start_mesos([*AGENTS, *names, f"--shared-ports=[{ports}]"])
         self.start("aurora-scheduler",
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1", "-allowed_hosts=localhost",
                     "-enable_task_exec",
@@ -328,6 +329,7 @@ def main():
     ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
     ap.add_argument("--ports", type=port_list, default=[], metavar="N,N",
                     help=f"fixed ports that jobs may have besides {FIXED_PORTS}, such as 80,443")
+    ap.add_argument("--no-names", action="store_true", help="give tasks the host's resolver and no namespaces for names")
     ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
     a = ap.parse_args()
     signal.signal(signal.SIGTERM, leave)
@@ -339,7 +341,7 @@ def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
     run = Run(a.build, a.directory)
     try:
-        run.start_all(a.ports)
+        run.start_all(a.ports, has_names=not a.no_names)
         run.submit()
         run.show_output(run.follow())
         run.print_urls()

@@ -194,8 +194,8 @@ socketserver.TCPServer(("", 7002), Sum).serve_forever()"""
 @extended
 @unittest.skipIf(IS_REAL, "the trial has mesos-local")
 class OtherTrials(Case):
-    def start_trial(self, **options):
-        self.c = Trial(**options)
+    def start_trial(self, *flags, **options):
+        self.c = Trial(*flags, **options)
         self.addCleanup(self.doClassCleanups)
         self.addCleanup(self.c.close)
         self.c.start()
@@ -216,6 +216,13 @@ class OtherTrials(Case):
         os.chown("/run/docker.sock", USER, USER)
         self.start_trial(user=USER, env={"HOME": "/run/trial"})
         self.check_each_launch()
+
+    def test_without_names_a_command_stays_in_the_namespaces_of_the_trial(self):
+        self.start_engine("podman")
+        self.add_user()
+        self.start_trial("--no-names", user=USER, env={"HOME": "/run/trial"})
+        self.submit("prod/plain", "readlink /proc/self/ns/user /proc/self/ns/mnt; echo done; exec sleep 999")
+        self.assertEqual([os.readlink(f"/proc/self/ns/{kind}") for kind in ("user", "mnt")], self.output("plain")[:2])
 
     def test_rootless_podman(self):
         self.start_engine("podman")
