@@ -121,8 +121,18 @@ class RestartTest(Case):
 
     def test_the_timeout_ends_it(self):
         self.serve()
-        self.aurora("job restart --watch-secs=10h --timeout=2s KEY", status=9)
+        done = self.aurora("job restart --watch-secs=10h --timeout=2s KEY", status=9)
+        self.assertIn("Timed out after 2 s. No further instance is restarted.", done.stderr)
         self.wait_state("ABORTED")
+
+    def test_a_stop_of_the_job_is_no_failure(self):
+        self.serve()
+        restart = self.begin_long_watch()
+        self.aurora("job stop KEY")
+        text = "".join(filter(None, restart.communicate(timeout=60)))
+        self.assertEqual(restart.returncode, 0, text)
+        self.assertIn("The job was stopped or killed.", text)
+        self.assertNotIn("threshold", text)
 
     def test_a_second_restart_waits_for_the_first(self):
         self.serve()

@@ -82,7 +82,7 @@ struct queue {
     struct watched *v;
     uint32_t n;
     int failures;
-    bool gave_up;
+    bool gave_up, job_has_stopped;
 };
 
 /* NULL if the instance has no active task. */
@@ -268,6 +268,7 @@ static enum status restart_all(struct cluster *c, struct queue *q)
     if (!st && outcome.is_unsupported) return pace_restart(c, q);
     q->failures = outcome.failures;
     q->gave_up = outcome.gave_up;
+    q->job_has_stopped = outcome.job_has_stopped;
     return st;
 }
 
@@ -315,6 +316,7 @@ static enum status run(void)
     if (o.dry_run && q.n) return print_plan(c, &q);
     if (q.n) st = restart_all(c, &q);
     if (st) return st;
+    if (q.job_has_stopped) warn("The job was stopped or killed. The remaining instances were not restarted.");
     if (client.json)
         printf("{\"job\":\"%s\",\"failures\":%d}\n", o.key.text, q.failures);
     else if (!q.gave_up && q.failures)
@@ -323,7 +325,7 @@ static enum status run(void)
         printf("Nothing was restarted\n");
     else if (!q.gave_up)
         printf("Job %s restarted successfully\n", o.key.text);
-    else /* status 0, as with Aurora's client */
+    else if (!q.job_has_stopped) /* status 0, as with Aurora's client */
         warn("Restart failures threshold reached. The remaining instances were not restarted.");
     if (o.open_browser) open_job_page(c, &o.key.job);
     return STATUS_OK;

@@ -142,7 +142,7 @@ static enum status follow(struct follower *f, struct arena *a, bool *ret_done)
     if (r->state == API_RESTART_STATE_ABORTED)
         return fail(STATUS_REFUSED, "The restart was aborted %s.", one_line(r->cause));
 
-    if (r->state == API_RESTART_STATE_JOB_STOPPED) warn("The job was stopped or killed.");
+    f->outcome->job_has_stopped = r->state == API_RESTART_STATE_JOB_STOPPED;
     f->outcome->gave_up = r->state != API_RESTART_STATE_COMPLETED;
     *ret_done = true;
     return STATUS_OK;
@@ -187,7 +187,7 @@ enum status rolling_restart_run(struct cluster *c, const struct job_key *key, st
     if (st || done) return st;
 
     /* Scripts rely on --timeout to end the restart, as it does when the client paces it. */
-    if (!abort_own_restart(&f)) say("No further instance is restarted.");
+    if (!abort_own_restart(&f)) timeout_set_consequence("No further instance is restarted.");
     timeout_exit();
 }
 

@@ -8,6 +8,7 @@
 struct restart_outcome {
     bool is_unsupported; /* by the scheduler, so nothing was restarted */
     bool gave_up;
+    bool job_has_stopped; /* that is why it gave up */
     int failures;
 };
 

@@ -14,6 +14,7 @@ enum {
 };
 
 static int64_t deadline_us; /* 0: none */
+static double limit_secs;
 static struct str message;
 
 static int64_t now_us(void)
@@ -44,14 +45,23 @@ void timeout_cancel(void)
     alarm(0);
 }
 
+void timeout_set_consequence(const char *consequence)
+{
+    /* The handler of the alarm reads the message. */
+    unsigned left = alarm(0);
+    message = arena_strf(&client.arena, "%sTimed out after %g s. %s\n", isatty(STDERR_FILENO) ? "\n" : "", limit_secs,
+                         consequence);
+    alarm(left);
+}
+
 void timeout_start(double seconds, unsigned grace_secs, const char *consequence)
 {
     timeout_cancel();
     if (seconds <= 0) return;
 
     deadline_us = now_us() + llround(seconds * 1e6);
-    message = arena_strf(&client.arena, "%sTimed out after %g s. %s\n", isatty(STDERR_FILENO) ? "\n" : "", seconds,
-                         consequence);
+    limit_secs = seconds;
+    timeout_set_consequence(consequence);
     (void)signal(SIGALRM, time_out);
     alarm((unsigned)ceil(seconds) + grace_secs);
 }

@@ -17,6 +17,8 @@ void timeout_cancel(void);
 
 /* INT64_MAX without a timeout. */
 int64_t timeout_left_us(void);
+/* Replaces the sentence that follows "Timed out after ...". */
+void timeout_set_consequence(const char *consequence);
 _Noreturn void timeout_exit(void);
 
 #endif
