@@ -187,6 +187,7 @@ class Check(OnRecordings):
 
         denying.login = None
         self.check("--hosts=n2")
+        self.assertIn("No agent matches --hosts", json.dumps(self.check("--hosts=n9", status=2)))
 
     def test_no_flag_is_passed_on(self):
         secret = "zk://user:sword-fish@zk/mesos"

@@ -247,6 +247,13 @@ bool check_read(struct check *c, const struct hosts *only)
 
     read_agents(c, report, only);
     if (c->n_agents) return true;
+
+    /* The cluster may well have others. */
+    if (only->n) {
+        check_add_finding(c, LEVEL_CRITICAL, NULL, "No agent matches --hosts.");
+        return false;
+    }
+
     check_add_finding(c, LEVEL_CRITICAL, NULL, "There is no agent to run a task. Start one, or see its log.");
     return false;
 }
