@@ -337,7 +337,7 @@ class Import(TaskClientTest):
     def test_mounted_files_with_passwords(self):
         files = {"pw.txt": PASSWORD, "aws/credentials": f"[default]\naws_secret_access_key = {PASSWORD}\n"}
         files |= {"app.yml": f"db:\n  password: {PASSWORD}\n", "plain.conf": "key = a\n# password: b\nlisten 80;\n"}
-        mounts = "./pw.txt:/run/secrets/pw:ro, ./aws:/root/.aws:ro, ./app.yml:/app.yml, ./plain.conf:/plain.conf"
+        mounts = "./pw.txt:/run/secrets/pw:ro, ./aws:/app/.aws:ro, ./app.yml:/app.yml, ./plain.conf:/plain.conf"
         job = self.job(f"volumes: [{mounts}]", **files)
         self.assertEqual(job["files"]["pw"].get("text"), "%secret:prod-pw-txt%")
         self.assertEqual(re.findall(r"see the password in (\S+);", self.notes), ["app.yml:2", "aws/credentials:2"])
