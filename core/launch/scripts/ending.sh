@@ -11,18 +11,30 @@ aurora_stat() {
     state=$1 group=$3 session=$4
 }
 
-# Whether $1 is a live process of the command. In a task group, our parent is in the session too, and waits for us.
+# Sets own_session, and paths to the stat files of the processes that may be in it. A shell reads a byte at a time, so
+# it examines all processes of the machine only if there is no grep.
+aurora_search() {
+    aurora_stat $$
+    own_session=$session
+    paths=$(command -p grep -l " $session " /proc/[0-9]*/stat)
+    paths=${paths:-/proc/[0-9]*/stat}
+}
+
+# Sets pid to that of the stat file $1, and tells whether it is a live process of the command. In a task group, our
+# parent is in the session too, and waits for us.
 aurora_left() {
-    aurora_stat "$1" && [ "$session" = "$own_session" ] && [ "$state" != Z ] && [ "$1" != $$ ] && [ "$1" != $PPID ]
+    pid=${1#/proc/}
+    pid=${pid%/*}
+    aurora_stat "$pid" && [ "$session" = "$own_session" ] && [ "$state" != Z ] && [ "$pid" != $$ ] && [ "$pid" != $PPID ]
 }
 
 # Waits for those processes, for at most $1 tenths of a second: no SIGKILL follows a signal that the command has sent.
 # The builtin `wait` would miss processes whose parent has died.
 aurora_linger() {
-    aurora_stat $$
-    own_session=$session ticks=$1
-    for path in /proc/[0-9]*; do
-        while aurora_left "${path##*/}" && [ $((ticks -= 1)) -gt 0 ] && command -p sleep 0.1; do :; done
+    aurora_search
+    ticks=$1
+    for path in $paths; do
+        while aurora_left "$path" && [ $((ticks -= 1)) -gt 0 ] && command -p sleep 0.1; do :; done
     done
 }
 

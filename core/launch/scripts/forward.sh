@@ -56,13 +56,13 @@ aurora_start_runner() {
 }
 
 # Sends the signal $1 to what the command's shell has left: our process group at once, and then any other group.
+# shellcheck disable=SC2154 # ending.sh sets group, paths and pid
 aurora_signal_rest() {
-    aurora_stat $$
-    # shellcheck disable=SC2034,SC2154 # shared with ending.sh
-    own_session=$session own_group=$group
     kill -"$1" 0
-    for path in /proc/[0-9]*; do
-        if aurora_left "${path##*/}" && [ "$group" != "$own_group" ]; then kill -"$1" "${path##*/}"; fi
+    aurora_search
+    own_group=$group
+    for path in $paths; do
+        if aurora_left "$path" && [ "$group" != "$own_group" ]; then kill -"$1" "$pid"; fi
     done
 }
 
