@@ -53,8 +53,14 @@ class OverviewTest(unittest.TestCase):
 
         self.c.rpc("killTasks", job={"role": "www", "environment": "prod", "name": "bad"})
         self.wait(lambda p: not p["failing"], "what was killed needs no attention")
-        history = json.loads(self.c.scheduler.get("/api/v1/history?points=10"))
-        self.assertEqual((len(history["running"]), history["running"][-1]), (10, 2))
+
+        def history_without_it():
+            """The newest sample may be from before the kill."""
+            history = json.loads(self.c.scheduler.get("/api/v1/history?points=10"))
+            return history["running"][-1] == 2 and history
+
+        history = wait_until(history_without_it, DEADLINE_S, what="two tasks run")
+        self.assertEqual(len(history["running"]), 10)
         self.assertGreaterEqual(history["failed"][-1], 2)
 
         self.c.rpc("drainHosts", hosts={"hostNames": ["localhost"]})  # all agents
