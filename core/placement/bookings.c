@@ -68,7 +68,12 @@ void booking_cancel(struct sched *s, struct booking *b)
 /* The newest first, so that the tasks keep their order in their groups. */
 void bookings_cancel_all(struct sched *s, struct held_offer *o)
 {
-    for (uint32_t n = o->n_bookings; n; n--) booking_cancel(s, o->bookings->prev);
+    struct booking *b = o->n_bookings ? o->bookings->prev : NULL;
+    while (b) {
+        struct booking *older = b == o->bookings ? NULL : b->prev;
+        booking_cancel(s, b);
+        b = older;
+    }
 }
 
 static bool offer_covers(const struct sched *s, const struct held_offer *o, const struct request *r)
