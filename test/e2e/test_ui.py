@@ -100,6 +100,10 @@ class Pages(Case):
     def test_instance(self):
         self.check(JOB + "/7", "has failed", "ui-instance")
 
+        # This instance keeps crashing, so its task may end just before the page asks for its usage.
+        browser.driver.get("about:blank")
+        self.assertEqual([], [e for e in browser.errors() if "/api/v1/usage?task=" not in e or "status of 404" not in e])
+
     def test_update(self):
         update = scene.roll()
         path = f"/scheduler/search/prod/query-router/update/{update}"
