@@ -343,6 +343,10 @@ class Import(TaskClientTest):
         self.assertEqual(re.findall(r"see the password in (\S+);", self.notes), ["app.yml:2", "aws/credentials:2"])
         self.assertNotIn(PASSWORD, self.text + self.notes)
 
+    def test_a_mounted_file_in_var_run_secrets(self):
+        job = self.job("volumes: [./pw.txt:/var/run/secrets/pw:ro]", **{"pw.txt": PASSWORD})
+        self.assertEqual(job["files"]["pw"].get("text"), "%secret:prod-pw-txt%")
+
     def test_anchors_and_extends(self):
         jobs = self.jobs(
             """

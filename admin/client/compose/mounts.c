@@ -139,6 +139,15 @@ static unsigned password_line(struct str text)
     return 0;
 }
 
+static bool is_secret_file(struct str name, struct str target, struct str text)
+{
+    /* Images look for their secrets there. Most have /var/run as a link to /run. */
+    if (str_has_prefix(target, "/run/secrets/") || str_has_prefix(target, "/var/run/secrets/")) return true;
+
+    if (str_eq(name, STR(".env"))) return true;
+    return strstr(text.p, "PRIVATE KEY-----") != NULL;
+}
+
 static void add_local_file(struct mounter *m, const struct item *at, const char *path, struct str target)
 {
     struct str text = read_small_text(path), name = path_last_name(str_c(path));
@@ -150,7 +159,7 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     service_mention(m->s, text);
 
     /* Everyone who may read a job can read its files. */
-    if (str_eq(name, STR(".env")) || str_has_prefix(target, "/run/secrets/") || strstr(text.p, "PRIVATE KEY-----")) {
+    if (is_secret_file(name, target, text)) {
         add_secret_file(m, at, target, secret_add(m->p, name, (struct compose_secret){ .path = path }));
         return;
     }
