@@ -4,6 +4,7 @@ maintenance, and long names.
     with Scene() as s:
         s.base            the URL of the scheduler
 """
+import contextlib
 import json
 import time
 from pathlib import Path
@@ -25,6 +26,7 @@ echo "$(date +%T) listening on port $PORT_http"
 BIDDER = SERVE + """case "$MESOS_EXECUTOR_ID" in
 *-frontend-7-*|*-frontend-17-*|*-frontend-31-*)
   sleep 1.2
+  while [ -d "${0%/*}/hold-$AURORA_INSTANCE" ]; do true >"${0%/*}/hold-$AURORA_INSTANCE/held"; sleep 0.2; done
   echo "$(date +%T) cache: refresh of segment 14 holds both copies, 2,910 MB in use"
   echo "$(date +%T) allocation of 268435456 bytes failed: cannot allocate memory"
   echo "$(date +%T) fatal: cache refresh: out of memory"
@@ -109,6 +111,18 @@ class Scene(Cluster):
         self.ok("drainHosts", hosts={"hostNames": ["c17.example.com", "c18.example.com"]})
         failed = {"role": "ads", "jobName": "bidder-frontend", "statuses": ["FAILED"]}
         wait_until(lambda: len(self.tasks(**failed)) >= 9, 60, what="instances have failed three times")
+
+    @contextlib.contextmanager
+    def without_crash(self, instance):
+        """Delays the next crash of an instance of bidder-frontend."""
+        hold = Path(self.dir, f"hold-{instance}")
+        hold.mkdir()
+        hold.chmod(0o777)
+        try:
+            wait_until((hold / "held").exists, 60, what=f"instance {instance} is about to crash")
+            yield
+        finally:
+            hold.rename(f"{hold}-over")
 
     def roll(self):
         """Starts an update that takes a while."""

@@ -98,11 +98,9 @@ class Pages(Case):
         self.check("/scheduler/search/prod/index-builder", "not enough CPUs on one agent")
 
     def test_instance(self):
-        self.check(JOB + "/7", "has failed", "ui-instance")
-
-        # This instance keeps crashing, so its task may end just before the page asks for its usage.
-        browser.driver.get("about:blank")
-        self.assertEqual([], [e for e in browser.errors() if "/api/v1/usage?task=" not in e or "status of 404" not in e])
+        with scene.without_crash(7):  # the usage of a task that has just ended is a 404
+            self.check(JOB + "/7", "has failed", "ui-instance")
+            browser.driver.get("about:blank")
 
     def test_update(self):
         update = scene.roll()
