@@ -111,7 +111,7 @@ static void release_one(struct pipeline *p)
         return;
     }
 
-    /* The step leaves the queue before its last effect, which may ask for room. */
+    /* The last effect may be a reply that lets the next call in, so the step must no longer count as held. */
     p->first = h->next;
     if (!p->first) p->last = &p->first;
     count(p, h, -1);

@@ -85,7 +85,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--cflags", required=True)
     parser.add_argument("--analyzed", metavar="COMMIT",
-                        help="it has passed: its files get a smaller budget of the analyzer unless they have changed")
+                        help="give the analyzer a smaller budget for files that have not changed since this commit")
     parser.add_argument("files", nargs="*", help="default: all new files")
     args = parser.parse_args()
 
