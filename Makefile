@@ -273,8 +273,8 @@ fuzz-build:
 	+@$(SUBMAKE) MODE=fuzz fuzz-programs
 .PHONY: fuzz-programs
 fuzz-programs: $(FUZZ)
-fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20
-	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20)
+fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20 SEED=1
+	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20) $(if $(SEED),--seed $(SEED))
 bench-programs: $(BENCH) $(B)/test/tool_metered
 .PHONY: bench-programs
 bench: deps-bench ## measure, side by side with the disk, nginx, etcd and NOMAD=PATH: make bench ONLY=log,http

@@ -13,15 +13,24 @@ static struct str own_name(void *arg, struct str name)
     return (struct str){ 0 };
 }
 
+static void add_quoted_character(struct buf *out, const char *c)
+{
+    /* The reader of a text file drops a byte order mark that starts a line, so this newline must not start one. */
+    if (strncmp(c, "\n\xef\xbb\xbf", 4) == 0) {
+        buf_adds(out, "\\n");
+        return;
+    }
+
+    if (strchr("\"\\$\r", *c)) buf_addc(out, '\\');
+    buf_addc(out, *c == '\r' ? 'r' : *c);
+}
+
 static void add_line(struct buf *out, struct env_variable variable)
 {
     assert(env_file_name_valid(variable.name));
     assert(strlen(variable.value.p) == variable.value.n);
     buf_addf(out, "%s=\"", variable.name.p);
-    for (const char *c = variable.value.p; *c; c++) {
-        if (strchr("\"\\$\r", *c)) buf_addc(out, '\\');
-        buf_addc(out, *c == '\r' ? 'r' : *c);
-    }
+    for (const char *c = variable.value.p; *c; c++) add_quoted_character(out, c);
     buf_adds(out, "\"\n");
 }
 
