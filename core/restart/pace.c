@@ -5,6 +5,7 @@
 #include "core/base/map.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
+#include "core/restart/preflight.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
@@ -23,6 +24,7 @@ struct pacer {
     struct map_link by_text; /* first member */
     struct sched_timer timer;
     bool has_looked;
+    struct restart_preflight preflight;
     struct api_job_key *key;
     struct arena arena;
 };
@@ -169,26 +171,46 @@ static bool watch_batch(struct sched *s, const struct job *j, struct api_job_res
 
 /* ---------------- the next batch ---------------- */
 
-/* Restarts as many instances of the batch as the step has room for. */
-static void fill_batch(struct sched *s, const struct job *j, struct api_job_restart *r)
+/* One that is pending, or is stopping already, gets a new process anyway. */
+static bool must_be_stopped(const struct task *t)
+{
+    if (!t || task_is_leaving(t)) return false;
+    return t->status != API_SCHEDULE_STATUS_PENDING && !status_in(t->status, TASKS_STOPPING);
+}
+
+/* Whether the instance may have its turn now. If it never may, the restart ends. */
+static bool passes_preflight(struct sched *s, struct pacer *p, const struct task *t, struct api_job_restart *r)
+{
+    if (!must_be_stopped(t)) return true;
+
+    enum secrets_verdict verdict = restart_preflight_ask(s, &p->preflight, t->config);
+    if (verdict == SECRETS_UNUSABLE) {
+        r->state = API_RESTART_STATE_ABORTED;
+        r->cause = arena_strf(&s->step.scratch, "before instance %d, which could not start again: %.*s", t->instance_id,
+                              STR_ARG(p->preflight.error));
+    }
+    return verdict == SECRETS_USABLE;
+}
+
+/* Restarts as many instances of the batch as the step has room for. Returns whether the restart has changed. */
+static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
     struct str message = arena_strf(&s->step.scratch, "Restarted by %.*s", STR_ARG(r->user));
     struct ranges begun = { 0 };
+    int32_t unfilled_before = r->unfilled;
     for (; r->unfilled > 0 && r->n_waiting && step_has_capacity(&s->step); r->unfilled--, s->step.sla_looks++) {
+        const struct task *t = store_job_instance(j, r->waiting[0].first);
+        if (!passes_preflight(s, p, t, r)) break;
+
         int32_t id = take_first(&r->waiting, &r->n_waiting);
         r->turns++;
-        const struct task *t = store_job_instance(j, id);
-        if (!t || task_is_leaving(t)) continue;
-
-        ranges_add(&begun, id, id, &s->step.scratch);
-
-        /* One that is pending, or is stopping already, gets a new process anyway. */
-        if (t->status != API_SCHEDULE_STATUS_PENDING && !status_in(t->status, TASKS_STOPPING))
-            task_restart(s, t, message);
+        if (t && !task_is_leaving(t)) ranges_add(&begun, id, id, &s->step.scratch);
+        if (must_be_stopped(t)) task_restart(s, t, message);
     }
     if (!r->n_waiting) r->unfilled = 0;
     add_ids(&r->current, &r->n_current, &begun, &s->step.scratch);
     r->batch_ms = s->wall_ms;
+    return r->unfilled != unfilled_before || r->state != API_RESTART_STATE_RUNNING;
 }
 
 static bool has_too_many_failures(const struct api_job_restart *r)
@@ -200,12 +222,9 @@ static bool has_too_many_failures(const struct api_job_restart *r)
 }
 
 /* Returns whether the restart has changed. */
-static bool advance(struct sched *s, const struct job *j, struct api_job_restart *r)
+static bool advance(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
-    if (r->unfilled > 0) {
-        fill_batch(s, j, r);
-        return true;
-    }
+    if (r->unfilled > 0) return fill_batch(s, p, j, r);
 
     bool has_changed = watch_batch(s, j, r);
     if (has_too_many_failures(r)) {
@@ -227,7 +246,8 @@ static bool advance(struct sched *s, const struct job *j, struct api_job_restart
         r->round++;
     }
     r->unfilled = r->settings->batch_size;
-    fill_batch(s, j, r);
+    restart_preflight_reset(s, &p->preflight);
+    (void)fill_batch(s, p, j, r);
     return true;
 }
 
@@ -262,6 +282,7 @@ static bool give_way(const struct sched *s, const struct job *j, struct api_job_
 static void drop_pacer(struct sched *s, struct pacer *p)
 {
     sched_timer_cancel(s, &p->timer);
+    restart_preflight_reset(s, &p->preflight);
     map_remove(&s->restarts->pacers, &p->by_text);
     arena_release(&p->arena);
     free(p);
@@ -282,8 +303,13 @@ static void on_look(struct sched *s, struct sched_timer *timer)
     struct api_job_restart *r = thrift_clone(&api_job_restart_desc, restart_running(j), &s->step.scratch);
     bool has_ended = give_way(s, j, r, !p->has_looked);
     p->has_looked = true;
-    if (has_ended || (s->connected && advance(s, j, r))) restart_save(s, p->key, r);
+    if (has_ended || (s->connected && advance(s, p, j, r))) restart_save(s, p->key, r);
     s->step.sla_looks += 1 + r->n_waiting + r->n_current + r->n_failed; /* for the copy */
+}
+
+static void on_verdict(struct sched *s, struct restart_preflight *preflight)
+{
+    sched_timer_set(s, &container_of(preflight, struct pacer, preflight)->timer, TIMER_NEEDS_FRAMEWORK, 1, on_look);
 }
 
 /* Each change of the record leads to a look in the next step. A new leader also hears of every job in this way. */
@@ -295,6 +321,7 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     struct pacer *p = (struct pacer *)map_find(&s->restarts->pacers, j->text);
     if (!p) {
         p = xcalloc(1, sizeof(*p));
+        p->preflight.on_verdict = on_verdict;
         p->key = thrift_clone(&api_job_key_desc, key, &p->arena);
         map_add(&s->restarts->pacers, &p->by_text, arena_str(&p->arena, j->text));
     }

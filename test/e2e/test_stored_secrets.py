@@ -149,6 +149,38 @@ class OneSchedulerTest(SecretsTest):
         self.assertIn(b"is not stored", self.aurora("secret", "delete", "www-data/db", status=10).stderr)
         self.assertEqual(len(self.c.tasks(jobName="db", statuses=["RUNNING"])), 3)
 
+    def test_a_restart_stops_nothing_that_could_not_start_again(self):
+        job = f"{self.ROLE}/prod/kept"
+        self.set("kept")
+        self.use("kept", instances=2)
+        self.c.wait_statuses(["RUNNING"] * 2, jobName="kept")
+        self.aurora("secret", "delete", "--force", "www-data/kept")
+        self.assertRegex(
+            self.aurora("job", "restart", "--watch-secs=0", job, status=10).stderr.decode(),
+            "aborted before instance 0, which could not start again: .* is missing",
+        )
+        self.assertEqual([t["status"] for t in self.c.tasks(jobName="kept")], ["RUNNING"] * 2)
+
+        (self.files / "kept").write_bytes(b"file")
+        self.aurora("job", "restart", "--watch-secs=0", "--batch-size=2", job)
+        self.wait_value("kept", b"file")
+
+    def test_a_restart_notices_a_secret_that_goes_between_two_batches(self):
+        key, gate = {"role": self.ROLE, "environment": "prod", "name": "halfway"}, pathlib.Path(self.c.dir, "gate")
+        (self.files / "halfway").write_bytes(b"file")
+        gate.touch()
+        check = f"test -e passed || (test -e {gate} && touch passed)"
+        self.use("halfway", instances=2, health={"command": check, "every": "100ms", "delay": "0s", "grace": "10m"})
+        wait_until(lambda: self.c.rpc("getJobStatus", job=key)["result"]["jobStatusResult"]["available"] == 2, DEADLINE_S)
+        gate.unlink()
+
+        self.c.rpc("restartJob", job=key, settings={"watchMs": 0})
+        wait_until(lambda: len(self.c.tasks(jobName="halfway")) == 3, DEADLINE_S, what="the first instance restarts")
+        (self.files / "halfway").unlink()
+        gate.touch()
+        self.wait_reason("halfway", "Aborted before instance 1, which could not start again")
+        self.assertEqual(sorted(t["status"] for t in self.c.tasks(jobName="halfway")), ["KILLED", "RUNNING", "RUNNING"])
+
     def test_only_the_own_role_gets_it(self):
         self.aurora("secret", "set", "other/theirs", stdin=VALUE)
         self.use("theirs", until="PENDING")
