@@ -226,6 +226,22 @@ class Commands(Local):
         self.end()
         until(lambda: not any(alive(p) for p in pids))
 
+    def test_a_daemon_goes_with_its_task_and_no_other(self):
+        daemon = "setsid -f env -i sh -c 'echo $$; exec sleep 1000'; "
+        self.run_task(self.s, daemon + "exec sleep 1001", "other")
+        other = int(until(lambda: self.output("other")))
+        self.run_task(self.s, daemon + "exec sleep 1001")
+        pid = int(until(self.output))
+        self.s.kill("t")
+        until(lambda: not alive(pid))
+        self.assertTrue(alive(other))
+
+        self.process.kill()
+        self.process.wait(SECONDS)
+        self.process.stdout.close()
+        self.process = None
+        until(lambda: not alive(other))
+
     def test_teardown_kills(self):
         self.run_task(self.s, "echo $$; exec sleep 1000")
         pid = int(until(self.output))

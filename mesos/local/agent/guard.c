@@ -100,7 +100,7 @@ static void forget(pid_t *v, size_t *n, pid_t session)
     }
 }
 
-static _Noreturn void guard_main(int fd)
+static _Noreturn void guard_main(int fd, struct process_marks marks)
 {
     pid_t *sessions = NULL;
     size_t n = 0, cap = 0;
@@ -114,6 +114,7 @@ static _Noreturn void guard_main(int fd)
         if (m < 0) forget(sessions, &n, -m);
     }
     for (size_t i = 0; i < n; i++) session_signal(sessions[i], SIGKILL);
+    process_marks_kill(marks);
     _exit(0);
 }
 
@@ -130,11 +131,12 @@ static void close_others(int keep)
 int guard_start(struct guard *g)
 {
     int fds[2];
-    if (pipe2(fds, O_CLOEXEC)) return ERR_IO;
+    struct process_marks marks;
+    if (!process_marks_draw(&marks) || pipe2(fds, O_CLOEXEC)) return ERR_IO;
     pid_t pid = fork();
     if (pid == 0) {
         close_others(fds[0]);
-        guard_main(fds[0]);
+        guard_main(fds[0], marks);
     }
     close(fds[0]);
     if (pid < 0) {
@@ -142,7 +144,7 @@ int guard_start(struct guard *g)
         return ERR_IO;
     }
     fcntl(fds[1], F_SETFL, O_NONBLOCK);
-    *g = (struct guard){ pid, fds[1] };
+    *g = (struct guard){ pid, fds[1], marks };
     return 0;
 }
 

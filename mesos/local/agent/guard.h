@@ -1,7 +1,9 @@
 /* Makes sure that no command outlives mesos-local. Each command runs in a session of its own. When mesos-local ends,
- * for whatever reason, a guard process kills the sessions that are left. */
+ * for whatever reason, a guard process kills the sessions that are left, and the processes with one of its marks. */
 #ifndef AURORA_MESOS_LOCAL_GUARD_H
 #define AURORA_MESOS_LOCAL_GUARD_H
+
+#include "mesos/local/agent/process_marks.h"
 
 #include <stdint.h>
 #include <sys/types.h>
@@ -9,6 +11,7 @@
 struct guard {
     pid_t pid; /* 0: it has not been started */
     int fd;
+    struct process_marks marks; /* those that tasks may get */
 };
 
 /* Forks the guard, so it must be called before any thread starts. ERR_IO. */

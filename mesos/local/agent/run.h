@@ -31,7 +31,8 @@ struct run {
     struct group_member member;
     struct container *container; /* NULL for a process of the host, and before and after */
     uv_process_t process;
-    pid_t pid; /* of the first process, which leads a session, also in a container; 0 unless it runs */
+    struct process_marks mark; /* of a process of the host and its descendants */
+    pid_t pid;                 /* of the first process, which leads a session, also in a container; 0 unless it runs */
     uv_process_t fetcher;
     uv_timer_t timer;      /* fires for the start, then to measure memory, and last for SIGKILL */
     struct health *health; /* NULL: no checks, or no more */

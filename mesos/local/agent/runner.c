@@ -270,6 +270,7 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
     struct run *run = p->data;
     /* Its children must end as well, as with a container. */
     session_signal(p->pid, SIGKILL);
+    process_marks_kill(run->mark);
     guard_remove(run->config->guard, p->pid);
     finish_exited(run, exit_status, term_signal);
 }
@@ -319,7 +320,10 @@ static void start_process(struct run *run)
     run->hosts_file = names_make_hosts_file(run->names);
     /* Only the command executor passes everything in one argument. */
     bool too_large = !run->sandbox.parent && launch_argument_too_long(c, run->env);
+    run->mark = process_marks_take(&run->config->guard->marks);
+    process_marks_begin(run->mark);
     int err = too_large ? UV_E2BIG : spawn(run, &run->process, o, &run->spawned);
+    process_marks_end();
     words_release(&argv);
     if (err) {
         spawn_failed(run, o.file, err);

@@ -1,0 +1,86 @@
+#include "mesos/local/agent/process_marks.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define RANGE_SIZE (UINT64_C(1) << 32)
+#define LIMIT_NAME "Max file locks"
+
+enum { NO_MARK = 0, PLACES = 1 << 30 };
+
+bool process_marks_draw(struct process_marks *ret)
+{
+    uint32_t place;
+    if (getentropy(&place, sizeof(place)) != 0) return false;
+
+    /* The limits that people set are below the first place, and "unlimited" is above the last. */
+    *ret = (struct process_marks){ (1 + place % PLACES) * RANGE_SIZE, RANGE_SIZE };
+    return true;
+}
+
+struct process_marks process_marks_take(struct process_marks *range)
+{
+    if (!range->count) return *range;
+    range->count--;
+    return (struct process_marks){ range->first++, 1 };
+}
+
+void process_marks_begin(struct process_marks mark)
+{
+    struct rlimit limit;
+    if (!mark.count || getrlimit(RLIMIT_LOCKS, &limit) != 0) return;
+    limit.rlim_cur = mark.first;
+    (void)setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+void process_marks_end(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_LOCKS, &limit) != 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+static uint64_t read_mark_from_proc(pid_t pid)
+{
+    char path[sizeof("/proc/2147483647/limits")], line[128];
+    (void)snprintf(path, sizeof(path), "/proc/%d/limits", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (!file) return NO_MARK;
+
+    uint64_t mark = NO_MARK;
+    while (fgets(line, sizeof(line), file))
+        if (strncmp(line, LIMIT_NAME, strlen(LIMIT_NAME)) == 0) mark = strtoull(line + strlen(LIMIT_NAME), NULL, 10);
+    (void)fclose(file);
+    return mark;
+}
+
+static uint64_t read_mark(pid_t pid)
+{
+    struct rlimit limit;
+    if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0) return limit.rlim_cur;
+
+    /* In a container, root may kill the processes of other users, but not ask for their limits. */
+    if (errno == EPERM && geteuid() == 0) return read_mark_from_proc(pid);
+    return NO_MARK;
+}
+
+void process_marks_kill(struct process_marks marks)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+
+    for (const struct dirent *entry; (entry = readdir(proc));) {
+        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid <= 1) continue;
+        uint64_t mark = read_mark(pid);
+        if (mark >= marks.first && mark - marks.first < marks.count) kill(pid, SIGKILL);
+    }
+    closedir(proc);
+}
