@@ -53,11 +53,13 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     if (!task_data_mb(task)) return REJECT(c, "Metadata \"" OPTION_DATA_SIZE "\" must be a positive number of MB.");
     if (!c->s->config.has_mesos_role)
         return REJECT(c, "Field \"data\" requires the scheduler's flag -mesos_role: Mesos reserves disk for a role.");
-    if (mount.p && !launch_plan_make(task, c->a)->has_image)
+    const struct launch_plan *plan = launch_plan_make(task, c->a);
+    if (mount.p && !plan->has_image)
         return REJECT(c, "Field \"data.mount\" requires \"image\" or \"docker\". Without one, the volume is the "
                          "directory \"" DATA_DIRECTORY "\" of the sandbox.");
 
-    const char *problem = mount.p ? mount_point_problem(mount, MOUNT_OF_SANDBOX) : NULL;
+    enum mount_source source = plan->kind == LAUNCH_DOCKER ? MOUNT_OF_DOCKER_DATA : MOUNT_OF_SANDBOX;
+    const char *problem = mount.p ? mount_point_problem(mount, source) : NULL;
     if (problem)
         return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));

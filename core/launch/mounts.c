@@ -30,6 +30,14 @@ const char *sandbox_path_problem(struct str path)
     return spelling_problem(path);
 }
 
+static bool collides_with_sandbox(struct str path, enum mount_source source)
+{
+    /* Docker mounts the sandbox on top of a volume above it, and resolves the volume's links inside the container.
+     * The Mesos containerizer would follow them on the agent. */
+    if (source == MOUNT_OF_DOCKER_DATA && path.n < STR(SANDBOX_IN_IMAGE).n) return false;
+    return paths_overlap(path, STR(SANDBOX_IN_IMAGE));
+}
+
 const char *mount_point_problem(struct str path, enum mount_source source)
 {
     if (!path.n || path.p[0] != '/') return "must be an absolute path";
@@ -42,7 +50,7 @@ const char *mount_point_problem(struct str path, enum mount_source source)
 
     for (uint32_t i = 0; i < path.n; i++)
         if ((unsigned char)path.p[i] < ' ' || path.p[i] == ',') return "must not contain ',' or control characters";
-    if (paths_overlap(path, STR(SANDBOX_IN_IMAGE))) return "must be outside the sandbox, " SANDBOX_IN_IMAGE;
+    if (collides_with_sandbox(path, source)) return "must be outside the sandbox, " SANDBOX_IN_IMAGE;
     if (paths_overlap(path, STR("/proc")) || paths_overlap(path, STR("/sys"))) return "must be outside /proc and /sys";
     return spelling_problem((struct str){ path.p + 1, path.n - 1 });
 }

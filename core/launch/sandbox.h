@@ -39,8 +39,9 @@ const char *launch_fetch_problem(const struct launch_plan *plan, const struct la
 /* ---- mounts ---- */
 
 enum mount_source {
-    MOUNT_OF_SANDBOX, /* a file of `files`, or the volume of `data` */
-    MOUNT_OF_HOST,    /* an entry of `volumes` with `docker` */
+    MOUNT_OF_SANDBOX,     /* a file of `files`, or the volume of `data` */
+    MOUNT_OF_DOCKER_DATA, /* `data.mount` with `docker` */
+    MOUNT_OF_HOST,        /* an entry of `volumes` with `docker` */
 };
 
 /* The rule that a mount point breaks, as in "must be an absolute path", or NULL. */

@@ -234,6 +234,19 @@ class Sandbox(OnAgents):
             lambda: [t for t in self.c.tasks(jobName="formats", statuses=["RUNNING"]) if "ancestorId" in t], DEADLINE_S)
         self.wait_output(second, "dot start\nstart\n")
 
+    def test_a_zip_from_windows_is_unpacked_and_a_damaged_one_is_not(self):
+        zipped, entry = io.BytesIO(), zipfile.ZipInfo("lib\\file")
+        entry.create_system = 0
+        with zipfile.ZipFile(zipped, "w") as z:
+            z.writestr(entry, "intact")
+        for unpacker, fields in (("mesos", {}), ("script", {"data": {"size": "10 MB"}})):
+            job = self.job("command", "cat lib/file", fetch=[self.serve(zipped.getvalue())[0] + "/a.zip"], **fields)
+            self.assertEqual(self.run_batch(f"windows-{unpacker}", **job), "intact")
+
+        damaged = self.serve(zipped.getvalue().replace(b"intact", b"broken"))[0] + "/a.zip"
+        self.apply("damaged", service=False, **self.job("command", "true", fetch=[damaged], data={"size": "10 MB"}))
+        self.c.wait_statuses(["FAILED"], jobName="damaged")
+
     def test_an_archive_keeps_its_links_and_modes(self):
         data = io.BytesIO(links(libDOTso="./lib.so.1"))
         with tarfile.open(fileobj=data, mode="a") as tar:
@@ -286,6 +299,24 @@ class Sandbox(OnAgents):
             for fields in ({"data": {"size": 10, "mount": path}}, {"files": {"a": {"text": "", "mount": path}}},
                            {"data": {"size": 10, "mounts": {"a": path}}}):
                 self.assertRegex(self.rejection("mounts", image=SHELL, **fields) or "accepted", "mount.* must", fields)
+
+    def test_docker_can_mount_the_volume_above_the_sandbox(self):
+        fields = {"docker": {"image": SHELL}, "stop": "0s", "disk": "16 MB", "data": {"size": "10 MB", "mount": "/mnt"}}
+        command = 'echo -n kept >/mnt/above && cat "$MESOS_SANDBOX/data/above"'
+        self.assertEqual(self.run_batch("above", command=command, **fields), "kept")
+
+        (data,) = [path.parent for path in self.dir.glob("**/volumes/**/roles/aurora/*/above")]
+        target = self.dir / "of-the-agent"
+        target.mkdir()
+        (data / "mesos").rename(data / "moved")
+        (data / "mesos").symlink_to(target)
+        self.apply("above", service=False, command="true", **fields)
+        wait_until(lambda: [t["status"] in ENDED for t in self.c.tasks(jobName="above")] == [True] * 2, DEADLINE_S)
+        self.assertEqual(list(target.iterdir()), [])
+
+        for path in ("/mnt/mesos/sandbox", "/mnt/mesos/sandbox/x"):
+            fields["data"]["mount"] = path
+            self.assertIn("must be outside the sandbox", self.rejection("inside", **fields) or "accepted")
 
     def test_the_user_of_an_image_writes_its_volume_and_others_do_not(self):
         image = ENGINE.add_image("localhost/user:test", cmd=["/bin/sh"], settings=("USER 1234",))

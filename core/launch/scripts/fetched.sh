@@ -45,6 +45,15 @@ aurora_move() (
     done
 )
 
+# Info-ZIP exits with 1 after a mere warning, such as for the backslashes of Windows. BusyBox does so after an error.
+aurora_unzip() {
+    said=$(unzip -oq "$1" 2>&1)
+    status=$?
+    [ -z "$said" ] || printf '%s\n' "$said" >&2
+    case $status:$said in 1:warning*) return 0 ;; esac
+    return $status
+}
+
 # $1: an archive in the sandbox, in one of the formats that Mesos's fetcher knows.
 # $2: the paths that it must not write, such as volumes, each between two pairs of slashes.
 aurora_unpack() (
@@ -52,7 +61,7 @@ aurora_unpack() (
     PATH=$PATH:/usr/bin:/bin
     cd "$MESOS_SANDBOX" && mkdir .aurora-unpacked && cd .aurora-unpacked || exit
     case $1 in
-    *.zip) unzip -oq "../$1" ;;
+    *.zip) aurora_unzip "../$1" ;;
     *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar -xof "../$1" ;;
     *) name=${1##*/} && gunzip <"../$1" >"./${name%.gz}" ;;
     esac || exit

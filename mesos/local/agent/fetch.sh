@@ -14,10 +14,19 @@ download() {
     esac
 }
 
+# Like Mesos, it accepts what unzip only warns of.
+unpack_zip() {
+    said=$(unzip -qo "$1" 2>&1)
+    status=$?
+    [ -z "$said" ] || printf '%s\n' "$said" >&2
+    case $status:$said in 1:warning*) return 0 ;; esac
+    return $status
+}
+
 unpack() {
     case $1 in
     *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar --no-same-owner -xf "$1" ;;
-    *.zip) unzip -qo "$1" ;;
+    *.zip) unpack_zip "$1" ;;
     *.gz) gzip -dc "$1" >"$(basename "$1" .gz)" ;;
     esac
 }
