@@ -49,7 +49,8 @@ void cmd_set_secret(struct command *c)
     const struct secret_input *in = c->ev->command.secrets;
     if (!names_ok(c, args->role, args->name) || !command_ready(c) || !keys_ok(c)) return;
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_4)) {
-        REJECT(c, "Stored secrets need release 0.4 or later on every scheduler: an older leader would lose them.");
+        REJECT(c, "Stored secrets need release 0.4 or later on every scheduler: an older leader would lose them. "
+                  "If the schedulers have just been started or upgraded, retry in a moment.");
         return;
     }
     if (in->problem) {
