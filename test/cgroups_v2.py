@@ -49,6 +49,10 @@ def run_in_guest(command: list[str]) -> int:
         sys.exit("This machine has cgroups v1. Install the packages user-mode-linux and kmod to test with v2.")
     for directory in ("/var/lib/cni", "/var/lib/containers", "/etc/docker"):
         os.makedirs(directory, exist_ok=True)
+    # An agent needs these for a session in a Docker container (docs/security.md), and the guest cannot create them.
+    for copy in ("/stdout", "/stderr"):
+        if not os.path.lexists(copy):
+            os.symlink(os.devnull, copy)
 
     # The guest mounts its own /tmp and /run, so its first program is not kept there.
     with tempfile.TemporaryDirectory(dir="/var/cache") as shared:

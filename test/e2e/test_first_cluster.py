@@ -139,6 +139,7 @@ class FirstClusterTest(test_docs.Reader):
         self.assertIn("| 9\n", self.run_job("keeper", **job))
         self.assertIn("| 9 9\n", self.run_job("keeper", **job))
         self.wait_for_output(self.first, "aurora task exec www-data/prod/bridged/0 cat /etc/passwd", "app:x:1234")
+        self.assertEqual(self.node.run("cat /stdout /stderr").stdout, "")
 
     def test_5_a_restart_keeps_tasks_and_restores_the_rules(self):
         before, rules = self.running(), "iptables-save | grep -e mesos-cni0 -e 'ctstate DNAT' | sort"

@@ -51,20 +51,21 @@ class FlagsTest(unittest.TestCase):
         return done.stdout.splitlines()
 
     def test_an_agent_needs_only_the_master_and_its_address(self):
+        self.install(APACHE)  # for the fork, the script would create links in this machine's root
         flags = self.flags("agent", "LIBPROCESS_SSL_ENABLED=true")
         for flag in ("--master=10.0.0.1:5050", "--ip=10.0.0.4", "--hostname=10.0.0.4", "tls=true",
                      f"--launcher_dir={self.programs}", "--attributes=host:10.0.0.4;aurora_dns:10.77.0.1"):
             self.assertIn(flag, flags)
 
     def test_settings_from_a_windows_editor(self):
-        flags = self.flags("agent", 'NAME=node1\r\nATTRIBUTES="rack:r1;zone:a"\r\nSUBNET=10.9.0.0/16\r\n')
+        flags = self.flags("--print agent", 'NAME=node1\r\nATTRIBUTES="rack:r1;zone:a"\r\nSUBNET=10.9.0.0/16\r\n')
         self.assertIn("--attributes=host:node1;aurora_dns:10.9.0.1;rack:r1;zone:a", flags)
 
     def test_own_flags_replace_remove_and_add(self):
-        ready = set(self.flags("agent"))
+        ready = set(self.flags("--print agent"))
         own = "--containerizers=other --no-http_command_executor --image_providers= --port=1"
         for setting in (f"AGENT_FLAGS=({own})", f'AGENT_FLAGS="{own}"'):
-            flags = set(self.flags("agent", setting))
+            flags = set(self.flags("--print agent", setting))
             self.assertEqual(flags - ready, set(own.split()) - {"--image_providers="})
             self.assertEqual({flag.partition("=")[0] for flag in ready - flags},
                              {"--containerizers", "--http_command_executor", "--image_providers"})
@@ -92,7 +93,7 @@ class FlagsTest(unittest.TestCase):
 
     @needs_root
     def test_the_manual_shows_the_ready_flags(self):
-        ready = self.flags("agent", host=V2)
+        ready = self.flags("--print agent", host=V2)
         shown = [line for page in ("first-cluster", "containers")
                  for line in re.findall(r"(?m)^--\S+", Path(ROOT, f"docs/{page}.md").read_text())]
         self.assertTrue(shown)
@@ -103,14 +104,14 @@ class FlagsTest(unittest.TestCase):
         for mesos, host, expected in ((FORK, V2, ["cpu,memory,container_exec", "false"]),
                                       (FORK, V1, ["container_exec", "true"]), (APACHE, V1, ["true"])):
             self.install(mesos)
-            flags = [f for f in self.flags("agent", host=host) if f.startswith(("--agent_subs", "--systemd"))]
+            flags = [f for f in self.flags("--print agent", host=host) if f.startswith(("--agent_subs", "--systemd"))]
             self.assertEqual([flag.partition("=")[2] for flag in flags], expected)
 
     @needs_root
     def test_whether_docker_is_installed(self):
         hide = f"mount -t tmpfs tmpfs {Path(shutil.which('dockerd')).parent}"
-        self.assertIn("--containerizers=docker,mesos", self.flags("agent"))
-        self.assertIn("--containerizers=mesos", self.flags("agent", host=hide))
+        self.assertIn("--containerizers=docker,mesos", self.flags("--print agent"))
+        self.assertIn("--containerizers=mesos", self.flags("--print agent", host=hide))
 
     def test_the_units_are_sound(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
@@ -124,6 +125,17 @@ class FlagsTest(unittest.TestCase):
 
 
 class UnitsTest(unittest.TestCase):
+    def test_the_forks_copy_of_a_docker_session_is_discarded(self):
+        m = self.enterContext(Machines()).add("node1", "10.0.0.4")
+        m.run(installed(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
+        m.run("rm -f /stdout /stderr; echo earlier >/stderr; chmod 644 /stderr; cd /usr/local/sbin\n"
+              "printf '#!/bin/sh\\n[ $1 != --help ] || exec echo container_exec\\n' >mesos-agent\n"
+              "echo 'echo secret >>/stdout' >>mesos-agent; chmod +x mesos-agent; cp mesos-agent mesos-executor\n"
+              "echo MASTER=10.0.0.4:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos")
+        for _ in range(2):
+            said = m.run("/usr/share/aurora-mesos/start agent 2>&1; cat /stdout /stderr; stat -c %a /stderr").stdout
+            self.assertRegex(said, "^aurora-mesos: /stderr may have secrets.*\nearlier\n600\n$")
+
     def test_the_life_of_an_agent(self):
         m = self.enterContext(Machines()).add("node1", "10.0.0.4")
         m.run(installed(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
