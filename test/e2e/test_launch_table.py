@@ -234,14 +234,19 @@ class Sandbox(OnAgents):
             lambda: [t for t in self.c.tasks(jobName="formats", statuses=["RUNNING"]) if "ancestorId" in t], DEADLINE_S)
         self.wait_output(second, "dot start\nstart\n")
 
-    def test_a_zip_from_windows_is_unpacked_and_a_damaged_one_is_not(self):
+    def test_zips_with_odd_names_are_unpacked_and_a_damaged_one_is_not(self):
         zipped, entry = io.BytesIO(), zipfile.ZipInfo("lib\\file")
         entry.create_system = 0
         with zipfile.ZipFile(zipped, "w") as z:
             z.writestr(entry, "intact")
+        rooted = io.BytesIO()
+        with zipfile.ZipFile(rooted, "w") as z:
+            z.writestr(zipfile.ZipInfo("/"), "")
+            z.writestr(zipfile.ZipInfo("/top"), " too")
+        fetch = [self.serve(zipped.getvalue())[0] + "/a.zip", self.serve(rooted.getvalue())[0] + "/b.zip"]
         for unpacker, fields in (("mesos", {}), ("script", {"data": {"size": "10 MB"}})):
-            job = self.job("command", "cat lib/file", fetch=[self.serve(zipped.getvalue())[0] + "/a.zip"], **fields)
-            self.assertEqual(self.run_batch(f"windows-{unpacker}", **job), "intact")
+            job = self.job("command", "cat lib/file top", fetch=fetch, **fields)
+            self.assertEqual(self.run_batch(f"odd-{unpacker}", **job), "intact too")
 
         damaged = self.serve(zipped.getvalue().replace(b"intact", b"broken"))[0] + "/a.zip"
         self.apply("damaged", service=False, **self.job("command", "true", fetch=[damaged], data={"size": "10 MB"}))

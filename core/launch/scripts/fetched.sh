@@ -49,6 +49,14 @@ aurora_move() (
 aurora_unzip() {
     said=$(unzip -oq "$1" 2>&1)
     status=$?
+
+    # It cannot create an entry that is named "/".
+    case $status:$said in 2:*mapname:*)
+        said=$(unzip -oq "$1" -x / 2>&1)
+        status=$?
+        ;;
+    esac
+
     [ -z "$said" ] || printf '%s\n' "$said" >&2
     case $status:$said in 1:warning*) return 0 ;; esac
     return $status

@@ -14,10 +14,18 @@ download() {
     esac
 }
 
-# Like Mesos, it accepts what unzip only warns of.
+# What unzip only warns of, such as the backslashes of Windows, is no failure.
 unpack_zip() {
     said=$(unzip -qo "$1" 2>&1)
     status=$?
+
+    # It cannot create an entry that is named "/".
+    case $status:$said in 2:*mapname:*)
+        said=$(unzip -qo "$1" -x / 2>&1)
+        status=$?
+        ;;
+    esac
+
     [ -z "$said" ] || printf '%s\n' "$said" >&2
     case $status:$said in 1:warning*) return 0 ;; esac
     return $status
