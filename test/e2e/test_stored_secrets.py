@@ -175,7 +175,7 @@ class OneSchedulerTest(SecretsTest):
         gate.unlink()
 
         self.c.rpc("restartJob", job=key, settings={"watchMs": 0})
-        wait_until(lambda: len(self.c.tasks(jobName="halfway")) == 3, DEADLINE_S, what="the first instance restarts")
+        self.c.wait_statuses(["KILLED", "RUNNING", "STARTING"], jobName="halfway")
         (self.files / "halfway").unlink()
         gate.touch()
         self.wait_reason("halfway", "Aborted before instance 1, which could not start again")
