@@ -200,6 +200,17 @@ class CommandTest(ExecTest):
         wait_until(lambda: self.c.tasks(jobName="short", statuses=["KILLED"]), DEADLINE_S)
         self.assertIn(b"is not running", self.aurora("task", "exec", "www/prod/short", "true", status=4).stderr)
 
+    def test_daemons_of_sessions_and_checks_end_with_the_task(self):
+        def daemon(mark):
+            return f"setsid -f sh -c ': >{mark}; exec sleep {mark}' >/dev/null 2>&1; until [ -e {mark} ]; do :; done"
+
+        of_check, of_session = unique_sleep(), unique_sleep()
+        self.deploy("daemons", health={"command": daemon(of_check), "delay": "0s", "every": "1h"})
+        self.aurora("task", "exec", "www/prod/daemons", "--", "sh", "-c", daemon(of_session))
+        self.c.rpc("killTasks", job={"role": "www", "environment": "prod", "name": "daemons"})
+        self.wait_gone(of_check)
+        self.wait_gone(of_session)
+
     def test_its_output_is_not_served_from_the_sandbox(self):
         """A real agent logs it there."""
         client, _ = self.start_sleeper()

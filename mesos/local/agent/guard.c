@@ -104,7 +104,8 @@ static _Noreturn void guard_main(int fd, struct process_marks marks)
 {
     pid_t *sessions = NULL;
     size_t n = 0, cap = 0;
-    setsid(); /* so that Ctrl-C does not reach the guard */
+    setsid();            /* so that Ctrl-C does not reach the guard */
+    process_marks_end(); /* if mesos-local is itself a task, the guard must outlast it */
     signal(SIGINT, SIG_IGN);
     signal(SIGTERM, SIG_IGN);
     signal(SIGHUP, SIG_IGN);

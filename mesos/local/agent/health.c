@@ -172,7 +172,9 @@ static void begin_check(struct health *h)
     uv_stdio_container_t output = { .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
     o.stdio = (uv_stdio_container_t[]){ { .flags = UV_IGNORE }, output, output };
     o.stdio_count = 3;
+    process_marks_begin(h->config.mark);
     int err = own_hosts_spawn(h->config.loop, &h->process, &o, h->is_command ? h->config.hosts_file : NULL);
+    process_marks_end();
     if (fd >= 0) close(fd);
     if (err) {
         uv_close((uv_handle_t *)&h->process, on_process_closed);

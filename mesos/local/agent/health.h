@@ -20,6 +20,7 @@ struct health_config {
     const struct container *container; /* in which a command runs; NULL: on the host */
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
     struct guard *guard;
+    struct process_marks mark; /* of the task, if it is a process of the host */
     /* The first success, every failure that counts, and the first success after it. With `kill`, the task has failed
      * too often and must be killed; no further result follows. */
     void (*on_result)(bool healthy, bool kill, void *arg);

@@ -207,6 +207,7 @@ static void start_checks(struct run *run)
                                .container = run->container,
                                .network = holder ? holder : run->container,
                                .guard = run->config->guard,
+                               .mark = run->mark,
                                .on_result = on_health,
                                .arg = run };
     run->health = health_start(&c);
