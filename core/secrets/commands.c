@@ -131,7 +131,8 @@ static void finish_deletion(struct command *c, struct batched_read *read)
         return;
     }
     if (secret->n_jobs)
-        command_warn(c, arena_strf(c->a, "new tasks of %s stay pending without %s", users_text(c, secret), name));
+        command_warn(c, arena_strf(c->a, "new tasks of %s stay pending without %s, unless -secrets_dir has it",
+                                   users_text(c, secret), name));
 
     if (d->is_dry)
         command_note(c, arena_strf(c->a, "Dry run: this would delete the secret %s.", name).p);

@@ -52,7 +52,7 @@ static const struct option options[] = {
           "retry a failing instance up to N times (default: 0)"),
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "seconds between status checks (default: 3)"),
-    FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
+    FLAG("strict", 0, &o.strict, "name the instances that are not active, and exit with 6 instead of 10"),
     FLAG("abort", 0, &o.abort, "restart nothing, but end the restart of the job that is running"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
