@@ -5,6 +5,7 @@ usage: run.py --build build/fuzz --seconds N [--seed N] [--match TEXT]
 Repeat a failure with: build/fuzz/test/fuzz_NAME build/fuzz/crash-NAME-..."""
 import argparse
 import concurrent.futures
+import ctypes
 import glob
 import os
 import random
@@ -15,6 +16,7 @@ import sys
 MAX_INPUT_BYTES = 65536
 MAX_SECONDS_PER_INPUT = 10
 MAX_MEGABYTES = 2048
+ADDR_NO_RANDOMIZE = 0x0040000
 
 
 def run(program, build, seconds, seed):
@@ -44,6 +46,10 @@ def main():
     ap.add_argument("--seed", type=int, default=random.randrange(1, 2**31), help="of the mutations; by default a new one")
     ap.add_argument("--match", default="", help="only fuzzers whose name contains this")
     a = ap.parse_args()
+
+    # The mutations also depend on addresses. A container may forbid this call, and then a seed repeats only in part.
+    ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE)
+
     names = sorted(os.path.basename(s)[:-2] for s in glob.glob("test/fuzz/*.c"))
     programs = [os.path.join(a.build, "test", "fuzz_" + n) for n in names if a.match in n]
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
