@@ -11,6 +11,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).with_name("lib")))
+from session_copies import discarded_session_copies
+
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
 MEMORY = "6G"
 PASSED_ON = ("PATH", "BUILD", "PYTHONPATH", "TEST_MESOS_BIN", "TEST_TIER", "MESOS_BIN", "SEED")
@@ -49,13 +52,9 @@ def run_in_guest(command: list[str]) -> int:
         sys.exit("This machine has cgroups v1. Install the packages user-mode-linux and kmod to test with v2.")
     for directory in ("/var/lib/cni", "/var/lib/containers", "/etc/docker"):
         os.makedirs(directory, exist_ok=True)
-    # An agent needs these for a session in a Docker container (docs/security.md), and the guest cannot create them.
-    for copy in ("/stdout", "/stderr"):
-        if not os.path.lexists(copy):
-            os.symlink(os.devnull, copy)
 
     # The guest mounts its own /tmp and /run, so its first program is not kept there.
-    with tempfile.TemporaryDirectory(dir="/var/cache") as shared:
+    with tempfile.TemporaryDirectory(dir="/var/cache") as shared, discarded_session_copies():
         init, output, status = Path(shared, "init"), Path(shared, "output"), Path(shared, "status")
         variables = [f"{name}={os.environ[name]}" for name in PASSED_ON if name in os.environ]
         init.write_text(INIT.format(shared=shared, modules=MODULES, directory=shlex.quote(os.getcwd()),

@@ -171,7 +171,7 @@ class OneSchedulerTest(SecretsTest):
         gate.touch()
         check = f"test -e passed || (test -e {gate} && touch passed)"
         self.use("halfway", instances=2, health={"command": check, "every": "100ms", "delay": "0s", "grace": "10m"})
-        wait_until(lambda: self.c.rpc("getJobStatus", job=key)["result"]["jobStatusResult"]["available"] == 2, DEADLINE_S)
+        self.c.wait_statuses(["RUNNING"] * 2, jobName="halfway")
         gate.unlink()
 
         self.c.rpc("restartJob", job=key, settings={"watchMs": 0})

@@ -200,13 +200,16 @@ class CommandTest(ExecTest):
         wait_until(lambda: self.c.tasks(jobName="short", statuses=["KILLED"]), DEADLINE_S)
         self.assertIn(b"is not running", self.aurora("task", "exec", "www/prod/short", "true", status=4).stderr)
 
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "these agents have no cgroups, so they lose daemons")
     def test_daemons_of_sessions_and_checks_end_with_the_task(self):
         def daemon(mark):
-            return f"setsid -f sh -c ': >{mark}; exec sleep {mark}' >/dev/null 2>&1; until [ -e {mark} ]; do :; done"
+            return (f"setsid -f sh -c ': >{mark}; exec sleep {mark}' >/dev/null 2>&1; "
+                    f"until [ -e {mark} ]; do sleep 0.05; done")
 
         of_check, of_session = unique_sleep(), unique_sleep()
-        self.deploy("daemons", health={"command": daemon(of_check), "delay": "0s", "every": "1h"})
+        self.deploy("daemons", health={"command": daemon(of_check), "delay": "0s", "every": "1h", "timeout": "10m"})
         self.aurora("task", "exec", "www/prod/daemons", "--", "sh", "-c", daemon(of_session))
+        wait_until(lambda: processes_with(of_check) and processes_with(of_session), DEADLINE_S, what="both run")
         self.c.rpc("killTasks", job={"role": "www", "environment": "prod", "name": "daemons"})
         self.wait_gone(of_check)
         self.wait_gone(of_session)

@@ -26,8 +26,8 @@ def run(program, build, seconds, seed):
     given = os.path.join("test/fuzz/corpus", name)
     crash = os.path.join(build, f"crash-{name}-")
     p = subprocess.run([program, f"-seed={seed}", f"-max_total_time={seconds}", f"-max_len={MAX_INPUT_BYTES}",
-                        f"-timeout={MAX_SECONDS_PER_INPUT}", f"-rss_limit_mb={MAX_MEGABYTES}", f"-artifact_prefix={crash}",
-                        "-reload=0", "-print_final_stats=1", found,
+                        f"-timeout={MAX_SECONDS_PER_INPUT}", f"-rss_limit_mb={MAX_MEGABYTES}",
+                        f"-artifact_prefix={crash}", "-reload=0", "-print_final_stats=1", found,
                         *([given] if os.path.isdir(given) else [])], capture_output=True, text=True, errors="replace")
     runs = re.search(r"stat::number_of_executed_units:\s*(\d+)", p.stderr)
     if p.returncode == 0 and runs and int(runs.group(1)):
@@ -43,11 +43,11 @@ def main():
     ap = argparse.ArgumentParser()
     ap.add_argument("--build", required=True)
     ap.add_argument("--seconds", type=int, required=True)
-    ap.add_argument("--seed", type=int, default=random.randrange(1, 2**31), help="of the mutations; by default a new one")
+    ap.add_argument("--seed", type=int, default=random.randrange(1, 2**31), help="by default a new one")
     ap.add_argument("--match", default="", help="only fuzzers whose name contains this")
     a = ap.parse_args()
 
-    # The mutations also depend on addresses. A container may forbid this call, and then a seed repeats only in part.
+    # The mutations also depend on addresses. Where a container forbids this call, a seed repeats only in part.
     ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE)
 
     names = sorted(os.path.basename(s)[:-2] for s in glob.glob("test/fuzz/*.c"))

@@ -13,6 +13,7 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from engines import Engine
 from real_mesos import AGENT_IP, START, flag_name
+from session_copies import discarded_session_copies
 from tree import ROOT
 
 GUIDE = Path(ROOT, "docs/containers.md").read_text(encoding="utf-8")
@@ -70,7 +71,8 @@ def container_agents(c: Cluster, engine: Engine, images: list[str], without: tup
         agent.argv += [f"--ip={AGENT_IP}", f"--hostname={AGENT_IP}", f"--cgroups_root={root}",
                        f"--docker_registry={registry}"]
     try:
-        yield
+        with discarded_session_copies():
+            yield
     finally:
         for agent, root in zip(c.master.agents, roots, strict=True):
             if agent.popen:
