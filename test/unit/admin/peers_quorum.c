@@ -30,7 +30,7 @@ struct process {
     struct peers *peers;
     struct log_req req;
     enum quorum_verdict verdict;
-    bool told, failed, busy, tried, elected, recorded;
+    bool told, failed, busy, tried, elected, recorded, has_led;
     int result, closed;
     bool down;
 };
@@ -193,6 +193,13 @@ static void on_read(struct log_req *r, int err)
     assert_int_equal(err, 0);
     assert_true(m->group->found >= m->group->acknowledged);
     m->elected = true;
+
+    /* Its write has timed out on a slow machine. A process enters the group's record only once. */
+    if (m->has_led) {
+        on_recorded(m);
+        return;
+    }
+    m->has_led = true;
     peers_lead(m->peers);
 }
 
