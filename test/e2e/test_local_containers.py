@@ -3,10 +3,12 @@
 import glob
 import os
 import pathlib
+import shutil
 import socket
 import tarfile
 import unittest
 import urllib.request
+from unittest import mock
 
 from cluster import wait_until
 from engines import BUSYBOX, NO_SHELL, Engine
@@ -304,6 +306,22 @@ class Cases:
 
 class Docker(Cases, Launches):
     ENGINE = "docker"
+
+    def test_a_task_is_killed_although_the_calls_that_signal_it_hang(self):
+        client = pathlib.Path(self.dir, "bin/docker")
+        client.parent.mkdir()
+        client.write_text(f"""#!/bin/sh
+case "$1 $2" in exec* | "container kill") exec sleep 1000 ;; esac
+exec {shutil.which("docker")} "$@"
+""")
+        client.chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=f"{client.parent}:{os.environ['PATH']}"):
+            self.begin()
+
+        self.launch(task("stuck", shell("sleep 1000"), container=image(BUSYBOX)))
+        self.running("stuck")
+        self.s.kill("stuck")
+        self.assertEqual(self.end("stuck")[0], "TASK_KILLED")
 
 
 @extended

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { FIRST_POLL_MS = 100, LAST_POLL_MS = 1000, STATUS_KILLED = 137 };
+enum { FIRST_POLL_MS = 100, LAST_POLL_MS = 1000, KILL_WAIT_MS = 10000, STATUS_KILLED = 137 };
 
 struct container {
     struct container_config config;
@@ -16,7 +16,7 @@ struct container {
     struct child *step;     /* the call that is in progress, other than the two below */
     struct child *attached; /* `start --attach`, which lasts as long as the container runs */
     struct child *signal;   /* `kill` */
-    uv_timer_t poll;        /* for the next look at a container that is starting */
+    uv_timer_t poll;        /* for the next look at a container that is starting, and later for its end after SIGKILL */
     uint64_t poll_ms;
 
     bool creating;    /* it may exist in the engine */
@@ -128,14 +128,30 @@ static void signal_group(struct container *c)
     c->signal = child_start(&config);
 }
 
+/* Without the attached client, the container is removed by force. */
+static void on_kill_overdue(uv_timer_t *timer)
+{
+    struct container *c = timer->data;
+    logline(LOG_WARN, "container-kill-overdue", "name=%s", c->name);
+    child_kill(c->attached);
+}
+
 static void send_signal(struct container *c)
 {
-    if (c->signal || c->exited || c->kill_sent) return;
+    if (c->exited || c->kill_sent) return;
+
+    /* One call at a time. SIGKILL does not wait for one that hangs, and follows when that has ended. */
+    if (c->signal) {
+        if (c->killing) child_kill(c->signal);
+        return;
+    }
+
     if (c->config.stop == CONTAINER_STOP_ALL && !c->killing && c->pid > 1) {
         signal_group(c);
         return;
     }
     c->kill_sent = c->killing;
+    if (c->kill_sent) uv_timer_start(&c->poll, on_kill_overdue, KILL_WAIT_MS, 0);
     c->signal = call(c, "kill", "--signal", c->killing ? "KILL" : c->stop_signal, on_signal_sent);
 }
 
@@ -273,6 +289,7 @@ static void on_detached(const struct child_result *result, void *arg)
     /* This counts only if the container has never run. The text is then the engine's. */
     buf_addf(&c->failure, "Failed to start the container: %s", result->error);
     uv_timer_stop(&c->poll);
+    child_kill(c->signal); /* nothing is left to signal */
     if (!c->step) inspect(c, on_final_state);
 }
 
