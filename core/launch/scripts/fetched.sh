@@ -50,7 +50,7 @@ aurora_unzip() {
     said=$(unzip -oq "$1" 2>&1)
     status=$?
 
-    # It cannot create an entry that is named "/".
+    # Info-ZIP fails on an entry that is named "/", so retry without it.
     case $status:$said in 2:*mapname:*)
         said=$(unzip -oq "$1" -x / 2>&1)
         status=$?

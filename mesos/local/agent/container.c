@@ -128,7 +128,7 @@ static void signal_group(struct container *c)
     c->signal = child_start(&config);
 }
 
-/* Without the attached client, the container is removed by force. */
+/* Ending the attached client leads to on_detached(), and from there to a removal by force. */
 static void on_kill_overdue(uv_timer_t *timer)
 {
     struct container *c = timer->data;

@@ -19,7 +19,7 @@ unpack_zip() {
     said=$(unzip -qo "$1" 2>&1)
     status=$?
 
-    # It cannot create an entry that is named "/".
+    # Info-ZIP fails on an entry that is named "/", so retry without it.
     case $status:$said in 2:*mapname:*)
         said=$(unzip -qo "$1" -x / 2>&1)
         status=$?
