@@ -197,8 +197,9 @@ $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(
 # A simulation intercepts each function for which test/sim/lib defines a __wrap_. LMDB and ZooKeeper's client are linked
 # statically, so that this covers their calls too.
 SIM_PARTS = $(SIMLIB_OBJ) $(OBJ)/test/sim/small_journal.o $(TESTLIB) $(LIBS_admin)
-SIM_LINK = $(LDFLAGS) $$(nm $(SIMLIB_OBJ) | sed -n 's/.* T __wrap_/-Wl,--wrap=/p') $(SIM_PARTS) -lcmocka \
+sim_link = $(LDFLAGS) $$(nm $(filter %.o,$(1)) | sed -n 's/.* T __wrap_/-Wl,--wrap=/p') $(1) -lcmocka \
     -l:liblmdb.a -l:libzookeeper_st.a $(filter-out -llmdb -lzookeeper_st,$(LDLIBS))
+SIM_LINK = $(call sim_link,$(SIM_PARTS))
 SIM_CC = $(CC) $(CPPFLAGS) -DJOURNAL_BYTES=1048576UL $(CFLAGS)
 $(OBJ)/test/sim/small_journal.o: log/disk/journal.c
 	@mkdir -p $(@D)
@@ -219,6 +220,11 @@ $(B)/test/tool_metered: $(addprefix $(OBJ)/,test/lib/tool_metered.o test/lib/wor
 $(B)/test/bench_%: $(OBJ)/test/bench/%.o $(BENCHLIB_OBJ) $(LIBS_admin)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $(filter %.o,$^) $(LIBS_admin) $(LDLIBS) -o $@
+# Counted work runs on the simulations' machines, without their observers.
+WORK_MODELS := checker cluster disk file_limit ledger loop loop_tcp majority network sockets system thread world zookeeper
+$(B)/test/bench_work: $(patsubst %.c,$(OBJ)/%.o,$(wildcard test/bench/work/*.c) $(WORK_MODELS:%=test/sim/lib/%.c)) $(LIBS_admin)
+	@mkdir -p $(@D)
+	@$(CC) $(CFLAGS) -Wl,--defsym=__real_membership_entry_decode=membership_entry_decode $(call sim_link,$^) -o $@
 $(B)/test/fuzz_client_%: $(OBJ)/test/fuzz/client_%.o $(LIBS_client)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $(LDFLAGS) -fsanitize=fuzzer $^ $(LDLIBS_client) -o $@
@@ -275,7 +281,7 @@ fuzz-build:
 fuzz-programs: $(FUZZ)
 fuzz: fuzz-build ## run every fuzzer: make fuzz SECONDS_EACH=20 SEED=1
 	@$(PYTHON) test/fuzz/run.py --build build/fuzz --seconds $(or $(SECONDS_EACH),20) $(if $(SEED),--seed $(SEED))
-bench-programs: $(BENCH) $(B)/test/tool_metered
+bench-programs: $(BENCH) $(B)/test/bench_work $(B)/test/tool_metered
 .PHONY: bench-programs
 bench: deps-bench ## measure, side by side with the disk, nginx, etcd and NOMAD=PATH: make bench ONLY=log,http
 	+@$(SUBMAKE) all bench-programs
@@ -292,9 +298,9 @@ demo: deps-ha ## watch updates, a rollback, a failover, a drain, a preemption an
 
 # ---- style ----
 LINTED = $(foreach r,$(MODULES),$(call module_files,$(r),c)) $(UNIT_SRC) \
-    $(wildcard $(foreach d,sim sim/lib fuzz bench bench/lib lib,test/$(d)/*.c))
+    $(wildcard $(foreach d,sim sim/lib fuzz bench bench/lib bench/work lib,test/$(d)/*.c))
 FORMATTED = $(LINTED) $(foreach r,$(MODULES),$(call module_files,$(r),h)) \
-    $(wildcard $(foreach d,unit/local sim/lib bench/lib lib,test/$(d)/*.h))
+    $(wildcard $(foreach d,unit/local sim/lib bench/lib bench/work lib,test/$(d)/*.h))
 check-layers: ## fail when a module includes or calls what it may not
 	@$(PYTHON) test/check_layers.py
 format: ## rewrite the sources in the project's format
@@ -331,7 +337,7 @@ PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
 PKGS_TEST += postgresql
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
-PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf
+PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf valgrind
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
 install_missing = sh admin/packaging/install-packages $(1)
 deps: ## install missing Debian packages (build)

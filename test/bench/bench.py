@@ -26,6 +26,7 @@ import group_resize  # noqa: E402
 import group_sizes  # noqa: E402
 import group_start  # noqa: E402
 import group_submit  # noqa: E402
+import group_work  # noqa: E402
 from table import print_table  # noqa: E402
 
 GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, "job": group_job.run, "idle": group_job.run_idle,
@@ -34,7 +35,8 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "spread": group_placement.run_spread, "launch": group_placement.run_launch, "submit": group_submit.run,
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
-          "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads}
+          "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
+          "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"spread", "launch", "start", "release"}
 GROUP_S = 720 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
@@ -77,7 +79,7 @@ def main():
     failed = [n for n in names if not run_group(n, os.path.abspath(a.build), a.rounds)]
     print_table()
     if failed:
-        sys.exit("not measured to the end: " + ", ".join(failed))
+        sys.exit("failed: " + ", ".join(failed))
 
 
 if __name__ == "__main__":
