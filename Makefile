@@ -61,13 +61,16 @@ IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
 GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
 # What /vars says about the build. The date is that of the commit, so that two builds of a commit are equal.
 BUILD_INFO := $(shell git log -1 --format='%H %cd' --date=format:'%Y-%m-%d %H:%M:%S' 2>/dev/null || echo unknown - -)
-# The commit that changes the file VERSION is the release 1.2.0, with the tag v1.2.0. Later builds add their distance from it and their
-# commit: 1.2.0-15-g0123abc.
-RELEASE := $(shell cat VERSION)
-RELEASE_COMMIT := $(shell git log -1 --format=%H -- VERSION 2>/dev/null)
-VERSION := $(RELEASE)$(if $(RELEASE_COMMIT),$(shell n=$$(git rev-list --count $(RELEASE_COMMIT)..HEAD); \
-    [ "$$n" = 0 ] && [ ! -e .git/shallow ] || echo "-$$n-g$$(git rev-parse --short HEAD)"))
-BUILD_TAG := $(if $(filter $(RELEASE),$(VERSION)),v$(RELEASE))
+# Between releases the file VERSION has a suffix: 1.2.0-dev. The commit that removes it is the release 1.2.0, with the tag v1.2.0.
+# A build of a later commit than the file's last change adds its distance and its id: 1.2.0-dev-15-g0123abc.
+VERSION_COMMIT := $(shell git log -1 --format=%H -- VERSION 2>/dev/null)
+VERSION := $(shell cat VERSION)$(if $(VERSION_COMMIT),$(shell n=$$(git rev-list --count $(VERSION_COMMIT)..HEAD); \
+    [ "$$n" = 0 ] || echo "-$$n-g$$(git rev-parse --short HEAD)"))
+BUILD_TAG := $(if $(findstring -,$(VERSION)),,v$(VERSION))
+# Debian sorts 1.2.0~dev before 1.2.0.
+DEB_VERSION := $(subst -,+,$(subst -dev,~dev,$(VERSION)))
+# The last release before this commit.
+RELEASE_COMMIT = $(shell PYTHONPATH=test/lib $(PYTHON) -B -c 'from releases import RELEASES; print(RELEASES[-1])')
 
 # The files below directory $(1), at any depth, that match the pattern $(2).
 files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call files_below,$(d:/.=),$(2)))
@@ -381,7 +384,7 @@ deb: deps-deb ## the packages aurora-scheduler, aurora-tools and aurora-mesos, i
 	@mv $(DEB)/tree/lib/systemd/system/aurora-scheduler.service $(DEB)/debian # debhelper knows its place in each release
 	@for unit in $(DEB)/tree/lib/systemd/system/*; do mv $$unit $(DEB)/debian/aurora-mesos.$${unit##*/}; done
 	@sed -i 's|@MAINTAINER@|$(MAINTAINER)|' $(DEB)/debian/control
-	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(subst -,+,$(VERSION))' \
+	@printf 'aurora-scheduler (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' '$(DEB_VERSION)' \
 	    '$(MAINTAINER)' "$$(date -R)" > $(DEB)/debian/changelog
 	cd $(DEB) && dpkg-buildpackage -b -us -uc >build.log 2>&1 || { tail -30 build.log; exit 1; }
 test-package: deb ## install, run, upgrade and remove the package in a new Debian 12 and 13; needs root
@@ -390,7 +393,8 @@ test-package: deb ## install, run, upgrade and remove the package in a new Debia
 version: ## print the version of what is built here
 	@echo $(VERSION)
 tag: ## give the commit of the last release its tag
-	git tag -a -m "aurora-scheduler $(RELEASE)" v$(RELEASE) $(RELEASE_COMMIT)
+	commit=$(if $(BUILD_TAG),HEAD,$(RELEASE_COMMIT)) && number=$$(git show $$commit:VERSION) && \
+	    git tag -a -m "aurora-scheduler $$number" v$$number $$commit
 clean: ## remove build/
 	rm -rf build compile_commands.json
 help: ## list the targets
