@@ -4,6 +4,7 @@
 #include "mesos/proto.h"
 #include "test/lib/mesos_offers.h"
 #include "test/lib/peer.h"
+#include "test/lib/ports.h"
 
 #include <inttypes.h>
 #include <setjmp.h>
@@ -213,9 +214,9 @@ static int64_t fixed_clock(void *arg)
 
 static void listen_as_master(struct test_master *m)
 {
+    if (!m->port) m->port = free_port();
     struct libprocess_config c = { .loop = &m->loop, .ip = "127.0.0.1", .port = m->port };
     assert_int_equal(libprocess_new(&c, &m->lp_master), 0);
-    m->port = libprocess_port(m->lp_master);
     struct lp_handlers h = { .on_message = on_message, .arg = m };
     assert_int_equal(lp_spawn(m->lp_master, "master", &h, &m->master), 0);
     assert_int_equal(lp_spawn_numbered(m->lp_master, "crammd5-authenticator-session", &h, &m->session), 0);

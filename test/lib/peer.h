@@ -4,6 +4,7 @@
 #define AURORA_TEST_PEER_H
 
 #include "core/base/buf.h"
+#include "test/lib/ports.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -60,12 +61,11 @@ static inline struct peer peer_open(uv_loop_t *loop, uint16_t port)
 /* A listening socket; peers of ours are what it accepts. */
 static inline int peer_listen(uint16_t *ret_port, int backlog)
 {
-    struct sockaddr_in a = peer_addr(0);
-    socklen_t n = sizeof a;
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&a, n) || listen(fd, backlog)) abort();
-    if (getsockname(fd, (struct sockaddr *)&a, &n)) abort();
-    *ret_port = ntohs(a.sin_port);
+    *ret_port = free_port();
+    struct sockaddr_in a = peer_addr(*ret_port);
+    int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on)) abort();
+    if (bind(fd, (struct sockaddr *)&a, sizeof a) || listen(fd, backlog)) abort();
     return fd;
 }
 

@@ -1,18 +1,16 @@
 #include "test/lib/zk_server.h"
 
+#include "test/lib/ports.h"
+
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/random.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -29,41 +27,6 @@ static struct sockaddr_in loopback(uint16_t port)
 {
     return (
         struct sockaddr_in){ .sin_family = AF_INET, .sin_port = htons(port), .sin_addr = { htonl(INADDR_LOOPBACK) } };
-}
-
-/* Takes a port for this process, as free_port() in test/lib/cluster.py does: the name of an abstract socket is the
- * lock. */
-static bool claim(uint16_t port)
-{
-    struct sockaddr_un a = { .sun_family = AF_UNIX };
-    int n = snprintf(a.sun_path + 1, sizeof(a.sun_path) - 1, "aurora-test-port-%u", port);
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) die("socket");
-    if (!bind(fd, (struct sockaddr *)&a, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)n)))
-        return true;
-    close(fd);
-    return false;
-}
-
-static bool is_free(uint16_t port)
-{
-    struct sockaddr_in a = loopback(port);
-    int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on))) die("socket");
-    bool ok = bind(fd, (struct sockaddr *)&a, sizeof(a)) == 0;
-    close(fd);
-    return ok;
-}
-
-/* Below the range from which outgoing connections get their ports: those could take it while the server restarts. */
-static uint16_t free_port(void)
-{
-    for (;;) {
-        uint16_t random;
-        if (getrandom(&random, sizeof(random), 0) != sizeof(random)) die("getrandom");
-        uint16_t port = (uint16_t)(15000 + random % 17000);
-        if (is_free(port) && claim(port)) return port;
-    }
 }
 
 /* "ruok" gets "imok" once the server serves. */
@@ -105,7 +68,7 @@ static void spawn(struct zk_server *s)
         int fd = open(log, O_CREAT | O_WRONLY | O_APPEND, 0600);
         dup2(fd, 1);
         dup2(fd, 2);
-        execlp("java", "java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+        execlp("java", "java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp",
                "/usr/share/java/zookeeper.jar", "org.apache.zookeeper.server.quorum.QuorumPeerMain", config,
                (char *)NULL);
         _exit(127);

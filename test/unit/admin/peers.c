@@ -8,6 +8,7 @@
 #include "core/store/store.h"
 #include "log/paxos/coordinator.h"
 #include "log/stream.h"
+#include "test/lib/ports.h"
 #include "test/lib/random_value.h"
 #include "test/lib/zk_server.h"
 #include "zk/session.h"
@@ -155,9 +156,9 @@ static void start(struct process *m)
 {
     char text[UPID_TEXT_MAX];
     m->stats = stats_new();
+    if (!m->port) m->port = free_port();
     struct libprocess_config lc = { .loop = &m->cluster->loop, .ip = "127.0.0.1", .port = m->port, .stats = m->stats };
     assert_int_equal(libprocess_new(&lc, &m->lp), 0);
-    m->port = libprocess_port(m->lp);
     snprintf(text, sizeof(text), "log-replica(1)@127.0.0.1:%u", m->port);
     memcpy(m->pid, text, sizeof(text));
     m->store = store_new();

@@ -256,9 +256,8 @@ static void test_paths_of_an_agent(void **state)
 static void test_paths(void **state)
 {
     (void)state;
-    char made[64], path[512], outside[64];
-    snprintf(made, sizeof(made), "/tmp/local-parts.%d", (int)getpid());
-    assert_int_equal(mkdir(made, 0700), 0);
+    char made[] = "/tmp/local-parts.XXXXXX", path[512], outside[64];
+    assert_non_null(mkdtemp(made));
     char *dir = realpath(made, NULL);
     snprintf(outside, sizeof(outside), "%s2", dir); /* its name begins with that of the folder */
     snprintf(path, sizeof(path), "%s/a", dir);
