@@ -349,10 +349,14 @@ deps-ha: ## install missing Debian packages (run-ha)
 	@$(call install_missing,$(PKGS_HA))
 deps-test: ## install missing Debian packages (tests)
 	@$(call install_missing,$(PKGS_TEST))
-	+@$(MAKE) -s --no-print-directory build/test-tools/installed
+	+@$(MAKE) -s --no-print-directory build/test-tools/installed build/axe-core/installed
 # What the tests need and Debian does not package.
 build/test-tools/installed: test/requirements.txt
 	@$(PYTHON) -m venv $(@D) && $(@D)/bin/pip install --quiet -r $<
+	@touch $@
+build/axe-core/installed:
+	@$(call install_missing,$(if $(shell command -v npm),,npm))
+	@mkdir -p $(@D) && cd $(@D) && tar -xzf "$$(npm pack --loglevel=error axe-core@4)" package/axe.min.js
 	@touch $@
 deps-deb: ## install missing Debian packages (deb)
 	@$(call install_missing,$(PKGS_DEB))

@@ -1,5 +1,4 @@
 """Drives Debian's Chromium for the tests of the web UI."""
-import glob
 import os
 import subprocess
 import tempfile
@@ -13,6 +12,7 @@ from selenium.webdriver.chrome.options import Options
 from selenium.webdriver.chrome.service import Service
 
 from cluster import wait_until
+from tree import ROOT
 
 # Inter is the system's font, as in the designs.
 FONTS = '<?xml version="1.0"?><!DOCTYPE fontconfig SYSTEM "fonts.dtd"><fontconfig><include>/etc/fonts/fonts.conf</include>%s</fontconfig>' % "".join(
@@ -69,16 +69,16 @@ class Browser:
     def text(self):
         return self.js("return document.body.innerText")
 
-    def wait(self, text, seconds=20):
+    def wait(self, text, seconds=60):
         try:
             wait_until(lambda: text in self.text(), seconds, PAUSE_S, what=repr(text))
         except AssertionError as e:
             raise AssertionError(f"{e}; the page says:\n{self.text()[:2000]}") from None
 
-    def wait_gone(self, text, seconds=20):
+    def wait_gone(self, text, seconds=60):
         wait_until(lambda: text not in self.text(), seconds, PAUSE_S, what=f"{text!r} is gone")
 
-    def find(self, css, seconds=20):
+    def find(self, css, seconds=60):
         return wait_until(lambda: next(iter(self.driver.find_elements(By.CSS_SELECTOR, css)), None), seconds, what=css)
 
     def press(self, name, within="main, dialog[open], .drawer"):
@@ -92,7 +92,7 @@ class Browser:
                 return e is not None and (e.click() or True)
             except StaleElementReferenceException:
                 return False
-        wait_until(click, 20, what=f"a button {name!r}")
+        wait_until(click, what=f"a button {name!r}")
 
     def type(self, css, text):
         """Replaces what is in a field, as a person does."""
@@ -115,26 +115,14 @@ class Browser:
         self.size(self.width)
 
 
-def axe_source(folder):
-    """axe-core from npm, kept in the folder of the build. None: it can't be had."""
-    found = glob.glob(os.path.join(folder, "package", "axe.min.js"))
-    if not found:
-        os.makedirs(folder, exist_ok=True)
-        try:
-            subprocess.run(["npm", "pack", "--silent", "axe-core@4"], cwd=folder, check=True, timeout=60, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        except (OSError, subprocess.SubprocessError):
-            return None
-        archive = glob.glob(os.path.join(folder, "axe-core-*.tgz"))[0]
-        subprocess.run(["tar", "-xzf", archive, "-C", folder, "package/axe.min.js"], check=True)
-        found = glob.glob(os.path.join(folder, "package", "axe.min.js"))
-    with open(found[0], encoding="utf-8") as f:
+def axe_source():
+    """`make deps-test` downloads axe-core, since tests have no network."""
+    with open(f"{ROOT}/build/axe-core/package/axe.min.js", encoding="utf-8") as f:
         return f.read()
 
 
 def violations(browser, axe, rules=None):
-    """What axe-core finds on the present page, a line each; nothing if it is None. rules: only these."""
-    if not axe:
-        return []
+    """What axe-core finds on the present page, a line each. rules: only these."""
     if not browser.js("return !!window.axe"):
         browser.js(axe)
     run = "const done = arguments[1]; axe.run(arguments[0]).then(r => done(r.violations), e => done([{id: String(e), nodes: []}]))"

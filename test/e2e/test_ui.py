@@ -12,7 +12,6 @@ from browser import Browser, axe_source, violations
 from cluster import wait_until
 from scene import EVIL, LONG, Scene
 
-AXE = os.path.join(os.environ["BUILD"], "axe-core")
 PICTURES = os.path.join(os.environ["BUILD"], "screenshots")
 DOCS = "docs/images"
 JOB = "/scheduler/ads/prod/bidder-frontend"
@@ -26,9 +25,7 @@ def setUpModule():
     try:
         scene.fill()
         browser = Browser(scene.base)
-        axe = axe_source(AXE)
-        if not axe:
-            print("total accessibility is not checked: npm has no axe-core for us", flush=True)
+        axe = axe_source()
     except BaseException:
         scene.close(failed=True)
         raise
@@ -41,6 +38,7 @@ def tearDownModule():
 
 class Case(unittest.TestCase):
     def setUp(self):
+        browser.driver.get("about:blank")  # the last page may ask for a task that has ended with its test
         browser.errors()
 
     def tearDown(self):

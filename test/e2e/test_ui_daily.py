@@ -25,7 +25,7 @@ class DailyTest(unittest.TestCase):
             master_flags=["--agent-hostname=node%d", "--allocation-interval=100ms"]))
         cls.b = Browser(f"http://127.0.0.1:{cls.c.scheduler.http_port}")
         cls.addClassCleanup(cls.b.close)
-        cls.axe = axe_source(f"{cls.c.build}/axe-core")
+        cls.axe = axe_source()
 
     def deploy(self, name, **fields):
         job = {"job": f"www/prod/{name}", "command": SLEEP, "cpus": 0.01, "ram": 64, "disk": 8, "update": QUICK}

@@ -9,13 +9,11 @@ import unittest
 
 from browser import Browser, axe_source, violations
 from cluster import Cluster, wait_until
-from tiers import extended
 
 VALUE = "correct-horse é\nsecond line"
 PAGE = "/scheduler?view=secrets"
 
 
-@extended
 class SecretsPageTest(unittest.TestCase):
     def setUp(self):
         self.c = self.enterContext(Cluster(start=False, master_flags=["--allocation-interval=100ms"]))
@@ -25,7 +23,7 @@ class SecretsPageTest(unittest.TestCase):
         self.c.start()
         self.browser = Browser(f"http://127.0.0.1:{self.c.scheduler.http_port}")
         self.addCleanup(self.browser.close)
-        self.axe = axe_source(f"{self.c.build}/axe-core")
+        self.axe = axe_source()
 
     def look(self, picture):
         self.assertNotRegex(
