@@ -28,9 +28,6 @@ class ClientWaitsTest(unittest.TestCase):
     def setUp(self):
         self.name = self.id().rpartition(".test_")[2]
         self.key = {"role": "www-data", "environment": "prod", "name": self.name}
-        self.addCleanup(wait_until, lambda: not self.cluster.tasks(statuses=["KILLING"]), 60)
-        self.addCleanup(self.cluster.rpc, "killTasks", job=self.key)
-        self.addCleanup(self.cluster.rpc, "descheduleCronJob", job=self.key)
 
     def command(self, line):
         return [f"{os.environ['BUILD']}/aurora", *line.replace("KEY", f"www-data/prod/{self.name}").split()]

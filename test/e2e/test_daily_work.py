@@ -1,12 +1,12 @@
 """Deploying, reverting, scaling and diagnosing jobs through the command line."""
 import json
-import os
 import unittest
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from crashing import CrashingTask
 
 
 def service(release, instances=1, **update):
@@ -138,13 +138,12 @@ class DailyWorkTest(unittest.TestCase):
         self.assert_returns_as(service(1, 2))
 
     def test_canary_crashes_after_its_watch(self):
-        trigger = f"{self.cluster.dir}/crash"
+        canary = CrashingTask(self.cluster.dir, status=9)
         self.aurora("job run KEY", service(1, 2))
-        command = f"until rmdir {trigger}; do sleep 0.1; done; exit 9"
-        self.aurora("job run KEY", service(2, 2, canary=1) | {"command": command})
+        self.aurora("job run KEY", service(2, 2, canary=1) | {"command": canary.command})
         self.addCleanup(self.aurora, "update abort KEY")
         self.assertIn("Waiting: The canaries have passed", self.aurora("update info KEY"))
-        os.mkdir(trigger)
+        canary.crash()
         failure = "Canary instance 0 has failed since its watch (Command exited with status 9)"
         wait_until(lambda: failure in self.aurora("update info KEY"), 30, what="the update's report")
         wait_until(lambda: failure in self.aurora("status"), 60, what="the overview")

@@ -3,6 +3,7 @@ import json
 import unittest
 
 from cluster import Cluster, wait_until
+from crashing import CrashingTask
 
 DEADLINE_S = 60
 FLAGS = ["-initial_flapping_task_delay=100ms", "-max_flapping_task_delay=200ms", "-first_schedule_delay=1ms",
@@ -34,7 +35,10 @@ class OverviewTest(unittest.TestCase):
         self.assertEqual((self.look()["waiting"], self.look()["failing"]), ([], []))
         self.c.rpc("setQuota", ownerRole="www", quota={"resources": [{"numCpus": 50}, {"ramMb": 9000}, {"diskMb": 9000}]})
         create(self.c, "good", 2, 1, "sleep 1000")
-        create(self.c, "bad", 1, 0.5, "exit 3")
+        bad = CrashingTask(self.c.dir, status=3)
+        create(self.c, "bad", 1, 0.5, bad.command)
+        for _ in range(3):
+            bad.crash()
         create(self.c, "huge", 2, 16, "true")
         page = self.wait(lambda p: p["failing"] and p["tasks"].get("RUNNING", 0) >= 2 and p["waiting"] and
                          any(w["reason"] for w in p["waiting"]), "something fails and something waits")

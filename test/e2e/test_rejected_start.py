@@ -138,7 +138,7 @@ class RejectedStart(unittest.TestCase):
 
     @extended
     def test_rejected_by_quorum_size_or_by_the_group(self):
-        self.crash(zk=True)
+        self.crash(zk=True, session_ms=4000)
         set_flags(self.s, native_log_quorum_size=2)
         self.assert_rejected("belongs to a log with quorum size 1")
 

@@ -8,6 +8,9 @@ import textwrap
 import unittest
 from pathlib import Path
 
+from cluster import Cluster
+from crashing import CrashingTask
+
 EXAMPLE = """
 import os, signal, tempfile, unittest
 from cluster import Cluster, Master, free_port, wait_until
@@ -70,7 +73,8 @@ class RigTest(unittest.TestCase):
 
     def test_a_sanitizer_report_fails_even_if_its_log_is_deleted(self):
         self.assert_fails("with open(s.log_path, 'a') as f: f.write('a.c:1:2: runtime error: overflow\\n')\n"
-                          "s.kill9(); os.unlink(s.log_path); s.start()", "a.c:1:2: runtime error: overflow")
+                          "s.kill9(); os.unlink(s.log_path); s.start(); s.wait_idle()",
+                          "a.c:1:2: runtime error: overflow")
 
     def test_any_failure_keeps_the_logs(self):
         self.assert_fails("self.assertEqual(1, 2)", "1 != 2")
@@ -83,6 +87,34 @@ class RigTest(unittest.TestCase):
             "s.popen.send_signal(signal.SIGABRT); s.popen.wait(60); s.start()\n"
             "s.popen.allow_exit(); signal_from_outside(s, signal.SIGTERM)")
         self.assertEqual((status, kept), (0, ""), output)
+
+
+class SharedClusterTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.c = cls.enterClassContext(Cluster(master_flags=["--allocation-interval=100ms"]))
+        cls.apply("fixture")
+        cls.c.wait_statuses(["RUNNING"])
+
+    @classmethod
+    def apply(cls, name, command="exec sleep 999", **fields):
+        response = cls.c.rpc("applyJob", job=f"www/prod/{name}", command=command, cpus=0.1, **fields)
+        assert response["responseCode"] == "OK", response
+
+    def test_1_leaves_jobs_behind(self):
+        task = CrashingTask(self.c.dir, status=7)
+        self.apply("batch", task.command, service=False, instances=2)
+        self.apply("updating", update={"watch": "10m"})
+        self.apply("nightly", cron="0 3 1 1 *")
+        self.c.wait_statuses(["RUNNING", "RUNNING"], jobName="batch")
+        task.crash()
+        self.c.wait_statuses(["RUNNING", "FAILED"], jobName="batch")
+
+    def test_2_finds_only_the_job_of_its_class(self):
+        active = [t["assignedTask"]["task"]["job"]["name"] for t in self.c.tasks()
+                  if t["status"] not in ("KILLED", "FAILED")]
+        self.assertEqual(active, ["fixture"])
+        self.assertNotIn(b"nightly", self.c.scheduler.get("/cron"))
 
 
 if __name__ == "__main__":

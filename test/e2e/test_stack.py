@@ -88,7 +88,6 @@ class Stack(unittest.TestCase):
         cluster = {"name": "local", "zk": c.zk.address, "scheduler_zk_path": "/aurora/scheduler"}
         pathlib.Path(c.dir, "clusters.json").write_text(json.dumps([cluster]))
         c.start()
-        wait_until(lambda: c.scheduler.replica()["features"], DEADLINE_S, what="the group has agreed on its features")
         forward_domain(self, ports)
         pathlib.Path(c.dir, "password").write_text(PASSWORD)
         self.aurora("secret", "set", "--file", f"{c.dir}/password", "www-data/redis")

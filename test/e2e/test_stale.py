@@ -23,7 +23,7 @@ class StaleTest(unittest.TestCase):
         self.assertEqual(answer["responseCode"], "OK", answer)
 
     def test_reads_of_a_standby(self):
-        with Cluster(simulate=True, schedulers=3) as c:
+        with Cluster(simulate=True, schedulers=3, session_ms=4000) as c:
             standby, other = c.followers()
             self.create(c, "a")
             self.create(c, "b")  # a follower may hear of a position only with the next one

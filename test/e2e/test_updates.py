@@ -5,6 +5,7 @@ import time
 import unittest
 
 from cluster import Cluster, wait_until
+from crashing import CrashingTask
 from tiers import extended
 
 KEY = {"role": "www", "environment": "prod", "name": "hello"}
@@ -62,9 +63,11 @@ class UpdateTest(unittest.TestCase):
     def test_a_task_that_fails_unseen_has_failed(self):
         """The scheduler stands still while a new task fails, and for longer than the task would have to run."""
         with Cluster() as c:
-            start(c, 1, "sleep 1; exit 1", minWaitInInstanceRunningMs=2000, rollbackOnFailure=False)
+            task = CrashingTask(c.dir)
+            start(c, 1, task.command, minWaitInInstanceRunningMs=2000, rollbackOnFailure=False)
             wait_until(lambda: commands(c), 30, pause=0.01, what="a running task")
             os.kill(c.scheduler.pid, signal.SIGSTOP)
+            task.crash()
             time.sleep(3)
             os.kill(c.scheduler.pid, signal.SIGCONT)
             wait_until(lambda: status(c) != "ROLLING_FORWARD", 30, what="the end")

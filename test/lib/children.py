@@ -27,6 +27,7 @@ ENDINGS = {signal.SIGINT, signal.SIGKILL, signal.SIGTERM, *CRASHES}
 SANITIZER_REPORT = re.compile(rb"WARNING: ThreadSanitizer|==ERROR: |: runtime error: ")
 
 watched = []  # every Child whose fate or log may still matter
+before_each_test = []  # functions that take the unittest.TestCase
 
 
 class Child(subprocess.Popen):
@@ -162,6 +163,11 @@ class WatchingResult(unittest.TextTestResult):
     def addSuccess(self, test):
         if not self.fails_for_problems(test):
             super().addSuccess(test)
+
+    def startTest(self, test):
+        super().startTest(test)
+        for prepare in before_each_test:
+            prepare(test)
 
     def stopTest(self, test):
         super().stopTest(test)

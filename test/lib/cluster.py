@@ -10,8 +10,9 @@ functions go to whoever leads (c.leader()). With net=Network() (network.py) the 
 "zk", only through that. With master_path the master is looked for in ZooKeeper.
 
 $BUILD is the build to test (build/asan under `make test`). Everything that was started is stopped at the end. children.py says which
-exits fail a test.
+exits fail a test. If tests share a cluster that runs commands, the jobs that each has added are removed before the next.
 """
+import contextlib
 import ctypes
 import http.client
 import functools
@@ -28,9 +29,11 @@ import urllib.error
 import urllib.request
 import uuid
 
-from children import Child, finish
+from children import Child, before_each_test, finish
+from leftovers import jobs_of, remove_jobs
 
 START_S = 60
+SESSION_MS = 15000  # the scheduler's default; a test that waits for the end of a session names a shorter one
 TASK_PORTS = 200
 
 
@@ -71,7 +74,7 @@ def task_ports():
     return f"ports:[{first}-{first + TASK_PORTS - 1}]"
 
 
-def wait_until(condition, seconds, pause=0.05, what="condition"):
+def wait_until(condition, seconds=60, pause=0.05, what="condition"):
     """Polls until condition() is true; connection errors count as false."""
     end = time.monotonic() + seconds
     while True:
@@ -182,7 +185,7 @@ class ZooKeeper(Process):
                     "clientPortAddress=127.0.0.1\nadmin.enableServer=false\nmaxClientCnxns=0\n"
                     "4lw.commands.whitelist=*\nmaxSessionTimeout=60000\ninitLimit=100\nsyncLimit=20\n")
             f.writelines(f"server.{i}=127.0.0.1:{a}:{b}\n" for i, (a, b) in enumerate(quorum, 1))
-        super().__init__(name, ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp",
+        super().__init__(name, ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-cp",
                                 "/usr/share/java/zookeeper.jar",
                                 "org.apache.zookeeper.server.quorum.QuorumPeerMain", config], directory)
 
@@ -232,6 +235,21 @@ class Scheduler(Process):
         argv = [f"{build}/aurora-scheduler", *(f for f in own if f.split("=")[0] not in given), *flags]
         super().__init__(f"aurora-scheduler{number}", argv, directory,
                          dict({"LIBPROCESS_IP": "127.0.0.1", "LIBPROCESS_PORT": str(self.libprocess_port)}, **(env or {})))
+
+    def wait_idle(self):
+        """Waits until its loop has ended the present pass. One that is under load may never rest, so this gives up after 2 s."""
+        def is_busy():
+            with open(f"/proc/{self.pid}/stat", encoding="utf-8") as f:
+                return f.read().rpartition(")")[2].split()[0] in ("R", "D")
+
+        with contextlib.suppress(AssertionError):
+            wait_until(lambda: not (self.alive and is_busy()), 2, pause=0.002)
+
+    @property
+    def log(self):
+        """With the lines about all that the test has seen. They are written at the end of a pass, after its responses."""
+        self.wait_idle()
+        return super().log
 
     def behind(self, net, name):
         """From now on peers and masters reach it through a proxy, which identifies it by the port that it advertises."""
@@ -299,7 +317,7 @@ def master_class():
 
 class Cluster:
     def __init__(self, build=None, agents=1, simulate=False, agent_resources=None, flags=(), master_flags=(), env=None,
-                 start=True, schedulers=1, quorum=None, session_ms=2000, net=None, zk=None,
+                 start=True, schedulers=1, quorum=None, session_ms=SESSION_MS, net=None, zk=None,
                  master_path=None):
         self.build = os.path.abspath(build or os.environ["BUILD"])
         self.dir = tempfile.mkdtemp(prefix="aurora-test-")
@@ -308,10 +326,10 @@ class Cluster:
         zk = schedulers > 1 if zk is None else zk
         self.zk = None if not zk else ZooKeeper(self.dir) if zk is True else Ensemble(self.dir, zk)
         master = f"zk://{self.zk.address}{master_path}" if master_path else f"127.0.0.1:{port}"
-        flags = list(flags)
+        flags, quorum = list(flags), quorum or schedulers // 2 + 1
         if self.zk:
             flags += [f"-zk_session_timeout={session_ms}ms", "-serverset_path=/aurora/scheduler",
-                      "-native_log_zk_group_path=/aurora/log", f"-native_log_quorum_size={quorum or schedulers // 2 + 1}"]
+                      "-native_log_zk_group_path=/aurora/log", f"-native_log_quorum_size={quorum}"]
         self.net, self.schedulers = net, []
         for i in range(schedulers):
             own = [f"-zk_endpoints={self.zk_endpoint(i)}"] if self.zk else []
@@ -320,7 +338,10 @@ class Cluster:
             if net:
                 self.schedulers[i].behind(net, f"s{i}")
         self.scheduler = self.schedulers[0]
-        self.autostart = start
+        self.autostart, self.has_agents = start, agents > 0
+        self.is_whole_group = schedulers == 2 * quorum - 1
+        if not simulate:
+            before_each_test.append(self.clean_after)
 
     def zk_endpoint(self, i):
         return f"127.0.0.1:{self.net.proxy(self.zk.port, 'zk', src=f's{i}')}" if self.net else self.zk.address
@@ -343,11 +364,42 @@ class Cluster:
             self.zk.start()
         for s in self.schedulers:
             s.start(active=not self.zk)
+        self.wait_ready()
+
+    def wait_ready(self):
+        """Waits for all that a new cluster does by itself, so that none of it happens in the middle of a test."""
         if self.zk:
             self.leader()
             self.wait_votes()
             for s in self.schedulers:
-                wait_until(lambda s=s: s.replica()["leader"], START_S, what=f"{s.name} knows who leads")
+                wait_until(lambda s=s: s.replica()["leader"], what=f"{s.name} knows who leads")
+
+        # The feature level stays 0 while a voter is missing or older. Releases before 0.3.0 have none.
+        if self.zk and self.is_whole_group and len({s.argv[0] for s in self.schedulers}) == 1:
+            for s in self.schedulers:
+                wait_until(lambda s=s: s.replica().get("features") != 0, what=f"{s.name} knows the feature level")
+
+        def has_stored_the_agents():
+            stats = self.scheduler.vars()
+            return stats["scheduler_resource_offers"] and not stats.get("log_stream_queued_bytes")
+
+        if self.has_agents:
+            wait_until(has_stored_the_agents, pause=0.01, what="the first offers")
+
+    def open_leader(self):
+        """The scheduler that leads, if it takes calls over plain HTTP and without a login."""
+        if any(word.startswith("-http_authentication_mechanism") for word in self.scheduler.argv):
+            return None
+        return next((s for s in self.schedulers if s.leads()), None)
+
+    def clean_after(self, test):
+        """The jobs that exist before the test belong to its class or module, and stay."""
+        if leader := self.open_leader():
+            test.addCleanup(self.empty, jobs_of(leader))
+
+    def empty(self, kept):
+        if leader := self.open_leader():
+            wait_until(lambda: remove_jobs(leader, kept), what="the jobs of the test end")
 
     def wait_votes(self, seconds=60):
         """Waits until every replica votes. Before that, a new log needs all of them."""

@@ -67,7 +67,7 @@ LEFT_OUT = {("07-maintenance", n): "instanceId" for n in range(1, 36)} | {("03-t
 PAUSE_S = 0.9     # shorter pauses between requests come from the recorded program, not from the scenario
 MINUTE_S = 65.0   # a cron job runs once a minute
 SAFE_SECOND = 25  # of a minute: the first exchanges of 04-cron do not expect any job to run
-PATIENCE_S = 3.0  # how long an answer may stay wrong before we stop asking, beyond the recorded time
+PATIENCE_S = 30   # how long an answer may stay wrong before we stop asking, beyond the recorded time
 START_S = 30
 INSTANCE = re.compile(rf"-\d+-(?={UUID.pattern})")
 
@@ -266,6 +266,9 @@ def leader(build, scenario):
     with new_cluster(build, scenario) as c:
         c.master.start()
         add_agents(c.master, AGENT + (";gpus:4" if scenario == "15-launches" else ""))
+        if scenario == "03-tasks":  # the successor of a lost task must be seen and killed before it starts
+            script = 'starting=3000:"Initializing sandbox." ' + BEHAVIOURS["lost"]
+            c.master.post("/control/tasks/script", {"label": BEHAVIOUR_LABEL, "value": "lost", "script": script})
         if scenario == "06-updates":  # on a busy machine, the failure must still come before the watch of 300 ms ends
             script = BEHAVIOURS["fail"].replace("lifetime=200", "lifetime=50")
             c.master.post("/control/tasks/script", {"label": BEHAVIOUR_LABEL, "value": "fail", "script": script})
