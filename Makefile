@@ -245,13 +245,15 @@ asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 test: deps-test ## run the unit tests and the quick end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
-.PHONY: test-all
-test-all: deps-test ## run all tests, also under sanitizers; needs the git history
+.PHONY: test-all releases
+releases: deps-test ## build the earlier releases that tests run, in build/releases
+	@$(PYTHON) -B test/lib/releases.py
+test-all: releases ## run all tests, also under sanitizers; needs the git history
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
 MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
-test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
+test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)
 	+@$(SUBMAKE) all
@@ -259,10 +261,12 @@ test-mesos: deps-test ## run the tests of jobs, updates, drains and logs on an i
 	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS)$(if $(filter v2,$(CGROUPS)),,$(GUEST_TESTS)))"
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2.
 GUEST_TESTS := ,test_first_cluster
-tsan: deps-test ## run the whole program under ThreadSanitizer
-	+@$(SUBMAKE) MODE=tsan all
+.PHONY: tsan-build
+tsan-build: deps-test
+	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local
+tsan: tsan-build ## run the whole program under ThreadSanitizer
 	@$(PYTHON) test/run.py --build build/tsan --only e2e --match test_threads
-stress-tests: deps-test ## run end-to-end tests N times in a row on a busy machine: make stress-tests N=10 ONLY=test_ha,test_quorum
+stress-tests: releases ## run end-to-end tests N times in a row on a busy machine: make stress-tests N=10 ONLY=test_ha,test_quorum
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --only e2e --busy --repeat $(or $(N),10) --match "$(ONLY)"
 soak: deps-test ## three schedulers under load with a fault every minute: make soak HOURS=1

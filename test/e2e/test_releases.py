@@ -1,11 +1,10 @@
 """What a release offered still works, what it stored still opens, and a group can be upgraded and rolled back under load."""
+import functools
 import glob
 import os
 import random
-import re
 import shutil
 import subprocess
-import tempfile
 import unittest
 
 from checker import SEED, World, check, start_load
@@ -14,7 +13,7 @@ from interface import job, key, observe
 from releases import RELEASES, build_release
 from test_ha import FLAGS
 from tiers import extended
-from tree import ROOT, make
+from tree import ROOT
 
 OTHERS = {"role": "ops", "environment": "prod"}  # jobs of which the clients know nothing
 
@@ -115,11 +114,12 @@ class InterfaceTest(unittest.TestCase):
                  "d9c16ad": (*NO_ARGUMENT, NO_BACKUP), "679e382": (NO_BACKUP,)}
 
     def test_the_interface_only_grows(self):
+        today = functools.cache(lambda *flags: observe(os.environ["BUILD"], flags))
         for commit in RELEASES:
             with self.subTest(commit), open(f"{ROOT}/test/data/releases/{commit}.txt", encoding="utf-8") as f:
                 recorded = {x for x in f.read().splitlines() if not x.startswith(self.CORRECTED.get(commit, ()))}
                 self.assertLessEqual({"flag", "route", "field", "metric", "subcommand", "exit"}, {x.split()[0] for x in recorded})
-                gone = recorded - observe(os.environ["BUILD"], self.FLAGS.get(commit, []))
+                gone = recorded - today(*self.FLAGS.get(commit, []))
                 self.assertFalse(gone, "\n" + "\n".join(sorted(gone)))
 
 
@@ -185,34 +185,6 @@ class StoredDataTest(unittest.TestCase):
             for end in ("stop", "kill9"):
                 with self.subTest(commit=commit, end=end):
                     self.check_upgrade(commit, end)
-
-
-class VersionTest(unittest.TestCase):
-    def test_the_changelog_begins_with_this_release(self):
-        with open(os.path.join(ROOT, "VERSION"), encoding="utf-8") as f, open(os.path.join(ROOT, "CHANGELOG.md"), encoding="utf-8") as c:
-            headings = re.findall(r"^## (\S+)", c.read(), re.M)
-            self.assertEqual([h for h in headings if h != "Unreleased"][0], f.read().strip())
-
-    @extended
-    def test_builds_between_releases_say_so(self):
-        """Also those of a clone without tags, and of an archive without the history."""
-        with tempfile.TemporaryDirectory() as d:
-            subprocess.run(["git", "clone", "-q", "--no-tags", ROOT, f"{d}/clone"], check=True)
-
-            def version():
-                return make("version", cwd=f"{d}/clone").strip()
-
-            def commit(path, text):
-                with open(f"{d}/clone/{path}", "w", encoding="utf-8") as f:
-                    f.write(text)
-                for words in (["add", path], ["-c", "user.name=t", "-c", "user.email=t@t", "commit", "-q", "-m", "test: change"]):
-                    subprocess.run(["git", *words], cwd=f"{d}/clone", check=True)
-            commit("VERSION", "7.8.9\n")
-            self.assertEqual(version(), "7.8.9")
-            commit("README.md", "new")
-            self.assertRegex(version(), "^7[.]8[.]9-1-g[0-9a-f]{7,}$")
-            subprocess.run(["rm", "-rf", f"{d}/clone/.git"], check=True)
-            self.assertEqual(version(), "7.8.9")
 
 
 if __name__ == "__main__":

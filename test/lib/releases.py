@@ -1,4 +1,4 @@
-"""The released commits, and builds of them for tests and benchmarks."""
+"""The released commits, and builds of them for tests and benchmarks. As a program, it builds all of them."""
 import fcntl
 import os
 import shutil
@@ -6,22 +6,32 @@ import subprocess
 
 from tree import ROOT, make
 
-RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd"]  # oldest first: 0.0.1, 0.1.0, 0.2.0 and 0.3.0 in the manual
+RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a"]  # 0.0.1, 0.1.0, 0.2.0, 0.3.0 and 0.4.0
 
 
-def build_release(commit, optimized=False):
+def build_release(commit, optimized=False, targets=("all",)):
     """Returns a directory with the programs of a commit. It is built once, and kept in build/releases.
 
     Tests use builds without optimization, which take a third of the time. Benchmarks need optimized=True.
+    targets: what make builds there.
     """
     tree = os.path.join(ROOT, "build", "releases", commit + ("-optimized" if optimized else ""))
+    mark = "-".join([f"{tree}/built", *(os.path.basename(target) for target in targets if target != "all")])
     os.makedirs(tree, exist_ok=True)
     with open(f"{tree}/lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not os.path.exists(f"{tree}/built"):
+        if not os.path.exists(mark):
+            # A build would starve the other tests, and has no network for pip.
+            assert "TEST_TIER" not in os.environ, f"{commit} must be built before the tests start: run `make releases`"
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-            make(f"-j{os.cpu_count()}", "CC=ccache cc" if shutil.which("ccache") else "CC=cc", "all", cwd=tree,
-                 CFLAGS="-O2 -g" if optimized else "-O0", GIT_CEILING_DIRECTORIES=os.path.dirname(tree))
-            open(f"{tree}/built", "w").close()
+            make(f"-j{os.cpu_count()}", "CC=ccache cc" if shutil.which("ccache") else "CC=cc", *targets, cwd=tree,
+                 CFLAGS="-O2 -g1" if optimized else "-O0", CCACHE_DEPEND="1",
+                 GIT_CEILING_DIRECTORIES=os.path.dirname(tree))
+            open(mark, "w").close()
     return f"{tree}/build"
+
+
+if __name__ == "__main__":
+    for release in RELEASES:
+        build_release(release)
