@@ -10,22 +10,31 @@ unittest modules test/e2e/test_*.py, which find the build in $BUILD. Unit tests 
 on the first one; those of SANITIZED_E2E run on the others, too.
 
 The tier "quick" has the first build only, a few seeds of each simulation, and the end-to-end tests that are not marked
-@extended (test/lib/tiers.py) or listed in EXTENDED_E2E. The tier "extended" has everything else.
+@extended (test/lib/tiers.py); of a slow module it has one case (test/lib/quick_cases.py). The tier "extended" has everything else.
 
-Programs run side by side, the longest and the unit tests first. Results are printed in a fixed order, so that two runs can be compared.
+Programs run side by side, each in its own namespaces (test/lib/isolation.py), the longest and the unit tests first.
+Results are printed in a fixed order, so that two runs can be compared.
 """
 import argparse
 import ast
 import collections
 import concurrent.futures
+import contextlib
 import glob
+import itertools
 import os
 import re
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+
+LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib")
+sys.path.insert(0, LIB)
+from isolation import can_isolate, isolated
+from quick_cases import QUICK_CASES
 
 KINDS = ["unit", "e2e", "sim"]
 TIMEOUT_S = 1200
@@ -35,7 +44,7 @@ LAST_LINES = 30  # of these, shown again at the end, where nobody has to search 
 # Runs of each simulation on the first build, and on each of the others, unless --seeds says otherwise. The others have sanitizers and are
 # several times slower. Each program takes at most about a minute of CPU time.
 SEEDS = {"sim_log_cluster": (250, 35), "sim_sched_cluster": (100, 12), "sim_rollouts": (32, 8), "sim_jobs": (30, 5),
-         "sim_volumes": (60, 8), "sim_jobs_surge": (60, 10), "sim_jobs_per_agent": (40, 6),
+         "sim_volumes": (60, 8), "sim_jobs_surge": (60, 10), "sim_jobs_per_agent": (40, 6), "sim_causes": (40, 6),
          "sim_update_cases": (20, 4), "sim_claims": (40, 6), "sim_placement": (100, 30), "sim_availability": (100, 30)}
 QUICK_SEEDS = 10  # the quick tier has one in this many of the first build's
 SEEDS_APART = 1000000  # so that each build has seeds of its own
@@ -44,26 +53,18 @@ SANITIZED_E2E = {"test_aurora_recordings", "test_backup", "test_dns", "test_faul
                  "test_streaming"}
 # These count work (test/lib/work.h), which only the build with AddressSanitizer does.
 COUNTING_E2E = {"test_costs", "test_metric_pages"}
-
-# End-to-end modules that the quick tier leaves out completely.
-EXTENDED_E2E = {"test_" + name for name in (
-    # Most pages in a browser.
-    "ui", "ui_commands", "ui_daily", "ui_failover",
-    # Container engines, and each kind of launch.
-    "check_probes", "compose", "containers", "launch_commands", "launch_table", "local_containers", "names", "stock_images",
-    "task_containers", "trial_containers", "volume_containers",
-    # Faults of replicas, disks and ZooKeeper.
-    "admission", "disks", "dns_failover", "failover", "faults", "membership", "model", "quorum", "rejected_start", "replica_faults",
-    "replicas", "scrub", "successor", "zookeeper", "zookeeper_addresses",
-    # Installing, upgrading, and the operator's manual.
-    "docs", "mesos_settings", "nginx", "package", "releases", "supervisors", "tls_rollout",
-    # Long scenarios of jobs.
-    "client_aurora", "surge", "volume_updates")}
+# These compute on virtual time. They have a queue of their own, and a lower priority: they take the CPU time that the
+# other programs leave, which mostly wait and have real timeouts.
+COMPUTING, COMPUTING_NICE = ("core_", "sim_"), 7
+# Of the others, this many more than there are cores run side by side. Sanitized groups of schedulers need a larger share.
+EXTRA_JOBS = {"quick": 4, "extended": 2, "all": 2}
+# These judge response times, so each runs alone, after all others.
+ALONE = {"test_overload"}
 # These start first, so that the run does not end with one of them alone.
-LONGEST = {"test_costs", "test_faults", "test_launch_commands", "test_releases", "test_ui"}
+LONGEST = {"test_costs", "test_demo", "test_faults", "test_launch_commands", "test_releases", "test_ui"}
 
 Job = collections.namedtuple("Job", "name command env count")
-Result = collections.namedtuple("Result", "name passed failed skipped seconds output")
+Result = collections.namedtuple("Result", "name passed failed skipped seconds cpu_seconds output")
 
 
 class Children:
@@ -72,11 +73,11 @@ class Children:
     def __init__(self):
         self.running, self.lock, self.closed = set(), threading.Lock(), False
 
-    def start(self, command, env):
+    def start(self, command, env, output=None):
         with self.lock:
             if self.closed:
                 raise RuntimeError("the run has been stopped")
-            p = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+            p = subprocess.Popen(command, env=env, stdin=subprocess.DEVNULL, stdout=output,
                                  stderr=subprocess.STDOUT, start_new_session=True)
             self.running.add(p)
             return p
@@ -113,23 +114,47 @@ def count_unittest(out):
     return max(int(ran[1]) - failed - skipped, 0) if ran else 0, failed, skipped
 
 
+def lower_priority(p):
+    """Linux may share CPUs by session, not by process."""
+    with contextlib.suppress(OSError):
+        os.setpriority(os.PRIO_PGRP, p.pid, COMPUTING_NICE)
+        with open(f"/proc/{p.pid}/autogroup", "w", encoding="ascii") as f:
+            f.write(str(COMPUTING_NICE))
+
+
+def execute(job):
+    """Returns the output, what was wrong with the program's end, and the CPU time of all processes that were waited for."""
+    with tempfile.TemporaryFile("a+", encoding="utf-8", errors="replace") as output:
+        p = children.start(isolated(job.command), dict(os.environ, **job.env), output)
+        if job.name.startswith(COMPUTING):
+            lower_priority(p)
+        deadline = time.monotonic() + TIMEOUT_S
+        timeout = threading.Timer(TIMEOUT_S, os.killpg, (p.pid, signal.SIGKILL))
+        timeout.start()
+        try:
+            _, status, usage = os.wait4(p.pid, 0)
+        finally:
+            timeout.cancel()
+            children.end(p)
+
+        note = ""
+        if time.monotonic() >= deadline:
+            note = f"not finished within {TIMEOUT_S} s"
+        elif status:
+            note = f"exit status {os.waitstatus_to_exitcode(status)}"
+        output.seek(0)
+        return output.read(), note, usage.ru_utime + usage.ru_stime
+
+
 def run(job):
     start = time.monotonic()
-    p = children.start(job.command, dict(os.environ, **job.env))
-    try:
-        out, rc = p.communicate(timeout=TIMEOUT_S)[0], p.returncode
-        note = f"exit status {rc}" if rc else ""
-    except subprocess.TimeoutExpired as e:
-        out, rc, note = e.stdout or b"", 1, f"not finished within {TIMEOUT_S} s"
-    finally:
-        children.end(p)
-    out = out.decode("utf-8", "replace")
+    out, note, cpu_seconds = execute(job)
     passed, failed, skipped = job.count(out)
     if not passed and not failed and not skipped:
         note = note or "no test ran"
     if note and not failed:
         failed = 1
-    return Result(job.name, passed, failed, skipped, time.monotonic() - start, f"{out}\n{note}" if note else out)
+    return Result(job.name, passed, failed, skipped, time.monotonic() - start, cpu_seconds, f"{out}\n{note}" if note else out)
 
 
 def show_end(r, lines):
@@ -138,7 +163,8 @@ def show_end(r, lines):
 
 def report(r):
     skipped = f", {r.skipped} skipped" if r.skipped else ""
-    print(f"{'FAIL' if r.failed else 'ok  '} {r.name}: {r.passed} passed, {r.failed} failed{skipped} ({r.seconds:.1f} s)")
+    print(f"{'FAIL' if r.failed else 'ok  '} {r.name}: {r.passed} passed, {r.failed} failed{skipped} "
+          f"({r.seconds:.1f} s, CPU {r.cpu_seconds:.1f} s)")
     for line in re.findall(r"^.* \.\.\. skipped .*$|^total .*$", r.output, re.M):
         print(f"     {line}")
     if r.failed:
@@ -148,9 +174,6 @@ def report(r):
 
 def tests_of_tier(path, tier):
     """The arguments that select a tier's tests of an end-to-end module, or None if it has none."""
-    if os.path.basename(path)[:-3] in EXTENDED_E2E:
-        return None if tier == "quick" else []
-
     with open(path, encoding="utf-8") as f:
         module = ast.parse(f.read())
 
@@ -165,6 +188,21 @@ def tests_of_tier(path, tier):
     if tier == "extended":
         return [word for pattern in marked for word in ("-k", pattern)] or None
     return [] if tier == "all" or has_others or not marked else None
+
+
+def e2e_job(path, tier, name, env):
+    """None if the tier has no test of this module."""
+    quick_case = QUICK_CASES.get(os.path.basename(path)[:-3])
+    if quick_case and tier == "quick":
+        words, tier = [path, quick_case], "all"  # the table overrules @extended
+    elif quick_case and tier == "extended":
+        words = [f"{LIB}/quick_cases.py", path]
+    elif (selection := tests_of_tier(path, tier)) is not None:
+        words = [path, *selection]
+    else:
+        return None
+    env = dict(env, PYTHONPATH=LIB, PYTHONDONTWRITEBYTECODE="1", TEST_TIER=tier)
+    return Job(name, ["/usr/bin/python3", *words, "-v"], env, count_unittest)
 
 
 def find_jobs(builds, only, match, seeds, tier):
@@ -186,12 +224,10 @@ def find_jobs(builds, only, match, seeds, tier):
         for path in sorted(glob.glob("test/e2e/test_*.py")):
             name = os.path.basename(path)[:-3]
             counts_work = os.path.basename(env["BUILD"]) == "asan"
-            selection = tests_of_tier(path, own_tier)
             is_for_build = counts_work if name in COUNTING_E2E else build == builds[0] or name in SANITIZED_E2E
-            if is_for_build and selection is not None:
-                e2e.append(Job(label(name, build), ["/usr/bin/python3", path, "-v", *selection],
-                               dict(env, PYTHONPATH=os.path.abspath("test/lib"), PYTHONDONTWRITEBYTECODE="1",
-                                    TEST_TIER=own_tier), count_unittest))
+            is_for_build |= tier == "quick" and name in QUICK_CASES
+            if is_for_build and (job := e2e_job(path, own_tier, label(name, build), env)):
+                e2e.append(job)
         for path in sorted(glob.glob("test/sim/*.c")):
             name = "sim_" + os.path.basename(path)[:-2]
             sims.append(Job(label(name, build), [os.path.join(build, "test", name)],
@@ -204,18 +240,28 @@ def find_jobs(builds, only, match, seeds, tier):
     return [j for kind, group in groups.items() if kind in only for j in group if any(w in j.name.split()[0] for w in wanted)]
 
 
-def simulations_apart(jobs):
-    """Long simulations keep all cores busy, which would starve the sanitized schedulers of the last end-to-end tests."""
-    simulations = [j for j in jobs if j.name.startswith("sim_")]
-    return [j for j in jobs if j not in simulations], simulations
-
-
-def run_all(pool, jobs):
-    """Yields the results in the order of the jobs."""
-    order = sorted(range(len(jobs)), key=lambda i: jobs[i].name.split()[0] not in LONGEST)
-    futures = {i: pool.submit(run, jobs[i]) for i in order}
-    for i in range(len(jobs)):
-        yield futures[i].result()
+def run_jobs(jobs, side_by_side):
+    """Prints and returns the results, in the order of the jobs. Those of ALONE come last."""
+    can_isolate()  # before any thread asks, so that it warns once
+    together = [j for j in jobs if j.name.split()[0] not in ALONE]
+    alone = [j for j in jobs if j not in together]
+    waiting = concurrent.futures.ThreadPoolExecutor(side_by_side)
+    computing = concurrent.futures.ThreadPoolExecutor(min(side_by_side, os.cpu_count()))
+    futures, results = {}, []
+    try:
+        for i, job in sorted(enumerate(together), key=lambda entry: entry[1].name.split()[0] not in LONGEST):
+            pool = computing if job.name.startswith(COMPUTING) else waiting
+            futures[i] = pool.submit(run, job)
+        for r in itertools.chain((futures[i].result() for i in sorted(futures)), map(run, alone)):
+            report(r)
+            results.append(r)
+    except BaseException:
+        children.close()
+        raise
+    finally:
+        for pool in (waiting, computing):
+            pool.shutdown(wait=False, cancel_futures=True)
+    return results
 
 
 def add_to_tally(path, counts):
@@ -233,7 +279,7 @@ def main():
     ap.add_argument("--match", default="", help="only tests whose names contain this, or one of these, with commas between")
     ap.add_argument("--tier", choices=["quick", "extended", "all"], default="all")
     ap.add_argument("--seeds", help="runs of each simulation")
-    ap.add_argument("--jobs", type=int, default=os.cpu_count() + 2, help="programs that run side by side; many mostly wait")
+    ap.add_argument("--jobs", type=int, help="programs that run side by side, apart from COMPUTING")
     ap.add_argument("--repeat", type=int, default=1, help="runs of each program")
     ap.add_argument("--busy", action="store_true", help="keep all cores busy with other processes meanwhile")
     ap.add_argument("--tally", metavar="FILE", help="sums up several runs: the closing line includes those that used this file before")
@@ -243,23 +289,17 @@ def main():
     os.environ.setdefault("TSAN_OPTIONS", f"suppressions={os.path.abspath('test/tsan.supp')}")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
     jobs = [j for j in find_jobs(a.build, a.only or KINDS, a.match, a.seeds, a.tier) for _ in range(a.repeat)]
-    results = []
-    pool = concurrent.futures.ThreadPoolExecutor(a.jobs)
     try:
         if a.busy:
             for _ in range(os.cpu_count()):
                 children.start([sys.executable, "-c", "while True: pass"], None)
-        for batch in [jobs] if a.tier == "quick" else simulations_apart(jobs):
-            for r in run_all(pool, batch):
-                report(r)
-                results.append(r)
+        results = run_jobs(jobs, a.jobs or os.cpu_count() + EXTRA_JOBS[a.tier])
     finally:
-        pool.shutdown(wait=False, cancel_futures=True)
         children.close()
     passed, failed = sum(r.passed for r in results), sum(r.failed for r in results)
-    print(f"slowest of {len(results)} programs:")
+    print(f"slowest of {len(results)} programs, which took {sum(r.cpu_seconds for r in results):.0f} s of CPU time in all:")
     for r in sorted(results, key=lambda r: -r.seconds)[:SLOWEST]:
-        print(f"  {r.seconds:7.1f} s  {r.name}")
+        print(f"  {r.seconds:7.1f} s, CPU {r.cpu_seconds:5.1f} s  {r.name}")
     for r in results:
         if r.failed:
             print(f"FAIL {r.name}")

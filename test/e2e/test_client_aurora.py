@@ -16,7 +16,13 @@ class AuroraTest(unittest.TestCase):
         self.assertEqual(unknown, [], "no row of docs/differences.md contains their last column")
 
 
-recorded_tests(AuroraTest, [s for s in client_replay.scenarios() if s < OTHER_TESTS])
+class FirstRecordingTest(unittest.TestCase):
+    """For `make test`: a class replays all its recordings at once."""
+
+
+FIRST, *OTHERS = (s for s in client_replay.scenarios() if s < OTHER_TESTS)
+recorded_tests(FirstRecordingTest, [FIRST])
+recorded_tests(AuroraTest, OTHERS)
 
 if __name__ == "__main__":
     unittest.main()

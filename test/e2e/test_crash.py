@@ -18,15 +18,21 @@ FULL_CHECK_EVERY = 50  # kills
 
 
 class CrashTest(unittest.TestCase):
+    def test_a_few_kills(self):
+        self.check_kills(5)
+
     @extended
     def test_kill_9_loses_and_invents_nothing(self):
-        print(f"SEED={SEED} KILLS={KILLS} BUILD=$BUILD python3 {__file__}", flush=True)
+        self.check_kills(KILLS)
+
+    def check_kills(self, kills):
+        print(f"SEED={SEED} KILLS={kills} BUILD=$BUILD python3 {__file__}", flush=True)
         rng = random.Random(SEED)
         world = World()
         with Cluster(agents=20, simulate=True,
                      flags=["-history_max_per_job_threshold=100000", "-dlog_snapshot_interval=100ms",
                             "-initial_task_kill_retry_interval=1secs"]) as c:
-            for world.round in range(KILLS):
+            for world.round in range(kills):
                 clients = [Client(i, c.scheduler.http_port, world) for i in range(CLIENTS)]
                 for k in clients:
                     k.start()
@@ -40,8 +46,8 @@ class CrashTest(unittest.TestCase):
                 check(self, c, world, touched_only=(world.round + 1) % FULL_CHECK_EVERY != 0)
             check(self, c, world)
         told = sum(j.created == "told" for _, j in world.jobs.values())
-        print(f"{KILLS} kills; {told} acknowledged jobs, {sum(map(len, world.seen.values()))} tasks seen in answers", flush=True)
-        self.assertGreater(told, KILLS // 4)
+        print(f"{kills} kills; {told} acknowledged jobs, {sum(map(len, world.seen.values()))} tasks seen in answers", flush=True)
+        self.assertGreater(told, kills // 4)
 
 
 if __name__ == "__main__":

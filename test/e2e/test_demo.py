@@ -5,7 +5,6 @@ import unittest
 
 from cluster import die_with_parent
 from examples import one_at_a_time
-from tiers import extended
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
@@ -14,7 +13,6 @@ class DemoTest(unittest.TestCase):
     def setUp(self):
         one_at_a_time(self)
 
-    @extended
     def test_every_scene_goes_as_announced(self):
         p = subprocess.run(["/usr/bin/python3", f"{ROOT}/docs/examples/demo.py", "--build", os.environ["BUILD"]], capture_output=True,
                            text=True, timeout=400, check=False, preexec_fn=die_with_parent)

@@ -1,13 +1,18 @@
 """test/run.py itself: what it counts as a failure."""
 import contextlib
 import importlib.util
+import io
 import itertools
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
+
+from cluster import free_port
 
 PATH = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "run.py")
 spec = importlib.util.spec_from_file_location("run", PATH)
@@ -43,6 +48,53 @@ class RunnerTest(unittest.TestCase):
         """For example when a sanitizer finds a leak after all tests have passed."""
         self.assertEqual(self.outcome(CMOCKA.format("[       OK ] two\n"), 23), (2, 1, 0))
 
+    def test_a_program_that_hangs_fails(self):
+        with mock.patch.object(runner, "TIMEOUT_S", 0.1):
+            r = runner.run(runner.Job("example", ["sleep", "1000"], {}, runner.count_cmocka))
+        self.assertEqual((r.failed, r.output.strip()), (1, "not finished within 0.1 s"))
+
+    def test_a_test_of_timing_runs_alone(self):
+        with tempfile.NamedTemporaryFile("r") as log, contextlib.redirect_stdout(io.StringIO()):
+            script = f"echo $0 >>{log.name}; sleep 0.1; echo $0 >>{log.name}"
+            runner.run_jobs([runner.Job(name, ["sh", "-c", script, name], {}, runner.count_cmocka)
+                             for name in ("test_overload", "sim_a", "test_a")], 3)
+            self.assertEqual(log.read().split()[4:], ["test_overload"] * 2)
+
+    def test_cpu_time_includes_that_of_children(self):
+        spin = "import time\nwhile time.process_time() < 0.2: pass"
+        r = runner.run(runner.Job("example", ["sh", "-c", '"$0" -c "$1"; true', sys.executable, spin], {}, runner.count_cmocka))
+        self.assertGreater(r.cpu_seconds, 0.19)
+
+    @unittest.skipUnless(runner.can_isolate(), "this machine allows no namespaces")
+    def test_a_program_has_its_own_ports_mounts_and_processes(self):
+        address = ("127.0.0.1", free_port())
+        with socket.create_server(address), tempfile.TemporaryDirectory() as d, tempfile.NamedTemporaryFile() as lock:
+            script = f"""{sys.executable} -c "import socket; socket.create_server({address})"
+                         mount -t tmpfs tmpfs {d}
+                         exec 9<{lock.name}; flock 9
+                         setsid sh -c 'sleep 60 &'"""
+            self.assertEqual(runner.execute(runner.Job("example", ["sh", "-ec", script], {}, None))[:2], ("", ""))
+            self.assertFalse(os.path.ismount(d))
+            self.assertEqual(subprocess.call(["flock", "--nonblock", lock.name, "true"]), 0, "the daemon is alive")
+
+    def test_without_namespaces_it_runs_and_warns_once(self):
+        with tempfile.TemporaryDirectory() as d:
+            os.makedirs(f"{d}/test/e2e")
+            os.symlink("/bin/false", f"{d}/unshare")
+            with open(f"{d}/test/e2e/test_a.py", "w", encoding="utf-8") as f:
+                f.write(f"print({UNITTEST.format(1, 'OK')!r})")
+            p = subprocess.run([sys.executable, PATH, "--build", "build", "--repeat", "3"], cwd=d, text=True, capture_output=True,
+                               env=dict(os.environ, PATH=f"{d}:{os.environ['PATH']}"))
+        self.assertEqual(p.stdout.splitlines()[-1], "3 passed, 0 failed, 0 skipped")
+        self.assertEqual(p.stderr.count("namespaces cannot be created"), 1)
+
+    def test_the_quick_tier_has_every_module(self):
+        """Except test_costs, whose cases all need the build that counts work."""
+        with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
+            modules = {name[:-3] for name in os.listdir("test/e2e") if name.startswith("test_")}
+            quick = {j.name for j in runner.find_jobs(["build"], ["e2e"], "", None, "quick")}
+        self.assertEqual(modules - quick, {"test_costs"}, "name a case of each in test/lib/quick_cases.py")
+
     def test_the_last_line_has_the_sum(self):
         p = subprocess.run([sys.executable, PATH, "--build", "build", "--match", "no such test"], capture_output=True, text=True)
         self.assertEqual((p.returncode, p.stdout.splitlines()[-1]), (1, "0 passed, 0 failed, 0 skipped"))
@@ -70,19 +122,22 @@ class RunnerTest(unittest.TestCase):
 
         module = ("import unittest\nfrom tiers import extended\n"
                   "class A(unittest.TestCase):\n def test_a(self): pass\n @extended\n def test_a_long(self): pass\n"
-                  "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\nunittest.main()\n")
+                  "@extended\nclass B(unittest.TestCase):\n def test_b(self): pass\n"
+                  "if __name__ == '__main__': unittest.main()\n")
+        case, quick_case = runner.QUICK_CASES["test_admission"].split(".")
+        slow = module.replace("class A", f"class {case}").replace("test_a_long", quick_case)
         with tempfile.TemporaryDirectory() as d, contextlib.chdir(d):
-            for path, text in [("e2e/test_a.py", module), ("e2e/test_admission.py", module), ("sim/a.c", ""), ("unit/core/store.c", "")]:
+            for path, text in [("e2e/test_a.py", module), ("e2e/test_admission.py", slow), ("sim/a.c", ""), ("unit/core/store.c", "")]:
                 os.makedirs(os.path.dirname(f"test/{path}"), exist_ok=True)
                 with open(f"test/{path}", "w", encoding="utf-8") as f:
                     f.write(text)
             quick, rest, whole = map(contents, ("quick", "extended", "all"))
         self.assertEqual(sorted(quick + rest), sorted(whole))
-        self.assertEqual([test for name, test in quick if name.startswith("test_a")], ["test_a"])
+        self.assertEqual([test for name, test in quick if name.startswith("test_a")], ["test_a", quick_case])
         self.assertEqual(len(whole), 2 * 3 + 2 + 200)
 
     def test_the_listed_modules_exist(self):
-        listed = runner.EXTENDED_E2E | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
+        listed = set(runner.QUICK_CASES) | runner.ALONE | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
         self.assertEqual([name for name in listed if not os.path.exists(f"{os.path.dirname(PATH)}/e2e/{name}.py")], [])
 
     def test_the_last_line_sums_up_the_runs_of_a_tally(self):

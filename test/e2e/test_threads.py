@@ -9,7 +9,6 @@ import unittest
 
 from checker import CLIENTS, Client, Job, World, check
 from cluster import Cluster
-from tiers import extended
 
 TASKS = 1500
 ROUNDS = 2  # each ends with a change of the leader
@@ -66,7 +65,6 @@ class ThreadsTest(unittest.TestCase):
             self.assertIsNone(t.error)
         print(f"{backups} backups, {[r.answers for r in readers]} answers", flush=True)
 
-    @extended
     def test_answers_snapshots_and_replay_while_tasks_change(self):
         world = World()
         with Cluster(schedulers=3, agents=20, simulate=True, session_ms=SESSION_MS,

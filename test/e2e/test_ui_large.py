@@ -3,7 +3,6 @@ import unittest
 
 from browser import Browser
 from cluster import Cluster
-from tiers import extended
 from scene import config, key
 
 N = 10000
@@ -12,7 +11,6 @@ JOB = "ads/prod/huge"
 
 
 class Large(unittest.TestCase):
-    @extended
     def test_job(self):
         with Cluster(agents=200, simulate=True, agent_resources="cpus:64;mem:65536;disk:1000000;ports:[31000-32000]",
                      flags=[f"-max_tasks_per_job={N}"]) as c:

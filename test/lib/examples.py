@@ -1,11 +1,10 @@
 """For tests of the programs in docs/examples/."""
 import fcntl
-import os
-import tempfile
+import inspect
 
 
 def one_at_a_time(test):
-    """Waits until no other test runs an example: they keep their state in the build folder, and prefer well-known ports."""
-    lock = open(os.path.join(tempfile.gettempdir(), "aurora-examples.lock"), "w", encoding="utf-8")
-    test.addCleanup(lock.close)
-    fcntl.flock(lock, fcntl.LOCK_EX)
+    """Waits for the other examples in this network namespace, since they prefer well-known ports, and for other runs of
+    this module, since some keep their state in the build folder."""
+    for path in ("/proc/self/ns/net", inspect.getfile(type(test))):
+        fcntl.flock(test.enterContext(open(path, "rb")), fcntl.LOCK_EX)
