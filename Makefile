@@ -166,6 +166,8 @@ ifeq ($(MODE),asan)
 # Tests limit the work of a step: test/lib/work.h.
 $(OBJ)/core/%.o $(OBJ)/admin/api/%.o: override CFLAGS += -fsanitize-coverage=trace-pc
 $(call lib,core): $(OBJ)/test/lib/work.o
+# These take longer to compile than to run, and -Og halves that time. The release build checks their warnings.
+$(OBJ)/test/unit/%.o $(OBJ)/admin/client/%.o $(OBJ)/mesos/local/%.o: override CFLAGS += -Og -w
 endif
 
 # ---- programs ----
@@ -316,7 +318,7 @@ reference: all ## write docs/reference/ from the tables in the sources and the c
 	@$(PYTHON) docs/reference/generate.py docs/reference $(B)
 tidy: compile_commands.json ## check format, headers, language, and run clang-tidy
 	@clang-format --dry-run --Werror $(FORMATTED)
-	@$(PYTHON) test/tidy.py $(CPPFLAGS)
+	@WITH_LINT=$(if $(FILES),,$(filter lint,$(MAKECMDGOALS))) $(PYTHON) -B test/tidy.py $(CPPFLAGS)
 LINT_TOOLS := build/lint/tools
 .PHONY: lint deps-lint
 deps-lint: $(LINT_TOOLS)/installed

@@ -9,6 +9,8 @@ import re
 import subprocess
 import sys
 
+from lint.lint import BASELINE, new_files
+
 MODULES = ["core", "net", "log", "zk", "mesos", "admin"]
 FLAGS = [*sys.argv[1:], "-std=gnu11"]
 BANNED = re.compile(r"TO" r"DO|FIX" r"ME|(?<!X)XX" r"X\b|/home/|/ro" r"ot/|-Wno-|NO" r"LINT")
@@ -71,6 +73,9 @@ def tidy(source):
 
 
 sources = [e["file"] for e in json.load(open("compile_commands.json")) if not e["file"].startswith("test/")]
+# `make lint` runs the same checks, and more, on the new files.
+if os.environ.get("WITH_LINT"):
+    sources = sorted(set(sources) - set(new_files(BASELINE)))
 with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
     bad += [out for out in pool.map(tidy, sources) if out]
 print("\n".join(bad), file=sys.stderr)
