@@ -37,6 +37,7 @@ struct inquiry {
     struct batched_read read; /* has an image if the job is large */
     uint32_t at;              /* in the image */
     const struct api_get_job_status_args *args;
+    bool is_older_client;
     /* Of the active tasks so far: those with the lowest instances, the first of the worst, the first pending one. */
     const struct task *shown[2 * LIMIT_STATUS_ROWS], *worst, *pending;
     uint32_t n_shown, n_serving_extras;
@@ -277,6 +278,9 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
         if (r->n_instances == LIMIT_STATUS_ROWS && v.failing[i] > r->instances[r->n_instances - 1].instance_id)
             describe_instance(q, store_job_instance(j, v.failing[i]), &r->more_failing[r->n_more_failing++]);
 
+    /* `job run` of these clients takes FAILING for the end of a run. */
+    if (q->is_older_client && v.final_failure && record->kind == API_JOB_KIND_BATCH) v.state = API_JOB_STATE_RUNNING;
+
     THRIFT_SET(r, state, v.state);
     THRIFT_SET(r, reason_code, v.reason);
     THRIFT_SET(r, needs_attention, reason_needs_attention(v.reason));
@@ -403,6 +407,7 @@ void cmd_get_job_status(struct command *c)
 
     struct inquiry *q = xcalloc(1, sizeof(*q));
     q->s = c->s;
+    q->is_older_client = c->ev->command.options.is_older_client;
     q->a = &q->read.arena;
     q->ancestor_budget = q->quiet_budget = LIMIT_STATUS_LOOKS;
     q->quiet_ms = INT64_MAX;

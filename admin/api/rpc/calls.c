@@ -388,6 +388,10 @@ static void read_options(struct rpc_call *call, struct http_request *r)
                                            .explains_arguments = call->request.form == RPC_V1,
                                            .wants_revision = call->request.form == RPC_V1 };
     call->accepts_stale = call->request.form == RPC_V1 && accepts_stale(r, call->request.method);
+
+    /* Later clients add their version. */
+    call->options.is_older_client =
+        call->request.form == RPC_TJSON && str_eq(http_request_header(r, "User-Agent"), STR("aurora"));
 }
 
 static void set_state(struct rpc_call *call, enum call_state state)

@@ -1,5 +1,6 @@
 #include "admin/client/job/job_set.h"
 
+#include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
@@ -171,6 +172,7 @@ static enum status plan_cluster(struct set_job *first, const struct set_job *end
             break;
         }
 
+        if (!j->plan->quota_taken) older_leader_add_quota(j->plan, &quota_taken);
         if (!ends_before_the_next(j, waits)) j->quota_taken = j->plan->quota_taken;
         j->plan->quota_taken = NULL;
         struct api_placement_plan *place = j->plan->placement;

@@ -1,5 +1,6 @@
 #include "admin/client/job/rollout.h"
 
+#include "admin/client/job/older_leader.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/line_diff.h"
 #include "admin/client/lib/output.h"
@@ -32,6 +33,7 @@ bool rollout_waits(void)
 struct outcome {
     const char *message; /* NULL: there is no outcome yet */
     bool failed;
+    bool is_rolling_back;
     const struct api_job_status_result *status;
     const struct api_task_exit *exit; /* of the task whose output is shown */
 };
@@ -67,6 +69,7 @@ static enum status judge_update(const struct rollout *r, struct arena *a, struct
     update_show_progress(&last_progress, d);
 
     enum api_job_update_status state = d->update->summary->state->status;
+    o->is_rolling_back = state == API_JOB_UPDATE_STATUS_ROLLING_BACK;
     if (o->status->awaits_promotion && update_is_active(state)) {
         if (output_is_terminal() && !client.json) printf("\n");
         o->message = arena_strf(a,
@@ -141,6 +144,9 @@ static void judge_job(const struct rollout *r, struct arena *a, struct outcome *
         return;
     }
     if (s->state == API_JOB_STATE_WAITING) return;
+
+    /* A run that will fail has not ended yet. */
+    if (s->state == API_JOB_STATE_FAILING && !s->is_service) return;
 
     /* Instances that have stayed up for the watch are available, even if they have crashed before. */
     int64_t watch_ms = s->has_watch_ms && s->watch_ms < MAX_WATCH_MS ? s->watch_ms : MAX_WATCH_MS;
@@ -218,11 +224,14 @@ static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, stru
         judge_job(r, a, o);
     }
     if (!st && !o->message) diagnosis_report_wait(r->cluster, r->key, goal);
-    if (!o->message && !r->stops_job && o->status->overdue.p) {
-        o->message = o->status->overdue.p;
-        o->failed = true;
-    }
     return st;
+}
+
+static void judge_deadline(struct stall *stall, struct arena *a, struct outcome *o)
+{
+    o->message = o->status->overdue.p;
+    if (!o->message) o->message = older_leader_overdue(stall, o->status, o->is_rolling_back, a);
+    o->failed = o->message != NULL;
 }
 
 enum status rollout_follow(const struct rollout *r)
@@ -238,10 +247,12 @@ enum status rollout_follow(const struct rollout *r)
 
     enum status st = STATUS_OK;
     bool is_over = false;
+    struct stall stall = { .cluster = r->cluster, .deadline_ms = r->deadline_ms };
     for (struct wait w = { .pause_ms = POLL_MS }; !st && !is_over && wait_round(&w);) {
         struct arena a = { 0 };
         struct outcome o = { 0 };
         st = poll_outcome(r, wait_elapsed_ms(&w), &a, &o);
+        if (!st && !o.message && !r->stops_job) judge_deadline(&stall, &a, &o);
         is_over = o.message != NULL;
         if (!st && is_over) st = print_outcome(r, &o);
         arena_release(&a);

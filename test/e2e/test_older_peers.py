@@ -1,0 +1,45 @@
+"""`job run` when the client and the leader are of different releases."""
+
+import unittest
+from pathlib import Path
+
+import test_several_jobs
+from cluster import Cluster
+from command_line import client_env, run_aurora
+from releases import build_release
+from tiers import extended
+
+RELEASE_0_3 = "fef203dd"
+
+
+@extended
+class OlderClient(unittest.TestCase):
+    def test_a_batch_job_is_awaited_although_it_will_fail(self):
+        c = self.enterContext(Cluster())
+        env = client_env(c.scheduler.http_port, AURORA_CLIENT_SPEED="10")
+        for name, build in ("own", c.build), ("older", build_release(RELEASE_0_3)):
+            marker = Path(c.dir, name)
+            command = f"[ $AURORA_INSTANCE = 1 ] && sleep 2 && touch {marker}"
+            job = {"job": f"www/prod/{name}", "service": False, "instances": 2, "command": command}
+            done = run_aurora("job", "run", "-", env=env, job=job, status=4, build=build)
+            self.assertTrue(marker.exists(), done.stderr)
+
+
+@extended
+class OlderLeader(test_several_jobs.Case):
+    def setUp(self):
+        self.c = self.enterContext(Cluster(start=False))
+        self.c.scheduler.argv[0] = f"{build_release(RELEASE_0_3)}/aurora-scheduler"
+        self.c.start()
+
+    names = test_several_jobs.SeveralJobs.names
+    set_quota = test_several_jobs.SeveralJobs.set_quota
+    test_the_quota_is_for_the_sum = test_several_jobs.SeveralJobs.test_the_quota_is_for_the_sum
+
+    def test_a_new_job_has_its_deadline(self):
+        job = test_several_jobs.service("large", 99, update={"progress_deadline": "1s", "watch": "0s"})
+        self.assertIn("No progress within the deadline of 1 s", self.aurora(4, job, "run", "--timeout=10m").stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
