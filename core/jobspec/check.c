@@ -111,6 +111,7 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
     check_options(task, report);
     check_constraints(task, report);
     check_docker_parameters(task, report);
+    for (uint32_t i = 0; i < task->n_task_links; i++) report_near_placeholders(report, "links", task->task_links[i]);
 
     const struct api_executor_config *executor = task->executor_config;
     if (executor && !executor_runs_command(executor)) return true;

@@ -13,6 +13,7 @@ enum { MIN_LIMIT_MILLI_CPUS = 10 };
 bool check_placeholders(struct checked_task *t, const char *where, struct str text, enum placeholder_context context)
 {
     struct jobspec_report *r = t->report;
+    if (context != IN_PLAIN_FILE) report_near_placeholders(r, where, text);
     for (struct placeholder p; placeholder_next(&text, &p);) {
         bool is_secret = p.kind == PLACEHOLDER_SECRET, is_port = p.name.n && !is_secret;
         if (context == IN_PLAIN_FILE) {

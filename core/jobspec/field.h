@@ -150,6 +150,10 @@ bool report_mismatch(struct draft *d, const struct field *f, const struct node *
 const char *report_quote(struct jobspec_report *r, struct str text);
 /* Reports the first field of the object that is not in `known`, a list that ends with NULL, with a suggestion. */
 void report_unknown_fields(struct draft *d, const struct field *f, const struct node *object, const char *const *known);
+/* The Levenshtein distance, ignoring the case of `typed`, which has at most 32 bytes. */
+unsigned edit_distance(struct str typed, const char *known);
+/* near_placeholders.c: warns of misspelled ones. `where` starts the messages. */
+void report_near_placeholders(struct jobspec_report *r, const char *where, struct str text);
 
 /* ---- helpers of the types ---- */
 

@@ -51,8 +51,7 @@ bool report_mismatch(struct draft *d, const struct field *f, const struct node *
     return false;
 }
 
-/* The Levenshtein distance, ignoring the case of `typed`, which has at most SUGGESTED_BYTES. */
-static unsigned edit_distance(struct str typed, const char *known)
+unsigned edit_distance(struct str typed, const char *known)
 {
     unsigned row[SUGGESTED_BYTES + 1] = { 0 };
     for (unsigned i = 0; i <= typed.n; i++) row[i] = i;

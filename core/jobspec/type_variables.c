@@ -30,6 +30,8 @@ static void read_variable(struct draft *d, const struct field *f, const struct n
         return;
     }
 
+    report_near_placeholders(d->report, "env", template);
+
     /* Release 0.3.0 reads every object as its JSON text. Without a placeholder, it keeps that meaning. */
     if (template.p)
         report_warning(d->report, entry, "%s in \"env\" has no placeholder and is no template; write a string",

@@ -242,12 +242,22 @@ static void test_likely_mistakes_get_one_warning(void **state)
         { IMAGE "'args':'--port 80'", "is read as one argument" },
         { IMAGE "'ports':{'http':{'container':80}}", "cannot listen on port 80" },
         { RUN "'files':{'a':{'text':'%host% %host%'}}", "only with 'template': true" },
+        { RUN "'env':{'A':{'template':'a:%secrets:db%@%host%'}}", "did you mean %secret:db%?" },
+        { RUN "'files':{'a':{'text':'5% %Secret: db%','template':true}}", "did you mean %secret:db%?" },
+        { RUN "'files':{'a':{'text':'%secret:db','template':true}}", "did you mean %secret:db%?" },
+        { RUN "'sidecars':{'s':{'command':'y','env':{'A':{'template':'%job% %secret.db%'}}}}", "%secret:NAME%?" },
+        { IMAGE "'args':['-p','%prot:http%']", "did you mean %port:http%?" },
+        { IMAGE "'args':['-p','%hostport:http%']", "did you mean %host_port:http%?" },
+        { IMAGE "'entrypoint':['a','%instance_id%']", "did you mean %instance%?" },
+        { RUN "'links':{'a':'http://%hostname%/'}", "did you mean %host%?" },
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         task_of(cases[i][0]);
         assert_int_equal(report.n_warnings, 1);
         assert_contains(report.warnings[0].text.p, cases[i][1]);
     }
+    task_of(IMAGE "'args':['-a','%H:%M%%','a%20host%20b','%post% %hot%','%h %p:%s%','%job%host%','1%port: 80, or 5%']");
+    assert_int_equal(report.n_warnings, 0);
     task_of("'ports':'http','command':'date +%H%M %host% %port:other%'");
     assert_int_equal(report.n_warnings, 0);
     task_of(IMAGE "'args':['server','/data'],'env':{'a.b':'1'},'files':{'c/d':{'text':''}},'volumes':['c:/c','/a:/a']");
