@@ -38,7 +38,7 @@ class OlderLeader(test_several_jobs.Case):
 
     def test_a_new_job_has_its_deadline(self):
         job = test_several_jobs.service("large", 99, update={"progress_deadline": "1s", "watch": "0s"})
-        self.assertIn("No progress within the deadline of 1 s", self.aurora(4, job, "run", "--timeout=10m").stderr)
+        self.assertIn("No progress within the deadline of 1 s", self.aurora(4, job, "run", "--timeout=1m").stderr)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,12 @@
 """`job plan` and `job run` with a file of several jobs."""
 import json
 import os
+import subprocess
 import unittest
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from tiers import extended
 
 
 def service(name, cpus=0.1, **fields):
@@ -24,9 +26,9 @@ class Case(unittest.TestCase):
                                            master_flags=["--agent-hostname=node%d", "--shared-ports=[8080-8089]"],
                                            agent_resources="cpus:8;mem:4096;disk:4096;ports:[31000-31099]"))
 
-    def aurora(self, status, jobs, *args):
+    def aurora(self, status, jobs, *args, **options):
         env = os.environ | client_env(self.c.scheduler.http_port, HOME="/nowhere", AURORA_CLIENT_SPEED="10")
-        return run_aurora("job", *args, "-", env=env, job=jobs, status=status, build=self.c.build)
+        return run_aurora("job", *args, "-", env=env, job=jobs, status=status, build=self.c.build, **options)
 
 
 class SeveralJobs(Case):
@@ -62,6 +64,20 @@ class SeveralJobs(Case):
         self.assertEqual([("CREATE", False), ("CREATE", True), (None, False), (None, False)],
                          [(o["action"], o["failed"]) for o in json.loads(done.stdout)])
         self.assertEqual(["a", "b"], self.names())
+
+    def test_a_service_that_crashes_after_its_turn_is_not_deployed(self):
+        marker = f"{self.c.dir}/later"
+        jobs = [service("a", command=f"until [ -e {marker} ]; do sleep 0.1; done; echo cause $((6 * 7)); exit 1"),
+                service("b", command=f"touch {marker}; exec sleep 600", update={"watch": "2s"})]
+        done = self.aurora(4, jobs, "run", "--json")
+        self.assertIn("Deployed: local/www/prod/b.\nFailed: local/www/prod/a.\n", done.stderr)
+        self.assertEqual([True, False], [o["failed"] for o in json.loads(done.stdout)])
+        self.assertIn("cause 42", done.stdout)
+
+    @extended
+    def test_a_new_service_gets_its_whole_watch_but_no_more_than_the_timeout(self):
+        self.aurora(4, service("a", command="sleep 7; exit 1", update={"watch": "30s"}), "run")
+        self.aurora(0, service("b", update={"watch": "30s"}), "run", "--timeout=10s")
 
     def test_canaries_stop_the_rest(self):
         update = {"watch": "100ms", "canary": 1}
@@ -173,6 +189,13 @@ class Plans(Case):
         for verb in (["plan"], ["run", "--detach"]):
             errors = self.aurora(0, jobs, *verb).stderr
             self.assertEqual([1, 1], [errors.count(f"warning: local/www/prod/{n}: no agent in service") for n in "ab"])
+
+    def test_a_new_file_is_one_line_and_warnings_come_last_and_once(self):
+        job = service("a", files={"f": {"text": "%hots%\n%hots%\n", "template": True}})
+        shown = self.aurora(0, [job, service("b")], "plan", stderr=subprocess.STDOUT).stdout
+        self.assertIn("  + files.f.text: (14 bytes;", shown)
+        self.assertEqual(shown.splitlines()[-1:], [line for line in shown.splitlines() if "hots" in line])
+        self.assertIn("%hots%", self.aurora(0, job, "plan", "--verbose").stdout)
 
     def test_jobs_with_the_same_dns_name(self):
         self.assertIn("local/www/prod/a-b: it has the same DNS name as local/www/prod/A.b",

@@ -1,6 +1,6 @@
 /* aurora job plan and run */
 #include "admin/client/job/job_set.h"
-#include "admin/client/job/rollout.h"
+#include "admin/client/job/last_look.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
@@ -106,6 +106,16 @@ static void print_plans_as_json(const struct job_set *set)
     print_buf(&out);
 }
 
+static void print_plans(const struct job_set *set)
+{
+    if (client.json) print_plans_as_json(set);
+    for (uint32_t i = 0; i < set->n && !client.json; i++) {
+        if (i) printf("\n");
+        print_plan(&set->v[i]);
+    }
+    (void)fflush(stdout);
+}
+
 static enum status status_of_plans(const struct job_set *set)
 {
     bool has_changes = false;
@@ -121,15 +131,17 @@ static enum status plan(void)
 {
     struct job_set set;
     enum status st = job_set_read(o.file, &o.key, NULL, &set);
-    if (!st) st = job_set_plan(&set, true);
     if (st) return st;
 
-    if (client.json) print_plans_as_json(&set);
-    for (uint32_t i = 0; i < set.n; i++) {
-        if (i && !client.json) printf("\n");
-        if (!client.json) print_plan(&set.v[i]);
+    /* Above the plans, the warnings would scroll away. */
+    rpc_hold_warnings();
+    st = job_set_plan(&set, true);
+    if (!st) print_plans(&set);
+    rpc_print_held_warnings();
+    if (st) return st;
+
+    for (uint32_t i = 0; i < set.n; i++)
         for (struct str rest = set.v[i].warnings; rest.n;) warn("%s", one_line(str_cut(&rest, '\n')));
-    }
     st = job_set_report_rejections(&set);
     return st || !o.exit_code ? st : status_of_plans(&set);
 }
@@ -145,7 +157,7 @@ const struct verb job_plan = {
 
 /* ---- run ---- */
 
-static enum status deploy(struct set_job *j, struct rollout_result *result)
+static enum status deploy(struct set_job *j, struct deployed_job *ret)
 {
     struct api_response *r;
     struct api_apply_job_args args = { &j->request };
@@ -158,26 +170,54 @@ static enum status deploy(struct set_job *j, struct rollout_result *result)
         say("%s", rpc_messages(r, &client.arena).p);
 
     struct str deadline = metadata_value(j->request.metadata, j->request.n_metadata, STR(OPTION_PROGRESS_DEADLINE));
-    return rollout_follow(&(struct rollout){ .cluster = j->cluster,
-                                             .key = &j->key,
-                                             .applied = applied,
-                                             .deadline_ms = option_positive(deadline),
-                                             .result = result });
+    ret->settings = j->request.settings;
+    ret->rollout = (struct rollout){ .cluster = j->cluster,
+                                     .key = &j->key,
+                                     .applied = applied,
+                                     .deadline_ms = option_positive(deadline),
+                                     .result = &ret->result };
+    return rollout_follow(&ret->rollout);
 }
 
-static void add_keys(struct buf *out, const char *label, const struct set_job *first, const struct set_job *end)
+static enum status deploy_alone(struct set_job *j)
 {
-    for (const struct set_job *j = first; j < end; j++)
-        buf_addf(out, "%s%s%s%s", j == first && out->len ? "\n" : "", j == first ? label : ", ", j->key.text,
-                 j + 1 == end ? "." : "");
+    struct deployed_job deployed = { 0 };
+    enum status st = deploy(j, &deployed);
+    if (!st) st = last_look(&deployed, 1, true);
+    if (deployed.result.json.len) print_buf(&deployed.result.json);
+    buf_release(&deployed.result.json);
+    return st;
 }
 
-/* What became of the job at which a deployment has stopped. */
-static const char *stop_label(enum status st)
+/* What has become of one of several jobs, in the order of the summary. */
+enum fate { DEPLOYED, SUBMITTED, AWAITING_PROMOTION, REJECTED, FAILED, UNKNOWN, NOT_DEPLOYED };
+
+static enum fate fate_of(enum status st, const struct rollout_result *result)
 {
-    if (st == STATUS_OK) return "Awaiting promotion: ";
-    if (st == STATUS_REFUSED) return "Rejected: ";
-    return st == STATUS_FAILED ? "Failed: " : "Outcome unknown: ";
+    if (st == STATUS_REFUSED) return REJECTED;
+    if (st == STATUS_FAILED) return FAILED;
+    if (st) return UNKNOWN;
+    if (result->awaits_promotion) return AWAITING_PROMOTION;
+    return rollout_waits() ? DEPLOYED : SUBMITTED;
+}
+
+static void print_summary(const struct job_set *set, const enum fate *fates, enum status st)
+{
+    static const char *const labels[] = { "Deployed", "Submitted",       "Awaiting promotion", "Rejected",
+                                          "Failed",   "Outcome unknown", "Not deployed" };
+    struct buf summary = { 0 }, keys = { 0 };
+    for (enum fate fate = DEPLOYED; fate <= NOT_DEPLOYED; fate++) {
+        for (uint32_t i = 0; i < set->n; i++)
+            if (fates[i] == fate) buf_addf(&keys, "%s%s", keys.len ? ", " : "", set->v[i].key.text);
+        if (keys.len) buf_addf(&summary, "%s%s: %s.", summary.len ? "\n" : "", labels[fate], buf_cstr(&keys));
+        buf_release(&keys);
+    }
+
+    if (st || client.json)
+        say("%s", buf_cstr(&summary));
+    else
+        print_buf(&summary);
+    buf_release(&summary);
 }
 
 /* Adds a JSON element for a job that has no outcome of a rollout. */
@@ -191,37 +231,45 @@ static void add_undeployed(struct buf *json, const struct set_job *j, bool faile
     json_end_object(json);
 }
 
+static void add_outcome(struct buf *json, const struct set_job *j, enum fate fate, const struct buf *of_rollout)
+{
+    if (of_rollout->len) {
+        json_add_separator(json);
+        buf_add(json, of_rollout->data, of_rollout->len);
+    } else if (fate == NOT_DEPLOYED) {
+        add_undeployed(json, j, false, "Not deployed.");
+    } else {
+        add_undeployed(json, j, true, fate == REJECTED ? "Rejected." : "The outcome is unknown.");
+    }
+}
+
 /* A later job may depend on an earlier one, so none begins until those before it are complete. */
 static enum status deploy_in_order(const struct job_set *set, struct buf *json)
 {
-    struct set_job *j = set->v, *end = set->v + set->n;
+    struct deployed_job *jobs = ARENA_ARRAY(&client.arena, struct deployed_job, set->n);
+    enum fate *fates = ARENA_ARRAY(&client.arena, enum fate, set->n);
     enum status st = STATUS_OK;
-    for (; j < end; j++) {
-        struct rollout_result result = { 0 };
-        st = deploy(j, &result);
-        if (result.json.len) {
-            json_add_separator(json);
-            buf_add(json, result.json.data, result.json.len);
-        } else if (st) {
-            add_undeployed(json, j, true, st == STATUS_REFUSED ? "Rejected." : "The outcome is unknown.");
-        }
-        buf_release(&result.json);
-        if (st || result.awaits_promotion) break;
+    uint32_t n_complete = 0;
+    for (; n_complete < set->n; n_complete++) {
+        st = deploy(&set->v[n_complete], &jobs[n_complete]);
+        fates[n_complete] = fate_of(st, &jobs[n_complete].result);
+        if (st || fates[n_complete] == AWAITING_PROMOTION) break;
     }
+    if (!st && n_complete + 1 < set->n) st = STATUS_FAILED;
 
-    struct buf summary = { 0 };
-    add_keys(&summary, rollout_waits() ? "Deployed: " : "Submitted: ", set->v, j);
-    if (j < end) {
-        add_keys(&summary, stop_label(st), j, j + 1);
-        add_keys(&summary, "Not deployed: ", j + 1, end);
-        for (const struct set_job *k = j + 1; k < end; k++) add_undeployed(json, k, false, "Not deployed.");
-        if (!st && j + 1 < end) st = STATUS_FAILED;
+    /* After any other error, the scheduler is unlikely to respond. */
+    if (!st)
+        st = last_look(jobs, n_complete, true);
+    else if (st == STATUS_FAILED || st == STATUS_REFUSED)
+        (void)last_look(jobs, n_complete, false);
+
+    for (uint32_t i = 0; i < set->n; i++) {
+        if (jobs[i].has_failed) fates[i] = FAILED;
+        if (i > n_complete) fates[i] = NOT_DEPLOYED;
+        if (client.json) add_outcome(json, &set->v[i], fates[i], &jobs[i].result.json);
+        buf_release(&jobs[i].result.json);
     }
-    if (st || client.json)
-        say("%s", buf_cstr(&summary));
-    else
-        print_buf(&summary);
-    buf_release(&summary);
+    print_summary(set, fates, st);
     return st;
 }
 
@@ -242,7 +290,7 @@ static enum status run(void)
     struct job_set set;
     enum status st = job_set_read(o.file, &o.key, o.message, &set);
     if (st) return st;
-    if (set.n == 1) return deploy(set.v, NULL);
+    if (set.n == 1) return deploy_alone(set.v);
 
     st = job_set_plan(&set, rollout_waits());
     if (!st) st = job_set_report_rejections(&set);
@@ -264,7 +312,7 @@ const struct verb job_run = {
     .description = "Waits until a service is available, its canaries are running, or a batch job has completed. If the "
                    "job or its update fails, prints the reason and the tail of the output, and exits with status 4. "
                    "Several jobs are all checked first, and then deployed in the order of the file, up to the first "
-                   "that fails or awaits promotion.",
+                   "that fails or awaits promotion. At the end, all services are checked again.",
     .options = run_options,
     .run = run,
 };

@@ -38,13 +38,22 @@ struct outcome {
     const struct api_task_exit *exit; /* of the task whose output is shown */
 };
 
-/* An update has rolled forward, but it may have tolerated failures. That is a success only while they stay within the
- * tolerance, and some instance serves. */
+static int32_t count_steady(const struct api_job_status_result *s)
+{
+    return s->available < s->active - s->failing ? s->available : s->active - s->failing;
+}
+
+bool rollout_is_tolerable(const struct api_job_status_result *s, const struct api_job_update_settings *settings)
+{
+    return count_steady(s) > 0 && s->active - count_steady(s) <= settings->max_failed_instances;
+}
+
+/* An update has rolled forward, but it may have tolerated failures. */
 static void judge_updated_job(const struct api_job_update_details *d, struct arena *a, struct outcome *o)
 {
     const struct api_job_status_result *s = o->status;
-    int32_t steady = s->available < s->active - s->failing ? s->available : s->active - s->failing;
-    bool is_tolerable = steady > 0 && s->active - steady <= d->update->instructions->settings->max_failed_instances;
+    int32_t steady = count_steady(s);
+    bool is_tolerable = rollout_is_tolerable(s, d->update->instructions->settings);
     if (!is_tolerable && s->state == API_JOB_STATE_WAITING && s->reason_code != API_JOB_REASON_PENDING &&
         s->reason_code != API_JOB_REASON_UNREACHABLE)
         return; /* an instance is starting or stopping */
@@ -187,7 +196,11 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
                      "\nA service is restarted whenever it exits. To run a command once, set \"service\": false.");
     }
 
-    if (r->result) r->result->awaits_promotion = o->status && o->status->awaits_promotion;
+    if (r->result && o->status) {
+        r->result->awaits_promotion = o->status->awaits_promotion;
+        r->result->is_service = o->status->is_service;
+        if (o->status->last_failure) r->result->last_failure_ms = o->status->last_failure->timestamp_ms;
+    }
     if (r->result && client.json)
         buf_add(&r->result->json, out.data, out.len);
     else if (o->failed && !client.json)
@@ -196,6 +209,15 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         print_buf(&out);
     buf_release(&out);
     return o->failed ? STATUS_FAILED : STATUS_OK;
+}
+
+enum status rollout_report_late_failure(const struct rollout *r, const struct api_job_status_result *status)
+{
+    struct outcome o = { .failed = true, .status = status };
+    o.message = arena_strf(&client.arena, "%s has not stayed available. %.*s", r->key->text, STR_ARG(status->reason)).p;
+    if (status->reason_code != API_JOB_REASON_UNHEALTHY) o.exit = status->last_failure;
+    buf_reset(&r->result->json);
+    return print_outcome(r, &o);
 }
 
 static enum status poll_outcome(const struct rollout *r, int64_t waited_ms, struct arena *a, struct outcome *o)
@@ -286,20 +308,26 @@ enum status rollout_call(struct rollout *r, enum api_method method, const void *
     return rollout_follow(r);
 }
 
+static bool has_lines(struct str value)
+{
+    return memchr(value.p, '\n', value.n) != NULL;
+}
+
 /* Further lines of the value are indented, so that they cannot pass for other output. */
 static void print_value(char sign, struct str field, struct str value)
 {
     printf("  %c %s: ", sign, one_line(field));
+
+    /* A whole file would bury the other changes. */
+    if (str_has_prefix(field, "files.") && has_lines(str_trim(value)) && !client.verbose) {
+        printf("(%s; --verbose shows them)\n", plural(value.n, "byte"));
+        return;
+    }
     for (uint32_t i = 0; i < value.n; i++) {
         (void)fputc(value.p[i], stdout);
         if (value.p[i] == '\n') printf("      ");
     }
     printf("\n");
-}
-
-static bool has_lines(struct str value)
-{
-    return memchr(value.p, '\n', value.n) != NULL;
 }
 
 static void print_changed_lines(const struct api_field_diff *f)

@@ -10,8 +10,10 @@ extern const struct option rollout_options[];
 
 /* For a caller that follows several rollouts. */
 struct rollout_result {
-    struct buf json;       /* with --json, the outcome goes here instead of to standard output */
-    bool awaits_promotion; /* only the canaries have been updated */
+    struct buf json;         /* with --json, the outcome goes here instead of to standard output */
+    bool awaits_promotion;   /* only the canaries have been updated */
+    bool is_service;         /* false with --detach */
+    int64_t last_failure_ms; /* of a task of the job, at the outcome; 0: none */
 };
 
 /* Whether rollout_follow() waits. */
@@ -31,6 +33,10 @@ struct rollout {
 
 /* Waits for the outcome and prints it. STATUS_FAILED if the job or its update fails. */
 enum status rollout_follow(const struct rollout *r);
+/* Replaces the outcome of a rollout that had succeeded. Returns STATUS_FAILED. */
+enum status rollout_report_late_failure(const struct rollout *r, const struct api_job_status_result *status);
+/* Whether some instance serves, and the others are no more than the failures that an update tolerates. */
+bool rollout_is_tolerable(const struct api_job_status_result *s, const struct api_job_update_settings *settings);
 
 /* Calls a method that changes the stored job, and follows the rollout. Fills in its cluster and `applied`. */
 enum status rollout_call(struct rollout *r, enum api_method method, const void *args);

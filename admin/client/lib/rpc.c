@@ -1,6 +1,7 @@
 #include "admin/client/lib/rpc.h"
 
 #include "admin/client/lib/http.h"
+#include "admin/client/lib/options.h"
 #include "admin/client/lib/wait.h"
 #include "core/jobspec/jobspec.h"
 #include "core/base/err.h"
@@ -96,7 +97,8 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
     return STATUS_OK;
 }
 
-static bool warnings_shown;
+static bool warnings_shown, holds_warnings;
+static struct texts held_warnings;
 static const char *warnings_subject;
 
 void rpc_skip_warnings(void)
@@ -110,6 +112,28 @@ void rpc_resume_warnings(const char *subject)
     warnings_shown = false;
 }
 
+void rpc_hold_warnings(void)
+{
+    holds_warnings = true;
+}
+
+void rpc_print_held_warnings(void)
+{
+    for (uint32_t i = 0; i < held_warnings.n; i++) warn("%s", held_warnings.v[i]);
+    held_warnings.n = 0;
+    holds_warnings = false;
+}
+
+static void hold_warning(const char *text)
+{
+    text = arena_strf(&client.arena, "%s%s%s", warnings_subject ? warnings_subject : "", warnings_subject ? ": " : "",
+                      text)
+               .p;
+    for (uint32_t i = 0; i < held_warnings.n; i++)
+        if (strcmp(held_warnings.v[i], text) == 0) return;
+    parse_texts(text, &held_warnings, NULL);
+}
+
 /* Prints the warnings of a response and removes them from it. A subcommand may send one job in several calls, so only
  * the first response with warnings is shown. */
 static void take_warnings(struct api_response *r)
@@ -121,8 +145,9 @@ static void take_warnings(struct api_response *r)
         if (!text || strncmp(text, JOBSPEC_WARNING, prefix) != 0)
             r->details[kept++] = r->details[i];
         else if (!warnings_shown)
-            warn("%s%s%s", warnings_subject ? warnings_subject : "", warnings_subject ? ": " : "", text + prefix);
+            hold_warning(text + prefix);
     }
+    if (!holds_warnings) rpc_print_held_warnings();
     warnings_shown |= kept < r->n_details;
     r->n_details = kept;
 }

@@ -39,6 +39,9 @@ enum status rpc_wait_ready(struct cluster *c);
 void rpc_skip_warnings(void);
 /* The next warnings are printed again, after the subject unless that is NULL. */
 void rpc_resume_warnings(const char *subject);
+/* Warnings are collected from the first call on, and printed by the second. */
+void rpc_hold_warnings(void);
+void rpc_print_held_warnings(void);
 /* All messages of an answer, separated by "\n". */
 struct str rpc_messages(const struct api_response *r, struct arena *a);
 
