@@ -107,6 +107,8 @@ bool jobspec_is_lossless(const struct api_job_configuration *job, enum jobspec_f
 void jobspec_write(struct buf *out, const struct api_job_configuration *job, enum jobspec_format format);
 /* The same with spec->settings. Only the short format can also have the update's metadata. */
 void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum jobspec_format format);
+/* Whether spec->settings or the update's metadata differ from the defaults. */
+bool jobspec_has_own_update(const struct jobspec *spec);
 
 /* Whether a task with the config `running` needs no restart to become `wanted`. They may differ in the key order and
  * layout of JSON executor data, and `running` may lack the default owner. Both must be normalized. */

@@ -45,6 +45,28 @@ void jobspec_write(struct buf *out, const struct api_job_configuration *job, enu
     arena_release(&a);
 }
 
+/* Appends the field to an open object, unless it has only defaults. */
+static void write_update_field(struct buf *json, const struct jobspec *spec, struct api_job_update_settings *settings,
+                               struct arena *a)
+{
+    struct draft d = { .settings = settings,
+                       .update = { .metadata = spec->update_metadata, .n_metadata = spec->n_update_metadata },
+                       .arena = a };
+    field_write(&d, field_named("update"), "update", json);
+}
+
+bool jobspec_has_own_update(const struct jobspec *spec)
+{
+    struct arena a = { 0 };
+    struct buf json = { 0 };
+    buf_addc(&json, '{');
+    write_update_field(&json, spec, spec->settings, &a);
+    bool has_field = json.len > 1;
+    buf_release(&json);
+    arena_release(&a);
+    return has_field;
+}
+
 void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum jobspec_format format)
 {
     struct arena a = { 0 };
@@ -64,11 +86,8 @@ void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum
 
     struct buf json = { 0 };
     if (format == JOBSPEC_SHORT) {
-        struct draft d = { .settings = &settings,
-                           .update = { .metadata = spec->update_metadata, .n_metadata = spec->n_update_metadata },
-                           .arena = &a };
         buf_add(&json, job.p, job.n - 1); /* continue the object */
-        field_write(&d, field_named("update"), "update", &json);
+        write_update_field(&json, spec, &settings, &a);
     } else {
         buf_addf(&json, "{\"description\":%.*s,\"settings\":", STR_ARG(job));
         json_write(&json, &api_job_update_settings_desc, &settings, JSON_PLAIN);

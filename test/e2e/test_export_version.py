@@ -3,6 +3,7 @@ import json
 import unittest
 
 from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
 
 SETTINGS = [
     {"batch": 2, "canary": 1, "watch": "2s", "retries": 1, "failures": 2, "rollback": False,
@@ -33,6 +34,10 @@ class ExportVersionTest(unittest.TestCase):
     def export(self, name, **args):
         return json.loads(self.result("exportJobVersion", job=key(name), **args)["file"])
 
+    def client_export(self, name, *options):
+        done = run_aurora("job", "export", *options, f"www/prod/{name}", env=client_env(self.c.scheduler.http_port))
+        return json.loads(done.stdout), done.stderr
+
     def settle(self, name):
         def is_settled():
             status = self.result("getJobStatus", job=key(name))
@@ -43,6 +48,9 @@ class ExportVersionTest(unittest.TestCase):
         for i, update in enumerate([*SETTINGS, None]):
             self.deploy(f"job{i}", update=update)
             self.assertEqual(self.export(f"job{i}").get("update"), update)
+            for name in f"job{i}", f"job{i}/0":
+                self.assertEqual(self.client_export(name), (self.export(f"job{i}"), ""))
+            self.assertEqual("--settings" in self.client_export(f"job{i}", "--json")[1], bool(update))
             self.assertNotIn("update", json.loads(self.result("exportJob", job=key(f"job{i}"))["file"]))
 
     def test_settings_outlast_a_stop_scaling_and_a_revert(self):
@@ -79,6 +87,8 @@ class ExportVersionTest(unittest.TestCase):
         self.assertIn("canary", str(response["details"]))
         file = json.loads(response["result"]["exportJobResult"]["file"])
         self.assertEqual(self.result("planJob", **file)["action"], "NONE")
+        self.assertEqual(self.client_export("thermos")[0], file["description"])
+        self.assertEqual(self.client_export("thermos", "--settings")[0], file)
         file["description"]["taskConfig"]["priority"] = 1
         settings = self.result("planJob", **file)["settings"]
         self.assertEqual((settings["updateGroupSize"], settings["minWaitInInstanceRunningMs"]), (2, 3000))

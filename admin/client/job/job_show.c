@@ -12,7 +12,7 @@
 static struct {
     struct job_key key;
     const char *file;
-    bool raw;
+    bool raw, settings;
 } o;
 
 static const struct option inspect_options[] = {
@@ -63,6 +63,7 @@ const struct verb job_inspect = {
 static const struct option export_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
              "the job, or the instance whose configuration to export"),
+    FLAG("settings", 0, &o.settings, "in the long format, print {\"description\": ..., \"settings\": ...}"),
     OPTIONS_END,
 };
 
@@ -76,16 +77,53 @@ static enum status check_not_filtered(struct cluster *c, const struct api_job_co
     return rpc_ask(c, API_METHOD_EXPORT_JOB, &args, RPC_REPEAT, &client.arena, &r);
 }
 
+/* Fills in the update settings that the job was deployed with, and the job unless an instance is named. A scheduler
+ * that keeps no versions leaves both unset. */
+static enum status export_version(struct cluster *c, struct jobspec *ret)
+{
+    struct api_export_job_version_args args = { .job = &o.key.job };
+    struct api_response *r;
+    if (o.key.n_instances) rpc_skip_warnings(); /* they are about the whole job */
+    enum status st = rpc_call(c, API_METHOD_EXPORT_JOB_VERSION, &args, RPC_IF_KNOWN, &client.arena, &r);
+    const struct api_export_job_result *exported = !st && r->result ? r->result->export_job_result : NULL;
+    if (!exported) return st;
+
+    struct jobspec_report report = { .arena = &client.arena };
+    if (!jobspec_read_file(exported->file, ret, &report)) {
+        warn("the update settings are left out: %s", report.error.text.p);
+        *ret = (struct jobspec){ 0 };
+    }
+    ret->job = o.key.n_instances ? NULL : exported->description;
+    return STATUS_OK;
+}
+
+static void write_export(struct buf *out, struct jobspec *spec)
+{
+    enum jobspec_format format = client.json ? JOBSPEC_LONG : jobspec_best_format(spec->job);
+    if (!spec->settings) spec->settings = jobspec_default_settings(&client.arena);
+    if (format == JOBSPEC_SHORT || o.settings) {
+        jobspec_write_with_update(out, spec, format);
+        if (format == JOBSPEC_LONG && spec->n_update_metadata)
+            warn("this format has no canary, surge or progress_deadline; export without --json to keep them");
+        return;
+    }
+
+    /* Scripts expect the fields of the long format at the top, where it has no place for settings. */
+    jobspec_write(out, spec->job, format);
+    if (jobspec_has_own_update(spec)) warn("the job's update settings are left out; --settings adds them");
+}
+
 static enum status run_export(void)
 {
     struct cluster *c;
-    struct api_job_configuration *job;
+    struct jobspec spec = { 0 };
     struct buf out = { 0 };
     enum status st = cluster_find(o.key.cluster, &c);
-    if (!st) st = job_description(c, &o.key, &job);
-    if (!st) st = check_not_filtered(c, job);
+    if (!st) st = export_version(c, &spec);
+    if (!st && !spec.job) st = job_description(c, &o.key, &spec.job);
+    if (!st) st = check_not_filtered(c, spec.job);
     if (st) return st;
-    jobspec_write(&out, job, client.json ? JOBSPEC_LONG : jobspec_best_format(job));
+    write_export(&out, &spec);
     print_buf(&out);
     return STATUS_OK;
 }
