@@ -7,6 +7,7 @@
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/record/record.h"
+#include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
 
 /* Kills the instances from `count` on. */
@@ -68,6 +69,26 @@ static const char *find_obstacle(const struct job *stored, const struct api_job_
     return NULL;
 }
 
+/* Closing a gap replaces an instance by one with a lower number, but a volume keeps its number. */
+static void warn_of_renumbering(struct command *c, const struct api_job_record *r, int32_t count)
+{
+    /* Without a gap below `count`, instances are only removed. */
+    struct instance_set ids = record_instances(r, c->a);
+    if (!ids.n) return;
+    int32_t gap = ids.v[0].first ? 0 : ids.v[0].last + 1;
+    if (gap >= count) return;
+
+    const struct api_persistent_volume *v = store_first_job_volume(c->s->store, r->key);
+    for (; v; v = store_next_volume(c->s->store, VOLUMES_OF_JOB, v)) {
+        if (v->instance < count || !volume_is_kept(v) || !record_has_instance(r, v->instance)) continue;
+        command_warn(c, arena_strf(c->a,
+                                   "scaling renumbers instances, but not their volumes: instance %d starts without the "
+                                   "data of instance %d, which it replaces; scale to %d to use all volumes again",
+                                   gap, v->instance, instance_set_end(&ids)));
+        return;
+    }
+}
+
 void cmd_scale_job(struct command *c)
 {
     const struct api_scale_job_args *args = c->args;
@@ -94,6 +115,7 @@ void cmd_scale_job(struct command *c)
         return;
     }
 
+    warn_of_renumbering(c, r, args->instances);
     struct str message = arena_strf(c->a, "Scaled from %d to %d", before, args->instances);
     if (is_cron)
         deploy_size(c, record_job(c->s, r), args->instances, message);

@@ -73,6 +73,15 @@ class VolumesTest(VolumeCase):
         wait_until(lambda: "note" in self.run_client("task files --sidecar idle KEY shared"), 90)
         wait_until(lambda: self.run_client("task download KEY ./shared/note -") == "of the sidecar\n", 90)
 
+    def test_a_scaling_says_which_instance_leaves_its_volume(self):
+        self.start()
+        self.run_client("job run KEY", database(1, instances=3))
+        self.run_client("job kill --no-batching KEY/1")
+        job = dict(zip(("role", "environment", "name"), KEY.split("/")))
+        for size in 1, 3:
+            self.assertNotIn("renumbers", str(self.c.rpc("scaleJob?dryRun", job=job, instances=size)))
+        self.assertIn("instance 1 starts without the data of instance 2", self.run_client("job scale -d KEY 2"))
+
     def test_a_running_sidecar_is_no_unknown_task(self):
         self.start()
         self.run_client("job run www-data/prod/web", {"command": "exec sleep 600", "update": {"watch": "0s"},
