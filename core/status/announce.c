@@ -134,7 +134,7 @@ static uint32_t announce_verdict(struct sched *s, struct watched_job *w, const s
     struct api_job_record *r = record_load(s, &j->key, &s->step.scratch);
     struct verdict v;
     job_verdict(s, j, r, &v);
-    show_reason(s, w, reason_needs_attention(v.reason) ? (int)v.reason : NO_REASON);
+    show_reason(s, w, verdict_needs_attention(&v) ? (int)v.reason : NO_REASON);
 
     /* Time alone may prove the version or change the verdict. The next look is at the earlier of these. */
     int64_t wait_ms = 0;

@@ -69,9 +69,9 @@ static uint32_t examine_job(struct attention_search *search, const struct sched 
     job_verdict(s, j, r, &v);
 
     struct api_cluster_status_result *result = search->result;
-    if (reason_needs_attention(v.reason) && result->n_attention == LIMIT_STATUS_ROWS) {
+    if (verdict_needs_attention(&v) && result->n_attention == LIMIT_STATUS_ROWS) {
         result->omitted++;
-    } else if (reason_needs_attention(v.reason)) {
+    } else if (verdict_needs_attention(&v)) {
         struct api_job_attention *entry = &result->attention[result->n_attention++];
         entry->job = thrift_clone(&api_job_key_desc, &j->key, search->arena);
         entry->reason = verdict_text(s, j, r, &v, search->arena);

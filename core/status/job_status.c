@@ -283,7 +283,7 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
 
     THRIFT_SET(r, state, v.state);
     THRIFT_SET(r, reason_code, v.reason);
-    THRIFT_SET(r, needs_attention, reason_needs_attention(v.reason));
+    THRIFT_SET(r, needs_attention, verdict_needs_attention(&v));
     r->reason = verdict_text(q->s, j, record, &v, q->a);
     if (r->active)
         summarize_active(q);

@@ -42,10 +42,11 @@ struct verdict {
     enum holdup holdup;
     const struct task *crashed_extra;          /* terminal; for HOLDUP_EXTRA_CRASHES */
     const struct api_task_exit *final_failure; /* if the reason is CRASHED because of run_final_failure() */
+    bool is_failed_one_off;
 };
 /* `j` is NULL if only versions of the job are stored. */
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret);
-bool reason_needs_attention(enum api_job_reason reason);
+bool verdict_needs_attention(const struct verdict *v);
 /* The exit of an instance without a retry left, which makes the run in progress fail. NULL if there is none. */
 const struct api_task_exit *run_final_failure(const struct api_job_record *r);
 struct str final_failure_text(const struct api_task_exit *e, struct arena *a);

@@ -319,7 +319,7 @@ const struct api_task_exit *run_final_failure(const struct api_job_record *r)
 static void judge_open_run(const struct sched *s, const struct api_job_record *r, struct verdict *v)
 {
     /* Other trouble keeps its reason, since it can still be remedied. */
-    if (reason_needs_attention(v->reason)) return;
+    if (verdict_needs_attention(v)) return;
 
     /* A job that is being stopped needs none. */
     if (r->goal != API_JOB_GOAL_RUNNING) return;
@@ -341,18 +341,17 @@ void job_verdict(const struct sched *s, const struct job *j, const struct api_jo
         judge_idle_job(r, ret);
     }
 
-    if (ret->reason == API_JOB_REASON_RUN_FAILED && is_one_off(s, r))
-        *ret = (struct verdict){ .state = API_JOB_STATE_STOPPED, .reason = API_JOB_REASON_ENDED };
+    ret->is_failed_one_off = ret->reason == API_JOB_REASON_RUN_FAILED && is_one_off(s, r);
     if (runs_are_overdue(r)) {
         ret->state = API_JOB_STATE_FAILING;
         ret->reason = API_JOB_REASON_RUN_OVERDUE;
     }
 }
 
-bool reason_needs_attention(enum api_job_reason reason)
+bool verdict_needs_attention(const struct verdict *v)
 {
-    return (reason >= API_JOB_REASON_UPDATE_PAUSED && reason <= API_JOB_REASON_RUN_OVERDUE) ||
-           reason == API_JOB_REASON_RUN_FAILED;
+    if (v->reason == API_JOB_REASON_RUN_FAILED) return !v->is_failed_one_off;
+    return v->reason >= API_JOB_REASON_UPDATE_PAUSED && v->reason <= API_JOB_REASON_RUN_OVERDUE;
 }
 
 /* ---------------- words ---------------- */

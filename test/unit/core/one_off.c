@@ -44,6 +44,7 @@ static void expect_end(struct rig *r, const char *tasks, enum api_job_reason out
             rig_call_json(r, "getJobStatus", JOB "}")->result->job_status_result;
         assert_int_equal(status->n_runs, 1);
         assert_int_equal(status->runs[0].reason_code, outcome);
+        assert_int_equal(status->reason_code, outcome);
         assert_non_null(status->runs[0].last_exit);
         assert_false(status->needs_attention);
 
