@@ -34,6 +34,21 @@ class TaskLogsTest(unittest.TestCase):
     def get(self, path):
         return json.loads(self.c.scheduler.request("GET", f"/api/v1/{path}")[2])
 
+    def test_several_jobs(self):
+        jobs = [{"job": f"www/test/{name}", "command": f"echo I am {name}"} for name in ("m", "n")]
+        for name, job in zip("mn", jobs):
+            self.c.rpc("applyJob", **job, cron="0 0 1 1 *", cpus=0.1, ram=16)
+            self.c.rpc("startCronJob", job={"role": "www", "environment": "test", "name": name})
+            self.task(name, "FINISHED")
+
+        def logs(*words, **options):
+            return run_aurora("task", "logs", *words, env=self.client_env(), job=jobs, **options).stdout
+        for words in ["www/test"], ["www/test/m", "www/test/n/0"], ["-"], ["-f", "www/test/*", "www/test/m"]:
+            self.assertEqual(logs(*words), "www/test/m/0: I am m\nwww/test/n/0: I am n\n", words)
+        self.assertRegex(json.loads(logs("--json", "www/test/m*"))["job"], "/www/test/m$")
+        logs("www/none", status=6)
+        logs("m", status=2)
+
     def test_the_executors_log_is_omitted(self):
         own = "I0101 10:00:00.000000  4242 server.cpp:7] the task uses glog too"
         self.start("own", f"echo '{own}' >&2; printf unfinished >&2")

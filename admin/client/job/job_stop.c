@@ -9,7 +9,6 @@
 #include "admin/client/verbs.h"
 
 #include <stdio.h>
-#include <sys/stat.h>
 
 static struct job_key key;
 
@@ -29,23 +28,11 @@ static const struct option waiting_options[] = {
 static const char *file;
 static bool aborts_update;
 
-static bool is_named_like_job_file(const char *text)
-{
-    static const char *const extensions[] = { ".yaml", ".yml", ".json", ".aurora" };
-    const char *dot = strrchr(text, '.');
-    for (size_t i = 0; dot && i < sizeof(extensions) / sizeof(*extensions); i++)
-        if (strcasecmp(dot, extensions[i]) == 0) return true;
-    return false;
-}
-
-/* A path with two slashes is also a key, and remains one unless its name says otherwise. */
 static bool parse_key_or_file(const char *text, void *to, struct buf *why)
 {
-    struct stat st;
-    bool exists = strcmp(text, "-") == 0 || (stat(text, &st) == 0 && !S_ISDIR(st.st_mode));
-    if (!(exists && is_named_like_job_file(text)) && parse_job_key(text, to, why)) return true;
-    if (exists) file = text;
-    return exists;
+    bool is_key = parse_job_key(text, to, why);
+    if (jobfile_is_meant(text, is_key)) file = text;
+    return is_key || file;
 }
 
 static const struct option stop_options[] = {

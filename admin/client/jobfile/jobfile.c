@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define LIMIT_JOB_FILE_BYTES (16u << 20)
@@ -355,6 +356,24 @@ enum status jobfile_find(const char *path, struct job_key *key, struct job *ret)
                   key->text, buf_cstr(&candidates));
     buf_release(&candidates);
     return st;
+}
+
+static bool is_named_like_job_file(const char *text)
+{
+    static const char *const extensions[] = { ".yaml", ".yml", ".json", ".aurora" };
+    const char *dot = strrchr(text, '.');
+    for (size_t i = 0; dot && i < sizeof(extensions) / sizeof(*extensions); i++)
+        if (strcasecmp(dot, extensions[i]) == 0) return true;
+    return false;
+}
+
+bool jobfile_is_meant(const char *text, bool is_valid_key)
+{
+    /* A path with slashes can also be a key, and remains one unless its name says otherwise. */
+    if (is_valid_key && !is_named_like_job_file(text)) return false;
+
+    struct stat st;
+    return strcmp(text, "-") == 0 || (stat(text, &st) == 0 && !S_ISDIR(st.st_mode));
 }
 
 enum status jobfile_select(const char *path, const struct job_key *key, struct jobs *ret, struct job_key **ret_keys)

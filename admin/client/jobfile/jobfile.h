@@ -41,6 +41,8 @@ enum status jobfile_read(const char *path, struct jobs *ret);
 /* The job with this key. A file whose only job has no key gets this one. If no key was given (key->cluster is NULL),
  * the file must have exactly one job, and *key becomes that job's. STATUS_CONFIG. */
 enum status jobfile_find(const char *path, struct job_key *key, struct job *ret);
+/* Whether an argument that may also be a key names a job file. */
+bool jobfile_is_meant(const char *text, bool is_valid_key);
 /* As jobfile_find(), but without a key it returns all jobs of the file. ret_keys has the key of each. */
 enum status jobfile_select(const char *path, const struct job_key *key, struct jobs *ret, struct job_key **ret_keys);
 /* Prints a warning with file and line for each value that no scheduler accepts. */
