@@ -81,7 +81,8 @@ static void review_parameters(struct review *r)
     for (uint32_t i = 0; i < docker->n_parameters; i++) {
         /* The scheduler accepts a parameter without a name. */
         const char *name = arena_str(r->arena, docker->parameters[i].name).p;
-        if (!options_confined_allows(name ? name : "", &r->why)) refuse(r);
+        const char *value = arena_str(r->arena, docker->parameters[i].value).p;
+        if (!options_confined_allows(name ? name : "", value ? value : "", &r->why)) refuse(r);
     }
 }
 
@@ -123,6 +124,11 @@ static void review_container(struct review *r)
     if (is_confined && container->docker) review_parameters(r);
     if (container->mesos) review_volumes(r, container->mesos->volumes, container->mesos->n_volumes, is_confined);
     review_volumes(r, command->volumes, command->n_volumes, is_confined);
+
+    bool has_port = false;
+    for (uint32_t i = 0; i < r->plan->task->n_resources; i++) has_port |= r->plan->task->resources[i].named_port.n > 0;
+    if (is_confined && container->docker && r->plan->task->is_service && !has_port && !r->lines.len)
+        buf_adds(&r->lines, "on the trial, nothing can connect to a \"docker\" job without \"ports\"\n");
 
     if (r->has_multiline_secret && !variables_allow_multiline_secrets(is_confined)) {
         buf_adds(&r->why, "A secret variable has several lines, which a trial that runs as root cannot pass to an "

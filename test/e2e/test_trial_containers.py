@@ -82,6 +82,13 @@ class Trial(unittest.TestCase):
             what=output,
         )
 
+    def test_any_user_writes_its_volume_in_a_restricted_container(self):
+        parameters = ["user=1000:1000", "tmpfs=/t:size=1m", "ulimit=nofile=77", "security-opt=no-new-privileges:true"]
+        job = {"docker": {"image": BUSYBOX, "parameters": parameters}}
+        job["command"] = "touch /srv/d/x /t/x && echo wrote $(id -u) $(ulimit -n)"
+        for name, data in ("one", {"mount": "/srv/d"}), ("two", {"mounts": {"d": "/srv/d", "e": "/srv/e"}}):
+            self.assertIn("wrote 1000 77", self.batch(name, data={"size": "10 MB", **data}, **job))
+
     def assert_no_path_leads_to(self, file):
         for user in (33, 1234, 65534):
             self.assertNotEqual(subprocess.run(["test", "-e", file], user=user, group=user, check=False).returncode, 0)

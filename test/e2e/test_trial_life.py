@@ -62,6 +62,18 @@ class Plans(Case):
         for path in ("/nowhere", f"{self.c.dir}/state/secrets/role"):
             self.assert_warns(REFUSED, "all users can reach it", docker={"image": BUSYBOX}, volumes=[f"{path}:/x"])
 
+    def test_parameters_that_only_restrict(self):
+        allowed = ["tmpfs=/a", "tmpfs=/a:rw,size=9m", "ulimit=memlock=-1:-1", "security-opt=no-new-privileges"]
+        self.assertEqual([], self.warnings(docker={"image": BUSYBOX, "parameters": allowed}))
+        for other in "tmpfs=/a:rw,dev", "ulimit=rtprio=9", "security-opt=no-new-privileges:false", "group-add=0":
+            self.assert_warns(REFUSED, other.split("=")[0], docker={"image": BUSYBOX, "parameters": [other]})
+
+    def test_a_docker_service_without_ports(self):
+        for ports in [], ["http"]:
+            job = json.dumps({"docker": {"image": BUSYBOX}, "ports": ports}).encode()
+            done = self.aurora("job", "plan", "www-data/prod/new", "-", stdin=job)
+            self.assertEqual(b"nothing can connect" in done.stderr, not ports)
+
     def test_a_parameter_without_a_name(self):
         key = {"role": self.ROLE, "environment": "prod", "name": "new"}
         task = {"job": key, "resources": [{"numCpus": 1}, {"ramMb": 64}, {"diskMb": 64}],

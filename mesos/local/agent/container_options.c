@@ -2,9 +2,12 @@
 
 #include "mesos/local/agent/container_variables.h"
 #include "mesos/local/agent/mounts.h"
+#include "mesos/local/agent/volumes.h"
 
 #include <arpa/inet.h>
 #include <math.h>
+#include <regex.h>
+#include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
 
@@ -173,12 +176,6 @@ static bool translate_mesos(const struct translation *t, const cJSON *image)
 
 /* ---------------- the Docker containerizer ---------------- */
 
-static bool is_one_of(const char *word, const char *const *list)
-{
-    while (*list && strcmp(*list, word) != 0) list++;
-    return *list != NULL;
-}
-
 static bool has_parameter(const Mesos__ContainerInfo__DockerInfo *d, const char *key)
 {
     for (size_t i = 0; i < d->n_parameters; i++)
@@ -192,14 +189,30 @@ static bool refuse_confined(const struct translation *t, const char *what, const
     return false;
 }
 
-bool options_confined_allows(const char *key, struct buf *err_text)
+bool options_confined_allows(const char *key, const char *value, struct buf *err_text)
 {
-    static const char *const harmless[] = { "entrypoint", "user", "workdir",   "hostname", "add-host",
-                                            "dns",        "init", "read-only", "shm-size", "stop-signal",
-                                            "cap-drop",   "env",  "env-file",  NULL };
-    if (is_one_of(key, harmless)) return true;
-    buf_addf(err_text, NOT_ALLOWED "the Docker parameter %s", key);
-    return false;
+    /* A tmpfs and locked memory count toward the container's memory. */
+    static const char harmless[] =
+        "^((entrypoint|user|workdir|hostname|add-host|dns|init|read-only|shm-size|stop-signal|cap-drop|env|env-file)=.*"
+        "|pids-limit=[0-9]+|security-opt=no-new-privileges([:=]true)?"
+        "|ulimit=((nofile|nproc|memlock|stack|fsize|cpu)=[-0-9:]+|core=0(:0)?)"
+        "|tmpfs=/[^:]*(:((r[ow]|exec|no(exec|suid|dev|atime)|(size|mode|uid|gid)=[0-9]+[kKmMgG]?)(,|$))+)?)$";
+    regex_t pattern;
+    if (regcomp(&pattern, harmless, REG_EXTENDED | REG_NOSUB)) abort(); /* out of memory */
+    struct buf both = { 0 };
+    buf_addf(&both, "%s=%s", key, value);
+    bool is_allowed = !strchr(key, '=') && regexec(&pattern, buf_cstr(&both), 0, NULL, 0) == 0;
+    if (!is_allowed) buf_addf(err_text, NOT_ALLOWED "the Docker parameter %s with this value", key);
+    buf_release(&both);
+    regfree(&pattern);
+    return is_allowed;
+}
+
+/* The group of a sealed volume, as a container sees it. Only root can choose it. */
+static unsigned volume_group(const struct translation *t)
+{
+    if (t->run->config->switch_user) return VOLUME_GID;
+    return t->engine->is_rootless ? 0 : getegid();
 }
 
 static bool add_parameters(const struct translation *t, bool as_role)
@@ -210,8 +223,12 @@ static bool add_parameters(const struct translation *t, bool as_role)
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
 
         bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
-        if (t->is_confined && is_volume_group) continue;
-        if (t->is_confined && !options_confined_allows(key, t->err_text)) return false;
+        if (t->run->config->is_private && is_volume_group) {
+            /* The role owns its volume, and must not take that group to a directory of the host. */
+            if (!as_role) words_addf(&t->out->options, "--group-add=%u", volume_group(t));
+            continue;
+        }
+        if (t->is_confined && !options_confined_allows(key, d->parameters[i]->value, t->err_text)) return false;
         if (as_role && strcmp(key, "user") == 0)
             return refuse_confined(t, "a directory of the host with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);

@@ -24,7 +24,7 @@ bool options_of_run(const struct run *run, const struct engine *engine, const cJ
 
 bool options_are_confined(const struct runner_config *config, const struct engine *engine);
 /* False, with a reason in err_text, if a confined container cannot have the Docker parameter with this key. */
-bool options_confined_allows(const char *key, struct buf *err_text);
+bool options_confined_allows(const char *key, const char *value, struct buf *err_text);
 
 /* A NULL protocol is TCP. */
 void options_publish(struct words *out, const char *address, uint32_t host_port, uint32_t container_port,
