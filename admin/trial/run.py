@@ -1,0 +1,374 @@
+"""`aurora-trial` and `make run`: a Mesos master with agents and one scheduler on loopback, and a job that says hello.
+
+Submits hello.json, follows it to RUNNING, shows its output, prints the URLs and stays up until Ctrl-C, which stops what
+was started here and nothing else. The log directory is kept: run it again and the job is still there.
+Needs Python's standard library and curl.
+"""
+from __future__ import annotations
+
+import argparse
+import base64
+import contextlib
+import ctypes
+import datetime
+import http.client
+import json
+import os
+import resource
+import shlex
+import shutil
+import signal
+import socket
+import ssl
+import stat
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, NoReturn, TypeVar
+
+T = TypeVar("T")
+HELLO = Path(__file__).with_name("hello.json").resolve()
+JOB = json.loads(HELLO.read_bytes())["description"]["key"]
+TERMINAL = {"FINISHED", "FAILED", "KILLED", "LOST"}
+UNFINISHED = {"STAGING", "STARTING", "RUNNING", "KILLING"}
+WAIT_S, PROGRESS_S = 120, 5
+FIXED_PORTS = "1024-9999"
+# Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
+ATTRIBUTES = "--attributes=host:127.0.0.%d;rack:r%d;zone:a"
+AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully",
+          ATTRIBUTES]
+# mesos-local --private refuses the parameters and volumes that would give a job root.
+CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
+
+
+def say(text: str = "") -> None:
+    try:
+        print(text, flush=True)
+    except OSError:  # the terminal or the pipe is gone, and tasks must still be stopped
+        sys.stdout = open(os.devnull, "w", encoding="utf-8")
+
+
+def port_or_free(wanted: int) -> int:
+    """The wanted port, so that URLs stay the same from run to run; another one if it is taken."""
+    for port in (wanted, 0):
+        with socket.socket() as s, socket.socket(type=socket.SOCK_DGRAM) as udp:
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try:
+                s.bind(("127.0.0.1", port))
+                udp.bind(s.getsockname())  # DNS needs both
+                return int(s.getsockname()[1])
+            except OSError:
+                continue
+    raise SystemExit("no free port on 127.0.0.1")
+
+
+def get(port: int, path: str, body: bytes | None = None, tls: ssl.SSLContext | None = None) -> bytes:
+    """Ignores http_proxy: a proxy cannot reach this machine's loopback."""
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls))
+    with direct.open(f"{'https' if tls else 'http'}://127.0.0.1:{port}{path}", body, timeout=10) as r:
+        return bytes(r.read())
+
+
+def make_private_directory(path: str) -> None:
+    os.makedirs(path, 0o700, exist_ok=True)
+    os.chmod(path, 0o700)  # an earlier run or the user may have made it
+
+
+def create_key_once(path: str) -> None:
+    """Another key could not decrypt the secrets that earlier runs have stored."""
+    if os.path.exists(path):
+        return
+    with open(f"{path}.new", "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as f:
+        f.write(base64.b64encode(os.urandom(32)) + b"\n")
+        f.flush()
+        os.fsync(f.fileno())
+    os.rename(f"{path}.new", path)
+
+
+def die_with_parent() -> None:
+    ctypes.CDLL(None).prctl(1, signal.SIGTERM)  # PR_SET_PDEATHSIG: nothing stays behind, however we end
+
+
+class Process:
+    """A child in a session of its own: Ctrl-C on the terminal reaches only us, and we stop it in order."""
+
+    def __init__(self, name: str, argv: list[str], folder: str, env: dict[str, str] | None = None) -> None:
+        self.name, self.log = name, os.path.join(folder, f"{name}.log")
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith("LIBPROCESS_")}
+        with open(self.log, "ab") as log:
+            os.fchmod(log.fileno(), 0o600)
+            self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                          start_new_session=True, preexec_fn=die_with_parent,
+                                          env=inherited | (env or {}))
+
+    def check(self) -> None:
+        if self.popen.poll() is not None:
+            with open(self.log, encoding="utf-8", errors="replace") as f:
+                tail = "".join(f.readlines()[-15:])
+            raise SystemExit(f"{self.name} exited with status {self.popen.returncode}; the end of {self.log}:\n{tail}")
+
+    def exits_within(self, seconds: float) -> bool:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.popen.wait(seconds)
+        return self.popen.returncode is not None
+
+    def stop(self) -> None:
+        self.popen.terminate()
+        if not self.exits_within(15):
+            self.popen.kill()
+            self.popen.wait()
+
+
+class Run:
+    def __init__(self, build: str, directory: str | None = None) -> None:
+        self.build = os.path.abspath(build)
+        self.folder = os.path.abspath(directory or os.path.join(self.build, "run"))
+        self.http, self.mesos, self.dns = port_or_free(8081), port_or_free(5050), port_or_free(8600)
+        self.processes: list[Process] = []
+
+    def start(self, name: str, argv: list[str], env: dict[str, str] | None = None) -> Process:
+        p = Process(name, argv, self.folder, env)
+        self.processes.append(p)
+        return p
+
+    def check(self) -> None:
+        for p in self.processes:
+            p.check()
+
+    def wait_for(self, what: str, condition: Callable[[], T | None]) -> T:
+        end, error = time.monotonic() + WAIT_S, ""
+        while True:
+            self.check()
+            try:
+                value = condition()
+                if value:
+                    return value
+            except OSError as e:
+                error = str(e)
+            if time.monotonic() > end:
+                raise SystemExit(f"waited {WAIT_S} s in vain: {what} {error}; see {self.folder}")
+            time.sleep(0.05)
+
+    @property
+    def key_file(self) -> str:
+        return f"{self.folder}/mesos-key.pem"
+
+    def get_from_mesos(self, path: str) -> bytes:
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.load_verify_locations(self.key_file)
+        tls.load_cert_chain(self.key_file)
+        return get(self.mesos, path, tls=tls)
+
+    def start_mesos(self, options: list[str]) -> dict[str, str]:
+        """Starts a mesos-local that accepts only this run's schedulers. Returns their environment."""
+        self.start("mesos-local", [f"{self.build}/mesos-local", "--ip=127.0.0.1", f"--port={self.mesos}", *options,
+                                   f"--work-dir={self.folder}/mesos", f"--private={self.key_file}"])
+        self.wait_for("the master responds", lambda: self.get_from_mesos("/health") is not None)
+        # The schedulers require the certificate too: their replicated log decides which commands run.
+        files = dict.fromkeys(("CERT_FILE", "KEY_FILE", "CA_FILE"), self.key_file)
+        switches = dict.fromkeys(("ENABLED", "REQUIRE_CLIENT_CERT", "VERIFY_IPADD"), "true")
+        tls = {f"LIBPROCESS_SSL_{name}": value for name, value in (files | switches).items()}
+        return {"LIBPROCESS_IP": "127.0.0.1"} | tls
+
+    def start_all(self, more_ports: Sequence[int] = (), has_names: bool = True) -> None:
+        os.makedirs(self.folder, 0o755, exist_ok=True)  # the users of jobs must reach their sandboxes
+        if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
+            raise SystemExit(f"{self.folder} belongs to another user; choose a directory with --directory")
+        if os.stat(self.folder).st_mode & stat.S_IWOTH:
+            raise SystemExit(f"{self.folder} is writable by all users; choose a directory with --directory")
+        for name in ("secrets", "log"):
+            make_private_directory(f"{self.folder}/{name}")
+        create_key_once(f"{self.folder}/secrets.key")
+        scheduler = shutil.which("aurora-scheduler", path=f"{self.build}:{self.build}/../sbin")
+        if not scheduler:
+            raise SystemExit(f"{self.build} has no aurora-scheduler; name its directory with --build")
+        ports = ",".join([FIXED_PORTS, *(f"{port}-{port}" for port in more_ports)])
+        names = [f"{ATTRIBUTES};aurora_dns:127.0.0.%d", f"--dns-port={self.dns}"] if has_names else []
+        environment = self.start_mesos([*AGENTS, *names, f"--shared-ports=[{ports}]"])
+        self.start("aurora-scheduler",
+                   [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
+                    "-allowed_hosts=localhost", "-enable_task_exec",
+                    f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
+                    f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
+                    "-mesos_role=aurora", *CONTAINERS,
+                    "-thermos_executor_path=/dev/null",  # for .aurora files; mesos-local simulates their tasks
+                    f"-secrets_key_file={self.folder}/secrets.key",
+                    f"-secrets_dir={self.folder}/secrets", f"-dns_port={self.dns}",
+                    # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against
+                    # them that they were lost.
+                    "-reconciliation_initial_delay=1secs", "-mass_failure_max_tasks=0",
+                    "-flapping_task_threshold=1secs",
+                    "-initial_flapping_task_delay=1secs", "-max_flapping_task_delay=5secs"],
+                   environment)
+        self.wait_for("the scheduler is registered",
+                      lambda: json.loads(get(self.http, "/vars.json")).get("framework_registered") == 1)
+
+    def submit(self) -> None:
+        direct = ["--noproxy", "127.0.0.1"] if urllib.request.getproxies().keys() & {"http", "all"} else []
+        cmd = ["curl", "-sS", *direct, "-X", "POST", "--data-binary", f"@{HELLO}",
+               f"http://127.0.0.1:{self.http}/api/v1/createJob"]
+        say(f"\n$ {shlex.join(cmd)}")
+        out = subprocess.run(cmd, check=True, stdout=subprocess.PIPE).stdout.decode()
+        say(out)
+        answer = json.loads(out)
+        text = " ".join(d.get("message", "") for d in answer.get("details", []))
+        if answer["responseCode"] == "OK":
+            say("\nThe job is accepted. Its states:")
+        elif "already exists" in text:
+            say("\nThe job is still there from the last run. Its states:")
+        else:
+            raise SystemExit(f"the job was not accepted: {answer['responseCode']} {text}")
+
+    def tasks(self) -> Any:
+        body = json.dumps({"query": {"role": JOB["role"], "environment": JOB["environment"], "jobName": JOB["name"]}})
+        response = json.loads(get(self.http, "/api/v1/getTasksStatus", body.encode()))
+        return response["result"]["scheduleStatusResult"]["tasks"]
+
+    def live_tasks(self) -> set[str]:
+        """Ids of the tasks that this run's master knows as running."""
+        return {t["id"] for t in json.loads(self.get_from_mesos("/state"))["tasks"] if t["state"] == "TASK_RUNNING"}
+
+    def follow(self) -> str:
+        """Prints each state as it is reached; returns the id of the task that runs."""
+        seen = set()
+
+        def step() -> str | None:
+            tasks = self.tasks()
+            for t in sorted(tasks, key=lambda t: t["taskEvents"][0]["timestamp"]):
+                tid = t["assignedTask"]["taskId"]
+                for e in t["taskEvents"]:
+                    key = (tid, e["timestamp"], e["status"])
+                    if key not in seen:
+                        seen.add(key)
+                        at = datetime.datetime.fromtimestamp(e["timestamp"] / 1000).isoformat(" ", "milliseconds")
+                        say(f"  {at}  {e['status']:<10} {tid}  {e.get('message', '')}".rstrip())
+            live = self.live_tasks()
+            return next((t["assignedTask"]["taskId"] for t in tasks
+                         if t["status"] == "RUNNING" and t["assignedTask"]["taskId"] in live), None)
+        return self.wait_for("the task is RUNNING", step)
+
+    def show_output(self, task_id: str) -> None:
+        text = self.wait_for("the task has said something", lambda: self.output(task_id))
+        say("\nIts own output:")
+        for line in text.splitlines()[:5]:
+            say(f"  {line}")
+
+    def output(self, task_id: str) -> str:
+        return self.get_from_mesos(f"/sandbox/{task_id}/stdout").decode("utf-8", "replace")
+
+    def print_urls(self) -> None:
+        base, key = f"http://127.0.0.1:{self.http}", "/".join(JOB.values())
+        aurora = shlex.quote(f"{self.build}/aurora")
+        if self.http != 8081:
+            aurora = f"AURORA_URL={base} {aurora}"
+        say(f"""
+Open this page. It shows the job live, and you can change, restart and kill it there:
+  {base}/scheduler/{key}
+
+Or talk to the scheduler from another terminal:
+  {aurora} job status {key}
+  {aurora} task logs -f {key}
+  {aurora} job killall {key}
+
+  the cluster  {base}/scheduler
+  metrics      {base}/vars
+  its address  dig @127.0.0.1 -p {self.dns} {".".join(reversed(JOB.values()))}.aurora
+  targets      {base}/api/v1/targets
+  logs         {self.folder}/*.log""")
+
+    def unfinished_jobs(self) -> list[str]:
+        """The job of each process that has not ended."""
+        tasks = json.loads(self.get_from_mesos("/state?n=100000"))["tasks"]
+        return sorted(t["name"] for t in tasks if t["state"].removeprefix("TASK_") in UNFINISHED)
+
+    def stop_tasks(self, mesos: Process) -> None:
+        """mesos-local gives tasks their grace period at the first signal, and kills them at the second."""
+        mesos.popen.terminate()
+        if mesos.exits_within(0.3):  # also, `make` and `timeout` can deliver one signal twice
+            return
+        signals: list[int] = []
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, lambda received, _: signals.append(received))
+
+        say("Tasks get their grace period. Another Ctrl-C kills them, and they may lose data.")
+        shown: list[str] = []
+        shown_at = 0.0
+        while not signals:
+            with contextlib.suppress(OSError, http.client.HTTPException):  # it exits with the last task
+                left = self.unfinished_jobs()
+                if left and (left != shown or time.monotonic() > shown_at + PROGRESS_S):
+                    jobs = list(dict.fromkeys(left))
+                    names = ", ".join(jobs[:5]) + (", ..." if jobs[5:] else "")
+                    say(f"  waiting for {len(left)} task{'s' * (len(left) > 1)}: {names}")
+                    shown, shown_at = left, time.monotonic()
+            if mesos.exits_within(0.1):
+                return
+        say("Killing the remaining tasks.")
+        mesos.popen.send_signal(signal.SIGINT)  # a second SIGTERM could merge with the first
+
+    def stop_all(self) -> None:
+        """Schedulers stop first. They then find their tasks lost at the next start, which is no failure of a job."""
+        ignore_signals()
+        for p in reversed(self.processes):
+            if p.name == "mesos-local":
+                self.stop_tasks(p)
+            p.stop()
+
+
+def port_list(text: str) -> list[int]:
+    words = text.split(",")
+    if not all(word.isdecimal() and 1 <= int(word) <= 65535 for word in words):
+        raise argparse.ArgumentTypeError(f"must be numbers from 1 to 65535 with commas between them (got {text!r})")
+    return [int(word) for word in words]
+
+
+def ignore_signals() -> None:
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.SIG_IGN)
+
+
+def leave(*_: object) -> NoReturn:
+    ignore_signals()
+    sys.exit(0)
+
+
+def main() -> None:
+    ap = argparse.ArgumentParser(prog=os.environ.get("AURORA_TRIAL_NAME"),
+                                 description="Starts a trial cluster on this machine, "
+                                             "and runs an example job until Ctrl-C.")
+    ap.add_argument("--build", default="build", metavar="DIR", help="where the programs are")
+    ap.add_argument("--directory", metavar="DIR", help="where state, process logs and secrets/ROLE/NAME are kept")
+    ap.add_argument("--ports", type=port_list, default=[], metavar="N,N",
+                    help=f"fixed ports that jobs may have besides {FIXED_PORTS}, such as 80,443")
+    ap.add_argument("--no-names", action="store_true",
+                    help="give tasks the host's resolver and no namespaces for names")
+    ap.add_argument("--once", action="store_true", help="exit as soon as the task runs")
+    a = ap.parse_args()
+    signal.signal(signal.SIGTERM, leave)
+    signal.signal(signal.SIGINT, leave)  # a background job of a shell has it ignored
+    if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as it is under nohup
+        signal.signal(signal.SIGHUP, leave)
+    # mesos-local relays the connections between containers, with two descriptors each.
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 16384)), hard))
+    run = Run(a.build, a.directory)
+    try:
+        run.start_all(a.ports, has_names=not a.no_names)
+        run.submit()
+        run.show_output(run.follow())
+        run.print_urls()
+        say(f"  secrets      {run.folder}/secrets/ROLE/NAME, or `aurora secret set ROLE/NAME`\n")
+        say("Ctrl-C stops everything. The next run finds the job again.")
+        while not a.once:
+            time.sleep(0.5)
+            run.check()
+    finally:
+        say("\nstopping")
+        run.stop_all()
+
+
+if __name__ == "__main__":
+    main()
