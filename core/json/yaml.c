@@ -20,6 +20,7 @@ enum {
 struct yaml_place {
     uint32_t offset; /* in the JSON */
     bool is_aliased;
+    uint8_t tag;
     struct text_location where;
 };
 
@@ -27,6 +28,7 @@ struct value {
     enum { NOTHING, LITERAL, STRING, LIST, MAPPING, ALIAS } kind;
     bool is_plain;   /* written without quotes */
     bool is_aliased; /* an alias refers to it */
+    uint8_t tag;     /* see json_text_tag() */
     struct str text;
     struct text_location where;
     struct value *first; /* elements, alternating keys and values, or the target of an alias */
@@ -129,7 +131,7 @@ static void read_scalar(struct translation *t, struct value *v)
         arena_str(&t->values, (struct str){ (const char *)e->data.scalar.value, (uint32_t)e->data.scalar.length });
     if (t->r->rewrite) v->text = t->r->rewrite(v->text);
     v->kind = STRING;
-    v->is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && !e->data.scalar.tag;
+    v->is_plain = e->data.scalar.style == YAML_PLAIN_SCALAR_STYLE && (!e->data.scalar.tag || v->tag);
     if (!v->is_plain) return;
 
     bool is_word = str_eq(v->text, STR("true")) || str_eq(v->text, STR("false")) || str_eq(v->text, STR("null"));
@@ -187,7 +189,9 @@ static struct value *read_value(struct translation *t, unsigned depth)
     /* Scalars, sequences and mappings begin with the same two fields. */
     const char *tag = (const char *)e->data.scalar.tag, *anchor = (const char *)e->data.scalar.anchor;
     struct str name = anchor ? arena_str(&t->values, str_c(anchor)) : (struct str){ 0 };
-    if (tag && (e->type != YAML_SCALAR_EVENT || strcmp(tag, YAML_STR_TAG) != 0))
+    for (uint8_t i = 0; tag && t->r->tags && t->r->tags[i]; i++)
+        if (strcmp(tag, t->r->tags[i]) == 0) v->tag = (uint8_t)(i + 1);
+    if (tag && !v->tag && (e->type != YAML_SCALAR_EVENT || strcmp(tag, YAML_STR_TAG) != 0))
         return reject(t, v->where, "tags other than !!str are not supported; put the value in quotes"), NULL;
     if (anchor && t->n_anchors + depth >= MAX_ANCHORS)
         return reject(t, v->where, "the file has too many anchors"), NULL;
@@ -241,7 +245,7 @@ static bool spend(struct translation *t, const struct value *v, unsigned depth)
 static void note_place(struct translation *t, const struct value *v)
 {
     ARRAY_GROW(t->places, t->n_places + 1, t->cap_places);
-    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->is_aliased, v->where };
+    t->places[t->n_places++] = (struct yaml_place){ (uint32_t)t->json.len, v->is_aliased, target_of(v)->tag, v->where };
 }
 
 static bool write_value(struct translation *t, const struct value *v, unsigned depth);
@@ -442,6 +446,11 @@ struct text_location json_text_locate(const struct json_text *t, struct text_cur
 {
     if (!t->places) return text_cursor_move(cursor, t->json, at);
     return t->places[place_at(t, at)].where;
+}
+
+unsigned json_text_tag(const struct json_text *t, const char *at)
+{
+    return t->places ? t->places[place_at(t, at)].tag : 0;
 }
 
 bool json_text_is_aliased(const struct json_text *t, struct str part)

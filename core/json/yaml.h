@@ -28,6 +28,7 @@ struct yaml_reader {
     uint32_t max_bytes;                             /* of the JSON; aliases can make it much larger than the YAML */
     struct str (*rewrite)(struct str key_or_value); /* optional */
     bool (*keeps_text)(const struct yaml_path *at); /* optional: whether `~` and a missing value are strings here */
+    const char *const *tags;                        /* optional: those allowed besides !!str, up to a NULL */
     struct text_location error_at;
     struct str error;
 };
@@ -38,6 +39,8 @@ bool yaml_is_likely(struct str text);
 bool yaml_to_json(struct yaml_reader *r, struct str yaml, struct json_text *ret);
 /* Where the user wrote what is at this address of t->json. */
 struct text_location json_text_locate(const struct json_text *t, struct text_cursor *cursor, const char *at);
+/* 1 + the index in yaml_reader.tags of the tag of the value at this address, or 0. */
+unsigned json_text_tag(const struct json_text *t, const char *at);
 /* Whether an alias refers to this part of t->json, or to a value within it. */
 bool json_text_is_aliased(const struct json_text *t, struct str part);
 

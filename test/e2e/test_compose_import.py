@@ -71,9 +71,11 @@ class Import(TaskClientTest):
                   docker: {image: myshop-web}
                   ports: {http: {host: 8080, container: 80}}
                   cpus: 0.25
-                  ram: 512 MB  # a guess; a task that needs more is killed
+                  ram: 512 MB
+                  limits:
+                    ram: 4 GB  # a guess; a task that needs more is killed
                   stop: 10s
-                  update: {watch: 3s}
+                  update: {watch: 30s}
                 """),
         )
 
@@ -201,6 +203,8 @@ class Import(TaskClientTest):
             self.assertEqual((self.job(f"healthcheck: {{{check}}}").get("health"), self.notes), (health, ""))
         self.job("healthcheck: {interval: 1s}")
         self.assert_noted("4: not translated: healthcheck")
+        self.job("healthcheck: {test: a, start_period: 59s}")
+        self.assert_noted("4: start_period is raised")
 
     def test_ports(self):
         job = self.job("""
@@ -436,6 +440,32 @@ class Import(TaskClientTest):
             ],
         )
         self.assertEqual(self.notes.count("Not needed for jobs: networks.\n"), 1)
+
+    def test_only_what_does_not_listen_runs_once(self):
+        jobs = self.jobs("""
+            services:
+              migrate: {image: postgres, command: psql -h api, restart: "no"}
+              web: {image: a, restart: "no", ports: [80]}
+              api: {image: a, restart: "no"}
+              db: {image: postgres, restart: "no"}
+            """)
+        self.assertEqual([name for name, job in jobs.items() if job.get("service") is False], ["migrate"])
+        self.assert_noted("3: the job runs once", "6: writes to the database are lost")
+
+    def test_notes_are_true_and_come_once_with_losses_first(self):
+        self.jobs("""
+            services:
+              shop: {image: a, init: true, environment: {SSH_KEY: /a/path, API_KEY: /Ab3/x}}
+              db: {image: postgres, environment: [POSTGRES_DB=shop, POSTGRES_USER=shop], volumes: [v:/v]}
+              last: {image: a, init: true, volumes: [/scratch], environment: [U, V, W]}
+            volumes: {v: {driver: local, name: myshop_v}}
+            """)
+        self.assertRegex(self.notes, "^compose.yaml:5: writes to /scratch are lost")
+        self.assertNotRegex(self.notes, "not translated|SSH_KEY|uses this service")
+        self.assertEqual(re.findall("-allow_docker_parameters(.*)", self.notes), [" (also for last)"])
+        self.assert_noted("5: variable U and 2 more")
+        self.assert_noted("3: .* API_KEY", "4: .* cannot be raised", "4: .*tier: preferred", "4: .* no memory limit")
+        self.assertEqual(json.loads(self.run_import("--json", "--data-size=9GB").stdout)[1]["data"]["size"], "9GB")
 
     def test_errors_have_a_line_and_no_output(self):
         self.shell = {"DB_PASSWORD": PASSWORD}

@@ -224,7 +224,11 @@ static void translate_health(struct project *p, struct service *s)
     item_set_text(health, "command", check_command(p, s, test));
     job_set_duration(health, "every", check_seconds(p, check, "interval", CHECK_EVERY_SECS));
     job_set_duration(health, "timeout", check_seconds(p, check, "timeout", CHECK_TIMEOUT_SECS));
-    job_set_duration(health, "grace", fmax(check_seconds(p, check, "start_period", 0), LEAST_GRACE_SECS));
+    double grace = check_seconds(p, check, "start_period", LEAST_GRACE_SECS);
+    if (grace < LEAST_GRACE_SECS)
+        note_add(p, check, "start_period is raised to %d seconds, because a task that fails its check is restarted",
+                 LEAST_GRACE_SECS);
+    job_set_duration(health, "grace", fmax(grace, LEAST_GRACE_SECS));
     item_set_number(health, "failures", (double)(attempts - 1));
 }
 

@@ -6,6 +6,9 @@
 
 enum item_kind { ITEM_NULL, ITEM_TEXT, ITEM_LIST, ITEM_MAP };
 
+/* What a value does to the one that it is merged with. */
+enum item_tag { TAG_NONE, TAG_RESET, TAG_OVERRIDE };
+
 struct item {
     enum item_kind kind;
     struct str name; /* of a field of a map */
@@ -15,6 +18,8 @@ struct item {
     /* In a Compose file: */
     const char *path;
     unsigned line;
+    struct scope *scope; /* project.h */
+    enum item_tag tag;
     struct str masked; /* the text with %secret:NAME% for its passwords; unset if it has none */
     bool is_read;
 

@@ -3,19 +3,19 @@
 #include "admin/client/lib/options.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
+#include "core/base/quantity.h"
 #include "core/json/write.h"
 #include "core/json/yaml.h"
 #include "core/thrift/job_key.h"
 
 #include <ctype.h>
-#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define DEFAULT_ENVIRONMENT "devel"
 
 static struct {
-    const char *key, *file, *secret;
+    const char *key, *file, *secret, *data_size;
+    struct texts files;
 } o;
 
 static bool parse_key(const char *text, void *to, struct buf *why)
@@ -28,12 +28,23 @@ static bool parse_key(const char *text, void *to, struct buf *why)
     return false;
 }
 
+static bool parse_size(const char *text, void *to, struct buf *why)
+{
+    double bytes;
+    if (quantity_size(str_c(text), QUANTITY_BYTES, QUANTITY_UNIT_REQUIRED, &bytes) && bytes >= QUANTITY_MB)
+        return parse_text(text, to, why);
+    buf_addf(why, "'%s' must be a size of at least 1 MB, such as 20GB", text);
+    return false;
+}
+
 static const struct option import_options[] = {
     VALUE("key", 0, "[CLUSTER/]ROLE/ENV", parse_key, &o.key,
           "the start of each job's key (default: the project's name as the role, and " DEFAULT_ENVIRONMENT ")"),
     VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
           "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
-    ARGUMENT("FILE", parse_text, &o.file, "the Compose file"),
+    VALUE("data-size", 0, "SIZE", parse_size, &o.data_size, "of each job's volume (default: 1 GB)"),
+    VALUE("file", 'f', "FILE", parse_texts, &o.files, "one of several Compose files, which are merged in their order"),
+    OPTIONAL_ARGUMENT("FILE", parse_text, &o.file, "the only Compose file; '-' is standard input"),
     OPTIONS_END,
 };
 
@@ -51,9 +62,7 @@ static struct str project_name(struct str text)
 
 static struct str name_of_directory(const char *file)
 {
-    char directory[PATH_MAX];
-    if (!realpath(path_beside(&(struct item){ .path = file }, STR(".")), directory)) return project_name(STR(""));
-    return project_name(path_last_name(str_c(directory)));
+    return project_name(path_last_name(path_resolved(arena_str(&client.arena, directory_of(file)).p)));
 }
 
 /* COMPOSE_PROJECT_NAME wins over the field `name`, and that over the directory. */
@@ -61,7 +70,7 @@ static void choose_names(struct project *p)
 {
     const struct item *own = item_take(p->root, "name");
     if (own) p->name = text_of(p, own);
-    p->name = project_name(project_variables(p).lookup(p, STR("COMPOSE_PROJECT_NAME")));
+    p->name = project_name(variable_at(p->root, STR("COMPOSE_PROJECT_NAME")));
     p->key = o.key ? str_c(o.key) : arena_strf(&client.arena, "%s/" DEFAULT_ENVIRONMENT, p->name.p);
 }
 
@@ -97,7 +106,15 @@ static enum status print_jobs(const struct project *p)
 
 static enum status run_import(void)
 {
-    struct project p = { .path = o.file, .name = name_of_directory(o.file), .environment = STR(DEFAULT_ENVIRONMENT) };
+    if (!o.file == !o.files.n) return usage_error(&job_import, "name either one FILE, or each file with -f");
+    if (o.file) parse_texts(o.file, &o.files, NULL);
+    o.file = o.files.v[0];
+
+    struct project p = { .paths = o.files,
+                         .path = o.file,
+                         .data_size = o.data_size,
+                         .name = name_of_directory(o.file),
+                         .environment = STR(DEFAULT_ENVIRONMENT) };
     if (o.key) p.environment = path_last_name(str_c(o.key));
 
     project_load(&p);

@@ -1,77 +1,101 @@
-/* Reads a Compose file into a tree of items: YAML, the variables of the shell and of .env, and `extends`. */
+/* Reads one Compose file into a tree of items: YAML, and the variables of the shell and of .env. */
 #include "admin/client/compose/project.h"
 #include "core/base/limits.h"
 #include "core/base/textfile.h"
 #include "core/json/yaml.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 /* ---------------- variables ---------------- */
 
-static struct str look_up(void *arg, struct str name)
+static struct str look_up_in_files(const struct scope *scope, struct str name)
 {
-    const struct project *p = arg;
-    const char *value = getenv(arena_str(&client.arena, name).p);
-    if (value) return str_c(value);
-
-    for (uint32_t i = 0; i < p->dotenv.n; i++)
-        if (str_eq(p->dotenv.v[i].name, name)) return p->dotenv.v[i].value;
-    if (str_eq(name, STR("COMPOSE_PROJECT_NAME"))) return p->name;
-    return (struct str){ 0 };
+    if (!scope) return (struct str){ 0 };
+    struct str value = look_up_in_files(scope->outer, name);
+    for (uint32_t i = scope->dotenv.n; i-- > 0 && !value.p;)
+        if (str_eq(scope->dotenv.v[i].name, name)) value = scope->dotenv.v[i].value;
+    return value;
 }
 
-struct variable_source project_variables(struct project *p)
+static struct str look_up(void *arg, struct str name)
 {
-    return (struct variable_source){ look_up, p };
+    const struct scope *scope = arg;
+    struct str value = str_c(getenv(arena_str(&client.arena, name).p));
+    if (!value.p) value = look_up_in_files(scope, name);
+    if (!value.p && str_eq(name, STR("COMPOSE_PROJECT_NAME"))) return scope->project->name;
+    return value;
+}
+
+struct variable_source scope_variables(struct scope *scope)
+{
+    return (struct variable_source){ look_up, scope };
+}
+
+struct str variable_at(const struct item *at, struct str name)
+{
+    return look_up(at->scope, name);
 }
 
 /* For the value of a variable whose name says that it is a password. */
 static struct str look_up_as_password(void *arg, struct str name)
 {
+    const struct scope *scope = arg;
     struct str value = look_up(arg, name);
-    if (is_password((struct env_variable){ STR("PASSWORD"), value })) secret_of_variable(arg, name, value);
+    if (is_password((struct env_variable){ STR("PASSWORD"), value })) secret_of_variable(scope->project, name, value);
     return value;
 }
 
 static struct str look_up_masked(void *arg, struct str name)
 {
+    const struct scope *scope = arg;
     struct str value = look_up(arg, name);
-    if (!has_password(arg, (struct env_variable){ name, value })) return value;
-    return arena_strf(&client.arena, "%%secret:%s%%", secret_of_variable(arg, name, value)->name.p);
+    if (!has_password(scope, (struct env_variable){ name, value })) return value;
+    return arena_strf(&client.arena, "%%secret:%s%%", secret_of_variable(scope->project, name, value)->name.p);
 }
 
-static void load_dotenv(struct project *p)
+/* False after an error. */
+static bool count_file(struct project *p, const char *path)
 {
-    struct item *at = ARENA_NEW(&client.arena, struct item);
-    at->path = path_beside(&(struct item){ .path = p->path }, STR(".env"));
+    if (++p->used.files > LIMIT_COMPOSE_FILES && !p->status)
+        p->status = fail(STATUS_CONFIG, "%s: a project must have at most %d files", path, LIMIT_COMPOSE_FILES);
+    return !p->status;
+}
 
-    /* A directory of this name is usually a virtual environment of Python. */
-    struct stat st;
-    if (stat(at->path, &st) < 0 || S_ISDIR(st.st_mode)) return;
+void scope_load_variables(struct scope *scope, const char *path)
+{
+    struct project *p = scope->project;
+    if (!count_file(p, path)) return;
 
     struct str bytes;
-    const char *problem = path_read(at->path, LIMIT_ENV_FILE_BYTES, &bytes);
+    const char *problem = path_read(path, LIMIT_ENV_FILE_BYTES, &bytes);
     if (problem) {
         p->status = fail(STATUS_CONFIG, "%s", problem);
         return;
     }
 
-    struct variable_source shell = project_variables(p);
-    p->dotenv = env_file_parse(bytes, &shell, &client.arena);
-    at->line = p->dotenv.problem ? p->dotenv.line : p->dotenv.unset_line;
-    if (p->dotenv.problem)
-        project_error(p, at, "%s", p->dotenv.problem);
-    else if (p->dotenv.unset_line)
+    struct variable_source outside = scope_variables(scope);
+    struct env_file file = env_file_parse(bytes, &outside, &client.arena);
+    struct item *at = ARENA_NEW(&client.arena, struct item);
+    *at = (struct item){ .path = path, .line = file.problem ? file.line : file.unset_line };
+    if (file.problem)
+        project_error(p, at, "%s", file.problem);
+    else if (file.unset_line)
         note_add(p, at, "\"$\" names a variable that is not set; for a dollar sign, put the value in single quotes");
+
+    /* Only the copies of earlier files can add up. */
+    count_tree_bytes(p, at, scope->dotenv.n * sizeof(struct env_variable));
+    struct env_variable *all = ARENA_ARRAY(&client.arena, struct env_variable, scope->dotenv.n + file.n + 1);
+    for (uint32_t i = 0; i < scope->dotenv.n; i++) all[i] = scope->dotenv.v[i];
+    for (uint32_t i = 0; i < file.n; i++) all[scope->dotenv.n++] = file.v[i];
+    scope->dotenv.v = all;
 }
 
 /* What `DB_PASSWORD: ${PG}` uses is a password wherever else the file uses it. */
-static void find_passwords(struct project *p, const struct item *item)
+static void find_passwords(const struct item *item)
 {
-    EACH_ITEM (child, item) find_passwords(p, child);
+    EACH_ITEM (child, item) find_passwords(child);
     if (item->kind != ITEM_TEXT) return;
 
     struct str value = item->text, name = item->name;
@@ -79,24 +103,24 @@ static void find_passwords(struct project *p, const struct item *item)
     if (!is_password((struct env_variable){ name, STR("any") })) return;
 
     struct buf unused = { 0 };
-    interpolate(&(struct interpolation){ { look_up_as_password, p }, .max_bytes = LIMIT_COMPOSE_BYTES }, value,
-                &unused);
+    interpolate(&(struct interpolation){ { look_up_as_password, item->scope }, .max_bytes = LIMIT_COMPOSE_BYTES },
+                value, &unused);
     buf_release(&unused);
 }
 
 /* So is a variable that is the value of a secret. */
-static void find_secret_variables(struct project *p, const struct item *root)
+static void find_secret_variables(const struct item *root)
 {
     EACH_ITEM (secret, item_find(root, STR("secrets"))) {
         const struct item *variable = item_find(secret, STR("environment"));
-        if (variable && variable->text.n) look_up_as_password(p, variable->text);
+        if (variable && variable->text.n) look_up_as_password(root->scope, variable->text);
     }
 }
 
 static void interpolate_text(struct project *p, struct item *item)
 {
     struct buf text = { 0 }, masked = { 0 };
-    struct interpolation in = { project_variables(p), .max_bytes = LIMIT_COMPOSE_BYTES };
+    struct interpolation in = { scope_variables(item->scope), .max_bytes = LIMIT_COMPOSE_BYTES };
     const char *problem = interpolate(&in, item->text, &text);
     if (in.required.p)
         project_error(p, item, "variable %.*s is required: %.*s", STR_ARG(in.required), STR_ARG(in.message));
@@ -112,8 +136,8 @@ static void interpolate_text(struct project *p, struct item *item)
     item->masked = keep_text(&masked);
     if (str_eq(item->masked, item->text)) item->masked = (struct str){ 0 };
 
-    p->loaded_bytes += item->text.n;
-    if (p->loaded_bytes > LIMIT_COMPOSE_BYTES)
+    p->used.value_bytes += item->text.n;
+    if (p->used.value_bytes > LIMIT_COMPOSE_BYTES)
         project_error(p, item, "the values must have at most %d bytes in total", LIMIT_COMPOSE_BYTES);
     if (strlen(item->text.p) != item->text.n || textfile_invalid_line(item->text))
         project_error(p, item, "a value must be UTF-8, without a NUL character");
@@ -129,6 +153,7 @@ static void interpolate_all(struct project *p, struct item *item)
 /* ---------------- YAML ---------------- */
 
 struct source_file {
+    struct scope *scope;
     const char *path;
     struct json_text text;
 };
@@ -140,7 +165,8 @@ static struct item *item_of_node(struct project *p, const struct source_file *fi
         [NODE_STRING] = ITEM_TEXT, [NODE_ARRAY] = ITEM_LIST, [NODE_OBJECT] = ITEM_MAP
     };
     struct item *item = ARENA_NEW(&client.arena, struct item);
-    *item = (struct item){ .kind = kinds[n->kind], .name = n->name, .path = file->path };
+    *item = (struct item){ .kind = kinds[n->kind], .name = n->name, .path = file->path, .scope = file->scope };
+    item->tag = json_text_tag(&file->text, n->source.p);
     item->line = json_text_locate(&file->text, &(struct text_cursor){ 0 }, n->start).line;
     if (item->kind == ITEM_TEXT) item->text = n->kind == NODE_STRING ? n->string : arena_str(&client.arena, n->source);
 
@@ -157,11 +183,32 @@ static struct item *item_of_node(struct project *p, const struct source_file *fi
     return item;
 }
 
+/* As path_read(). */
+static const char *read_standard_input(struct project *p, struct str *ret)
+{
+    if (!p->standard_input.p) {
+        struct buf bytes = { 0 };
+        buf_commit(&bytes, fread(buf_reserve(&bytes, LIMIT_COMPOSE_BYTES + 1), 1, LIMIT_COMPOSE_BYTES + 1, stdin));
+        p->standard_input = keep_text(&bytes);
+    }
+    *ret = p->standard_input;
+    return ferror(stdin) ? "standard input cannot be read" : NULL;
+}
+
+void count_tree_bytes(struct project *p, const struct item *at, size_t bytes)
+{
+    p->used.tree_bytes += bytes;
+    if (p->used.tree_bytes > LIMIT_COMPOSE_BYTES)
+        project_error(p, at, "the files must have at most %d bytes, with all that \"extends\" and \"include\" copy",
+                      LIMIT_COMPOSE_BYTES);
+}
+
 /* Unset after an error. */
 static struct str read_text(struct project *p, const char *path)
 {
     struct str bytes;
-    const char *problem = path_read(path, LIMIT_COMPOSE_BYTES, &bytes);
+    const char *problem =
+        strcmp(path, "-") == 0 ? read_standard_input(p, &bytes) : path_read(path, LIMIT_COMPOSE_BYTES, &bytes);
     if (!problem && bytes.n > LIMIT_COMPOSE_BYTES) problem = arena_strf(&client.arena, "%s is too large", path).p;
     if (problem) {
         p->status = fail(STATUS_CONFIG, "%s", problem);
@@ -177,13 +224,15 @@ static struct str read_text(struct project *p, const char *path)
 }
 
 /* NULL after an error. */
-static struct item *read_yaml(struct project *p, const char *path)
+static struct item *read_yaml(struct scope *scope, const char *path)
 {
+    static const char *const tags[] = { [TAG_RESET - 1] = "!reset", [TAG_OVERRIDE - 1] = "!override", NULL };
+    struct project *p = scope->project;
     struct str yaml = read_text(p, path);
     if (p->status) return NULL;
 
-    struct source_file file = { .path = path };
-    struct yaml_reader reader = { .arena = &client.arena, .max_bytes = LIMIT_COMPOSE_BYTES };
+    struct source_file file = { .scope = scope, .path = path };
+    struct yaml_reader reader = { .arena = &client.arena, .max_bytes = LIMIT_COMPOSE_BYTES, .tags = tags };
     if (!yaml_to_json(&reader, yaml, &file.text)) {
         p->status =
             fail(STATUS_CONFIG, "%s:%u:%u: %s", path, reader.error_at.line, reader.error_at.column, reader.error.p);
@@ -194,6 +243,7 @@ static struct item *read_yaml(struct project *p, const char *path)
     const struct node *root = node_parse(file.text.json, &client.arena, &at, &why);
     if (!root) p->status = fail(STATUS_CONFIG, "%s: %s", path, why);
     struct item *item = root ? item_of_node(p, &file, root) : NULL;
+    if (item) count_tree_bytes(p, item, yaml.n > file.text.json.n ? yaml.n : file.text.json.n);
     return p->status ? NULL : item;
 }
 
@@ -221,6 +271,7 @@ void item_make_map(struct project *p, struct item *item)
         bool has_value = name.n < element->text.n;
         struct item *field = item_field(item, arena_str(&client.arena, name), has_value ? ITEM_TEXT : ITEM_NULL);
         field->path = element->path;
+        field->scope = element->scope;
         field->line = element->line;
         field->text = has_value ? value : (struct str){ 0 };
         field->masked = (struct str){ 0 };
@@ -236,113 +287,25 @@ void item_make_map(struct project *p, struct item *item)
 
 /* ---------------- files ---------------- */
 
-/* Its `services`, or NULL after an error. */
-static struct item *load_services(struct project *p, const char *path)
+struct item *load_file(struct scope *scope, const char *path)
 {
-    struct item *root = item_find(p->files, str_c(path));
-    if (root) return item_take(root, "services");
-
-    root = read_yaml(p, path);
+    struct project *p = scope->project;
+    struct item *root = count_file(p, path) ? read_yaml(scope, path) : NULL;
     if (!root) return NULL;
-    root->name = str_c(path);
-    item_append(p->files, root);
+    if (root->kind != ITEM_MAP) project_error(p, root, "a Compose file must have \"services\"");
 
-    /* The values may use the project's name. */
+    /* The values may use the project's name, which is known once all files have been read. */
     const struct item *name = item_find(root, STR("name"));
-    if (root == p->files->first && name && name->text.n && !strchr(name->text.p, '$')) p->name = name->text;
-    find_passwords(p, root);
-    find_secret_variables(p, root);
+    if (!p->root && !scope->outer && name && name->text.n && !strchr(name->text.p, '$')) p->name = name->text;
+    find_passwords(root);
+    find_secret_variables(root);
     interpolate_all(p, root);
 
-    struct item *services = expect(p, item_take(root, "services"), ITEM_MAP);
-    if (!item_first(services)) project_error(p, root, "a Compose file must have \"services\"");
-    if (item_count(services) > LIMIT_COMPOSE_SERVICES)
-        project_error(p, services, "a Compose file must have at most %d services", LIMIT_COMPOSE_SERVICES);
-    EACH_ITEM (service, services) {
-        if (!expect(p, service, ITEM_MAP)) project_error(p, service, "service \"%s\" is empty", service->name.p);
+    EACH_ITEM (service, expect(p, item_find(root, STR("services")), ITEM_MAP)) {
+        expect(p, service, ITEM_MAP);
         item_make_map(p, item_find(service, STR("environment")));
         item_make_map(p, item_find(service, STR("labels")));
         item_make_map(p, item_find(service, STR("depends_on")));
     }
-    return p->status ? NULL : services;
-}
-
-/* ---------------- extends ---------------- */
-
-/* Gives `own` what it lacks of `base`. Lists are joined, except for commands. */
-static void merge(struct item *own, const struct item *base)
-{
-    if (is_listed(own->name, "command entrypoint test")) return;
-    if (own->kind == ITEM_MAP && base->kind == ITEM_MAP) {
-        struct item *fields = item_copy(base);
-        EACH_ITEM (field, fields) {
-            struct item *same = item_find(own, field->name);
-            if (!same) continue;
-            bool is_list = is_listed(field->name, "env_file dns dns_search tmpfs");
-            if (is_list) item_make_list(same);
-            if (is_list) item_make_list(field);
-            merge(same, field);
-        }
-        EACH_ITEM (field, base)
-            if (!item_find(own, field->name)) item_append(own, item_copy(field));
-    } else if (own->kind == ITEM_LIST && base->kind == ITEM_LIST) {
-        struct item *joined = item_copy(base);
-        EACH_ITEM (element, own) item_append(joined, item_copy(element));
-        own->first = joined->first;
-        own->last = joined->last;
-    }
-}
-
-static void resolve_extends(struct project *p, struct item *service, unsigned depth)
-{
-    struct item *extends = item_find(service, STR("extends"));
-    if (p->status || !extends || extends->kind == ITEM_NULL) return;
-    if (depth == LIMIT_COMPOSE_EXTENDS_DEPTH || item_count(p->files) > LIMIT_COMPOSE_FILES) {
-        project_error(p, extends, "\"extends\" must not form a cycle, nor have more than %d levels or %d files",
-                      LIMIT_COMPOSE_EXTENDS_DEPTH, LIMIT_COMPOSE_FILES);
-        return;
-    }
-
-    const struct item *name = extends, *file = item_take(extends, "file");
-    if (extends->kind == ITEM_MAP) name = item_take(extends, "service");
-    struct item *services = load_services(p, file ? path_beside(file, text_of(p, file)) : service->path);
-    struct item *base = name ? item_find(services, text_of(p, name)) : NULL;
-    if (!base) {
-        project_error(p, extends, "\"extends\" must name a service that exists");
-        return;
-    }
-
-    resolve_extends(p, base, depth + 1);
-    *extends = (struct item){ .name = extends->name, .next = extends->next, .is_read = true };
-    if (!p->status) merge(service, base);
-}
-
-/* Compose merges such a file by itself. */
-static void note_override_file(struct project *p)
-{
-    struct str name = path_last_name(str_c(p->path)), extension = name, stem = str_cut(&extension, '.');
-    if (!is_listed(stem, "compose docker-compose") || !is_listed(extension, "yaml yml")) return;
-
-    for (struct str extensions = STR("yaml yml"); extensions.n;) {
-        extension = str_cut(&extensions, ' ');
-        struct str other = arena_strf(&client.arena, "%.*s.override.%.*s", STR_ARG(stem), STR_ARG(extension));
-        if (access(path_beside(p->root, other), F_OK) == 0)
-            note_untranslated(p, p->root,
-                              "%s: import the output of `docker compose config --no-interpolate` to get both", other.p);
-    }
-}
-
-void project_load(struct project *p)
-{
-    p->files = item_new(ITEM_MAP);
-    p->volume_users = item_new(ITEM_MAP);
-    p->not_needed = item_new(ITEM_MAP);
-
-    load_dotenv(p);
-    struct item *services = p->status ? NULL : load_services(p, p->path);
-    EACH_ITEM (service, services) resolve_extends(p, service, 0);
-    if (p->status) return;
-
-    p->root = p->files->first;
-    note_override_file(p);
+    return p->status ? NULL : root;
 }

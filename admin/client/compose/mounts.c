@@ -1,5 +1,5 @@
 /* `volumes`, `secrets` and `configs`: what becomes `data`, `files`, or a directory of the agent. */
-#include "admin/client/compose/project.h"
+#include "admin/client/compose/mounts.h"
 #include "core/base/limits.h"
 #include "core/base/textfile.h"
 #include "core/launch/sandbox.h"
@@ -12,22 +12,25 @@
 /* A directory with more is data or source code, and no configuration. */
 enum { MAX_DIRECTORY_FILES = 20, MAX_DIRECTORY_DEPTH = 4, MAX_NAME_BYTES = 48 };
 
-enum mount_kind { MOUNT_NAMED, MOUNT_ANONYMOUS, MOUNT_PATH, MOUNT_TMPFS, MOUNT_UNKNOWN };
-
-struct mount {
-    const struct item *at;
-    enum mount_kind kind;
-    struct str source, target;
-    bool is_read_only;
-};
-
 /* What the mounts of one service have become so far. */
 struct mounter {
     struct project *p;
     struct service *s;
     struct item *data; /* each directory of the volume, with its path in the image */
     size_t file_bytes;
+    struct mount *whole; /* while a file is added that is all of this mount */
 };
+
+/* Says why something is left out. For a whole mount, losses.c does. */
+static void leave_out(struct mounter *m, const struct item *at, struct str why)
+{
+    if (!m->whole) {
+        note_untranslated(m->p, at, "%s", why.p);
+        return;
+    }
+    m->whole->fate = FATE_DROPPED;
+    m->whole->why = why.p;
+}
 
 /* ---------------- names and paths ---------------- */
 
@@ -80,14 +83,17 @@ static struct item *add_file(struct mounter *m, const struct item *at, struct st
         if (!problem && paths_overlap(item_find(other, STR("mount"))->text, target))
             problem = "is taken by another file";
     if (problem) {
-        note_untranslated(m->p, at, "the file at %s: its path %s; mount it elsewhere, or put it into the image",
-                          target.p, problem);
+        leave_out(m, at,
+                  arena_strf(&client.arena, "the file at %s: its path %s; mount it elsewhere, or put it into the image",
+                             target.p, problem));
         return NULL;
     }
 
     if (item_count(files) == LIMIT_TASK_FILES || m->file_bytes + bytes > LIMIT_TASK_FILE_BYTES) {
-        note_untranslated(m->p, at, "the file at %s: a job has at most %d files, of %u KiB; put it into the image",
-                          target.p, LIMIT_TASK_FILES, LIMIT_TASK_FILE_BYTES >> 10);
+        leave_out(m, at,
+                  arena_strf(&client.arena,
+                             "the file at %s: a job has at most %d files, of %u KiB; put it into the image", target.p,
+                             LIMIT_TASK_FILES, LIMIT_TASK_FILE_BYTES >> 10));
         return NULL;
     }
 
@@ -152,8 +158,10 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
 {
     struct str text = read_small_text(path), name = path_last_name(str_c(path));
     if (!text.p) {
-        note_untranslated(m->p, at, "%s is no readable text of at most %u KiB; put it into the image, or use \"fetch\"",
-                          path, LIMIT_TASK_FILE_BYTES >> 10);
+        leave_out(m, at,
+                  arena_strf(&client.arena,
+                             "%s is no readable text of at most %u KiB; use the image, \"fetch\" or \"data\"", path,
+                             LIMIT_TASK_FILE_BYTES >> 10));
         return;
     }
     service_mention(m->s, text);
@@ -207,47 +215,64 @@ static bool list_directory(const char *directory, const char *prefix, unsigned d
 
 /* ---------------- data ---------------- */
 
-/* False, with a note, if the volume cannot have this path. */
-static bool add_data(struct mounter *m, const struct mount *mount, struct str name)
+/* Whether another mount hides the directory of the volume at the path of this one. */
+static bool is_covered(const struct mounter *m, const struct mount *mount, struct str directory)
 {
-    const char *problem = mount_point_problem(mount->target, MOUNT_OF_SANDBOX);
-    const struct item *outer = overlapping_data(m, mount->target);
-    if (problem)
-        note_untranslated(m->p, mount->at, "the volume at %s: its path %s", mount->target.p, problem);
-    else if (outer)
-        note_add(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
-    else if (item_count(m->data) == LIMIT_TASK_DATA_MOUNTS)
-        note_untranslated(m->p, mount->at, "the volume at %s: a job has at most %d; mount a common parent directory",
-                          mount->target.p, LIMIT_TASK_DATA_MOUNTS);
-    else
-        return item_set_text(m->data, free_name(m->data, name), mount->target) != NULL;
+    for (const struct mount *o = m->s->mounts; o < mount; o++)
+        if (o->fate == FATE_AGENT_PATH && o->target.n > directory.n && paths_overlap(o->target, mount->target))
+            return true;
+
+    EACH_ITEM (parameter, item_find(item_find(m->s->job, STR("docker")), STR("parameters"))) {
+        struct str rest = parameter->text, name = str_cut(&rest, '='), path = clean_target(str_cut(&rest, ':'));
+        bool is_between = path.n > directory.n && path.n <= mount->target.n && paths_overlap(path, mount->target);
+        if (is_between && str_eq(name, STR("tmpfs"))) return true;
+    }
     return false;
 }
 
-static void add_named_volume(struct mounter *m, const struct mount *mount)
+static void add_data(struct mounter *m, struct mount *mount, struct str name)
 {
-    struct project *p = m->p;
-    if (!add_data(m, mount, mount->source)) return;
+    const char *problem = mount_point_problem(mount->target, MOUNT_OF_SANDBOX);
+    const struct item *outer = overlapping_data(m, mount->target);
+    if (outer && is_covered(m, mount, outer->text)) problem = "must not be within both a volume and another mount";
+    if (!outer && item_count(m->data) == LIMIT_TASK_DATA_MOUNTS)
+        problem = arena_strf(&client.arena, "is beyond the %d of a job; mount a common parent directory",
+                             LIMIT_TASK_DATA_MOUNTS)
+                      .p;
+    if (problem) {
+        mount->why = arena_strf(&client.arena, "the volume at %s: its path %s", mount->target.p, problem).p;
+        return;
+    }
 
-    struct item *first_user = item_find(p->volume_users, mount->source);
-    if (first_user)
-        note_untranslated(p, mount->at,
-                          "sharing the volume %s with %s: this mount gets an empty one of its own; let one job serve "
-                          "the files, or mount a network file system with \"volumes\"",
-                          mount->source.p, first_user->text.p);
+    mount->fate = FATE_DATA;
+    if (outer)
+        note_add(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
     else
-        item_set_text(p->volume_users, mount->source.p, m->s->job_name);
+        item_set_text(m->data, free_name(m->data, name), mount->target);
+}
 
-    if (mount->is_read_only && !first_user)
-        note_untranslated(p, mount->at, "the read-only mount of %s: a job can write its own volume", mount->source.p);
+static void add_named_volume(struct mounter *m, struct mount *mount)
+{
+    const struct item *definition = item_take(item_find(m->p->root, STR("volumes")), mount->source.p);
+    const struct item *name = item_take(definition, "name"), *driver = item_find(definition, STR("driver"));
+    const struct item *external = item_find(definition, STR("external"));
+    const struct item *options = item_find(definition, STR("driver_opts")), *device = item_find(options, STR("device"));
+    mount->is_external =
+        item_is_true(external) || item_first(external) || item_first(options) || (driver && !item_is(driver, "local"));
+
+    /* Two definitions may stand for one volume of Docker, or for a directory. */
+    mount->storage = name ? text_of(m->p, name) : mount->source;
+    if (device && device->text.n && strchr("./", device->text.p[0]))
+        mount->storage = path_resolved(path_beside(device, device->text));
+    add_data(m, mount, mount->source);
 }
 
 static void write_data(const struct mounter *m)
 {
     if (!m->data->first) return;
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
-    item_set_text(data, "size", STR("1 GB"));
-    data->comment = "the size cannot change later";
+    item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
+    data->comment = "starts empty, and cannot be resized; \"tier: preferred\" (needs quota) prevents preemption";
     if (item_count(m->data) == 1) {
         item_set_text(data, "mount", m->data->first->text);
         return;
@@ -259,14 +284,12 @@ static void write_data(const struct mounter *m)
 
 /* ---------------- bind mounts ---------------- */
 
-static void add_host_path(struct mounter *m, const struct mount *mount)
+static void add_host_path(struct mounter *m, struct mount *mount)
 {
     struct str entry =
         arena_strf(&client.arena, "%s:%s%s", mount->source.p, mount->target.p, mount->is_read_only ? ":ro" : "");
     item_add_element(item_field(m->s->job, STR("volumes"), ITEM_LIST), ITEM_TEXT, entry);
-    note_add(m->p, mount->at,
-             "%s is now a path of whichever agent runs the task; that requires -allow_container_volumes",
-             mount->source.p);
+    mount->fate = FATE_AGENT_PATH;
 }
 
 /* What a path on the user's machine becomes. */
@@ -283,8 +306,7 @@ static enum local_use choose_use(const struct mounter *m, const struct mount *mo
     bool is_small = !exists || list_directory(path, "", 0, files, &bytes);
     bool is_empty = is_small && !files->first;
 
-    /* During development, the source code is often mounted over its copy in the image. */
-    if (!is_empty && service_builds_from(m->s, path)) return USE_IMAGE;
+    if (!is_empty && is_source_code(m->s, mount, is_small)) return USE_IMAGE;
     if (is_small && !is_empty) return USE_FILES;
     return mount->is_read_only ? USE_IMAGE : USE_DATA;
 }
@@ -298,9 +320,10 @@ static const char *local_path(const struct mount *mount)
 
 enum pass { PASS_DATA, PASS_FILES }; /* a file must know the volume's paths, to stay outside them */
 
-static void add_path(struct mounter *m, const struct mount *mount, enum pass pass)
+static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
 {
     const char *path = local_path(mount);
+    mount->storage = path_resolved(path);
     if (str_has_prefix(mount->source, "/") && !path_is_in_project(m->p, path)) {
         if (pass == PASS_DATA) add_host_path(m, mount);
         return;
@@ -308,29 +331,37 @@ static void add_path(struct mounter *m, const struct mount *mount, enum pass pas
 
     struct item files = { .kind = ITEM_LIST };
     enum local_use use = choose_use(m, mount, path, &files);
-    if ((use == USE_DATA) != (pass == PASS_DATA)) return;
+    if (pass == PASS_DATA && use != USE_DATA) return;
 
     switch (use) {
     case USE_FILE:
+        mount->fate = FATE_FILES;
+        m->whole = mount;
         add_local_file(m, mount->at, path, mount->target);
+        m->whole = NULL;
         break;
     case USE_FILES:
         EACH_ITEM (file, &files)
             add_local_file(m, mount->at, arena_strf(&client.arena, "%s%s", path, file->text.p).p,
                            arena_strf(&client.arena, "%s%s", mount->target.p, file->text.p));
-        if (!mount->is_read_only)
-            note_add(m->p, mount->at, "the files of %s are read-only copies; if the service writes there, use \"data\"",
-                     mount->source.p);
+        mount->fate = FATE_FILES;
         break;
     case USE_DATA:
-        if (add_data(m, mount, path_last_name(mount->target)))
-            note_add(m->p, mount->at,
-                     "%s is now a volume, which starts empty; copy its content there, or into the image",
-                     mount->source.p);
+        /* In the second pass, it is a directory for which other files have left no space. */
+        if (pass == PASS_DATA)
+            add_data(m, mount, path_last_name(mount->target));
+        else
+            mount->why =
+                arena_strf(&client.arena, "the directory %s: a job's files have at most %u KiB; put it into the image",
+                           mount->source.p, LIMIT_TASK_FILE_BYTES >> 10)
+                    .p;
         break;
     case USE_IMAGE:
-        note_untranslated(m->p, mount->at, "the directory %s: agents cannot mount it, so the image must have it at %s",
-                          mount->source.p, mount->target.p);
+        mount->why = arena_strf(&client.arena,
+                                "agents cannot mount the directory %s; put it into the image, or use \"data\" for what "
+                                "the service writes",
+                                mount->source.p)
+                         .p;
         break;
     }
 }
@@ -338,7 +369,7 @@ static void add_path(struct mounter *m, const struct mount *mount, enum pass pas
 /* ---------------- volumes ---------------- */
 
 /* [SOURCE:]TARGET[:OPTIONS] */
-static struct mount read_short_mount(struct project *p, const struct item *entry)
+static struct mount read_short_mount(struct project *p, struct item *entry)
 {
     struct str rest = text_of(p, entry), first = str_cut(&rest, ':'), second = str_cut(&rest, ':');
     struct mount mount = { .at = entry, .kind = MOUNT_NAMED, .source = first, .target = second };
@@ -360,7 +391,7 @@ static struct mount read_short_mount(struct project *p, const struct item *entry
     return mount;
 }
 
-static struct mount read_long_mount(struct project *p, const struct item *entry)
+static struct mount read_long_mount(struct project *p, struct item *entry)
 {
     const struct item *type = item_take(entry, "type"), *source = item_take(entry, "source");
     const struct item *target = item_take(entry, "target");
@@ -378,7 +409,7 @@ static struct mount read_long_mount(struct project *p, const struct item *entry)
     return mount;
 }
 
-static struct mount read_mount(struct project *p, const struct item *entry)
+static struct mount read_mount(struct project *p, struct item *entry)
 {
     struct mount mount = entry->kind == ITEM_MAP ? read_long_mount(p, entry) : read_short_mount(p, entry);
     mount.source = arena_str(&client.arena, mount.source);
@@ -388,19 +419,32 @@ static struct mount read_mount(struct project *p, const struct item *entry)
     return mount;
 }
 
-static void add_mount(struct mounter *m, const struct mount *mount, enum pass pass)
+static void add_mount(struct mounter *m, struct mount *mount, enum pass pass)
 {
-    if (mount->kind == MOUNT_PATH) add_path(m, mount, pass);
-    if (pass == PASS_FILES) return;
+    /* The first pass has settled it. */
+    if (mount->fate != FATE_DROPPED || mount->why) return;
 
-    if (mount->kind == MOUNT_NAMED) add_named_volume(m, mount);
-    if (mount->kind == MOUNT_TMPFS) job_add_parameter(m->p, m->s, mount->at, "tmpfs", mount->target);
-    if (mount->kind == MOUNT_ANONYMOUS)
-        note_untranslated(m->p, mount->at,
-                          "the anonymous volume %s: its files last as long as a task; name it to keep them",
-                          mount->target.p);
-    if (mount->kind == MOUNT_UNKNOWN)
-        note_untranslated(m->p, mount->at, "this type of mount: put the files into the image, or use \"files\"");
+    switch (mount->kind) {
+    case MOUNT_PATH:
+        add_path(m, mount, pass);
+        break;
+    case MOUNT_NAMED:
+        add_named_volume(m, mount);
+        break;
+    case MOUNT_TMPFS:
+        job_add_parameter(m->p, m->s, mount->at, "tmpfs", mount->target);
+        mount->fate = FATE_TMPFS;
+        break;
+    case MOUNT_ANONYMOUS:
+        if (overlapping_data(m, mount->target))
+            add_data(m, mount, STR(""));
+        else
+            mount->why = "an anonymous volume lasts as long as a task; name it to keep its files";
+        break;
+    case MOUNT_UNKNOWN:
+        mount->why = "jobs lack this type of mount; put the files into the image, or use \"files\"";
+        break;
+    }
 }
 
 /* An outer path comes before those in it. */
@@ -415,13 +459,19 @@ static void translate_volumes(struct mounter *m)
     struct mount *mounts = ARENA_ARRAY(&client.arena, struct mount, item_count(volumes) + 1);
     uint32_t n = 0;
     EACH_ITEM (entry, volumes) {
-        /* With `extends`, a later entry replaces the one with its target. */
+        /* After a merge, a later entry replaces the one with its target. */
         struct mount mount = read_mount(m->p, entry);
         uint32_t i = 0;
         while (i < n && !str_eq(mounts[i].target, mount.target)) i++;
+        if (i < n) item_skip(mounts[i].at);
         mounts[i] = mount;
         if (i == n) n++;
     }
+    m->s->mounts = mounts;
+    m->s->n_mounts = n;
+    m->p->used.mounts += n;
+    if (m->p->used.mounts > LIMIT_COMPOSE_MOUNTS)
+        project_error(m->p, m->s->from, "the services must have at most %d volumes in total", LIMIT_COMPOSE_MOUNTS);
     if (m->p->status) return;
 
     qsort(mounts, n, sizeof(*mounts), compare_mounts);
@@ -438,9 +488,21 @@ struct grant {
     struct str target;
 };
 
-static struct grant read_grant(struct project *p, const struct item *entry, const char *field, const char *directory)
+struct str grant_target(const struct item *entry, const char *field)
 {
-    const struct item *source = entry, *target = item_take(entry, "target");
+    const struct item *name = item_take(entry, "target");
+    if (!name) name = entry->kind == ITEM_MAP ? item_take(entry, "source") : entry;
+    if (!name) return STR("");
+
+    struct str path = text_of(entry->scope->project, name);
+    if (str_has_prefix(path, "/")) return clean_target(path);
+    return clean_target(
+        arena_strf(&client.arena, "%s/%s", strcmp(field, "secrets") == 0 ? "/run/secrets" : "", path.p));
+}
+
+static struct grant read_grant(struct project *p, const struct item *entry, const char *field)
+{
+    const struct item *source = entry;
     if (entry->kind == ITEM_MAP) source = item_take(entry, "source");
     struct grant grant = { .at = entry };
     if (source) grant.definition = expect(p, item_find(item_take(p->root, field), text_of(p, source)), ITEM_MAP);
@@ -450,17 +512,14 @@ static struct grant read_grant(struct project *p, const struct item *entry, cons
     }
 
     grant.definition->is_read = true;
-    grant.target = target ? text_of(p, target) : grant.definition->name;
-    if (!str_has_prefix(grant.target, "/"))
-        grant.target = arena_strf(&client.arena, "%s/%s", directory, grant.target.p);
-    grant.target = clean_target(grant.target);
+    grant.target = grant_target(entry, field);
     return grant;
 }
 
 /* The secret that `environment` of a definition names, or NULL after an error. */
 static struct compose_secret *secret_from_variable(struct project *p, const struct item *variable)
 {
-    struct str name = text_of(p, variable), value = project_variables(p).lookup(p, name);
+    struct str name = text_of(p, variable), value = variable_at(variable, name);
     if (value.n) return secret_of_variable(p, name, value);
     project_error(p, variable, "variable %s must be set, in the shell or in .env", name.p);
     return NULL;
@@ -527,11 +586,11 @@ void translate_mounts(struct project *p, struct service *s)
     write_data(&m);
 
     EACH_ITEM (entry, expect(p, item_take(s->from, "secrets"), ITEM_LIST)) {
-        struct grant grant = read_grant(p, entry, "secrets", "/run/secrets");
+        struct grant grant = read_grant(p, entry, "secrets");
         if (grant.definition) translate_secret(&m, grant);
     }
     EACH_ITEM (entry, expect(p, item_take(s->from, "configs"), ITEM_LIST)) {
-        struct grant grant = read_grant(p, entry, "configs", "");
+        struct grant grant = read_grant(p, entry, "configs");
         if (grant.definition) translate_config(&m, grant);
     }
 }

@@ -9,18 +9,15 @@
 static const char not_needed[] = "version networks container_name links external_links stdin_open tty attach develop "
                                  "logging healthcheck.start_interval deploy.endpoint_mode volumes.consistency "
                                  "volumes.bind.create_host_path volumes.volume.nocopy ports.mode ports.app_protocol "
-                                 "depends_on.required";
+                                 "depends_on.required volumes.bind.selinux volumes.labels configs.name";
 
 /* What to do about a field that nothing reads. The first row that is a prefix of its path applies. */
 static const struct {
     const char *path, *advice;
 } alternatives[] = {
-    { "include", "import the output of `docker compose config --no-interpolate`, or each file by itself" },
-    { "volumes_from", "jobs share no volumes; let one job own the files, and the others ask it over the network" },
     { "volumes.driver",
       "a volume is a directory of one agent; mount other storage on the agents, and use \"volumes\"" },
     { "volumes.external", "the job gets a new, empty volume; copy the data into it" },
-    { "volumes.name", "the job gets a new, empty volume; copy the data into it" },
     { "volumes", "a mount has no options" },
     { "secrets", "a secret is a file that every user of the container can read" },
     { "configs", "a config is a file that every user of the container can read; \"files\" has \"mode\"" },
@@ -50,6 +47,7 @@ void project_error(struct project *p, const struct item *at, const char *fmt, ..
     va_start(ap, fmt);
     buf_vaddf(&text, fmt, ap);
     va_end(ap);
+    if (p->missing_include) buf_addf(&text, " (\"include\" names %s, which does not exist)", p->missing_include);
     p->status = fail(STATUS_CONFIG, "%s:%u: %s", at->path, at->line, keep_text(&text).p);
 }
 
@@ -77,7 +75,7 @@ __attribute__((format(printf, 4, 0))) static void add(struct project *p, const s
     buf_adds(&text, prefix);
     buf_vaddf(&text, fmt, ap);
     struct compose_note *note = ARENA_NEW(&client.arena, struct compose_note);
-    *note = (struct compose_note){ .service = p->current, .at = at, .text = keep_text(&text) };
+    *note = (struct compose_note){ .rank = NOTE_OTHER, .service = p->current, .at = at, .text = keep_text(&text) };
 
     const struct compose_note *last = p->last_note;
     if (last && last->service == note->service && last->at == at && str_eq(last->text, note->text)) return;
@@ -94,6 +92,15 @@ void note_add(struct project *p, const struct item *at, const char *fmt, ...)
     va_start(ap, fmt);
     add(p, at, "", fmt, ap);
     va_end(ap);
+}
+
+void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    add(p, at, "", fmt, ap);
+    va_end(ap);
+    p->last_note->rank = rank;
 }
 
 void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
@@ -123,6 +130,11 @@ static void report_unread(struct project *p, struct item *field, struct str path
 {
     /* Extensions only hold what aliases refer to. */
     if (str_has_prefix(field->name, "x-")) return;
+
+    /* Nothing is lost with a default. */
+    if (str_eq(path, STR("volumes.driver")) && item_is(field, "local")) return;
+    if (is_listed(path, "volumes.external depends_on.restart") && item_is(field, "false")) return;
+    if (field->kind == ITEM_NULL && !is_listed(path, not_needed)) return;
 
     if (is_listed(path, not_needed))
         note_not_needed(p, field);

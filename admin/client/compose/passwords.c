@@ -11,18 +11,32 @@ enum {
     LEAST_DISTINCT_BYTES = 8, /* a shorter password may be a part of another value by chance */
 };
 
-/* The name with an underscore before it, so that one ending matches both PW and DB_PW. */
-static bool names_password(struct str name)
+bool name_ends_in(struct str name, const char *endings)
 {
-    static const char *const endings[] = { "PASSWORD", "PASSWD", "PASSPHRASE", "SECRET", "TOKEN",     "APIKEY", "_PASS",
-                                           "_PW",      "_PWD",   "_KEY",       "_SALT",  "_KEY_BASE", "_AUTH" };
-    if (str_eq(name, STR("PWD"))) return false;
     struct str word = arena_strf(&client.arena, "_%.*s", STR_ARG(name));
-    for (size_t i = 0; i < sizeof(endings) / sizeof(*endings); i++) {
-        size_t n = strlen(endings[i]);
-        if (word.n >= n && strcasecmp(word.p + word.n - n, endings[i]) == 0) return true;
+    for (struct str rest = str_c(endings); rest.n;) {
+        struct str ending = str_cut(&rest, ' ');
+        if (word.n >= ending.n && strncasecmp(word.p + word.n - ending.n, ending.p, ending.n) == 0) return true;
     }
     return false;
+}
+
+static bool names_password(struct str name)
+{
+    if (str_eq(name, STR("PWD"))) return false;
+    return name_ends_in(name,
+                        "PASSWORD PASSWD PASSPHRASE SECRET TOKEN APIKEY _PASS _PW _PWD _KEY _SALT _KEY_BASE _AUTH");
+}
+
+/* A key in Base64 may begin with a slash too, but it has capitals. */
+static bool is_path_of_key(struct env_variable variable)
+{
+    struct str value = variable.value;
+    if (!str_has_prefix(value, "/") && !str_has_prefix(value, "./")) return false;
+    for (uint32_t i = 0; i < value.n; i++)
+        if (!islower((unsigned char)value.p[i]) && !strchr("0123456789/._-", value.p[i])) return false;
+    return name_ends_in(variable.name, "_KEY") &&
+           (memchr(value.p + 1, '/', value.n - 1) || memchr(value.p, '.', value.n));
 }
 
 /* scheme://user:password@host */
@@ -40,6 +54,7 @@ bool is_password(struct env_variable variable)
     /* Such as MYSQL_ALLOW_EMPTY_PASSWORD=yes, and the path of a file that has the password. */
     struct str value = variable.value;
     if (!value.n || is_listed(value, "true false yes no 0 1") || str_has_prefix(value, "/run/secrets/")) return false;
+    if (is_path_of_key(variable)) return false;
     return names_password(variable.name) || is_url_with_password(value);
 }
 
@@ -71,7 +86,7 @@ static struct str unique_name(const struct project *p, struct str wanted)
 static bool has_same_source(const struct compose_secret *a, const struct compose_secret *b)
 {
     if (a->path && b->path) return strcmp(a->path, b->path) == 0;
-    return a->variable.p && str_eq(a->variable, b->variable);
+    return a->variable.p && str_eq(a->variable, b->variable) && str_eq(a->value, b->value);
 }
 
 struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source)
@@ -105,16 +120,17 @@ static bool is_built_from(struct str value, struct str password)
     return password.n >= LEAST_DISTINCT_BYTES && value.n > password.n && strstr(value.p, password.p);
 }
 
-bool has_password(const struct project *p, struct env_variable variable)
+bool has_password(const struct scope *scope, struct env_variable variable)
 {
     if (!variable.value.n) return false;
     if (is_password(variable)) return true;
 
-    for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next) {
+    for (const struct compose_secret *secret = scope->project->secrets; secret; secret = secret->next) {
         if (str_eq(secret->variable, variable.name) || is_built_from(variable.value, secret->value)) return true;
     }
-    for (const struct env_variable *other = p->dotenv.v; other < p->dotenv.v + p->dotenv.n; other++) {
-        if (is_built_from(variable.value, other->value) && is_password(*other)) return true;
+    for (; scope; scope = scope->outer) {
+        for (uint32_t i = 0; i < scope->dotenv.n; i++)
+            if (is_built_from(variable.value, scope->dotenv.v[i].value) && is_password(scope->dotenv.v[i])) return true;
     }
     return false;
 }

@@ -7,8 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* With its last slash; empty for a name alone. */
-static struct str directory_of(const char *path)
+struct str directory_of(const char *path)
 {
     const char *slash = strrchr(path, '/');
     return (struct str){ path, slash ? (uint32_t)(slash + 1 - path) : 0 };
@@ -27,7 +26,7 @@ const char *path_beside(const struct item *at, struct str path)
     while (str_has_prefix(path, "./") && path.n > 2 && path.p[2] != '/') path = (struct str){ path.p + 2, path.n - 2 };
     while (path.n > 1 && path.p[path.n - 1] == '/') path.n--;
     if (str_has_prefix(path, "/")) return arena_str(&client.arena, path).p;
-    return arena_strf(&client.arena, "%.*s%.*s", STR_ARG(directory_of(at->path)), STR_ARG(path)).p;
+    return arena_strf(&client.arena, "%.*s%.*s", STR_ARG(at->scope->directory), STR_ARG(path)).p;
 }
 
 /* The absolute path of the directory that has this file, with a last slash. Unset if it does not exist. */
@@ -53,13 +52,23 @@ const char *service_build_directory(const struct service *s)
     return path_beside(context, context->text);
 }
 
-bool service_builds_from(const struct service *s, const char *directory)
+struct str path_resolved(const char *path)
 {
-    const char *build = service_build_directory(s);
-    if (!build) return false;
-    struct str outer = real_directory_of(arena_strf(&client.arena, "%s/", build).p);
-    struct str inner = real_directory_of(arena_strf(&client.arena, "%s/", directory).p);
-    return outer.p && inner.p && str_has_prefix(inner, outer.p);
+    char real[PATH_MAX];
+    struct buf out = { 0 };
+    if (path[0] != '/' && getcwd(real, sizeof(real))) buf_adds(&out, real);
+    for (struct str rest = str_c(path); rest.n;) {
+        struct str name = str_cut(&rest, '/');
+        if (str_eq(name, STR(".."))) {
+            if (out.len) out.len = directory_of(buf_cstr(&out)).n - 1;
+        } else if (name.n && !str_eq(name, STR("."))) {
+            buf_addf(&out, "/%.*s", STR_ARG(name));
+            if (out.len >= PATH_MAX || !realpath(buf_cstr(&out), real)) continue;
+            buf_reset(&out);
+            buf_adds(&out, real);
+        }
+    }
+    return keep_text(&out);
 }
 
 /* Unset unless standard output is a file. */

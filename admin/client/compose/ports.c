@@ -47,6 +47,7 @@ struct port_list {
     struct service *s;
     struct port v[LIMIT_TASK_PORT_DETAILS];
     uint32_t n;
+    const struct service *unserved; /* the first that uses a port which is not known */
 };
 
 struct range {
@@ -223,6 +224,17 @@ static uint16_t built_port(const struct service *s)
     return port;
 }
 
+bool service_listens(const struct project *p, const struct service *s)
+{
+    if (item_first(item_find(s->from, STR("ports"))) || item_first(item_find(s->from, STR("expose")))) return true;
+    if (service_is_mentioned(p, s)) return true;
+
+    /* With a command of its own, the image of a server often runs a migration or a client. */
+    const struct item *word = item_first(item_find(s->job, STR("args")));
+    if (item_first(item_find(s->job, STR("entrypoint"))) || (word && !str_has_prefix(word->text, "-"))) return false;
+    return known_port(s) || built_port(s);
+}
+
 static void add_ports_for(struct port_list *list, const struct service *user)
 {
     const struct service *s = list->s;
@@ -236,9 +248,8 @@ static void add_ports_for(struct port_list *list, const struct service *user)
     if (!port && list->n == 1 && !list->v[0].is_udp) port = list->v[0].container;
     if (port)
         add_private_port(list, (struct port){ .at = s->from, .container = port }, reason);
-    else if (!list->n && !s->is_batch)
-        note_add(list->p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
-                 user->job_name.p);
+    else if (!list->n && !list->unserved)
+        list->unserved = user;
 }
 
 /* ---------------- the field ---------------- */
@@ -306,6 +317,9 @@ void translate_ports(struct project *p, struct service *s)
     for (const struct service *user = p->services; user; user = user->next)
         if (service_uses(user, s)) add_ports_for(&list, user);
 
+    if (list.unserved && !s->is_batch)
+        note_add(p, s->from, "%s uses this service on a port that the file does not name; add it to \"expose\"",
+                 list.unserved->job_name.p);
     if (!list.n && known_port(s) && !s->is_batch)
         note_add(
             p, s->from,

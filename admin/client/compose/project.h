@@ -5,14 +5,25 @@
 #define AURORA_ADMIN_CLIENT_COMPOSE_PROJECT_H
 
 #include "admin/client/compose/item.h"
+#include "admin/client/lib/options.h"
 #include "core/base/env_file.h"
 
 enum {
-    LIMIT_COMPOSE_BYTES = 4 << 20, /* of a file with its aliases expanded, and of all values with their variables */
+    LIMIT_COMPOSE_BYTES = 4 << 20, /* of all files with what aliases and `extends` copy, and of all values */
     LIMIT_COMPOSE_ENTRIES = 1000,  /* of one map or list */
     LIMIT_COMPOSE_SERVICES = 200,
-    LIMIT_COMPOSE_FILES = 32, /* that `extends` reads */
-    LIMIT_COMPOSE_EXTENDS_DEPTH = 16,
+    LIMIT_COMPOSE_MOUNTS = 5000, /* of all services; each is compared with the others */
+    LIMIT_COMPOSE_FILES = 256,
+    LIMIT_COMPOSE_DEPTH = 16, /* of `extends`, and of `include` */
+};
+
+/* What the relative paths and the variables of some files mean. `include` and `extends` begin a new one. */
+struct scope {
+    struct project *project;
+    struct scope *outer;  /* whose variables win; NULL: only the shell's do */
+    struct str directory; /* with its last slash; empty for the working directory */
+    struct env_file dotenv;
+    struct item extended; /* the files that `extends` has read, by their real paths */
 };
 
 enum service_order { ORDER_NOT_YET, ORDER_VISITING, ORDER_PLACED };
@@ -22,7 +33,9 @@ struct service {
     struct str job_name;
     struct item *job;
     struct item *mentions; /* its variables, arguments and files, which may name other services */
-    bool is_batch;         /* another service waits until it has completed */
+    struct mount *mounts;  /* mounts.h; an outer path comes before those in it */
+    uint32_t n_mounts;
+    bool is_batch;
     enum service_order order;
     struct service *next; /* in the job file */
 };
@@ -36,7 +49,11 @@ struct compose_secret {
     struct compose_secret *next;
 };
 
+/* The order in which notes are shown. */
+enum note_rank { NOTE_LOSS, NOTE_READ_ONLY, NOTE_OTHER };
+
 struct compose_note {
+    enum note_rank rank;
     const struct service *service; /* NULL: about the whole file */
     const struct item *at;
     struct str text;
@@ -44,31 +61,54 @@ struct compose_note {
 };
 
 struct project {
-    const char *path;
+    struct texts paths; /* of the command line */
+    const char *path;   /* the first of them */
+    const char *data_size;
     struct str name;
     struct str key; /* [cluster/]role/environment */
     struct str environment;
     enum status status;
 
-    struct env_file dotenv;
     struct item *root;
-    struct item *files; /* the root of each file that has been loaded, by its path */
-    size_t loaded_bytes;
+    struct str standard_input;
+    struct {
+        uint32_t files, mounts;
+        size_t tree_bytes, value_bytes;
+    } used; /* of the limits */
+    const char *missing_include;
 
     struct service *services; /* the first of the job file */
     struct service *current;  /* the one that new notes are about */
     struct compose_secret *secrets;
     struct compose_note *notes, *last_note;
-    struct item *volume_users; /* the first job with each named volume */
-    struct item *not_needed;   /* the names of such fields */
+    struct item *not_needed; /* the names of such fields */
 };
+
+/* ---- assemble.c ---- */
+
+/* Sets p->root, in which all files are merged, and `include` and `extends` are resolved. */
+void project_load(struct project *p);
+
+/* ---- merge.c ---- */
+
+/* These change `base`, and take `over` apart. Tags remain, for a later merge. */
+void merge_files(struct project *p, struct item *base, struct item *over);
+void merge_services(struct project *p, struct item *base, struct item *over);
+/* Removes what has !reset, and all tags. */
+void merge_finish(struct item *item);
 
 /* ---- load.c ---- */
 
-/* Sets p->root, in which `extends` is resolved. `environment`, `labels` and `depends_on` of a service are maps. */
-void project_load(struct project *p);
-/* The variables of the shell, and then those of .env. */
-struct variable_source project_variables(struct project *p);
+/* One file, or NULL after an error. `environment`, `labels` and `depends_on` of a service are maps. */
+struct item *load_file(struct scope *scope, const char *path);
+/* Adds a file of variables, which win over those that the scope has. */
+void scope_load_variables(struct scope *scope, const char *path);
+/* The variables of the shell, and then those of each .env. */
+struct variable_source scope_variables(struct scope *scope);
+/* One of them, where this item was written. Unset if there is none. */
+struct str variable_at(const struct item *at, struct str name);
+/* Counts what is read or copied against LIMIT_COMPOSE_BYTES. */
+void count_tree_bytes(struct project *p, const struct item *at, size_t bytes);
 /* Turns a list of NAME=value into a map. A name alone has no value. */
 void item_make_map(struct project *p, struct item *item);
 
@@ -84,6 +124,9 @@ const char *find_host(struct str text, struct str host);
 bool service_uses(const struct service *user, const struct service *used);
 /* Whether the name of its image, without registry and tag, is in a list that is separated by spaces. */
 bool service_has_image(const struct service *s, const char *names);
+bool service_is_database(const struct service *s);
+/* Whether another service mentions its name. */
+bool service_is_mentioned(const struct project *p, const struct service *s);
 
 /* ---- the fields of a job ---- */
 
@@ -91,7 +134,14 @@ void translate_settings(struct project *p, struct service *s);
 void translate_commands(struct project *p, struct service *s);
 void translate_variables(struct project *p, struct service *s);
 void translate_mounts(struct project *p, struct service *s);
+/* These need the other fields of all jobs. */
+void translate_lifecycle(struct project *p, struct service *s);
 void translate_ports(struct project *p, struct service *s);
+void note_losses(struct project *p, const struct service *s);
+/* ports.c: whether anything suggests that it accepts connections. */
+bool service_listens(const struct project *p, const struct service *s);
+/* mounts.c: the path in the container of an entry of `secrets` or `configs`, which is the field. */
+struct str grant_target(const struct item *entry, const char *field);
 /* commands.c: appends a part of a word, in quotes if a shell needs them. */
 void add_shell_text(struct buf *out, struct str text);
 /* settings.c: adds to docker.parameters. */
@@ -102,10 +152,12 @@ void job_set_duration(struct item *map, const char *name, double secs);
 
 /* ---- passwords.c ---- */
 
+/* Whether the name of a variable has one of these endings, which are separated by spaces. "_PW" also matches PW. */
+bool name_ends_in(struct str name, const char *endings);
 /* A guess from the name and the value of a variable. */
 bool is_password(struct env_variable variable);
 /* The same for a variable from outside the Compose file, which may also be used as a password, or contain one. */
-bool has_password(const struct project *p, struct env_variable variable);
+bool has_password(const struct scope *scope, struct env_variable variable);
 /* The name gets the environment as a prefix, since a role's environments share their secrets, and is made unique. */
 struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source);
 /* The secret of a variable of the shell or of .env, which is added if it is new. */
@@ -128,8 +180,10 @@ struct str path_in_job_file(const char *path);
 bool path_is_in_project(const struct project *p, const char *path);
 /* The directory from which the service's image is built, or NULL. */
 const char *service_build_directory(const struct service *s);
-/* Whether the directory is that one, or in it. */
-bool service_builds_from(const struct service *s, const char *directory);
+/* Absolute, and without links as far as it exists. */
+struct str path_resolved(const char *path);
+/* With its last slash; empty for a name alone. */
+struct str directory_of(const char *path);
 struct str path_last_name(struct str path);
 /* Returns NULL, or why the file cannot be read. A file that is larger has max_bytes + 1 in *ret. */
 const char *path_read(const char *path, uint32_t max_bytes, struct str *ret);
@@ -142,6 +196,9 @@ void project_error(struct project *p, const struct item *at, const char *fmt, ..
 struct item *expect(struct project *p, struct item *item, enum item_kind kind);
 /* Something that works differently, or that the user must do. */
 void note_add(struct project *p, const struct item *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* The same about data. The text begins with what is lost. */
+void note_loss(struct project *p, enum note_rank rank, const struct item *at, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 /* Something that the job file lacks. The text says what to do instead. */
 void note_untranslated(struct project *p, const struct item *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

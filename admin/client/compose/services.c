@@ -76,6 +76,21 @@ bool service_has_image(const struct service *s, const char *names)
     return is_listed(str_cut(&name, ':'), names);
 }
 
+bool service_is_database(const struct service *s)
+{
+    return service_has_image(s,
+                             "postgres postgresql postgis timescaledb pgvector mysql mariadb percona mongo mongodb "
+                             "elasticsearch opensearch cassandra couchdb influxdb neo4j clickhouse clickhouse-server "
+                             "yugabyte cockroach azure-sql-edge minio");
+}
+
+bool service_is_mentioned(const struct project *p, const struct service *s)
+{
+    for (const struct service *other = p->services; other; other = other->next)
+        if (other != s && mentions_host(other, s->from->name)) return true;
+    return false;
+}
+
 static void check_other_name(struct project *p, const struct service *s, const struct item *at, struct str name)
 {
     if (!name.p || str_eq(name, s->from->name)) return;
@@ -141,7 +156,7 @@ static void name_job(struct project *p, struct service *s)
 static bool is_enabled(struct project *p, struct item *service)
 {
     struct item *profiles = expect(p, item_take(service, "profiles"), ITEM_LIST);
-    struct str active = project_variables(p).lookup(p, STR("COMPOSE_PROFILES"));
+    struct str active = variable_at(p->root, STR("COMPOSE_PROFILES"));
     EACH_ITEM (profile, profiles) {
         for (struct str rest = active; rest.n;) {
             struct str name = str_trim(str_cut(&rest, ','));
@@ -231,14 +246,16 @@ void project_translate(struct project *p)
         translate_alone(p, p->current);
 
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next) {
+        translate_lifecycle(p, p->current);
         translate_ports(p, p->current);
+        note_losses(p, p->current);
         check_other_names(p, p->current);
         notes_add_unread(p, p->current->from, STR(""));
     }
 
     p->current = NULL;
     item_skip(item_take(p->root, "services"));
-    item_take(p->root, "volumes");
+    skip_unused(item_take(p->root, "volumes"));
     skip_unused(item_take(p->root, "secrets"));
     skip_unused(item_take(p->root, "configs"));
     notes_add_unread(p, p->root, STR(""));

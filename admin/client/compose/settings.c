@@ -7,9 +7,9 @@
 
 /* Compose limits nothing by default, and a job must name its resources. */
 #define DEFAULT_CPUS 0.25
-enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, DEFAULT_STOP_SECS = 10 };
-/* How long `job run` watches a new instance, with and without a check that tells when it is ready. */
-enum { WATCH_CHECKED_SECS = 1, WATCH_UNCHECKED_SECS = 3 };
+enum { DEFAULT_RAM_MB = 512, LARGE_RAM_MB = 2048, GUESSED_LIMIT_FACTOR = 8, DEFAULT_STOP_SECS = 10 };
+/* How long `job run` watches a new instance. Without a check that tells when it is ready, that includes its start. */
+enum { WATCH_CHECKED_SECS = 10, WATCH_UNCHECKED_SECS = 30 };
 
 /* Images that do not start with DEFAULT_RAM_MB. */
 static const char large_images[] = "elasticsearch opensearch logstash kibana azure-sql-edge cassandra kafka cp-kafka "
@@ -107,10 +107,13 @@ static void translate_resources(struct project *p, struct service *s, const stru
     bool is_guess = most_ram == 0;
     if (is_guess) most_ram = fmax(ram, service_has_image(s, large_images) ? LARGE_RAM_MB : DEFAULT_RAM_MB);
     if (ram == 0 || ram > most_ram) ram = most_ram;
+    if (is_guess) most_ram *= GUESSED_LIMIT_FACTOR;
 
     struct item *limit = set_size(s->job, "ram", ram);
     if (most_ram > ram) limit = set_size(item_field(s->job, STR("limits"), ITEM_MAP), "ram", most_ram);
     if (is_guess) limit->comment = "a guess; a task that needs more is killed";
+    if (is_guess && (service_is_database(s) || service_has_image(s, large_images)))
+        note_add(p, s->from, "Compose had no memory limit, so \"ram\" and \"limits.ram\" are guesses; check them");
 }
 
 static void translate_instances(struct project *p, struct service *s, const struct item *deploy)
@@ -137,12 +140,25 @@ static void translate_instances(struct project *p, struct service *s, const stru
 
 /* ---------------- the lifecycle ---------------- */
 
-static void translate_lifecycle(struct project *p, struct service *s)
+/* Servers have `restart: "no"` too, and `job run` would wait for ever for the end of one. */
+static bool seems_to_run_once(const struct project *p, const struct service *s, const struct item *restart)
+{
+    if (!item_is(restart, "no") || item_is(item_find(s->job, STR("instances")), "per agent")) return false;
+    return !item_first(item_find(s->job, STR("health"))) && !service_listens(p, s);
+}
+
+void translate_lifecycle(struct project *p, struct service *s)
 {
     struct item *grace = item_take(s->from, "stop_grace_period"), *restart = item_take(s->from, "restart");
     job_set_duration(s->job, "stop", grace ? duration_of(p, grace) : DEFAULT_STOP_SECS);
 
     struct str rest = restart ? text_of(p, restart) : STR("always"), policy = str_cut(&rest, ':');
+    if (!s->is_batch && seems_to_run_once(p, s, restart)) {
+        s->is_batch = true;
+        note_add(p, restart,
+                 "the job runs once, and `job run` waits for its end; if it has none, remove \"service: false\"");
+    }
+
     int64_t retries;
     if (s->is_batch) {
         item_set_boolean(s->job, "service", false);
@@ -153,7 +169,7 @@ static void translate_lifecycle(struct project *p, struct service *s)
 
     if (!is_listed(policy, "always unless-stopped"))
         note_add(p, restart, "the job is restarted whenever it exits; if it should run once, add \"service: false\"");
-    bool has_check = item_find(item_find(s->from, STR("healthcheck")), STR("test"));
+    bool has_check = item_first(item_find(s->job, STR("health")));
     job_set_duration(item_field(s->job, STR("update"), ITEM_MAP), "watch",
                      has_check ? WATCH_CHECKED_SECS : WATCH_UNCHECKED_SECS);
 }
@@ -273,6 +289,5 @@ void translate_settings(struct project *p, struct service *s)
     translate_parameters(p, s);
     translate_resources(p, s, deploy);
     translate_instances(p, s, deploy);
-    translate_lifecycle(p, s);
     translate_labels(p, s);
 }

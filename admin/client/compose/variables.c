@@ -7,6 +7,14 @@
 
 /* ---------------- one variable ---------------- */
 
+/* A database and its user are often named after the service that uses them. */
+static void mention_variable(struct service *s, struct env_variable variable)
+{
+    if (name_ends_in(variable.name, "USER USERNAME PASSWORD _DB_NAME _DATABASE_NAME")) return;
+    if (service_is_database(s) && name_ends_in(variable.name, "_DB _DATABASE")) return;
+    service_mention(s, variable.value);
+}
+
 /* A later value replaces an earlier one, in whichever field that is. */
 static void remove_variable(struct service *s, struct str name)
 {
@@ -50,14 +58,11 @@ static void set_own_secret(struct project *p, struct service *s, struct env_vari
 /* A name alone passes on a variable of the shell or of .env. */
 static void translate_inherited(struct project *p, struct service *s, const struct item *field)
 {
-    struct env_variable variable = { field->name, project_variables(p).lookup(p, field->name) };
-    if (!variable.value.p) {
-        note_add(p, field, "variable %s is not set here, so the job lacks it; set it in .env", field->name.p);
-        return;
-    }
+    struct env_variable variable = { field->name, variable_at(field, field->name) };
+    if (!variable.value.p) return;
 
-    service_mention(s, variable.value);
-    if (has_password(p, variable))
+    mention_variable(s, variable);
+    if (has_password(field->scope, variable))
         set_secret(s, variable.name, secret_of_variable(p, variable.name, variable.value));
     else
         set_plain(s, variable);
@@ -74,7 +79,7 @@ static void translate_variable(struct project *p, struct service *s, struct item
     }
 
     struct env_variable variable = { field->name, field->text };
-    service_mention(s, variable.value);
+    mention_variable(s, variable);
     if (field->masked.p && secrets_use_masked(p, field)) {
         set_template(s, field->name, field->masked);
     } else if (field->masked.p) {
@@ -91,6 +96,7 @@ static void translate_variable(struct project *p, struct service *s, struct item
 /* ---------------- env_file ---------------- */
 
 struct variables_file {
+    const struct scope *scope;
     const char *path; /* NULL if an optional file is missing */
     struct env_file parsed;
     bool has_password;
@@ -125,7 +131,7 @@ static struct env_file parse_raw(struct str bytes)
 
 static struct variables_file read_file(struct project *p, struct item *entry)
 {
-    struct variables_file file = { .is_usable = true };
+    struct variables_file file = { .scope = entry->scope, .is_usable = true };
     const struct item *path = entry, *required = item_take(entry, "required");
     if (entry->kind == ITEM_MAP) path = item_take(entry, "path");
     if (!path) {
@@ -144,7 +150,7 @@ static struct variables_file read_file(struct project *p, struct item *entry)
     const char *problem = path_read(name, LIMIT_ENV_FILE_BYTES, &bytes);
     if (problem) project_error(p, path, "%s", problem);
 
-    struct variable_source outside = project_variables(p);
+    struct variable_source outside = scope_variables(entry->scope);
     file.path = name;
     file.parsed = is_raw ? parse_raw(bytes) : env_file_parse(bytes, &outside, &client.arena);
     if (file.parsed.problem) project_error(p, path, "%s:%u: %s", name, file.parsed.line, file.parsed.problem);
@@ -154,7 +160,7 @@ static struct variables_file read_file(struct project *p, struct item *entry)
 
     bool has_line_break = false;
     for (uint32_t i = 0; i < file.parsed.n; i++) {
-        file.has_password |= has_password(p, file.parsed.v[i]);
+        file.has_password |= has_password(entry->scope, file.parsed.v[i]);
         has_line_break |= strpbrk(file.parsed.v[i].value.p, "\r\n") != NULL;
     }
 
@@ -181,7 +187,7 @@ static void name_file(struct project *p, struct service *s, const struct variabl
 static void copy_file(struct project *p, struct service *s, const struct variables_file *file)
 {
     for (const struct env_variable *v = file->parsed.v; v < file->parsed.v + file->parsed.n; v++) {
-        if (has_password(p, *v))
+        if (has_password(file->scope, *v))
             set_own_secret(p, s, *v);
         else
             set_plain(s, *v);
@@ -207,7 +213,7 @@ static void translate_files(struct project *p, struct service *s)
 
     for (const struct variables_file *file = files; file < files + n; file++) {
         if (!file->path) continue;
-        for (uint32_t i = 0; i < file->parsed.n; i++) service_mention(s, file->parsed.v[i].value);
+        for (uint32_t i = 0; i < file->parsed.n; i++) mention_variable(s, file->parsed.v[i]);
         if (are_usable)
             name_file(p, s, file);
         else
@@ -215,8 +221,24 @@ static void translate_files(struct project *p, struct service *s)
     }
 }
 
+/* Some files pass on hundreds of optional variables, so a service gets one note. */
+static void note_unset(struct project *p, const struct item *environment)
+{
+    const struct item *first = NULL;
+    uint32_t n = 0;
+    EACH_ITEM (field, environment)
+        if (field->kind == ITEM_NULL && !variable_at(field, field->name).p && n++ == 0) first = field;
+
+    if (n == 1) note_add(p, first, "variable %s is not set here, so the job lacks it; set it in .env", first->name.p);
+    if (n > 1)
+        note_add(p, first,
+                 "variable %s and %u more without a value are not set here, so the job lacks them; set them in .env",
+                 first->name.p, n - 1);
+}
+
 void translate_variables(struct project *p, struct service *s)
 {
     translate_files(p, s);
     EACH_ITEM (field, item_take(s->from, "environment")) translate_variable(p, s, field);
+    note_unset(p, item_take(s->from, "environment"));
 }

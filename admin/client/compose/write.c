@@ -1,6 +1,7 @@
 /* The job file as YAML, and the report beside it. */
 #include "admin/client/compose/project.h"
 #include "admin/client/lib/output.h"
+#include "core/base/map.h"
 #include "core/base/text.h"
 
 #include <ctype.h>
@@ -201,8 +202,10 @@ static void add_comment_lines(struct buf *out, struct str text)
 
 static void add_notes(struct buf *out, const struct project *p, const struct service *s)
 {
-    for (const struct compose_note *note = p->notes; note; note = note->next)
-        if (note->service == s) add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
+    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++)
+        for (const struct compose_note *note = p->notes; note; note = note->next)
+            if (note->service == s && note->rank == rank)
+                add_comment_lines(out, note_text(note, path_last_name(str_c(note->at->path))));
 }
 
 /* Unset if there are none. */
@@ -217,7 +220,7 @@ static struct str not_needed_text(const struct project *p)
 
 static void add_path(struct buf *out, const char *path)
 {
-    struct str word = printable(arena_strf(&client.arena, "%s%s", path[0] == '-' ? "./" : "", path));
+    struct str word = printable(arena_strf(&client.arena, "%s%s", path[0] == '-' && path[1] ? "./" : "", path));
     buf_addc(out, ' ');
     add_shell_text(out, word);
 }
@@ -228,7 +231,10 @@ static struct str command_for(const struct project *p, const struct compose_secr
     struct buf command = { 0 };
     if (secret->value.p) {
         buf_addf(&command, "aurora job import --key %s --print-secret %s", p->key.p, secret->name.p);
-        add_path(&command, p->path);
+        for (uint32_t i = 0; i < p->paths.n; i++) {
+            if (p->paths.n > 1) buf_adds(&command, " -f");
+            add_path(&command, p->paths.v[i]);
+        }
         buf_adds(&command, " | ");
     }
 
@@ -246,7 +252,9 @@ static void add_commands(struct buf *out, const struct project *p, const char *p
     bool is_first = true;
     for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next) {
         if (!secret->is_used) continue;
-        if (is_first) buf_addf(out, "%sSet these secrets before `aurora job run`:\n", prefix);
+        if (is_first)
+            buf_addf(out, "%sSet these secrets before `aurora job run`%s:\n", prefix,
+                     p->standard_input.p ? ", with the same standard input for each import" : "");
         is_first = false;
         buf_addf(out, "%s  %s\n", prefix, command_for(p, secret).p);
     }
@@ -254,8 +262,11 @@ static void add_commands(struct buf *out, const struct project *p, const char *p
 
 void project_write(const struct project *p, struct buf *out)
 {
-    buf_addf(out, "# Imported from %s. Jobs are deployed from top to bottom.\n",
-             printable(path_last_name(str_c(p->path))).p);
+    for (uint32_t i = 0; i < p->paths.n; i++) {
+        const char *path = strcmp(p->paths.v[i], "-") == 0 ? "standard input" : p->paths.v[i];
+        buf_addf(out, "%s%s", i ? ", " : "# Imported from ", printable(path_last_name(str_c(path))).p);
+    }
+    buf_adds(out, ". Jobs are deployed from top to bottom.\n");
     add_notes(out, p, NULL);
     if (not_needed_text(p).p) add_comment_lines(out, not_needed_text(p));
     add_commands(out, p, "# ");
@@ -271,16 +282,40 @@ void project_write(const struct project *p, struct buf *out)
     }
 }
 
-static void report_notes(const struct project *p, const struct service *s)
+/* Notes with the same text. */
+struct repeated_note {
+    struct map_link by_text; /* first member */
+    const struct compose_note *first, *last;
+    struct buf others;
+};
+
+static void report_notes(const struct project *p, enum note_rank rank)
 {
-    for (const struct compose_note *note = p->notes; note; note = note->next)
-        if (note->service == s) say("%s", note_text(note, str_c(note->at->path)).p);
+    struct map all = { 0 };
+    for (const struct compose_note *note = p->notes; note; note = note->next) {
+        if (note->rank != rank) continue;
+        struct repeated_note *same = (struct repeated_note *)map_find(&all, note->text);
+        if (!same) {
+            same = ARENA_NEW(&client.arena, struct repeated_note);
+            same->first = note;
+            map_add(&all, &same->by_text, note->text);
+        } else if (note->service && note->service != same->last->service) {
+            buf_addf(&same->others, "%s%s", same->others.len ? ", " : " (also for ", note->service->job_name.p);
+        }
+        same->last = note;
+    }
+
+    while (all.first) {
+        struct repeated_note *same = (struct repeated_note *)all.first;
+        if (same->others.len) buf_addc(&same->others, ')');
+        say("%s%s", note_text(same->first, str_c(same->first->at->path)).p, keep_text(&same->others).p);
+        map_remove(&all, all.first);
+    }
 }
 
 void project_report(const struct project *p)
 {
-    report_notes(p, NULL);
-    for (const struct service *s = p->services; s; s = s->next) report_notes(p, s);
+    for (enum note_rank rank = NOTE_LOSS; rank <= NOTE_OTHER; rank++) report_notes(p, rank);
     if (not_needed_text(p).p) say("%s", not_needed_text(p).p);
 
     struct buf commands = { 0 };

@@ -1,0 +1,135 @@
+/* What the import means for data. Each path that a service can write is stored as before, or gets a note here that
+ * begins with the loss. */
+#include "admin/client/compose/mounts.h"
+#include "core/launch/sandbox.h"
+
+#include <assert.h>
+
+#define SHARING_ADVICE "let one job serve the files, or mount a network file system with \"volumes\""
+
+static void note_dropped(struct project *p, const struct service *s, const struct mount *m)
+{
+    assert(m->why);
+    if (m->is_read_only)
+        note_untranslated(p, m->at, "%s", m->why);
+    else if (item_is_true(item_find(s->from, STR("read_only"))))
+        note_loss(p, NOTE_LOSS, m->at, "writes to %s fail: %s", m->target.p, m->why);
+    else
+        note_loss(p, NOTE_LOSS, m->at, "writes to %s are lost at each restart: %s", m->target.p, m->why);
+}
+
+static void note_agent_path(struct project *p, const struct mount *m)
+{
+    const char *rule = "is now a path of whichever agent runs the task; that requires -allow_container_volumes";
+    if (m->is_read_only)
+        note_add(p, m->at, "%s %s", m->source.p, rule);
+    else
+        note_loss(p, NOTE_LOSS, m->at, "the data in %s is lost when the task moves: %s %s", m->target.p, m->source.p,
+                  rule);
+}
+
+static void note_fate(struct project *p, const struct service *s, const struct mount *m)
+{
+    switch (m->fate) {
+    case FATE_DROPPED:
+        note_dropped(p, s, m);
+        break;
+    case FATE_DATA:
+        if (m->kind == MOUNT_PATH || m->is_external)
+            note_loss(p, NOTE_LOSS, m->at,
+                      "the data in %s is not copied: %s is now a volume of the job, which starts empty", m->target.p,
+                      m->source.p);
+        if (m->is_read_only)
+            note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
+        break;
+    case FATE_FILES:
+        if (!m->is_read_only)
+            note_loss(
+                p, NOTE_READ_ONLY, m->at,
+                "writes to %s fail or are lost: %s is now a read-only copy; if the service writes there, use \"data\"",
+                m->target.p, m->source.p);
+        break;
+    case FATE_AGENT_PATH:
+        note_agent_path(p, m);
+        break;
+    case FATE_TMPFS:
+        break;
+    }
+}
+
+/* ---------------- sharing ---------------- */
+
+/* Any other mount is read-only, or has a note that its writes are lost. */
+static bool keeps_writes(const struct mount *m)
+{
+    return !m->is_read_only && (m->fate == FATE_DATA || m->fate == FATE_AGENT_PATH);
+}
+
+/* Who saw the writes of this mount in Compose, or wrote what it read, and no longer does. NULL: no one. */
+static const char *find_sharer(const struct project *p, const struct service *s, const struct mount *m)
+{
+    if (!m->storage.n) return NULL;
+    for (const struct service *other = p->services; other; other = other->next) {
+        for (const struct mount *o = other->mounts; o < other->mounts + other->n_mounts; o++) {
+            if (o == m || !o->storage.n || !paths_overlap(o->storage, m->storage)) continue;
+            if (!keeps_writes(m) && !keeps_writes(o)) continue;
+            if (other != s) return other->job_name.p;
+
+            /* One task has one agent. */
+            if (m->fate != FATE_AGENT_PATH || o->fate != FATE_AGENT_PATH) return o->target.p;
+        }
+    }
+
+    bool has_replicas = item_find(s->job, STR("instances"))->kind != ITEM_NULL;
+    return has_replicas && keeps_writes(m) ? "the other instances" : NULL;
+}
+
+static void note_sharing(struct project *p, const struct service *s, const struct mount *m)
+{
+    const char *sharer = find_sharer(p, s, m);
+    if (!sharer) return;
+
+    if (m->fate == FATE_AGENT_PATH)
+        note_loss(p, NOTE_LOSS, m->at, "the data in %s is no longer shared with %s, except on one agent; use \"where\"",
+                  m->target.p, sharer);
+    else
+        note_loss(p, NOTE_LOSS, m->at,
+                  "the data in %s is no longer shared: instead of sharing the %s %s with %s, " SHARING_ADVICE,
+                  m->target.p, m->kind == MOUNT_NAMED ? "volume" : "path", m->source.p, sharer);
+}
+
+/* ---------------- the service ---------------- */
+
+static void note_database(struct project *p, const struct service *s)
+{
+    /* Docker gives it an anonymous volume for the image's VOLUME. */
+    bool has_storage = false;
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++)
+        has_storage |= !m->is_read_only && m->fate != FATE_FILES;
+    if (!has_storage && service_listens(p, s))
+        note_loss(p, NOTE_LOSS, s->from,
+                  "writes to the database are lost at each restart: it has no volume; add \"data\"");
+
+    if (!item_first(item_find(s->job, STR("data")))) return;
+    if (!p->data_size)
+        note_add(p, s->from,
+                 "the database gets 1 GB, which cannot be raised later; set \"data.size\" now, or use --data-size");
+    note_add(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
+}
+
+void note_losses(struct project *p, const struct service *s)
+{
+    for (const struct mount *m = s->mounts; m < s->mounts + s->n_mounts; m++) {
+        note_fate(p, s, m);
+        note_sharing(p, s, m);
+    }
+
+    struct item *donors = item_take(s->from, "volumes_from");
+    if (donors) item_make_list(donors);
+    EACH_ITEM (donor, donors)
+        note_loss(
+            p, NOTE_LOSS, donor,
+            "the data of %s is no longer shared, and writes there are lost: jobs have no volumes_from; " SHARING_ADVICE,
+            text_of(p, donor).p);
+    if (service_is_database(s) && !s->is_batch) note_database(p, s);
+}
