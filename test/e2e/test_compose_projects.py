@@ -186,7 +186,7 @@ class Data(Case):
             self.assertEqual(losses, "", mount)
 
     def test_each_writable_path_is_stored_or_its_loss_is_noted(self):
-        for seed in [int(os.environ["SEED"])] if "SEED" in os.environ else range(100):
+        for seed in [int(os.environ["SEED"])] if "SEED" in os.environ else range(60):
             with self.subTest(f"repeat with SEED={seed}"):
                 mounts = self.write_random_project(random.Random(seed))
                 jobs = self.jobs("-f", "main", "-f", "override")

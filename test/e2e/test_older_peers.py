@@ -12,17 +12,22 @@ from tiers import extended
 RELEASE_0_3 = "fef203dd"
 
 
-@extended
-class OlderClient(unittest.TestCase):
-    def test_a_batch_job_is_awaited_although_it_will_fail(self):
+class FailingBatchJob(unittest.TestCase):
+    def check_that_the_end_is_awaited(self, build):
         c = self.enterContext(Cluster())
         env = client_env(c.scheduler.http_port, AURORA_CLIENT_SPEED="10")
-        for name, build in ("own", c.build), ("older", build_release(RELEASE_0_3)):
-            marker = Path(c.dir, name)
-            command = f"[ $AURORA_INSTANCE = 1 ] && sleep 2 && touch {marker}"
-            job = {"job": f"www/prod/{name}", "service": False, "instances": 2, "command": command}
-            done = run_aurora("job", "run", "-", env=env, job=job, status=4, build=build)
-            self.assertTrue(marker.exists(), done.stderr)
+        marker = Path(c.dir, "ended")
+        command = f"[ $AURORA_INSTANCE = 1 ] && sleep 2 && touch {marker}"
+        job = {"job": "www/prod/half", "service": False, "instances": 2, "command": command}
+        done = run_aurora("job", "run", "-", env=env, job=job, status=4, build=build)
+        self.assertTrue(marker.exists(), done.stderr)
+
+    def test_this_client(self):
+        self.check_that_the_end_is_awaited(None)
+
+    @extended
+    def test_an_older_client(self):
+        self.check_that_the_end_is_awaited(build_release(RELEASE_0_3))
 
 
 @extended

@@ -134,6 +134,7 @@ static void interpolate_text(struct project *p, struct item *item)
     interpolate(&in, item->text, &masked);
     item->text = keep_text(&text);
     item->masked = keep_text(&masked);
+    assert(item->text.p && item->masked.p);
     if (str_eq(item->masked, item->text)) item->masked = (struct str){ 0 };
 
     p->used.value_bytes += item->text.n;
