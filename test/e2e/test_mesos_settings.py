@@ -136,6 +136,21 @@ class UnitsTest(unittest.TestCase):
             said = m.run("/usr/share/aurora-mesos/start agent 2>&1; cat /stdout /stderr; stat -c %a /stderr").stdout
             self.assertRegex(said, "^aurora-mesos: /stderr may have secrets.*\nearlier\n600\n$")
 
+    def test_an_agent_that_boots_while_dns_is_down(self):
+        m = self.enterContext(Machines()).add("node1", "10.0.0.4")
+        m.run(installed(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
+        # Like Mesos, this agent exits if it cannot resolve its master.
+        m.run("systemctl mask docker; echo nameserver 127.0.0.1 >/etc/resolv.conf; cd /usr/local/sbin\n"
+              "printf '#!/bin/sh\\n[ $1 != --help ] && getent hosts m1 && exec sleep 999\\n' >mesos-agent\n"
+              "chmod +x mesos-agent; cp mesos-agent mesos-executor\n"
+              "echo MASTER=m1:5050 IP=10.0.0.4 >>/etc/default/aurora-mesos; systemctl start aurora-mesos-agent")
+        # More starts than systemd allows by default, without the wait for as many retries.
+        m.run("for i in 1 2 3 4 5 6; do systemctl start aurora-mesos-network || exit; done")
+        wait_until(lambda: "cannot resolve the scheduler m1" in m.run("journalctl").stdout, 60)
+
+        m.run("echo 10.0.0.1 m1 >>/etc/hosts")
+        wait_until(lambda: m.run("pgrep -x dnsmasq && pgrep -fx 'sleep 999'", check=False).returncode == 0, 60, 0.5)
+
     def test_the_life_of_an_agent(self):
         m = self.enterContext(Machines()).add("node1", "10.0.0.4")
         m.run(installed(self.enterContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
