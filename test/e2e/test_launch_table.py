@@ -354,6 +354,13 @@ class Sandbox(OnAgents):
                     for route in ("download", "output"):
                         self.assertNotIn("open-barley", self.download(task, path, route)[1], path)
 
+    def test_no_copy_of_a_secret_that_docker_mounts_is_served(self):
+        files = {"app": {"text": "password=%secret:db%", "template": True, "mount": "/etc/app"}}
+        command = "cd $MESOS_SANDBOX; mkdir d; cp /etc/app copy; cat /etc/app >d/copy; echo hello >d/public"
+        self.run_batch("copies", docker={"image": SHELL}, command=command, files=files)
+        task = self.wait_task("copies", "FINISHED")
+        self.assertEqual([self.download(task, path)[0] for path in ("copy", "d/copy", "d/public")], [403, 403, 200])
+
     def test_the_longest_path_arrives_whole(self):
         paths = [("directory/" * 25)[:245] + name for name in ("/a-secret1", "/a-public2")] + ["n" * 255]
         files = {paths[0]: {"text": "%secret:db%", "template": True}, paths[1]: {"text": "2"}, paths[2]: {"text": "3"}}

@@ -183,26 +183,52 @@ bool sandbox_write_list(struct str json, struct buf *out)
     return ok;
 }
 
-static int check_entry(const cJSON *e, struct str name)
+enum { OTHERS_READ = 7 }; /* the position in "-rw-r--r--" */
+
+/* NULL if it is malformed. */
+static const char *mode_of(const cJSON *e)
 {
-    enum { OTHERS_READ = 7 }; /* the position in "-rw-r--r--" */
     const char *mode = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "mode"));
-    if (!mode || strlen(mode) <= OTHERS_READ) return ERR_MALFORMED;
+    return mode && strlen(mode) > OTHERS_READ ? mode : NULL;
+}
+
+bool sandbox_read_secret_sizes(struct str json, struct secret_sizes *ret, struct arena *a)
+{
+    cJSON *list = cJSON_ParseWithLength(json.p, json.n);
+    bool is_list = cJSON_IsArray(list);
+    *ret = (struct secret_sizes){ .v = ARENA_ARRAY(a, int64_t, (size_t)cJSON_GetArraySize(list)) };
+    for (const cJSON *e = is_list ? list->child : NULL; e; e = e->next) {
+        const char *mode = mode_of(e);
+        if (mode && mode[OTHERS_READ] == 'r' && (int64_t)member_number(e, "mtime") == SECRET_MTIME)
+            ret->v[ret->n++] = (int64_t)member_number(e, "size");
+    }
+    cJSON_Delete(list);
+    return is_list;
+}
+
+static int check_entry(const cJSON *e, struct str name, struct secret_sizes sizes)
+{
+    const char *mode = mode_of(e);
+    if (!mode) return ERR_MALFORMED;
 
     /* The agent will say that a directory cannot be read. */
     if (*mode == 'd') return 0;
-    int64_t mtime = (int64_t)member_number(e, "mtime");
-    return sandbox_file_is_private(name, mode[OTHERS_READ] == 'r', mtime) ? ERR_REFUSED : 0;
+
+    /* What may be a copy counts as if it had inherited a private mode. */
+    bool is_public = mode[OTHERS_READ] == 'r';
+    int64_t size = (int64_t)member_number(e, "size");
+    for (uint32_t i = 0; i < sizes.n; i++) is_public &= size != sizes.v[i];
+    return sandbox_file_is_private(name, is_public, (int64_t)member_number(e, "mtime")) ? ERR_REFUSED : 0;
 }
 
-int sandbox_check_entry(struct str json, struct str name)
+int sandbox_check_entry(struct str json, struct str name, struct secret_sizes sizes)
 {
     cJSON *list = cJSON_ParseWithLength(json.p, json.n);
     int err = cJSON_IsArray(list) ? ERR_NOT_FOUND : ERR_MALFORMED;
     for (const cJSON *e = cJSON_IsArray(list) ? list->child : NULL; e && err == ERR_NOT_FOUND; e = e->next) {
         const char *path = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(e, "path"));
         const char *slash = path ? strrchr(path, '/') : NULL;
-        if (slash && str_eq(str_c(slash + 1), name)) err = check_entry(e, name);
+        if (slash && str_eq(str_c(slash + 1), name)) err = check_entry(e, name, sizes);
     }
     cJSON_Delete(list);
     return err;

@@ -39,6 +39,7 @@ struct reader {
     bool looked_twice;       /* for the agent */
     bool asked_executor_log; /* the question under way is about the member whose fetch has failed */
     bool streaming, paused;
+    struct secret_sizes secret_sizes;
     struct own_tail own_tail;
     unsigned n_tail_pieces;
     struct agents_waiter waiter;
@@ -182,7 +183,7 @@ static void write_target(struct reader *r)
     /* An agent tells the status of a file only in the list of its directory. It follows links there, too. */
     if (r->q.unless_private) {
         buf_adds(t, "/files/browse?path=");
-        url_encode(directory_of(r, &(struct str){ 0 }), t);
+        url_encode(r->q.mounts_in.p ? r->q.mounts_in : directory_of(r, &(struct str){ 0 }), t);
         return;
     }
     buf_adds(t, r->q.want == SANDBOX_LIST ? "/files/browse?path=" : "/files/read?path=");
@@ -345,11 +346,21 @@ static void on_executor_log(struct reader *r, struct str body)
     buf_release(&log);
 }
 
+static void on_mounts(struct reader *r, struct str list)
+{
+    assert(r->q.unless_private);
+    r->q.mounts_in = (struct str){ 0 };
+    if (sandbox_read_secret_sizes(list, &r->secret_sizes, &r->arena))
+        ask(r);
+    else
+        fail(r, 502, "The agent's response cannot be parsed");
+}
+
 static void on_status_of_file(struct reader *r, struct str list)
 {
     struct str name;
     (void)directory_of(r, &name);
-    int err = sandbox_check_entry(list, name);
+    int err = sandbox_check_entry(list, name, r->secret_sizes);
     if (err == ERR_REFUSED) {
         fail(r, 403, SANDBOX_FILE_IS_PRIVATE);
     } else if (err == ERR_NOT_FOUND) {
@@ -370,6 +381,8 @@ static void on_success(struct reader *r, struct str body)
         on_usage(r, body);
     else if (r->asked_executor_log)
         on_executor_log(r, body);
+    else if (r->q.mounts_in.p)
+        on_mounts(r, body);
     else if (r->q.unless_private)
         on_status_of_file(r, body);
     else if (r->q.want == SANDBOX_LIST && sandbox_write_list(body, &r->x.answer.body))
@@ -449,6 +462,7 @@ void sandbox_serve(struct sandbox *s, struct http_request *request, const struct
     r->q.path = arena_str(&r->arena, q->path);
     r->q.other_path = arena_str(&r->arena, q->other_path);
     r->q.executor_sandbox = arena_str(&r->arena, q->executor_sandbox);
+    r->q.mounts_in = arena_str(&r->arena, q->mounts_in);
     r->at = q->offset;
     r->size = -1;
     r->tail = q->want == SANDBOX_PIECE && q->offset < 0;

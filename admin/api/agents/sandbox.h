@@ -32,6 +32,7 @@ struct sandbox_query {
     int64_t offset;        /* of the piece; -1: the last one, from the start of a line */
     bool own;              /* omit the records of Mesos from the piece (own_output.h) */
     bool unless_private;   /* first look at the file's status, and deny access if it may have a secret */
+    struct str mounts_in;  /* with unless_private: task_place_open_mounts() */
     uint32_t length;       /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
     const char *not_found; /* the error if the agent has no such file; static */
 };
@@ -61,9 +62,17 @@ void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 /* Calls fn for each executor with the same fields, each after a comma. cpuLimit is only an enforced limit. */
 int usage_each_executor(struct str json, void (*fn)(struct str executor, struct str fields, void *arg), void *arg);
-/* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(); ERR_NOT_FOUND;
- * ERR_MALFORMED. */
-int sandbox_check_entry(struct str json, struct str name);
+/* The sizes of the secret files that any user may read. A copy has neither a private mode nor their date, but it has
+ * their size, whichever program has made it. */
+struct secret_sizes {
+    int64_t *v;
+    uint32_t n;
+};
+/* From the list of the sandbox. False: it is something else. */
+bool sandbox_read_secret_sizes(struct str json, struct secret_sizes *ret, struct arena *a);
+/* Looks for a name in the list of a directory. ERR_REFUSED if sandbox_file_is_private(), or if it may be a copy;
+ * ERR_NOT_FOUND; ERR_MALFORMED. */
+int sandbox_check_entry(struct str json, struct str name, struct secret_sizes sizes);
 /* The id of the container whose fetch has failed, by the log of a task group's executor; unset if there is none. */
 struct str sandbox_failed_member(struct str executor_log);
 /* Turns the list of a folder into ours. */

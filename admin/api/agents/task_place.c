@@ -105,6 +105,14 @@ bool task_place_hides(const struct task_place *p, struct str path)
     return false;
 }
 
+struct str task_place_open_mounts(const struct task_place *p, struct str framework_id, struct arena *a)
+{
+    for (uint32_t i = 0; p->plan->user == USER_OF_IMAGE && i < p->plan->n_files; i++)
+        if (p->plan->files[i].is_secret && p->plan->files[i].file->mount.p)
+            return task_place_sandbox(p, framework_id, a);
+    return (struct str){ 0 };
+}
+
 /* ---- commands ---- */
 
 struct str task_place_script(const struct task_place *p, const struct str *words, uint32_t n_words,

@@ -25,6 +25,8 @@ struct str task_place_executor_sandbox(const struct task_place *p, struct str fr
 /* Whether the scheduler has put a secret or a file of its own at this path, which is therefore never served. Other
  * names of such a file are recognized by its status: sandbox_file_is_private(). */
 bool task_place_hides(const struct task_place *p, struct str path);
+/* The directory with secret files that are mounted for any user of an image to read. Unset if the task has none. */
+struct str task_place_open_mounts(const struct task_place *p, struct str framework_id, struct arena *a);
 /* Whether a directory entry is one of the scheduler's own. It is hidden wherever it is. */
 bool sandbox_name_is_internal(struct str name);
 

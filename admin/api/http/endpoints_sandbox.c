@@ -92,6 +92,7 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
         if (!place.process->sidecar.p) q.executor_sandbox = sandbox;
     }
     q.unless_private = reads_file && place.plan->has_secret_files;
+    if (q.unless_private && !is_output) q.mounts_in = task_place_open_mounts(&place, framework_id, a);
     q.client = auth_client(p->site->c.auth, p->request);
     q.own = page_number(p, "own", 0, 1) && str_eq(name, STR("stderr"));
     q.agent_id = t->slave_id;
