@@ -101,6 +101,7 @@ static bool has_multiline_secret(const struct app *app, const struct api_job_con
     if (plan->in_docker || !plan->secrets.n) return false;
 
     struct secret_list secrets = stored_values(app, job->key->role, plan->secrets, a);
+    variables_merge_files(plan, &secrets, a);
     for (const struct launch_process *p = plan->processes; p < plan->processes + plan->n_processes; p++) {
         if (!p->has_image) continue;
         struct placeholder_values values = { .job = job->key, .command = &p->command, .secrets = secrets };

@@ -95,7 +95,7 @@ static struct api_command_task read_command(struct launch_plan *plan, struct are
 
 static struct launch_process sidecar_process(const struct api_sidecar *sidecar, struct arena *a)
 {
-    struct secret_list secrets = { ARENA_ARRAY(a, struct secret, sidecar->n_secrets), sidecar->n_secrets };
+    struct secret_list secrets = { ARENA_ARRAY(a, struct secret, sidecar->n_secrets), .n = sidecar->n_secrets };
     for (uint32_t i = 0; i < secrets.n; i++)
         secrets.v[i] = (struct secret){ .variable = sidecar->secrets_keys[i], .name = sidecar->secrets[i] };
 
@@ -157,7 +157,7 @@ static void plan_secrets_and_files(struct launch_plan *plan, struct arena *a)
     const struct api_command_task *command = launch_command(plan);
     struct secret_list variables = plan->processes[0].secrets;
     struct secret found[LIMIT_TASK_SECRETS + 1];
-    struct secret_list all = { found, variables.n };
+    struct secret_list all = { found, .n = variables.n };
     assert(variables.n <= LIMIT_TASK_SECRETS);
 
     for (uint32_t i = 0; i < variables.n; i++) found[i] = variables.v[i];

@@ -32,7 +32,7 @@ struct secret_list task_secrets(const struct api_task_config *task, struct arena
     uint32_t n = 0;
     for (uint32_t i = 0; i < task->n_metadata && n < LIMIT_TASK_SECRETS; i++)
         if (secret_from_metadata(&task->metadata[i], &found[n])) n++;
-    return secret_list_copy((struct secret_list){ found, n }, a);
+    return secret_list_copy((struct secret_list){ .v = found, .n = n }, a);
 }
 
 const struct secret *secret_list_find(struct secret_list list, struct str name)
@@ -42,11 +42,23 @@ const struct secret *secret_list_find(struct secret_list list, struct str name)
     return NULL;
 }
 
-struct secret_list secret_list_copy(struct secret_list from, struct arena *a)
+static struct secret_list copy_entries(struct secret_list from, struct arena *a)
 {
-    struct secret_list copy = { from.n ? ARENA_ARRAY(a, struct secret, from.n) : NULL, from.n };
+    struct secret_list copy = { .v = from.n ? ARENA_ARRAY(a, struct secret, from.n) : NULL, .n = from.n };
     for (uint32_t i = 0; i < from.n; i++)
         copy.v[i] = (struct secret){ arena_str(a, from.v[i].variable), arena_str(a, from.v[i].name),
                                      arena_str(a, from.v[i].value) };
+    return copy;
+}
+
+struct secret_list secret_list_copy(struct secret_list from, struct arena *a)
+{
+    struct secret_list copy = copy_entries(from, a);
+    for (const struct merged_files *m = from.merged; m; m = m->next) {
+        struct merged_files *own = ARENA_NEW(a, struct merged_files);
+        *own = (struct merged_files){ arena_str(a, m->sidecar), copy_entries(m->variables, a), arena_str(a, m->problem),
+                                      copy.merged };
+        copy.merged = own;
+    }
     return copy;
 }

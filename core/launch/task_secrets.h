@@ -18,6 +18,15 @@ struct secret {
 struct secret_list {
     struct secret *v;
     uint32_t n;
+    const struct merged_files *merged; /* a cache that variables_merge_files() fills; may be NULL */
+};
+
+/* What all entries of `env_file` give one process, with the values of a secret_list. */
+struct merged_files {
+    struct str sidecar;           /* unset: the main process */
+    struct secret_list variables; /* a plain value has no name of a secret */
+    struct str problem;           /* the first one; unset: none */
+    const struct merged_files *next;
 };
 
 /* Whether a shell accepts it as the name of a variable. */

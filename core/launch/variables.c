@@ -61,25 +61,90 @@ static void remove_entry(struct collector *all, struct str name)
     if (link) map_remove(&all->entries, link);
 }
 
-static void collect_file(struct collector *all, const struct api_env_file *from)
+static bool is_listed_again(const struct api_command_task *c, uint32_t index)
 {
-    for (uint32_t i = 0; i < from->n_values; i++)
-        set_entry(all, from->values_keys[i], from->values[i], (struct str){ 0 });
+    for (uint32_t i = index + 1; i < c->n_env_files; i++)
+        if (str_eq(c->env_files[i].secret, c->env_files[index].secret)) return true;
+    return false;
+}
 
-    const struct secret *secret = secret_list_find(all->values->secrets, from->secret);
-    if (!secret) return;
+/* `parsed` has an entry for each of the secrets, which is NULL until it is needed. */
+static void collect_file(struct collector *all, const struct secret *secret, struct env_file **parsed)
+{
+    struct env_file **known = &parsed[secret - all->values->secrets.v];
+    if (!*known) {
+        *known = ARENA_NEW(all->arena, struct env_file);
+        **known = env_file_parse(secret->value, NULL, all->arena);
+    }
 
-    struct env_file file = env_file_parse(secret->value, NULL, all->arena);
+    struct env_file file = **known;
     if (file.problem && !all->problem.p)
         all->problem = arena_strf(all->arena, "Secret %.*s/%.*s is not valid for \"env_file\": line %u: %s",
                                   STR_ARG(all->values->job->role), STR_ARG(secret->name), file.line, file.problem);
     for (uint32_t i = 0; i < file.n; i++) set_entry(all, file.v[i].name, file.v[i].value, secret->name);
 }
 
+static struct merged_files *merge_files(const struct launch_process *process, const struct placeholder_values *values,
+                                        struct env_file **parsed, struct arena *a)
+{
+    const struct api_command_task *c = &process->command;
+    struct collector all = { .values = values, .arena = a };
+    for (uint32_t i = 0; i < c->n_env_files; i++) {
+        const struct api_env_file *from = &c->env_files[i];
+        for (uint32_t k = 0; k < from->n_values; k++)
+            set_entry(&all, from->values_keys[k], from->values[k], (struct str){ 0 });
+
+        const struct secret *secret = secret_list_find(values->secrets, from->secret);
+        if (secret && !is_listed_again(c, i)) collect_file(&all, secret, parsed);
+    }
+
+    /* Without what other sources replace, the limits of a process also bound what each launch copies. */
+    for (uint32_t i = 0; i < process->secrets.n; i++) remove_entry(&all, process->secrets.v[i].variable);
+    for (uint32_t i = 0; i < c->n_environment; i++) remove_entry(&all, c->environment_keys[i]);
+    for (uint32_t i = 0; i < c->n_templates; i++) remove_entry(&all, c->templates_keys[i]);
+
+    struct secret_list list = { .v = ARENA_ARRAY(a, struct secret, map_count(&all.entries)) };
+    while (all.entries.first) {
+        struct entry *entry = (struct entry *)all.entries.first;
+        list.v[list.n++] = (struct secret){ entry->by_name.key, entry->secret, entry->value };
+        map_remove(&all.entries, &entry->by_name);
+    }
+    struct merged_files *merged = ARENA_NEW(a, struct merged_files);
+    *merged = (struct merged_files){ .sidecar = process->sidecar, .variables = list, .problem = all.problem };
+    return merged;
+}
+
+void variables_merge_files(const struct launch_plan *plan, struct secret_list *values, struct arena *a)
+{
+    if (values->merged) return;
+    struct placeholder_values of_job = { .job = plan->task->job, .secrets = *values };
+    struct env_file **parsed = ARENA_ARRAY(a, struct env_file *, values->n);
+    for (const struct launch_process *p = plan->processes; p < plan->processes + plan->n_processes; p++) {
+        if (!p->command.n_env_files) continue;
+        struct merged_files *merged = merge_files(p, &of_job, parsed, a);
+        merged->next = values->merged;
+        values->merged = merged;
+    }
+}
+
+static void collect_files(struct collector *all, const struct launch_process *process)
+{
+    const struct merged_files *merged = all->values->secrets.merged;
+    while (merged && !str_eq(merged->sidecar, process->sidecar)) merged = merged->next;
+    if (!merged) {
+        struct env_file **parsed = ARENA_ARRAY(all->arena, struct env_file *, all->values->secrets.n);
+        merged = merge_files(process, all->values, parsed, all->arena);
+    }
+
+    all->problem = merged->problem;
+    for (const struct secret *s = merged->variables.v; s < merged->variables.v + merged->variables.n; s++)
+        set_entry(all, s->variable, s->value, s->name);
+}
+
 static void collect(struct collector *all, const struct launch_process *process)
 {
     const struct api_command_task *c = &process->command;
-    for (uint32_t i = 0; i < c->n_env_files; i++) collect_file(all, &c->env_files[i]);
+    if (c->n_env_files) collect_files(all, process);
 
     for (const struct secret *s = process->secrets.v; s < process->secrets.v + process->secrets.n; s++) {
         const struct secret *read = secret_list_find(all->values->secrets, s->name);
@@ -166,6 +231,7 @@ static struct str process_problem(const struct launch_plan *plan, const struct l
 struct str variables_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a)
 {
     assert(plan->n_processes > 0);
+    variables_merge_files(plan, &values, a);
     struct str problem = { 0 };
     for (uint32_t i = 0; !problem.p && i < plan->n_processes; i++)
         problem = process_problem(plan, &plan->processes[i], values, a);

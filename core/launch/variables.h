@@ -25,6 +25,9 @@ struct variable_list variables_public(const struct launch_process *process, cons
 /* All others, with values->secrets. A secret that this list lacks sets nothing. */
 struct variable_list variables_secret(const struct launch_process *process, const struct placeholder_values *values,
                                       struct arena *a);
+/* Parses each secret of `env_file` once, and fills values->merged. The other functions then parse nothing, for any
+ * number of tasks. */
+void variables_merge_files(const struct launch_plan *plan, struct secret_list *values, struct arena *a);
 /* The part of launch_secrets_problem() that concerns the variables of all processes. */
 struct str variables_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a);
 

@@ -1,5 +1,6 @@
 #include "core/placement/secrets.h"
 
+#include "core/launch/variables.h"
 #include "core/placement/placement_impl.h"
 #include "core/store/secret_records.h"
 
@@ -42,7 +43,7 @@ static void start_next_read(struct sched *s)
         request->secrets = secret_list_copy(launch_plan_make(r->task, &s->step.scratch)->secrets, a);
     } else {
         request->role = arena_str(a, r->role);
-        request->secrets = secret_list_copy((struct secret_list){ &(struct secret){ .name = r->name }, 1 }, a);
+        request->secrets = secret_list_copy((struct secret_list){ &(struct secret){ .name = r->name }, .n = 1 }, a);
     }
     r->stamp = stamp_of(s, request->role, request->secrets);
     step_effect(&s->step, EFFECT_SECRETS)->secrets = request;
@@ -85,8 +86,11 @@ void secrets_on_read(struct sched *s, const struct secret_read *result)
     if (r) {
         struct secret_read checked = *result;
         struct arena *a = &s->step.scratch;
-        if (r->task && !checked.error.p)
-            checked.error = launch_secrets_problem(launch_plan_make(r->task, a), checked.secrets, a);
+        if (r->task && !checked.error.p) {
+            const struct launch_plan *plan = launch_plan_make(r->task, a);
+            variables_merge_files(plan, &checked.secrets, a);
+            checked.error = launch_secrets_problem(plan, checked.secrets, a);
+        }
         secrets_cancel(s, r);
         r->done(s, r, &checked);
     }

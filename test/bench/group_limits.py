@@ -56,6 +56,24 @@ def run(build, _rounds):
     with costs.MeteredCluster(build) as c:
         list(c.measure_parameters())
         report_worst("parameters of pages", c.costs)
+    run_env_files(build)
+
+
+def run_env_files(build):
+    """The most processes, entries of `env_file` and secret variables, from a secret with the most lines."""
+    variables = "".join(f"V{i}=\n" for i in range(200))
+    values = {"one variable": "A=\n" * 5461, "200 variables": variables + "V0=\n" * ((16384 - len(variables)) // 4)}
+    process = {"command": "true", "cpus": 0.01, "ram": 32, "env_file": [{"secret": "file"}] * 16}
+    job = {"job": "www/prod/files", "instances": 100, **process, "sidecars": {f"s{i}": process for i in range(8)}}
+    measured = {}
+    for name, value in values.items():
+        with costs.MeteredCluster(build) as c:
+            c.call_all([("setSecret", {"role": "www", "name": "file", "value": value})])
+            with c.measure(name):
+                c.call_all([("applyJob", job)])
+                wait_until(lambda: c.scheduler.var("task_store_RUNNING") == job["instances"], 120, 0.2)
+            measured.update(c.costs)
+    report_worst("launches with env_file", measured)
 
 
 def run_collections(build, _rounds):

@@ -210,6 +210,22 @@ static void test_each_limit_and_one_past_it(void **state)
     assert_false(accepts(arena_strf(&arena, RUN "'env_file':[%s,'A=1']", files.p).p));
 }
 
+static void test_a_launch_parses_no_file_again(void **state)
+{
+    (void)state;
+    const struct launch_plan *plan = plan_of(RUN "'env_file':[{'secret':'a'},{'secret':'a'}],'sidecars':{'s':{" RUN
+                                                 "'env_file':['C=3',{'secret':'a'}],'env':{'A':0}}}");
+    struct arena of_read = { 0 };
+    struct secret_list read = values_for(plan, "A=1\nB=2");
+    variables_merge_files(plan, &read, &of_read);
+    struct placeholder_values values = { .job = plan->task->job, .secrets = secret_list_copy(read, &arena) };
+    arena_release(&of_read);
+
+    values.secrets.v[0].value = STR("PARSED=again");
+    assert_string_equal(joined(variables_secret(&plan->processes[0], &values, &arena)), "A=1 B=2 ");
+    assert_string_equal(joined(variables_secret(&plan->processes[1], &values, &arena)), "C=3 B=2 ");
+}
+
 static int release_arena(void **state)
 {
     (void)state;
@@ -226,6 +242,7 @@ int main(void)
         cmocka_unit_test(test_what_cannot_work_is_rejected),
         cmocka_unit_test(test_a_value_that_keeps_the_task_from_starting),
         cmocka_unit_test(test_each_limit_and_one_past_it),
+        cmocka_unit_test(test_a_launch_parses_no_file_again),
     };
     return cmocka_run_group_tests(tests, NULL, release_arena);
 }
