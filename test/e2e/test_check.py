@@ -38,9 +38,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         agent = self.server.agent
         agent.requests.append(self.path)
-        body = agent.responses[self.path]
+        body = agent.responses.get(self.path, b"")
         body = body if isinstance(body, bytes) else json.dumps(body).encode()
-        self.send_response_only(200 if self.headers["Authorization"] == agent.login else 401)
+        is_allowed = self.headers["Authorization"] == agent.login or self.path in agent.open_paths
+        self.send_response_only(200 if is_allowed else 401)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -55,7 +56,7 @@ class Agent:
         self.responses = recorded["agent"] | {"/flags": {"flags": {k: v for k, v in changed.items() if v is not None}}}
         self.listed = recorded["master"]["/master/slaves"]["slaves"][0]
         self.listed |= {"reregistered_time": 2e9 + next(REGISTRATIONS), **dict(listed)}
-        self.requests, self.login = [], None
+        self.requests, self.login, self.open_paths = [], None, ()
 
 
 class OnRecordings(CheckTest):
@@ -137,7 +138,16 @@ class Check(OnRecordings):
 
         text = self.aurora("check", program="aurora_admin").stdout.decode()
         self.assertRegex(text, r"\AOK: 2 agents can run jobs")
-        self.assertRegex(text, r"FEATURE +n1 +n2\n(.*\n)*exec +ok +limited\n")
+        self.assertRegex(text, r"FEATURE +n1 +n2\n(.*\n)*exec +ok +limited\n(.*\n)*access +open +open\n")
+        for server, hosts in (("scheduler", []), ("master", []), ("the agent", ["n1", "n2"])):
+            self.assert_finding(report, "NOTE", f"access: {server} ", hosts)
+
+    def test_nothing_is_ok_on_an_agent_that_is_gone_or_starts_no_task(self):
+        gone = Agent()
+        self.surveyed(gone)
+        gone.listed["active"] = False
+        for agent in self.surveyed(gone, Agent("v2", "--agent_subsystems", containerizers="mesos"))["agents"]:
+            self.assertNotIn("ok", agent["features"].values(), agent["host"])
 
     def test_each_required_flag_is_named(self):
         for cgroups in ("v1", "v2"):
@@ -270,6 +280,12 @@ class OwnCluster(OnRecordings):
         self.c.scheduler.start()
         wait_until(lambda: self.warnings(image="debian"), DEADLINE_S, pause=0.2)
 
+        half_open = Agent()
+        half_open.login, half_open.open_paths = agent.login, ["/api/v1"]
+        self.play(agent, half_open)
+        report = self.check(status=1)
+        self.assertEqual({a["host"]: a["access"] for a in report["agents"]}, {"n1": "closed", "n2": "open"})
+
     def test_mesos_local_and_what_ends_a_check_early(self):
         self.c = self.enterContext(Cluster(simulate=True, start=False))
         require_logins(self.c, "-private_reads")
@@ -281,6 +297,8 @@ class OwnCluster(OnRecordings):
         Path(netrc).chmod(0o600)
         report = self.check()
         self.assertEqual(report["agents"][0]["program"], "mesos-local")
+        self.assertEqual({report["agents"][0]["features"][name] for name in ("docker", "image")}, {"off", "unknown"})
+        self.assertEqual((report["schedulers"][0]["access"], report["master"]["access"]), ("closed", "open"))
         self.assert_finding(report, "NOTE", "data: off; the scheduler would need -mesos_role")
 
         self.c.master.kill9()

@@ -65,6 +65,7 @@ static void write_master(struct buf *out, const struct survey_results *r)
     json_add_string_field(out, "address", str_c(r->master_address));
     add_version(out, r->master.facts.version);
     add_optional(out, "problem", problem);
+    add_optional(out, "access", access_name(r->master.access));
     json_add_name(out, STR("listsAgents"));
     buf_adds(out, r->list && !r->list_is_stale ? "true}" : "false}");
 }
@@ -82,9 +83,10 @@ static void write_features(struct buf *out)
 }
 
 /* Returns the name of the state, and appends its reason. */
-static const char *judge_feature(enum agent_feature_id id, const struct agent_facts *facts, uint32_t master_version,
+static const char *judge_feature(enum agent_feature_id id, const struct surveyed *agent, uint32_t master_version,
                                  uint32_t disabled, struct buf *reason)
 {
+    const struct agent_facts *facts = &agent->facts;
     if (disabled & feature_bit(id)) {
         buf_adds(reason, agent_features[id].enabled_by);
         return "off";
@@ -99,7 +101,21 @@ static const char *judge_feature(enum agent_feature_id id, const struct agent_fa
         buf_adds(reason, gap.limit);
         return "limited";
     }
-    return facts->has_flags || facts->program == PROGRAM_LOCAL ? "ok" : "unknown";
+
+    /* Flags that were read earlier say nothing about an agent that no longer responds. */
+    if (agent->outcome != SURVEY_READ) return "unknown";
+
+    /* Except for Docker, no feature works on an agent that starts no task. */
+    if (id != FEATURE_DOCKER && gap_can_be_fixed(feature_gap(FEATURE_TASKS, false, facts, master_version)))
+        return "unknown";
+
+    /* A real agent does not start without its containerizers. mesos-local looks for an engine only when it needs one. */
+    if (facts->program == PROGRAM_LOCAL &&
+        (id == FEATURE_DOCKER || id == FEATURE_IMAGE || id == FEATURE_MAPPED_PORTS)) {
+        buf_adds(reason, "mesos-local needs Docker or Podman for it; --probe with --image tries that");
+        return "unknown";
+    }
+    return "ok";
 }
 
 static void begin_group(struct buf *out, const struct surveyed *like, uint32_t master_version, uint32_t disabled)
@@ -110,6 +126,7 @@ static void begin_group(struct buf *out, const struct surveyed *like, uint32_t m
         add_optional(out, "program", program_names[facts->program]);
     add_version(out, facts->version);
     add_optional(out, "problem", agent_problems[like->outcome]);
+    add_optional(out, "access", access_name(like->access));
     json_add_name(out, STR("active"));
     buf_adds(out, like->outcome == SURVEY_INACTIVE ? "false" : "true");
 
@@ -117,7 +134,7 @@ static void begin_group(struct buf *out, const struct surveyed *like, uint32_t m
     for (enum agent_feature_id id = 0; id < N_CHECKED_FEATURES; id++) {
         struct buf reason = { 0 };
         begin_field(out, agent_features[id].name, '{');
-        add_optional(out, "state", judge_feature(id, facts, master_version, disabled, &reason));
+        add_optional(out, "state", judge_feature(id, like, master_version, disabled, &reason));
         if (reason.len) add_optional(out, "reason", buf_cstr(&reason));
         buf_addc(out, '}');
         buf_release(&reason);
@@ -148,9 +165,11 @@ struct row {
 static int compare_results(const struct surveyed *a, const struct surveyed *b)
 {
     const uint32_t x[] = { a->outcome,         a->facts.program,        a->facts.version,
-                           a->facts.has_flags, a->facts.has_cgroups_v2, agent_facts_lacking(&a->facts) };
+                           a->facts.has_flags, a->facts.has_cgroups_v2, agent_facts_lacking(&a->facts),
+                           a->access };
     const uint32_t y[] = { b->outcome,         b->facts.program,        b->facts.version,
-                           b->facts.has_flags, b->facts.has_cgroups_v2, agent_facts_lacking(&b->facts) };
+                           b->facts.has_flags, b->facts.has_cgroups_v2, agent_facts_lacking(&b->facts),
+                           b->access };
     return memcmp(x, y, sizeof(x));
 }
 

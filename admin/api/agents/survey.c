@@ -1,9 +1,11 @@
 #include "admin/api/agents/survey.h"
 
 #include "core/base/err.h"
+#include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/json/tree.h"
 #include "net/http_client.h"
+#include "net/tls.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -27,12 +29,14 @@ struct visit {
     bool is_busy;
     uint32_t agent; /* in the list */
     struct agent_facts facts;
+    struct access_probe probe;
 };
 
 struct agent_survey {
     struct survey_config c;
     struct agents *agents; /* its own, so that the age of the pages' list does not depend on surveys */
     struct http_client *client;
+    struct tls *anonymous_tls; /* for access_probe */
     struct http_header master_login;
     uv_timer_t timer;
     struct survey_results results;
@@ -139,6 +143,23 @@ static enum survey_outcome outcome_of(const struct http_call *c, int err)
     return c->status == 200 ? SURVEY_READ : SURVEY_MALFORMED;
 }
 
+/* The last part of a visit, whose request has ended with this outcome. */
+static void probe_access(struct agent_survey *s, struct visit *v, enum survey_outcome outcome,
+                         void (*done)(struct access_probe *p, enum access access))
+{
+    v->probe = (struct access_probe){ .call = { .data = s, .ip = v->call.ip, .port = v->call.port },
+                                      .client = s->client,
+                                      .tls = s->anonymous_tls,
+                                      .is_closing = &s->is_closing,
+                                      .done = done };
+    if (outcome != SURVEY_READ)
+        done(&v->probe, ACCESS_UNKNOWN);
+    else if (!s->c.tls && !v->call.n_headers)
+        done(&v->probe, ACCESS_OPEN); /* the scheduler itself has read without credentials */
+    else
+        access_probe_run(&v->probe);
+}
+
 /* ---------------- the end of a survey ---------------- */
 
 static uint32_t count_agents(const struct agent_survey *s)
@@ -178,11 +199,19 @@ static void add_to_worst(struct agent_facts *worst, const struct agent_facts *fa
     if (facts->version && (!worst->version || facts->version < worst->version)) worst->version = facts->version;
 }
 
+static void on_agent_access(struct access_probe *p, enum access access)
+{
+    struct agent_survey *s = p->call.data;
+    struct visit *v = container_of(p, struct visit, probe);
+    s->results.agents[v->agent].access = access;
+    v->is_busy = false;
+}
+
 static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
 {
     struct surveyed *agent = &s->results.agents[v->agent];
-    v->is_busy = false;
     agent->outcome = outcome;
+    probe_access(s, v, outcome, on_agent_access);
 
     /* After a failure, what was read from the same process is still true. */
     if (outcome != SURVEY_READ) return;
@@ -220,7 +249,7 @@ static void on_agent_flags(struct http_call *c, int err)
 static bool needs_visit(const struct agent_survey *s, const struct surveyed *agent)
 {
     if (agent->outcome == SURVEY_INACTIVE || agent->facts.program == PROGRAM_LOCAL) return false;
-    if (agent->outcome != SURVEY_READ) return true;
+    if (agent->outcome != SURVEY_READ || agent->access == ACCESS_UNKNOWN) return true;
     return s->was_requested && uv_now(s->c.loop) - agent->read_ms > MAX_AGE_MS;
 }
 
@@ -301,11 +330,10 @@ static void on_list(void *survey)
 
 /* ---------------- the master ---------------- */
 
-static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
+static void ask_for_list(struct agent_survey *s)
 {
     s->visits[0].is_busy = false;
-    s->results.master.outcome = outcome;
-    if (outcome == SURVEY_UNREACHABLE) {
+    if (s->results.master.outcome == SURVEY_UNREACHABLE) {
         s->results.list_is_stale = true;
         complete_survey(s);
         return;
@@ -314,6 +342,24 @@ static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
     s->stage = STAGE_LIST;
     s->waiter = (struct agents_waiter){ on_list, s, NULL };
     agents_want(s->agents, 0, &s->waiter);
+}
+
+static void on_master_access(struct access_probe *p, enum access access)
+{
+    struct agent_survey *s = p->call.data;
+    s->results.master.access = access;
+    ask_for_list(s);
+}
+
+static void finish_master(struct agent_survey *s, enum survey_outcome outcome)
+{
+    s->results.master.outcome = outcome;
+
+    /* A master logs each denial, so it is probed only for a check. */
+    if (s->was_requested)
+        probe_access(s, &s->visits[0], outcome, on_master_access);
+    else
+        ask_for_list(s);
 }
 
 static void on_master_flags(struct http_call *c, int err)
@@ -430,6 +476,8 @@ struct agent_survey *survey_new(const struct survey_config *c)
 
     int err = http_client_new(c->loop, &s->client);
     assert(err == 0);
+    if (c->tls) err = tls_new(&(struct tls_config){ .ciphers = "ALL" }, &s->anonymous_tls, &(struct buf){ 0 });
+    assert(err == 0);
     uv_timer_init(c->loop, &s->timer);
     s->timer.data = s;
     return s;
@@ -445,6 +493,7 @@ static void on_part_closed(void *survey)
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
     agents_return(s->results.list);
     free(s->results.agents);
+    tls_free(s->anonymous_tls);
     free(s);
     cb(arg);
 }

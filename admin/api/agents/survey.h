@@ -6,6 +6,7 @@
 #ifndef AURORA_ADMIN_API_AGENTS_SURVEY_H
 #define AURORA_ADMIN_API_AGENTS_SURVEY_H
 
+#include "admin/api/agents/access_probe.h"
 #include "admin/api/agents/agents.h"
 #include "core/launch/agent_facts.h"
 
@@ -24,6 +25,7 @@ enum survey_outcome {
 struct surveyed {
     struct agent_facts facts;
     enum survey_outcome outcome;
+    enum access access;
     uint64_t read_ms; /* with SURVEY_READ, on the loop's clock */
 };
 

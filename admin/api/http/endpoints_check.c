@@ -41,6 +41,8 @@ void page_release(struct page *p)
     buf_addc(p->out, '{');
     json_add_string_field(p->out, "host", p->view->settings->hostname);
     json_add_string_field(p->out, "release", STR(BUILD_VERSION));
+    enum access access = auth_reads_are_private(p->site->c.auth) ? ACCESS_CLOSED : ACCESS_OPEN;
+    json_add_string_field(p->out, "access", str_c(access_name(access)));
     json_add_name(p->out, STR("off"));
     buf_addc(p->out, '{');
     for (enum agent_feature_id id = 0; id < N_FEATURES; id++)

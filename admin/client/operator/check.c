@@ -103,6 +103,8 @@ static void find_in_feature(struct check *c, uint32_t feature)
             check_add_finding(c, LEVEL_WARNING, a->host, "%s: the probe failed: %s", name, cell->reason);
         if (cell->state == CELL_LIMITED)
             check_add_finding(c, LEVEL_NOTE, a->host, "%s: a known limit: %s.", name, cell->reason);
+        if (cell->state == CELL_UNKNOWN && *cell->reason)
+            check_add_finding(c, LEVEL_NOTE, a->host, "%s: unknown: %s.", name, cell->reason);
         if (cell->state == CELL_OFF)
             check_add_finding(c, LEVEL_NOTE, NULL, "%s: off; the scheduler would need %s.", name, cell->reason);
     }
@@ -118,6 +120,26 @@ static void find_in_agents(struct check *c)
     if (!n_usable) check_add_finding(c, LEVEL_CRITICAL, NULL, "None of these agents can run a task.");
 
     for (uint32_t feature = 0; feature < c->n_features; feature++) find_in_feature(c, feature);
+}
+
+static bool is_open(const char *access)
+{
+    return strcmp(access, "open") == 0;
+}
+
+/* These are notes: an open cluster runs jobs, and monitors rely on its exit status. */
+static void find_in_access(struct check *c)
+{
+    for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++)
+        if (is_open(s->access))
+            check_add_finding(c, LEVEL_NOTE, NULL, "access: scheduler %s can be read without a login.", s->address);
+    if (is_open(c->master_access))
+        check_add_finding(c, LEVEL_NOTE, NULL, "access: master %s can be read without a login.", c->master_address);
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
+        if (is_open(a->access))
+            check_add_finding(c, LEVEL_NOTE, a->host,
+                              "access: the agent can be read without a login, with the secrets of its tasks; see "
+                              "docs/security.md.");
 }
 
 /* ---- the subcommand ---- */
@@ -139,6 +161,7 @@ static enum status run(void)
         o.probes.has_chosen_hosts = hosts.n > 0;
         if (o.probe) check_probe(&c, &o.probes);
         find_in_agents(&c);
+        find_in_access(&c);
         if (!o.probe)
             check_add_finding(&c, LEVEL_NOTE, NULL,
                               "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "

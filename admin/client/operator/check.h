@@ -36,6 +36,7 @@ struct check_agent {
     const char *id, *host, *program, *version;
     const char *selector; /* the value of a constraint "host" that matches it */
     const char *problem;  /* why its flags were not read, or "" */
+    const char *access;   /* to a read without a login: "open", "closed" or "unknown"; "" from an older release */
     bool is_active, is_dedicated;
     struct check_cell *cells; /* one for each feature; equal agents share them until they are probed */
 };
@@ -53,6 +54,7 @@ struct finding {
 struct check_scheduler {
     const char *address;
     const char *release; /* "": unknown */
+    const char *access;  /* as that of an agent */
 };
 
 struct check {
@@ -61,7 +63,7 @@ struct check {
 
     struct check_scheduler *schedulers; /* the leader first */
     uint32_t n_schedulers;
-    const char *master_address, *master_version;
+    const char *master_address, *master_version, *master_access;
     const char **features; /* their names; the first is that of any task */
     uint32_t n_features;
     struct check_agent *agents; /* equal ones are adjacent */

@@ -81,6 +81,8 @@ static void print_table(const struct check *c, const struct column *columns, uin
         for (uint32_t i = 0; i < n; i++) cells[i] = cell_state_names[columns[i].first->cells[feature].state];
         table_row(&table, c->features[feature], cells[0], cells[1], cells[2], cells[3], NULL);
     }
+    for (uint32_t i = 0; i < n; i++) cells[i] = or_unknown(columns[i].first->access);
+    table_row(&table, "access", cells[0], cells[1], cells[2], cells[3], NULL);
     printf("\n");
     table_print(&table);
 }
@@ -161,6 +163,7 @@ static void write_agent(struct buf *out, const struct check *c, const struct che
     add_field(out, "host", a->host);
     add_field(out, "program", a->program);
     add_field(out, "version", a->version);
+    add_field(out, "access", a->access);
     begin(out, "features", '{');
     for (uint32_t i = 0; i < c->n_features; i++) add_field(out, c->features[i], cell_state_names[a->cells[i].state]);
     buf_adds(out, "}}");
@@ -193,6 +196,7 @@ static void print_as_json(const struct check *c)
         begin(&out, NULL, '{');
         add_field(&out, "address", c->schedulers[i].address);
         add_field(&out, "release", c->schedulers[i].release);
+        add_field(&out, "access", c->schedulers[i].access);
         buf_addc(&out, '}');
     }
     buf_addc(&out, ']');
@@ -200,6 +204,7 @@ static void print_as_json(const struct check *c)
     begin(&out, "master", '{');
     add_field(&out, "address", c->master_address);
     add_field(&out, "version", c->master_version);
+    add_field(&out, "access", c->master_access);
     buf_addc(&out, '}');
 
     begin(&out, "agents", '[');

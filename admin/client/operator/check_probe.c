@@ -212,6 +212,7 @@ static void take_result(struct check *c, const struct probe *probe, struct targe
     const char *message = arena_str(&client.arena, str_c(probe->message)).p;
     if (probe->state == PROBE_PASSED) *cell = (struct check_cell){ CELL_PASSED, "" };
     if (probe->state == PROBE_FAILED) *cell = (struct check_cell){ CELL_FAILED, message };
+    if (probe->state == PROBE_SKIPPED) *cell = (struct check_cell){ CELL_UNKNOWN, "" };
     if (probe->state == PROBE_NOT_RUN)
         check_add_finding(c, LEVEL_WARNING, target.agent->host, "%s: not probed, because %s",
                           c->features[target.feature], message);

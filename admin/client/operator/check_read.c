@@ -127,7 +127,7 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
     other.url = origin;
     struct page page = get_page(&other, "/release", OTHER_SCHEDULER_MS);
     const char *release = page.status == 200 ? check_string(page.root, "release") : "";
-    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release };
+    c->schedulers[c->n_schedulers++] = (struct check_scheduler){ origin, release, check_string(page.root, "access") };
 
     /* Only the leader's address may be open to clients. The count of voters tells whether a scheduler is down. */
     if (!*release && page.status != 404) {
@@ -147,7 +147,8 @@ static void read_schedulers(struct check *c, const struct node *report)
     const struct node *leader = node_member(report, "leader"), *voters = node_member(report, "voters");
     c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
     c->schedulers[c->n_schedulers++] =
-        (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release") };
+        (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
+                                  check_string(leader, "access") };
 
     /* Each may be listed with both schemes. A password that was meant for HTTPS must not go out in the clear. */
     const char *scheme = str_has_prefix(str_c(c->cluster->url), "https:") ? "https:" : "http:";
@@ -169,6 +170,7 @@ static bool read_master(struct check *c, const struct node *report)
     const char *problem = check_string(master, "problem");
     c->master_address = check_string(master, "address");
     c->master_version = check_string(master, "version");
+    c->master_access = check_string(master, "access");
 
     if (!*c->master_address) {
         check_add_finding(c, LEVEL_CRITICAL, NULL, "The scheduler finds no Mesos master; check -mesos_master_address.");
@@ -207,6 +209,7 @@ static void read_group(struct check *c, const struct node *group, const struct h
     struct check_agent agent = { .program = check_string(group, "program"),
                                  .version = check_string(group, "version"),
                                  .problem = check_string(group, "problem"),
+                                 .access = check_string(group, "access"),
                                  .is_active = number_of(group, "active") > 0,
                                  .cells = read_cells(c, group) };
     for (const struct node *n = first_of(group, "agents"); n; n = n->next) {
