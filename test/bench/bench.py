@@ -50,7 +50,7 @@ def run_group(name, build, rounds):
     """Whether it came to its end. What it had started is stopped, and what it had measured stays in the table."""
     print(f"{name}:", flush=True)
     began = time.monotonic()
-    signal.alarm(GROUP_S)
+    signal.alarm(0 if name == "work" else GROUP_S)  # that one may get little CPU time, and limits its virtual time
     try:
         (GROUPS | PARTS)[name](build, rounds)
         return True

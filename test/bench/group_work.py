@@ -1,12 +1,11 @@
 """Instructions for each unit of work, counted by Cachegrind in work/main.c, beside those of a baseline."""
-import os
 import subprocess
 import tempfile
 from pathlib import Path
 
 from releases import RELEASES, build_release
 from table import row
-from tree import ROOT, make
+from tree import ROOT
 
 BOUND = 1.03  # of a count over the baseline's; a commit that raises it must say why
 SOURCE = "test/bench/work/main.c"
@@ -33,9 +32,7 @@ def baseline_commit() -> str:
 
 
 def build_baseline() -> str:
-    directory: str = build_release(baseline_commit(), optimized=True)
-    tree = os.path.dirname(directory)
-    make("build/test/bench_work", cwd=tree, GIT_CEILING_DIRECTORIES=os.path.dirname(tree))
+    directory: str = build_release(baseline_commit(), optimized=True, targets=["build/test/bench_work"])
     return directory
 
 
@@ -55,8 +52,9 @@ def count(build: str) -> dict[str, float]:
     counts = {}
     for scenario in ("tasks", "log"):
         with tempfile.TemporaryDirectory() as d:
-            done = subprocess.run(["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={d}/%p.out",
-                                   f"{build}/test/bench_work", scenario, d], capture_output=True, text=True, check=False)
+            command = ["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={d}/%p.out",
+                       f"{build}/test/bench_work", scenario, d]
+            done = subprocess.run(command, capture_output=True, text=True, check=False)
             if done.returncode:
                 raise RuntimeError(f"{done.args} exited with {done.returncode}:\n{done.stderr}")
 
