@@ -247,13 +247,18 @@ asan: ## build everything with AddressSanitizer and UndefinedBehaviorSanitizer
 test: deps-test ## run the unit tests and the quick end-to-end tests; ends with "N passed, M failed, K skipped"
 	+@$(SUBMAKE) unit
 	@$(PYTHON) test/run.py --build build --tier quick $(TEST_OPTIONS)
-.PHONY: test-all releases
+.PHONY: test-all test-previous releases
 releases: deps-test ## build the earlier releases that tests run, in build/releases
 	@$(PYTHON) -B test/lib/releases.py
 test-all: releases ## run all tests, also under sanitizers; needs the git history
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
+test-previous: releases ## run the last release's end-to-end tests on today's programs: make test-previous [ONLY=test_api] [PREVIOUS=COMMIT]
+	+@$(SUBMAKE) unit
+	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
+	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
+	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
 MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
 test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }

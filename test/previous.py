@@ -1,0 +1,139 @@
+"""Runs the end-to-end tests of the last release, unchanged, against today's programs (`make test-previous`).
+
+A test that fails is a break, unless data/previous.toml lists it. A listed test that does not fail is an error too.
+"""
+import argparse
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import tomllib
+from releases import RELEASES, build_release
+from run import COUNTING_E2E, Job, count_unittest, run_jobs
+from tree import ROOT
+
+EXPECTED = Path(ROOT, "test/data/previous.toml")
+# The programs that each pairing takes from the release. All others are today's.
+PAIRINGS = {"today": (), "old-client": ("aurora", "aurora_admin", "python"), "old-scheduler": ("aurora-scheduler",)}
+KINDS = ("wrong result", "internals")
+USES_CLIENT = re.compile(r"command_line|task_client|client_replay|/aurora(_admin)?\"|\"aurora(_admin)?\"\)")
+WHOLE_MODULE = "module"  # in place of a test: the program failed without naming one
+
+
+def link_entries(source, target):
+    """Gives the directory `target` a link to each entry of `source` that it lacks."""
+    for entry in Path(source).iterdir():
+        if not (target / entry.name).exists():
+            (target / entry.name).symlink_to(entry)
+
+
+def make_tree(release, tree):
+    """Today's tree, with the tests of the release, and with its manual, whose commands and jobs they run."""
+    tree.mkdir(parents=True)
+    archive = subprocess.check_output(["git", "archive", release, "test", "docs", "README.md"], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+    for program in Path(ROOT, "docs/examples").glob("*.py"):
+        shutil.copy(program, tree / "docs/examples")
+    link_entries(ROOT, tree)
+
+
+def make_build(release, build, pairing, directory):
+    """The directory in which the tests of a pairing find their programs."""
+    if not PAIRINGS[pairing]:
+        return build
+
+    directory.mkdir()
+    for name in PAIRINGS[pairing]:
+        (directory / name).symlink_to(Path(build_release(release), name))
+    link_entries(build, directory)
+    return directory
+
+
+def jobs_of(pairing, tree, build, wanted):
+    for path in sorted(tree.glob("test/e2e/test_*.py")):
+        if wanted and path.stem not in wanted:
+            continue
+        # Without a client, the run would repeat "today" or the release's own.
+        if PAIRINGS[pairing] and not USES_CLIENT.search(path.read_text()):
+            continue
+        env = {"BUILD": str(build), "PYTHONPATH": str(tree / "test/lib"), "PYTHONDONTWRITEBYTECODE": "1"}
+        if path.stem in COUNTING_E2E:
+            env["BUILD"] += "/asan"
+        command = ["env", "-C", str(tree), sys.executable, str(path), "-v"]
+        yield Job(f"{path.stem} [{pairing}]", command, env, count_unittest)
+
+
+def failures(result):
+    """The failed tests of a program, each as "module.Class.test [pairing]"."""
+    if not result.failed:
+        return set()
+    module, pairing = result.name.split()
+    tests = re.findall(r"^(?:FAIL|ERROR): \w+ \(\w+\.([\w.]+)\)", result.output, re.M)
+    return {f"{module}.{test} {pairing}" for test in tests or [WHOLE_MODULE]}
+
+
+def read_expected(release):
+    """The listed tests, in the form of failures()."""
+    expected = set()
+    for entry in tomllib.loads(EXPECTED.read_text()).get(release, []):
+        if entry.get("kind") not in KINDS or not entry.get("reason") or not set(entry["pairings"]) <= set(PAIRINGS):
+            sys.exit(f"{EXPECTED}: {entry} needs a reason, a kind of {KINDS} and pairings of {list(PAIRINGS)}")
+        expected |= {f"{test} [{pairing}]" for test in entry["tests"] for pairing in entry["pairings"]}
+    return expected
+
+
+def is_selected(test, options):
+    module, pairing = re.fullmatch(r"(\w+)\.\S+ \[(.+)\]", test).groups()
+    return pairing in options.pairings and (not options.only or module in options.only)
+
+
+def parse_options():
+    def words(text):
+        return text.split(",")
+
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", required=True, type=os.path.abspath)
+    parser.add_argument("--release", choices=RELEASES, default=RELEASES[-1])
+    parser.add_argument("--only", type=words, default=[], help="modules, with commas between")
+    parser.add_argument("--pairings", type=words, default=list(PAIRINGS), help="some of " + ",".join(PAIRINGS))
+    parser.add_argument("--jobs", type=int, default=os.cpu_count() + 2, help="programs that run side by side")
+    options = parser.parse_args()
+    if not set(options.pairings) <= set(PAIRINGS):
+        parser.error(f"the pairings are {', '.join(PAIRINGS)} (got {', '.join(options.pairings)})")
+    return options
+
+
+def main():
+    options = parse_options()
+    expected = {test for test in read_expected(options.release) if is_selected(test, options)}
+
+    home = Path(options.build, "previous", options.release)
+    shutil.rmtree(home, ignore_errors=True)
+    make_tree(options.release, home / "tree")
+    for module in options.only:
+        if not (home / f"tree/test/e2e/{module}.py").exists():
+            sys.exit(f"{options.release} has no module {module}")
+
+    jobs = []
+    for pairing in options.pairings:
+        build = make_build(options.release, options.build, pairing, home / pairing)
+        jobs += jobs_of(pairing, home / "tree", build, options.only)
+
+    results = run_jobs(jobs, options.jobs)
+    failed = set().union(*map(failures, results))
+    for test in sorted(failed - expected):
+        print(f"BREAK {test}")
+    for test in sorted(expected - failed):
+        print(f"LISTED, BUT DID NOT FAIL {test}")
+
+    passed, wrong = sum(r.passed for r in results), len(failed ^ expected)
+    print(f"{len(failed & expected)} failed as {EXPECTED.name} says")
+    print(f"{passed} passed, {wrong} failed, {sum(r.skipped for r in results)} skipped")
+    sys.exit(1 if wrong or not passed else 0)
+
+
+if __name__ == "__main__":
+    main()
