@@ -123,6 +123,8 @@ struct app {
     uint64_t registered_after; /* log index of the step that registered the framework; UINT64_MAX: none */
     struct statuses statuses;  /* of this pass of the loop */
     bool reads_first;          /* TIMER_SCHED was late, and waits for one more pass of the loop */
+    int64_t timer_due_ms;      /* of TIMER_SCHED; 0: it is not set */
+    int64_t timers_resume_ms;  /* after a long pause of the process */
     struct commit_delay commit_delay;
     uv_prepare_t end_of_pass;
     uv_idle_t more_to_release; /* active while effects wait only because one pass has done enough */

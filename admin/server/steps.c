@@ -76,6 +76,29 @@ static bool log_lags(const struct app *a)
 static void step_statuses(struct app *a);
 static void on_sched_timer(uv_timer_t *t);
 
+/* An agent holds a task's next status update back until the last one is acknowledged. After a long pause of this
+ * process, timers therefore wait for that round trip, or a watch could pass for a task that has failed meanwhile. */
+static void note_long_pause(struct app *a, int64_t now_ms)
+{
+    enum { LONG_PAUSE_MS = 900, ROUND_TRIP_MS = 1000 };
+    if (a->timer_due_ms && now_ms - a->timer_due_ms > LONG_PAUSE_MS) a->timers_resume_ms = now_ms + ROUND_TRIP_MS;
+    a->timer_due_ms = 0;
+}
+
+static void arm_sched_timer(void *arg)
+{
+    struct app *a = arg;
+    int64_t now_ms = mono_ms(), due_ms = sched_timeout(a->sched);
+    note_long_pause(a, now_ms);
+    if (due_ms < a->timers_resume_ms) due_ms = a->timers_resume_ms;
+
+    /* libuv runs a timer of 0 ms that a timer's callback starts in the same pass: endless work would starve all
+     * else. */
+    if (due_ms <= now_ms) due_ms = now_ms + 1;
+    a->timer_due_ms = due_ms;
+    app_start_timer(a, TIMER_SCHED, on_sched_timer, due_ms - now_ms, 0);
+}
+
 /* What happened before a deadline counts before what is due. Status updates that have arrived are therefore stepped
  * first. After this process stood still, the loop must first read what has come meanwhile. */
 static bool must_read_first(struct app *a)
@@ -90,19 +113,16 @@ static bool must_read_first(struct app *a)
 static void on_sched_timer(uv_timer_t *t)
 {
     struct app *a = t->data;
+    note_long_pause(a, mono_ms());
     if (!steps_run(a) || log_lags(a) || must_read_first(a)) return;
+    if (mono_ms() < a->timers_resume_ms) {
+        arm_sched_timer(a);
+        return;
+    }
+
+    a->timer_due_ms = mono_ms(); /* the pause may also fall into this step */
     struct sched_event ev = { .type = EV_TIMER };
     pipeline_step(a->pipeline, &ev);
-}
-
-static void arm_sched_timer(void *arg)
-{
-    struct app *a = arg;
-    int64_t wait = sched_timeout(a->sched) - mono_ms();
-    /* libuv runs a timer of 0 ms that a timer's callback starts in the same pass: endless work would starve all
-     * else. */
-    if (wait < 1) wait = 1;
-    app_start_timer(a, TIMER_SCHED, on_sched_timer, wait, 0);
 }
 
 static uint64_t append(const struct api_op *ops, uint32_t n, void *arg)

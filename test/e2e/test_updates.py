@@ -67,9 +67,12 @@ class UpdateTest(unittest.TestCase):
             start(c, 1, task.command, minWaitInInstanceRunningMs=2000, rollbackOnFailure=False)
             wait_until(lambda: commands(c), 30, pause=0.01, what="a running task")
             os.kill(c.scheduler.pid, signal.SIGSTOP)
+            os.kill(c.master.pid, signal.SIGSTOP)
             task.crash()
             time.sleep(3)
             os.kill(c.scheduler.pid, signal.SIGCONT)
+            c.scheduler.wait_idle()  # the failure arrives only now, as after an acknowledgment that the pause has held
+            os.kill(c.master.pid, signal.SIGCONT)
             wait_until(lambda: status(c) != "ROLLING_FORWARD", 30, what="the end")
             self.assertEqual(status(c), "FAILED")
 
