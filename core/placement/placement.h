@@ -10,6 +10,11 @@ struct command;
 
 extern const struct sched_feature placement_feature, preemption_feature;
 
+/* How many more available instances the task's job may lose; INT32_MAX if it has no budget, or if this task is not
+ * available. Preemption asks for each possible victim, and prefers those within the budget. */
+typedef int32_t (*preemption_budget_fn)(struct sched *s, const struct task *t);
+void preemption_set_budget(struct sched *s, preemption_budget_fn budget);
+
 /* Update affinity: keeps the agent of a task for the next task of this instance, for
  * -update_affinity_reservation_hold_time. Does nothing unless -enable_update_affinity is set. */
 void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_t instance, struct str agent_id);

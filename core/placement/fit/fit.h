@@ -1,0 +1,121 @@
+/* Whether an instance fits an agent. Placement, preemption, the gate, plans and `explain` all ask fit_on_agent(); the
+ * indexes and cached vetoes only skip agents that it would reject. Secrets and quota do not depend on the agent, and
+ * are left to the caller. */
+#ifndef AURORA_CORE_PLACEMENT_FIT_FIT_H
+#define AURORA_CORE_PLACEMENT_FIT_FIT_H
+
+#include "core/placement/fixed_ports.h"
+#include "core/sched/sched_impl.h"
+
+/* The best comes first. */
+enum fit_verdict {
+    FIT_YES,
+    FIT_UNKNOWN, /* an offer that would tell may be on its way */
+    FIT_NOT_NOW, /* until tasks, holds, a maintenance or a quarantine end */
+    FIT_NEVER,   /* not even if none of our tasks ran there */
+};
+
+/* Which resources count as free. */
+enum fit_horizon {
+    FIT_OFFERED, /* those in the offer that is held */
+    FIT_DUE,     /* also those that Mesos is about to offer */
+    FIT_SETTLED, /* also those of stopping tasks. Only here can a shortage be FIT_UNKNOWN or FIT_NEVER. */
+};
+
+/* What the task may take from less important instances. Each level includes those before it. */
+enum fit_force { TAKES_VACATED, TAKES_CLAIMS, TAKES_HOLDS };
+
+typedef bool (*fit_leaves_fn)(const struct task *t, void *arg);
+
+struct fit_question {
+    const struct config *config;
+    int32_t instance; /* -1: any new one */
+    enum fit_horizon horizon;
+    enum fit_force force;
+    bool may_preempt;           /* the tasks that it may preempt are assumed gone, if that is needed */
+    bool is_plan;               /* which replaces the holds of its job */
+    const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
+    fit_leaves_fn leaves;       /* further tasks that are assumed gone; may be NULL */
+    void *arg;
+    const struct request *request;    /* with the disk of a new volume */
+    milli new_volume;                 /* its size; 0: none */
+    const milli *planned;             /* by resource: what is assumed taken from the agent; may be NULL */
+    const struct aggregate *siblings; /* for limit constraints; NULL: the job has no other tasks */
+    const struct group *group;        /* which may use the holds of all its tasks; may be NULL */
+};
+
+struct fit_agent {
+    const struct api_host_attributes *host;
+    struct str id;
+    const struct held_offer *offer; /* NULL: nothing is free */
+};
+
+/* In the order of the checks, except that a shortage of resources or ports is an OBSTACLE_VETO too. */
+enum obstacle_type {
+    OBSTACLE_NONE,
+    OBSTACLE_VETO,           /* core/placement/filter.h */
+    OBSTACLE_LACKS,          /* a setting without which the task fails */
+    OBSTACLE_RESTS,          /* core/placement/black_holes.h */
+    OBSTACLE_ABSENT,         /* the agent is down, or there is none */
+    OBSTACLE_NO_VOLUME_DISK, /* the free disk is reserved, or in pieces that are too small */
+    OBSTACLE_CLAIMED,        /* holds.h */
+    OBSTACLE_RESERVED,       /* the same, by a task that has preempted others */
+    /* Only `explain` tells these apart. */
+    OBSTACLE_FULL,        /* nothing is free */
+    OBSTACLE_STARTING,    /* as many tasks as may start at a time */
+    OBSTACLE_IDLE_VOLUMES /* they have the disk that is missing */
+};
+
+/* Valid until a task, a host or an offer changes. */
+struct fit_answer {
+    enum fit_verdict verdict;
+    enum obstacle_type obstacle;
+    struct fit_agent agent; /* .host is NULL if there is none */
+    struct vetoes vetoes;   /* the obstacle in Aurora's terms, if it has any */
+    struct port_obstacle port;
+    const struct hold *hold; /* one that is in the way */
+    bool force_would_help;
+    bool needs_preemption;  /* with FIT_YES */
+    milli free[RES_KINDS];  /* for a task like this one */
+    milli spare[RES_KINDS]; /* what the holds of others leave of it; may be negative */
+    milli size[RES_KINDS];  /* free or used by our tasks; known only after a shortage with FIT_SETTLED */
+    uint32_t looks;         /* at tasks and holds */
+};
+
+/* ---- one agent: fit.c ---- */
+
+/* Could the instance's next task start, in the place of its present one? The horizon is FIT_SETTLED, and it may preempt.
+ * The result is valid during the step. */
+struct fit_question fit_question_for(struct sched *s, const struct config *config, int32_t instance);
+/* An unset id stands for the host's latest agent. */
+struct fit_agent fit_agent_of(const struct sched *s, const struct api_host_attributes *host, struct str id);
+enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
+                              struct fit_answer *ret);
+/* Appends the obstacle: "Insufficient: CPU, Insufficient: RAM". */
+void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf *out);
+/* Whether every agent with free resources has had the time to offer them to this leader. */
+bool fit_offers_are_in(const struct sched *s);
+
+/* ---- all agents: search.c. These count the job's tasks for its limits, and add their work to step.sla_looks. ---- */
+
+/* Whether the instance can run on one agent only, because of its volume or because its job has one per agent. */
+bool fit_home(const struct sched *s, const struct config *config, int32_t instance, struct fit_agent *ret);
+
+/* A zeroed one is at its beginning. */
+struct fit_search {
+    struct buf last_host, best_host;
+};
+/* Finds an agent that fits, without preemption if possible, or else the one that comes nearest. The instance's own
+ * agent is tried first, which usually takes constant time. Returns false, with FIT_UNKNOWN, if it must be called again
+ * in a later step; that never happens for an instance with a home. Otherwise it has released the search. */
+bool fit_search(struct sched *s, const struct fit_question *q, struct fit_search *search, struct fit_answer *ret);
+void fit_search_release(struct fit_search *search);
+
+/* Whether the task is pending for lack of room, and not for its turn, a secret, its volume, an offer, tasks that are
+ * stopping, or a preemption on its own agent. Only fit_search() tells whether it could preempt elsewhere. */
+bool fit_is_crowded_out(struct sched *s, const struct task *t);
+/* Suppose that the tasks of the job for which q->leaves holds were gone. Returns one of them that is not stopping yet,
+ * and on whose agent the instance fits only then; NULL: none. In a large job it tries a random sample. */
+const struct task *fit_find_blocker(struct sched *s, const struct fit_question *q, struct fit_answer *ret);
+
+#endif
