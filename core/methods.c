@@ -57,7 +57,7 @@ const struct method method_table[] = {
     READS(LIST_SECRETS, .needs_leader = true, .role = "role", .optional = "role", .run = cmd_list_secrets),
     /* AuroraSchedulerManager */
     WRITES(APPLY_JOB, .job = "request.description.key", .checks_arguments = true, .run = cmd_apply_job),
-    REMOVES(REVERT_JOB, .job = "job", .optional = "version", .run = cmd_revert_job),
+    REMOVES(REVERT_JOB, .job = "job", .optional = "version evenIfBlocked", .run = cmd_revert_job),
     REMOVES(SCALE_JOB, .job = "job", .run = cmd_scale_job),
     REMOVES(RESTART_JOB, .job = "job", .optional = "instances settings restartId", .also_for = "restartShards",
             .run = cmd_restart_job),
@@ -98,7 +98,7 @@ const struct method method_table[] = {
     REMOVES(DRAIN_HOSTS, .urgent = true, .run = cmd_drain_hosts),
     READS(MAINTENANCE_STATUS, .needs_leader = true, .run = cmd_maintenance_status),
     WRITES(END_MAINTENANCE, .run = cmd_end_maintenance),
-    REMOVES(SLA_DRAIN_HOSTS, .urgent = true, .run = cmd_sla_drain_hosts),
+    REMOVES(SLA_DRAIN_HOSTS, .urgent = true, .optional = "evenIfBlocked", .run = cmd_sla_drain_hosts),
     WRITES(SNAPSHOT),
     WRITES(REENCRYPT_SECRETS, .run = cmd_reencrypt_secrets),
     READS(LIST_REPLICAS),

@@ -19,6 +19,12 @@ enum ResponseCode {
   ERROR_TRANSIENT = 6
 }
 
+/** What happens to an available instance whose successor could not start. */
+enum WhenBlocked {
+  WAIT = 1,
+  PROCEED = 2
+}
+
 enum MaintenanceMode {
   NONE = 1,
   SCHEDULED = 2,
@@ -461,6 +467,8 @@ struct JobUpdateEvent {
   2: i64 timestampMs
   3: optional string user
   4: optional string message
+  /** Holds from this event on. Never set by startJobUpdate. Not in Aurora. */
+  100: optional WhenBlocked whenBlocked
 }
 
 struct JobInstanceUpdateEvent {
@@ -769,6 +777,8 @@ struct DeployRequest {
   4: optional set<Metadata> metadata
   /** For the job's history, and the first event of an update. */
   5: optional string message
+  /** An update stops instances even if their successors cannot start. */
+  6: optional bool evenIfBlocked
 }
 
 enum DeployAction {
@@ -1055,7 +1065,7 @@ struct JobWait {
 }
 
 struct RestartSettings {
-  /** Instances that restart together; by default 1. */
+  /** Instances that restart together, whatever max_unavailable is; by default 1, within that limit. */
   1: optional i32 batchSize
   /** For how long each must stay available before the next batch begins; by default the watch time of the job. */
   2: optional i64 watchMs
@@ -1063,6 +1073,8 @@ struct RestartSettings {
   3: optional i32 maxFailures
   /** How often an instance that has failed is restarted again, after the others. */
   4: optional i32 maxRetries
+  /** Stops instances even if their successors cannot start. */
+  5: optional bool evenIfBlocked
 }
 
 enum RestartState {
@@ -1102,6 +1114,8 @@ struct JobRestart {
   16: optional string lastFailure
   /** Why it was aborted. */
   17: optional string cause
+  /** The call had no batchSize, so max_unavailable applies. */
+  18: optional bool keepsBudget
 }
 
 struct JobStatusResult {
@@ -1198,6 +1212,8 @@ struct HostMaintenanceRequest {
   2: SlaPolicy defaultSlaPolicy
   3: i64 timeoutSecs
   4: i64 createdTimestampMs
+  /** By default WAIT, until the timeout. Not in Aurora. */
+  100: optional WhenBlocked whenBlocked
 }
 
 struct ExplicitReconciliationSettings {
@@ -1518,7 +1534,7 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Creates, updates or schedules a job, as needed. In /api/v1 the body may be the job file itself. */
   Response applyJob(1: DeployRequest request)
   /** Deploys an earlier version again; by default the last one that ran, at the present size. Responds like applyJob. */
-  Response revertJob(1: JobKey job, 2: i32 version, 3: string message)
+  Response revertJob(1: JobKey job, 2: i32 version, 3: string message, 4: bool evenIfBlocked)
   /** Sets the number of instances of a service or a cron job. No instance is restarted. */
   Response scaleJob(1: JobKey job, 2: i32 instances)
   /**
@@ -1563,11 +1579,11 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   /** Pauses an update. */
   Response pauseJobUpdate(1: JobUpdateKey key, 3: string message)
   /** Continues an update that is paused. */
-  Response resumeJobUpdate(1: JobUpdateKey key, 3: string message)
+  Response resumeJobUpdate(1: JobUpdateKey key, 3: string message, 100: bool evenIfBlocked)
   /** Aborts an update without rolling it back. */
   Response abortJobUpdate(1: JobUpdateKey key, 3: string message)
   /** Rolls back an active update. */
-  Response rollbackJobUpdate(1: JobUpdateKey key, 2: string message)
+  Response rollbackJobUpdate(1: JobUpdateKey key, 2: string message, 100: bool evenIfBlocked)
   /** Sends a heartbeat to an update that requires pulses. */
   Response pulseJobUpdate(1: JobUpdateKey key)
 }
@@ -1600,7 +1616,7 @@ service AuroraAdmin extends AuroraSchedulerManager {
   /** Returns these hosts to service. */
   Response endMaintenance(1: Hosts hosts)
   /** Moves all tasks away from these hosts, as far as the SLA policies of the jobs allow. */
-  Response slaDrainHosts(1: Hosts hosts, 2: SlaPolicy defaultSlaPolicy, 3: i64 timeoutSecs)
+  Response slaDrainHosts(1: Hosts hosts, 2: SlaPolicy defaultSlaPolicy, 3: i64 timeoutSecs, 100: bool evenIfBlocked)
   /** Writes a snapshot to the replicated log. */
   Response snapshot()
   /** Encrypts stored secrets with the first key of -secrets_key_file. Repeat it until none remains. */
