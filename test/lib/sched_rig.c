@@ -268,6 +268,7 @@ void rig_step(struct rig *r, struct sched_event *ev)
     /* The more there is, the longer it takes to compare it. */
     uint64_t stored = store_task_count(r->mirror) + store_table_size(r->mirror, STORE_HOSTS) +
                       store_table_size(r->mirror, STORE_CRON_JOBS);
+    if (r->compares_seldom) stored += 2000;
     if (stored < 500 || r->steps % (stored / 8) == 0)
         assert_int_equal(store_hash(sched_store(r->s)), store_hash(r->mirror));
     for (uint32_t i = 0; i < r->update.n_ops; i++) name_new_tasks(r, &r->update.ops[i]);

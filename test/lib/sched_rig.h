@@ -56,7 +56,8 @@ struct rig {
     int prepare_fails;           /* what EV_PREPARED says */
     struct call_options options; /* of the calls; the job is set by rig_call() */
     uint64_t launched, revives, steps;
-    uint64_t work; /* of the last step, in basic blocks (test/lib/work.h) */
+    bool compares_seldom; /* the two stores, as with a large state; for long simulations */
+    uint64_t work;        /* of the last step, in basic blocks (test/lib/work.h) */
     /* Called after each step, and may let another scheduler take over. NULL: nothing is. */
     void (*after_step)(struct rig *r);
 };

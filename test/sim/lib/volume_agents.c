@@ -213,6 +213,7 @@ static void receive(struct volume_agents *m, const struct effect *e)
         if (e->type == EFFECT_KILL && !p->exits_ms && str_eq(p->task_id, e->kill.task_id))
             p->exits_ms = m->rig.now_ms + (int64_t)rng_below(&m->rng, MAX_KILL_MS);
     }
+    if (m->observe) m->observe(e, m->observer);
 }
 
 static void on_step(struct rig *r)
@@ -355,6 +356,7 @@ void volume_agents_fail_over(struct volume_agents *m, const struct store *state)
 {
     if (getenv("TRACE")) printf("%lld failover%s\n", (long long)m->rig.now_ms, state ? " to another state" : "");
     m->has_crashed = true;
+    m->failover_ms = m->rig.now_ms;
     rig_disconnect(&m->rig);
     rig_fail_over_to(&m->rig, state ? state : sched_store(m->rig.s), 0);
     for (struct model_agent *a = m->agents; a < m->agents + VOLUME_AGENTS; a++) {
@@ -397,6 +399,18 @@ void volume_agents_return(struct volume_agents *m, int agent, bool with_new_id)
         if (with_new_id) volume_agents_exit(p, RIG_LOST);
         p->is_acknowledged = false;
     }
+}
+
+void volume_agents_cut_power(struct volume_agents *m, int agent)
+{
+    if (getenv("TRACE")) printf("%lld cut the power of a%d\n", (long long)m->rig.now_ms, agent);
+    EACH_PROCESS(m, p)
+    {
+        if (p->agent != agent) continue;
+        if (p->is_alive) volume_agents_exit(p, RIG_LOST);
+        p->is_acknowledged = true;
+    }
+    volume_agents_fail_over(m, NULL);
 }
 
 struct volume_agents *volume_agents_new(uint64_t seed, const struct sched_config *config, int cpus, char why[256])

@@ -70,6 +70,11 @@ struct volume_agents {
     int crash_percent;  /* of ACCEPT calls, before or after which the leader crashes */
     bool has_crashed;   /* its further calls are lost */
     int n_crashes;
+    int64_t failover_ms; /* the last one */
+
+    /* Called after each effect that has left the leader. NULL: nothing is. */
+    void (*observe)(const struct effect *e, void *observer);
+    void *observer;
 };
 
 struct volume_agents *volume_agents_new(uint64_t seed, const struct sched_config *config, int cpus, char why[256]);
@@ -83,6 +88,8 @@ void volume_agents_fail_over(struct volume_agents *m, const struct store *state)
 void volume_agents_lose(struct volume_agents *m, int agent, bool is_partition);
 /* With a new id, its processes are gone. */
 void volume_agents_return(struct volume_agents *m, int agent, bool with_new_id);
+/* The agent, the master and the leader restart together. The agent's tasks are gone, and no one reports them. */
+void volume_agents_cut_power(struct volume_agents *m, int agent);
 void volume_agents_exit(struct model_process *p, int state);
 
 /* `instance` is role/environment/name/number. NULL: there is none. */
