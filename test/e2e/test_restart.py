@@ -78,6 +78,12 @@ class RestartTest(Case):
         self.assertEqual((self.status()["version"], self.status()["restarts"][0]["restarted"]), (1, 3))
         self.assertEqual(self.aurora("update list --json KEY").stdout.strip(), "[]")
 
+    def test_the_defaults_are_those_of_the_job(self):
+        self.serve(instances=1, update={"watch": "1s"})
+        self.aurora("job restart --strict KEY")
+        restart = self.status()["restarts"][0]
+        self.assertEqual((restart["settings"]["watchMs"], restart["keepsBudget"]), (1000 / 20, True))
+
     def test_per_agent_jobs_and_volumes(self):
         self.serve(instances="per agent")
         self.aurora("job restart --watch-secs=0 KEY")
@@ -99,6 +105,7 @@ class RestartTest(Case):
         self.assertRegex(self.aurora("job status KEY").stdout, "Restart: Gave up. .* Not restarted: 1-2. .*status 3")
         self.assertEqual(self.restarted(), [0])
 
+        self.aurora("job restart --watch-secs=10h --strict KEY/0", status=4)
         os.rmdir(broken)
         self.assertIn("restarted successfully", self.aurora("job restart --watch-secs=0 KEY").stdout)
 

@@ -1,5 +1,6 @@
 /* aurora job restart. The scheduler paces the restart, unless it is Java Aurora or a release up to 0.3.0. */
 #include "admin/client/job/rolling_restart.h"
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
@@ -22,6 +23,7 @@ static struct {
     int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
     const char *config;
     bool strict, force, open_browser, dry_run, abort;
+    bool has_batch_size, has_watch;
 } o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
 
 /* "90" or "1m30s" */
@@ -31,8 +33,15 @@ static const char *as_seconds(const char *text)
     return duration_read(str_c(text), &seconds) ? arena_strf(&client.arena, "%lld", (long long)seconds).p : text;
 }
 
+static bool parse_batch_size(const char *text, void *to, struct buf *why)
+{
+    o.has_batch_size = true;
+    return parse_count(text, to, why);
+}
+
 static bool parse_watch(const char *text, void *to, struct buf *why)
 {
+    o.has_watch = true;
     return parse_int(as_seconds(text), to, why);
 }
 
@@ -43,16 +52,18 @@ static bool parse_interval(const char *text, void *to, struct buf *why)
 
 static const struct option options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
-    VALUE("batch-size", 0, "N", parse_count, &o.batch_size, "restart N instances at a time (default: 1)"),
+    VALUE("batch-size", 0, "N", parse_batch_size, &o.batch_size,
+          "restart N instances at a time, even beyond max_unavailable (default: 1)"),
     VALUE("watch-secs", 0, "SECONDS", parse_watch, &o.watch_secs,
-          "an instance must run this long before the next ones are restarted (default: 30)"),
+          "an instance must run this long before the next ones are restarted (default: the job's watch)"),
     VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
           "stop after more than N failures (default: 0)"),
     VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
           "retry a failing instance up to N times (default: 0)"),
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "seconds between status checks (default: 3)"),
-    FLAG("strict", 0, &o.strict, "name the instances that are not active, and exit with 6 instead of 10"),
+    FLAG("strict", 0, &o.strict, "exit with 4 if the restart gives up, and with 6 if an instance is not active"),
+    GROUP(blocked_options),
     FLAG("abort", 0, &o.abort, "restart nothing, but end the restart of the job that is running"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
     FLAG("open-browser", 0, &o.open_browser, "open the page of the job"),
@@ -110,6 +121,18 @@ static struct str exit_message(struct cluster *c, struct str task_id, struct are
     return message.n ? message : STR("The task has exited");
 }
 
+/* Whether the new task of a batch instance has done its work. */
+static bool has_finished(struct cluster *c, const struct watched *w, struct arena *a)
+{
+    struct tasks all;
+    if (tasks_of_job(c, &o.key, false, false, a, &all)) return false;
+    for (const struct api_scheduled_task *t = all.v; t < all.v + all.n; t++) {
+        struct str restarted = w->is_replaced ? t->ancestor_id : t->assigned_task->task_id;
+        if (str_eq(restarted, w->old_task)) return t->status == API_SCHEDULE_STATUS_FINISHED;
+    }
+    return false;
+}
+
 /* `why` may be unset. */
 static void give_up(struct watched *w, struct str why)
 {
@@ -147,6 +170,11 @@ static void look_at_waiting(struct cluster *c, struct watched *w, const struct a
 static void look(struct cluster *c, struct watched *w, const struct tasks *active, int64_t start, struct arena *a)
 {
     const struct api_scheduled_task *t = task_of(active, w->id);
+    if (!t && w->is_batch && has_finished(c, w, a)) {
+        w->state = HEALTHY;
+        return;
+    }
+
     if (w->state == WAITING) look_at_waiting(c, w, t, a);
     if (w->state == FAILED) return;
 
@@ -255,14 +283,28 @@ static int not_negative(int n)
     return n > 0 ? n : 0;
 }
 
-static enum status restart_all(struct cluster *c, struct queue *q)
+/* Java Aurora knows no watch of a job. */
+static void adopt_watch_of_job(struct cluster *c)
+{
+    const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
+    if (status && status->has_watch_ms) o.watch_secs = (int)(((int64_t)status->watch_ms + 999) / 1000);
+}
+
+static struct api_restart_settings chosen_settings(void)
 {
     struct api_restart_settings settings = { 0 };
-    THRIFT_SET(&settings, batch_size, o.batch_size);
+    if (goes_ahead_if_blocked()) THRIFT_SET(&settings, even_if_blocked, true);
+    if (o.has_batch_size) THRIFT_SET(&settings, batch_size, o.batch_size);
     THRIFT_SET(&settings, watch_ms, client_real_time((int64_t)not_negative(o.watch_secs) * 1000));
     THRIFT_SET(&settings, max_failures, o.max_total_failures);
     THRIFT_SET(&settings, max_retries, not_negative(o.max_per_instance_failures));
+    return settings;
+}
 
+static enum status restart_all(struct cluster *c, struct queue *q)
+{
+    if (!o.has_watch) adopt_watch_of_job(c);
+    struct api_restart_settings settings = chosen_settings();
     struct restart_outcome outcome;
     enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, &outcome);
     if (!st && outcome.is_unsupported) return pace_restart(c, q);
@@ -295,8 +337,17 @@ static enum status print_plan(struct cluster *c, const struct queue *q)
         .job = &k.job, .has_shard_ids = true, .n_shard_ids = k.n_instances, .shard_ids = k.instances
     };
     enum status st = rpc_try(c, API_METHOD_RESTART_SHARDS, &args);
-    if (!st) print_instances_plan("restart", &k);
-    return st;
+    if (st) return st;
+
+    struct api_restart_settings settings = chosen_settings();
+    struct api_restart_job_args rolling = { .job = &k.job,
+                                            .has_instances = true,
+                                            .n_instances = k.n_instances,
+                                            .instances = k.instances,
+                                            .settings = &settings };
+    rpc_preview(c, API_METHOD_RESTART_JOB, &rolling);
+    print_instances_plan("restart", &k);
+    return STATUS_OK;
 }
 
 static enum status run(void)
@@ -325,9 +376,12 @@ static enum status run(void)
         printf("Nothing was restarted\n");
     else if (!q.gave_up)
         printf("Job %s restarted successfully\n", o.key.text);
-    else if (!q.job_has_stopped) /* status 0, as with Aurora's client */
+    else if (!q.job_has_stopped)
         warn("Restart failures threshold reached. The remaining instances were not restarted.");
     if (o.open_browser) open_job_page(c, &o.key.job);
+
+    /* Aurora's client exits with 0 in any case. */
+    if (o.strict && q.gave_up && !q.job_has_stopped) return STATUS_FAILED;
     return STATUS_OK;
 }
 
@@ -335,7 +389,7 @@ const struct verb job_restart = {
     .name = "restart",
     .summary = "Restart the instances of a job in batches",
     .description = "The scheduler paces the restart, and continues it after a failover; Ctrl-C and --timeout abort it. "
-                   "As in Aurora, the exit status is 0 even if it gives up after too many failures.",
+                   "Without --strict, the exit status is 0 even if it gives up after too many failures.",
     .options = options,
     .run = run,
 };

@@ -2,6 +2,7 @@
 #include "admin/client/job/job_set.h"
 #include "admin/client/job/last_look.h"
 #include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
@@ -31,6 +32,7 @@ static const struct option plan_options[] = {
 static const struct option run_options[] = {
     GROUP(file_options),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
+    GROUP(blocked_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
@@ -161,6 +163,7 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
 {
     struct api_response *r;
     struct api_apply_job_args args = { &j->request };
+    if (goes_ahead_if_blocked()) THRIFT_SET(&j->request, even_if_blocked, true);
     enum status st = rpc_ask(j->cluster, API_METHOD_APPLY_JOB, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
 

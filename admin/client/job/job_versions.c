@@ -1,5 +1,6 @@
 /* aurora job history, revert and scale: the subcommands that work on stored versions and need no job file. */
 #include "admin/client/job/rollout.h"
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
 #include "admin/client/verbs.h"
@@ -61,13 +62,17 @@ static const struct option revert_options[] = {
     GROUP(job_options),
     OPTIONAL_ARGUMENT("VERSION", parse_count, &o.version, "default: the last other one that became available"),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
+    GROUP(blocked_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
 
 static enum status revert(void)
 {
-    struct api_revert_job_args args = { &o.key.job, o.version > 0, o.version, str_c(o.message) };
+    struct api_revert_job_args args = {
+        .job = &o.key.job, .has_version = o.version > 0, .version = o.version, .message = str_c(o.message)
+    };
+    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
     return rollout_call(&(struct rollout){ .key = &o.key }, API_METHOD_REVERT_JOB, &args);
 }
 

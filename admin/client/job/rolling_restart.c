@@ -90,7 +90,7 @@ static void print_progress(struct follower *f, const struct api_job_restart *r)
             f->failures_before = r->failures;
         }
 
-        int32_t n = f->left < f->args.settings->batch_size ? f->left : f->args.settings->batch_size;
+        int32_t n = f->left < r->settings->batch_size ? f->left : r->settings->batch_size;
         if (n <= 0) return;
         f->turns += n;
         f->left -= n;

@@ -271,8 +271,17 @@ static enum status read_verdict(struct http_exchange *x)
     return rpc_check(&r);
 }
 
+static enum status read_warnings(struct http_exchange *x)
+{
+    struct api_response r = { 0 };
+    if (!json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, &r, &client.arena, 0, NULL))
+        take_warnings(&r);
+    return STATUS_OK;
+}
+
 /* Not on /api, where a Java scheduler would ignore ?dryRun and carry the call out. */
-enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
+static enum status dry_run(struct cluster *c, enum api_method method, const void *args,
+                           enum status (*read_response)(struct http_exchange *x))
 {
     const struct tmethod *m = &api_methods[method];
     struct buf methods = { 0 }, body = { 0 };
@@ -286,10 +295,20 @@ enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
                                .body = { buf_cstr(&body), (uint32_t)body.len },
                                .content_type = "application/json" };
     http_run(&x);
-    st = read_verdict(&x);
+    st = read_response(&x);
     http_release(&x);
     buf_release(&body);
     return st;
+}
+
+enum status rpc_try(struct cluster *c, enum api_method method, const void *args)
+{
+    return dry_run(c, method, args, read_verdict);
+}
+
+void rpc_preview(struct cluster *c, enum api_method method, const void *args)
+{
+    (void)dry_run(c, method, args, read_warnings);
 }
 
 enum status rpc_stream(struct cluster *c, const char *path, bool (*fn)(struct str piece, void *arg), void *arg)

@@ -1,4 +1,5 @@
 /* aurora_admin host_drain */
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/output.h"
@@ -38,6 +39,7 @@ static const struct option options[] = {
     VALUE("override_reason", 0, "TEXT", parse_text, &o.reason, "the reason for overriding the SLA limits"),
     VALUE("unsafe_hosts_file", 0, "FILE", parse_text, &o.unsafe_file,
           "write the hosts that were not drained to this file"),
+    GROUP(blocked_options),
     GROUP(timeout_options),
     OPTIONS_END,
 };

@@ -1,4 +1,5 @@
 /* aurora_admin host_activate, host_deactivate, host_status and sla_host_drain */
+#include "admin/client/lib/blocked.h"
 #include "admin/client/operator/admin.h"
 #include "core/json/tree.h"
 #include "admin/client/operator/maintenance.h"
@@ -43,15 +44,28 @@ enum status maintenance_change(struct cluster *c, enum api_method method, struct
     return st;
 }
 
-enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
-                                  struct host_statuses *ret)
+static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, struct sla sla, int64_t timeout_secs)
 {
     struct api_hosts h = { .has_host_names = true, .n_host_names = hosts->n, .host_names = hosts->v };
     struct api_percentage_sla_policy percentage = { true, sla.percentage, true, sla.seconds };
     struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
-    struct api_sla_drain_hosts_args args = { &h, &policy, true, timeout_secs };
+    struct api_sla_drain_hosts_args args = { .hosts = &h, .default_sla_policy = &policy };
+    THRIFT_SET(&args, timeout_secs, timeout_secs);
+    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
+    return thrift_clone(&api_sla_drain_hosts_args_desc, &args, &client.arena);
+}
+
+void maintenance_preview_drain(struct cluster *c, struct hosts *hosts)
+{
+    rpc_preview(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS));
+}
+
+enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
+                                  struct host_statuses *ret)
+{
     struct api_response *r;
-    enum status st = rpc_ask(c, API_METHOD_SLA_DRAIN_HOSTS, &args, RPC_ONCE, &client.arena, &r);
+    enum status st =
+        rpc_ask(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, sla, timeout_secs), RPC_ONCE, &client.arena, &r);
     if (!st) *ret = (struct host_statuses){ result_of(r->result)->statuses, result_of(r->result)->n_statuses };
     return st;
 }
@@ -269,6 +283,7 @@ static const struct option sla_options[] = {
           "uptime that an instance needs to count as up (default: 30m)"),
     VALUE("force_drain_timeout", 0, "TIME", parse_duration, &s.timeout_secs,
           "after this time, move tasks even if that violates their SLAs (default: 7d)"),
+    GROUP(blocked_options),
     OPTIONS_END,
 };
 

@@ -1,4 +1,5 @@
 /* aurora agent drain and activate */
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
@@ -53,6 +54,7 @@ static const struct option drain_options[] = {
     GROUP(options),
     FLAG("dry-run", 0, &o.dry_run, "only print what would move, and what cannot"),
     FLAG("yes", 'y', &o.yes, "on a terminal, do not ask before stopping instances that cannot move"),
+    GROUP(blocked_options),
     OPTIONS_END,
 };
 
@@ -137,6 +139,7 @@ static enum status drain(void)
     if (st) return st;
     uint32_t n_pinned = maintenance_warn_pinned(c, &hosts);
     if (o.dry_run) {
+        maintenance_preview_drain(c, &hosts);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
         print_result(&hosts, "UNCHANGED", words, n_pinned);

@@ -18,6 +18,8 @@ enum status maintenance_change(struct cluster *c, enum api_method method, struct
 /* Calls slaDrainHosts with a default policy. */
 enum status maintenance_sla_drain(struct cluster *c, struct hosts *hosts, struct sla sla, int64_t timeout_secs,
                                   struct host_statuses *ret);
+/* Prints the warnings that such a drain would get. */
+void maintenance_preview_drain(struct cluster *c, struct hosts *hosts);
 /* For jobs without an SLA policy. */
 #define DEFAULT_DRAIN_SLA ((struct sla){ 95, INT64_C(30) * 60 })
 /* The active tasks on these hosts. */

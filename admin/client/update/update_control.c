@@ -1,4 +1,5 @@
 /* aurora update pause, resume, promote, abort and rollback */
+#include "admin/client/lib/blocked.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/update/updates.h"
@@ -25,6 +26,18 @@ static const struct option waiting_options[] = {
     OPTIONS_END,
 };
 
+static const struct option resume_options[] = {
+    GROUP(options),
+    GROUP(blocked_options),
+    OPTIONS_END,
+};
+
+static const struct option rollback_options[] = {
+    GROUP(waiting_options),
+    GROUP(blocked_options),
+    OPTIONS_END,
+};
+
 static void print_done(const struct cluster *c, const struct api_job_update_key *key, const char *text)
 {
     struct buf out = { 0 };
@@ -38,7 +51,7 @@ static void print_done(const struct cluster *c, const struct api_job_update_key 
     print_buf(&out);
 }
 
-/* The arguments of these methods are the same. */
+/* The arguments of these methods are those of resumeJobUpdate, or the first two of them. */
 static enum status change(enum api_method method, const char *text)
 {
     struct cluster *c;
@@ -48,7 +61,8 @@ static enum status change(enum api_method method, const char *text)
     if (!st) st = update_find_active(c, &o.key.job, &key);
     if (st) return st;
     if (!key) return fail(STATUS_PARAMETER, "No active update found for this job.");
-    struct api_pause_job_update_args args = { key, str_c(o.message) };
+    struct api_resume_job_update_args args = { .key = key, .message = str_c(o.message) };
+    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
     st = rpc_ask(c, method, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
     if (!client.json || !o.wait) print_done(c, key, text);
@@ -94,7 +108,8 @@ const struct verb update_pause = {
 const struct verb update_resume = {
     .name = "resume",
     .summary = "Resume a paused update",
-    .options = options,
+    .description = "With --even-if-blocked, it also continues an update that waits because a replacement cannot start.",
+    .options = resume_options,
     .run = resume,
 };
 
@@ -116,6 +131,6 @@ const struct verb update_abort = {
 const struct verb update_rollback = {
     .name = "rollback",
     .summary = "Roll back an update that is in progress",
-    .options = waiting_options,
+    .options = rollback_options,
     .run = rollback,
 };

@@ -1,0 +1,12 @@
+/* --even-if-blocked, for every subcommand that stops instances in order to replace them. */
+#ifndef AURORA_ADMIN_CLIENT_LIB_BLOCKED_H
+#define AURORA_ADMIN_CLIENT_LIB_BLOCKED_H
+
+#include "admin/client/lib/options.h"
+
+extern const struct option blocked_options[];
+
+/* A request has the field evenIfBlocked only if this is true, because older leaders do not know it. */
+bool goes_ahead_if_blocked(void);
+
+#endif
