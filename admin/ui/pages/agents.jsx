@@ -9,6 +9,7 @@ import { shellWord } from "../lib/commands";
 import { useClusterStatus } from "../lib/status";
 import { useDialog } from "../parts/actions.jsx";
 import { Bar, Facts, Name, Note, Panel, ReadError } from "../parts/basics.jsx";
+import { useBlocked } from "../parts/blocked";
 import { Confirm } from "../parts/dialog.jsx";
 import { Filter, matches } from "../parts/filter.jsx";
 import { Crumbs, Head } from "../parts/frame.jsx";
@@ -48,6 +49,7 @@ function Drain({ host, cluster, tasks, onClose }) {
     const pinned = read.data?.instances ?? [];
     const moving = Math.max(0, tasks - pinned.length);
     const stay = pinned.length === 1 ? "It stays" : "They stay";
+    const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS });
     return (
         <Confirm
             title={`Drain ${host}?`}
@@ -65,15 +67,16 @@ function Drain({ host, cluster, tasks, onClose }) {
                 ["killed", "It gets no new tasks until it is back in service."],
                 ["done", <span className="dim">Other agents stay as they are.</span>],
             ]}
-            command={hostCommand("sla_host_drain", host, cluster)}
+            command={hostCommand(`sla_host_drain${blocked.option}`, host, cluster)}
             keep="Keep it in service"
             action={`Drain ${tasks ? count(tasks, "task") : "it"}`}
             isDanger={tasks > 0}
             isReady={read.isRead || !!read.error}
-            run={() => changeHost("slaDrainHosts", host, DRAIN_LIMITS)}
+            run={() => changeHost("slaDrainHosts", host, { ...DRAIN_LIMITS, ...blocked.fields })}
             onClose={onClose}
         >
             {pinned.length > 0 && <Pinned instances={pinned} />}
+            {blocked.notice}
         </Confirm>
     );
 }

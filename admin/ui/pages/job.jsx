@@ -90,6 +90,7 @@ function Answer({ data, instances, counts, summary, ended, config, verdict }) {
         );
     }
     const { running = 0, failed = 0, lost = 0, waiting = 0, starting = 0, stopping = 0, done = 0, killed = 0 } = counts;
+    if (running === total && verdict?.reasonCode === "PENDING") return <b>{verdict.reason}</b>; // a stop is blocked
     if (running === total) return <b>{total === 1 ? "Its instance runs." : `All ${number(total)} instances run.`}</b>;
     if (done === total)
         return <b>{total === 1 ? "Its instance has finished." : `All ${number(total)} instances have finished.`}</b>;

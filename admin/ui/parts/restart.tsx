@@ -9,6 +9,7 @@ import { plainMessage } from "../lib/messages";
 import type { JobStatus } from "../lib/status";
 import { Numbers, subject, useNumbers } from "./actions.jsx";
 import { Note, Panel } from "./basics.jsx";
+import { useBlocked } from "./blocked";
 import { Confirm } from "./dialog.jsx";
 
 interface Props {
@@ -73,12 +74,17 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     const what = isRolling
         ? `They restart ${number(batch)} at a time. The first failure ends the restart.`
         : `${together} again as soon as there is capacity.`;
-    const options = `--batch-size=${batch}${isRolling ? ` --watch-secs=${watch}` : ""}`;
-    const run = () => {
-        if (!isRolling) return call("restartShards", { job: jobKey(job), shardIds: chosen });
-        const settings = { batchSize: batch, watchMs: watch * 1000 };
-        return call("restartJob", { job: jobKey(job), instances: chosen, settings });
-    };
+
+    // An explicit batch size would override max_unavailable.
+    const keepsBudget = isRolling && batch === 1;
+    const settings = { watchMs: watch * 1000, ...(!keepsBudget && { batchSize: batch }) };
+    const method = isRolling ? "restartJob" : "restartShards";
+    const args = { job: jobKey(job), ...(isRolling ? { instances: chosen } : { shardIds: chosen }) };
+    const blocked = useBlocked(method, problem ? null : args, isRolling);
+    const run = () => call(method, isRolling ? { ...args, settings: { ...settings, ...blocked.fields } } : args);
+
+    let options = keepsBudget ? "" : ` --batch-size=${batch}`;
+    if (isRolling) options += ` --watch-secs=${watch}`;
     return (
         <Confirm
             title={`Restart ${subject(chosen, isAll)} of ${job.name}?`}
@@ -88,7 +94,7 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
                 ["done", "The configuration stays as it is."],
             ]}
             typed={isAll && all.length > 1 && !isRolling && !problem ? job.name : ""}
-            command={`aurora job restart ${options} ${jobArgument(cluster, job, chosen)}`}
+            command={`aurora job restart${options}${blocked.option} ${jobArgument(cluster, job, chosen)}`}
             keep={chosen.length === 1 ? "Leave it running" : "Leave them running"}
             action={`Restart ${count(chosen.length, "instance")}`}
             isReady={!problem}
@@ -121,6 +127,7 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
                     </div>
                 </>
             )}
+            {blocked.notice}
         </Confirm>
     );
 }
