@@ -13,6 +13,7 @@
 #include "core/sched/sched_impl.h"
 #include "core/sla/sla.h"
 #include "core/sla/surge.h"
+#include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/group_status.h"
@@ -54,6 +55,7 @@ const struct sched_feature *const sched_features[] = {
     &record_feature,
     &stop_feature,
     &verdict_feature,
+    &secret_watch_feature,
     NULL,
 };
 /* clang-format on */

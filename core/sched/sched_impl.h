@@ -159,6 +159,8 @@ struct sched {
     struct records *records;
     struct volumes *volumes;
     struct verdicts *verdicts;
+    struct secret_watch *secret_watch;
+    struct roll_calls *roll_calls;
     struct time_limits *time_limits;
     struct maintenance_calendar *maintenance_calendar;
 };

@@ -6,6 +6,7 @@
 #include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/record/record.h"
+#include "core/status/secret_watch.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -164,6 +165,7 @@ static void look_at_due_jobs(struct sched *s, struct sched_timer *t)
         struct watched_job *w = container_of(due, struct watched_job, due);
         const struct job *j = store_job(s->store, &w->key);
         if (j) {
+            looks += secret_watch_add(s, j);
             looks += announce_verdict(s, w, j);
             looks += j->n_tasks < MAX_JOB_COST ? j->n_tasks : MAX_JOB_COST;
         } else {

@@ -3,6 +3,7 @@
 
 #include "core/maintenance/held_jobs.h"
 #include "core/record/record.h"
+#include "core/status/secret_watch.h"
 #include "core/tasks/brake.h"
 
 /* The cost of a batch is counted in rows. */
@@ -25,6 +26,9 @@ static bool is_plainly_running(const struct sched *s, const struct job_row *row)
     /* A drain, an update or the runs of a cron job may be in trouble although every task runs. */
     if (drain_waits_for_job(s, j->text) || row->has_update || j->cron) return false;
 
+    /* So may its secrets. */
+    if (secret_watch_problem(s, j->text).p) return false;
+
     /* A job with one instance per agent may lack instances. */
     if (row->latest && row->latest->config->is_per_agent) return false;
 
@@ -46,7 +50,8 @@ static int compare_ids(const void *a, const void *b)
 
 static void describe_entry(struct api_job_attention *entry, const struct verdict *v, struct arena *a)
 {
-    THRIFT_SET(entry, state, v->state);
+    /* Programs expect no RUNNING job in this list. */
+    THRIFT_SET(entry, state, v->lacks_secret ? API_JOB_STATE_WAITING : v->state);
     THRIFT_SET(entry, reason_code, v->reason);
     THRIFT_SET(entry, failures, v->n_crashes);
     THRIFT_SET(entry, instances, ARENA_ARRAY(a, int32_t, v->n_failing));

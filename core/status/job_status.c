@@ -10,6 +10,7 @@
 #include "core/restart/restart.h"
 #include "core/sched/read.h"
 #include "core/status/deadline.h"
+#include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
 #include "core/tasks/availability.h"
@@ -204,6 +205,11 @@ static void add_remarks(struct inquiry *q, const struct api_job_record *record)
     if (final) r->summary = arena_strf(q->a, "%s %s", r->summary.p, final_failure_text(final, q->a).p);
 
     const struct job *j = store_job(q->s->store, q->args->job);
+
+    /* A pending task names the secret itself. */
+    struct str problem = j && !q->pending ? secret_watch_problem(q->s, j->text) : (struct str){ 0 };
+    if (problem.p) r->summary = arena_strf(q->a, "%s %s", r->summary.p, problem.p);
+
     const struct api_task_config *task = j && job_follows_agents(j) ? record_job(q->s, record).task_config : NULL;
     uint32_t dedicated = task ? roster_count_dedicated(q->s, task) : 0;
     if (dedicated)

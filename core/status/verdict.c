@@ -5,6 +5,7 @@
 #include "core/maintenance/held_jobs.h"
 #include "core/per_agent/per_agent.h"
 #include "core/record/record.h"
+#include "core/status/secret_watch.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
@@ -257,6 +258,10 @@ static void judge_instances(const struct sched *s, const struct job *j, struct v
     bool awaits_agents = job_follows_agents(j) && (!latest || per_agent_falls_short(s, j));
     if (awaits_agents && !v->expires_ms) v->expires_ms = RECOVERY_MS;
     v->state = state_of_instances(v->reason, is_service);
+
+    /* Such a service is down after its next crash. Its state stays RUNNING, because clients wait for that. */
+    v->lacks_secret = v->reason == API_JOB_REASON_AVAILABLE && secret_watch_problem(s, j->text).p;
+    if (v->lacks_secret) note_instances(v, API_JOB_REASON_PENDING, 1);
 }
 
 /* ---------------- the record ---------------- */
@@ -418,6 +423,7 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
         struct str waiting_for = update_waiting_for(s, j->active_update, a);
         return waiting_for.p ? waiting_for : STR("The update is not rolling.");
     }
+    if (v->lacks_secret) return arena_str(a, secret_watch_problem(s, j->text));
     if (v->reason == API_JOB_REASON_PENDING && per_agent_falls_short(s, j)) return per_agent_shortfall(s, j, a);
     const struct api_stored_run *last = run_last_completed(r);
     if (v->reason == API_JOB_REASON_RUN_FAILED && last->last_exit)

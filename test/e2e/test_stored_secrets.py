@@ -165,6 +165,25 @@ class OneSchedulerTest(SecretsTest):
         self.aurora("job", "restart", "--watch-secs=0", "--batch-size=2", job)
         self.wait_value("kept", b"file")
 
+    def test_a_missing_secret_is_named_before_anything_stops(self):
+        job, problem = f"{self.ROLE}/prod/named", rb"www-data/named is missing"
+        self.set("named")
+        self.use("named")
+        host = self.c.tasks(jobName="named")[0]["assignedTask"]["slaveHost"]
+        self.aurora("secret", "delete", "--force", "www-data/named")
+        wait_until(lambda: problem in self.aurora("status").stdout, DEADLINE_S, what="the job needs attention")
+        self.assertIn(problem, self.aurora("job", "status", job).stdout)
+        self.assertIn(problem, self.aurora("job", "restart", "--dry-run", job).stderr)
+        self.assertIn(b"prod/named", self.aurora("agent", "drain", "--dry-run", host).stderr)
+        self.aurora("job", "scale", job, "1")
+        self.assertEqual([t["status"] for t in self.c.tasks(jobName="named")], ["RUNNING"])
+
+        self.aurora("job", "restart", "--even-if-blocked", "--timeout=2s", job, status=9)
+        self.c.wait_statuses(["KILLED", "PENDING"], jobName="named")
+        self.set("named")
+        self.c.wait_statuses(["KILLED", "RUNNING"], jobName="named")
+        self.assertNotIn(problem, self.aurora("status").stdout)
+
     def test_a_restart_notices_a_secret_that_goes_between_two_batches(self):
         key, gate = {"role": self.ROLE, "environment": "prod", "name": "halfway"}, pathlib.Path(self.c.dir, "gate")
         (self.files / "halfway").write_bytes(b"file")
