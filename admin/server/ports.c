@@ -13,6 +13,7 @@
 #include "core/base/logline.h"
 #include "core/base/origin.h"
 #include "core/base/text.h"
+#include "core/placement/placement.h"
 #include "net/descriptors.h"
 #include "net/tls.h"
 
@@ -196,6 +197,7 @@ void ports_close_site(struct app *a, void (*cb)(void *app))
 {
     streams_close(a->streams, cb, a);
     agents_close(a->agents, cb, a);
+    placement_set_agent_lacks(a->sched, NULL, NULL);
     survey_close(a->survey, cb, a);
     sandbox_close(a->sandbox, cb, a);
     job_usages_close(a->job_usages, cb, a);
@@ -216,6 +218,13 @@ static bool is_connected_to_mesos(void *app)
     return a->driver && driver_connected(a->driver);
 }
 
+static uint32_t settings_lacking(struct str agent_id, void *survey)
+{
+    const struct survey_results *r = survey_results(survey);
+    const struct agent *agent = agent_list_find(r->list, agent_id);
+    return agent ? agent_facts_lacking(&r->agents[agent - r->list->v].facts) : 0;
+}
+
 static void open_survey(struct app *a)
 {
     struct survey_config c = { .loop = a->loop,
@@ -228,6 +237,7 @@ static void open_survey(struct app *a)
                                .is_connected = is_connected_to_mesos,
                                .arg = a };
     a->survey = survey_new(&c);
+    placement_set_agent_lacks(a->sched, settings_lacking, a->survey);
 }
 
 static void open_site(struct app *a)

@@ -4,9 +4,8 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/explain/bound_fit.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/filter.h"
-#include "core/placement/instance_claims.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
@@ -88,7 +87,7 @@ static void visit_soon(struct sched *s, struct str host)
 {
     if (!s->per_agent->jobs.first) return;
     enqueue(&s->per_agent->due, host);
-    claims_await(s, host);
+    holds_await(s, host);
     wake(s);
 }
 
@@ -222,8 +221,9 @@ static void catch_up(struct sched *s, struct follower *f, const struct task *t, 
 
     /* The old version is better than none. */
     const struct api_task_config *config = f->config->api;
-    struct bound_question successor = { .config = f->config, .instance = t->instance_id };
-    if (filter_host(host, config) && bound_lacks_room(s, &successor)) return;
+    struct fit_question successor = fit_question_for(s, f->config, t->instance_id);
+    struct fit_answer a;
+    if (filter_host(host, config) && fit_on_agent(s, &successor, fit_agent_of_task(s, t), &a) != FIT_YES) return;
 
     sla_ask(s, &(struct sla_question){ .task = t,
                                        .policy = config->sla_policy,
@@ -397,7 +397,7 @@ static void end_scan(struct sched *s)
 static bool begin_next_host(struct sched *s)
 {
     struct per_agent *p = s->per_agent;
-    if (!map_find(&p->due, text_of(&p->host))) claims_settle(s, text_of(&p->host));
+    if (!map_find(&p->due, text_of(&p->host))) holds_settle(s, text_of(&p->host));
     if (p->due.first) {
         set_text(&p->host, p->due.first->key);
         dequeue_first(&p->due);

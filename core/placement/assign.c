@@ -106,14 +106,34 @@ static void record_vetoes(struct assignment *as, const struct vetoes *v)
     n->score = score;
 }
 
+struct fit_question group_question(struct sched *s, struct group *g, enum fit_horizon horizon)
+{
+    return (struct fit_question){ .config = g->config,
+                                  .horizon = horizon,
+                                  .force = g->last_resort.is_on ? preemption_force(s, g) : TAKES_VACATED,
+                                  .request = &g->request,
+                                  .new_volume = g->data.is_pinned ? 0 : g->data.size,
+                                  .siblings = group_aggregate(s, g),
+                                  .group = g };
+}
+
+static bool group_fits(struct sched *s, struct group *g, struct held_offer *o, enum fit_horizon horizon,
+                       struct vetoes *ret)
+{
+    struct fit_question q = group_question(s, g, horizon);
+    struct fit_answer a;
+    (void)fit_on_agent(s, &q, offer_agent(s, o), &a);
+    s->placement->pending.looks_in_step += a.looks / TESTS_PER_LOOK;
+    g->last_resort.would_help |= a.force_would_help;
+    g->has_met_lack |= a.obstacle == OBSTACLE_LACKS;
+    *ret = a.vetoes;
+    if (a.obstacle == OBSTACLE_NO_VOLUME_DISK) vetoes_add_shortage(ret, RES_DISK_MB, q.new_volume);
+    return a.verdict == FIT_YES;
+}
+
 bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret)
 {
-    struct filter_offer f = { &o->bag, offer_host(s, o), o->offer.unavailable_from_ms };
-    (void)filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, ret);
-    const struct fixed_port *lacking = fixed_port_lacking(g->config, o);
-    if (lacking) vetoes_add_port(ret, lacking->label);
-    if (ret->n || (g->data.size && !data_fits_offer(s, g, o, ret))) return false;
-    return claims_allow_launch(s, g, o, ret);
+    return group_fits(s, g, o, FIT_OFFERED, ret) && (!g->data.size || data_fits_offer(s, g, o, ret));
 }
 
 /* Whether the next task can be launched on the offer without taking what others have booked. Records why not. */
@@ -134,18 +154,11 @@ enum fit assignment_fit(struct assignment *as, struct held_offer *o)
     if (o == as->match) return FITS_NOW;
     if (!traits_may_fit_soon(&o->traits, &as->group->need)) return FITS_NOT;
     as->looks += as->group->filter_cost;
-    bool passes = group_fits_offer(as->s, as->group, o, &v);
-    if (passes && (o->traits.takes & TAKES_LAUNCHES)) return FITS_NOW;
-
-    /* The filter checks resources last, and the outlook has enough of them. */
-    if (!passes && v.v[0].type != VETO_INSUFFICIENT_RESOURCES) return FITS_NOT;
-    const struct config *config = as->group->config;
-    if (config->ports &&
-        fixed_port_obstacle(as->s, config, o, o->offer.hostname, o->offer.agent_id, NULL, NULL, &as->tests).port)
-        return FITS_NOT;
-    if (!as->may_book || !(o->traits.takes & TAKES_BOOKINGS)) return FITS_NOT;
-    if (as->group->data.size && !data_allows_booking(as->s, as->group, o)) return FITS_NOT;
-    return claims_allow_booking(as->s, as->group, o) ? FITS_SOON : FITS_NOT;
+    struct group *g = as->group;
+    if ((o->traits.takes & TAKES_LAUNCHES) && group_fits_offer(as->s, g, o, &v)) return FITS_NOW;
+    if (!as->may_book || !(o->traits.takes & TAKES_BOOKINGS) || !group_fits(as->s, g, o, FIT_DUE, &v)) return FITS_NOT;
+    if (g->data.size && !g->data.is_pinned && !sibling_volumes_allow(as->s, g, o, &v)) return FITS_NOT;
+    return FITS_SOON;
 }
 
 uint32_t assignment_siblings(struct assignment *as, const struct held_offer *o)
@@ -202,13 +215,52 @@ static void remember_vetoes(struct assignment *as)
 
 /* ---------------- choosing ---------------- */
 
-/* Whether the task may book an agent although it has no held offer to fall back on. A production instance that is being
- * replaced thus keeps the resources that it has just freed, and no task preempts others while resources are due. */
+/* Whether the task may book an agent although it has no held offer to fall back on. Thus no task preempts others while
+ * resources are due. */
 static bool books_without_match(const struct assignment *as)
 {
     const struct group *g = as->group;
-    if (g->search.found || g->search.vacated) return true;
-    return !g->request.preemptible && store_job(as->s->store, g->config->api->job)->active_update;
+    if (g->search.found) return true;
+    return !g->request.preemptible && (g->holds || store_job(as->s->store, g->config->api->job)->active_update);
+}
+
+/* The agent on which the group has preempted, or that an updated instance prefers. */
+static struct choice choose_held_agent(struct assignment *as)
+{
+    const struct group *g = as->group;
+    const struct hold *h = g->preemption ? g->preemption : g->holds;
+    if (!h || h->task->booking || (!g->preemption && !h->has_affinity)) return (struct choice){ 0 };
+    struct held_offer *o = hold_agent(as->s, h).offer;
+    if (!o || o->rank == OFFER_RESTING) return (struct choice){ 0 };
+
+    /* On a host that is going into maintenance, the instance would be stopped a second time. */
+    if (h->has_affinity && o->rank != OFFER_PLAIN) return (struct choice){ 0 };
+    as->match = NULL;
+    enum fit fit = assignment_fit(as, o);
+    return (struct choice){ fit == FITS_NOT ? NULL : o, fit };
+}
+
+/* The agent goes to the task of the group that holds room there, or else to one that has run before. */
+static void put_holder_first(struct sched *s, struct group *g, struct held_offer *o)
+{
+    struct pending_task *first = g->unbooked, *chosen = first;
+    if (!first->hold && !g->holds->task->booking) chosen = g->holds->task;
+
+    /* The victims are not stopped in vain while the group has other tasks. */
+    if (g->preemption && chosen->hold == g->preemption) chosen = chosen == first && first->next ? first->next : first;
+
+    struct fit_agent agent = offer_agent(s, o);
+    for (const struct hold *h = holds_on(s, o->offer.hostname); h; h = h->next) {
+        if (!h->task || h->task->group != g || h->task->booking || !hold_is_on(h, &agent)) continue;
+        chosen = h->task;
+        if (!g->preemption || h == g->preemption) break;
+    }
+
+    /* The agent was chosen for a task that may book it, or for one that may not. */
+    bool has_waited = chosen->has_waited;
+    chosen->has_waited = first->has_waited;
+    first->has_waited = has_waited;
+    pending_put_first(chosen);
 }
 
 static struct choice choose_agent(struct assignment *as)
@@ -223,12 +275,8 @@ static struct choice choose_agent(struct assignment *as)
     if (g->data.is_pinned) return data_choose(as);
     if (g->pinned_host.p) return pinned_choose(as);
 
-    if (g->reservation) {
-        struct held_offer *o = offer_of_reserved(s, g->reservation->agent->id);
-        if (o && fits(as, o)) return (struct choice){ o, FITS_NOW };
-        if (o && assignment_fit(as, o) == FITS_SOON) offer_exchange(s, o);
-        if (sched_timer_is_set(&g->reservation->exclusive)) return c;
-    }
+    c = choose_held_agent(as);
+    if (c.agent) return c;
 
     as->match = first_match(as);
     if (as->is_interrupted) return c;
@@ -264,7 +312,6 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
         return;
     }
     job_hosts_on_placed(s, g, o);
-    reclaim_on_placed(g, o->offer.agent_id);
 
     const struct request *r = &g->request;
     const struct api_resource *resource = g->config->api->resources;
@@ -290,7 +337,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
                                      .n_task_resources = task.n,
                                      .executor_resources = executor.v,
                                      .n_executor_resources = executor.n });
-    if (g->claim) claims_review(s, task_job(now), now->instance_id); /* before the agent's next booking is served */
+    if (g->unbooked->hold) hold_end(s, g->unbooked->hold);
     pending_remove(s, now->id);
 }
 
@@ -335,6 +382,7 @@ struct attempt assignment_attempt(struct sched *s, struct assignment *as, uint32
     if (!g->pinned_host.p && !g->data.is_pinned) fetch_next_offers(as, result.tried);
     for (; result.placed < result.tried; result.placed++) {
         struct choice c = choose_agent(as);
+        if (c.agent && g->holds) put_holder_first(s, g, c.agent);
         as->is_exhausted = !c.agent && !as->is_interrupted;
         if (!c.agent) break;
         if (c.fit == FITS_NOW)

@@ -28,11 +28,18 @@ struct held_offer *data_agent(const struct sched *s, const struct api_persistent
     return host ? offers_find_agent(s, host->slave_id) : o;
 }
 
+milli data_request_init(const struct sched *s, struct request *r, const struct config *config, int32_t instance)
+{
+    request_init(r, config->api, &s->config);
+    milli size = (milli)task_data_mb(config->api) * MILLI;
+    if (!size || store_instance_volume(s->store, config->api->job, instance)) return 0;
+    r->total[RES_DISK_MB] += size;
+    return size;
+}
+
 void group_request_init(struct sched *s, struct group *g)
 {
-    request_init(&g->request, g->config->api, &s->config);
-    g->data.is_pinned = data_volume(s, g) != NULL;
-    if (!g->data.is_pinned) g->request.total[RES_DISK_MB] += g->data.size;
+    g->data.is_pinned = data_request_init(s, &g->request, g->config, g->data.instance) != g->data.size;
     offer_need_init(&g->need, &g->request, g->config->api);
 }
 
@@ -46,7 +53,7 @@ static void start_over(struct sched *s, struct group *g)
     g->data.retry_ms = 0;
     g->last_resort = (struct last_resort){ 0 };
     preemption_forget_group(s, g);
-    claims_review(s, g->config->api->job, g->data.instance);
+    hold_review(s, g->config->api->job, g->data.instance);
 }
 
 bool data_ready(struct sched *s, struct group *g)
@@ -134,21 +141,13 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
     return false;
 }
 
-bool data_allows_booking(struct sched *s, struct group *g, struct held_offer *o)
-{
-    struct vetoes vetoes;
-    if (g->data.is_pinned) return true;
-    return data_volume_capacity(o, g->data.size) && sibling_volumes_allow(s, g, o, &vetoes);
-}
-
 struct choice data_choose(struct assignment *as)
 {
     struct sched *s = as->s;
     struct group *g = as->group;
     struct held_offer *o = data_agent(s, data_volume(s, g));
-    bool is_own_reservation = o && g->reservation && str_eq(g->reservation->agent->id, o->offer.agent_id);
     g->nearest = (struct nearest_fit){ 0 };
-    if (!o || o->rank == OFFER_RESTING || !reservation_admits(s, o->offer.agent_id, g)) return (struct choice){ 0 };
+    if (!o || o->rank == OFFER_RESTING) return (struct choice){ 0 };
 
     as->looks += g->filter_cost;
     bool passes = group_fits_offer(s, g, o, &g->nearest.vetoes);
@@ -165,9 +164,7 @@ struct choice data_choose(struct assignment *as)
 
     /* The volume of a task that has just ended is due with its other resources. */
     if (assignment_fit(as, o) != FITS_SOON) return (struct choice){ 0 };
-    if (!is_own_reservation) return (struct choice){ o, FITS_SOON };
-    offer_exchange(s, o);
-    return (struct choice){ 0 };
+    return (struct choice){ o, FITS_SOON };
 }
 
 bool data_may_preempt(const struct sched *s, const struct group *g)
@@ -282,7 +279,7 @@ void placement_delete_volume(struct sched *s, const struct api_persistent_volume
     struct pending_task *waiting = t ? pending_find(s, t->id) : NULL;
     bool is_offered = o && volume_in_offer(v, &o->offer);
     volume_mark_deleted(s, v);
-    if (t) claims_on_task_changed(s, t);
+    if (t) hold_review(s, task_job(t), t->instance_id);
 
     if (waiting) {
         if (waiting->booking) booking_cancel(s, waiting->booking);
@@ -336,8 +333,6 @@ bool data_reason(const struct group *g, struct buf *out)
                                                            : ": the agent is down, or offers nothing");
     else if (agent_trust(s, o->offer.agent_id) == AGENT_RESTS)
         buf_adds(out, ": the agent is quarantined");
-    else if (!reservation_admits(s, o->offer.agent_id, g))
-        buf_adds(out, ": the agent is reserved for another task");
     else if (vetoes_explain_wait(g, o, is_absent)) {
         buf_adds(out, ": ");
         return true;

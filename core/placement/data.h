@@ -49,6 +49,8 @@ void data_note_disks(struct held_offer *o);
 /* At most so many new volumes of this size fit on the agent, which may be NULL, whatever its outlook says. */
 int64_t data_volume_capacity(const struct held_offer *o, milli size);
 
+/* request_init(), plus the disk of a volume that the instance does not have yet. Returns the size of that. */
+milli data_request_init(const struct sched *s, struct request *r, const struct config *config, int32_t instance);
 /* Computes g->request and g->need. */
 void group_request_init(struct sched *s, struct group *g);
 /* Whether the group may be evaluated now. If not, its timer is set. */
@@ -59,8 +61,6 @@ const struct api_persistent_volume *data_volume(const struct sched *s, const str
 struct held_offer *data_agent(const struct sched *s, const struct api_persistent_volume *v);
 /* For a task that has passed the filter: whether the offer has its volume, or the disk to create one. */
 bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
-/* The same for an agent whose offer is due, as far as that can be known. */
-bool data_allows_booking(struct sched *s, struct group *g, struct held_offer *o);
 /* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation or its check has been
  * requested, and the offer is gone. */
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o);

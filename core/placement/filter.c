@@ -55,7 +55,7 @@ void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, 
 
 int32_t aggregate_get(const struct aggregate *a, struct str attribute, struct str value)
 {
-    if (!a->table) return 0;
+    if (!a || !a->table) return 0;
     char few[256], *key = few;
     if ((size_t)attribute.n + 1 + value.n > sizeof(few)) key = xmalloc((size_t)attribute.n + 1 + value.n);
     const struct aggregate_count *c = find_count(a, key, write_key(key, attribute, value));
@@ -88,7 +88,7 @@ static void check_dedicated(const struct api_host_attributes *host, const struct
         add_veto(out, VETO_DEDICATED_CONSTRAINT_MISMATCH, (struct str){ 0 }, SCORE_DEDICATED);
 }
 
-static void check_maintenance(const struct filter_offer *o, int64_t threshold_ms, int64_t now_ms, struct vetoes *out)
+static void check_maintenance(const struct filter_agent *o, int64_t threshold_ms, int64_t now_ms, struct vetoes *out)
 {
     enum api_maintenance_mode mode = o->host ? o->host->mode : API_MAINTENANCE_MODE_NONE;
     if (mode == API_MAINTENANCE_MODE_DRAINED)
@@ -106,21 +106,15 @@ static bool value_matches(const struct api_value_constraint *c, struct attribute
     return found != c->negated;
 }
 
-/* A host without the attribute does not match, since tasks on it cannot be counted. */
-static bool limit_matches(const struct api_constraint *c, struct attribute_values attribute,
-                          const struct aggregate *aggregate, struct vetoes *out)
+static int32_t limit_allows(const struct api_constraint *c, struct attribute_values attribute,
+                            const struct aggregate *aggregate, int32_t most)
 {
-    if (!attribute.n) {
-        add_veto(out, VETO_CONSTRAINT_MISMATCH, c->name, SCORE_CONSTRAINT);
-        return false;
-    }
-    assert(aggregate);
     for (uint32_t i = 0; i < attribute.n; i++) {
-        if (aggregate_get(aggregate, c->name, attribute.v[i]) < c->constraint->limit->limit) continue;
-        add_veto(out, VETO_LIMIT_NOT_SATISFIED, c->name, SCORE_CONSTRAINT);
-        return false;
+        int64_t left = (int64_t)c->constraint->limit->limit - aggregate_get(aggregate, c->name, attribute.v[i]);
+        if (left <= 0) return 0;
+        if (left < most) most = (int32_t)left;
     }
-    return true;
+    return most;
 }
 
 /* Checks value constraints first, since they are cheap and their vetoes last. Stops at the first failure. */
@@ -137,7 +131,12 @@ static void check_constraints(const struct api_host_attributes *host, const stru
     for (uint32_t i = 0; i < config->n_constraints; i++) {
         const struct api_constraint *c = &config->constraints[i];
         if (!c->constraint || !c->constraint->limit) continue;
-        if (!limit_matches(c, host_attribute(host, c->name), aggregate, out)) return;
+
+        /* A host without the attribute does not match, since tasks on it cannot be counted. */
+        struct attribute_values attribute = host_attribute(host, c->name);
+        if (attribute.n && limit_allows(c, attribute, aggregate, 1)) continue;
+        add_veto(out, attribute.n ? VETO_LIMIT_NOT_SATISFIED : VETO_CONSTRAINT_MISMATCH, c->name, SCORE_CONSTRAINT);
+        return;
     }
 }
 
@@ -185,44 +184,49 @@ void vetoes_add_shortage(struct vetoes *v, enum resource_kind kind, milli missin
     add_veto(v, VETO_INSUFFICIENT_RESOURCES, kinds[kind].name, (int32_t)resource_score(kind, missing));
 }
 
-static void check_resources(const struct bag *bag, const struct request *request, const struct sched_config *sc,
-                            struct vetoes *out)
+void filter_resources(const milli available[RES_KINDS], const struct request *request, struct vetoes *out)
 {
-    for (int k = 0; k < RES_KINDS; k++) {
-        if (!request->total[k]) continue;
-        milli missing = request->total[k] - bag_available(bag, (enum resource_kind)k, request->revocable, sc);
-        if (missing > 0) vetoes_add_shortage(out, (enum resource_kind)k, missing);
-    }
+    for (int k = 0; k < RES_KINDS; k++)
+        if (request->total[k] && request->total[k] > available[k])
+            vetoes_add_shortage(out, (enum resource_kind)k, request->total[k] - available[k]);
 }
 
-bool filter_offer(const struct filter_offer *offer, const struct api_task_config *config, const struct request *request,
+bool filter_agent(const struct filter_agent *agent, const struct api_task_config *config,
                   const struct aggregate *aggregate, const struct sched_config *sc, int64_t now_ms,
                   struct vetoes *ret_vetoes)
 {
-    *ret_vetoes = (struct vetoes){ 0 };
-    check_dedicated(offer->host, config, ret_vetoes);
-    if (!ret_vetoes->n) check_maintenance(offer, sc->unavailability_threshold, now_ms, ret_vetoes);
-    if (!ret_vetoes->n) check_constraints(offer->host, config, aggregate, ret_vetoes);
-    if (!ret_vetoes->n) check_resources(offer->bag, request, sc, ret_vetoes);
+    ret_vetoes->n = 0;
+    check_dedicated(agent->host, config, ret_vetoes);
+    if (!ret_vetoes->n) check_maintenance(agent, sc->unavailability_threshold, now_ms, ret_vetoes);
+    if (!ret_vetoes->n) check_constraints(agent->host, config, aggregate, ret_vetoes);
     return ret_vetoes->n == 0;
+}
+
+int32_t filter_limits_allow(const struct api_host_attributes *host, const struct api_task_config *config,
+                            const struct aggregate *aggregate, int32_t most)
+{
+    for (uint32_t i = 0; i < config->n_constraints; i++) {
+        const struct api_constraint *c = &config->constraints[i];
+        if (c->constraint && c->constraint->limit)
+            most = limit_allows(c, host_attribute(host, c->name), aggregate, most);
+    }
+    return most;
 }
 
 bool filter_host(const struct api_host_attributes *host, const struct api_task_config *config)
 {
-    static const struct aggregate none;
     struct vetoes vetoes = { 0 };
     check_dedicated(host, config, &vetoes);
-    if (!vetoes.n) check_constraints(host, config, &none, &vetoes);
+    if (!vetoes.n) check_constraints(host, config, NULL, &vetoes);
     return !vetoes.n;
 }
 
 bool filter_only_dedicated(const struct api_host_attributes *host, const struct api_task_config *config)
 {
-    static const struct aggregate none;
     struct vetoes of_host = { 0 }, of_job = { 0 };
     check_dedicated(host, config, &of_host);
     if (!of_host.n) return false;
-    check_constraints(host, config, &none, &of_job);
+    check_constraints(host, config, NULL, &of_job);
     return !of_job.n;
 }
 
@@ -287,4 +291,12 @@ bool config_has_limit_constraint(const struct api_task_config *config)
     for (uint32_t i = 0; i < config->n_constraints; i++)
         if (config->constraints[i].constraint && config->constraints[i].constraint->limit) return true;
     return false;
+}
+
+bool config_same_constraints(const struct api_task_config *x, const struct api_task_config *y)
+{
+    if (x->n_constraints != y->n_constraints) return false;
+    for (uint32_t i = 0; i < x->n_constraints; i++)
+        if (thrift_compare(&api_constraint_desc, &x->constraints[i], &y->constraints[i]) != 0) return false;
+    return true;
 }

@@ -1,5 +1,4 @@
-/* Decides whether a task may run on an offer, and if not, why: the vetoes. The rules and texts are those of Aurora's
- * SchedulingFilterImpl. */
+/* The checks of fit/fit.h that Aurora's SchedulingFilterImpl has too, with its rules and texts: the vetoes. */
 #ifndef AURORA_CORE_PLACEMENT_FILTER_H
 #define AURORA_CORE_PLACEMENT_FILTER_H
 
@@ -44,19 +43,23 @@ void aggregate_add(struct aggregate *a, const struct api_host_attributes *host, 
 int32_t aggregate_get(const struct aggregate *a, struct str attribute, struct str value);
 void aggregate_release(struct aggregate *a);
 
-struct filter_offer {
-    const struct bag *bag;                  /* what remains of it */
+struct filter_agent {
     const struct api_host_attributes *host; /* NULL: not stored */
     int64_t unavailable_from_ms;            /* -1: never */
 };
 
-/* Returns true if the task fits. Sets *ret_vetoes in any case. */
-bool filter_offer(const struct filter_offer *offer, const struct api_task_config *config, const struct request *request,
+/* Whether the agent admits the task, apart from resources. Sets *ret_vetoes in any case. `aggregate` may be NULL. */
+bool filter_agent(const struct filter_agent *agent, const struct api_task_config *config,
                   const struct aggregate *aggregate, const struct sched_config *sc, int64_t now_ms,
                   struct vetoes *ret_vetoes);
+/* Adds a veto for each resource that is missing. */
+void filter_resources(const milli available[RES_KINDS], const struct request *request, struct vetoes *out);
+/* How many of `most` further tasks the limit constraints allow on the host. */
+int32_t filter_limits_allow(const struct api_host_attributes *host, const struct api_task_config *config,
+                            const struct aggregate *aggregate, int32_t most);
 
 void vetoes_add_shortage(struct vetoes *v, enum resource_kind kind, milli missing);
-/* Adds to the result of filter_offer() that a fixed port is missing. It takes the place of a veto on the number of
+/* Adds that a fixed port is missing. It takes the place of a veto on the number of
  * ports, and adds nothing to vetoes of an earlier type. `label` is that of struct fixed_port. */
 void vetoes_add_port(struct vetoes *v, struct str label);
 bool veto_is_port(const struct veto *v);
@@ -73,8 +76,9 @@ enum resource_kind veto_resource(const struct veto *v);
 void veto_text(const struct veto *v, struct buf *out);
 const char *veto_type_name(enum veto_type t); /* as in the names of statistics */
 
+bool config_same_constraints(const struct api_task_config *x, const struct api_task_config *y);
 bool config_has_limit_constraint(const struct api_task_config *config);
-/* What one filter_offer() counts in the budget of a step: 1, or more for a config with very many constraints. */
+/* What one filter_agent() counts in the budget of a step: 1, or more for a config with very many constraints. */
 uint32_t filter_cost(const struct api_task_config *config);
 
 #endif

@@ -19,34 +19,38 @@ bool offer_has_port(const struct held_offer *o, uint32_t number)
     return false;
 }
 
-static const struct booking *find_booking(const struct config *config, const struct held_offer *o,
-                                          const struct fixed_port **ret_port)
+bool task_has_fixed_port(const struct task *t, const struct config *config)
 {
-    for (const struct booking *b = o ? o->bookings : NULL; b; b = b->next) {
-        const struct config *other = b->task->group->config;
-        for (uint32_t i = 0; i < config_fixed_ports(other); i++) {
-            int32_t at = config_fixed_port_index(config, (int32_t)other->ports->fixed[i].number);
-            if (at < 0) continue;
-            *ret_port = &config->ports->fixed[at];
-            return b;
-        }
+    for (uint32_t i = 0; t && config_fixed_ports(config) && i < t->n_ports; i++)
+        if (config_fixed_port_index(config, t->ports[i].port) >= 0) return true;
+    return false;
+}
+
+const struct fixed_port *fixed_port_shared(const struct config *config, const struct config *other)
+{
+    for (uint32_t i = 0; config_fixed_ports(config) && i < config_fixed_ports(other); i++) {
+        int32_t at = config_fixed_port_index(config, (int32_t)other->ports->fixed[i].number);
+        if (at >= 0) return &config->ports->fixed[at];
     }
     return NULL;
 }
 
-const struct fixed_port *fixed_port_booked(const struct config *config, const struct held_offer *o)
+static struct port_obstacle find_booked(const struct sched *s, const struct config *config, const struct held_offer *o)
 {
-    const struct fixed_port *port = NULL;
-    (void)find_booking(config, o, &port);
-    return port;
+    for (const struct hold *b = o ? o->bookings : NULL; b; b = b->next) {
+        const struct fixed_port *port = fixed_port_shared(config, b->task->group->config);
+        if (port) return (struct port_obstacle){ port, store_task(s->store, b->task->id) };
+    }
+    return (struct port_obstacle){ 0 };
 }
 
-const struct fixed_port *fixed_port_lacking(const struct config *config, const struct held_offer *o)
+const struct fixed_port *fixed_port_lacking(const struct sched *s, const struct config *config,
+                                            const struct held_offer *o)
 {
     if (!config_fixed_ports(config)) return NULL;
     for (uint32_t i = 0; i < config->ports->n_fixed; i++)
         if (!offer_has_port(o, config->ports->fixed[i].number)) return &config->ports->fixed[i];
-    return fixed_port_booked(config, o);
+    return find_booked(s, config, o).port;
 }
 
 /* ---------------- soon ---------------- */
@@ -67,14 +71,13 @@ struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *c
         for (uint32_t k = 0; k < t->n_ports && str_eq(t->slave_id, agent_id); k++) {
             int32_t at = config_fixed_port_index(config, t->ports[k].port);
             if (at < 0) continue;
-            if (!will_stop || !will_stop(t, arg)) return (struct port_obstacle){ &fixed[at], t };
+            if (!will_stop(t, arg)) return (struct port_obstacle){ &fixed[at], t };
             is_freed[at] = true;
         }
     }
 
-    const struct booking *booking = find_booking(config, o, &found.port);
-    found.holder = booking ? store_task(s->store, booking->task->id) : NULL;
-    if (found.holder && !(will_stop && will_stop(found.holder, arg))) return found;
+    found = find_booked(s, config, o);
+    if (found.holder && !will_stop(found.holder, arg)) return found;
 
     bool offer_is_complete = o && o->is_held && o->incoming[0][RES_PORTS] <= 0;
     for (uint32_t i = 0; offer_is_complete && i < config->ports->n_fixed; i++)

@@ -1,5 +1,4 @@
-/* Host ports whose number a job fixes. The offer index and the outlook only count ports, so whoever asks whether such a
- * task fits must also ask here.
+/* Host ports whose number a job fixes. The offer index and the outlook only count ports, so fit_on_agent() asks here.
  *
  * Mesos offers only what is free. A port that is neither in the offer nor held by a task is therefore one that the
  * agent does not have, unless its offer is incomplete or missing. */
@@ -15,11 +14,14 @@ struct sched;
 /* ---- now ---- */
 
 /* A fixed port that is not in the offer, or that another task has booked; NULL if the task can have all. */
-const struct fixed_port *fixed_port_lacking(const struct config *config, const struct held_offer *o);
+const struct fixed_port *fixed_port_lacking(const struct sched *s, const struct config *config,
+                                            const struct held_offer *o);
 /* Whether the offer, which may be NULL, has the port. */
 bool offer_has_port(const struct held_offer *o, uint32_t number);
-/* One of the config's ports that a booking of the agent needs as well, or NULL. `o` may be NULL. */
-const struct fixed_port *fixed_port_booked(const struct config *config, const struct held_offer *o);
+/* One of the config's fixed ports that the other one fixes as well, or NULL. */
+const struct fixed_port *fixed_port_shared(const struct config *config, const struct config *other);
+/* Whether the task, which may be NULL, has one of them. */
+bool task_has_fixed_port(const struct task *t, const struct config *config);
 
 /* ---- soon ---- */
 
@@ -28,7 +30,7 @@ struct port_obstacle {
     const struct task *holder;     /* that has or has booked it; NULL: the agent does not offer it */
 };
 /* Why the task cannot have its ports when the agent's next offer has come, and the tasks have terminated for which
- * will_stop() is true. `o` and will_stop may be NULL. Adds the tasks that it read to *looks. */
+ * will_stop() is true. `o` may be NULL. Adds the tasks that it read to *looks. */
 struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *config, const struct held_offer *o,
                                          struct str host, struct str agent_id,
                                          bool (*will_stop)(const struct task *t, void *arg), void *arg,

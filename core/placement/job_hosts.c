@@ -83,7 +83,7 @@ static void count_all(struct sched *s, struct job_hosts *j, const struct api_job
         if (status_in(l.v[i]->status, TASKS_SLAVE_ASSIGNED)) add(j, store_host(s->store, l.v[i]->slave_host), 1);
     for (const struct group *g = j->groups; g; g = g->next_of_job) {
         for (const struct pending_task *p = g->head; p != g->unbooked; p = p->next) {
-            add(j, offer_host(s, p->booking->agent), 1);
+            add(j, offer_host(s, p->booking->offer), 1);
             p->booking->host_version = store_host_version(s->store);
         }
     }
@@ -167,12 +167,12 @@ void job_hosts_recount(struct sched *s, struct job_hosts *j)
     }
 }
 
-void job_hosts_on_unbooked(struct sched *s, const struct booking *b, bool cancelled)
+void job_hosts_on_unbooked(struct sched *s, const struct hold *b, bool cancelled)
 {
     struct job_hosts *j = b->task->group->job_hosts;
-    const struct api_host_attributes *host = offer_host(s, b->agent);
+    const struct api_host_attributes *host = offer_host(s, b->offer);
     if (!j->is_stale && b->host_version != store_host_version(s->store)) job_hosts_recount(s, j);
-    subtract(j, b->agent->key, host);
+    subtract(j, b->offer->key, host);
     if (cancelled) revive_host(s, j, host);
 }
 

@@ -125,6 +125,11 @@ const struct api_host_attributes *offer_host(const struct sched *s, struct held_
     return o->host;
 }
 
+struct fit_agent offer_agent(const struct sched *s, struct held_offer *o)
+{
+    return (struct fit_agent){ offer_host(s, o), o->offer.agent_id, o };
+}
+
 void offer_on_used(struct sched *s, struct held_offer *o)
 {
     if (o->room != UINT32_MAX) o->room--;
@@ -155,12 +160,8 @@ static void make_usable(struct sched *s, struct held_offer *o)
     outlook_measure(s, o);
     bookings_wake(s, o);
     if ((!o->room && !sched_timer_is_set(&o->due)) || trust == AGENT_RESTS) return;
-    claims_wake(s, o->offer.hostname);
+    holds_wake(s, o->offer.hostname, HOST_CHANGED);
     if (o->traits.takes & TAKES_LAUNCHES) offer_traits_join(&offers->fresh, &o->traits);
-    if (agent_is_reserved(s, o->offer.agent_id)) {
-        o->rank = OFFER_RESERVED;
-        return;
-    }
     const struct api_host_attributes *h = offer_host(s, o);
     o->mode = h ? h->mode : API_MAINTENANCE_MODE_NONE;
     o->doubted = trust == AGENT_DOUBTED;
@@ -221,12 +222,6 @@ void offers_renew(struct sched *s, struct str agent_id)
 {
     victim_index_touch(s, agent_id, (struct str){ 0 });
     renew(s, offers_find_agent(s, agent_id));
-}
-
-struct held_offer *offer_of_reserved(const struct sched *s, struct str agent_id)
-{
-    struct held_offer *o = offer_of_agent(s, agent_id);
-    return o && o->rank == OFFER_RESERVED ? o : NULL;
 }
 
 /* ---------------- copies ---------------- */
@@ -458,7 +453,7 @@ static void add_offer(struct sched *s, const struct offer *o)
     }
     save_host(s, o);
     volumes_on_offer(s, o);
-    claims_look_for_departures(s, o);
+    holds_look_for_departures(s, o);
     if (decline_both(s, o)) return;
     if (offer_find(s, o->id)) return; /* another agent has the id; Mesos never does this */
 
@@ -475,8 +470,8 @@ static void add_offer(struct sched *s, const struct offer *o)
     map_add(&s->placement->offers.by_id, &h->by_id, h->offer.id);
     outlook_on_offer(s, h);
     data_note_disks(h);
-    claims_on_offer(s, h);
     make_usable(s, h);
+    holds_on_offer(s, h);
     count_free(s, h);
     victim_index_touch(s, h->offer.agent_id, (struct str){ 0 });
     slots_add(s, h);

@@ -105,5 +105,4 @@ void outlook_on_task_gone(struct sched *s, const struct task *t)
     else
         outlook_update(s, o);
     revive_on_returned(s, o);
-    claims_wake(s, t->slave_host);
 }

@@ -38,7 +38,7 @@ static void set_state(struct sched *s, struct group *g, enum group_state state)
     DL_DELETE(*list_of(s, g), g);
     if (g->state == GROUP_READY) turns_end(s, g);
     g->state = state;
-    g->is_parked = state == GROUP_WAITING && g->claim && g->claim->kind != CLAIM_PORT;
+    g->is_parked = state == GROUP_WAITING && g->holds && (g->data.is_pinned || g->pinned_host.p);
     DL_APPEND(*list_of(s, g), g);
     if (state == GROUP_READY) turns_begin(s, g);
 }
@@ -52,6 +52,8 @@ static void start_round(struct sched *s, int64_t delay_ms)
 static void on_due(struct sched *s, struct sched_timer *t)
 {
     struct group *g = container_of(t, struct group, timer);
+    if (g->has_met_lack) g->known_upto = g->vetoed_upto = 0;
+    g->has_met_lack = false;
     if (g->state != GROUP_READY) set_state(s, g, GROUP_READY);
     start_round(s, 0);
 }
@@ -95,8 +97,7 @@ static struct group *group_find(const struct sched *s, const void *key)
     return group_of(map_find(&s->placement->pending.groups, (struct str){ (const char *)&key, sizeof(key) }));
 }
 
-static struct group *group_new(struct sched *s, const struct task *t, struct reservation *r, struct claim *claim,
-                               int64_t delay_ms)
+static struct group *group_new(struct sched *s, const struct task *t, int64_t delay_ms)
 {
     struct config *config = t->config;
     struct group *g = xcalloc(1, sizeof(*g));
@@ -104,11 +105,7 @@ static struct group *group_new(struct sched *s, const struct task *t, struct res
     g->data =
         (struct group_data){ .size = (milli)task_data_mb(config->api) * MILLI, .instance = t->instance_id, .s = s };
     g->key = config;
-    if (claim || config_is_pinned(config)) g->key = g;
-    if (r) g->key = r;
-    if (claim) claim_join(claim, g);
-    g->reservation = r;
-    if (r) r->group = g;
+    if (config_is_pinned(config)) g->key = g;
     g->name = job_key_text(config->api->job, &g->arena);
     group_request_init(s, g);
     g->filter_cost = filter_cost(config->api);
@@ -138,13 +135,11 @@ static void group_free(struct sched *s, struct group *g)
 {
     assert(g->n_tasks == 0);
     sched_timer_cancel(s, &g->timer);
-    reservation_drop_group(s, g);
     preemption_forget_group(s, g);
     job_hosts_forget_group(s, g);
     secrets_forget_group(s, g);
     turns_leave(s, g);
     DL_DELETE(*list_of(s, g), g);
-    claim_leave(g);
     cursors_skip(s->placement->pending.cursors, g, group_of(g->by_key.next));
     map_remove(&s->placement->pending.groups, &g->by_key);
     config_unref(g->config);
@@ -164,11 +159,8 @@ struct pending_task *pending_find(const struct sched *s, struct str id)
 void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
 {
     if (pending_find(s, t->id)) return;
-    struct reservation *r = reservation_claim(s, t);
-    struct claim *claim = claim_of(s, t);
-    struct group *g = NULL;
-    if (r || !claim) g = group_find(s, r ? (const void *)r : t->config);
-    if (!g) g = group_new(s, t, r, claim, delay_ms);
+    struct group *g = group_find(s, t->config);
+    if (!g) g = group_new(s, t, delay_ms);
     struct pending_task *p = xcalloc(1, sizeof(*p) + t->id.n + 1);
     memcpy(p->bytes, t->id.p, t->id.n);
     p->id = (struct str){ p->bytes, t->id.n };
@@ -179,7 +171,9 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
         g->unbooked = p;
         pending_wake_group(s, g);
     }
-    if (reclaim_on_pending(s, g, t)) on_due(s, &g->timer); /* before any other task takes the place */
+    struct hold *h = hold_of(s, task_job(t), t->instance_id);
+    if (h) hold_set_task(h, p);
+    if (h) hold_changed(s, h);
     g->n_tasks++;
     usage_add(&g->role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));
@@ -191,6 +185,7 @@ void pending_remove(struct sched *s, struct str task_id)
     if (!p) return;
     struct group *g = p->group;
     if (p->booking) booking_cancel(s, p->booking);
+    if (p->hold) hold_set_task(p->hold, NULL);
     if (g->unbooked == p) g->unbooked = p->next;
     DL_DELETE(g->head, p);
     g->n_tasks--;
@@ -201,13 +196,14 @@ void pending_remove(struct sched *s, struct str task_id)
     if (!g->n_tasks && !g->evaluating) group_free(s, g);
 }
 
-void pending_release_tasks(struct sched *s, struct group *g)
+void pending_put_first(struct pending_task *p)
 {
-    for (uint32_t n = g->n_tasks; n; n--) { /* the last one frees the group */
-        const struct task *t = store_task(s->store, g->head->id);
-        pending_remove(s, g->head->id);
-        if (t && t->status == API_SCHEDULE_STATUS_PENDING) pending_add(s, t, 0);
-    }
+    struct group *g = p->group;
+    assert(!p->booking);
+    if (p == g->unbooked) return;
+    DL_DELETE(g->head, p);
+    DL_PREPEND_ELEM(g->head, g->unbooked, p);
+    g->unbooked = p;
 }
 
 void pending_clear(struct sched *s)
@@ -337,15 +333,27 @@ static void wait_for_offers(struct sched *s, struct group *g, bool placed)
 static bool turns_to_last_resort(struct sched *s, struct group *g)
 {
     struct last_resort *r = &g->last_resort;
-    if (r->is_on || !g->unbooked) *r = (struct last_resort){ 0 };
+    if (r->is_on || !g->unbooked) *r = (struct last_resort){ .would_help = r->would_help && g->unbooked };
     if (!r->would_help) return false;
 
     /* The offers of other agents may be on their way. */
     if (!r->begin_ms) r->begin_ms = s->mono_ms + s->config.max_offer_wait;
     if (s->mono_ms < r->begin_ms) return false;
     r->is_on = true;
+    r->would_help = false;
     g->known_upto = g->vetoed_upto = 0;
     return true;
+}
+
+/* For a group that has found no agent. A large one has its holds checked in turn. */
+static void check_holds(struct sched *s, struct group *g)
+{
+    if (g->preemption) hold_check(s, g->preemption);
+    for (uint32_t i = 0; i < HOLDS_PER_EVALUATION && i < g->n_tasks - g->n_booked && g->holds; i++) {
+        struct hold *h = g->holds;
+        hold_set_task(h, h->task);
+        if (s->step.sla_looks < LIMIT_STEP_SLA_LOOKS) hold_check(s, h);
+    }
 }
 
 static void evaluate(struct sched *s, struct group *g)
@@ -370,6 +378,7 @@ static void evaluate(struct sched *s, struct group *g)
     else if (e.interrupted || turns_to_last_resort(s, g))
         set_state(s, g, GROUP_READY); /* at the end of the queue */
     else {
+        check_holds(s, g);
         preemption_try(s, g);
         wait_for_offers(s, g, e.placed > 0);
     }

@@ -18,19 +18,6 @@ void pinned_init(struct sched *s, struct group *g, const struct task *t)
     g->counts_hosts = false;
 }
 
-/* An agent without an offer has nothing free, so the vetoes name all that the task needs. */
-static void record_shortage(struct sched *s, struct group *g, const struct api_host_attributes *host,
-                            const struct held_offer *o)
-{
-    milli available[RES_KINDS];
-    struct bag_entry entries[RES_KINDS];
-    outlook_free(o, &g->request, available);
-    struct bag bag = bag_of_amounts(available, g->request.revocable, entries);
-    struct filter_offer f = { &bag, host, o ? o->offer.unavailable_from_ms : -1 };
-    (void)filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms,
-                       &g->nearest.vetoes);
-}
-
 struct choice pinned_choose(struct assignment *as)
 {
     enum { EVALUATION_LOOKS = 10 }; /* with what surrounds it, in runs of the filter */
@@ -41,14 +28,15 @@ struct choice pinned_choose(struct assignment *as)
     const struct api_host_attributes *host = store_host(s->store, g->pinned_host);
     if (!host) return (struct choice){ 0 };
 
-    struct held_offer *o = offers_find_agent(s, host->slave_id);
-    bool is_reserved_for_it = o && o->rank == OFFER_RESERVED && g->reservation;
-    bool is_open = o && o->rank != OFFER_RESTING && !is_reserved_for_it && reservation_admits(s, host->slave_id, g);
-    enum fit fit = is_open || is_reserved_for_it ? assignment_fit(as, o) : FITS_NOT;
-    if (fit == FITS_NOW || (fit == FITS_SOON && is_open)) return (struct choice){ o, fit };
-    if (fit == FITS_SOON) offer_exchange(s, o);
+    struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
+    struct held_offer *o = agent.offer;
+    enum fit fit = o && o->rank != OFFER_RESTING ? assignment_fit(as, o) : FITS_NOT;
+    if (fit != FITS_NOT) return (struct choice){ o, fit };
 
     /* A held offer knows more than the outlook, such as which ports are free. */
-    if (!o || !o->is_held || group_fits_offer(s, g, o, &g->nearest.vetoes)) record_shortage(s, g, host, o);
+    struct fit_question q = group_question(s, g, o && o->is_held && !o->bookings ? FIT_OFFERED : FIT_DUE);
+    struct fit_answer a;
+    (void)fit_on_agent(s, &q, agent, &a);
+    g->nearest.vetoes = a.vetoes;
     return (struct choice){ 0 };
 }

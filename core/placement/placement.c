@@ -38,7 +38,8 @@ static void init(struct sched *s)
     assert(s->config.max_schedule_attempts_per_sec > 0);
     struct placement *p = s->placement = xcalloc(1, sizeof(*p));
     count_init(&p->count, s->stats);
-    reservations_init(s);
+    cache_stats_init(&p->holds.preemptions, s->stats, "reservation");
+    cache_stats_init(&p->holds.affinities, s->stats, "update_affinity");
     slots_init(s);
     stats_gauge(s->stats, "outstanding_offers", offer_count, p);
 }
@@ -48,14 +49,19 @@ static void release(struct sched *s)
     launches_drop(s);
     pending_clear(s);
     offers_clear(s);
-    claims_release(s);
+    holds_release(s);
     sibling_volumes_forget(s);
-    reservations_clear(s);
     turns_release(s);
     victim_index_release(&s->placement->victim_index);
     job_hosts_release(s);
     sched_timer_cancel(s, &s->placement->revive.timer);
     free(s->placement);
+}
+
+void placement_set_agent_lacks(struct sched *s, agent_lacks_fn lacks, void *arg)
+{
+    s->placement->agent_lacks = lacks;
+    s->placement->agent_lacks_arg = arg;
 }
 
 /* ---------------- events ---------------- */
@@ -65,7 +71,6 @@ static void on_agent_lost(struct sched *s, struct str agent_id)
 {
     struct held_offer *o = offers_find_agent(s, agent_id);
     if (o && !o->is_held) offer_remove(s, o);
-    reservations_on_agent_closed(s, agent_id);
 }
 
 static void on_event(struct sched *s, const struct sched_event *ev)
@@ -76,7 +81,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_SECRETS) secrets_on_read(s, ev->secrets);
     for (uint32_t i = 0; ev->type == EV_STATUS && i < ev->status.n; i++) data_on_status(s, &ev->status.v[i]);
     if (ev->type == EV_TIERS) {
-        claims_on_new_tiers(s);
+        holds_on_new_tiers(s);
         pending_new_tiers(s);
         victim_index_restart(s);
     }
@@ -86,10 +91,10 @@ static void on_event(struct sched *s, const struct sched_event *ev)
 }
 
 /* When this process begins to lead, all pending tasks are announced at once. Spreads the first attempts of preemptible
- * ones, which must not overtake production. One with a claim takes only what is kept for it anyway. */
+ * ones, which must not overtake production. One with a hold takes only what is kept for it anyway. */
 static int64_t first_delay(struct sched *s, const struct task *t, bool replayed)
 {
-    if (!replayed || claim_of(s, t)) return s->config.first_schedule_delay;
+    if (!replayed || hold_of(s, task_job(t), t->instance_id)) return s->config.first_schedule_delay;
     struct request request;
     request_init(&request, t->config->api, &s->config);
     int64_t window = !request.preemptible ? 0 : s->config.max_reschedule_task_delay_on_startup;
@@ -112,11 +117,11 @@ static bool has_left_agent(const struct task_changed *c)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
-    claims_on_task_changed(s, c->task);
-    if (has_left_agent(c) || (c->deleted && !c->task->slave_id.p)) reclaim_on_task_gone(s, c->task);
+    holds_on_task_changed(s, c);
     if (has_left_agent(c)) {
         job_hosts_on_gone(s, c->task);
         outlook_on_task_gone(s, c->task);
+        holds_wake(s, c->task->slave_host, c->task->status == API_SCHEDULE_STATUS_LOST ? HOST_CHANGED : HOST_FREED);
         turns_on_gone(s, c->task);
     }
     if (has_started(c)) offers_on_started(s, c->task->slave_id);
@@ -124,7 +129,6 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
         pending_add(s, c->task, first_delay(s, c->task, c->from < 0));
     else if (c->from == API_SCHEDULE_STATUS_PENDING)
         pending_remove(s, c->task->id);
-    if (c->from == API_SCHEDULE_STATUS_PENDING) reservations_on_left_pending(s, c->task);
 }
 
 static void on_host_changed(struct sched *s, const struct host_changed *c)
@@ -132,9 +136,7 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
     if (!c->is_new) job_hosts_on_host_changed(s, c->host);
     if (!c->mode_changed) return;
     offers_reorder(s, c->host);
-    const struct api_host_attributes *host = store_host(s->store, c->host);
-    if (host->mode == API_MAINTENANCE_MODE_DRAINING || host->mode == API_MAINTENANCE_MODE_DRAINED)
-        reservations_on_agent_closed(s, host->slave_id);
+    holds_wake(s, c->host, HOST_CHANGED);
 }
 
 static void on_step_end(struct sched *s)
@@ -142,12 +144,11 @@ static void on_step_end(struct sched *s)
     offers_launch_used(s);
     revive_on_step_end(s);
     pending_on_step_end(s);
-    reclaim_on_step_end(s);
     sibling_volumes_on_step_end(s);
 }
 
 const struct sched_feature placement_feature = {
-    .replayed_states = ST(PENDING) | ST(THROTTLED) | ST(KILLING) | ST(PARTITIONED),
+    .replayed_states = ST(PENDING) | ST(THROTTLED) | TASKS_STOPPING | ST(PARTITIONED),
     .init = init,
     .release = release,
     .on_event = on_event,
@@ -157,6 +158,21 @@ const struct sched_feature placement_feature = {
 };
 
 /* ---------------- statistics ---------------- */
+
+void cache_stats_init(struct cache_stats *c, struct stats *stats, const char *name)
+{
+    c->size = stats_intf(stats, "%s_cache_size", name);
+    c->removals = stats_intf(stats, "%s_cache_removals", name);
+    c->expired = stats_intf(stats, "%s_cache_expiration_removals", name);
+    c->removed = stats_intf(stats, "%s_cache_explicit_removals", name);
+}
+
+void cache_stats_removed(struct cache_stats *c, bool expired)
+{
+    stat_add(c->size, -1);
+    stat_add(c->removals, 1);
+    stat_add(expired ? c->expired : c->removed, 1);
+}
 
 void placement_count_vetoes(struct sched *s, const struct vetoes *v)
 {

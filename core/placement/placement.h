@@ -15,7 +15,11 @@ extern const struct sched_feature placement_feature, preemption_feature;
 typedef int32_t (*preemption_budget_fn)(struct sched *s, const struct task *t);
 void preemption_set_budget(struct sched *s, preemption_budget_fn budget);
 
-/* Update affinity: keeps the agent of a task for the next task of this instance, for
+/* The settings that an agent is known to lack (core/launch/agent_facts.h). */
+typedef uint32_t (*agent_lacks_fn)(struct str agent_id, void *arg);
+void placement_set_agent_lacks(struct sched *s, agent_lacks_fn lacks, void *arg);
+
+/* Update affinity, for a task that has just been stopped: its successor prefers this agent, for
  * -update_affinity_reservation_hold_time. Does nothing unless -enable_update_affinity is set. */
 void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_t instance, struct str agent_id);
 /* Whether two configs in storage form have the same placement policy and preferences. */

@@ -6,7 +6,7 @@
 #include "core/placement/agent_counts.h"
 #include "core/placement/data.h"
 #include "core/placement/filter.h"
-#include "core/placement/instance_claims.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/offer_index.h"
 #include "core/placement/placement.h"
 #include "core/placement/policy.h"
@@ -20,7 +20,6 @@
 /* Where an offer stands among those that tasks may use. */
 enum offer_rank {
     OFFER_RESTING,  /* not among them: the agent is quarantined, or stuck at its launch limit */
-    OFFER_RESERVED, /* not among them: only for those who have reserved its agent */
     OFFER_PLAIN,    /* tried first, in order of arrival */
     OFFER_POSTPONED /* tried last, since maintenance is announced for the host, or the agent is doubted */
 };
@@ -55,8 +54,8 @@ struct held_offer {
     struct usage free;            /* when it came */
     milli incoming[2][RES_KINDS]; /* free on the agent, but not offered yet; indexed like traits.free */
     milli booked[2][RES_KINDS];
-    struct sched_timer due;   /* set while an offer, or the end of a launch, is worth waiting for */
-    struct booking *bookings; /* the oldest first */
+    struct sched_timer due; /* set while an offer, or the end of a launch, is worth waiting for */
+    struct hold *bookings;  /* the oldest first */
     uint32_t n_bookings;
     struct sched_timer serve; /* places the booked tasks */
     struct agent_cleanup cleanup;
@@ -99,40 +98,21 @@ static inline struct held_offer *offers_at(const struct offers *o, uint32_t posi
 /* The first position whose offer became usable after seq. Postponed offers always count as new. */
 uint32_t offers_after(const struct offers *o, uint64_t seq);
 
-/* ---------------- reservations ---------------- */
-
-struct group;
+/* ---------------- holds ---------------- */
 
 /* Counters of something that Aurora keeps in a cache, whose name they begin with. */
 struct cache_stats {
     struct stat *size, *removals, *expired, *removed;
 };
 
-/* Keeps the offers of one agent, for some time, for a single task or group: for the next task of an instance (update
- * affinity), or for a group that has preempted tasks on the agent. */
-struct reservation {
-    struct sched_timer timer; /* its end */
-    struct reserved_agent *agent;
-    struct group *group;          /* that waits for the agent; NULL: the instance has no pending task yet */
-    struct str instance;          /* role/environment/name/number; unset: it is for the group */
-    struct sched_timer exclusive; /* while it is set, the task of the instance goes to no other agent */
-    struct str host;              /* of a reservation for a group */
-    UT_hash_handle hh;            /* by instance */
-    char bytes[];
-};
+enum { HOLDS_PER_EVALUATION = 10 };
 
-struct reserved_agent {
-    struct reservation *by_group; /* at most one group has reserved it */
-    uint32_t n;                   /* reservations */
-    struct str id;
-    UT_hash_handle hh;
-    char bytes[];
-};
-
-struct reservations {
-    struct reserved_agent *agents;
-    struct reservation *instances;
-    struct cache_stats group_stats, instance_stats;
+struct holds {
+    struct map by_instance, hosts;
+    struct hold *adrift; /* of the successors that this leader has inherited, while their agents are not known */
+    uint64_t seq;
+    struct buf key; /* of the last look-up */
+    struct cache_stats preemptions, affinities;
 };
 
 /* ---------------- preemption ---------------- */
@@ -146,9 +126,7 @@ struct group_search {
     uint64_t failed;           /* agents without enough victims */
     struct found_agent *found; /* the cheapest first */
     uint32_t n_found;
-    bool rescans;                  /* the last search passed over agents only because others were cheaper */
-    struct vacated_place *vacated; /* reclaim.c; the oldest first */
-    uint32_t n_vacated;
+    bool rescans; /* the last search passed over agents only because others were cheaper */
 };
 
 /* Of a task that could be preempted, or already has been and is about to make room. */
@@ -162,15 +140,14 @@ struct victim {
 };
 /* Those of one agent. A host may have several agents, in test clusters. */
 struct victims {
-    struct str agent_id;
-    const struct api_host_attributes *host;
-    struct held_offer *offer; /* of the agent; NULL: none */
-    struct victim *v;         /* the least important first, and of these the largest */
+    struct fit_agent agent;
+    struct victim *v; /* the least important first, and of these the largest */
     uint32_t n;
     const struct victim **chosen;
     uint32_t n_chosen;
+    uint32_t looks;              /* at tasks */
     uint32_t lacking_ports;      /* fixed ports of the pending task that are not in the offer */
-    milli claimed[RES_KINDS];    /* by instances that the pending task cannot override */
+    milli spare[RES_KINDS];      /* for the pending task, without any victim */
     struct preemption_cost cost; /* of the chosen ones */
 };
 
@@ -181,38 +158,18 @@ struct preemption_cost victim_cost(const struct task *t, const struct request *r
 /* Whether a task with the first config may preempt one with the second. */
 bool is_more_important(const struct api_task_config *config, const struct request *r,
                        const struct api_task_config *other, const struct request *other_request);
-/* Whether a task with this config may take its place. */
-bool victim_may_go(const struct victim *v, const struct api_task_config *config, const struct request *r);
-/* The tasks of an agent, in scratch memory. `tasks` are those of the host. */
-void victims_list(struct sched *s, const struct api_host_attributes *host, struct str agent_id, struct task_list tasks,
-                  struct victims *ret);
-/* Whether the host suits the group, apart from its resources. `offer` may be NULL. */
-bool victims_host_suits(struct sched *s, const struct api_host_attributes *host, const struct held_offer *offer,
-                        struct group *g);
+bool can_be_preempted(const struct sched *s, const struct task *t);
 /* Chooses those that must go so that a task of the group fits. False: it does not fit even then, or it fits anyway. */
-bool victims_choose(struct sched *s, struct victims *all, struct group *g);
+bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all);
 
 /* preemption.c */
 /* No offer fits the group: uses an agent that the last search has found, or joins the next search. */
 void preemption_try(struct sched *s, struct group *g);
 void preemption_forget_group(struct sched *s, struct group *g);
-/* Whether the agent is not quarantined, and nobody else has it or will have it. */
-bool preemption_may_use(const struct sched *s, struct str agent_id);
-/* Preempts the cheapest victims on the agent and reserves it for the group. False: that would not make room. */
-bool preemption_take(struct sched *s, struct group *g, struct str agent_id, struct str host, bool only_preemptible);
-
-/* reclaim.c */
-/* The task has left its agent, or was deleted while it waited for one. */
-void reclaim_on_task_gone(struct sched *s, const struct task *t);
-void reclaim_on_step_end(struct sched *s);
-/* Returns whether it is a production task whose place has become free in this step. */
-bool reclaim_on_pending(struct sched *s, struct group *g, const struct task *t);
-void reclaim_on_placed(struct group *g, struct str agent_id);
-/* Whether a task of the group has waited long enough to take its place back. */
-bool reclaim_is_due(const struct sched *s, const struct group *g);
-/* Takes back a place that a task of the group had before it restarted. */
-void reclaim_try(struct sched *s, struct group *g);
-void reclaim_forget_group(struct group *g);
+/* Whether no other group preempts on the agent, or is about to. */
+bool preemption_may_use(const struct sched *s, struct fit_agent agent);
+/* The most that the group may take from less important instances: their promised room only if it may preempt them. */
+enum fit_force preemption_force(const struct sched *s, const struct group *g);
 
 /* ---------------- where jobs run ---------------- */
 
@@ -234,22 +191,12 @@ struct job_hosts {
 struct pending_task {
     struct group *group;
     struct pending_task *prev, *next;
-    struct booking *booking; /* NULL: none */
-    bool has_waited;         /* a booking has failed: the task takes the best offer that is held */
+    struct hold *booking, *hold; /* NULL: none */
+    bool has_waited;             /* a booking has failed: the task takes the best offer that is held */
     int32_t instance;
     struct table_link by_id;
     struct str id;
     char bytes[];
-};
-
-/* A pending task has chosen an agent, and waits for its offer. */
-struct booking {
-    struct pending_task *task;
-    struct held_offer *agent;
-    struct request request; /* as it was booked: tiers may be reloaded */
-    uint64_t host_version;  /* of the store, when it was counted for its job */
-    struct sched_timer deadline;
-    struct booking *prev, *next; /* of the agent */
 };
 
 /* How far FIRST_FIT has come with a group (spread.c). It lasts over steps and allocation rounds. */
@@ -292,13 +239,12 @@ struct last_resort {
     int64_t begin_ms; /* of the next such evaluation, on the monotonic clock; 0: none is planned */
 };
 
-/* Pending tasks of one config. A task whose instance has a reserved agent, `data` or a claim has a group of its own. */
+/* Pending tasks of one config. A task with `data`, or of a job with one instance per agent, has a group of its own. */
 struct group {
     struct map_link by_key;
-    const void *key;                 /* the config; with only one task its reservation, or the group itself */
-    struct config *config;           /* counted */
-    struct reservation *reservation; /* NULL: none */
-    struct str name;                 /* job key; in `arena` */
+    const void *key;       /* the config, or the group itself */
+    struct config *config; /* counted */
+    struct str name;       /* job key; in `arena` */
     struct request request;
     uint32_t filter_cost;
     struct policy policy;
@@ -324,9 +270,11 @@ struct group {
     struct job_hosts *job_hosts; /* NULL: not needed so far */
     struct group *prev_of_job, *next_of_job;
     struct nearest_fit nearest;
-    struct str pinned_host; /* of an instance of a job with one per agent; else unset */
-    struct claim *claim;    /* NULL: none */
-    bool is_parked;         /* in pending.parked */
+    struct str pinned_host;  /* of an instance of a job with one per agent; else unset */
+    struct hold *holds;      /* of its tasks, which may use each other's */
+    struct hold *preemption; /* the one among them for which it has preempted; NULL: none */
+    bool has_met_lack;       /* a cached veto is an OBSTACLE_LACKS, which ends without an event */
+    bool is_parked;          /* in pending.parked */
     struct last_resort last_resort;
     struct group_search search;
     struct group_secrets secrets;
@@ -415,9 +363,8 @@ struct placement_counters {
 
 struct placement {
     struct offers offers;
-    struct reservations reservations;
     struct pending pending;
-    struct instance_claims claims;
+    struct holds holds;
     struct turns turns;
     struct revive revive;
     struct map job_hosts;
@@ -425,7 +372,9 @@ struct placement {
     struct victim_index victim_index;
     struct sibling_volumes sibling_volumes;
     struct spread sibling_spread; /* where the last new volume of that job has left off */
-    const struct task *last_gone; /* in this step; a counted reference, or NULL */
+    preemption_budget_fn budget;  /* may be NULL, like the next one */
+    agent_lacks_fn agent_lacks;
+    void *agent_lacks_arg;
     struct placement_counters count;
     struct stat *slots[2][2][SLOT_SIZES]; /* dedicated, revocable */
 };
@@ -437,6 +386,8 @@ void slots_add(struct sched *s, struct held_offer *o);
 void slots_remove(struct sched *s, const struct held_offer *o);
 
 /* placement.c */
+void cache_stats_init(struct cache_stats *c, struct stats *stats, const char *name);
+void cache_stats_removed(struct cache_stats *c, bool expired);
 void placement_count_vetoes(struct sched *s, const struct vetoes *v);
 
 /* offers.c */
@@ -444,7 +395,7 @@ void offers_add(struct sched *s, const struct offer *v, uint32_t n);
 void offers_rescind(struct sched *s, struct str offer_id);
 /* The maintenance mode of the host has changed, and with it the order in which its offers are tried. */
 void offers_reorder(struct sched *s, struct str host);
-/* The agent has been reserved, is free again, or is trusted more or less than before: its offer gets its new place.
+/* A hold on the agent has ended, or it is trusted more or less than before: its offer gets its new place.
  * Not while a group is evaluated. */
 void offers_renew(struct sched *s, struct str agent_id);
 /* NULL: there is none, here and below. */
@@ -453,8 +404,6 @@ struct held_offer *offer_of_agent(const struct sched *s, struct str agent_id);
 struct held_offer *offers_find_agent(const struct sched *s, struct str agent_id);
 /* Adds an unknown agent without an offer. The caller must make one due. */
 struct held_offer *offers_add_agent(struct sched *s, struct str agent_id, struct str hostname);
-/* The one that those who have reserved the agent may use now. */
-struct held_offer *offer_of_reserved(const struct sched *s, struct str agent_id);
 /* A task is no longer on its way to the agent, so that another one may start there. */
 void offers_on_started(struct sched *s, struct str agent_id);
 /* Drops all offers without declining them: the master that made them is gone. */
@@ -470,6 +419,7 @@ void offer_on_used(struct sched *s, struct held_offer *o);
 /* The attributes of the offer's host; NULL if none are stored. Remembers them until some host changes, since every look
  * at an offer needs them. */
 const struct api_host_attributes *offer_host(const struct sched *s, struct held_offer *o);
+struct fit_agent offer_agent(const struct sched *s, struct held_offer *o);
 
 /* outlook.c */
 /* Adds the resources of a task to amounts that are indexed like offer_traits.free, or subtracts them (sign -1). */
@@ -487,11 +437,11 @@ void outlook_deduct(const struct sched *s, struct held_offer *o, const struct ba
 void outlook_on_offer(struct sched *s, struct held_offer *o);
 void outlook_on_task_gone(struct sched *s, const struct task *t);
 
-/* bookings.c */
+/* fit/bookings.c */
 /* Books the agent for g->unbooked. */
 void booking_add(struct sched *s, struct group *g, struct held_offer *o);
 /* The task chooses again. Not while a group is evaluated, here and below. */
-void booking_cancel(struct sched *s, struct booking *b);
+void booking_cancel(struct sched *s, struct hold *b);
 void bookings_cancel_all(struct sched *s, struct held_offer *o);
 /* The agent may be able to start its booked tasks now. */
 void bookings_wake(struct sched *s, struct held_offer *o);
@@ -509,25 +459,6 @@ void offers_launch_used(struct sched *s);
 /* Launches nothing any more: this process ends. */
 void launches_drop(struct sched *s);
 
-/* reservations.c */
-void cache_stats_init(struct cache_stats *c, struct stats *stats, const char *name);
-void cache_stats_removed(struct cache_stats *c, bool expired);
-void reservations_init(struct sched *s);
-void reservations_clear(struct sched *s);
-bool agent_is_reserved(const struct sched *s, struct str agent_id);
-/* Whether a group that can run on no other agent may use this one, although it is reserved. */
-bool reservation_admits(const struct sched *s, struct str agent_id, const struct group *g);
-/* The reservation for the instance of a task that has become pending; NULL: none. */
-struct reservation *reservation_claim(struct sched *s, const struct task *t);
-/* For -offer_reservation_duration, unless a task goes to the agent earlier. */
-void reserve_for_group(struct sched *s, struct group *g, struct str agent_id, struct str host);
-/* The agent will take no tasks, so the group that has reserved it may preempt elsewhere. */
-void reservations_on_agent_closed(struct sched *s, struct str agent_id);
-/* The group has no more tasks. */
-void reservation_drop_group(struct sched *s, struct group *g);
-/* The task was pending until now. */
-void reservations_on_left_pending(struct sched *s, const struct task *t);
-
 /* pending.c */
 void pending_add(struct sched *s, const struct task *t, int64_t delay_ms);
 void pending_remove(struct sched *s, struct str task_id);
@@ -542,8 +473,8 @@ void pending_new_tiers(struct sched *s);
 void group_look_again(struct sched *s, struct group *g);
 void pending_try_after(struct sched *s, struct group *g, int64_t delay_ms);
 void pending_clear(struct sched *s);
-/* The reservation that the group has been waiting for is gone: its tasks may go to any agent. */
-void pending_release_tasks(struct sched *s, struct group *g);
+/* The task, which has no booking, is the next one of its group to be placed. */
+void pending_put_first(struct pending_task *p);
 void pending_on_step_end(struct sched *s);
 /* "a, b" or "a,b": the reasons of the nearest fit. */
 void group_reason(const struct group *g, const char *separator, struct buf *out);
@@ -581,7 +512,7 @@ void job_hosts_release(struct sched *s);
 /* A task of the group is about to be assigned to the agent, or to book it. */
 void job_hosts_on_placed(struct sched *s, struct group *g, struct held_offer *o);
 /* The booking has ended. If it was cancelled, limit constraints may allow other hosts again. */
-void job_hosts_on_unbooked(struct sched *s, const struct booking *b, bool cancelled);
+void job_hosts_on_unbooked(struct sched *s, const struct hold *b, bool cancelled);
 /* A task is no longer on its agent. */
 void job_hosts_on_gone(struct sched *s, const struct task *t);
 /* The counts by attribute may be wrong: the groups of the job look at all hosts again. */
@@ -606,7 +537,8 @@ bool assignment_is_interrupted(const struct assignment *a);
 bool assignment_has_match(const struct assignment *a);
 /* Returns how many offers were looked at. */
 uint32_t assignment_end(struct assignment *a);
-/* The filter, for a task of the group on what remains of the offer. */
+struct fit_question group_question(struct sched *s, struct group *g, enum fit_horizon horizon);
+/* Whether a task of the group fits what remains of the offer. */
 bool group_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
 /* Assigns g->unbooked to an offer that it fits, or creates its volume there and books the agent. Frees the group with
  * its last task, unless it is being evaluated. */

@@ -71,15 +71,6 @@ void bag_init(struct bag *b, const struct offer *o, struct arena *a)
     }
 }
 
-struct bag bag_of_amounts(const milli amounts[RES_KINDS], bool revocable, struct bag_entry entries[RES_KINDS])
-{
-    for (int k = 0; k < RES_KINDS; k++)
-        entries[k] = (struct bag_entry){
-            .res = { .kind = (enum resource_kind)k, .revocable = revocable, .amount = amounts[k] }
-        };
-    return (struct bag){ .v = entries, .n = RES_KINDS };
-}
-
 bool resource_is_revocable(enum resource_kind kind, const struct sched_config *sc)
 {
     return (kind == RES_CPUS && sc->enable_revocable_cpus) || (kind == RES_RAM_MB && sc->enable_revocable_ram);
@@ -97,6 +88,12 @@ milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable
     for (uint32_t i = 0; i < b->n; i++)
         if (b->v[i].res.kind == kind && usable(&b->v[i].res, revocable_task, sc)) sum += b->v[i].res.amount;
     return sum;
+}
+
+void bag_list_available(const struct bag *b, bool revocable_task, const struct sched_config *sc, milli sum[RES_KINDS])
+{
+    for (uint32_t i = 0; i < b->n; i++)
+        if (usable(&b->v[i].res, revocable_task, sc)) sum[b->v[i].res.kind] += b->v[i].res.amount;
 }
 
 void bag_add_available(const struct bag *b, const struct sched_config *sc, int sign, milli sum[2][RES_KINDS])

@@ -36,10 +36,10 @@ struct bag {
     struct arena *arena;
 };
 void bag_init(struct bag *b, const struct offer *o, struct arena *a);
-/* A bag with these amounts, only to ask the filter about. It points into `entries`. */
-struct bag bag_of_amounts(const milli amounts[RES_KINDS], bool revocable, struct bag_entry entries[RES_KINDS]);
 /* What a task may take, depending on whether its tier is revocable. */
 milli bag_available(const struct bag *b, enum resource_kind kind, bool revocable_task, const struct sched_config *sc);
+/* Adds bag_available() of each kind to `sum`. */
+void bag_list_available(const struct bag *b, bool revocable_task, const struct sched_config *sc, milli sum[RES_KINDS]);
 /* Adds bag_available() of each kind to sum[revocable_task], or subtracts it (sign -1). */
 void bag_add_available(const struct bag *b, const struct sched_config *sc, int sign, milli sum[2][RES_KINDS]);
 /* The sum of all entries, revocable or not. */

@@ -16,7 +16,6 @@
 #include "core/tasks/creation.h"
 
 #include <assert.h>
-#include <utlist.h>
 
 /* A large job becomes pending in batches. */
 static uint32_t tasks_to_place(const struct assignment *as)
@@ -112,12 +111,7 @@ static void deal_instance_number(struct assignment *as, const struct held_offer 
         if (!next || next->group != g || next->booking) next = g->head->prev;
 
         /* The agent was chosen for a task that may book it, or for one that may not. */
-        if (next != g->unbooked && next->has_waited == g->unbooked->has_waited) {
-            assert(!next->booking);
-            DL_DELETE(g->head, next);
-            DL_PREPEND_ELEM(g->head, g->unbooked, next);
-            g->unbooked = next;
-        }
+        if (next->has_waited == g->unbooked->has_waited) pending_put_first(next);
     }
     p->last_seq = o->seq;
     p->last_instance = g->unbooked->instance;

@@ -85,10 +85,9 @@ bool sibling_volumes_allow(struct sched *s, struct group *g, struct held_offer *
 
     const struct sibling_volumes *all = count_siblings(s, g, j);
     if (!all->has_limits) return true;
-    static const struct request no_resources = { 0 };
-    struct filter_offer offer = { &o->bag, offer_host(s, o), o->offer.unavailable_from_ms };
-    if (filter_offer(&offer, g->config->api, &no_resources, &all->hosts, &s->config, s->wall_ms, ret)) return true;
-    g->last_resort.would_help |= may_have_idle_volumes(s, j);
+    struct filter_agent agent = { offer_host(s, o), o->offer.unavailable_from_ms };
+    if (filter_agent(&agent, g->config->api, &all->hosts, &s->config, s->wall_ms, ret)) return true;
+    g->last_resort.would_help |= all->counts_idle && may_have_idle_volumes(s, j);
     return false;
 }
 

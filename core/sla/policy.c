@@ -2,7 +2,7 @@
 #include "core/sla/sla_impl.h"
 
 #include "core/base/limits.h"
-#include "core/placement/explain/bound_fit.h"
+#include "core/placement/fit/holds.h"
 #include "core/tasks/availability.h"
 
 #include <assert.h>
@@ -24,7 +24,7 @@ static int64_t present_instances(struct sched *s, const struct job *j)
     uint32_t pending = job_follows_agents(j) ? j->n_in[API_SCHEDULE_STATUS_PENDING] : 0;
     for (const struct task *t = NULL; pending && (t = store_job_previous(j, t)); s->step.sla_looks++) {
         pending -= t->status == API_SCHEDULE_STATUS_PENDING;
-        n -= bound_is_crowded_out(s, t);
+        n -= t->config->is_per_agent && fit_is_crowded_out(s, t);
     }
     return n;
 }

@@ -3,7 +3,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
-#include "core/placement/explain/blockers.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -307,7 +307,7 @@ static void give_way_to_instance(struct sched *s, const struct job *j)
         if (status_in(t->status, TASKS_STOPPING)) return;
 
         bool is_waiting = !t->is_extra && t->status == API_SCHEDULE_STATUS_PENDING;
-        if (!stuck && is_waiting && task_age_ms(s, t) > STUCK_MS && blockers_hold_back(s, t)) stuck = t;
+        if (!stuck && is_waiting && task_age_ms(s, t) > STUCK_MS && fit_is_crowded_out(s, t)) stuck = t;
     }
     if (!stuck) return;
 
@@ -315,8 +315,13 @@ static void give_way_to_instance(struct sched *s, const struct job *j)
     const struct task *ended = store_job_last_terminal(j);
     if (ended && task_age_ms(s, ended) < STUCK_MS) return;
 
-    const struct task *extra = blockers_find(s, stuck, is_extra, NULL);
-    if (extra && blockers_reserve(s, stuck, extra)) surge_remove(s, extra);
+    struct fit_question q = fit_question_for(s, stuck->config, stuck->instance_id);
+    struct fit_answer a;
+    q.leaves = is_extra;
+    const struct task *extra = fit_find_blocker(s, &q, &a);
+    if (!extra) return;
+    hold_take(s, stuck->config, stuck->instance_id, &a);
+    surge_remove(s, extra);
 }
 
 bool surge_retire(struct sched *s, const struct job *j)

@@ -1,6 +1,6 @@
 /* Replaces, adds and removes the task of one instance, as far as its SLA policy allows. */
 #include "core/placement/agent_roster.h"
-#include "core/placement/explain/bound_fit.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/sla/surge.h"
@@ -158,8 +158,8 @@ bool instance_has_no_agent(const struct sched *s, const struct instance *i, cons
     if (!i->target || !i->target->is_per_agent || (t && t->config == i->target)) return false;
     const struct api_host_attributes *host = store_numbered_host(s->store, i->id);
     bool is_unheard = host && roster_presence(s, host) == AGENT_UNHEARD;
-    if (is_unheard && t && !t->slave_id.p) return false;           /* it may be full */
-    if (is_unheard && !t && !bound_offers_are_in(s)) return false; /* its first offer may be on its way */
+    if (is_unheard && t && !t->slave_id.p) return false;         /* it may be full */
+    if (is_unheard && !t && !fit_offers_are_in(s)) return false; /* its first offer may be on its way */
     return !roster_wants(s, i->target->api, host);
 }
 

@@ -4,7 +4,7 @@
  * When everything in progress is pending, an instance whose task is in the way has its turn early: one that the update
  * removes if that is enough, otherwise one that it changes. It passes the gate like any other. If the new task would
  * not fit even then, nothing more is stopped. Nothing is stored: a new updater gets stuck in the same place. */
-#include "core/placement/explain/blockers.h"
+#include "core/placement/fit/holds.h"
 #include "core/update/engine.h"
 #include "core/update/updater_impl.h"
 
@@ -40,7 +40,7 @@ static const struct task *find_stuck_task(struct sched *s, const struct updater 
         s->step.sla_looks++;
         if (i->gate != SLA_ALLOWS) continue;
         stuck = instance_task(s, i);
-        if (!stuck || stuck->status != API_SCHEDULE_STATUS_PENDING || !blockers_hold_back(s, stuck)) return NULL;
+        if (!stuck || stuck->status != API_SCHEDULE_STATUS_PENDING || !fit_is_crowded_out(s, stuck)) return NULL;
     }
     return stuck;
 }
@@ -54,9 +54,14 @@ static const struct task *find_blocker(struct sched *s, const struct updater *u)
     struct config *new_version = store_intern_config(s->store, desired->task);
     s->step.bytes += new_version->n_bytes;
     struct candidates x = { u, new_version, true };
-    const struct task *blocker = blockers_find(s, stuck, will_stop, &x);
+    struct fit_question q = fit_question_for(s, stuck->config, stuck->instance_id);
+    struct fit_answer a;
+    q.leaves = will_stop;
+    q.arg = &x;
+    const struct task *blocker = fit_find_blocker(s, &q, &a);
     x.only_removals = false;
-    if (!blocker) blocker = blockers_find(s, stuck, will_stop, &x);
+    if (!blocker) blocker = fit_find_blocker(s, &q, &a);
+    if (blocker) hold_take(s, stuck->config, stuck->instance_id, &a);
     config_unref(new_version);
     return blocker;
 }

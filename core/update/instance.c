@@ -1,5 +1,6 @@
 #include "core/update/instance.h"
 
+#include "core/placement/filter.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
@@ -52,17 +53,9 @@ static struct amounts amounts_of(const struct api_task_config *c)
     return a;
 }
 
-static bool same_constraints(const struct api_task_config *x, const struct api_task_config *y)
-{
-    if (x->n_constraints != y->n_constraints) return false;
-    for (uint32_t i = 0; i < x->n_constraints; i++)
-        if (thrift_compare(&api_constraint_desc, &x->constraints[i], &y->constraints[i]) != 0) return false;
-    return true;
-}
-
 bool instance_fits_in_place(const struct api_task_config *old, const struct api_task_config *new)
 {
     struct amounts a = amounts_of(old), b = amounts_of(new);
     return a.cpus >= b.cpus && a.ram_mb >= b.ram_mb && a.disk_mb >= b.disk_mb && a.gpus >= b.gpus &&
-           a.ports >= b.ports && same_constraints(old, new) && placement_same_preferences(old, new);
+           a.ports >= b.ports && config_same_constraints(old, new) && placement_same_preferences(old, new);
 }

@@ -3,7 +3,7 @@
  * Such an instance keeps its present task and is deferred (deferral.c). One with a volume stays so until there is room
  * or the update fails. One of a job with one instance per agent is skipped as soon as the version is known to work,
  * and core/per_agent catches up later. */
-#include "core/placement/explain/bound_fit.h"
+#include "core/placement/fit/holds.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
 #include "core/update/updater_impl.h"
@@ -18,11 +18,27 @@ static bool is_surplus(const struct task *t, void *updater)
     return r && !(u->forward ? r->after : r->before);
 }
 
+static bool lacks_room_at_home(struct sched *s, const struct config *config, int32_t instance, struct updater *u,
+                               struct buf *why)
+{
+    struct fit_question q = fit_question_for(s, config, instance);
+    struct fit_answer a;
+    if (!fit_home(s, config, instance, &a.agent) || !a.agent.host) return false;
+    q.leaves = u ? is_surplus : NULL;
+    q.arg = u;
+    (void)fit_search(s, &q, &(struct fit_search){ 0 }, &a);
+    if (!why) return a.verdict != FIT_YES;
+    buf_addf(why, "on %.*s (", STR_ARG(a.agent.host->host));
+    fit_write_obstacle(s, &a, why);
+    buf_addc(why, ')');
+    return a.verdict != FIT_YES;
+}
+
 static bool next_task_lacks_room(struct sched *s, const struct instance *i)
 {
     struct updater *u = i->updater;
     struct buf why = { 0 };
-    bool lacks_room = bound_lacks_room(s, &(struct bound_question){ i->target, i->id, is_surplus, u, &why });
+    bool lacks_room = lacks_room_at_home(s, i->target, i->id, u, &why);
     if (lacks_room) {
         buf_reset(&u->room_obstacle);
         buf_addf(&u->room_obstacle, "The next task of instance %d does not fit %s.", i->id, buf_cstr(&why));
@@ -41,7 +57,7 @@ static bool will_start(struct sched *s, const struct task *t)
 {
     if (!status_in(t->status, ST(PENDING) | ST(THROTTLED) | ST(RESTARTING)) || !task_data_mb(t->config->api))
         return false;
-    return !bound_lacks_room(s, &(struct bound_question){ .config = t->config, .instance = t->instance_id });
+    return !lacks_room_at_home(s, t->config, t->instance_id, NULL, NULL);
 }
 
 bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
@@ -60,11 +76,11 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
     /* The update has taken this instance down. It risks no other one for a version that has run nowhere. */
     if (i->range->before && !updater_version_is_proven(s, i->updater)) return false;
 
-    return bound_is_crowded_out(s, t) && next_task_lacks_room(s, i);
+    return t->config->is_per_agent && fit_is_crowded_out(s, t) && next_task_lacks_room(s, i);
 }
 
 bool room_excuses(struct sched *s, const struct instance *i)
 {
     assert(i->lacks_room);
-    return i->target->is_per_agent && bound_offers_are_in(s) && updater_version_is_proven(s, i->updater);
+    return i->target->is_per_agent && fit_offers_are_in(s) && updater_version_is_proven(s, i->updater);
 }

@@ -2,9 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/black_holes.h"
 #include "core/placement/explain/claims.h"
-#include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"
@@ -77,37 +75,7 @@ static bool will_stop(const struct task *t, void *capacity)
 
 static bool will_free_ports(const struct task *t, void *capacity)
 {
-    return will_stop(t, capacity) || claim_stops(((const struct capacity *)capacity)->taken_here, t);
-}
-
-/* Adds the resources of the job's tasks on this host that will stop. Returns the number of tasks examined. */
-static uint32_t add_freed_resources(struct sched *s, struct capacity *x, struct str host, milli *available)
-{
-    struct task_list tasks = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
-    for (uint32_t i = 0; i < tasks.n; i++) {
-        const struct task *t = tasks.v[i];
-        if (!will_stop(t, x)) continue;
-
-        struct request used;
-        request_init(&used, t->config->api, &s->config);
-        for (int k = 0; k < RES_KINDS; k++) available[k] += victim_frees(s, &used, k, x->request.revocable);
-    }
-    return tasks.n;
-}
-
-/* An agent that meets the value constraints for one task meets them for the next. "dedicated" also admits the task. */
-static const struct api_task_config *without_value_constraints(const struct api_task_config *config, struct arena *a)
-{
-    struct api_task_config *copy = ARENA_NEW(a, struct api_task_config);
-    *copy = *config;
-    copy->constraints = ARENA_ARRAY(a, struct api_constraint, config->n_constraints);
-    copy->n_constraints = 0;
-    for (uint32_t i = 0; i < config->n_constraints; i++) {
-        const struct api_constraint *c = &config->constraints[i];
-        if ((c->constraint && c->constraint->limit) || str_eq(c->name, STR("dedicated")))
-            copy->constraints[copy->n_constraints++] = *c;
-    }
-    return copy;
+    return claim_stops(((const struct capacity *)capacity)->taken_here, t);
 }
 
 /* For a job with one instance per agent. */
@@ -118,78 +86,53 @@ static bool needs_instance(const struct sched *s, const struct capacity *x, cons
            !bsearch(&number, x->kept, x->n_kept, sizeof(*x->kept), compare_ids);
 }
 
-/* `offer` may be NULL. */
-static bool is_worth_filling(struct sched *s, struct capacity *x, const struct api_host_attributes *host,
-                             const struct held_offer *offer)
+/* Each veto counts by itself. */
+static void count_obstacles(struct sched *s, struct capacity *x, const struct fit_answer *a)
 {
-    if (x->config->is_per_agent) return needs_instance(s, x, host);
-
-    /* An agent without an offer may be full. If it has no task either, it is taken to be gone. */
-    return offer || store_host_active(s->store, host->host);
+    struct fit_answer one = *a;
+    struct buf reason = { 0 };
+    one.vetoes.n = a->vetoes.n > 0;
+    for (uint32_t i = 0; i == 0 || i < a->vetoes.n; i++) {
+        one.vetoes.v[0] = a->vetoes.v[i];
+        if (a->port.port && veto_is_port(&one.vetoes.v[0])) continue;
+        buf_reset(&reason);
+        fit_write_obstacle(s, &one, &reason);
+        count_obstacle(x, buf_cstr(&reason));
+    }
+    buf_release(&reason);
 }
 
 /* Places instances on the agent until something prevents the next one. Returns the work done. */
 static uint32_t fill_agent(struct sched *s, struct capacity *x, const struct api_host_attributes *host)
 {
-    static const struct bag nothing = { 0 };
-    const struct held_offer *offer = offers_find_agent(s, host->slave_id);
-    if (!is_worth_filling(s, x, host, offer)) return 1;
-    int32_t most = x->config->is_per_agent ? x->result.placeable + 1 : x->result.needed;
-    if (agent_trust(s, host->slave_id) == AGENT_RESTS) {
-        count_obstacle(x, "Agent is quarantined");
-        return 1;
-    }
+    struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
+    if (x->config->is_per_agent ? !needs_instance(s, x, host) : !fit_agent_is_known(s, agent)) return 1;
 
+    milli planned[RES_KINDS];
     x->taken_here = claims_find(x->chain.taken, host->host);
+    claim_amounts(s, x->taken_here, &x->request, planned);
+    struct fit_question q = { .config = x->config,
+                              .horizon = FIT_DUE,
+                              .force = TAKES_CLAIMS,
+                              .is_plan = true,
+                              .leaves = x->stops_tasks ? will_stop : NULL,
+                              .frees_ports = will_free_ports,
+                              .arg = x,
+                              .request = &x->request,
+                              .new_volume = (milli)task_data_mb(x->config->api) * MILLI,
+                              .planned = planned };
+
     const struct api_port_claim *claimed = claim_taken_port(x->taken_here, x->config);
-    milli available[RES_KINDS];
-    outlook_free(offer, &x->request, available);
-    claim_deduct(s, x->taken_here, &x->request, available);
-    struct contender who = { x->config, &x->request, .overrides = true, .is_plan = true };
-    struct claimed kept_free = claims_beyond_bookings(s, &who, host->host, host->slave_id, offer);
-    for (int k = 0; k < RES_KINDS; k++)
-        if (x->request.total[k]) available[k] -= kept_free.amount[k];
-    int64_t max_volumes = data_volume_capacity(offer, (milli)task_data_mb(x->config->api) * MILLI);
-    uint32_t work = 1 + (x->stops_tasks ? add_freed_resources(s, x, host->host, available) : 0);
-
-    /* The filter is asked for the shortfall from an empty offer, so that it names the resources that are missing. */
-    struct filter_offer empty = { &nothing, host, offer ? offer->offer.unavailable_from_ms : -1 };
-    struct request shortfall = x->request;
-    struct vetoes vetoes = { 0 };
-    const struct api_task_config *config = x->config->api;
-    struct port_obstacle taken =
-        fixed_port_obstacle(s, x->config, offer, host->host, host->slave_id, will_free_ports, x, &work);
-    int32_t placed_before = x->result.placeable;
-    for (; x->result.placeable < most; x->result.placeable++, work++) {
-        for (int k = 0; k < RES_KINDS; k++) {
-            available[k] -= x->request.total[k];
-            shortfall.total[k] = available[k] < 0 ? -available[k] : 0;
-        }
-        bool fits = filter_offer(&empty, config, &shortfall, &x->aggregate, &s->config, s->wall_ms, &vetoes);
-        if (config_fixed_ports(x->config) && (taken.port || claimed || x->result.placeable > placed_before)) {
-            if (fits || vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES) count_port_obstacle(s, x, &taken, claimed);
-            break;
-        }
-        if (!fits) break;
-        if (kept_free.port) {
-            count_obstacle(x, "Claimed by an instance that belongs there");
-            break;
-        }
-        if (x->result.placeable - placed_before == max_volumes) {
-            count_obstacle(x, "Insufficient: unreserved disk for a volume");
-            break;
-        }
-        if (config == x->config->api) config = without_value_constraints(config, &s->step.scratch);
-        if (config_has_limit_constraint(config)) aggregate_add(&x->aggregate, host, 1);
+    int32_t most = x->config->is_per_agent ? 1 : x->result.needed - x->result.placeable;
+    struct fit_answer next;
+    int32_t placed = fit_fill(s, q, agent, claimed ? 0 : most, &x->aggregate, &next);
+    x->result.placeable += placed;
+    if (placed < most) {
+        bool lacks_port = next.port.port || claimed || (placed && config_fixed_ports(x->config));
+        if (lacks_port && (!next.obstacle || fit_is_shortage(&next))) count_port_obstacle(s, x, &next.port, claimed);
+        if (next.obstacle) count_obstacles(s, x, &next);
     }
-
-    for (uint32_t i = 0; i < vetoes.n; i++) {
-        struct buf reason = { 0 };
-        veto_text(&vetoes.v[i], &reason);
-        count_obstacle(x, buf_cstr(&reason));
-        buf_release(&reason);
-    }
-    return work;
+    return 1 + next.looks + (placed ? filter_cost(x->config->api) : 0);
 }
 
 static void claim_config(struct sched *s, struct capacity *x, struct api_agent_claim *claim,
@@ -252,13 +195,10 @@ static enum slice fill_next_agents(struct sched *s, struct long_command *l)
 
     uint32_t extra_cost = filter_cost(x->config->api) - 1;
     for (uint32_t work = 0; work < LIMIT_STEP_EXPLAIN_LOOKS;) {
-        struct str after = { x->last_host.len ? buf_cstr(&x->last_host) : NULL, (uint32_t)x->last_host.len };
-        const struct api_host_attributes *host = store_next_host(s->store, after);
+        const struct api_host_attributes *host = fit_next_host(s, &x->last_host);
         int32_t placed = x->result.placeable;
         if (!host || (placed == x->result.needed && !changes_present_tasks(x))) return SLICE_LAST;
 
-        buf_reset(&x->last_host);
-        buf_add_str(&x->last_host, host->host);
         if (placed < x->result.needed) work += fill_agent(s, x, host) + extra_cost;
         if (x->chain.taken) work += claim_agent(s, x, host->host, placed);
     }
@@ -299,8 +239,7 @@ void capacity_start(struct command *c, struct config *config, uint32_t starting,
     struct capacity *x = xcalloc(1, sizeof(*x));
     x->done = done;
     x->config = config_ref(config);
-    request_init(&x->request, config->api, &c->s->config);
-    x->request.total[RES_DISK_MB] += (milli)task_data_mb(config->api) * MILLI;
+    (void)data_request_init(c->s, &x->request, config, -1);
     x->pinned = pinned;
     x->chain = chain;
     if (chain.taken) x->chain.taken = thrift_clone(&api_agent_claims_desc, chain.taken, &x->arena);

@@ -43,10 +43,10 @@ const struct api_agent_claim *claims_find(const struct api_agent_claims *claims,
     return bsearch(&host, claims->agents, claims->n_agents, sizeof(*claims->agents), compare_host);
 }
 
-void claim_deduct(const struct sched *s, const struct api_agent_claim *claim, const struct request *r,
-                  milli available[RES_KINDS])
+void claim_amounts(const struct sched *s, const struct api_agent_claim *claim, const struct request *r,
+                   milli ret[RES_KINDS])
 {
-    for (int k = 0; claim && k < RES_KINDS; k++) available[k] -= claim->amounts[amount_index(s, r, k)];
+    for (int k = 0; k < RES_KINDS; k++) ret[k] = claim ? claim->amounts[amount_index(s, r, k)] : 0;
 }
 
 const struct api_port_claim *claim_taken_port(const struct api_agent_claim *claim, const struct config *config)

@@ -12,8 +12,8 @@ bool claims_ok(struct command *c, const struct api_agent_claims *claims);
 const struct api_agent_claim *claims_find(const struct api_agent_claims *claims, struct str host);
 
 /* `claim` may be NULL in these three. */
-void claim_deduct(const struct sched *s, const struct api_agent_claim *claim, const struct request *r,
-                  milli available[RES_KINDS]);
+void claim_amounts(const struct sched *s, const struct api_agent_claim *claim, const struct request *r,
+                   milli ret[RES_KINDS]);
 /* One of the config's fixed ports that a job takes, or NULL. */
 const struct api_port_claim *claim_taken_port(const struct api_agent_claim *claim, const struct config *config);
 /* Whether the task is one that an earlier job stops. Only tasks with fixed ports are known. */

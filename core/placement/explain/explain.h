@@ -4,19 +4,8 @@
 #ifndef AURORA_CORE_PLACEMENT_EXPLAIN_EXPLAIN_H
 #define AURORA_CORE_PLACEMENT_EXPLAIN_EXPLAIN_H
 
-#include "core/placement/fixed_ports.h"
+#include "core/placement/fit/fit.h"
 #include "core/sched/command.h"
-
-enum obstacle_type {
-    OBSTACLE_VETO,           /* core/placement/filter.h */
-    OBSTACLE_FULL,           /* nothing is free */
-    OBSTACLE_RESTS,          /* core/placement/black_holes.h */
-    OBSTACLE_RESERVED,       /* for a task that has preempted others there, or comes back after an update */
-    OBSTACLE_STARTING,       /* as many tasks as may start at a time */
-    OBSTACLE_CLAIMED,        /* core/placement/instance_claims.h */
-    OBSTACLE_NO_VOLUME_DISK, /* the free disk is reserved, or in pieces that are too small */
-    OBSTACLE_IDLE_VOLUMES    /* they have the disk that is missing */
-};
 
 enum { MAX_VALUES = 5, MAX_NEAREST = 5 };
 
@@ -64,8 +53,7 @@ void explain_start(struct command *c, struct config *config, struct str task_id)
 /* " It has a claim on HOST.", in `a`; empty if the task's instance has none. */
 struct str explain_claim(struct sched *s, const struct task *t, struct arena *a);
 /* What the host lacks, in `a`: "CPU: 4 needed, 2.5 free". */
-struct str explain_missing(const struct explanation *e, const struct vetoes *v, const milli *free,
-                           const struct port_obstacle *port, const struct api_host_attributes *host, struct arena *a);
+struct str explain_missing(const struct explanation *e, const struct fit_answer *c, struct arena *a);
 struct api_explain_result *explain_result(struct sched *s, const struct explanation *e, struct arena *a);
 
 #endif

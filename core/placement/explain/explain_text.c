@@ -33,16 +33,6 @@ static struct amount amount(milli m)
     return a;
 }
 
-static enum resource_kind kind_of(const struct veto *v)
-{
-    int k = 0;
-    while (!str_eq(str_c(kinds[k].name), v->what)) {
-        k++;
-        assert(k < RES_KINDS);
-    }
-    return (enum resource_kind)k;
-}
-
 /* ---------------- near misses ---------------- */
 
 static void add_values(const struct api_host_attributes *host, struct str name, struct buf *out)
@@ -51,23 +41,24 @@ static void add_values(const struct api_host_attributes *host, struct str name, 
     for (uint32_t k = 0; k < a.n; k++) buf_addf(out, "%s%.*s", k ? ", " : " is ", STR_ARG(a.v[k]));
 }
 
-struct str explain_missing(const struct explanation *e, const struct vetoes *v, const milli *free,
-                           const struct port_obstacle *port, const struct api_host_attributes *host, struct arena *a)
+struct str explain_missing(const struct explanation *e, const struct fit_answer *c, struct arena *a)
 {
+    const struct vetoes *v = &c->vetoes;
     struct buf b = { 0 };
     for (uint32_t i = 0; i < v->n; i++) {
         if (i) buf_adds(&b, "; ");
         if (v->v[i].type != VETO_INSUFFICIENT_RESOURCES) {
             veto_text(&v->v[i], &b);
-            if (v->v[i].type == VETO_CONSTRAINT_MISMATCH) add_values(host, v->v[i].what, &b);
+            if (v->v[i].type == VETO_CONSTRAINT_MISMATCH) add_values(c->agent.host, v->v[i].what, &b);
             continue;
         }
         if (veto_is_port(&v->v[i])) {
-            buf_add_str(&b, port_obstacle_text(port, a));
+            buf_add_str(&b, port_obstacle_text(&c->port, a));
             continue;
         }
-        enum resource_kind k = kind_of(&v->v[i]);
-        buf_addf(&b, "%s: %s needed, %s free", kinds[k].name, amount(e->request.total[k]).text, amount(free[k]).text);
+        enum resource_kind k = veto_resource(&v->v[i]);
+        buf_addf(&b, "%s: %s needed, %s free", kinds[k].name, amount(e->request.total[k]).text,
+                 amount(c->free[k]).text);
     }
     struct str text = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
@@ -79,6 +70,7 @@ struct str explain_missing(const struct explanation *e, const struct vetoes *v, 
 static void reason_text(const struct obstacle *o, struct buf *out)
 {
     static const char *const texts[] = {
+        [OBSTACLE_LACKS] = "Agent lacks the containerizer or image provider",
         [OBSTACLE_FULL] = "No free resources",
         [OBSTACLE_RESTS] = "Agent is quarantined: tasks fail at startup",
         [OBSTACLE_RESERVED] = "Reserved for another task",
@@ -113,7 +105,7 @@ static void add_veto_phrase(const struct veto *v, bool one, struct buf *out)
         if (veto_is_port(v))
             buf_addf(out, "%s not have %.*s free", one ? "does" : "do", STR_ARG(v->what));
         else
-            buf_addf(out, "%s %s free", one ? "has" : "have", kinds[kind_of(v)].little);
+            buf_addf(out, "%s %s free", one ? "has" : "have", kinds[veto_resource(v)].little);
         return;
     case VETO_TYPES:
         break;
@@ -124,6 +116,7 @@ static void add_veto_phrase(const struct veto *v, bool one, struct buf *out)
 static void add_phrase(const struct obstacle *o, struct buf *out)
 {
     static const char *const texts[][2] = {
+        [OBSTACLE_LACKS] = { "cannot run its container", "cannot run its container" },
         [OBSTACLE_FULL] = { "have no free resources", "has no free resources" },
         [OBSTACLE_RESTS] = { "are quarantined because tasks fail at startup",
                              "is quarantined because tasks fail at startup" },
@@ -267,6 +260,7 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     const struct api_task_constraint *limit = constraint_of(e, o->veto.what, true);
     if (o->type == OBSTACLE_RESERVED || o->type == OBSTACLE_STARTING)
         remedy(r, STR("Wait a few minutes: agents are temporarily unavailable."));
+    if (o->type == OBSTACLE_LACKS) remedy(r, STR("Give the agents the flags that 'aurora_admin check' names."));
     if (o->type == OBSTACLE_CLAIMED)
         remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
     if (o->type == OBSTACLE_NO_VOLUME_DISK)
@@ -299,16 +293,12 @@ static void add_obstacles(const struct obstacle_list *l, struct buf *out)
     if (l->n) buf_addc(out, '.');
 }
 
-static struct str claim_sentence(const struct claim *c, struct arena *a)
-{
-    if (c->prospect == PROSPECT_NONE) return STR("");
-    return arena_strf(a, " It has a claim on %.*s.", STR_ARG(claim_host(c)));
-}
-
 struct str explain_claim(struct sched *s, const struct task *t, struct arena *a)
 {
-    const struct claim *c = claim_of(s, t);
-    return c ? claim_sentence(c, a) : STR("");
+    const struct hold *h = hold_of(s, task_job(t), t->instance_id);
+    const struct api_host_attributes *host = h ? hold_agent(s, h).host : NULL;
+    if (!host || !h->is_claim || h->prospect == PROSPECT_NONE) return STR("");
+    return arena_strf(a, " It has a claim on %.*s.", STR_ARG(host->host));
 }
 
 static void add_next_attempt(struct sched *s, const struct explanation *e, struct buf *out)
@@ -316,7 +306,7 @@ static void add_next_attempt(struct sched *s, const struct explanation *e, struc
     const struct group *g = e->task_id.p ? pending_group_of(s, e->task_id) : NULL;
     if (!g) return;
     if (!g->unbooked) buf_adds(out, " It has chosen an agent and waits for its next offer.");
-    if (g->reservation) buf_adds(out, " An agent is reserved for it.");
+    if (g->preemption) buf_adds(out, " An agent is reserved for it.");
     if (!e->fitting) return; /* the next attempt will not place it either */
     int64_t wait_ms = sched_timer_is_set(&g->timer) ? g->timer.timer.due_ms - s->mono_ms : 0;
     if (wait_ms > 1000)
@@ -346,7 +336,7 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
                  e->agents);
     if (!e->fitting && !waits_for_volume) add_obstacles(l, &b);
     if (!waits_for_volume) add_next_attempt(s, e, &b);
-    if (g && g->claim) buf_add_str(&b, claim_sentence(g->claim, a));
+    if (g) buf_add_str(&b, explain_claim(s, store_task(s->store, e->task_id), a));
     struct str text = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
     return text;

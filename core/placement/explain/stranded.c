@@ -1,7 +1,6 @@
 #include "core/placement/explain/stranded.h"
 
-#include "core/placement/fixed_ports.h"
-#include "core/placement/placement_impl.h"
+#include "core/placement/fit/fit.h"
 #include "core/volumes/volumes.h"
 
 enum { MAX_NAMED = 5 };
@@ -12,44 +11,17 @@ static int compare_instance(const void *instance, const void *task)
     return (x > y) - (x < y);
 }
 
-static bool is_same_task(const struct task *t, void *other)
-{
-    return t == other;
-}
-
 /* Appends why a task with this config cannot start at the volume, after the instance's present task has stopped. */
 static void add_obstacle(struct sched *s, const struct config *config, const struct api_persistent_volume *v,
                          const struct aggregate *siblings, struct buf *out)
 {
-    const struct api_host_attributes *host = store_host(s->store, v->host);
-    const struct held_offer *o = offers_find_agent(s, v->agent_id);
-    if (!host || (!o && !store_host_active(s->store, v->host))) {
-        buf_adds(out, "the agent is down, or offers nothing");
-        return;
-    }
-
-    struct request request, present;
-    milli available[RES_KINDS];
-    request_init(&request, config->api, &s->config);
-    outlook_free(o, &request, available);
-    const struct task *user = volume_user(s->store, v);
-    if (user) request_init(&present, user->config->api, &s->config);
-    for (int k = 0; user && k < RES_KINDS; k++) available[k] += victim_frees(s, &present, k, request.revocable);
-
-    struct bag_entry entries[RES_KINDS];
-    struct bag bag = bag_of_amounts(available, request.revocable, entries);
-    struct filter_offer offer = { &bag, host, o ? o->offer.unavailable_from_ms : -1 };
-    struct vetoes vetoes;
-    (void)filter_offer(&offer, config->api, &request, siblings, &s->config, s->wall_ms, &vetoes);
-    for (uint32_t i = 0; i < vetoes.n; i++) {
-        if (i) buf_adds(out, ", ");
-        veto_text(&vetoes.v[i], out);
-    }
-
-    uint32_t looks = 0;
-    struct port_obstacle taken =
-        fixed_port_obstacle(s, config, o, v->host, v->agent_id, is_same_task, (void *)user, &looks);
-    if (!vetoes.n && taken.port) buf_add_str(out, port_obstacle_text(&taken, &s->step.scratch));
+    struct fit_question q = fit_question_for(s, config, v->instance);
+    struct fit_agent home = { 0 };
+    struct fit_answer a;
+    q.may_preempt = false;
+    q.siblings = siblings;
+    (void)fit_home(s, config, v->instance, &home);
+    if (fit_on_agent(s, &q, home, &a) != FIT_YES) fit_write_obstacle(s, &a, out);
 }
 
 struct pinned_starts stranded_check(struct command *c, const struct config *config, int32_t instance_count,

@@ -18,6 +18,7 @@ struct leaving_group {
     struct map_link by_config; /* first member */
     struct config *config;     /* a counted reference */
     struct leaving_task *tasks;
+    int32_t n_tasks;
 };
 
 struct unmovable {
@@ -29,6 +30,7 @@ struct unmovable {
     struct aggregate aggregate;                 /* of its job, without the given hosts */
     struct buf last_host;                       /* that it has tried; empty: none */
     bool is_limited;                            /* a limit constraint has kept it from a host */
+    bool lacks_room;                            /* a shortage has */
     struct api_pinned_instance *found;
     uint32_t n_found, cap_found;
 };
@@ -43,7 +45,7 @@ static bool is_given(const struct unmovable *x, struct str host)
     return bsearch(&host, x->args->hosts, x->args->n_hosts, sizeof(struct str), compare_hosts) != NULL;
 }
 
-/* Returns the work done, as the two functions below. */
+/* Returns the work done, as move_to_host() does. */
 static uint32_t gather_host(struct sched *s, struct unmovable *x, struct str host)
 {
     struct task_list tasks = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
@@ -62,41 +64,33 @@ static uint32_t gather_host(struct sched *s, struct unmovable *x, struct str hos
         struct leaving_task *leaving = ARENA_NEW(&x->arena, struct leaving_task);
         *leaving = (struct leaving_task){ t->instance_id, host, g->tasks };
         g->tasks = leaving;
+        g->n_tasks++;
     }
     return 1 + tasks.n;
 }
 
-static uint32_t count_staying(struct sched *s, struct unmovable *x, const struct api_task_config *config)
+static bool is_on_given_host(const struct task *t, void *unmovable)
 {
-    if (!config_has_limit_constraint(config)) return 0;
-    struct task_list tasks = store_job_current_tasks(s->store, config->job, &s->step.scratch);
-    for (uint32_t i = 0; i < tasks.n; i++) {
-        struct str name = tasks.v[i]->slave_host;
-        const struct api_host_attributes *host = name.p && !is_given(x, name) ? store_host(s->store, name) : NULL;
-        if (host) aggregate_add(&x->aggregate, host, 1);
-    }
-    return tasks.n;
+    return t->slave_host.p && is_given(unmovable, t->slave_host);
 }
 
 static uint32_t move_to_host(struct sched *s, struct unmovable *x, struct leaving_group *g,
-                             const struct api_host_attributes *host)
+                             const struct api_host_attributes *host, bool is_first)
 {
-    static const struct bag nothing = { 0 };
-    static const struct request no_resources = { 0 };
-    const struct api_task_config *config = g->config->api;
-    const struct held_offer *o = offers_find_agent(s, host->slave_id);
-    if (is_given(x, host->host) || (!o && !store_host_active(s->store, host->host))) return 1;
+    struct fit_question q = fit_question_for(s, g->config, -1);
+    q.is_plan = true;
+    q.leaves = is_on_given_host;
+    q.arg = x;
+    uint32_t looks = is_first ? fit_count_siblings(s, &q, &x->aggregate) : 0;
+    struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
+    if (is_given(x, host->host)) return looks;
 
-    struct filter_offer offer = { &nothing, host, o ? o->offer.unavailable_from_ms : -1 };
-    struct vetoes vetoes = { 0 };
-    uint32_t looks = 1;
-    while (g->tasks && filter_offer(&offer, config, &no_resources, &x->aggregate, &s->config, s->wall_ms, &vetoes)) {
-        g->tasks = config_has_limit_constraint(config) ? g->tasks->next : NULL;
-        aggregate_add(&x->aggregate, host, 1);
-        looks++;
-    }
-    x->is_limited |= vetoes.n && vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED;
-    return looks * filter_cost(config);
+    struct fit_answer next;
+    for (int32_t n = fit_fill(s, q, agent, g->n_tasks, &x->aggregate, &next); n && g->tasks; n--, g->n_tasks--)
+        g->tasks = g->tasks->next;
+    x->is_limited |= next.vetoes.n && next.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED;
+    x->lacks_room |= fit_is_shortage(&next);
+    return looks + next.looks + 2 * filter_cost(g->config->api);
 }
 
 static void forget_group(struct unmovable *x, struct leaving_group *g)
@@ -105,12 +99,13 @@ static void forget_group(struct unmovable *x, struct leaving_group *g)
     config_unref(g->config);
     aggregate_release(&x->aggregate);
     buf_reset(&x->last_host);
-    x->is_limited = false;
+    x->is_limited = x->lacks_room = false;
 }
 
 static const char *why_unmovable(const struct unmovable *x, const struct api_task_config *config)
 {
     if (task_data_mb(config)) return "its volume is on this host";
+    if (x->lacks_room) return "no other agent has room for it";
     if (x->is_limited) return "a limit in \"where\" is reached on all other agents";
     if (config->n_constraints) return "\"where\" allows no other host that is in service";
     return "no other agent can take it";
@@ -142,16 +137,12 @@ static enum slice examine_batch(struct sched *s, struct long_command *l)
         struct leaving_group *g = (struct leaving_group *)x->groups.first;
         if (!g) return SLICE_LAST;
 
-        struct str after = { x->last_host.len ? buf_cstr(&x->last_host) : NULL, (uint32_t)x->last_host.len };
-        const struct api_host_attributes *host = store_next_host(s->store, after);
-        if (!host || !g->tasks || task_data_mb(g->config->api)) {
+        bool is_first = !x->last_host.len;
+        const struct api_host_attributes *host = fit_next_host(s, &x->last_host);
+        if (!host || !g->tasks || task_data_mb(g->config->api))
             report_group(x, g);
-            continue;
-        }
-        if (!after.p) work += count_staying(s, x, g->config->api);
-        buf_reset(&x->last_host);
-        buf_add_str(&x->last_host, host->host);
-        work += move_to_host(s, x, g, host);
+        else
+            work += move_to_host(s, x, g, host, is_first);
     }
     return SLICE_MORE;
 }

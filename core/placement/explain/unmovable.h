@@ -1,5 +1,5 @@
 /* getPinnedInstances: the instances that a drain of some hosts would leave pending, because they have a volume, or
- * because their constraints allow no other agent that is in service. Free resources are not considered. */
+ * because they fit no other agent. Each job is considered by itself. */
 #ifndef AURORA_CORE_PLACEMENT_EXPLAIN_UNMOVABLE_H
 #define AURORA_CORE_PLACEMENT_EXPLAIN_UNMOVABLE_H
 

@@ -19,11 +19,16 @@ enum fit_verdict {
 enum fit_horizon {
     FIT_OFFERED, /* those in the offer that is held */
     FIT_DUE,     /* also those that Mesos is about to offer */
-    FIT_SETTLED, /* also those of stopping tasks. Only here can a shortage be FIT_UNKNOWN or FIT_NEVER. */
+    FIT_SETTLED, /* also those of stopping tasks. Only here can the verdict be FIT_UNKNOWN or FIT_NEVER. */
 };
 
-/* What the task may take from less important instances. Each level includes those before it. */
-enum fit_force { TAKES_VACATED, TAKES_CLAIMS, TAKES_HOLDS };
+/* Which holds the task overrides. Each level includes those before it. */
+enum fit_force {
+    TAKES_VACATED, /* the places of less important instances that can move */
+    TAKES_CLAIMS,  /* also the claims of less important instances */
+    TAKES_HOLDS,   /* also the room that their successors have been promised */
+    TAKES_ALL,
+};
 
 typedef bool (*fit_leaves_fn)(const struct task *t, void *arg);
 
@@ -35,7 +40,8 @@ struct fit_question {
     bool may_preempt;           /* the tasks that it may preempt are assumed gone, if that is needed */
     bool is_plan;               /* which replaces the holds of its job */
     const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
-    fit_leaves_fn leaves;       /* further tasks that are assumed gone; may be NULL */
+    fit_leaves_fn leaves;       /* further tasks that are: of the job, or with `group` of any; may be NULL */
+    fit_leaves_fn frees_ports;  /* tasks of which only the ports are; may be NULL */
     void *arg;
     const struct request *request;    /* with the disk of a new volume */
     milli new_volume;                 /* its size; 0: none */
@@ -47,7 +53,7 @@ struct fit_question {
 struct fit_agent {
     const struct api_host_attributes *host;
     struct str id;
-    const struct held_offer *offer; /* NULL: nothing is free */
+    struct held_offer *offer; /* NULL: nothing is free */
 };
 
 /* In the order of the checks, except that a shortage of resources or ports is an OBSTACLE_VETO too. */
@@ -89,8 +95,18 @@ struct fit_answer {
 struct fit_question fit_question_for(struct sched *s, const struct config *config, int32_t instance);
 /* An unset id stands for the host's latest agent. */
 struct fit_agent fit_agent_of(const struct sched *s, const struct api_host_attributes *host, struct str id);
+/* An agent without an offer may be full. If it has no task either, it is taken to be gone. */
+bool fit_agent_is_known(const struct sched *s, struct fit_agent agent);
 enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
                               struct fit_answer *ret);
+/* Whether the agent suits the task, but lacks resources or ports. */
+static inline bool fit_is_shortage(const struct fit_answer *a)
+{
+    return a->vetoes.n && a->vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES;
+}
+/* Returns how many of `most` instances fit together, and adds them to `siblings`. *ret is the answer for one more. */
+int32_t fit_fill(struct sched *s, struct fit_question q, struct fit_agent agent, int32_t most,
+                 struct aggregate *siblings, struct fit_answer *ret);
 /* Appends the obstacle: "Insufficient: CPU, Insufficient: RAM". */
 void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf *out);
 /* Whether every agent with free resources has had the time to offer them to this leader. */
@@ -100,6 +116,11 @@ bool fit_offers_are_in(const struct sched *s);
 
 /* Whether the instance can run on one agent only, because of its volume or because its job has one per agent. */
 bool fit_home(const struct sched *s, const struct config *config, int32_t instance, struct fit_agent *ret);
+struct fit_agent fit_agent_of_task(const struct sched *s, const struct task *t);
+/* A walk through the hosts that may last several steps. `last` is empty at both ends. */
+const struct api_host_attributes *fit_next_host(const struct sched *s, struct buf *last);
+/* Sets q->siblings to `ret`, which the caller releases. Returns how many tasks it has visited. */
+uint32_t fit_count_siblings(struct sched *s, struct fit_question *q, struct aggregate *ret);
 
 /* A zeroed one is at its beginning. */
 struct fit_search {

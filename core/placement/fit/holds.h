@@ -9,11 +9,53 @@
 #ifndef AURORA_CORE_PLACEMENT_FIT_HOLDS_H
 #define AURORA_CORE_PLACEMENT_FIT_HOLDS_H
 
+#include "core/base/map.h"
 #include "core/placement/fit/fit.h"
+
+/* If the holds of an agent do not fit together, they are served in this order. */
+enum hold_reason {
+    HOLD_BOOKING,    /* the task waits for the agent's next offer. It may have one of the others too: bookings.c. */
+    HOLD_PREEMPTION, /* it has preempted tasks there */
+    HOLD_SUCCESSOR,  /* a task was stopped on purpose, and the room is promised to this one */
+    HOLD_PLACE,      /* the instance ran there or belongs there, but the room may be missing */
+};
+
+enum hold_prospect { PROSPECT_UNKNOWN, PROSPECT_CAN_START, PROSPECT_NONE };
+
+struct hold {
+    struct map_link by_instance; /* first member */
+    enum hold_reason reason;
+    uint64_t seq;          /* grows with each hold that gets a reason */
+    struct config *config; /* of the task that will start; a counted reference */
+    int32_t instance;
+    struct pending_task *task;      /* NULL: the instance has none yet */
+    const struct task *predecessor; /* a counted reference; NULL: none */
+    struct request request;
+    struct request occupied; /* by the predecessor while it stops; the hold keeps only the rest */
+
+    struct held_host *host;
+    struct str agent_id;
+    struct held_offer *offer;    /* of a booking, in place of these two */
+    uint64_t host_version;       /* of the store, when the booking was counted for its job */
+    enum hold_prospect prospect; /* hold_could_start(), until the next offer */
+    bool follows_host;           /* to the agent that it has after a reboot */
+    bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
+    bool is_lent;                /* to preemptible tasks, by a throttled one that can preempt them */
+    bool has_affinity;           /* the task prefers this agent */
+
+    int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first is that of a preemption or an affinity */
+    struct sched_timer timer;
+    struct hold *prev, *next; /* of the host, or the bookings of the offer */
+    struct hold *prev_of_group, *next_of_group, *prev_adrift, *next_adrift;
+};
+
+/* NULL: the instance has none. */
+struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance);
+struct fit_agent hold_agent(const struct sched *s, const struct hold *h);
 
 /* Holds the room that an answer with FIT_YES has found, instead of what the instance has held so far. In the same step
  * the caller then stops the instance's task or one that is in its way, or creates its task. Later questions see the
- * hold at once. The hold of a cron job also lasts while its previous run is being killed, and a second longer. */
+ * hold at once. In cron and per-agent jobs it also lasts while the instance is between two tasks. */
 void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found);
 
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
@@ -23,5 +65,54 @@ void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
  * the instances that the host lacks. */
 void holds_await(struct sched *s, struct str host);
 void holds_settle(struct sched *s, struct str host);
+
+/* ---- for core/placement: holds.c ---- */
+
+/* What the holds of others keep from a task. */
+struct held {
+    milli promised[RES_KINDS], awaited[RES_KINDS]; /* the second is that of HOLD_PLACE */
+    milli occupied[RES_KINDS];                     /* promised too, but stopping tasks still use it */
+    const struct fixed_port *port;                 /* one of the task's; NULL: none */
+    bool yields_to_force;
+};
+void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum);
+/* The first one of the host; NULL: none. */
+struct hold *holds_on(const struct sched *s, struct str name);
+/* For an agent of its host. */
+bool hold_is_on(const struct hold *h, const struct fit_agent *agent);
+/* Whether the predecessor ran on the agent, and was at least as large. */
+bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
+/* Whether the task could start there if enough others terminated. */
+bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks);
+/* Wakes the groups that hold room on the host. */
+enum host_news { HOST_CHANGED, HOST_FREED, HOST_OFFERED };
+void holds_wake(struct sched *s, struct str name, enum host_news news);
+/* When a task terminated on a host with holds, if no offer has come since; otherwise 0. */
+int64_t holds_unoffered_since(const struct sched *s, struct str name);
+
+/* hold_move() must follow. */
+struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance);
+void hold_move(struct sched *s, struct hold *h, struct str host, struct str agent_id);
+/* The hold becomes the last one of the task's group. `task` may be NULL. */
+void hold_set_task(struct hold *h, struct pending_task *task);
+/* It may keep less than before, so other groups look at its agent again. */
+void hold_changed(struct sched *s, struct hold *h);
+void hold_free(struct sched *s, struct hold *h);
+void holds_release(struct sched *s);
+
+/* ---- holders.c ---- */
+
+/* Gives the instance the hold that its task and its volume call for. */
+void hold_review(struct sched *s, const struct api_job_key *job, int32_t instance);
+void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent);
+/* Its task has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
+void hold_check(struct sched *s, struct hold *h);
+void hold_end(struct sched *s, struct hold *h);
+void holds_on_task_changed(struct sched *s, const struct task_changed *c);
+/* The offer has just arrived. If it has more than the outlook expects, some task may have terminated unnoticed. */
+void holds_look_for_departures(struct sched *s, const struct offer *offer);
+/* The offer is held now. */
+void holds_on_offer(struct sched *s, struct held_offer *o);
+void holds_on_new_tiers(struct sched *s);
 
 #endif

@@ -6,6 +6,7 @@
 
 enum {
     COST_PRODUCTION, /* victims whose tier is not preemptible */
+    COST_BUDGET,     /* victims beyond what their jobs may have unavailable */
     COST_PINNED,     /* victims that cannot move to another agent */
     COST_AGENT,      /* 1: the agent is suspect or going into maintenance, so the new task may not last */
     COST_RANK,       /* of the most important victim, by tier and priority; 0: there is none */

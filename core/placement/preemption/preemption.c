@@ -5,7 +5,7 @@
  * only at agents that have changed since its last search (victim_index.h).
  *
  * It keeps the agents with the cheapest victims. The group uses the cheapest one when its next evaluation places
- * nothing: the victims are chosen from what runs there then, and the agent is reserved for the group until a task goes
+ * nothing: the victims are chosen from what runs there then, and their room is held until a task goes
  * there. It uses the next one after that.
  *
  * Nothing is found or used until preemption_slot_search_initial_delay after a registration: before all offers are in, a
@@ -13,7 +13,6 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
-#include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/tasks.h"
@@ -24,6 +23,8 @@
 
 /* Of the found agents, how many an evaluation of the group may find useless. */
 enum { MAX_TRIES = 10 };
+
+#define MESSAGE_PREEMPTING "Preempting in favor of "
 
 /* An agent on which a task of the group would fit after preemptions. No other group gets it meanwhile. */
 struct found_agent {
@@ -147,11 +148,13 @@ static void add_found(struct sched *s, struct group *g, const struct agent_victi
     sched_timer_set(s, &f->timer, TIMER_NEEDS_FRAMEWORK, s->config.preemption_slot_hold_time, on_hold_end);
 }
 
-bool preemption_may_use(const struct sched *s, struct str agent_id)
+bool preemption_may_use(const struct sched *s, struct fit_agent agent)
 {
+    for (const struct hold *h = holds_on(s, agent.host->host); h; h = h->next)
+        if (h->reason == HOLD_PREEMPTION && str_eq(h->agent_id, agent.id)) return false;
     struct found_agent *f;
-    HASH_FIND(hh, s->preemption->found, agent_id.p, agent_id.n, f);
-    return !f && !agent_is_reserved(s, agent_id) && agent_trust(s, agent_id) != AGENT_RESTS;
+    HASH_FIND(hh, s->preemption->found, agent.id.p, agent.id.n, f);
+    return !f;
 }
 
 /* ---------------- who searches ---------------- */
@@ -173,6 +176,11 @@ static bool has_waited(const struct sched *s, const struct pending_task *p)
 {
     const struct task *t = store_task(s->store, p->id);
     return t && task_age_ms(s, t) >= s->config.preemption_delay;
+}
+
+enum fit_force preemption_force(const struct sched *s, const struct group *g)
+{
+    return g->unbooked && has_waited(s, g->unbooked) ? TAKES_HOLDS : TAKES_CLAIMS;
 }
 
 /* The oldest tasks come first. */
@@ -200,7 +208,6 @@ static void join_search(struct sched *s, struct group *g)
 void preemption_forget_group(struct sched *s, struct group *g)
 {
     leave_search(g);
-    reclaim_forget_group(g);
     while (g->search.found) drop_found(s, g->search.found, false);
 }
 
@@ -290,32 +297,33 @@ static void on_search(struct sched *s, struct sched_timer *t)
 
 /* ---------------- preempting ---------------- */
 
-static void preempt(struct sched *s, const struct group *g, const struct victim *v)
+static void preempt(struct sched *s, const struct pending_task *p, const struct victim *v)
 {
-    struct str in_favor = g->unbooked->id, job = job_key_text(task_job(v->task), &s->step.scratch);
+    struct str job = job_key_text(task_job(v->task), &s->step.scratch);
     stat_add(tier_stat(s, "preemptor_tasks_preempted", v->task->config->api->production), 1);
     count_job(s, PREEMPTED, job, 1);
-    count_job(s, PREEMPTOR, g->name, 1);
+    count_job(s, PREEMPTOR, p->group->name, 1);
     task_change(
         s, v->task->id,
         &(struct task_order){ .to = API_SCHEDULE_STATUS_PREEMPTING,
                               .only_from = (int)v->task->status,
-                              .message = arena_strf(&s->step.scratch, "Preempting in favor of %.*s", STR_ARG(in_favor)),
+                              .message = arena_strf(&s->step.scratch, MESSAGE_PREEMPTING "%.*s", STR_ARG(p->id)),
                               .cause = "preemption" });
 }
 
-bool preemption_take(struct sched *s, struct group *g, struct str agent_id, struct str host, bool only_preemptible)
+/* Preempts the cheapest victims on the agent, and holds their room for the task. Returns false if that would not make
+ * room, or would do a kind of harm that `accepted` does not have. */
+static bool take_room(struct sched *s, const struct pending_task *p, struct fit_agent agent,
+                      const struct preemption_cost *accepted)
 {
-    const struct api_host_attributes *stored = store_host(s->store, host);
-    if (!stored || !preemption_may_use(s, agent_id)) return false;
     struct victims all;
-    victims_list(s, stored, agent_id, store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch),
-                 &all);
-    if (!victims_choose(s, &all, g) || (only_preemptible && all.cost.v[COST_PRODUCTION])) return false;
+    if (!victims_choose(s, p->group, agent, &all)) return false;
+    for (int i = COST_PRODUCTION; i <= COST_BUDGET; i++)
+        if (all.cost.v[i] && !accepted->v[i]) return false;
 
+    hold_for_preemptor(s, store_task(s->store, p->id), agent);
     for (uint32_t i = 0; i < all.n_chosen; i++)
-        if (all.chosen[i]->task->status != API_SCHEDULE_STATUS_PREEMPTING) preempt(s, g, all.chosen[i]);
-    reserve_for_group(s, g, agent_id, host);
+        if (all.chosen[i]->task->status != API_SCHEDULE_STATUS_PREEMPTING) preempt(s, p, all.chosen[i]);
     return true;
 }
 
@@ -323,15 +331,14 @@ bool preemption_take(struct sched *s, struct group *g, struct str agent_id, stru
 static bool use_found(struct sched *s, struct group *g)
 {
     struct found_agent *f = g->search.found;
-    struct str agent_id = arena_str(&s->step.scratch, f->agent_id), host = arena_str(&s->step.scratch, f->host);
-    bool only_preemptible = !f->cost.v[COST_PRODUCTION];
-    int64_t rank = f->cost.v[COST_RANK];
+    struct fit_agent agent = fit_agent_of(s, store_host(s->store, f->host), arena_str(&s->step.scratch, f->agent_id));
+    struct preemption_cost cost = f->cost;
     drop_found(s, f, false);
-    bool valid = preemption_take(s, g, agent_id, host, only_preemptible);
+    bool valid = take_room(s, g->unbooked, agent, &cost);
     count_validation(s, g, valid);
 
     /* The agent may have more cheap victims. Those of a higher rank elsewhere are left to the next search. */
-    while (valid && g->search.found && g->search.found->prev->cost.v[COST_RANK] > rank)
+    while (valid && g->search.found && g->search.found->prev->cost.v[COST_RANK] > cost.v[COST_RANK])
         drop_found(s, g->search.found->prev, false);
     return valid;
 }
@@ -342,32 +349,51 @@ static void use_first_valid(struct sched *s, struct group *g)
         if (use_found(s, g)) break;
 }
 
-/* A task that can run on one agent only needs no search. */
-static void preempt_at_own_agent(struct sched *s, struct group *g)
+/* Needs no search. A pinned task has no other agent, and a production task that is being replaced takes its place back
+ * from preemptible tasks as soon as the offers of other agents have had their chance. */
+static void preempt_at_held_agent(struct sched *s, const struct hold *h, bool is_pinned)
 {
-    bool waited = has_waited(s, g->unbooked) &&
+    const struct task *t = store_task(s->store, h->task->id);
+    bool waited = is_pinned && has_waited(s, h->task) &&
                   s->mono_ms - s->preemption->registered_ms >= s->config.preemption_slot_search_initial_delay;
-    if (!waited && !reclaim_is_due(s, g)) return;
-
-    const struct api_persistent_volume *v = data_volume(s, g);
-    const struct api_host_attributes *host = store_host(s->store, g->pinned_host);
-    if (v && data_may_preempt(s, g)) (void)preemption_take(s, g, v->agent_id, v->host, !waited);
-    if (host) (void)preemption_take(s, g, host->slave_id, host->host, !waited);
+    bool reclaims = h->predecessor && !h->request.preemptible && task_age_ms(s, t) >= s->config.max_offer_wait;
+    if (h->task->booking || (!waited && !reclaims)) return;
+    if (h->task->group->data.is_pinned && !data_may_preempt(s, h->task->group)) return;
+    struct preemption_cost accepted = { { [COST_PRODUCTION] = waited, [COST_BUDGET] = 1 } };
+    (void)take_room(s, h->task, hold_agent(s, h), &accepted);
 }
 
 void preemption_try(struct sched *s, struct group *g)
 {
-    if (!s->config.enable_preemptor || g->reservation || !g->unbooked) return;
+    if (!s->config.enable_preemptor || g->preemption || !g->unbooked) return;
     const struct preemption *p = s->preemption;
     bool has_offers = sched_timer_is_set(&p->search) && s->mono_ms - p->registered_ms >= s->config.max_offer_wait;
-    if (g->data.is_pinned || g->pinned_host.p) {
-        if (has_offers) preempt_at_own_agent(s, g);
-        return;
-    }
-    if (has_offers) reclaim_try(s, g);
-    if (g->reservation || g->search.list) return;
+    bool is_pinned = g->data.is_pinned || g->pinned_host.p;
+    const struct hold *h = g->holds;
+    for (int i = 0; has_offers && h && !g->preemption && i < HOLDS_PER_EVALUATION; i++, h = h->next_of_group)
+        preempt_at_held_agent(s, h, is_pinned);
+
+    if (is_pinned || g->preemption || g->search.list) return;
     if (g->search.found && has_waited(s, g->unbooked)) use_first_valid(s, g);
-    if (!g->reservation) join_search(s, g);
+    if (!g->preemption) join_search(s, g);
+}
+
+void preemption_set_budget(struct sched *s, preemption_budget_fn budget)
+{
+    s->placement->budget = budget;
+}
+
+/* A new leader reads in the victim's events whom it makes room for. */
+static void resume_preemption(struct sched *s, const struct task *victim)
+{
+    const struct str prefix = STR(MESSAGE_PREEMPTING);
+    struct fit_agent agent = fit_agent_of_task(s, victim);
+    for (const struct task_event *e = victim->events; agent.host && e < victim->events + victim->n_events; e++) {
+        if (e->status != API_SCHEDULE_STATUS_PREEMPTING || !task_event_begins(e, prefix)) continue;
+        const struct task *t = store_task(s->store, (struct str){ e->message.p + prefix.n, e->message.n - prefix.n });
+        if (t && t->status == API_SCHEDULE_STATUS_PENDING && preemption_may_use(s, agent))
+            hold_for_preemptor(s, t, agent);
+    }
 }
 
 /* ---------------- the feature ---------------- */
@@ -419,6 +445,7 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
 /* The statistics of a job go with its last task. */
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    if (c->from < 0) resume_preemption(s, c->task);
     if (changes_victims(c)) victim_index_touch(s, c->task->slave_id, c->task->slave_host);
     if (!c->deleted || store_job_has_tasks(s->store, task_job(c->task))) return;
     struct str job = job_key_text(task_job(c->task), &s->step.scratch);
@@ -426,6 +453,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 }
 
 const struct sched_feature preemption_feature = {
+    .replayed_states = ST(PREEMPTING),
     .init = init,
     .release = release,
     .on_event = on_event,

@@ -292,7 +292,7 @@ static bool makes_room(const struct sched *s, const struct agent_victims *a, con
     for (int k = 0; k < RES_KINDS; k++) missing[k] = r->total[k] - a->free[r->revocable][k];
 
     /* A victim may have one of the fixed ports, and what is free may be claimed. */
-    if (suffices(missing)) return config_fixed_ports(g->config) || claims_exist(s, a->host);
+    if (suffices(missing)) return config_fixed_ports(g->config) || holds_on(s, a->host);
     for (const struct victim_class *c = a->classes; c < a->classes + a->n_classes; c++) {
         if (!may_preempt(g, role, c)) continue;
         for (int k = 0; k < RES_KINDS; k++)
@@ -300,14 +300,6 @@ static bool makes_room(const struct sched *s, const struct agent_victims *a, con
                 missing[k] -= c->frees[k];
     }
     return suffices(missing);
-}
-
-/* What must be true for the agent and the group, whatever runs there. */
-static bool is_candidate(struct sched *s, struct agent_victims *a, struct group *g)
-{
-    const struct api_host_attributes *host = host_of(s, a);
-    return host && preemption_may_use(s, a->agent_id) &&
-           victims_host_suits(s, host, offers_find_agent(s, a->agent_id), g);
 }
 
 /* A lower bound that needs no look at the tasks. It is exact if they are all alike. makes_room() must hold. */
@@ -326,12 +318,10 @@ static bool may_cost_less(const struct agent_victims *a, const struct request *r
 static bool has_victims(struct sched *s, struct agent_victims *a, struct group *g, uint32_t *looks)
 {
     struct victims all;
-    struct task_list l = tasks_on(s, a->host);
-    victims_list(s, host_of(s, a), a->agent_id, l, &all);
-    *looks += 3 * l.n;
-    if (!victims_choose(s, &all, g)) return false;
+    bool are_enough = victims_choose(s, g, fit_agent_of(s, host_of(s, a), a->agent_id), &all);
+    *looks += 3 * all.looks;
     a->cost = all.cost;
-    return true;
+    return are_enough;
 }
 
 static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint64_t role,
@@ -346,8 +336,7 @@ static bool look(struct sched *s, struct agent_victims *a, struct group *g, uint
     }
     bool has_room = makes_room(s, a, g, role);
     if (has_room && below && !may_cost_less(a, &g->request, below)) return false;
-    if (has_room && is_candidate(s, a, g) && has_victims(s, a, g, looks))
-        return !below || cost_cmp(&a->cost, below) < 0;
+    if (has_room && has_victims(s, a, g, looks)) return !below || cost_cmp(&a->cost, below) < 0;
     g->search.failed++;
     return false;
 }

@@ -3,7 +3,7 @@
  *
  * Agents are listed in the order of their last change. A group of pending tasks remembers how far it has come, and
  * looks only at agents that have changed since. Whatever may turn a "no" into a "yes" must therefore touch the agent:
- * a task that comes or goes, an offer, an attribute, the end of a reservation.
+ * a task that comes or goes, an offer, an attribute, the end of a hold.
  *
  * The sums only exclude agents; victims.c decides about the others. */
 #ifndef AURORA_CORE_PLACEMENT_PREEMPTION_VICTIM_INDEX_H

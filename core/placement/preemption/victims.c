@@ -8,6 +8,7 @@
 #include "core/placement/black_holes.h"
 #include "core/placement/fixed_ports.h"
 #include "core/placement/placement_impl.h"
+#include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
 
 #include <assert.h>
@@ -59,27 +60,37 @@ static void insert(const struct sched *s, struct victims *all, const struct vict
     all->v[i] = *v;
 }
 
-static bool can_be_preempted(const struct sched *s, const struct task *t)
+bool can_be_preempted(const struct sched *s, const struct task *t)
 {
     return status_in(t->status, PREEMPTIBLE_STATES) && !brake_doubts(s, t->id);
 }
 
-void victims_list(struct sched *s, const struct api_host_attributes *host, struct str agent_id, struct task_list tasks,
-                  struct victims *ret)
+/* The tasks of its job that are listed already would go first. */
+static bool exceeds_budget(struct sched *s, const struct victims *all, const struct task *t)
+{
+    if (!s->placement->budget || t->status == API_SCHEDULE_STATUS_PREEMPTING) return false;
+    int64_t left = s->placement->budget(s, t);
+    for (uint32_t i = 0; i < all->n && left > 0 && left <= all->n; i++)
+        left -= task_runs_healthy(all->v[i].task) && store_job_of(all->v[i].task) == store_job_of(t);
+    return left <= 0;
+}
+
+/* The tasks that the group may preempt, in scratch memory. */
+static void list_victims(struct sched *s, const struct group *g, struct victims *all)
 {
     struct arena *a = &s->step.scratch;
-    *ret = (struct victims){ .agent_id = agent_id,
-                             .host = host,
-                             .offer = offers_find_agent(s, agent_id),
-                             .v = ARENA_ARRAY(a, struct victim, tasks.n),
-                             .chosen = ARENA_ARRAY(a, const struct victim *, tasks.n) };
-    if (ret->offer && ret->offer->n_launches) return; /* what the step in progress launches cannot be killed yet */
+    struct task_list tasks = store_host_current_tasks(s->store, all->agent.host->host, LIMIT_HOST_VICTIMS, a);
+    all->v = ARENA_ARRAY(a, struct victim, tasks.n);
+    all->chosen = ARENA_ARRAY(a, const struct victim *, tasks.n);
+    all->looks = tasks.n;
     for (uint32_t i = 0; i < tasks.n; i++) {
         struct victim v = { .task = tasks.v[i] };
-        if (!str_eq(v.task->slave_id, agent_id) || !can_be_preempted(s, v.task)) continue;
+        if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
+        if (!is_more_important(g->config->api, &g->request, v.task->config->api, &v.request)) continue;
         v.cost = victim_cost(v.task, &v.request);
-        insert(s, ret, &v);
+        v.cost.v[COST_BUDGET] = exceeds_budget(s, all, v.task);
+        insert(s, all, &v);
     }
 }
 
@@ -90,11 +101,6 @@ bool is_more_important(const struct api_task_config *config, const struct reques
 {
     if (r->preemptible != other_request->preemptible) return other_request->preemptible;
     return config->priority > other->priority && str_eq(config->job->role, other->job->role);
-}
-
-bool victim_may_go(const struct victim *v, const struct api_task_config *config, const struct request *r)
-{
-    return is_more_important(config, r, v->task->config->api, &v->request);
 }
 
 struct balance {
@@ -112,11 +118,8 @@ static bool suffices(const struct balance *b)
 static struct balance without_victims(const struct victims *all, const struct request *r)
 {
     struct balance b = { .fixed_ports = all->lacking_ports };
-    for (int k = 0; k < RES_KINDS; k++) {
-        b.missing[k] = r->total[k];
-        if (r->total[k]) b.missing[k] += all->claimed[k];
-        if (all->offer) b.missing[k] -= all->offer->traits.free[r->revocable][k];
-    }
+    for (int k = 0; k < RES_KINDS; k++)
+        if (r->total[k]) b.missing[k] = r->total[k] - all->spare[k];
     return b;
 }
 
@@ -133,13 +136,11 @@ static struct balance with(const struct sched *s, struct balance b, const struct
  * would go in vain. */
 static void count_fixed_ports(struct victims *all, const struct config *config)
 {
-    all->lacking_ports = 0;
-    for (uint32_t i = 0; i < all->n; i++) all->v[i].fixed_ports = 0;
     if (!config_fixed_ports(config)) return;
 
     bool lacks[LIMIT_TASK_PORT_DETAILS] = { false };
     for (uint32_t i = 0; i < config->ports->n_fixed; i++) {
-        lacks[i] = !offer_has_port(all->offer, config->ports->fixed[i].number);
+        lacks[i] = !offer_has_port(all->agent.offer, config->ports->fixed[i].number);
         all->lacking_ports += lacks[i];
     }
     for (struct victim *v = all->v; v < all->v + all->n; v++)
@@ -181,7 +182,7 @@ static void exchange_tail(const struct sched *s, struct victims *all, const stru
     for (uint32_t i = from; i < all->n_chosen; i++) cost_add(&cost, &all->chosen[i]->cost, 1);
 
     for (const struct victim *v = from ? all->chosen[from - 1] + 1 : all->v; v < all->v + all->n; v++) {
-        if (cost_cmp(&v->cost, &cost) >= 0 || !victim_may_go(v, g->config->api, &g->request)) continue;
+        if (cost_cmp(&v->cost, &cost) >= 0) continue;
         struct balance instead = with(s, b, v, &g->request, 1);
         if (!suffices(&instead)) continue;
         cost = v->cost;
@@ -190,42 +191,49 @@ static void exchange_tail(const struct sched *s, struct victims *all, const stru
     }
 }
 
-bool victims_host_suits(struct sched *s, const struct api_host_attributes *host, const struct held_offer *offer,
-                        struct group *g)
+static bool is_chosen(const struct task *t, void *victims)
 {
-    struct bag_entry entries[RES_KINDS];
-    struct bag enough = bag_of_amounts(g->request.total, g->request.revocable, entries);
-    struct filter_offer f = { &enough, host, offer ? offer->offer.unavailable_from_ms : -1 };
-    struct vetoes v;
-    return filter_offer(&f, g->config->api, &g->request, group_aggregate(s, g), &s->config, s->wall_ms, &v);
+    const struct victims *all = victims;
+    for (uint32_t i = 0; i < all->n_chosen; i++)
+        if (all->chosen[i]->task == t) return true;
+    return false;
 }
 
-bool victims_choose(struct sched *s, struct victims *all, struct group *g)
+bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all)
 {
-    struct contender who = { g->config, &g->request, g->claim, .overrides = true };
-    struct claimed claimed = claims_beyond_bookings(s, &who, all->host->host, all->agent_id, all->offer);
-    memcpy(all->claimed, claimed.amount, sizeof(all->claimed));
+    *all = (struct victims){ .agent = agent };
+
+    /* What the step in progress launches cannot be killed yet. */
+    if (!agent.host || (agent.offer && agent.offer->n_launches) || !preemption_may_use(s, agent)) return false;
+
+    struct fit_question q = group_question(s, g, FIT_DUE);
+    struct fit_answer a;
+    q.force = preemption_force(s, g);
+    if (fit_on_agent(s, &q, agent, &a) == FIT_YES || !fit_is_shortage(&a)) return false;
+
+    memcpy(all->spare, a.spare, sizeof(all->spare));
+    list_victims(s, g, all);
     count_fixed_ports(all, g->config);
     struct balance b = without_victims(all, &g->request);
-    all->n_chosen = 0;
-    if (suffices(&b) || claimed.port || fixed_port_booked(g->config, all->offer)) return false;
-    if (!g->data.is_pinned && !data_volume_capacity(all->offer, g->data.size)) return false;
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
-        if (!victim_may_go(&all->v[i], g->config->api, &g->request)) continue;
         b = with(s, b, &all->v[i], &g->request, 1);
         all->chosen[all->n_chosen++] = &all->v[i];
     }
-    if (!suffices(&b) || !victims_host_suits(s, all->host, all->offer, g)) return false;
+    if (!all->n_chosen || !suffices(&b)) return false;
 
     spare(s, all, &g->request);
     exchange_tail(s, all, g, all->n_chosen - 1);
     if (all->n_chosen > 1) exchange_tail(s, all, g, 0);
     spare(s, all, &g->request);
 
-    all->cost = (struct preemption_cost){ 0 };
+    /* The balance only guides the choice. */
+    q.leaves = is_chosen;
+    q.arg = all;
+    if (fit_on_agent(s, &q, agent, &a) != FIT_YES) return false;
+
     for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
     bool leaves =
-        all->host->mode != API_MAINTENANCE_MODE_NONE || (all->offer && all->offer->offer.unavailable_from_ms >= 0);
-    all->cost.v[COST_AGENT] = all->cost.v[COST_TASKS] && (leaves || agent_trust(s, all->agent_id) != AGENT_TRUSTED);
+        agent.host->mode != API_MAINTENANCE_MODE_NONE || (agent.offer && agent.offer->offer.unavailable_from_ms >= 0);
+    all->cost.v[COST_AGENT] = all->cost.v[COST_TASKS] && (leaves || agent_trust(s, agent.id) != AGENT_TRUSTED);
     return true;
 }

@@ -81,9 +81,11 @@ static void attributes(struct fixture *f, const char *json)
 /* The reasons, joined by ", "; "" if it fits. */
 static const char *filter(struct fixture *f)
 {
-    struct filter_offer o = { &f->bag, &f->host, f->unavailable_from_ms };
-    bool fits = filter_offer(&o, &f->config, &f->request, &f->aggregate, &f->sc, f->now_ms, &f->vetoes);
-    assert_int_equal(fits, f->vetoes.n == 0);
+    struct filter_agent o = { &f->host, f->unavailable_from_ms };
+    milli available[RES_KINDS] = { 0 };
+    bag_list_available(&f->bag, f->request.revocable, &f->sc, available);
+    if (filter_agent(&o, &f->config, &f->aggregate, &f->sc, f->now_ms, &f->vetoes))
+        filter_resources(available, &f->request, &f->vetoes);
     struct buf b = { 0 };
     for (uint32_t i = 0; i < f->vetoes.n; i++) {
         if (i) buf_adds(&b, ", ");

@@ -47,10 +47,10 @@ static struct held_offer *scan(struct rig *r, const struct group *g)
     count_job(r, g, &job);
     for (uint32_t i = 0; i < offers_end(all) && !found; i++) {
         struct held_offer *o = offers_at(all, i);
-        struct vetoes v;
+        struct fit_answer a;
         if (!o || o->is_empty) continue;
-        struct filter_offer f = { &o->bag, store_host(sched_store(r->s), o->offer.hostname), -1 };
-        if (filter_offer(&f, g->config->api, &g->request, &job, &r->s->config, r->now_ms, &v)) found = o;
+        struct fit_question q = { .config = g->config, .request = &g->request, .siblings = &job, .is_plan = true };
+        if (fit_on_agent(r->s, &q, offer_agent(r->s, o), &a) == FIT_YES) found = o;
     }
     aggregate_release(&job);
     return found;

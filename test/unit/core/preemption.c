@@ -323,7 +323,7 @@ static void a_victim_that_has_gone_is_not_counted(void **state)
     rig_status(r, "t0", RIG_KILLED);
     rig_offer(r, "a", 2, 1000, 1000, NULL);
     rig_clear(r);
-    rig_run(r, 5 * MINUTE);
+    rig_run(r, 4 * MINUTE);
     expect(r, "launch a: t2\n");
     assert_int_equal(stat(r, "preemptor_slot_validation_failed"), 1);
 }
@@ -371,6 +371,7 @@ static void the_reservation_ends(void **state)
     expect(r, "kill t0\n");
     assert_int_equal(stat(r, "reservation_cache_size"), 1);
     rig_call_json(r, "killTasks", "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j\"}}");
+    rig_run(r, 1);
     assert_int_equal(stat(r, "reservation_cache_size"), 0); /* nobody is left who could use it */
     rig_create(r, "k", 1, PREFERRED);
     rig_status(r, "t0", RIG_KILLED);

@@ -157,10 +157,8 @@ static bool plain_scan(struct rig *r, struct group *g, uint32_t agent)
     char host[16];
     snprintf(host, sizeof(host), "host-a%u", agent);
     const struct api_host_attributes *h = store_host(s->store, str_c(host));
-    if (!h || !preemption_may_use(s, agent_name(agent))) return false;
     struct victims all;
-    victims_list(s, h, agent_name(agent), store_host_tasks(s->store, str_c(host), &s->step.scratch), &all);
-    return victims_choose(s, &all, g);
+    return victims_choose(s, g, fit_agent_of(s, h, agent_name(agent)), &all);
 }
 
 static uint32_t compare(struct rig *r, struct group *g)

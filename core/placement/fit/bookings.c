@@ -1,6 +1,6 @@
 /* Pending tasks that have chosen an agent whose offer is due (outlook.c).
  *
- * A booking counts like an assignment: against the agent's free resources, and for the job's spreading and limit
+ * A booking is a hold that counts like an assignment: in the agent's outlook, and for the job's spreading and limit
  * constraints. It is not stored; the task stays PENDING until the offer arrives and passes the filter. If that takes
  * longer than max_offer_wait, the task takes the best offer that is held, and does not book again. */
 #include "core/placement/placement_impl.h"
@@ -9,24 +9,27 @@
 
 static void on_deadline(struct sched *s, struct sched_timer *t)
 {
-    booking_cancel(s, container_of(t, struct booking, deadline));
+    booking_cancel(s, container_of(t, struct hold, timer));
 }
 
-static void start_deadline(struct sched *s, struct booking *b)
+static void start_deadline(struct sched *s, struct hold *b)
 {
-    sched_timer_set(s, &b->deadline, TIMER_NEEDS_FRAMEWORK, s->config.max_offer_wait, on_deadline);
+    sched_timer_set(s, &b->timer, TIMER_NEEDS_FRAMEWORK, s->config.max_offer_wait, on_deadline);
 }
 
 void booking_add(struct sched *s, struct group *g, struct held_offer *o)
 {
     job_hosts_on_placed(s, g, o);
-    struct booking *b = xmalloc(sizeof(*b));
-    *b = (struct booking){
-        .task = g->unbooked, .agent = o, .request = g->request, .host_version = store_host_version(s->store)
-    };
+    struct hold *b = xmalloc(sizeof(*b));
+    *b = (struct hold){ .reason = HOLD_BOOKING,
+                        .task = g->unbooked,
+                        .offer = o,
+                        .request = g->request,
+                        .host_version = store_host_version(s->store) };
     b->task->booking = b;
     g->unbooked = b->task->next;
     g->n_booked++;
+    if (b->task->hold) hold_set_task(b->task->hold, b->task);
     start_deadline(s, b);
 
     DL_APPEND(o->bookings, b);
@@ -38,7 +41,7 @@ void booking_add(struct sched *s, struct group *g, struct held_offer *o)
 }
 
 /* Frees the booking. Its task becomes the next one of its group. */
-static void booking_end(struct sched *s, struct booking *b, bool cancelled)
+static void booking_end(struct sched *s, struct hold *b, bool cancelled)
 {
     struct pending_task *task = b->task;
     struct group *g = task->group;
@@ -49,17 +52,17 @@ static void booking_end(struct sched *s, struct booking *b, bool cancelled)
     task->booking = NULL;
     task->has_waited = true;
 
-    DL_DELETE(b->agent->bookings, b);
-    b->agent->n_bookings--;
-    outlook_add(s, b->agent->booked, &b->request, -1);
+    DL_DELETE(b->offer->bookings, b);
+    b->offer->n_bookings--;
+    outlook_add(s, b->offer->booked, &b->request, -1);
     job_hosts_on_unbooked(s, b, cancelled);
-    sched_timer_cancel(s, &b->deadline);
+    sched_timer_cancel(s, &b->timer);
     free(b);
 }
 
-void booking_cancel(struct sched *s, struct booking *b)
+void booking_cancel(struct sched *s, struct hold *b)
 {
-    struct held_offer *o = b->agent;
+    struct held_offer *o = b->offer;
     pending_wake_group(s, b->task->group);
     booking_end(s, b, true);
     offers_renew(s, o->offer.agent_id);
@@ -68,9 +71,9 @@ void booking_cancel(struct sched *s, struct booking *b)
 /* The newest first, so that the tasks keep their order in their groups. */
 void bookings_cancel_all(struct sched *s, struct held_offer *o)
 {
-    struct booking *b = o->n_bookings ? o->bookings->prev : NULL;
+    struct hold *b = o->n_bookings ? o->bookings->prev : NULL;
     while (b) {
-        struct booking *older = b == o->bookings ? NULL : b->prev;
+        struct hold *older = b == o->bookings ? NULL : b->prev;
         booking_cancel(s, b);
         b = older;
     }
@@ -84,10 +87,10 @@ static bool offer_covers(const struct sched *s, const struct held_offer *o, cons
 }
 
 /* Places the task if it still passes the filter, which must not count the task's own booking against a limit. */
-static void serve_booking(struct sched *s, struct booking *b)
+static void serve_booking(struct sched *s, struct hold *b)
 {
     struct group *g = b->task->group;
-    struct held_offer *o = b->agent;
+    struct held_offer *o = b->offer;
     struct vetoes vetoes;
 
     /* A task that is launched after a secret was set must get the new value. */
@@ -110,7 +113,7 @@ static void on_serve(struct sched *s, struct sched_timer *t)
 {
     struct held_offer *o = container_of(t, struct held_offer, serve);
     if (!o->is_held) return;
-    for (struct booking *b = o->bookings, *next; b && o->room; b = next) {
+    for (struct hold *b = o->bookings, *next; b && o->room; b = next) {
         next = b->next;
         if (step_full(&s->step)) {
             bookings_wake(s, o);
@@ -122,7 +125,7 @@ static void on_serve(struct sched *s, struct sched_timer *t)
 
     /* An agent that starts tasks as fast as its launch limit allows is not late. */
     if (!o->room && o->n_launches >= s->config.max_starting_tasks_per_agent)
-        for (struct booking *b = o->bookings; b; b = b->next) start_deadline(s, b);
+        for (struct hold *b = o->bookings; b; b = b->next) start_deadline(s, b);
     offer_exchange(s, o);
 }
 

@@ -1,0 +1,282 @@
+#include "core/placement/fit/fit.h"
+
+#include "core/base/limits.h"
+#include "core/launch/agent_features.h"
+#include "core/placement/agent_roster.h"
+#include "core/placement/black_holes.h"
+#include "core/placement/placement_impl.h"
+#include "core/thrift/job_key.h"
+
+/* Free resources are offered within -max_offer_wait and this time. */
+enum { OFFER_MARGIN_MS = 3000 };
+
+static bool offer_has_come(const struct sched *s, int64_t free_since_ms)
+{
+    return s->mono_ms - free_since_ms >= s->config.max_offer_wait + OFFER_MARGIN_MS;
+}
+
+bool fit_offers_are_in(const struct sched *s)
+{
+    return offer_has_come(s, sched_connected_since(s));
+}
+
+struct fit_question fit_question_for(struct sched *s, const struct config *config, int32_t instance)
+{
+    const struct job *j = instance < 0 ? NULL : store_job(s->store, config->api->job);
+    struct request *request = ARENA_NEW(&s->step.scratch, struct request);
+    return (struct fit_question){ .config = config,
+                                  .instance = instance,
+                                  .horizon = FIT_SETTLED,
+                                  .force = TAKES_CLAIMS,
+                                  .may_preempt = s->config.enable_preemptor,
+                                  .present = j ? store_job_instance(j, instance) : NULL,
+                                  .request = request,
+                                  .new_volume = data_request_init(s, request, config, instance) };
+}
+
+struct fit_agent fit_agent_of(const struct sched *s, const struct api_host_attributes *host, struct str id)
+{
+    if (host && !id.p) id = host->slave_id;
+    return (struct fit_agent){ host, id, offers_find_agent(s, id) };
+}
+
+bool fit_agent_is_known(const struct sched *s, struct fit_agent agent)
+{
+    return agent.offer || store_host_active(s->store, agent.host->host);
+}
+
+/* ---------------- the agent, whatever runs there ---------------- */
+
+/* Only the settings without which Mesos certainly refuses the task. Jobs get a warning about the others. */
+static uint32_t lacking_settings(const struct sched *s, const struct config *config, struct str agent_id)
+{
+    const struct placement *p = s->placement;
+    uint32_t essential = NEED_DOCKER_CONTAINERIZER | NEED_DOCKER_PROVIDER | NEED_APPC_PROVIDER;
+    const struct api_container *c = config->api->container;
+    if (!p->agent_lacks || !c || !(c->docker || (c->mesos && c->mesos->image))) return 0;
+
+    const struct launch_plan *plan = config_plan(config);
+    struct agent_facts facts = { .lacks = p->agent_lacks(agent_id, p->agent_lacks_arg) & essential };
+    uint32_t features = launch_features(plan), lacking = 0;
+    for (enum agent_feature_id id = 0; features >> id; id++)
+        if (features & feature_bit(id)) lacking |= feature_gap(id, plan->in_docker, &facts, 0).settings;
+    return lacking;
+}
+
+static enum obstacle_type check_agent(const struct sched *s, const struct fit_question *q, struct fit_answer *a)
+{
+    const struct held_offer *o = a->agent.offer;
+    if (!a->agent.host) return OBSTACLE_ABSENT;
+
+    struct filter_agent agent = { a->agent.host, o ? o->offer.unavailable_from_ms : -1 };
+    if (!filter_agent(&agent, q->config->api, q->siblings, &s->config, s->wall_ms, &a->vetoes)) return OBSTACLE_VETO;
+
+    uint32_t lacking = lacking_settings(s, q->config, a->agent.id);
+    if (lacking) {
+        struct str what = lacking & NEED_DOCKER_CONTAINERIZER ? STR("Docker containerizer") : STR("image provider");
+        a->vetoes = (struct vetoes){ { { VETO_CONSTRAINT_MISMATCH, what, SCORE_CONSTRAINT } }, 1 };
+        return OBSTACLE_LACKS;
+    }
+
+    if (o && o->rank != OFFER_RESTING) return OBSTACLE_NONE;
+    if (agent_trust(s, a->agent.id) == AGENT_RESTS) return OBSTACLE_RESTS;
+    if (o || q->horizon != FIT_SETTLED) return OBSTACLE_NONE;
+    if (!fit_agent_is_known(s, a->agent) || roster_presence(s, a->agent.host) == AGENT_GONE) return OBSTACLE_ABSENT;
+    return OBSTACLE_NONE;
+}
+
+/* ---------------- its room ---------------- */
+
+struct room {
+    struct sched *s;
+    const struct fit_question *q;
+    struct fit_answer *answer;
+    struct held held;
+    milli own[RES_KINDS];     /* of the tasks that are stopped for this one */
+    milli victims[RES_KINDS]; /* of those that it may preempt */
+};
+
+/* What becomes of a task on the agent. */
+enum fate { STAYS, GIVES_WAY, STOPS_ANYWAY, CAN_BE_PREEMPTED };
+
+static enum fate fate_of(const struct room *r, const struct task *t, struct request *ret_used)
+{
+    const struct fit_question *q = r->q;
+    request_init(ret_used, t->config->api, &r->s->config);
+    bool may_leave = q->leaves && (q->group || job_key_eq(task_job(t), q->config->api->job));
+    if (t == q->present || (may_leave && q->leaves(t, q->arg))) return GIVES_WAY;
+    if (q->horizon == FIT_SETTLED && status_in(t->status, TASKS_STOPPING)) return STOPS_ANYWAY;
+    if (!q->may_preempt || !can_be_preempted(r->s, t)) return STAYS;
+    return is_more_important(q->config->api, q->request, t->config->api, ret_used) ? CAN_BE_PREEMPTED : STAYS;
+}
+
+static bool frees_its_ports(const struct task *t, void *room)
+{
+    const struct room *r = room;
+    struct request used;
+    enum fate fate = fate_of(r, t, &used);
+    r->answer->needs_preemption |= fate == CAN_BE_PREEMPTED;
+    return fate != STAYS || (r->q->frees_ports && r->q->frees_ports(t, r->q->arg));
+}
+
+static void count_task(struct room *r, const struct task *t)
+{
+    if (!str_eq(t->slave_id, r->answer->agent.id)) return;
+    struct request used;
+    enum fate fate = fate_of(r, t, &used);
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli amount = victim_frees(r->s, &used, k, r->q->request->revocable);
+        r->answer->size[k] += amount;
+        if (fate == GIVES_WAY || fate == STOPS_ANYWAY) r->answer->free[k] += amount;
+        if (fate == GIVES_WAY) r->own[k] += amount;
+        if (fate == CAN_BE_PREEMPTED) r->victims[k] += amount;
+    }
+}
+
+/* Returns whether it is enough. */
+static bool compute_spare(const struct room *r)
+{
+    bool is_enough = true;
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli unpromised = r->answer->free[k] - r->held.promised[k], spare = unpromised - r->held.awaited[k];
+
+        /* Whoever stops a task for room gets that room, before the instances that merely wait for the agent. */
+        if (r->own[k] && spare < r->own[k]) spare = unpromised < r->own[k] ? unpromised : r->own[k];
+        if (r->q->planned) spare -= r->q->planned[k];
+        r->answer->spare[k] = spare;
+        if (r->q->request->total[k] && spare < r->q->request->total[k]) is_enough = false;
+    }
+    return is_enough;
+}
+
+/* Visits the agent's other tasks only if the answer depends on them. Returns whether there are enough resources. */
+static bool measure_room(struct room *r)
+{
+    const struct fit_question *q = r->q;
+    struct fit_answer *a = r->answer;
+    memcpy(a->size, a->free, sizeof(a->size));
+    if (q->present) count_task(r, q->present);
+    bool is_enough = compute_spare(r);
+    if (q->horizon != FIT_SETTLED && !q->leaves) return is_enough;
+    if (is_enough && !config_fixed_ports(q->config)) return true;
+
+    struct task_list tasks =
+        store_host_current_tasks(r->s->store, a->agent.host->host, LIMIT_HOST_VICTIMS, &r->s->step.scratch);
+    a->looks += tasks.n;
+    for (uint32_t i = 0; i < tasks.n; i++)
+        if (tasks.v[i] != q->present) count_task(r, tasks.v[i]);
+    for (int k = 0; q->horizon == FIT_SETTLED && k < RES_KINDS; k++) r->held.promised[k] += r->held.occupied[k];
+    if (compute_spare(r)) return true;
+
+    for (int k = 0; k < RES_KINDS; k++) a->free[k] += r->victims[k];
+    a->needs_preemption = true;
+    return compute_spare(r);
+}
+
+static enum obstacle_type check_room(struct sched *s, const struct fit_question *q, struct fit_answer *a)
+{
+    const struct held_offer *o = a->agent.offer;
+    struct room r = { .s = s, .q = q, .answer = a };
+    holds_sum(s, q, a, &r.held);
+    if (q->horizon == FIT_OFFERED) {
+        bag_list_available(&o->bag, q->request->revocable, &s->config, a->free);
+        a->port.port = fixed_port_lacking(s, q->config, o);
+    } else {
+        outlook_free(o, q->request, a->free);
+        a->port =
+            fixed_port_obstacle(s, q->config, o, a->agent.host->host, a->agent.id, frees_its_ports, &r, &a->looks);
+    }
+
+    bool is_enough = measure_room(&r);
+    if (!is_enough) filter_resources(a->hold ? a->free : a->spare, q->request, &a->vetoes);
+    if (a->port.port) vetoes_add_port(&a->vetoes, a->port.port->label);
+    if (a->vetoes.n) return OBSTACLE_VETO;
+    if (q->new_volume && !data_volume_capacity(o, q->new_volume)) return OBSTACLE_NO_VOLUME_DISK;
+    if (is_enough && !r.held.port) return OBSTACLE_NONE;
+
+    filter_resources(a->spare, q->request, &a->vetoes);
+    if (r.held.port) vetoes_add_port(&a->vetoes, r.held.port->label);
+    a->force_would_help = r.held.yields_to_force;
+    return a->hold->reason == HOLD_PREEMPTION ? OBSTACLE_RESERVED : OBSTACLE_CLAIMED;
+}
+
+/* ---------------- the verdict ---------------- */
+
+static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_question *q, const struct fit_answer *a)
+{
+    if (q->horizon != FIT_SETTLED) return FIT_NOT_NOW;
+    if (!a->agent.host) return fit_offers_are_in(s) ? FIT_NEVER : FIT_UNKNOWN;
+    if (a->obstacle == OBSTACLE_LACKS || !filter_host(a->agent.host, q->config->api)) return FIT_NEVER;
+    if (!fit_is_shortage(a) && a->obstacle != OBSTACLE_ABSENT) return FIT_NOT_NOW;
+
+    /* Mesos offers only what is free, so an agent is unknown until it has had the time to make an offer. */
+    if (!a->agent.offer && !fit_offers_are_in(s)) return FIT_UNKNOWN;
+    int64_t freed_ms = holds_unoffered_since(s, a->agent.host->host);
+    if (freed_ms && !offer_has_come(s, freed_ms)) return FIT_UNKNOWN;
+    if (a->obstacle == OBSTACLE_ABSENT) return FIT_NOT_NOW;
+
+    if (a->port.port && !a->port.holder) return FIT_NEVER;
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli booked = a->agent.offer ? a->agent.offer->booked[q->request->revocable][k] : 0;
+        if (q->request->total[k] > a->size[k] + booked) return FIT_NEVER;
+    }
+    return FIT_NOT_NOW;
+}
+
+enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
+                              struct fit_answer *ret)
+{
+    *ret = (struct fit_answer){ .agent = agent };
+    ret->obstacle = check_agent(s, q, ret);
+    if (!ret->obstacle) ret->obstacle = check_room(s, q, ret);
+    if (ret->obstacle) ret->verdict = judge_obstacle(s, q, ret);
+    return ret->verdict;
+}
+
+int32_t fit_fill(struct sched *s, struct fit_question q, struct fit_agent agent, int32_t most,
+                 struct aggregate *siblings, struct fit_answer *ret)
+{
+    milli planned[RES_KINDS] = { 0 };
+    if (q.planned) memcpy(planned, q.planned, sizeof(planned));
+    q.planned = planned;
+    q.siblings = siblings;
+
+    int32_t placed = 0;
+    int64_t max_volumes = data_volume_capacity(agent.offer, q.new_volume);
+    if (config_fixed_ports(q.config) && most) most = 1;
+    while (fit_on_agent(s, &q, agent, ret) == FIT_YES && placed < most) {
+        if (placed == max_volumes) {
+            ret->obstacle = OBSTACLE_NO_VOLUME_DISK;
+            break;
+        }
+        int64_t n = filter_limits_allow(agent.host, q.config->api, siblings, most - placed);
+        if (n > max_volumes - placed) n = max_volumes - placed;
+        for (int k = 0; k < RES_KINDS; k++)
+            if (q.request->total[k] && n > ret->spare[k] / q.request->total[k]) n = ret->spare[k] / q.request->total[k];
+
+        for (int k = 0; k < RES_KINDS; k++) planned[k] += n * q.request->total[k];
+        if (config_has_limit_constraint(q.config->api)) aggregate_add(siblings, agent.host, (int32_t)n);
+        placed += (int32_t)n;
+    }
+    return placed;
+}
+
+void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf *out)
+{
+    if (a->obstacle == OBSTACLE_LACKS) {
+        buf_addf(out, "Agent lacks the %.*s", STR_ARG(a->vetoes.v[0].what));
+        return;
+    }
+    if (a->obstacle == OBSTACLE_RESTS) buf_adds(out, "Agent is quarantined");
+    if (a->obstacle == OBSTACLE_ABSENT) buf_adds(out, "the agent is down, or offers nothing");
+    if (a->obstacle == OBSTACLE_NO_VOLUME_DISK) buf_adds(out, "Insufficient: unreserved disk for a volume");
+    for (uint32_t i = 0; i < a->vetoes.n; i++) {
+        if (i) buf_adds(out, ", ");
+        if (!veto_is_port(&a->vetoes.v[i]))
+            veto_text(&a->vetoes.v[i], out);
+        else if (a->port.port)
+            buf_add_str(out, port_obstacle_text(&a->port, &s->step.scratch));
+        else
+            buf_adds(out, "Claimed by an instance that belongs there");
+    }
+}

@@ -1,0 +1,373 @@
+/* Which instances have a hold, where, and for what reason. */
+#include "core/base/limits.h"
+#include "core/base/logline.h"
+#include "core/base/stats.h"
+#include "core/placement/agent_roster.h"
+#include "core/placement/placement_impl.h"
+#include "core/tasks/update_configs.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/volumes.h"
+
+#include <assert.h>
+#include <utlist.h>
+
+enum {
+    PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
+    DOUBT_MS = 2000,        /* by so much an offer may precede the status update that explains it */
+    EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
+};
+#define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
+
+static void on_timer(struct sched *s, struct sched_timer *t);
+
+/* Also ends a preemption or an update affinity. */
+static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
+{
+    struct holds *all = &s->placement->holds;
+    bool has_expired = s->mono_ms >= h->deadline_ms;
+    if (h->has_affinity) cache_stats_removed(&all->affinities, has_expired);
+    if (h->reason == HOLD_PREEMPTION) {
+        cache_stats_removed(&all->preemptions, has_expired);
+        victim_index_touch(s, h->agent_id, (struct str){ 0 });
+    }
+    h->has_affinity = false;
+    h->reason = reason;
+    h->seq = ++all->seq;
+    hold_set_task(h, h->task);
+    if (h->host) hold_changed(s, h);
+}
+
+void hold_end(struct sched *s, struct hold *h)
+{
+    set_reason(s, h, HOLD_PLACE);
+    hold_free(s, h);
+}
+
+/* `present` is the instance's task, if that still uses its resources. */
+static void set_size(struct sched *s, struct hold *h, const struct config *config, const struct task *present)
+{
+    if (h->config != config) {
+        config_unref(h->config);
+        h->config = config_ref((struct config *)config);
+    }
+    (void)data_request_init(s, &h->request, config, h->instance);
+    h->occupied = (struct request){ 0 };
+    if (present && str_eq(present->slave_id, h->agent_id)) request_init(&h->occupied, present->config->api, &s->config);
+    hold_changed(s, h);
+}
+
+/* ---------------- holds that follow from the tasks ---------------- */
+
+static bool has_been_in(const struct task *t, uint32_t states)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (status_in(t->events[i].status, states)) return true;
+    return false;
+}
+
+/* NULL unless the instance's task replaces another one. `h` may be NULL. */
+static const struct task *find_predecessor(const struct sched *s, const struct task *t, const struct hold *h)
+{
+    if (t->slave_id.p) return t;
+    const struct task *ancestor = store_task(s->store, t->ancestor_id);
+    if (ancestor && ancestor->slave_id.p) return ancestor;
+    if (h) return h->predecessor;
+
+    /* The tasks that an update or core/per_agent creates have no ancestor. */
+    const struct job *j = store_job_of(t);
+    const struct task *last = store_job_last_terminal(j);
+    for (int i = 0; last && last->instance_id != t->instance_id; i++)
+        last = i < PREDECESSOR_LOOKS ? store_job_previous(j, last) : NULL;
+    if (!last || !last->slave_id.p || !last->config->api->is_service) return NULL;
+    bool was_given_up = has_been_in(last, ST(KILLING)) && !task_killing_update(last).p;
+    return t->config->is_per_agent || !was_given_up ? last : NULL;
+}
+
+/* The config with which the instance will start next, as a counted reference; NULL: it will not. */
+static struct config *next_config(struct sched *s, const struct task *t)
+{
+    if (!t || task_is_leaving(t)) return NULL;
+    if (t->status != API_SCHEDULE_STATUS_KILLING) return config_ref(t->config);
+    const struct api_task_config *replacement = replacement_config(s, t);
+    return replacement ? store_intern_config(s->store, replacement) : NULL;
+}
+
+/* What is known about an instance that is wanted. */
+struct standing {
+    const struct task *task, *predecessor;
+    struct config *config; /* of its next task */
+    struct fit_agent home; /* .host is NULL if it can move */
+    const struct api_persistent_volume *volume;
+    bool volume_is_offered, is_claim, is_doubted;
+};
+
+/* Mesos may offer the resources of a task before the scheduler knows that it has terminated. */
+static bool is_on_its_agent(const struct standing *x)
+{
+    if (!x->task->slave_id.p || x->is_doubted) return false;
+    if (x->volume) return !x->volume_is_offered;
+    if (x->task->status == API_SCHEDULE_STATUS_PARTITIONED) return false;
+
+    /* A host that has been rebooted has another agent. */
+    return !x->home.host || str_eq(x->home.id, x->task->slave_id);
+}
+
+static bool deserves_hold(const struct sched *s, const struct standing *x, const struct hold *h)
+{
+    if (x->volume && volume_has_other_role(s, x->volume)) return false;
+    if (is_on_its_agent(x)) return status_in(x->task->status, PLANNED_STOPS);
+    if (x->is_claim || (h && h->reason != HOLD_PLACE)) return true;
+    return x->predecessor && !has_been_in(x->predecessor, ST(PREEMPTING));
+}
+
+static void update_hold(struct sched *s, struct hold *h, const struct standing *x)
+{
+    const struct task *t = x->task, *before = x->predecessor;
+    bool is_new = !h->host;
+    if (x->home.host)
+        hold_move(s, h, x->home.host->host, x->home.id);
+    else if (is_new && before)
+        hold_move(s, h, before->slave_host, before->slave_id);
+    if (before && h->reason == HOLD_PLACE && (is_new || before == t) && has_been_in(before, PLANNED_STOPS))
+        set_reason(s, h, HOLD_SUCCESSOR);
+
+    if (before) (void)task_ref(before);
+    if (h->predecessor) task_unref(h->predecessor);
+    h->predecessor = before;
+    h->is_claim = x->is_claim;
+    h->follows_host = !x->volume && (x->is_claim || (before && status_in(before->status, ST(LOST) | ST(PARTITIONED))));
+
+    set_size(s, h, x->config, is_on_its_agent(x) ? t : NULL);
+    if (x->volume && x->volume->state == API_VOLUME_STATE_CREATING && !x->volume_is_offered)
+        h->request.total[RES_DISK_MB] += x->volume->size_mb * MILLI;
+    h->is_lent = t->status == API_SCHEDULE_STATUS_THROTTLED && !x->is_claim && !h->request.preemptible &&
+                 s->config.enable_preemptor;
+    hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
+
+    if (!t->slave_id.p) h->doubt_until_ms = 0;
+    if (h->doubt_until_ms > s->mono_ms)
+        sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, h->doubt_until_ms - s->mono_ms, on_timer);
+    else if (h->has_affinity || h->reason == HOLD_PREEMPTION)
+        sched_timer_set(s, &h->timer, TIMER_NEEDS_FRAMEWORK, h->deadline_ms - s->mono_ms, on_timer);
+    else
+        sched_timer_cancel(s, &h->timer);
+}
+
+/* Cron and core/per_agent create the successor only after the old tasks have terminated. */
+static bool outlasts_task(const struct sched *s, const struct hold *h, const struct job *j)
+{
+    if (h->reason != HOLD_SUCCESSOR || !j || (!j->cron && !h->config->is_per_agent)) return false;
+    if (j->n_in[API_SCHEDULE_STATUS_KILLING]) return true;
+    const struct task *last = store_job_last_terminal(j);
+    return last && task_age_ms(s, last) < EXTENSION_MS + (j->cron ? s->config.cron_start_max_backoff : 0);
+}
+
+/* Returns whether the instance is wanted. With doubt_ms, its task may have terminated unnoticed. */
+static bool review(struct sched *s, const struct api_job_key *job, int32_t instance, int64_t doubt_ms)
+{
+    struct hold *h = hold_of(s, job, instance);
+    const struct job *j = store_job(s->store, job);
+    struct standing x = { .task = j ? store_job_instance(j, instance) : NULL };
+    x.config = next_config(s, x.task);
+    if (!x.config) {
+        /* An update inserts the successor later in this step. */
+        if (h && !x.task) h->occupied = (struct request){ 0 };
+        if (h) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, outlasts_task(s, h, j) ? EXTENSION_MS : 0, on_timer);
+        return false;
+    }
+
+    x.predecessor = find_predecessor(s, x.task, h);
+    if (fit_home(s, x.config, instance, &x.home) && !x.config->is_per_agent)
+        x.volume = store_instance_volume(s->store, job, instance);
+    x.volume_is_offered = x.volume && x.home.offer && volume_in_offer(x.volume, &x.home.offer->offer);
+    x.is_claim = x.home.host || task_has_fixed_port(x.predecessor, x.config);
+    x.is_doubted = doubt_ms || (h && h->doubt_until_ms > s->mono_ms);
+
+    if (deserves_hold(s, &x, h)) {
+        if (!h) h = hold_new(s, x.config, instance);
+        if (doubt_ms) h->doubt_until_ms = s->mono_ms + doubt_ms;
+        update_hold(s, h, &x);
+    } else if (h) {
+        hold_end(s, h);
+    }
+    config_unref(x.config);
+    return true;
+}
+
+void hold_review(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    (void)review(s, job, instance, 0);
+}
+
+void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms)
+{
+    (void)review(s, task_job(t), t->instance_id, for_ms);
+}
+
+/* Whether the instance will fit the agent without a further preemption. */
+static enum fit_verdict ask(struct sched *s, const struct hold *h, struct fit_agent agent, struct fit_answer *ret)
+{
+    struct fit_question q = fit_question_for(s, h->config, h->instance);
+    struct aggregate siblings = { 0 };
+    q.may_preempt = false;
+    if (h->task)
+        q.siblings = group_aggregate(s, h->task->group);
+    else
+        (void)fit_count_siblings(s, &q, &siblings);
+    (void)fit_on_agent(s, &q, agent, ret);
+    aggregate_release(&siblings);
+    s->step.sla_looks += ret->looks + filter_cost(h->config->api);
+    return ret->verdict;
+}
+
+static void on_timer(struct sched *s, struct sched_timer *t)
+{
+    struct hold *h = container_of(t, struct hold, timer);
+    struct fit_answer a;
+    if (h->has_affinity && s->mono_ms >= h->deadline_ms) set_reason(s, h, h->reason);
+
+    /* While its victims are stopping, the task must not preempt a second time. */
+    if (h->reason == HOLD_PREEMPTION && s->mono_ms >= h->deadline_ms) {
+        if (!(h->task && h->task->booking) && ask(s, h, hold_agent(s, h), &a) != FIT_YES) set_reason(s, h, HOLD_PLACE);
+        h->deadline_ms = s->mono_ms + EXTENSION_MS;
+    }
+
+    /* No agent reports a launch that a leader has taken with it. Reconciliation finds that out later. */
+    bool is_unreported = h->doubt_until_ms && h->predecessor->status == API_SCHEDULE_STATUS_ASSIGNED;
+    const struct job *j = store_job(s->store, h->config->api->job);
+    if (j && review(s, &j->key, h->instance, is_unreported ? DOUBT_MS : 0)) return;
+    if (!outlasts_task(s, h, j)) hold_end(s, h);
+}
+
+/* ---------------- holds that are taken ---------------- */
+
+static struct hold *take(struct sched *s, const struct config *config, int32_t instance, struct fit_agent agent,
+                         enum hold_reason reason)
+{
+    struct hold *h = hold_of(s, config->api->job, instance);
+    if (!h) h = hold_new(s, config, instance);
+    set_reason(s, h, reason);
+    hold_move(s, h, agent.host->host, agent.id);
+    const struct job *j = store_job(s->store, config->api->job);
+    set_size(s, h, config, j ? store_job_instance(j, instance) : NULL);
+    return h;
+}
+
+void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found)
+{
+    assert(found->verdict == FIT_YES);
+    struct hold *h = take(s, config, instance, found->agent, HOLD_SUCCESSOR);
+    sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
+}
+
+void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent)
+{
+    struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTION);
+    h->deadline_ms = s->mono_ms + s->config.offer_reservation_duration;
+    stat_add(s->placement->holds.preemptions.size, 1);
+    hold_review(s, task_job(pending), pending->instance_id);
+}
+
+void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_t instance, struct str agent_id)
+{
+    if (!s->config.enable_update_affinity || s->config.update_affinity_reservation_hold_time <= 0) return;
+    hold_review(s, job, instance);
+    struct hold *h = hold_of(s, job, instance);
+    if (!h || h->has_affinity || !str_eq(h->agent_id, agent_id)) return;
+    h->has_affinity = true;
+    h->deadline_ms = s->mono_ms + s->config.update_affinity_reservation_hold_time;
+    stat_add(s->placement->holds.affinities.size, 1);
+    logline(LOG_INFO, "agent-kept", "agent=%s instance=%s/%d", log_value(agent_id).text,
+            job_key_text(job, &s->step.scratch).p, instance);
+}
+
+void hold_check(struct sched *s, struct hold *h)
+{
+    struct fit_agent agent = hold_agent(s, h);
+    struct fit_answer a;
+    if (h->task->booking) return;
+    if (h->prospect == PROSPECT_CAN_START && !hold_could_start(s, h, agent, &s->step.sla_looks)) hold_changed(s, h);
+    if (h->reason == HOLD_PLACE || ask(s, h, agent, &a) <= FIT_UNKNOWN) return;
+
+    /* A late offer is no reason to preempt a second time. */
+    bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
+    if (h->reason == HOLD_PREEMPTION && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
+    set_reason(s, h, HOLD_PLACE);
+    hold_review(s, h->task->group->config->api->job, h->instance);
+}
+
+/* ---------------- events ---------------- */
+
+void holds_on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    /* Most changes are those of tasks that start for the first time, or that end for good. */
+    const struct task *t = c->task;
+    bool may_begin = status_in(t->status, PLANNED_STOPS | ST(PARTITIONED)) || c->from < 0 ||
+                     (!t->slave_id.p && t->ancestor_id.p) || config_is_pinned(t->config) ||
+                     config_fixed_ports(t->config);
+    bool is_starting = status_in(t->status, TASKS_STARTING | ST(RUNNING)) && c->from != API_SCHEDULE_STATUS_PARTITIONED;
+    if (!may_begin && (is_starting || !s->placement->holds.by_instance.first)) return;
+    if (may_begin || hold_of(s, task_job(t), t->instance_id)) hold_review(s, task_job(t), t->instance_id);
+
+    struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
+    if (h && h->reason == HOLD_SUCCESSOR && !h->prev_adrift && !config_is_pinned(h->config))
+        DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
+}
+
+void holds_look_for_departures(struct sched *s, const struct offer *offer)
+{
+    if (!store_next_agent_number(s->store) && !store_has_fixed_ports(s->store) && !holds_on(s, offer->hostname)) return;
+    struct held_offer arrived = { 0 };
+    const struct held_offer *known = offers_find_agent(s, offer->agent_id);
+    bag_init(&arrived.bag, offer, &s->step.scratch);
+    milli unexpected = bag_available(&arrived.bag, RES_RAM_MB, false, &s->config);
+    if (known) unexpected -= known->incoming[0][RES_RAM_MB];
+    if (unexpected < MILLI) return;
+
+    struct task_list tasks = store_host_current_tasks(s->store, offer->hostname, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    for (uint32_t i = 0; i < tasks.n; i++) {
+        const struct task *t = tasks.v[i];
+        bool frees_port = config_fixed_ports(t->config) && str_eq(t->slave_id, offer->agent_id) &&
+                          offer_has_port(&arrived, t->config->ports->fixed[0].number);
+        bool is_suspect = t->config->is_per_agent || status_in(t->status, PLANNED_STOPS);
+        if (frees_port || (is_suspect && t->config->usage.ram_mb <= unexpected / MILLI)) hold_in_doubt(s, t, DOUBT_MS);
+    }
+}
+
+/* An earlier leader may have found room for a successor on another agent, and has not stored which. So a successor that
+ * cannot stay gets the first offer that it fits. Returns whether the hold has its agent. */
+static bool anchor(struct sched *s, struct hold *h, struct held_offer *o)
+{
+    struct fit_answer a;
+    if (h->reason == HOLD_PREEMPTION || ask(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
+    if (a.verdict == FIT_UNKNOWN && hold_is_covered(s, h, h->agent_id)) return false;
+    if (ask(s, h, offer_agent(s, o), &a) != FIT_YES) return false;
+    hold_take(s, h->config, h->instance, &a);
+    return true;
+}
+
+void holds_on_offer(struct sched *s, struct held_offer *o)
+{
+    for (uint32_t i = 0; i < o->offer.n_volumes; i++) {
+        const struct api_persistent_volume *v = store_volume(s->store, o->offer.volumes[i].id);
+        if (v) hold_review(s, v->job, v->instance);
+    }
+    holds_wake(s, o->offer.hostname, HOST_OFFERED);
+
+    struct holds *all = &s->placement->holds;
+    for (struct hold *h = all->adrift, *next; h && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; h = next) {
+        next = h->next_adrift;
+        if (!anchor(s, h, o) && !fit_offers_are_in(s)) continue;
+        DL_DELETE2(all->adrift, h, prev_adrift, next_adrift);
+        h->prev_adrift = NULL;
+    }
+}
+
+void holds_on_new_tiers(struct sched *s)
+{
+    for (struct map_link *l = s->placement->holds.by_instance.first, *next; l; l = next) {
+        next = l->next;
+        const struct hold *h = (struct hold *)l;
+        hold_review(s, h->config->api->job, h->instance);
+    }
+}

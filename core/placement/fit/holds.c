@@ -1,0 +1,323 @@
+/* The holds of each host, and what they keep from a task. holders.c decides who has one. */
+#include "core/placement/fit/holds.h"
+
+#include "core/placement/placement_impl.h"
+#include "core/thrift/job_key.h"
+
+#include <utlist.h>
+
+/* ---------------- hosts ---------------- */
+
+struct held_host {
+    struct map_link by_name; /* first member */
+    struct hold *holds;
+    bool is_awaited;
+    int64_t freed_ms;           /* when a task terminated, if no offer has come since; otherwise 0 */
+    struct map withheld;        /* by id: the agents that a hold has kept from a group, which caches that veto */
+    struct sched_timer release; /* set when a hold has ended or shrunk */
+};
+
+/* Allocates an entry of this size that begins with its link, and a copy of the key. */
+static void *add_entry(struct map *map, struct str key, size_t size)
+{
+    struct map_link *entry = xcalloc(1, size + key.n + 1);
+    map_add(map, entry, (struct str){ memcpy((char *)entry + size, key.p, key.n), key.n });
+    return entry;
+}
+
+static struct held_host *find_host(const struct sched *s, struct str name)
+{
+    const struct map *hosts = &s->placement->holds.hosts;
+    return hosts->first ? (struct held_host *)map_find(hosts, name) : NULL;
+}
+
+static struct held_host *get_host(struct sched *s, struct str name)
+{
+    struct held_host *host = find_host(s, name);
+    return host ? host : add_entry(&s->placement->holds.hosts, name, sizeof(*host));
+}
+
+static void on_release(struct sched *s, struct sched_timer *t)
+{
+    struct held_host *host = container_of(t, struct held_host, release);
+    while (host->withheld.first) {
+        struct map_link *agent = host->withheld.first;
+        map_remove(&host->withheld, agent);
+        offers_renew(s, agent->key);
+        free(agent);
+    }
+    if (host->holds || host->is_awaited) return;
+    sched_timer_cancel(s, t);
+    map_remove(&s->placement->holds.hosts, &host->by_name);
+    free(host);
+}
+
+/* Agents are shown again later, because offers must not change their positions while a group is evaluated. */
+static void release_host(struct sched *s, struct held_host *host)
+{
+    if (host->withheld.first)
+        sched_timer_set(s, &host->release, TIMER_NEEDS_NOTHING, 0, on_release);
+    else
+        on_release(s, &host->release);
+}
+
+struct hold *holds_on(const struct sched *s, struct str name)
+{
+    const struct held_host *host = find_host(s, name);
+    return host ? host->holds : NULL;
+}
+
+void holds_await(struct sched *s, struct str host)
+{
+    get_host(s, host)->is_awaited = true;
+}
+
+void holds_settle(struct sched *s, struct str name)
+{
+    struct held_host *host = find_host(s, name);
+    if (!host || !host->is_awaited) return;
+    host->is_awaited = false;
+    release_host(s, host);
+}
+
+void holds_wake(struct sched *s, struct str name, enum host_news news)
+{
+    struct held_host *host = find_host(s, name);
+    if (!host) return;
+    if (news == HOST_FREED) host->freed_ms = s->mono_ms;
+    if (news == HOST_OFFERED) host->freed_ms = 0;
+    for (struct hold *h = host->holds; h; h = h->next) {
+        if (news == HOST_OFFERED) h->prospect = PROSPECT_UNKNOWN;
+        if (h->task && !h->task->booking) pending_wake_group(s, h->task->group);
+    }
+}
+
+int64_t holds_unoffered_since(const struct sched *s, struct str name)
+{
+    const struct held_host *host = find_host(s, name);
+    return host ? host->freed_ms : 0;
+}
+
+/* ---------------- instances ---------------- */
+
+static struct str instance_key(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    struct buf *key = &s->placement->holds.key;
+    buf_reset(key);
+    buf_add(key, (uint32_t[]){ (uint32_t)instance, job->role.n, job->environment.n }, 3 * sizeof(uint32_t));
+    buf_add_str(key, job->role);
+    buf_add_str(key, job->environment);
+    buf_add_str(key, job->name);
+    return (struct str){ (const char *)key->data, (uint32_t)key->len };
+}
+
+struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    const struct map *all = &s->placement->holds.by_instance;
+    return all->first ? (struct hold *)map_find(all, instance_key(s, job, instance)) : NULL;
+}
+
+struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance)
+{
+    struct holds *all = &s->placement->holds;
+    struct hold *h = add_entry(&all->by_instance, instance_key(s, config->api->job, instance), sizeof(*h));
+    h->config = config_ref((struct config *)config);
+    h->instance = instance;
+    h->reason = HOLD_PLACE;
+    h->seq = ++all->seq;
+    return h;
+}
+
+void hold_changed(struct sched *s, struct hold *h)
+{
+    h->prospect = PROSPECT_UNKNOWN;
+    release_host(s, h->host);
+    if (h->task) pending_wake_group(s, h->task->group);
+}
+
+static void leave_host(struct sched *s, struct hold *h)
+{
+    DL_DELETE(h->host->holds, h);
+    hold_changed(s, h);
+    free((char *)h->agent_id.p);
+}
+
+void hold_move(struct sched *s, struct hold *h, struct str host, struct str agent_id)
+{
+    if (h->host && str_eq(h->agent_id, agent_id) && str_eq(h->host->by_name.key, host)) return;
+    struct str copy = { agent_id.p ? xstrndup(agent_id.p, agent_id.n) : NULL, agent_id.n };
+    if (h->host) leave_host(s, h);
+    h->agent_id = copy;
+    h->host = get_host(s, host);
+    DL_APPEND(h->host->holds, h);
+}
+
+void hold_set_task(struct hold *h, struct pending_task *task)
+{
+    if (h->task) {
+        struct group *g = h->task->group;
+        DL_DELETE2(g->holds, h, prev_of_group, next_of_group);
+        if (g->preemption == h) g->preemption = NULL;
+        h->task->hold = NULL;
+    }
+    h->task = task;
+    if (!task) return;
+    task->hold = h;
+    DL_APPEND2(task->group->holds, h, prev_of_group, next_of_group);
+    if (h->reason == HOLD_PREEMPTION) task->group->preemption = h;
+}
+
+void hold_free(struct sched *s, struct hold *h)
+{
+    leave_host(s, h);
+    hold_set_task(h, NULL);
+    sched_timer_cancel(s, &h->timer);
+    map_remove(&s->placement->holds.by_instance, &h->by_instance);
+    if (h->prev_adrift) DL_DELETE2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
+    if (h->predecessor) task_unref(h->predecessor);
+    config_unref(h->config);
+    free(h);
+}
+
+void holds_release(struct sched *s)
+{
+    struct holds *all = &s->placement->holds;
+    for (struct map_link *l = all->by_instance.first, *next; l; l = next) {
+        next = l->next;
+        hold_free(s, (struct hold *)l);
+    }
+    for (struct map_link *l = all->hosts.first, *next; l; l = next) {
+        next = l->next;
+        ((struct held_host *)l)->is_awaited = false;
+        on_release(s, &((struct held_host *)l)->release);
+    }
+    buf_release(&all->key);
+}
+
+/* ---------------- what a hold keeps ---------------- */
+
+struct fit_agent hold_agent(const struct sched *s, const struct hold *h)
+{
+    struct fit_agent agent = fit_agent_of(s, store_host(s->store, h->host->by_name.key), h->agent_id);
+    return h->follows_host && !agent.offer ? fit_agent_of(s, agent.host, (struct str){ 0 }) : agent;
+}
+
+bool hold_is_on(const struct hold *h, const struct fit_agent *agent)
+{
+    return str_eq(h->agent_id, agent->id) || (h->follows_host && str_eq(agent->host->slave_id, agent->id));
+}
+
+bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id)
+{
+    if (!h->predecessor || !str_eq(h->predecessor->slave_id, agent_id)) return false;
+    struct request used;
+    request_init(&used, h->predecessor->config->api, &s->config);
+    for (int k = 0; k < RES_KINDS; k++)
+        if (h->request.total[k] > used.total[k]) return false;
+    return true;
+}
+
+bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks)
+{
+    static const struct request nothing;
+    struct fit_question q = { .config = h->config, .horizon = FIT_SETTLED, .force = TAKES_ALL, .request = &h->request };
+    if (h->task && !h->task->booking) q.siblings = group_aggregate(s, h->task->group);
+
+    /* The resources and ports of the predecessor may still be on their way back. */
+    if (hold_is_covered(s, h, agent.id)) q.request = &nothing;
+    struct fit_answer a;
+    (void)fit_on_agent(s, &q, agent, &a);
+    *looks += a.looks + filter_cost(h->config->api);
+    if (a.port.port && task_has_fixed_port(h->predecessor, h->config)) return true;
+    return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
+}
+
+/* A total order, so that holds which do not fit together never wait for each other. */
+static bool comes_before(const struct hold *a, const struct hold *b)
+{
+    if (a->reason != b->reason) return a->reason < b->reason;
+    if (a->reason != HOLD_PLACE) return a->seq < b->seq;
+    if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
+
+    /* Instances that have run there keep their places: first those that cannot go elsewhere, then the latest. */
+    if (!a->predecessor != !b->predecessor) return !b->predecessor;
+    if (a->is_claim != b->is_claim) return a->is_claim;
+    if (a->predecessor && task_last_event_ms(a->predecessor) != task_last_event_ms(b->predecessor))
+        return task_last_event_ms(a->predecessor) > task_last_event_ms(b->predecessor);
+    return a->seq < b->seq;
+}
+
+static bool is_own(const struct hold *h, const struct fit_question *q)
+{
+    if (q->group) return h->task && h->task->group == q->group;
+    return (q->is_plan || h->instance == q->instance) && job_key_eq(h->config->api->job, q->config->api->job);
+}
+
+/* What the task needs in order to take the room. */
+static enum fit_force force_against(const struct hold *h, const struct fit_question *q)
+{
+    if (h->reason == HOLD_PREEMPTION || !is_more_important(q->config->api, q->request, h->config->api, &h->request))
+        return TAKES_ALL;
+    if (h->reason == HOLD_SUCCESSOR) return TAKES_HOLDS;
+    return h->is_claim ? TAKES_CLAIMS : TAKES_VACATED;
+}
+
+/* `own` is the task's best hold on the agent, or NULL. */
+static bool binds(const struct hold *h, const struct fit_question *q, const struct fit_agent *agent,
+                  const struct hold *own)
+{
+    if (is_own(h, q) || !hold_is_on(h, agent)) return false;
+    if (h->task && h->task->group->secrets.error.p) return false;
+    if (h->is_lent && q->request->preemptible) return false;
+
+    /* The outlook has deducted its booking. */
+    if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
+        return false;
+
+    /* A task that has a hold here yields neither to later ones nor to less important claims. */
+    if (own && (comes_before(own, h) || force_against(h, q) <= TAKES_CLAIMS)) return false;
+    return q->force < force_against(h, q);
+}
+
+static void add_hold(const struct sched *s, const struct hold *h, const struct fit_question *q, struct fit_answer *a,
+                     struct held *sum)
+{
+    milli *kept = h->reason == HOLD_PLACE ? sum->awaited : sum->promised;
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli amount = victim_frees(s, &h->request, k, q->request->revocable);
+        milli occupied = victim_frees(s, &h->occupied, k, q->request->revocable);
+        if (occupied > amount) occupied = amount;
+        kept[k] += amount - occupied;
+        sum->occupied[k] += occupied;
+    }
+    if (!sum->port) a->hold = h;
+    sum->yields_to_force |= force_against(h, q) != TAKES_ALL;
+
+    /* A port goes from a task to its successor, whoever waits for it. */
+    if (task_has_fixed_port(q->present, q->config) && str_eq(q->present->slave_id, a->agent.id)) return;
+    if (!sum->port) sum->port = fixed_port_shared(q->config, h->config);
+}
+
+void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum)
+{
+    struct held_host *host = find_host(s, a->agent.host->host);
+    if (!host || q->force == TAKES_ALL) return;
+
+    const struct hold *own = NULL;
+    for (const struct hold *h = host->holds; h; h = h->next, a->looks++) {
+        if (h->config != q->config || !is_own(h, q) || (h->task && h->task->booking)) continue;
+        if ((!own || comes_before(h, own)) && hold_is_on(h, &a->agent)) own = h;
+    }
+
+    for (struct hold *h = host->holds; h; h = h->next) {
+        if (!binds(h, q, &a->agent, own)) continue;
+        if (h->prospect == PROSPECT_UNKNOWN)
+            h->prospect = hold_could_start(s, h, a->agent, &a->looks) ? PROSPECT_CAN_START : PROSPECT_NONE;
+        if (h->prospect == PROSPECT_CAN_START) add_hold(s, h, q, a, sum);
+    }
+
+    if (!q->group) return;
+    if (host->is_awaited && !own) sum->promised[RES_CPUS] += INT32_MAX;
+    if ((a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))
+        (void)add_entry(&host->withheld, a->agent.id, sizeof(struct map_link));
+}

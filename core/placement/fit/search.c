@@ -1,0 +1,241 @@
+/* Questions about an instance that involve more than one agent. */
+#include "core/base/limits.h"
+#include "core/placement/placement_impl.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/volumes.h"
+
+/* In tasks examined: what one call may spend on agents, and what one run of the filter costs. */
+enum { SEARCH_LOOKS = 2000, FILTER_LOOKS = 10 };
+
+bool fit_home(const struct sched *s, const struct config *config, int32_t instance, struct fit_agent *ret)
+{
+    if (config->is_per_agent) {
+        *ret = fit_agent_of(s, store_numbered_host(s->store, instance), (struct str){ 0 });
+        return true;
+    }
+    if (!task_data_mb(config->api)) return false;
+    const struct api_persistent_volume *v = store_instance_volume(s->store, config->api->job, instance);
+    if (!v) return false;
+    const struct held_offer *o = data_agent(s, v);
+    *ret = fit_agent_of(s, store_host(s->store, v->host), o ? o->offer.agent_id : v->agent_id);
+    return true;
+}
+
+struct fit_agent fit_agent_of_task(const struct sched *s, const struct task *t)
+{
+    return fit_agent_of(s, store_host(s->store, t->slave_host), t->slave_id);
+}
+
+const struct api_host_attributes *fit_next_host(const struct sched *s, struct buf *last)
+{
+    struct str after = { last->len ? buf_cstr(last) : NULL, (uint32_t)last->len };
+    const struct api_host_attributes *host = store_next_host(s->store, after);
+    buf_reset(last);
+    if (host) buf_add_str(last, host->host);
+    return host;
+}
+
+uint32_t fit_count_siblings(struct sched *s, struct fit_question *q, struct aggregate *ret)
+{
+    q->siblings = ret;
+    if (!config_has_limit_constraint(q->config->api)) return 0;
+    struct task_list all = store_job_current_tasks(s->store, q->config->api->job, &s->step.scratch);
+    for (uint32_t i = 0; i < all.n; i++) {
+        const struct task *t = all.v[i];
+        if (t == q->present || (t->slave_id.p && q->leaves && q->leaves(t, q->arg))) continue;
+
+        /* An instance that is between two tasks counts where it has been promised room. */
+        const struct api_host_attributes *host = NULL;
+        if (q->horizon == FIT_SETTLED && (!t->slave_id.p || status_in(t->status, TASKS_STOPPING))) {
+            const struct hold *h = hold_of(s, task_job(t), t->instance_id);
+            if (h && h->reason != HOLD_PLACE) host = hold_agent(s, h).host;
+        } else if (t->slave_id.p) {
+            host = store_host(s->store, t->slave_host);
+        }
+        if (host) aggregate_add(ret, host, 1);
+    }
+    s->step.sla_looks += all.n;
+    return all.n;
+}
+
+static enum fit_verdict ask(struct sched *s, const struct fit_question *q, struct fit_agent agent,
+                            struct fit_answer *ret)
+{
+    (void)fit_on_agent(s, q, agent, ret);
+    s->step.sla_looks += ret->looks + FILTER_LOOKS * filter_cost(q->config->api);
+    return ret->verdict;
+}
+
+/* ---------------- the best agent ---------------- */
+
+static bool is_better(const struct fit_answer *a, const struct fit_answer *b)
+{
+    if (!b->agent.host) return true;
+    if (a->verdict != b->verdict) return a->verdict < b->verdict;
+    if (a->verdict == FIT_YES) return b->needs_preemption && !a->needs_preemption;
+    return vetoes_score(&a->vetoes) < vetoes_score(&b->vetoes);
+}
+
+/* Keeps the better answer. Returns whether none can be better still. */
+static bool try_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent, struct fit_answer *best)
+{
+    struct fit_answer a;
+    (void)ask(s, q, agent, &a);
+    if (is_better(&a, best)) *best = a;
+    return best->verdict == FIT_YES && !best->needs_preemption;
+}
+
+/* Its home, the agent that it holds, or that of its task. Returns whether that decides the question. */
+static bool try_own_agents(struct sched *s, const struct fit_question *q, struct fit_answer *best)
+{
+    const struct task *t = q->present;
+    struct fit_agent home;
+    if (fit_home(s, q->config, q->instance, &home)) {
+        /* Test clusters have several agents on a host. */
+        if (t && home.host && str_eq(t->slave_host, home.host->host)) home = fit_agent_of_task(s, t);
+        (void)ask(s, q, home, best);
+        return true;
+    }
+    const struct hold *h = hold_of(s, q->config->api->job, q->instance);
+    if (h && try_agent(s, q, hold_agent(s, h), best)) return true;
+    return t && t->slave_id.p && try_agent(s, q, fit_agent_of_task(s, t), best);
+}
+
+/* A sample of the agents that have enough free. */
+static bool try_offers(struct sched *s, const struct fit_question *q, struct fit_answer *best)
+{
+    struct offers *all = &s->placement->offers;
+    struct offer_need need;
+    offer_need_init(&need, q->request, q->config->api);
+    for (uint32_t at = all->plain.first, end = s->step.sla_looks + SEARCH_LOOKS; s->step.sla_looks < end; at++) {
+        at = offer_index_next(&all->index, at, all->plain.n, traits_may_fit_soon, &need, &s->step.sla_looks);
+        if (at >= all->plain.n) break;
+        if (try_agent(s, q, offer_agent(s, offers_at(all, at)), best)) return true;
+    }
+    return false;
+}
+
+/* Returns whether the search is complete. */
+static bool try_next_hosts(struct sched *s, const struct fit_question *q, struct fit_search *search,
+                           struct fit_answer *best)
+{
+    const struct api_host_attributes *host = store_host(s->store, str_c(buf_cstr(&search->best_host)));
+    if (host && try_agent(s, q, fit_agent_of(s, host, host->slave_id), best)) return true;
+
+    for (uint32_t end = s->step.sla_looks + SEARCH_LOOKS; s->step.sla_looks < end; s->step.sla_looks++) {
+        host = fit_next_host(s, &search->last_host);
+        if (!host) {
+            if (best->verdict != FIT_YES && !fit_offers_are_in(s)) best->verdict = FIT_UNKNOWN;
+            return true;
+        }
+        struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
+        if (fit_agent_is_known(s, agent) && try_agent(s, q, agent, best)) return true;
+    }
+
+    /* The free agents have been tried first, so a longer search would hardly avoid the preemption. */
+    if (best->verdict == FIT_YES) return true;
+    buf_reset(&search->best_host);
+    if (best->agent.host) buf_add_str(&search->best_host, best->agent.host->host);
+    best->verdict = FIT_UNKNOWN;
+    return false;
+}
+
+/* The answers that need no count of the job's tasks, which would make the update of a large job quadratic. */
+static bool has_its_place(struct sched *s, const struct fit_question *q, struct fit_answer *ret)
+{
+    const struct task *t = q->present;
+    if (!t) return false;
+    if (!t->slave_id.p) {
+        const struct pending_task *p = pending_find(s, t->id);
+        if (!p || !p->booking || t->config != q->config) return false;
+        *ret = (struct fit_answer){ .verdict = FIT_YES, .agent = offer_agent(s, p->booking->offer) };
+        return true;
+    }
+
+    /* A successor with the same limits, on the same agent, changes none of the counts. */
+    const struct job *j = store_job_of(t);
+    if (j->n_tasks - j->n_terminal <= LIMIT_STEP_COUNTED_TASKS || status_in(t->status, TASKS_STOPPING)) return false;
+    if (!config_same_constraints(t->config->api, q->config->api)) return false;
+    return try_own_agents(s, q, ret) && str_eq(ret->agent.id, t->slave_id);
+}
+
+bool fit_search(struct sched *s, const struct fit_question *q, struct fit_search *search, struct fit_answer *ret)
+{
+    static const struct fit_answer no_agent = { .verdict = FIT_NEVER, .obstacle = OBSTACLE_ABSENT };
+    *ret = no_agent;
+    bool is_complete = has_its_place(s, q, ret);
+    if (!is_complete) {
+        struct fit_question counted = *q;
+        struct aggregate siblings = { 0 };
+        (void)fit_count_siblings(s, &counted, &siblings);
+        *ret = no_agent;
+        is_complete = try_own_agents(s, &counted, ret) || (!search->last_host.len && try_offers(s, &counted, ret)) ||
+                      try_next_hosts(s, &counted, search, ret);
+        aggregate_release(&siblings);
+    }
+    if (is_complete) fit_search_release(search);
+    return is_complete;
+}
+
+void fit_search_release(struct fit_search *search)
+{
+    buf_release(&search->last_host);
+    buf_release(&search->best_host);
+}
+
+/* ---------------- a task that waits ---------------- */
+
+bool fit_is_crowded_out(struct sched *s, const struct task *t)
+{
+    const struct pending_task *p = pending_find(s, t->id);
+    if (!p || p->booking || !fit_offers_are_in(s)) return false;
+    struct group *g = p->group;
+    if (!g->has_waited || g->secrets.error.p || g->data.obstacle.len || g->preemption) return false;
+
+    struct fit_question q = fit_question_for(s, t->config, t->instance_id);
+    struct fit_answer best = { .verdict = FIT_NEVER };
+    q.siblings = group_aggregate(s, g);
+    if (!try_own_agents(s, &q, &best)) (void)try_offers(s, &q, &best);
+    return best.verdict > FIT_UNKNOWN;
+}
+
+/* `with` and `without` are the question with the tasks that may leave, and without them. */
+static const struct task *find_blocker_among(struct sched *s, struct task_list tasks, const struct fit_question *with,
+                                             const struct fit_question *without, struct fit_answer *ret)
+{
+    s->step.sla_looks += tasks.n;
+    uint64_t first = tasks.n ? rng_below(&s->rng, tasks.n) : 0;
+    for (uint32_t i = 0, end = s->step.sla_looks + SEARCH_LOOKS; i < tasks.n && s->step.sla_looks < end; i++) {
+        const struct task *t = tasks.v[(first + i) % tasks.n];
+        if (t == with->present || !t->slave_id.p || status_in(t->status, TASKS_STOPPING)) continue;
+        if (!job_key_eq(task_job(t), with->config->api->job) || !without->leaves(t, without->arg)) continue;
+        struct fit_agent agent = fit_agent_of_task(s, t);
+        if (ask(s, with, agent, ret) > FIT_UNKNOWN && ask(s, without, agent, ret) == FIT_YES) return t;
+    }
+    return NULL;
+}
+
+const struct task *fit_find_blocker(struct sched *s, const struct fit_question *q, struct fit_answer *ret)
+{
+    struct fit_question without = *q, with = *q;
+    struct aggregate staying = { 0 }, all = { 0 };
+    with.leaves = NULL;
+    without.may_preempt = false;
+    (void)fit_count_siblings(s, &without, &staying);
+    (void)fit_count_siblings(s, &with, &all);
+
+    /* The agent that the instance holds comes first, so that the room of several stops adds up. */
+    struct fit_agent own = { 0 };
+    struct arena *a = &s->step.scratch;
+    const struct hold *h = hold_of(s, q->config->api->job, q->instance);
+    bool has_home = fit_home(s, q->config, q->instance, &own);
+    if (h && !has_home) own = hold_agent(s, h);
+    struct task_list near = { 0 };
+    if (own.host) near = store_host_current_tasks(s->store, own.host->host, LIMIT_HOST_VICTIMS, a);
+    const struct task *found = find_blocker_among(s, near, &with, &without, ret);
+    if (!found && !has_home)
+        found = find_blocker_among(s, store_job_current_tasks(s->store, q->config->api->job, a), &with, &without, ret);
+    aggregate_release(&staying);
+    aggregate_release(&all);
+    return found;
+}
