@@ -233,10 +233,9 @@ static void set_main_process(struct builder *b, const struct executor *x, struct
 /* Why this scheduler cannot start a job that it or another release has stored, or NULL. */
 static const char *why_unsupported(const struct builder *b, const struct executor *x)
 {
-    if (b->plan->is_unreadable) return "The job has fields that this release of the scheduler does not know.";
     if ((b->plan->n_files || b->plan->has_secret_files) && !b->c->files.key.p)
         return "The scheduler has no key for files.";
-    return launch_fetch_problem(b->plan, &x->policy, b->a);
+    return launch_problem(b->plan, &x->policy, b->a);
 }
 
 /* The Docker image defines what to run. */

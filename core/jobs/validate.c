@@ -4,6 +4,7 @@
 #include "core/base/text.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/size.h"
+#include "core/tasks/launch_notices.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -61,15 +62,10 @@ static bool port_ok(const struct api_task_config *t, struct str port)
     return text_parse_i64(port, &number) ? number >= 1 && number <= 65535 : task_config_has_port(t, port);
 }
 
-static struct launch_policy policy_of(const struct sched_config *c)
-{
-    return (struct launch_policy){ .allow_root = c->allow_root_jobs, .trust_archives = c->trust_fetched_archives };
-}
-
 static bool check_command(struct validation *v, const struct api_task_config *t)
 {
     const struct launch_plan *plan = launch_plan_make(t, v->arena);
-    struct launch_policy policy = policy_of(v->config);
+    struct launch_policy policy = launch_policy_of(v->config);
     struct api_command_task task;
     struct buf why = { 0 };
     struct str port, data = t->executor_config->data;
@@ -211,7 +207,7 @@ static bool check_features(struct validation *v, const struct api_task_config *t
         return FAIL(v, "This scheduler is configured to disallow container volumes.");
     if (!t->n_mesos_fetcher_uris) return true;
 
-    struct launch_policy policy = policy_of(v->config);
+    struct launch_policy policy = launch_policy_of(v->config);
     const char *problem = launch_fetch_problem(launch_plan_make(t, v->arena), &policy, v->arena);
     return !problem || FAIL(v, "%s", problem);
 }

@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/launch/names.h"
 #include "core/launch/registry.h"
+#include "core/launch/sandbox.h"
 #include "core/launch/variables.h"
 #include "core/thrift/task_data.h"
 
@@ -227,4 +228,14 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     plan_secrets_and_files(plan, a);
     plan->names = launch_names_of(plan);
     return plan;
+}
+
+const char *launch_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a)
+{
+    if (plan->is_unreadable) return "The job has fields that this release of the scheduler does not know.";
+
+    /* It is launched without its `fetch`. */
+    if (plan->kind == LAUNCH_BARE_DOCKER) return NULL;
+
+    return launch_fetch_problem(plan, policy, a);
 }

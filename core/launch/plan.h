@@ -135,6 +135,9 @@ static inline bool launch_fetches(const struct launch_plan *plan)
 /* With an unset name, the main process. NULL if there is no such sidecar. */
 const struct launch_process *launch_process_named(const struct launch_plan *plan, struct str sidecar);
 
+/* Why no task of the plan can be launched, for the job's users, or NULL. Validation rejects such a job, so it was stored
+ * by another release or under other flags. */
+const char *launch_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a);
 /* Why the task cannot start with these values of plan->secrets, for the job's users. Unset if it can. */
 struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a);
 
