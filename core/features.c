@@ -1,6 +1,8 @@
 /* All parts of the scheduler, in the order in which they hear of changes. */
 #include "core/cron/cron.h"
 #include "core/deploy/deploy.h"
+#include "core/gate/gate.h"
+#include "core/gate/surge.h"
 #include "core/maintenance/calendar.h"
 #include "core/maintenance/maintenance.h"
 #include "core/per_agent/per_agent.h"
@@ -11,8 +13,6 @@
 #include "core/record/record.h"
 #include "core/restart/restart.h"
 #include "core/sched/sched_impl.h"
-#include "core/sla/sla.h"
-#include "core/sla/surge.h"
 #include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
@@ -43,7 +43,7 @@ const struct sched_feature *const sched_features[] = {
     &task_stats_feature,
     &usage_stats_feature,
     &surge_feature,
-    &sla_feature,
+    &gate_feature,
     &cron_feature,
     &update_feature,
     &update_history_feature,

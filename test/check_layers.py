@@ -21,7 +21,7 @@ MODULES = {
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
 SUBFOLDERS = {
-    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tasks", "record", "volumes", "placement", "quota", "jobs", "sla", "cron",
+    "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tasks", "record", "volumes", "placement", "quota", "gate", "jobs", "sla", "cron",
              "update", "restart", "per_agent", "maintenance", "deploy", "status", "secrets"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["local/master", "local/agent", "local"],

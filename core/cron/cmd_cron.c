@@ -1,5 +1,6 @@
 /* scheduleCronJob, replaceCronTemplate, descheduleCronJob, startCronJob. */
 #include "core/cron/cron_impl.h"
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -103,6 +104,7 @@ void cron_unschedule(struct sched *s, const struct api_job_key *key)
 {
     struct cron_job *j = cron_job_find(s, job_key_text(key, &s->step.scratch));
     if (!j) return;
+    cron_leave_gate(s, j);
     cron_job_remove(s, j);
     struct api_remove_job op = { .job_key = (struct api_job_key *)key };
     step_record(&s->step, &(struct api_op){ .remove_job = &op });
@@ -126,6 +128,15 @@ void cmd_deschedule_cron_job(struct command *c)
     record_descheduled(c->s, key);
 }
 
+static void start_run(struct command *c, struct cron_job *j)
+{
+    if (!command_is_dry(c, "start the cron job.")) cron_trigger(c->s, j, true);
+
+    struct config *config = store_intern_config(c->s->store, j->job->cron->task_config);
+    gate_warn(c, store_job_current_tasks(c->s->store, &j->job->key, c->a), config, 0);
+    config_unref(config);
+}
+
 void cmd_start_cron_job(struct command *c)
 {
     const struct api_job_key *key = ((const struct api_start_cron_job_args *)c->args)->job;
@@ -136,6 +147,6 @@ void cmd_start_cron_job(struct command *c)
     else if (!cron_keys_agree(j))
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                      "taskConfig.job of the stored template must equal its key %s. Schedule the job again.", j->text);
-    else if (!command_is_dry(c, "start the cron job."))
-        cron_trigger(c->s, j);
+    else
+        start_run(c, j);
 }

@@ -88,7 +88,7 @@ static void on_due(struct sched *s, struct cron_job *j)
     int64_t latest = store_job_created_ms(j->job, s->wall_ms + CLOCK_DIFFERENCE_MS);
     bool due = next_after(j, latest) <= s->wall_ms;
     set_next(s, j, due ? s->wall_ms : latest);
-    if (due) cron_trigger(s, j);
+    if (due) cron_trigger(s, j, false);
 }
 
 static void on_tick(struct sched *s, struct sched_timer *t)

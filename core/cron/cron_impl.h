@@ -11,8 +11,9 @@ struct cron_job {
     struct schedule schedule;
     const struct zone *zone;
     struct timer next; /* in cron.times; not set if the schedule never comes */
-    /* Set while a run waits for the tasks of an earlier one to end, which it has killed. */
+    /* Set while a run waits for the tasks of an earlier one to end. */
     struct sched_timer waiting;
+    bool is_at_gate; /* with `waiting`: it may not kill them yet */
     int64_t backoff_ms;
     struct map_link by_text; /* role/environment/name */
     char text[];
@@ -56,8 +57,11 @@ const struct zone *cron_zone_of(struct sched *s, const struct api_job_configurat
 /* False if the template's tasks belong to another job. Aurora and earlier releases stored such templates. They do not
  * run, because their author's permission for that job was never checked. */
 bool cron_keys_agree(const struct cron_job *j);
-/* Starts a run, unless the collision policy forbids it or an earlier run is still being started. */
-void cron_trigger(struct sched *s, struct cron_job *j);
+/* Starts a run, unless the collision policy forbids it or an earlier run is still being started. Unless
+ * `even_if_blocked` is set, it kills the earlier run only when it could start. */
+void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked);
+/* Gives up a run that is waiting at the gate. */
+void cron_leave_gate(struct sched *s, struct cron_job *j);
 /* For a new leader: goes on with a run for which an earlier leader has killed the old tasks. */
 void cron_resume(struct sched *s, struct cron_job *j);
 

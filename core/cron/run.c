@@ -3,6 +3,7 @@
 #include "core/cron/cron_impl.h"
 
 #include "core/base/logline.h"
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
@@ -86,8 +87,73 @@ static bool kills_existing(const struct api_job_configuration *cron)
            cron->cron_collision_policy != API_CRON_COLLISION_POLICY_RUN_OVERLAP;
 }
 
-void cron_trigger(struct sched *s, struct cron_job *j)
+/* A fit_leaves_fn: the whole run makes room. */
+static bool is_of_run(const struct task *t, void *unused)
 {
+    (void)t;
+    (void)unused;
+    return true;
+}
+
+/* If one task of the next run can start, the others can follow it. So the first task decides, and the rest pass the
+ * gate only for their holds. */
+static enum gate_verdict stop_through_gate(struct sched *s, const struct job *job, bool even_if_blocked)
+{
+    struct config *config = store_intern_config(s->store, job->cron->task_config);
+    struct gate_request q = { .cause = GATE_CRON,
+                              .message = KILL_MESSAGE,
+                              .successor = config,
+                              .even_if_blocked = even_if_blocked,
+                              .leaves = is_of_run };
+    enum gate_verdict v = GATE_ALLOWS;
+    struct task_list l = job_active_tasks(s, &job->key, NULL, 0);
+    for (uint32_t i = 0; i < l.n && v == GATE_ALLOWS; i++) {
+        q.task = l.v[i];
+        if (q.even_if_blocked && (q.task->instance_id >= job->cron->instance_count || !step_has_capacity(&s->step)))
+            break;
+        if (!gate_protects(q.task)) continue;
+        v = gate_stop(s, &q);
+        q.even_if_blocked = true;
+    }
+    config_unref(config);
+    return v;
+}
+
+static void on_gate_retry(struct sched *s, struct sched_timer *t);
+
+static void replace_run(struct sched *s, struct cron_job *j, bool even_if_blocked)
+{
+    enum gate_verdict v = stop_through_gate(s, j->job, even_if_blocked);
+    j->is_at_gate = v != GATE_ALLOWS;
+    if (j->is_at_gate) {
+        sched_timer_set(s, &j->waiting, TIMER_NEEDS_NOTHING, gate_retry_ms(v, active_tasks(j->job)), on_gate_retry);
+        return;
+    }
+    record_run_replaced(s, &j->job->key);
+    kill_tasks(s, j->job);
+    wait_for_end(s, j);
+}
+
+static void on_gate_retry(struct sched *s, struct sched_timer *t)
+{
+    struct cron_job *j = container_of(t, struct cron_job, waiting);
+    if (kills_existing(j->job->cron))
+        replace_run(s, j, false);
+    else
+        cron_leave_gate(s, j);
+}
+
+void cron_leave_gate(struct sched *s, struct cron_job *j)
+{
+    if (!j->is_at_gate) return;
+    j->is_at_gate = false;
+    sched_timer_cancel(s, &j->waiting);
+    for (const struct task *t = NULL; (t = store_job_previous(j->job, t));) gate_withdraw(s, t, GATE_CRON);
+}
+
+void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked)
+{
+    if (even_if_blocked) cron_leave_gate(s, j);
     uint32_t active = active_tasks(j->job);
     bool kills = kills_existing(j->job->cron);
     bool starting = sched_timer_is_set(&j->waiting) || creation_of(s, j->job->cron->task_config->job);
@@ -104,9 +170,7 @@ void cron_trigger(struct sched *s, struct cron_job *j)
         record_run_skipped(s, &j->job->key);
         return;
     }
-    record_run_replaced(s, &j->job->key);
-    kill_tasks(s, j->job);
-    wait_for_end(s, j);
+    replace_run(s, j, even_if_blocked);
 }
 
 /* ---------------- a new leader ---------------- */

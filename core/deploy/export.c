@@ -3,11 +3,11 @@
 #include "core/base/text.h"
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
-#include "core/sla/surge.h"
 #include "core/thrift/job_key.h"
 
 /* A file has one config and consecutive instances. For any other job, a warning says what applying it would change. */

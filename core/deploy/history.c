@@ -1,10 +1,10 @@
 /* getJobHistory and revertJob. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
 #include "core/record/record.h"
-#include "core/sla/surge.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 
@@ -191,6 +191,7 @@ void deployment_of_version(struct command *c, struct api_job_configuration job,
     /* Everything is copied, because the deployment may replace what the store has. */
     struct api_deploy_request request = { .description = thrift_clone(&api_job_configuration_desc, &job, c->a),
                                           .message = message };
+    if (c->is_revert) request.even_if_blocked = ((const struct api_revert_job_args *)c->args)->even_if_blocked;
     if (task_is_per_agent(job.task_config)) request.description->instance_count = 1;
     struct api_metadata deadline = { .key = STR(OPTION_PROGRESS_DEADLINE) };
     if (version) {

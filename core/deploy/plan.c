@@ -1,6 +1,8 @@
 /* planJob: what applyJob would do, and whether the cluster has the quota and the capacity for it. */
 #include "core/deploy/deploy.h"
 #include "core/deploy/deployment.h"
+#include "core/gate/gate.h"
+#include "core/jobs/checks.h"
 #include "core/jobspec/jobspec.h"
 #include "core/placement/agent_roster.h"
 #include "core/placement/explain/capacity.h"
@@ -194,7 +196,15 @@ static void finish_plan_of_extras(struct command *c, struct api_placement_plan *
 
 static void finish_plan(struct command *c, struct api_placement_plan *placement)
 {
-    c->response->result->plan_job_result->placement = placement;
+    struct api_plan_job_result *plan = c->response->result->plan_job_result;
+    plan->placement = placement;
+    if (!plan->updated || placement->placeable < placement->needed) return;
+
+    /* The final state fits, but the gate may not allow the first step: canaries get no room from removals. */
+    const struct api_job_configuration *job = plan->description;
+    struct config *config = store_intern_config(c->s->store, job->task_config);
+    gate_warn(c, job_instance_tasks(c->s, job->key), config, plan->canaries ? INT32_MAX : job->instance_count);
+    config_unref(config);
 }
 
 void cmd_plan_job(struct command *c)

@@ -1,4 +1,5 @@
 /* explain: which task or config it is about. core/placement/explain/explain.h does the rest. */
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/placement/explain/explain.h"
@@ -42,10 +43,19 @@ static void explain_job(struct command *c, const struct api_job_key *key)
     struct task_list l = store_job_current_tasks(c->s->store, key, &c->s->step.scratch);
     const struct task *t = longest_waiting(&l, API_SCHEDULE_STATUS_PENDING);
     if (!t) t = longest_waiting(&l, API_SCHEDULE_STATUS_THROTTLED);
-    if (t)
+
+    /* The gate keeps an instance running instead of creating a task that would be pending. */
+    const struct gate_wait *w = gate_holdup(c->s, job_key_text(key, c->a));
+    if (t) {
         explain_task(c, t);
-    else
+    } else if (w && gate_holdup_successor(w)) {
+        command_warn(c, gate_holdup_text(c->s, w, c->a));
+        explain_start(c, config_ref(gate_holdup_successor(w)), (struct str){ 0 });
+    } else if (w) {
+        say(c, gate_holdup_text(c->s, w, c->a));
+    } else {
         say(c, arena_strf(c->a, "The job has no pending tasks. It has %u active tasks.", l.n));
+    }
 }
 
 static void explain_description(struct command *c, const struct api_job_configuration *description)

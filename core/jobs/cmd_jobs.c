@@ -1,6 +1,7 @@
 /* createJob, addInstances, killTasks, restartShards, populateJobConfig. */
 #include "core/base/buf.h"
 #include "core/base/limits.h"
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/per_agent_jobs.h"
@@ -288,7 +289,15 @@ static enum slice restart_slice(struct sched *s, struct long_command *l)
 
 static void restart_finish(struct command *c, struct long_command *l)
 {
-    command_workload(c, "thrift_workload", ((const struct restart *)l)->n);
+    const struct restart *r = (const struct restart *)l;
+    command_workload(c, "thrift_workload", r->n);
+
+    struct task_list tasks = { ARENA_ARRAY(c->a, const struct task *, r->n), 0 };
+    for (uint32_t i = 0; i < r->n && i < LIMIT_STEP_RESTART_LOOKS; i++) {
+        const struct task *t = store_task(c->s->store, r->ids[i]);
+        if (t) tasks.v[tasks.n++] = t;
+    }
+    gate_warn(c, tasks, NULL, INT32_MAX);
 }
 
 static void restart_release(struct sched *s, struct long_command *l)
@@ -314,7 +323,10 @@ void cmd_restart_shards(struct command *c)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Not all requested shards are active.");
         return;
     }
-    if (command_is_dry(c, "restart %s.", command_count(c, l.n, "task"))) return;
+    if (command_is_dry(c, "restart %s.", command_count(c, l.n, "task"))) {
+        gate_warn(c, l, NULL, INT32_MAX);
+        return;
+    }
     struct str user = command_user(c);
     struct restart *r = xcalloc(1, sizeof(*r));
     r->l.job = thrift_clone(&api_job_key_desc, args->job, &r->arena);

@@ -2,13 +2,13 @@
  * machine, and placement gives it no new ones. The mode of the host stays as it is, since the machine may be used again
  * without a word to us once it has returned. */
 #include "core/base/limits.h"
+#include "core/gate/gate.h"
 #include "core/maintenance/maintenance_impl.h"
-#include "core/sla/sla.h"
 
-static void stop_if_covered(struct sched *s, const struct task *t)
+static void ask_again(struct sched *s, const struct task *t)
 {
-    struct surge_terms surge = maintenance_surge(s, t);
-    if (surge_covers(s, t, &surge)) maintenance_stop_task(s, t);
+    struct gate_request q = maintenance_request(s, t);
+    (void)gate_stop(s, &q);
 }
 
 /* The job's own limits hold until the maintenance begins. After that the machine may go down at any moment, so a task
@@ -17,17 +17,16 @@ static void stop_if_covered(struct sched *s, const struct task *t)
 static void move_task(struct sched *s, const struct task *t, int64_t left_ms)
 {
     enum { NEXT_INVERSE_OFFER_MS = 30 * 1000 }; /* at the latest */
-    bool awaits_extras = left_ms > -FORCED_SURGE_MS;
-    struct sla_question q = { .task = t,
-                              .policy = t->config->api->sla_policy,
-                              .max_unavailable = max_unavailable_of(t->config->api),
-                              .countdown_ms = left_ms > 0 ? left_ms : 0,
-                              .spares_coordinator = left_ms <= 0,
-                              .surge = awaits_extras ? maintenance_surge(s, t) : (struct surge_terms){ 0 },
-                              .stop = awaits_extras ? stop_if_covered : maintenance_stop_task };
-    if (sla_ask(s, &q) == SLA_ALLOWS) return;
+    struct gate_request q = maintenance_request(s, t);
+    q.countdown_ms = left_ms > 0 ? left_ms : 0;
+    q.spares_coordinator = q.even_if_blocked = left_ms <= 0;
+    q.ask_again = ask_again;
+    if (left_ms <= -FORCED_SURGE_MS) q.surge.n = 0;
+    if (gate_stop(s, &q) == GATE_ALLOWS) return;
+
     if (q.surge.n) surge_keep(s, store_job(s->store, task_job(t)), NEXT_INVERSE_OFFER_MS);
-    if (left_ms <= 0) sla_ask(s, &(struct sla_question){ .task = t, .surge = q.surge, .stop = q.stop });
+    q.cause = GATE_LATE_DRAIN;
+    if (left_ms <= 0) (void)gate_stop(s, &q);
 }
 
 /* What the gate denies, or a step cannot do, is left for the next inverse offer. Hosts and tasks are taken from a

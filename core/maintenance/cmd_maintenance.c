@@ -1,10 +1,10 @@
 /* startMaintenance, drainHosts, slaDrainHosts, maintenanceStatus, endMaintenance. Each is a long command over the hosts
  * that it names, and answers with their modes. Unknown hosts are left out. */
 #include "core/base/limits.h"
+#include "core/gate/gate.h"
 #include "core/jobs/volume_commands.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/sched/long_command.h"
-#include "core/sla/sla.h"
 
 struct host_command;
 
@@ -86,6 +86,17 @@ static enum slice next_hosts(struct sched *s, struct long_command *l)
     return h->at < h->hosts->n_host_names ? SLICE_MORE : SLICE_LAST;
 }
 
+static void warn_of_successors(struct command *c, const struct api_hosts *hosts)
+{
+    struct task_list all = { ARENA_ARRAY(c->a, const struct task *, LIMIT_HOST_VICTIMS), 0 };
+    for (uint32_t i = 0; i < hosts->n_host_names && i < LIMIT_STEP_HOSTS; i++) {
+        struct task_list l = store_host_current_tasks(c->s->store, hosts->host_names[i], LIMIT_HOST_VICTIMS, c->a);
+        for (uint32_t k = 0; k < l.n && all.n < LIMIT_HOST_VICTIMS; k++)
+            if (l.v[k]->status != API_SCHEDULE_STATUS_KILLING) all.v[all.n++] = l.v[k];
+    }
+    gate_warn(c, all, NULL, INT32_MAX);
+}
+
 static void finish(struct command *c, struct long_command *l)
 {
     const struct host_command *h = (struct host_command *)l;
@@ -97,6 +108,7 @@ static void finish(struct command *c, struct long_command *l)
     }
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
+    if (h->request) warn_of_successors(c, h->hosts);
 }
 
 static void release(struct sched *s, struct long_command *l)
@@ -117,7 +129,10 @@ static void run(struct command *c, const struct host_method *m, const struct api
     }
     if (!command_ready(c) || !long_command_room(c)) return;
     if (request) volumes_warn_of_drain(c, sent);
-    if (command_is_dry(c, "change the maintenance mode of %s.", command_count(c, sent->n_host_names, "host"))) return;
+    if (command_is_dry(c, "change the maintenance mode of %s.", command_count(c, sent->n_host_names, "host"))) {
+        if (request) warn_of_successors(c, sent);
+        return;
+    }
     struct host_command *h = xcalloc(1, sizeof(*h));
     struct api_hosts *hosts = thrift_clone(&api_hosts_desc, sent, &h->arena);
     thrift_normalize(&api_hosts_desc, hosts, &h->arena);
@@ -177,6 +192,7 @@ void cmd_sla_drain_hosts(struct command *c)
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
                                                     .timeout_secs = args->timeout_secs };
+    if (args->even_if_blocked) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
     run(c, &m, args->hosts, &request);
 }

@@ -6,11 +6,8 @@
  * Hosts take turns, and a step deals with a limited number of tasks. */
 #include "core/base/hash.h"
 #include "core/base/limits.h"
-#include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/maintenance/maintenance_impl.h"
-#include "core/tasks/availability.h"
-#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -27,7 +24,6 @@ struct draining_host {
     bool has_lost_task;           /* one of these has terminated since the round began */
     bool due;                     /* in the list maintenance.due */
     const struct task *held_back; /* the last task that the gate has held back; a counted reference, or NULL */
-    enum sla_verdict verdict;     /* on that task */
     struct draining_host *prev, *next;
     struct str name;
     UT_hash_handle hh;
@@ -41,13 +37,7 @@ struct maintenance {
     uint32_t n, at;
     struct sched_timer work;
     struct stat *missing_request;
-    struct map held_jobs;
 };
-
-struct map *maintenance_held_jobs(const struct sched *s)
-{
-    return &s->maintenance->held_jobs;
-}
 
 static struct draining_host *host_named(const struct maintenance *m, struct str name)
 {
@@ -96,16 +86,8 @@ static void remove_due(struct maintenance *m, struct draining_host *h)
 
 /* ---------------- stopping tasks ---------------- */
 
-void maintenance_stop_task(struct sched *s, const struct task *t)
-{
-    task_change(s, t->id,
-                &(struct task_order){ .to = API_SCHEDULE_STATUS_DRAINING,
-                                      .only_from = -1,
-                                      .message = STR("Draining machine for maintenance."),
-                                      .cause = "drain" });
-}
-
-struct surge_terms maintenance_surge(struct sched *s, const struct task *t)
+/* The extras that the job's version wants for moving the task: one for each instance on its host, up to the limit. */
+static struct surge_terms maintenance_surge(struct sched *s, const struct task *t)
 {
     int32_t most = surge_applies(t->config->api) ? surge_of_job(s, store_job(s->store, task_job(t))) : 0;
     struct surge_terms terms = { .n = most > 0, .config = t->config };
@@ -119,15 +101,25 @@ struct surge_terms maintenance_surge(struct sched *s, const struct task *t)
     return terms;
 }
 
-static void on_round(struct sched *s, struct sched_timer *t);
+struct gate_request maintenance_request(struct sched *s, const struct task *t)
+{
+    return (struct gate_request){ .cause = GATE_DRAIN,
+                                  .task = t,
+                                  .message = STR("Draining machine for maintenance."),
+                                  .successor = t->is_extra || t->config->is_per_agent ? NULL : t->config,
+                                  .policy = t->config->api->sla_policy,
+                                  .max_unavailable = max_unavailable_of(t->config->api),
+                                  .surge = maintenance_surge(s, t) };
+}
 
-static void may_stop(struct sched *s, const struct task *t)
+static void on_round(struct sched *s, struct sched_timer *t);
+static void drain_task(struct sched *s, struct draining_host *h, const struct task *t);
+
+static void ask_again(struct sched *s, const struct task *t)
 {
     struct draining_host *h = host_named(s->maintenance, t->slave_host);
     if (!h) return; /* maintenance has ended while a coordinator was asked */
-    struct surge_terms surge = maintenance_surge(s, t);
-    if (!surge_covers(s, t, &surge)) return; /* an extra has failed meanwhile */
-    maintenance_stop_task(s, t);
+    drain_task(s, h, t);
     /* The coordinator has agreed after the round. Other tasks have waited for it. */
     if (!h->due || h->is_early) h->poll_ms = s->mono_ms;
     if (!h->due) sched_timer_set(s, &h->round, TIMER_NEEDS_FRAMEWORK, 0, on_round);
@@ -166,65 +158,36 @@ static void drain_task(struct sched *s, struct draining_host *h, const struct ta
     const struct api_host_maintenance_request *request = store_maintenance(s->store, h->name);
     if (h->deadline_ms == s->mono_ms && time_left_ms(s, request) == 1) h->deadline_ms++;
 
-    struct sla_question q = { .task = t,
-                              .policy = t->config->api->sla_policy,
-                              .max_unavailable = max_unavailable_of(t->config->api),
-                              .countdown_ms = h->deadline_ms - s->mono_ms,
-                              .spares_coordinator = h->is_early,
-                              .surge = maintenance_surge(s, t),
-                              .stop = may_stop };
+    struct gate_request q = maintenance_request(s, t);
+    q.even_if_blocked = request->when_blocked == API_WHEN_BLOCKED_PROCEED;
+    q.countdown_ms = h->deadline_ms - s->mono_ms;
+    q.spares_coordinator = h->is_early;
+    q.ask_again = ask_again;
     bool has_limits = q.policy || q.max_unavailable.amount;
-    if (q.countdown_ms > 0 && (has_limits || !t->config->is_per_agent)) {
-        if (!has_limits) q.policy = request->default_sla_policy;
-    } else if (q.surge.n && request->timeout_secs <= 0 && -q.countdown_ms < FORCED_SURGE_MS) {
+    if (!has_limits) q.policy = request->default_sla_policy;
+    if (q.countdown_ms <= 0 || (!has_limits && t->config->is_per_agent)) {
+        q.cause = GATE_FORCED_DRAIN;
+
         /* drainHosts waits for no policy, but extras take only as long as one start. */
-        q = (struct sla_question){ .task = t, .surge = q.surge, .stop = may_stop };
-    } else {
-        maintenance_stop_task(s, t);
-        return;
+        if (request->timeout_secs > 0 || -q.countdown_ms >= FORCED_SURGE_MS) q.surge.n = 0;
     }
 
-    enum sla_verdict verdict = sla_ask(s, &q);
-    if (verdict == SLA_ALLOWS) return;
+    enum gate_verdict verdict = gate_stop(s, &q);
+    if (verdict == GATE_ALLOWS) return;
 
-    int64_t retry_ms = sla_retry_ms(verdict, HASH_COUNT(s->maintenance->hosts));
-    if (retry_ms >= 0) h->retry_ms = retry_ms;
+    int64_t retry_ms = gate_retry_ms(verdict, HASH_COUNT(s->maintenance->hosts));
+    if (retry_ms >= 0 && (h->retry_ms < 0 || retry_ms < h->retry_ms)) h->retry_ms = retry_ms;
     if (q.surge.n)
         surge_keep(s, store_job(s->store, task_job(t)),
                    ROUND_MARGIN_MS + (retry_ms >= 0 ? retry_ms : s->config.host_maintenance_polling_interval));
     if (h->held_back) task_unref(h->held_back);
     h->held_back = task_ref(t);
-    h->verdict = verdict;
-    held_jobs_note(s, t, verdict, verdict == SLA_WAITS_FOR_POLICY && sla_uptime_wait_ms(s, t, q.policy));
 }
 
 struct str maintenance_waiting_for(const struct sched *s, struct str host, struct arena *a)
 {
     const struct draining_host *h = host_named(s->maintenance, host);
-    const struct task *t = h && h->held_back ? store_task(s->store, h->held_back->id) : NULL;
-    if (!t || !status_in(t->status, TASKS_TO_DRAIN)) return (struct str){ 0 };
-    return maintenance_explain_wait(s, t, h->verdict, a);
-}
-
-struct str maintenance_explain_wait(const struct sched *s, const struct task *t, enum sla_verdict v, struct arena *a)
-{
-    enum { RECENT_TASKS = 20 };
-    const struct job *j = store_job(s->store, task_job(t));
-    struct str text = arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), sla_verdict_text(v));
-
-    struct buf extra = { 0 };
-    if (surge_describe(s, j, &extra)) {
-        text = arena_strf(a, "%s %s", text.p, buf_cstr(&extra));
-        buf_release(&extra);
-        return text;
-    }
-
-    /* The usual cause is an unavailable instance, whose task is among those that changed last. */
-    const struct task *other = store_job_previous(j, NULL);
-    for (int n = 0; other && n < RECENT_TASKS; n++, other = store_job_previous(j, other))
-        if (!task_is_available(s, other) && !task_is_leaving(other))
-            return arena_strf(a, "%s Instance %d %s.", text.p, other->instance_id, task_why_unavailable(s, other));
-    return text;
+    return gate_explain(s, h ? h->held_back : NULL, GATE_DRAIN, a);
 }
 
 /* ---------------- rounds ---------------- */
@@ -346,7 +309,11 @@ static void set_mode(struct sched *s, struct str host, enum api_maintenance_mode
     h->mode = mode;
     host_save(s, h);
     struct draining_host *d = host_named(s->maintenance, host);
-    if (d && mode != API_MAINTENANCE_MODE_DRAINING) forget_host(s, d);
+    if (!d || mode == API_MAINTENANCE_MODE_DRAINING) return;
+
+    struct task_list l = store_host_current_tasks(s->store, host, store_host_active(s->store, host), &s->step.scratch);
+    for (uint32_t i = 0; i < l.n; i++) gate_withdraw(s, l.v[i], GATE_DRAIN);
+    forget_host(s, d);
 }
 
 void maintenance_schedule(struct sched *s, struct str host)
@@ -382,7 +349,6 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->maintenance->hosts) forget_host(s, s->maintenance->hosts);
-    held_jobs_release(s);
     sched_timer_cancel(s, &s->maintenance->work);
     free(s->maintenance);
 }

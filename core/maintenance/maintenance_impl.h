@@ -2,8 +2,8 @@
 #ifndef AURORA_CORE_MAINTENANCE_MAINTENANCE_IMPL_H
 #define AURORA_CORE_MAINTENANCE_MAINTENANCE_IMPL_H
 
+#include "core/gate/surge.h"
 #include "core/maintenance/maintenance.h"
-#include "core/sla/surge.h"
 
 /* For how long extra instances are awaited by a drain without a timeout, and after announced maintenance has begun. */
 enum { FORCED_SURGE_MS = 2 * 60 * 1000 };
@@ -17,22 +17,11 @@ void maintenance_drain(struct sched *s, const struct api_host_maintenance_reques
 void maintenance_end(struct sched *s, struct str host, enum api_maintenance_mode mode);
 /* Why the drain of the host cannot stop a task, in sentences; unset if nothing holds it back. */
 struct str maintenance_waiting_for(const struct sched *s, struct str host, struct arena *a);
-/* The same for one task that the gate has held back. */
-struct str maintenance_explain_wait(const struct sched *s, const struct task *t, enum sla_verdict v, struct arena *a);
 
-/* Stops a task, which begins anew on another host. */
-void maintenance_stop_task(struct sched *s, const struct task *t);
-/* The extras that the job's version wants for moving the task: one for each instance on its host, up to the limit. */
-struct surge_terms maintenance_surge(struct sched *s, const struct task *t);
+/* The request to move a task to another host, within its job's own limits. */
+struct gate_request maintenance_request(struct sched *s, const struct task *t);
 /* In this state a task can be stopped; in others it is on its way out. */
 #define TASKS_TO_DRAIN (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))
-
-/* held_jobs.c */
-/* Its table, which the feature owns. */
-struct map *maintenance_held_jobs(const struct sched *s);
-/* The gate has not let a drain stop the task. `is_timed`: it will by itself, after the duration of an SLA policy. */
-void held_jobs_note(struct sched *s, const struct task *t, enum sla_verdict verdict, bool is_timed);
-void held_jobs_release(struct sched *s);
 
 /* announced.c */
 /* Handles EV_INVERSE_OFFERS. */

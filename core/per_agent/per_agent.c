@@ -3,13 +3,13 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
+#include "core/gate/gate.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/fit/holds.h"
 #include "core/placement/filter.h"
+#include "core/placement/fit/holds.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
-#include "core/sla/sla.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
@@ -204,32 +204,28 @@ static bool is_in_update(const struct job *j, const struct task *t)
     return d && (update_config_before(d, t->instance_id) || update_config_after(d, t->instance_id));
 }
 
-/* A sla_stop_fn. Between this kill and the next task the instance does not count, so the gate would let others go. */
-static void stop_for_release(struct sched *s, const struct task *t)
+static void visit_again(struct sched *s, const struct task *t)
 {
-    const struct job *j = store_job(s->store, task_job(t));
-    struct follower *f = find_follower(s, j);
-    if (!f || f->replacing >= 0 || j->active_update || t->config == f->config) return;
-    f->replacing = t->instance_id;
-    remove_instance(s, t, "Killed to get the job's current version.");
+    visit_soon(s, t->slave_host);
 }
 
 static void catch_up(struct sched *s, struct follower *f, const struct task *t, const struct api_host_attributes *host)
 {
     visit_later(s, host->host);
+
+    /* Between its kill and its next task an instance does not count, so the gate would let others go. */
     if (f->replacing >= 0) return;
 
-    /* The old version is better than none. */
     const struct api_task_config *config = f->config->api;
-    struct fit_question successor = fit_question_for(s, f->config, t->instance_id);
-    struct fit_answer a;
-    if (filter_host(host, config) && fit_on_agent(s, &successor, fit_agent_of_task(s, t), &a) != FIT_YES) return;
-
-    sla_ask(s, &(struct sla_question){ .task = t,
-                                       .policy = config->sla_policy,
-                                       .max_unavailable = max_unavailable_of(config),
-                                       .countdown_ms = -1,
-                                       .stop = stop_for_release });
+    struct gate_request q = { .cause = GATE_CATCH_UP,
+                              .task = t,
+                              .message = STR("Killed to get the job's current version."),
+                              .successor = filter_host(host, config) ? f->config : NULL,
+                              .policy = config->sla_policy,
+                              .max_unavailable = max_unavailable_of(config),
+                              .countdown_ms = -1,
+                              .ask_again = visit_again };
+    if (gate_stop(s, &q) == GATE_ALLOWS) f->replacing = t->instance_id;
 }
 
 static void visit(struct sched *s, struct follower *f, const struct api_host_attributes *host)
@@ -257,6 +253,8 @@ static void visit(struct sched *s, struct follower *f, const struct api_host_att
         remove_instance(s, t, "Replaced by the job's current version.");
     } else if (t->config != f->config && j->record->converges && !j->active_update && host_is_in_service(host)) {
         catch_up(s, f, t, host);
+    } else if (!j->active_update) {
+        gate_withdraw(s, t, GATE_CATCH_UP);
     }
 }
 

@@ -18,8 +18,7 @@ static void on_timeout(struct sched *s, struct sched_timer *t)
     secrets_on_read(s, &(struct secret_read){ .id = reads->id, .error = STR("Reading -secrets_dir timed out") });
 }
 
-/* Changes whenever one of these secrets is set or deleted in the store. */
-static uint64_t stamp_of(const struct sched *s, struct str role, struct secret_list list)
+uint64_t secrets_stamp(const struct sched *s, struct str role, struct secret_list list)
 {
     uint64_t stamp = 0;
     for (uint32_t i = 0; i < list.n; i++) {
@@ -45,7 +44,7 @@ static void start_next_read(struct sched *s)
         request->role = arena_str(a, r->role);
         request->secrets = secret_list_copy((struct secret_list){ &(struct secret){ .name = r->name }, .n = 1 }, a);
     }
-    r->stamp = stamp_of(s, request->role, request->secrets);
+    r->stamp = secrets_stamp(s, request->role, request->secrets);
     step_effect(&s->step, EFFECT_SECRETS)->secrets = request;
 
     reads->reading = r;
@@ -121,7 +120,7 @@ static void keep_result(struct sched *s, struct secret_request *r, const struct 
 
 bool secrets_are_outdated(const struct sched *s, const struct group *g)
 {
-    return g->secrets.stamp != stamp_of(s, g->config->api->job->role, g->secrets.list);
+    return g->secrets.stamp != secrets_stamp(s, g->config->api->job->role, g->secrets.list);
 }
 
 bool secrets_ready(struct sched *s, struct group *g)

@@ -44,6 +44,8 @@ enum { SECRETS_RETRY_MS = 2000 };
 /* Each does nothing if the request already is in the queue, or outside it. */
 void secrets_request(struct sched *s, struct secret_request *r);
 void secrets_cancel(struct sched *s, struct secret_request *r);
+/* Changes whenever one of these secrets is set or deleted in the store. */
+uint64_t secrets_stamp(const struct sched *s, struct str role, struct secret_list list);
 /* Cancels all requests. */
 void secrets_release(struct sched *s);
 

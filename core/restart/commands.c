@@ -2,6 +2,7 @@
 #include "core/restart/restart.h"
 
 #include "core/base/uuid.h"
+#include "core/gate/gate.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
@@ -96,6 +97,7 @@ void cmd_restart_job(struct command *c)
     THRIFT_SET(&r, state, API_RESTART_STATE_RUNNING);
     THRIFT_SET(&r, total, (int32_t)ranges_count(&ids));
     THRIFT_SET(&r, waiting, ids.v);
+    THRIFT_SET(&r, keeps_budget, !sent || !sent->has_batch_size);
     r.has_current = r.has_failed = true;
 
     /* The job may have no record yet. */
@@ -103,8 +105,10 @@ void cmd_restart_job(struct command *c)
                    tbinary_size(&api_job_record_desc, record_load(c->s, args->job, c->a));
     if (!no_running_restart(c, args->job) || !long_command_fits(c, bytes)) return;
     if (command_is_dry(c, "restart %s, %d at a time.", command_count(c, (uint32_t)r.total, "instance"),
-                       settings->batch_size))
+                       settings->batch_size)) {
+        gate_warn(c, job_active_tasks(c->s, args->job, args->instances, args->n_instances), NULL, INT32_MAX);
         return;
+    }
 
     record_check(c->s, args->job);
     restart_save(c->s, args->job, &r);

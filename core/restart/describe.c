@@ -2,6 +2,8 @@
 #include "core/restart/restart.h"
 
 #include "core/base/buf.h"
+#include "core/gate/gate.h"
+#include "core/jobs/ranges.h"
 #include "core/tasks/availability.h"
 
 enum {
@@ -26,6 +28,10 @@ static void add_wait(struct buf *out, const struct sched *s, const struct job *j
         buf_adds(out, " The scheduler is not connected to Mesos.");
         return;
     }
+
+    const struct task *next = r->n_waiting ? store_job_instance(j, r->waiting[0].first) : NULL;
+    const char *why = gate_why(s, next, GATE_RESTART);
+    if (why) buf_addf(out, " Instance %d %s.", r->waiting[0].first, why);
 
     const struct task *t = r->n_current ? store_job_instance(j, r->current[0].first) : NULL;
     if (!t) return;
@@ -60,7 +66,11 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
     struct buf text = { 0 };
     if (r->state == API_RESTART_STATE_FAILED) buf_adds(&text, "Gave up. ");
     if (r->state == API_RESTART_STATE_ABORTED) buf_addf(&text, "Aborted %.*s. ", STR_ARG(r->cause));
-    buf_addf(&text, "%d of %d instance%s restarted.", r->restarted, r->total, r->total == 1 ? "" : "s");
+
+    /* A restart that has ended watches no instance any more, but they have their new tasks. */
+    struct ranges unwatched = { .v = r->current, .n = r->state == API_RESTART_STATE_RUNNING ? 0 : r->n_current };
+    int32_t restarted = r->restarted + (int32_t)ranges_count(&unwatched);
+    buf_addf(&text, "%d of %d instance%s restarted.", restarted, r->total, r->total == 1 ? "" : "s");
 
     if (r->state == API_RESTART_STATE_RUNNING) {
         add_wait(&text, s, store_job(s->store, record->key), r);

@@ -3,9 +3,9 @@
 
 #include "core/base/logline.h"
 #include "core/base/map.h"
+#include "core/gate/gate.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
-#include "core/restart/preflight.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
@@ -24,7 +24,7 @@ struct pacer {
     struct map_link by_text; /* first member */
     struct sched_timer timer;
     bool has_looked;
-    struct restart_preflight preflight;
+    int32_t asked; /* the instance that was last at the gate */
     struct api_job_key *key;
     struct arena arena;
 };
@@ -80,6 +80,22 @@ static int32_t take_first(struct api_range **v, uint32_t *n)
     return id;
 }
 
+static void take_id(struct api_range **v, uint32_t *n, int32_t id, struct arena *a)
+{
+    if (id == (*v)->first) {
+        (void)take_first(v, n);
+        return;
+    }
+
+    struct ranges rest = { 0 };
+    for (const struct api_range *r = *v; r < *v + *n; r++) {
+        if (r->first < id) ranges_add(&rest, r->first, r->last < id ? r->last : id - 1, a);
+        if (r->last > id) ranges_add(&rest, r->first > id ? r->first : id + 1, r->last, a);
+    }
+    *v = rest.v;
+    *n = rest.n;
+}
+
 /* Adds ids to the ranges in *v and *n. */
 static void add_ids(struct api_range **v, uint32_t *n, const struct ranges *more, struct arena *a)
 {
@@ -108,6 +124,14 @@ static const struct task *find_exit(const struct sched *s, const struct task *t)
     return t;
 }
 
+/* Whether the last task of the instance has done its work. */
+static bool has_finished(struct sched *s, const struct job *j, int32_t id)
+{
+    const struct task *t = store_job_last_terminal(j);
+    for (; t && t->instance_id != id; t = store_job_previous(j, t)) s->step.sla_looks++;
+    return t && t->status == API_SCHEDULE_STATUS_FINISHED;
+}
+
 /* The old task has left RUNNING in the step that restarted it, so an available task is a new one. */
 static enum watch watch_instance(struct sched *s, const struct job *j, const struct api_job_restart *r, int32_t id,
                                  struct str *ret_why)
@@ -121,7 +145,7 @@ static enum watch watch_instance(struct sched *s, const struct job *j, const str
     /* An instance of a batch job gets no successor. */
     if (!t) {
         *ret_why = STR("The task has ended");
-        return WATCH_FAILED;
+        return has_finished(s, j, id) ? WATCH_PASSED : WATCH_FAILED;
     }
 
     /* Its history also tells of a task that has crashed between two looks, or before its first health check. The
@@ -171,6 +195,8 @@ static bool watch_batch(struct sched *s, const struct job *j, struct api_job_res
 
 /* ---------------- the next batch ---------------- */
 
+static void on_look(struct sched *s, struct sched_timer *timer);
+
 /* One that is pending, or is stopping already, gets a new process anyway. */
 static bool must_be_stopped(const struct task *t)
 {
@@ -178,37 +204,87 @@ static bool must_be_stopped(const struct task *t)
     return t->status != API_SCHEDULE_STATUS_PENDING && !status_in(t->status, TASKS_STOPPING);
 }
 
-/* Whether the instance may have its turn now. If it never may, the restart ends. */
-static bool passes_preflight(struct sched *s, struct pacer *p, const struct task *t, struct api_job_restart *r)
+/* For how long the gate may hold back the next instance. */
+static int64_t deadline_ms(const struct sched *s, const struct job *j)
 {
-    if (!must_be_stopped(t)) return true;
-
-    enum secrets_verdict verdict = restart_preflight_ask(s, &p->preflight, t->config);
-    if (verdict == SECRETS_UNUSABLE) {
-        r->state = API_RESTART_STATE_ABORTED;
-        r->cause = arena_strf(&s->step.scratch, "before instance %d, which could not start again: %.*s", t->instance_id,
-                              STR_ARG(p->preflight.error));
-    }
-    return verdict == SECRETS_USABLE;
+    const struct api_stored_job_version *v = store_job_version(s->store, &j->key, j->record->release);
+    int64_t ms = v ? option_positive(metadata_value(v->metadata, v->n_metadata, STR(OPTION_PROGRESS_DEADLINE))) : 0;
+    return ms ? ms : PATIENCE_MS;
 }
 
-/* Restarts as many instances of the batch as the step has room for. Returns whether the restart has changed. */
+/* Restarts the task if the gate allows it. A secret that is missing, or the deadline, ends the restart. */
+static enum gate_verdict restart_task(struct sched *s, const struct job *j, const struct task *t,
+                                      struct api_job_restart *r)
+{
+    struct arena *a = &s->step.scratch;
+    struct gate_request q = { .cause = r->keeps_budget ? GATE_RESTART : GATE_SIZED_RESTART,
+                              .task = t,
+                              .message = arena_strf(a, "Restarted by %.*s", STR_ARG(r->user)),
+                              .successor = t->config,
+                              .even_if_blocked = r->settings->even_if_blocked,
+                              .batch = r->settings->batch_size,
+                              .max_unavailable = max_unavailable_of(t->config->api) };
+    struct str why;
+    enum gate_verdict v = q.even_if_blocked ? GATE_ALLOWS : gate_check_launch(s, t->config, &why);
+    if (v == GATE_WAITS_FOR_LAUNCH) {
+        r->state = API_RESTART_STATE_ABORTED;
+        r->cause = arena_strf(a, "before instance %d, which could not start again: %s", t->instance_id, why.p);
+    }
+    if (v != GATE_ALLOWS) return v;
+
+    /* It has no process to stop. */
+    if (t->status == API_SCHEDULE_STATUS_THROTTLED) {
+        task_restart(s, t, q.message);
+        return GATE_ALLOWS;
+    }
+
+    v = gate_stop(s, &q);
+    int64_t most_ms = deadline_ms(s, j);
+    if (v != GATE_ALLOWS && s->wall_ms - r->changed_ms > most_ms && s->mono_ms - sched_connected_since(s) > most_ms) {
+        r->state = API_RESTART_STATE_ABORTED;
+        r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(s, t, q.cause));
+    }
+    return v;
+}
+
+/* A waiting instance that is unhealthy or throttled; NULL: none. It uses up the budget, and a restart may cure it. */
+static const struct task *find_ailing(struct sched *s, const struct job *j, const struct api_job_restart *r)
+{
+    if (!j->n_unhealthy && !j->n_in[API_SCHEDULE_STATUS_THROTTLED]) return NULL;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
+        for (uint32_t i = 0; must_be_stopped(t) && !gate_protects(t) && i < r->n_waiting; i++)
+            if (r->waiting[i].first <= t->instance_id && t->instance_id <= r->waiting[i].last) return t;
+    return NULL;
+}
+
+/* Restarts as many instances of the batch as the gate and the step allow. Returns whether the restart has changed. */
 static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
-    struct str message = arena_strf(&s->step.scratch, "Restarted by %.*s", STR_ARG(r->user));
     struct ranges begun = { 0 };
     int32_t unfilled_before = r->unfilled;
+    enum gate_verdict v = GATE_ALLOWS;
     for (; r->unfilled > 0 && r->n_waiting && step_has_capacity(&s->step); r->unfilled--, s->step.sla_looks++) {
-        const struct task *t = store_job_instance(j, r->waiting[0].first);
-        if (!passes_preflight(s, p, t, r)) break;
+        int32_t id = p->asked = r->waiting[0].first;
+        const struct task *t = store_job_instance(j, id);
+        bool is_present = t && !task_is_leaving(t);
+        if (must_be_stopped(t)) v = restart_task(s, j, t, r);
 
-        int32_t id = take_first(&r->waiting, &r->n_waiting);
+        const struct task *ailing = v == GATE_WAITS_FOR_BUDGET ? find_ailing(s, j, r) : NULL;
+        if (ailing) {
+            id = ailing->instance_id;
+            v = restart_task(s, j, ailing, r);
+        }
+        if (v != GATE_ALLOWS) break;
+
+        take_id(&r->waiting, &r->n_waiting, id, &s->step.scratch);
         r->turns++;
-        if (t && !task_is_leaving(t)) ranges_add(&begun, id, id, &s->step.scratch);
-        if (must_be_stopped(t)) task_restart(s, t, message);
+        if (is_present) ranges_add(&begun, id, id, &s->step.scratch);
     }
-    if (!r->n_waiting) r->unfilled = 0;
     add_ids(&r->current, &r->n_current, &begun, &s->step.scratch);
+
+    /* The instances that have been restarted must be watched while the next one waits. */
+    if (!r->n_waiting || (v == GATE_WAITS_FOR_ROOM && r->n_current)) r->unfilled = 0;
+    if (v == GATE_WAITS_FOR_ANSWER) sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, gate_retry_ms(v, 1), on_look);
     r->batch_ms = s->wall_ms;
     return r->unfilled != unfilled_before || r->state != API_RESTART_STATE_RUNNING;
 }
@@ -246,7 +322,7 @@ static bool advance(struct sched *s, struct pacer *p, const struct job *j, struc
         r->round++;
     }
     r->unfilled = r->settings->batch_size;
-    restart_preflight_reset(s, &p->preflight);
+    r->changed_ms = s->wall_ms; /* the deadline begins */
     (void)fill_batch(s, p, j, r);
     return true;
 }
@@ -282,7 +358,6 @@ static bool give_way(const struct sched *s, const struct job *j, struct api_job_
 static void drop_pacer(struct sched *s, struct pacer *p)
 {
     sched_timer_cancel(s, &p->timer);
-    restart_preflight_reset(s, &p->preflight);
     map_remove(&s->restarts->pacers, &p->by_text);
     arena_release(&p->arena);
     free(p);
@@ -293,6 +368,7 @@ static void on_look(struct sched *s, struct sched_timer *timer)
     struct pacer *p = container_of(timer, struct pacer, timer);
     const struct job *j = store_job(s->store, p->key);
     if (!restart_running(j)) {
+        if (j) gate_withdraw(s, store_job_instance(j, p->asked), GATE_RESTART);
         drop_pacer(s, p);
         return;
     }
@@ -307,11 +383,6 @@ static void on_look(struct sched *s, struct sched_timer *timer)
     s->step.sla_looks += 1 + r->n_waiting + r->n_current + r->n_failed; /* for the copy */
 }
 
-static void on_verdict(struct sched *s, struct restart_preflight *preflight)
-{
-    sched_timer_set(s, &container_of(preflight, struct pacer, preflight)->timer, TIMER_NEEDS_FRAMEWORK, 1, on_look);
-}
-
 /* Each change of the record leads to a look in the next step. A new leader also hears of every job in this way. */
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
@@ -321,7 +392,6 @@ static void on_job_changed(struct sched *s, const struct api_job_key *key)
     struct pacer *p = (struct pacer *)map_find(&s->restarts->pacers, j->text);
     if (!p) {
         p = xcalloc(1, sizeof(*p));
-        p->preflight.on_verdict = on_verdict;
         p->key = thrift_clone(&api_job_key_desc, key, &p->arena);
         map_add(&s->restarts->pacers, &p->by_text, arena_str(&p->arena, j->text));
     }

@@ -143,7 +143,7 @@ void long_command_go_on(struct sched *s, struct long_command *l)
         if (l->response) c.response = thrift_clone(&api_response_desc, l->response, c.a);
         if (l->shows_revision) c.revised = l->job;
         l->kind->finish(&c, l);
-        command_answer(&c);
+        if (!c.deferred) command_answer(&c);
     }
     release(s, l);
 }

@@ -21,7 +21,8 @@ struct long_command;
 struct long_command_kind {
     /* Makes some progress, and ends when long_command_slice_full() returns true. */
     enum slice (*next_slice)(struct sched *s, struct long_command *l);
-    /* Called after the last slice if there is a caller. Fills in the answer, which is OK by default. */
+    /* Called after the last slice if there is a caller. Fills in the answer, which is OK by default, and may
+     * pass it on to another long command. */
     void (*finish)(struct command *c, struct long_command *l);
     /* Frees l, finished or not. */
     void (*release)(struct sched *s, struct long_command *l);

@@ -144,7 +144,7 @@ struct sched {
     struct placement *placement;
     struct reconcile *reconcile;
     struct history *history;
-    struct sla *sla;
+    struct gate *gate;
     struct cron *cron;
     struct usage_stats *usage_stats;
     struct updates *updates;

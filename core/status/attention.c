@@ -1,7 +1,7 @@
 /* Finds the jobs that need attention. An image fixes which jobs are examined; each is judged as it is now. */
 #include "core/status/status.h"
 
-#include "core/maintenance/held_jobs.h"
+#include "core/gate/gate.h"
 #include "core/record/record.h"
 #include "core/status/secret_watch.h"
 #include "core/tasks/brake.h"
@@ -24,7 +24,7 @@ static bool is_plainly_running(const struct sched *s, const struct job_row *row)
     const struct job *j = &row->job;
 
     /* A drain, an update or the runs of a cron job may be in trouble although every task runs. */
-    if (drain_waits_for_job(s, j->text) || row->has_update || j->cron) return false;
+    if (gate_holdup(s, j->text) || row->has_update || j->cron) return false;
 
     /* So may its secrets. */
     if (secret_watch_problem(s, j->text).p) return false;

@@ -1,5 +1,6 @@
 #include "core/status/deadline.h"
 
+#include "core/gate/gate.h"
 #include "core/tasks/status.h"
 
 #include <assert.h>
@@ -43,7 +44,10 @@ struct str job_overdue(const struct sched *s, const struct job *j, const struct 
                        const struct api_job_status_result *status, int64_t quiet_ms, struct arena *a)
 {
     int64_t deadline_ms = wait->deadline_ms > 0 ? wait->deadline_ms : status->progress_deadline_ms;
-    if (!j || deadline_ms <= 0 || !awaits_instances(status)) return (struct str){ 0 };
+    if (!j || deadline_ms <= 0) return (struct str){ 0 };
+
+    /* A rollback may wait at the gate while every instance is available. */
+    if (!awaits_instances(status) && !(j->active_update && gate_holdup(s, j->text))) return (struct str){ 0 };
 
     /* Neither the time before the wait nor time without Mesos counts. */
     quiet_ms = least(quiet_ms, least(wait->waited_ms, s->mono_ms - sched_connected_since(s)));

@@ -25,7 +25,7 @@ struct task_verdict {
 struct task_verdict task_verdict(const struct sched *s, const struct task *t);
 
 /* What keeps a job from its next state while its instances may all be available. Its reason is then PENDING. */
-enum holdup { HOLDUP_NONE, HOLDUP_EXTRA_CRASHES, HOLDUP_UPDATE, HOLDUP_DRAIN };
+enum holdup { HOLDUP_NONE, HOLDUP_EXTRA_CRASHES, HOLDUP_UPDATE, HOLDUP_GATE };
 
 struct verdict {
     enum api_job_state state;

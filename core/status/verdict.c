@@ -2,7 +2,7 @@
  * record gives it. The store's counters and the latest terminal tasks decide, so the size of a job hardly matters. */
 #include "core/status/status.h"
 
-#include "core/maintenance/held_jobs.h"
+#include "core/gate/gate.h"
 #include "core/per_agent/per_agent.h"
 #include "core/record/record.h"
 #include "core/status/secret_watch.h"
@@ -188,7 +188,7 @@ static const struct task *find_crashed_extra(const struct sched *s, const struct
 static void find_holdup(const struct sched *s, const struct job *j, struct verdict *v)
 {
     bool is_rolling = j->active_update && reason_of_update(j->active_update) == API_JOB_REASON_AVAILABLE;
-    if (!is_rolling && !j->n_extra && !drain_waits_for_job(s, j->text)) return;
+    if (!is_rolling && !j->n_extra && !gate_holdup(s, j->text)) return;
 
     /* A holdup begins and ends without a change of a task. */
     expire_within(v, RECOVERY_MS);
@@ -201,8 +201,8 @@ static void find_holdup(const struct sched *s, const struct job *j, struct verdi
         v->holdup = HOLDUP_EXTRA_CRASHES;
     else if (update_is_stuck(s, j))
         v->holdup = HOLDUP_UPDATE;
-    else if (drain_is_stuck(s, j))
-        v->holdup = HOLDUP_DRAIN;
+    else if (gate_holdup(s, j->text))
+        v->holdup = HOLDUP_GATE;
     if (v->holdup != HOLDUP_NONE) note_instances(v, API_JOB_REASON_PENDING, 1);
 }
 
@@ -363,7 +363,7 @@ bool verdict_needs_attention(const struct verdict *v)
 
 static struct str holdup_text(const struct sched *s, const struct job *j, const struct verdict *v, struct arena *a)
 {
-    if (v->holdup == HOLDUP_DRAIN) return drain_stuck_text(s, j, a);
+    if (v->holdup == HOLDUP_GATE) return gate_holdup_text(s, gate_holdup(s, j->text), a);
     if (v->holdup == HOLDUP_EXTRA_CRASHES)
         return arena_strf(a, "Extra instance %d has crashed. Last exit: %s", v->crashed_extra->instance_id,
                           task_exit(v->crashed_extra, a)->message.p);

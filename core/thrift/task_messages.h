@@ -10,7 +10,7 @@
 #define MESSAGE_HEALTHY "Health check passed."
 /* Prefix of a KILLING event; the id of the update follows. */
 #define MESSAGE_UPDATE_KILL "Killed for job update "
-/* Prefix of the first event of an extra instance: core/sla/surge.h. */
+/* Prefix of the first event of an extra instance: core/gate/surge.h. */
 #define MESSAGE_EXTRA "Extra instance (surge)."
 /* Prefix of a LOST event that the task caused, not the platform. */
 #define MESSAGE_OWN_FAILURE "Task failure: "

@@ -1,9 +1,7 @@
-/* Replaces, adds and removes the task of one instance, as far as its SLA policy allows. */
+/* Replaces, adds and removes the task of one instance, as far as the gate allows. */
+#include "core/gate/surge.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
-#include "core/quota/quota.h"
-#include "core/sla/surge.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
@@ -16,45 +14,41 @@
 #include <assert.h>
 
 #define DOUBT_MS 1000
-/* How long a restored instance is pending before a rollback checks whether another one has taken its place. */
-#define DISPLACED_MS 5000
 
 /* ---------------- stopping tasks ---------------- */
 
-static void stop_task(struct sched *s, struct instance *i, const struct task *t)
-{
-    const struct api_job_update_key *key = i->updater->details->update->summary->key;
-    struct str message = arena_strf(&s->step.scratch, MESSAGE_UPDATE_KILL "%.*s", STR_ARG(key->id));
-    step_pin(&s->step, t);
-    task_change(s, t->id,
-                &(struct task_order){
-                    .to = API_SCHEDULE_STATUS_KILLING, .only_from = -1, .message = message, .cause = "update" });
-    if (t->slave_id.p && i->target && instance_fits_in_place(t->config->api, i->target->api))
-        placement_keep_agent(s, key->job, i->id, t->slave_id);
-
-    /* A task without an agent is deleted. Any other is replaced when it terminates: core/update/replacement.h. */
-    if (i->target && !instance_task(s, i)) tasks_insert(s, i->target, &i->id, 1, "update");
-}
-
 /* The limits are those that the job will have; a rollback returns to the earlier ones. If the update has no such
  * configuration because it only removes the instance, they are the task's own. */
-static struct sla_question question_about(const struct instance *i, const struct task *t)
+static struct gate_request request_for(struct sched *s, const struct instance *i, const struct task *t)
 {
     const struct updater *u = i->updater;
     const struct api_instance_task_config *state =
         u->forward ? u->details->update->instructions->desired_state : i->range->before;
     const struct api_task_config *config = state ? state->task : t->config->api;
-    return (struct sla_question){ .task = t,
+    struct str id = u->details->update->summary->key->id;
+    int64_t batch = u->n_working > u->strategy.sizes[0] ? u->n_working : u->strategy.sizes[0];
+    return (struct gate_request){ .cause = u->cause,
+                                  .task = t,
+                                  .message = arena_strf(&s->step.scratch, MESSAGE_UPDATE_KILL "%.*s", STR_ARG(id)),
+                                  .successor = i->target,
+                                  .even_if_blocked = u->even_if_blocked,
+                                  .batch = (int32_t)batch,
                                   .policy = u->settings->sla_aware ? config->sla_policy : NULL,
                                   .max_unavailable = max_unavailable_of(config),
                                   .countdown_ms = -1,
                                   .surge = extras_terms(i),
-                                  .stop = update_may_stop };
+                                  .ask_again = update_ask_again };
 }
 
-static void set_gate(struct instance *i, enum sla_verdict v)
+static bool is_about_limits(enum gate_verdict v)
 {
-    i->updater->n_gated += (v != SLA_ALLOWS) - (i->gate != SLA_ALLOWS);
+    return v != GATE_ALLOWS && v < GATE_WAITS_FOR_BATCH;
+}
+
+static void set_gate(struct instance *i, enum gate_verdict v)
+{
+    i->updater->n_gated += is_about_limits(v) - is_about_limits(i->gate);
+    i->updater->n_waiting += (v != GATE_ALLOWS) - (i->gate != GATE_ALLOWS);
     i->gate = v;
 }
 
@@ -81,21 +75,14 @@ static void on_timer(struct sched *s, struct sched_timer *t)
     instance_changed(s, container_of(t, struct instance, timer));
 }
 
-/* Asks again later in any case: the question may remain without an answer. */
-static void ask_sla(struct sched *s, struct instance *i, const struct sla_question *q)
+static void wait_at_gate(struct sched *s, struct instance *i, const struct gate_request *q)
 {
-    struct updater *u = i->updater;
-    if (!i->checks_sla) update_instance_event(s, u->details, i->id, u->actions->working, SLA_CHECKING);
-    i->checks_sla = true;
-    count_sla(s, i, "attempt");
-    set_gate(i, sla_ask(s, q));
-
-    int64_t delay_ms = sla_retry_ms(i->gate, u->n_gated);
+    int64_t delay_ms = gate_retry_ms(i->gate, i->updater->n_waiting);
     if (delay_ms < 0)
         delay_ms = i->sla_delay = truncated_backoff(s, i->sla_delay, s->config.sla_aware_kill_retry_min_delay,
                                                     s->config.sla_aware_kill_retry_max_delay);
     sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
-    if (i->gate == SLA_WAITS_FOR_POLICY) progress_await_uptime(s, i, q);
+    if (i->gate == GATE_WAITS_FOR_POLICY) progress_await_uptime(s, i, q);
 }
 
 /* ---------------- one instance ---------------- */
@@ -187,11 +174,31 @@ static void kill_instance(struct sched *s, struct instance *i, const struct task
         return;
     }
 
-    struct sla_question q = question_about(i, t);
-    if (q.policy || q.max_unavailable.amount || q.surge.n)
-        ask_sla(s, i, &q);
-    else
-        stop_task(s, i, t);
+    /* Only an update with limits has events and metrics about the gate. */
+    struct updater *u = i->updater;
+    struct gate_request q = request_for(s, i, t);
+    bool has_limits = q.policy || q.max_unavailable.amount || q.surge.n;
+    if (has_limits && !i->checks_sla) update_instance_event(s, u->details, i->id, u->actions->working, SLA_CHECKING);
+    if (has_limits && !i->has_consent) count_sla(s, i, "attempt");
+    i->checks_sla |= has_limits;
+
+    room_count_on_surplus(s, u, &q);
+    set_gate(i, gate_stop(s, &q));
+    if (i->gate != GATE_ALLOWS) {
+        wait_at_gate(s, i, &q);
+        return;
+    }
+
+    if (has_limits) {
+        update_instance_event(s, u->details, i->id, u->actions->working, SLA_PASSED);
+        count_sla(s, i, "success");
+    }
+    if (q.surge.n && !u->n_ended) progress_made(s, u); /* the extras have passed their watch */
+    if (t->slave_id.p && i->target && instance_fits_in_place(t->config->api, i->target->api))
+        placement_keep_agent(s, task_job(t), i->id, t->slave_id);
+
+    /* A task without an agent is deleted. Any other is replaced when it terminates: core/update/replacement.h. */
+    if (i->target && !instance_task(s, i)) tasks_insert(s, i->target, &i->id, 1, "update");
 }
 
 static bool was_pending_at(const struct task *t, int64_t ms)
@@ -218,11 +225,8 @@ static bool is_displaced(struct sched *s, const struct instance *i, const struct
 /* No change of the task tells that its place has been taken, so the instance is looked at from time to time. */
 static void wait_for_pending(struct sched *s, struct instance *i, const struct task *t)
 {
-    bool is_rollback = !i->updater->forward;
-    if (!is_rollback && !t->config->is_per_agent) return;
-
-    int64_t delay_ms = DISPLACED_MS + sla_retry_ms(SLA_WAITS_FOR_REPLACEMENT, i->updater->n_working);
-    if (is_rollback && task_age_ms(s, t) >= DISPLACED_MS && is_displaced(s, i, store_job(s->store, task_job(t))))
+    int64_t delay_ms = DOUBT_MS + gate_retry_ms(GATE_WAITS_FOR_ROOM, i->updater->n_working);
+    if (!i->updater->forward && fit_is_crowded_out(s, t) && is_displaced(s, i, store_job(s->store, task_job(t))))
         instance_end(s, i, false);
     else
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
@@ -230,9 +234,12 @@ static void wait_for_pending(struct sched *s, struct instance *i, const struct t
 
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
-    set_gate(i, SLA_ALLOWS);
+    set_gate(i, GATE_ALLOWS);
     progress_end_wait(s, i);
-    if (deferral_postpones(s, i, t, v)) return;
+    bool is_deferred = deferral_postpones(s, i, t, v);
+    if (is_deferred || v != INSTANCE_KILL) gate_withdraw(s, t, i->updater->cause);
+    if (is_deferred) return;
+
     switch (v) {
     case INSTANCE_WAIT:
         if (status_in(t->status, TASKS_STOPPING)) progress_await_shutdown(s, i, t);
@@ -255,23 +262,12 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
     assert(!"no such verdict");
 }
 
-void updater_may_stop(struct sched *s, struct updater *u, const struct task *t)
+void updater_ask_again(struct sched *s, struct updater *u, const struct task *t)
 {
-    struct instance *i;
-    HASH_FIND(hh, u->instances, &t->instance_id, sizeof(t->instance_id), i);
+    struct instance *i = instance_find(u, t->instance_id);
     if (!i || !i->working) return;
-    const struct task *present = instance_task(s, i);
-    if (!present || !str_eq(present->id, t->id) || instance_needs(s, i, present) != INSTANCE_KILL) return;
-    /* While a coordinator was being asked, another job may have taken the quota or the room, or an extra may have
-     * failed. */
-    struct surge_terms surge = extras_terms(i);
-    if (i->lacks_room || !quota_allows_step(s, store_job(s->store, task_job(t)), present, i->target) ||
-        !surge_covers(s, present, &surge)) {
-        instance_changed(s, i);
-        return;
-    }
-    update_instance_event(s, u->details, i->id, u->actions->working, SLA_PASSED);
-    count_sla(s, i, "success");
-    if (surge.n && !u->n_ended) progress_made(s, u); /* the extras have passed their watch */
-    stop_task(s, i, present);
+    i->has_consent = true;
+    instance_act(s, i, t, instance_needs(s, i, t));
+    i->has_consent = false;
+    update_wake(s, u->owner);
 }

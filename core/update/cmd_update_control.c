@@ -5,6 +5,7 @@
 #include "core/thrift/thrift.h"
 #include "core/update/canary.h"
 #include "core/update/engine.h"
+#include "core/update/events.h"
 #include "core/update/fsm.h"
 #include "core/update/update.h"
 
@@ -26,17 +27,22 @@ static const char *name_of(int status)
     return status == UPDATE_NO_STATUS ? "null" : tenum_name(&api_job_update_status_enum, status);
 }
 
-static void change(struct command *c, const struct api_job_update_details *d, int to, struct str message)
+static void change(struct command *c, const struct api_job_update_details *d, int to, struct str message,
+                   bool even_if_blocked)
 {
     enum api_job_update_status from = d->update->summary->state->status;
-    if ((int)from == to) return;
-    if (to == UPDATE_NO_STATUS || !update_may_become(from, (enum api_job_update_status)to)) {
+    bool unblocks = even_if_blocked && update_is_active(d) && update_when_blocked(d) != API_WHEN_BLOCKED_PROCEED;
+    if ((int)from == to && !unblocks) return;
+    if ((int)from != to && (to == UPDATE_NO_STATUS || !update_may_become(from, (enum api_job_update_status)to))) {
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Cannot transition update from %s to %s", name_of((int)from),
                      name_of(to));
         return;
     }
     if (command_is_dry(c, "change the update from %s to %s.", name_of((int)from), name_of(to))) return;
-    update_set_status(c->s, d, (enum api_job_update_status)to, command_user(c), message);
+
+    struct api_job_update_event e = { .status = to, .user = command_user(c), .message = message };
+    if (unblocks) THRIFT_SET(&e, when_blocked, API_WHEN_BLOCKED_PROCEED);
+    update_apply_event(c->s, d, e);
 }
 
 #define UNKNOWN "Update does not exist"
@@ -45,7 +51,7 @@ void cmd_pause_job_update(struct command *c)
 {
     const struct api_pause_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN);
-    if (d) change(c, d, update_target(UPDATE_PAUSE, d->update->summary->state->status), args->message);
+    if (d) change(c, d, update_target(UPDATE_PAUSE, d->update->summary->state->status), args->message, false);
 }
 
 /* Every cycle of states has a resume or a pulse, so limiting these bounds the events. Stopping is always possible. */
@@ -58,18 +64,18 @@ static bool may_continue(struct command *c, const struct api_job_update_details 
                LIMIT_UPDATE_EVENTS, d->n_update_events);
 }
 
-static void resume(struct command *c, const struct api_job_update_details *d, struct str message)
+static void resume(struct command *c, const struct api_job_update_details *d, struct str message, bool even_if_blocked)
 {
     if (update_in(d->update->summary->state->status, UPDATES_PAUSED) && !may_continue(c, d)) return;
     enum update_request r = update_misses_pulse(c->s, d) ? UPDATE_AWAIT_PULSE : UPDATE_RESUME;
-    change(c, d, update_target(r, d->update->summary->state->status), message);
+    change(c, d, update_target(r, d->update->summary->state->status), message, even_if_blocked);
 }
 
 void cmd_resume_job_update(struct command *c)
 {
     const struct api_resume_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN ":");
-    if (d) resume(c, d, args->message);
+    if (d) resume(c, d, args->message, args->even_if_blocked);
 }
 
 void cmd_promote_job_update(struct command *c)
@@ -77,7 +83,7 @@ void cmd_promote_job_update(struct command *c)
     const struct api_promote_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN);
     if (d && canary_awaits_promotion(d))
-        resume(c, d, args->message.n ? args->message : STR("Promoted"));
+        resume(c, d, args->message.n ? args->message : STR("Promoted"), false);
     else if (d)
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The update is not waiting for a promotion: it is %s.",
                      name_of((int)d->update->summary->state->status));
@@ -87,14 +93,14 @@ void cmd_abort_job_update(struct command *c)
 {
     const struct api_abort_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN);
-    if (d) change(c, d, API_JOB_UPDATE_STATUS_ABORTED, args->message);
+    if (d) change(c, d, API_JOB_UPDATE_STATUS_ABORTED, args->message, false);
 }
 
 void cmd_rollback_job_update(struct command *c)
 {
     const struct api_rollback_job_update_args *args = c->args;
     const struct api_job_update_details *d = find(c, args->key, args->message, UNKNOWN);
-    if (d) change(c, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, args->message);
+    if (d) change(c, d, API_JOB_UPDATE_STATUS_ROLLING_BACK, args->message, args->even_if_blocked);
 }
 
 void cmd_pulse_job_update(struct command *c)

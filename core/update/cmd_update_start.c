@@ -1,13 +1,13 @@
 /* startJobUpdate, getJobUpdateDiff. */
 #include "core/base/limits.h"
 #include "core/base/uuid.h"
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/sched/read.h"
-#include "core/sla/surge.h"
 #include "core/thrift/job_options.h"
 #include "core/update/carryover.h"
 #include "core/update/request.h"
@@ -197,7 +197,11 @@ static void start(struct command *c, struct update_request *r, struct str messag
 
     new_agents_number(c->s, &r->new_agents);
     update_history_make_room(c->s, job);
-    update_begin(c->s, &update, update.summary->user, message);
+    struct api_job_update_event first = { .user = update.summary->user, .message = message };
+    if (c->deployment)
+        THRIFT_SET(&first, when_blocked,
+                   c->deployment->even_if_blocked ? API_WHEN_BLOCKED_PROCEED : API_WHEN_BLOCKED_WAIT);
+    update_begin(c->s, &update, first);
     command_workload(c, "thrift_workload", r->api->instance_count);
     show_started(c, update.summary);
 }
@@ -208,7 +212,9 @@ void cmd_start_job_update(struct command *c)
     struct update_request r;
     if (update_request_init(&r, c, args->request) && update_settings_ok(c, &r) &&
         update_request_compare(&r, c, "Cron jobs may only be created/updated by calling scheduleCronJob.") &&
-        job_is_settled(c, r.api->task_config->job))
+        job_is_settled(c, r.api->task_config->job)) {
         start(c, &r, args->message);
+        if (!c->deployment) gate_warn(c, r.diff.changed, r.config, r.api->instance_count);
+    }
     update_request_release(&r);
 }

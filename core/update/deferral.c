@@ -32,7 +32,7 @@ bool deferral_postpones(struct sched *s, struct instance *i, const struct task *
         u->n_deferred_for_room -= i->is_deferred_for_room;
     }
     i->is_deferred = !step_fits(s, i, t, v);
-    i->is_deferred_addition = i->is_deferred && v == INSTANCE_ADD;
+    i->is_deferred_addition = i->is_deferred && (v == INSTANCE_ADD || instance_is_addition(i));
     i->is_deferred_for_room = i->is_deferred && i->lacks_room;
     if (!i->is_deferred) return false;
 
@@ -42,13 +42,6 @@ bool deferral_postpones(struct sched *s, struct instance *i, const struct task *
     u->n_deferred_additions += i->is_deferred_addition;
     u->n_deferred_for_room += i->is_deferred_for_room;
     return true;
-}
-
-static void on_poll(struct sched *s, struct sched_timer *t)
-{
-    struct updater *u = container_of(t, struct updater, quota_poll);
-    u->n_retried = 0;
-    update_wake(s, u->owner);
 }
 
 /* Whether only deferred instances can let the plan go on. */
@@ -88,6 +81,6 @@ enum updater_progress deferral_resume(struct sched *s, struct updater *u)
     u->deferred_slots = 0;
     if (u->n_working || !plan_is_blocked(u)) return UPDATER_WAITS;
     if (++u->n_retried < u->n_deferred) return UPDATER_BUSY;
-    sched_timer_set(s, &u->quota_poll, TIMER_NEEDS_FRAMEWORK, QUOTA_POLL_MS, on_poll);
+    updater_poll(s, u, QUOTA_POLL_MS);
     return UPDATER_WAITS;
 }

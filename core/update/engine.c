@@ -6,7 +6,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
-#include "core/sla/sla.h"
+#include "core/gate/gate.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/thrift/job_key.h"
@@ -161,8 +161,14 @@ static void forget(struct sched *s, struct active_update *a)
 void update_set_status(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
                        struct str user, struct str message)
 {
-    assert(!d->n_update_events || update_may_become(status_of(d), status));
-    update_event(s, d, status, user, message);
+    update_apply_event(s, d, (struct api_job_update_event){ .status = status, .user = user, .message = message });
+}
+
+void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e)
+{
+    enum api_job_update_status status = e.status;
+    assert(!d->n_update_events || update_may_become(status_of(d), status) || e.has_when_blocked);
+    update_event(s, d, e);
     record_update_changed(s, d);
     struct active_update *a = find(s, d->update->summary->key->job);
     if (!a || a->details != d) return;
@@ -172,15 +178,14 @@ void update_set_status(struct sched *s, const struct api_job_update_details *d, 
     if (!update_in(status, UPDATES_ACTIVE)) forget(s, a);
 }
 
-void update_begin(struct sched *s, const struct api_job_update *update, struct str user, struct str message)
+void update_begin(struct sched *s, const struct api_job_update *update, struct api_job_update_event first)
 {
     struct api_save_job_update op = { .job_update = (struct api_job_update *)update };
     step_record(&s->step, &(struct api_op){ .save_job_update = &op });
     const struct api_job_update_details *d = store_update(s->store, update->summary->key);
     bool waits = pulse_timeout(d) > 0;
-    update_event(s, d,
-                 waits ? API_JOB_UPDATE_STATUS_ROLL_FORWARD_AWAITING_PULSE : API_JOB_UPDATE_STATUS_ROLLING_FORWARD,
-                 user, message);
+    first.status = waits ? API_JOB_UPDATE_STATUS_ROLL_FORWARD_AWAITING_PULSE : API_JOB_UPDATE_STATUS_ROLLING_FORWARD;
+    update_event(s, d, first);
     assert(!find(s, update->summary->key->job));
     follow(s, d, NEVER);
 }
@@ -222,7 +227,7 @@ struct str update_waiting_for(const struct sched *s, const struct api_job_update
 bool update_is_stuck(const struct sched *s, const struct job *j)
 {
     const struct active_update *a = j->active_update ? find(s, &j->key) : NULL;
-    return a && a->updater && updater_is_stuck(s, a->updater);
+    return a && a->updater && updater_is_stuck(a->updater);
 }
 
 /* ---------------- work ---------------- */
@@ -287,10 +292,10 @@ static void on_work(struct sched *s, struct sched_timer *t)
 
 /* ---------------- events ---------------- */
 
-void update_may_stop(struct sched *s, const struct task *t)
+void update_ask_again(struct sched *s, const struct task *t)
 {
     struct active_update *a = find(s, task_job(t));
-    if (a && a->updater) updater_may_stop(s, a->updater, t);
+    if (a && a->updater) updater_ask_again(s, a->updater, t);
 }
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)

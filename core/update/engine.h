@@ -8,6 +8,8 @@
  * unset. */
 void update_set_status(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
                        struct str user, struct str message);
+/* The same for an event with further fields. It may repeat the present state if it has whenBlocked. */
+void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e);
 
 /* Whether the update depends on pulses, and the last one is too long ago. */
 bool update_misses_pulse(const struct sched *s, const struct api_job_update_details *d);
@@ -27,7 +29,7 @@ void update_remove_stats(struct sched *s, const struct api_job_key *job);
 struct active_update;
 /* Its updater has something to do. */
 void update_wake(struct sched *s, struct active_update *a);
-/* A sla_stop_fn. */
-void update_may_stop(struct sched *s, const struct task *t);
+/* A gate_ask_fn. */
+void update_ask_again(struct sched *s, const struct task *t);
 
 #endif

@@ -38,21 +38,18 @@ static int64_t last_instance_event_ms(const struct api_job_update_details *d)
     return d->n_instance_events ? d->instance_events[d->n_instance_events - 1].timestamp_ms : INT64_MIN;
 }
 
-void update_event(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
-                  struct str user, struct str message)
+void update_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e)
 {
     struct api_job_update_key *key = d->update->summary->key;
-    struct api_job_update_event e = {
-        .has_status = true, .status = status, .has_timestamp_ms = true, .user = user, .message = message
-    };
+    e.has_status = e.has_timestamp_ms = true;
     int64_t update_ms = last_update_event_ms(d), instance_ms = last_instance_event_ms(d);
     e.timestamp_ms = later(s, update_ms > instance_ms ? update_ms : instance_ms);
     struct api_save_job_update_event op = { .event = &e, .key = key };
     step_record(&s->step, &(struct api_op){ .save_job_update_event = &op });
-    stat_add(transitions(s, (int32_t)status), 1);
+    stat_add(transitions(s, (int32_t)e.status), 1);
     struct str job = job_key_text(key->job, &s->step.scratch);
     logline(LOG_INFO, "update", "job=%.*s id=%.*s status=%s message=%s", STR_ARG(job), STR_ARG(key->id),
-            tenum_name(&api_job_update_status_enum, (int32_t)status), log_value(message).text);
+            tenum_name(&api_job_update_status_enum, (int32_t)e.status), log_value(e.message).text);
 }
 
 void update_instance_event(struct sched *s, const struct api_job_update_details *d, int32_t instance,
@@ -68,4 +65,11 @@ void update_instance_event(struct sched *s, const struct api_job_update_details 
     struct api_save_job_instance_update_event op = { .event = &e, .key = d->update->summary->key };
     step_record(&s->step, &(struct api_op){ .save_job_instance_update_event = &op });
     stat_add(instance_transitions(s, (int32_t)action), 1);
+}
+
+int update_when_blocked(const struct api_job_update_details *d)
+{
+    for (uint32_t i = d->n_update_events; i > 0; i--)
+        if (d->update_events[i - 1].has_when_blocked) return d->update_events[i - 1].when_blocked;
+    return 0;
 }

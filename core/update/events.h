@@ -5,12 +5,13 @@
 #include "core/sched/sched_impl.h"
 
 /* Stores that the update has a new state. user and message may be unset. */
-void update_event(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
-                  struct str user, struct str message);
+void update_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e);
 void update_instance_event(struct sched *s, const struct api_job_update_details *d, int32_t instance,
                            enum api_job_update_action action, struct str message);
 
 /* Creates the counters, so that they are 0 before the first event. */
 void update_events_init(struct sched *s);
+/* That of the latest event that has one; 0 for an update that startJobUpdate or an earlier release has begun. */
+int update_when_blocked(const struct api_job_update_details *d);
 
 #endif

@@ -1,6 +1,6 @@
-/* What surge (core/sla/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
+/* What surge (core/gate/surge.h) means for an update: how many extras it wants, and that their failures are its own. */
+#include "core/gate/surge.h"
 #include "core/record/instances.h"
-#include "core/sla/surge.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
@@ -41,13 +41,6 @@ struct surge_terms extras_terms(const struct instance *i)
                                  .arg = u };
 }
 
-static bool has_new_version(struct sched *s, struct updater *u, const struct task *t)
-{
-    const struct api_instance_task_config *desired = u->details->update->instructions->desired_state;
-    if (desired && !u->extras.version) u->extras.version = store_intern_config(s->store, desired->task);
-    return t->config == u->extras.version;
-}
-
 void extras_review(struct sched *s, struct updater *u)
 {
     bool is_first = !u->extras.were_reviewed;
@@ -60,7 +53,7 @@ void extras_review(struct sched *s, struct updater *u)
     struct task_list extras = surge_extras(s, job_of_update(s, u));
     for (uint32_t k = 0; k < extras.n; k++) {
         const struct task *t = extras.v[k];
-        if (has_new_version(s, u, t) != u->forward) {
+        if ((t->config == u->version) != u->forward) {
             /* An extra of the other version helps only while it is available; otherwise its place is needed. One that
              * a drain has started since gets the time to start. */
             if (is_first ? !task_is_available(s, t) : t->status == API_SCHEDULE_STATUS_THROTTLED) surge_remove(s, t);
@@ -75,18 +68,14 @@ void extras_review(struct sched *s, struct updater *u)
     if (n_failed > u->extras.n_failed) u->extras.n_failed = n_failed;
 }
 
-bool extras_are_younger(const struct sched *s, const struct updater *u, int64_t ms)
+bool extras_are_watched(const struct sched *s, const struct updater *u)
 {
+    int64_t ms = u->settings->min_wait_in_instance_running_ms;
     const struct job *j = job_of_update(s, u);
     uint32_t left = u->forward ? j->n_extra : 0;
     for (const struct task *t = NULL; left && (t = store_job_previous(j, t)); left -= t->is_extra)
         if (t->is_extra && task_is_available(s, t) && task_age_ms(s, t) < ms) return true;
     return false;
-}
-
-bool extras_are_watched(const struct sched *s, const struct updater *u)
-{
-    return extras_are_younger(s, u, u->settings->min_wait_in_instance_running_ms);
 }
 
 bool extras_adopt(struct sched *s, const struct instance *i)
@@ -97,13 +86,10 @@ bool extras_adopt(struct sched *s, const struct instance *i)
     return true;
 }
 
-/* A pending instance may need the very place, so the wait for it is short. */
 static bool is_on_its_way_back(struct sched *s, const struct task *t)
 {
-    enum { PENDING_MS = 10 * 1000 };
     if (!task_is_instance(s, t) || task_is_available(s, t)) return false;
-    if (t->status == API_SCHEDULE_STATUS_PENDING) return task_age_ms(s, t) < PENDING_MS;
-    return !surge_gave_up_on(s, t);
+    return !gate_task_is_blocked(s, t) && !surge_gave_up_on(s, t);
 }
 
 /* The gate lets an unavailable instance go without an extra of the new version. One that is only moving would then be
@@ -123,7 +109,7 @@ static bool is_moving_under_cover(struct sched *s, const struct instance *i, con
 static bool adopted_is_needed(struct sched *s, const struct instance *i, const struct task *t)
 {
     struct updater *u = i->updater;
-    if (i->target || !task_is_available(s, t) || has_new_version(s, u, t)) return false;
+    if (i->target || !task_is_available(s, t) || t->config == u->version) return false;
 
     const struct job *j = job_of_update(s, u);
     for (const struct task *other = NULL; (other = store_job_previous(j, other)); s->step.sla_looks++) {
@@ -150,10 +136,4 @@ bool extras_retire(struct sched *s, struct updater *u)
     if (!u->surge || !surge_retire(s, job_of_update(s, u))) return false;
     sched_timer_set(s, &u->extras.retire, TIMER_NEEDS_FRAMEWORK, POLL_MS, on_retire);
     return true;
-}
-
-void extras_release(struct sched *s, struct updater *u)
-{
-    sched_timer_cancel(s, &u->extras.retire);
-    if (u->extras.version) config_unref(u->extras.version);
 }

@@ -1,8 +1,7 @@
 /* What a rolling update is waiting for, and the deadline that ends the wait. */
 #include "core/base/buf.h"
+#include "core/gate/surge.h"
 #include "core/placement/placement.h"
-#include "core/sla/stall.h"
-#include "core/sla/surge.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/kills.h"
 #include "core/thrift/job_options.h"
@@ -41,7 +40,7 @@ void progress_await_shutdown(struct sched *s, struct instance *i, const struct t
 }
 
 /* The gate is asked with a backoff, so its consent may come that much later. */
-void progress_await_uptime(struct sched *s, struct instance *i, const struct sla_question *q)
+void progress_await_uptime(struct sched *s, struct instance *i, const struct gate_request *q)
 {
     int64_t uptime_ms = sla_uptime_wait_ms(s, q->task, q->policy);
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->sla_delay;
@@ -102,18 +101,9 @@ void progress_made(struct sched *s, struct updater *u)
     if (ms) sched_timer_set(s, &u->deadline, TIMER_NEEDS_FRAMEWORK, ms, on_deadline);
 }
 
-bool updater_is_stuck(const struct sched *s, const struct updater *u)
+bool updater_is_stuck(const struct updater *u)
 {
-    if (s->mono_ms - u->progress_ms < STALL_MS) return false;
-    if (!job_has_stalled(s, store_job(s->store, u->details->update->summary->key->job))) return false;
-
-    /* A watch, and the duration of an SLA policy, end by themselves. */
-    for (const struct instance *i = u->working; i; i = i->working_next)
-        if (is_watched(s, i) || i->wait_ends_ms > s->mono_ms) return false;
-
-    /* So does the watch of an extra, after which the gate is asked again. */
-    int64_t watch_ms = u->settings->min_wait_in_instance_running_ms;
-    return !extras_are_younger(s, u, watch_ms + STALL_MS);
+    return u->launch_obstacle.len || (u->deferred && !u->working && sched_timer_is_set(&u->poll));
 }
 
 /* ---------------- explanations ---------------- */
@@ -131,8 +121,9 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
 {
     const struct task *t = instance_task(s, i);
     buf_addf(out, "%sInstance %d ", out->len ? " " : "", i->id);
-    if (i->gate != SLA_ALLOWS)
-        buf_adds(out, sla_verdict_text(i->gate));
+    const char *why = gate_why(s, t, i->updater->cause);
+    if (why)
+        buf_adds(out, why);
     else if (t && !task_is_available(s, t))
         describe_unavailable(s, t, out);
     else
@@ -143,7 +134,7 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
 static bool waits_for_watch(const struct sched *s, const struct instance *i)
 {
     const struct task *t = instance_task(s, i);
-    return i->gate == SLA_ALLOWS && (!t || task_is_available(s, t)) && is_watched(s, i);
+    return i->gate == GATE_ALLOWS && (!t || task_is_available(s, t)) && is_watched(s, i);
 }
 
 static void describe_watched(const struct updater *u, const int32_t *ids, int n, struct buf *out)
@@ -155,9 +146,9 @@ static void describe_watched(const struct updater *u, const int32_t *ids, int n,
 
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a)
 {
-    if (u->preflight.error.len)
-        return arena_strf(a, "%.*s, so the new version cannot start.", (int)u->preflight.error.len,
-                          (const char *)u->preflight.error.data);
+    if (u->launch_obstacle.len)
+        return arena_strf(a, "%.*s, so the new version cannot start.", (int)u->launch_obstacle.len,
+                          (const char *)u->launch_obstacle.data);
     const struct instance *canary = u->working || !u->canaries ? NULL : unavailable_canary(s, u);
     if (canary)
         return arena_strf(a, "Canary instance %d %s.", canary->id, task_why_unavailable(s, instance_task(s, canary)));

@@ -1,9 +1,9 @@
 #include "core/update/request.h"
 
+#include "core/gate/surge.h"
 #include "core/jobs/checks.h"
 #include "core/jobs/per_agent_jobs.h"
 #include "core/placement/agent_roster.h"
-#include "core/sla/surge.h"
 #include "core/thrift/job_options.h"
 #include "core/update/replacement.h"
 

@@ -1,82 +1,146 @@
-/* Instances that can run on only one agent, when that agent has no room for their next task.
+/* Changes the order of an update when capacity is short.
  *
- * Such an instance keeps its present task and is deferred (deferral.c). One with a volume stays so until there is room
- * or the update fails. One of a job with one instance per agent is skipped as soon as the version is known to work,
- * and core/per_agent catches up later. */
-#include "core/placement/fit/holds.h"
+ * An instance that can run on only one agent, and lacks room there, keeps its task and is deferred (deferral.c). One
+ * with a volume stays so until there is room or the update fails. One of a job with one instance per agent is skipped
+ * as soon as the version is known to work, and core/per_agent catches up later.
+ *
+ * From 2 x 4 CPUs to 4 x 2, the additions are deferred until the others have shrunk. In the other direction, instances
+ * that the update removes go early, since a changed one needs their room. No other instance stops out of turn. */
 #include "core/tasks/availability.h"
 #include "core/thrift/task_data.h"
 #include "core/update/updater_impl.h"
 
 #include <assert.h>
 
-/* A blocker_fn. If the room of a surplus instance is needed, crowding.c stops that one early. */
+/* A fit_leaves_fn: whether the updater has yet to replace the task. */
+static bool will_change(const struct task *t, void *updater)
+{
+    const struct updater *u = updater;
+    const struct plan_range *r = plan_range_of(&u->plan, t->instance_id);
+    if (!r || !r->before || !r->after || is_carried(u, r) || (t->config == u->version) == u->forward) return false;
+
+    const struct instance *i = instance_find(u, t->instance_id);
+    return i ? !i->ended && !i->is_deferred : u->forward; /* a rollback leaves untouched instances alone */
+}
+
+/* The same for a task that it removes. */
 static bool is_surplus(const struct task *t, void *updater)
 {
     const struct updater *u = updater;
     const struct plan_range *r = plan_range_of(&u->plan, t->instance_id);
-    return r && !(u->forward ? r->after : r->before);
+    if (!r) return false;
+    return u->forward ? !r->after : !r->before && instance_find(u, t->instance_id);
 }
 
-static bool lacks_room_at_home(struct sched *s, const struct config *config, int32_t instance, struct updater *u,
-                               struct buf *why)
+static bool may_remove_early(const struct updater *u)
 {
-    struct fit_question q = fit_question_for(s, config, instance);
-    struct fit_answer a;
-    if (!fit_home(s, config, instance, &a.agent) || !a.agent.host) return false;
-    q.leaves = u ? is_surplus : NULL;
-    q.arg = u;
-    (void)fit_search(s, &q, &(struct fit_search){ 0 }, &a);
-    if (!why) return a.verdict != FIT_YES;
-    buf_addf(why, "on %.*s (", STR_ARG(a.agent.host->host));
-    fit_write_obstacle(s, &a, why);
-    buf_addc(why, ')');
-    return a.verdict != FIT_YES;
+    /* No instance is on the agent of another. */
+    if (u->plan.is_per_agent) return false;
+
+    /* Until the promotion only canaries stop, unless the gate would let one go that has no room. */
+    if (u->canaries && u->cause == GATE_UPDATE && !u->even_if_blocked) return false;
+
+    return u->forward ? u->plan.total > u->plan.end[PLAN_CHANGE] : u->plan.end[PLAN_CREATE] > 0;
 }
 
-static bool next_task_lacks_room(struct sched *s, const struct instance *i)
+void room_count_on_surplus(struct sched *s, struct updater *u, struct gate_request *q)
+{
+    /* One instance at a time, or two would count on the same removal. */
+    if (!may_remove_early(u) || u->n_working > u->n_waiting + 1) return;
+
+    /* While an instance is down, the job's limits might not allow the removals. */
+    const struct job *j = store_job(s->store, task_job(q->task));
+    if (u->forward && (q->policy || q->max_unavailable.amount) && !job_has_available(s, j, job_present(j), -1)) return;
+
+    q->leaves = is_surplus;
+    q->arg = u;
+}
+
+bool room_remove_early(struct sched *s, struct updater *u)
+{
+    if (!may_remove_early(u)) return false;
+
+    /* Everything in progress must be pending, or a replacement that waits at the gate. */
+    const struct task *pending = NULL;
+    for (const struct instance *i = u->working; i; i = i->working_next, s->step.sla_looks++) {
+        if (i->gate != GATE_ALLOWS && i->target) continue;
+        pending = instance_task(s, i);
+        if (!pending || !fit_is_crowded_out(s, pending)) return false;
+    }
+    const struct task *t = pending ? gate_make_room(s, pending, is_surplus, u) : NULL;
+    if (!t) return false;
+
+    struct instance *i = instance_in_range(s, u, plan_range_of(&u->plan, t->instance_id), t->instance_id);
+    assert(!i->working && !i->target);
+    begin_instance(s, i, t, instance_needs(s, i, t));
+    return true;
+}
+
+/* Whether a task of the config is known to fit nowhere. Only for an instance with a home is the search complete. */
+static bool lacks_room(struct sched *s, const struct instance *i, const struct config *config)
 {
     struct updater *u = i->updater;
-    struct buf why = { 0 };
-    bool lacks_room = lacks_room_at_home(s, i->target, i->id, u, &why);
-    if (lacks_room) {
-        buf_reset(&u->room_obstacle);
-        buf_addf(&u->room_obstacle, "The next task of instance %d does not fit %s.", i->id, buf_cstr(&why));
-    }
-    buf_release(&why);
-    return lacks_room;
+    struct fit_question q = fit_question_for(s, config, i->id);
+    if (may_remove_early(u)) q.leaves = is_surplus;
+    q.arg = u;
+
+    struct fit_search search = { 0 };
+    struct fit_answer answer;
+    (void)fit_search(s, &q, &search, &answer);
+    fit_search_release(&search);
+    if (answer.verdict < FIT_NOT_NOW) return false;
+
+    if (config != i->target) return true;
+    buf_reset(&u->room_obstacle);
+    buf_addf(&u->room_obstacle, "The next task of instance %d %s.", i->id, gate_describe_misfit(s, &answer).p);
+    return true;
 }
 
-static bool is_serving_or_starting(const struct task *t)
+/* Whether an instance that had no place before the update may get one when others have been changed. */
+static bool awaits_others(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
 {
-    return status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t);
+    struct updater *u = i->updater;
+    if (!instance_is_addition(i) && !i->was_unavailable) return false;
+
+    /* A pending task might start as a further canary, so none is created. */
+    if (v == INSTANCE_ADD && !(u->canaries && lacks_room(s, i, i->target))) return false;
+    if (v != INSTANCE_ADD && !(v == INSTANCE_WAIT && fit_is_crowded_out(s, t))) return false;
+
+    struct fit_question q = fit_question_for(s, i->target, i->id);
+    struct fit_answer answer;
+    q.leaves = will_change;
+    q.arg = u;
+    return fit_find_blocker(s, &q, &answer) != NULL;
 }
 
-/* Its claim keeps its place, for example while its volume is being released. */
-static bool will_start(struct sched *s, const struct task *t)
+/* Its hold keeps its place, for example while its volume is being released. */
+static bool will_start(struct sched *s, const struct instance *i, const struct task *t)
 {
     if (!status_in(t->status, ST(PENDING) | ST(THROTTLED) | ST(RESTARTING)) || !task_data_mb(t->config->api))
         return false;
-    return !lacks_room_at_home(s, t->config, t->instance_id, NULL, NULL);
+    return !lacks_room(s, i, t->config);
 }
 
 bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
 {
+    struct fit_agent home;
     if (!i->target) return false;
+    if (!fit_home(s, i->target, i->id, &home)) return awaits_others(s, i, t, v);
+    if (i->updater->even_if_blocked && v == INSTANCE_KILL) return false;
 
     /* Nothing is lost by replacing an instance that stays down. */
-    if (v == INSTANCE_KILL) return (is_serving_or_starting(t) || will_start(s, t)) && next_task_lacks_room(s, i);
+    if (v == INSTANCE_KILL) return (gate_protects(t) || will_start(s, i, t)) && lacks_room(s, i, i->target);
 
     /* Other jobs want all their instances, so the update waits for a pending one. */
     if (!i->target->is_per_agent) return false;
 
-    if (v == INSTANCE_ADD) return next_task_lacks_room(s, i);
+    if (v == INSTANCE_ADD) return lacks_room(s, i, i->target);
     if (v != INSTANCE_WAIT || t->config != i->target) return false;
 
     /* The update has taken this instance down. It risks no other one for a version that has run nowhere. */
     if (i->range->before && !updater_version_is_proven(s, i->updater)) return false;
 
-    return t->config->is_per_agent && fit_is_crowded_out(s, t) && next_task_lacks_room(s, i);
+    return fit_is_crowded_out(s, t) && lacks_room(s, i, i->target);
 }
 
 bool room_excuses(struct sched *s, const struct instance *i)

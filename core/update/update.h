@@ -7,8 +7,8 @@
 extern const struct sched_feature update_feature, update_history_feature;
 
 /* Stores an update and begins it. It must be complete and in storage form, apart from summary.state. No other update of
- * the job may be active. */
-void update_begin(struct sched *s, const struct api_job_update *update, struct str user, struct str message);
+ * the job may be active. The first event gets its status and its time here. */
+void update_begin(struct sched *s, const struct api_job_update *update, struct api_job_update_event first);
 
 /* update_history.c: before an update of the job begins. Removes the oldest ones above LIMIT_JOB_UPDATES. */
 void update_history_make_room(struct sched *s, const struct api_job_key *job);

@@ -1,7 +1,7 @@
 #include "core/update/updater_impl.h"
 
 #include "core/base/buf.h"
-#include "core/sla/surge.h"
+#include "core/gate/surge.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
 #include "core/thrift/thrift.h"
@@ -46,6 +46,7 @@ static void instance_drop(struct sched *s, struct instance *i)
 {
     struct updater *u = i->updater;
     sched_timer_cancel(s, &i->timer);
+    if (i->gate != GATE_ALLOWS) gate_withdraw(s, instance_task(s, i), u->cause);
     if (i->changed) DL_DELETE(u->changed, i);
     if (i->target) config_unref(i->target);
     HASH_DEL(u->instances, i);
@@ -58,6 +59,18 @@ void instance_changed(struct sched *s, struct instance *i)
     if (!i->changed) DL_APPEND(u->changed, i);
     i->changed = true;
     update_wake(s, u->owner);
+}
+
+static void on_poll(struct sched *s, struct sched_timer *t)
+{
+    struct updater *u = container_of(t, struct updater, poll);
+    u->n_retried = 0;
+    update_wake(s, u->owner);
+}
+
+void updater_poll(struct sched *s, struct updater *u, int64_t ms)
+{
+    sched_timer_set(s, &u->poll, TIMER_NEEDS_FRAMEWORK, ms, on_poll);
 }
 
 /* Jobs have few configurations, and neighbours usually share one. */
@@ -90,6 +103,10 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     struct updater *u = xcalloc(1, sizeof(*u));
     *u = (struct updater){ .details = d, .settings = in->settings, .forward = forward, .owner = owner };
     u->actions = forward ? &forward_actions : &back_actions;
+    u->cause = update_when_blocked(d) ? GATE_UPDATE : GATE_AURORA_UPDATE;
+    u->even_if_blocked = update_when_blocked(d) == API_WHEN_BLOCKED_PROCEED;
+    if (in->desired_state) u->version = store_intern_config(s->store, in->desired_state->task);
+    u->may_launch = !forward || !u->version || u->even_if_blocked;
     u->n_events = d->n_instance_events;
     u->resumed_ms = last_resume(d);
     u->canaries = forward ? canary_limit(d) : 0;
@@ -109,12 +126,12 @@ void updater_free(struct sched *s, struct updater *u)
 {
     if (!u) return;
     sched_timer_cancel(s, &u->deadline);
-    sched_timer_cancel(s, &u->quota_poll);
-    preflight_release(s, u);
-    crowding_reset(s, u);
-    extras_release(s, u);
+    sched_timer_cancel(s, &u->poll);
+    sched_timer_cancel(s, &u->extras.retire);
+    config_unref(u->version);
     while (u->instances) instance_drop(s, u->instances);
     if (u->target) config_unref(u->target);
+    buf_release(&u->launch_obstacle);
     buf_release(&u->room_obstacle);
     arena_release(&u->arena);
     free(u);
@@ -124,17 +141,12 @@ void updater_free(struct sched *s, struct updater *u)
  * stop, or it would keep these very tasks. */
 int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int64_t final_size)
 {
-    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
-    int64_t present = job_present(j);
-    if (u->crowding.was_found) {
-        /* A new instance may have taken the resources of a changed one, so it does not matter which are pending. */
-        int64_t additions = u->forward ? u->plan.end[PLAN_CREATE] : u->plan.total - u->plan.end[PLAN_CHANGE];
-        int64_t placed = present - j->n_in[API_SCHEDULE_STATUS_PENDING], least = final_size - additions;
-        return placed < least ? least : placed < final_size ? placed : final_size;
-    }
+    if (!u->canaries) return final_size - u->n_deferred_additions;
 
     /* The other additions and the removals wait for the promotion, as they do during the pause. */
-    return u->canaries ? present : final_size - u->n_deferred_additions;
+    const struct job *j = store_job(s->store, u->details->update->summary->key->job);
+    int64_t pending = j->n_in[API_SCHEDULE_STATUS_PENDING];
+    return job_present(j) - (pending < u->n_deferred_additions ? pending : u->n_deferred_additions);
 }
 
 /* ---------------- stored events ---------------- */
@@ -258,7 +270,6 @@ void updater_task_changed(struct sched *s, struct updater *u, const struct task 
     if (i && (i->working || may_still_fail(i))) {
         sched_timer_cancel(s, &i->timer);
         i->stable_ms = 0;
-        if (i->working) crowding_reset(s, u);
         instance_changed(s, i);
     } else if (i && i->ended) {
         if (u->canaries) update_wake(s, u->owner); /* it may be the canary that was unavailable */
@@ -310,6 +321,7 @@ void begin_instance(struct sched *s, struct instance *i, const struct task *t, e
 {
     struct updater *u = i->updater;
     bool was_unavailable = u->forward && t && is_in_trouble(s, u, t);
+    if (!i->saved) i->was_unavailable = was_unavailable;
     instance_event(s, i, u->actions->working, was_unavailable ? WAS_UNAVAILABLE : (struct str){ 0 });
 
     i->working = true;
@@ -403,7 +415,7 @@ static bool start_unavailable(struct sched *s, struct updater *u)
 static enum updater_progress wait_or_make_way(struct sched *s, struct updater *u)
 {
     if (u->deadline_passed && u->forward) return UPDATER_FAILED;
-    return start_unavailable(s, u) || crowding_relieve(s, u) ? UPDATER_BUSY : UPDATER_WAITS;
+    return start_unavailable(s, u) || room_remove_early(s, u) ? UPDATER_BUSY : UPDATER_WAITS;
 }
 
 bool updater_version_is_proven(struct sched *s, struct updater *u)
@@ -454,6 +466,20 @@ static bool has_all_canaries(const struct updater *u)
     return u->n_passed && has_only_removals_per_agent(u);
 }
 
+/* A version that cannot be launched gets no additions and no extras either. */
+static bool version_may_launch(struct sched *s, struct updater *u)
+{
+    if (u->may_launch) return true;
+
+    struct str why = { 0 };
+    enum gate_verdict v = gate_check_launch(s, u->version, &why);
+    if (v != GATE_WAITS_FOR_ANSWER) buf_reset(&u->launch_obstacle);
+    buf_add_str(&u->launch_obstacle, why);
+    u->may_launch = v == GATE_ALLOWS;
+    if (!u->may_launch) updater_poll(s, u, gate_retry_ms(v, 1));
+    return u->may_launch;
+}
+
 enum updater_progress updater_work(struct sched *s, struct updater *u)
 {
     if (u->n_read < u->n_events) {
@@ -467,7 +493,7 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         return UPDATER_BUSY;
     }
 
-    if (!preflight_passes(s, u)) return u->deadline_passed ? UPDATER_FAILED : UPDATER_WAITS;
+    if (!version_may_launch(s, u)) return u->deadline_passed ? UPDATER_FAILED : UPDATER_WAITS;
     if (u->carry_at < u->plan.end[PLAN_CHANGE]) {
         start_carried(s, u);
         return UPDATER_BUSY;

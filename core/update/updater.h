@@ -29,14 +29,14 @@ enum updater_progress updater_work(struct sched *s, struct updater *u);
 struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a);
 /* Describes the first few instances in progress; unset if there are none. */
 struct str updater_waiting_for(const struct sched *s, const struct updater *u, struct arena *a);
-/* Whether it has made no progress for a while, and is in no wait that ends by itself: core/sla/stall.h. */
-bool updater_is_stuck(const struct sched *s, const struct updater *u);
+/* Whether it cannot even ask the gate, for lack of a secret, of quota or of room. */
+bool updater_is_stuck(const struct updater *u);
 /* How many instances the job should have now, for its availability limits. */
 int64_t updater_size_at_gate(const struct sched *s, const struct updater *u, int64_t final_size);
 
 /* The task of an instance has changed. */
 void updater_task_changed(struct sched *s, struct updater *u, const struct task *t);
-/* The SLA policy of the job allows that the task is stopped now. */
-void updater_may_stop(struct sched *s, struct updater *u, const struct task *t);
+/* A coordinator agrees that the task is stopped. */
+void updater_ask_again(struct sched *s, struct updater *u, const struct task *t);
 
 #endif

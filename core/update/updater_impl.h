@@ -1,13 +1,12 @@
 /* Inside an updater: updater.c decides which instance has its turn, changing.c carries out what it needs, and
- * progress.c notices and explains when nothing happens. preflight.c holds back a version that cannot start, and
- * deferral.c, room.c and crowding.c change the order when quota or capacity is short. */
+ * progress.c notices and explains when nothing happens. deferral.c and room.c change the order when quota or
+ * capacity is short. */
 #ifndef AURORA_CORE_UPDATE_UPDATER_IMPL_H
 #define AURORA_CORE_UPDATE_UPDATER_IMPL_H
 
 #include "core/base/buf.h"
 #include "core/base/hash.h"
-#include "core/placement/secrets.h"
-#include "core/sla/sla.h"
+#include "core/gate/gate.h"
 #include "core/thrift/task_messages.h"
 #include "core/update/instance.h"
 #include "core/update/plan.h"
@@ -34,8 +33,9 @@ struct instance {
     int64_t began_ms;                            /* the first of this direction; 0: none */
     bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
     bool working, is_deferred, is_deferred_addition, is_deferred_for_room;
-    bool lacks_room;       /* room_is_missing(), as of the last instance_needs() */
-    enum sla_verdict gate; /* what keeps its task from being stopped */
+    bool has_consent;       /* during updater_ask_again(), which is no further attempt */
+    bool lacks_room;        /* room_is_missing(), as of the last instance_needs() */
+    enum gate_verdict gate; /* what keeps its task from being stopped */
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
     struct sched_timer timer; /* until a running task is stable, or the next question about the SLA */
@@ -68,7 +68,9 @@ struct updater {
     int64_t n_passed; /* instances that have passed their watch, and not failed since */
     int32_t canaries; /* canary_limit(); 0 in a rollback */
     int32_t last_failed;
-    int64_t n_gated;             /* working instances that the gate holds back */
+    enum gate_cause cause;
+    bool even_if_blocked;
+    int64_t n_waiting, n_gated;  /* working instances that the gate holds back: all, and for the job's limits */
     int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */
     struct sched_timer deadline; /* for progress */
     int64_t progress_ms;         /* when the last instance was completed, on the monotonic clock */
@@ -76,25 +78,16 @@ struct updater {
     bool deadline_extended, deadline_passed;
     const struct api_instance_task_config *carried; /* carryover_of() */
     int64_t carry_at, n_carried;                    /* position of the search for them; how many are working */
-    struct {
-        struct secret_request request;
-        struct sched_timer retry;
-        struct buf error; /* of the last read */
-        bool has_passed;
-    } preflight;
-    struct {
-        struct sched_timer timer; /* runs while no working instance changes */
-        bool is_due;
-        bool was_found; /* since then, an old task has been found in the way of a new one */
-    } crowding;
-    struct buf room_obstacle; /* a sentence on the instance that was last found to lack room */
+    struct config *version;                         /* the desired one, also in a rollback; a reference, or NULL */
+    bool may_launch;                                /* the new version has passed gate_check_launch() */
+    struct buf launch_obstacle;                     /* why it has not */
+    struct buf room_obstacle;                       /* a sentence on the instance that was last found to lack room */
     struct {
         bool was_sought, was_found; /* an instance that has the new version without this update's watch */
     } proof;
     bool lacks_proof; /* that is why the update fails */
     int32_t surge;    /* surge_of_update() */
     struct {
-        struct config *version; /* the desired one, once it has been needed; a reference */
         bool were_reviewed;
         bool have_changed; /* since the last review */
         int64_t n_failed;  /* in addition to updater.n_failed */
@@ -105,7 +98,7 @@ struct updater {
     struct instance *deferred; /* waiting for quota, or for room on their agents */
     int64_t n_deferred, n_deferred_additions, n_deferred_for_room, n_retried;
     int64_t deferred_slots; /* left in the batch of deferred instances that is being started */
-    struct sched_timer quota_poll;
+    struct sched_timer poll;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */
     struct config *target;
 };
@@ -113,6 +106,11 @@ struct updater {
 static inline bool is_carried(const struct updater *u, const struct plan_range *r)
 {
     return r->before && r->after && r->before == u->carried;
+}
+
+static inline bool instance_is_addition(const struct instance *i)
+{
+    return !(i->updater->forward ? i->range->before : i->range->after);
 }
 
 /* ---- updater.c ---- */
@@ -129,6 +127,8 @@ const struct instance *unavailable_canary(const struct sched *s, const struct up
 bool updater_version_is_proven(struct sched *s, struct updater *u);
 /* Whether the next instances are removals, which may not begin yet. */
 bool removals_must_wait(const struct updater *u);
+/* The updater is woken after this time. */
+void updater_poll(struct sched *s, struct updater *u, int64_t ms);
 /* The instance must be looked at again. */
 void instance_changed(struct sched *s, struct instance *i);
 /* Stores an action once for each instance, however often the update is interrupted. */
@@ -155,17 +155,19 @@ bool deferral_postpones(struct sched *s, struct instance *i, const struct task *
 enum updater_progress deferral_resume(struct sched *s, struct updater *u);
 
 /* ---- room.c ---- */
-/* Whether the verdict leads to a task that does not fit on the only agent where it can run. */
+/* Whether the verdict leads to a task without room, and other instances should go first. */
 bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v);
 /* Whether the update may go on without such an instance. */
 bool room_excuses(struct sched *s, const struct instance *i);
+/* Lets the request count on the room of instances that the update removes, if these may go early. */
+void room_count_on_surplus(struct sched *s, struct updater *u, struct gate_request *q);
+/* For an updater that would have to wait. Returns whether it has begun a removal out of turn. */
+bool room_remove_early(struct sched *s, struct updater *u);
 
 /* ---- extras.c ---- */
 struct surge_terms extras_terms(const struct instance *i);
 /* Counts the failures of the extras, and removes those that are of no use in this direction. */
 void extras_review(struct sched *s, struct updater *u);
-/* Whether an extra has been available for less than this time. False in a rollback, which does not watch them. */
-bool extras_are_younger(const struct sched *s, const struct updater *u, int64_t ms);
 /* Whether an extra is available, but has not passed its watch. */
 bool extras_are_watched(const struct sched *s, const struct updater *u);
 /* An extra that a drain or an earlier update has left may have the number of an instance that this update adds. It then
@@ -175,25 +177,13 @@ bool extras_adopt(struct sched *s, const struct instance *i);
 bool extras_delay_stop(struct sched *s, const struct instance *i, const struct task *t);
 /* For an update that has nothing else to do. Returns whether it must wait for extras to terminate. */
 bool extras_retire(struct sched *s, struct updater *u);
-void extras_release(struct sched *s, struct updater *u);
-
-/* ---- preflight.c ---- */
-/* Whether the updater may begin instances. If not, it is woken when it may. */
-bool preflight_passes(struct sched *s, struct updater *u);
-void preflight_release(struct sched *s, struct updater *u);
-
-/* ---- crowding.c ---- */
-/* For an updater that would have to wait. Returns whether it has begun an instance out of turn. */
-bool crowding_relieve(struct sched *s, struct updater *u);
-/* A working instance has changed, so the update is not stuck. */
-void crowding_reset(struct sched *s, struct updater *u);
 
 /* ---- progress.c ---- */
 /* Starts the progress deadline again, if the update has one. */
 void progress_made(struct sched *s, struct updater *u);
 /* The instance begins a wait that its job asks for: while t shuts down, or for the SLA policy's duration. */
 void progress_await_shutdown(struct sched *s, struct instance *i, const struct task *t);
-void progress_await_uptime(struct sched *s, struct instance *i, const struct sla_question *q);
+void progress_await_uptime(struct sched *s, struct instance *i, const struct gate_request *q);
 /* The instance's wait, if it had one, is over. */
 void progress_end_wait(struct sched *s, struct instance *i);
 

@@ -258,10 +258,28 @@ def limits():
     return text + STORED + table(["what", "limit", "at the limit"], rows)
 
 
+# ---- stops ----
+
+STOPS = """# What may stop an instance
+
+Each cause has its checks. [Keeping services up](../availability.md) explains them.
+
+"""
+
+
+def stops() -> str:
+    text = source("core/gate/causes.def")
+    checks = re.findall(rf"^CHECK\((\w+), {STRING}, {STRING}\)$", text, re.M)
+    rows = [[cause, ", ".join(head for name, head, _ in checks if name in names.split(" | ")) or "none"]
+            for names, cause in re.findall(rf'^CAUSE\(.*", ([\w| ]+), {STRING}\)$', text, re.M)]
+    return (NOTE.format("core/gate/causes.def") + STOPS + table(["cause", "checks"], rows) +
+            table(["check", "what must hold"], [check[1:] for check in checks]))
+
+
 def main():
     fields = job_fields.parse_table(source("core/jobspec/fields.def"))
     for name, text in (("flags.md", flags()), ("statistics.md", statistics()), ("endpoints.md", endpoints()),
-                       ("limits.md", limits()),
+                       ("limits.md", limits()), ("stops.md", stops()),
                        ("commands.md", NOTE.format("the clients' --help") + commands.reference_page(sys.argv[2])),
                        ("job-file.md", NOTE.format("core/jobspec/fields.def") + job_fields.reference_page(fields)),
                        ("older-leaders.md", NOTE.format("core/jobspec/fields.def") + job_fields.older_leaders_page(fields)),

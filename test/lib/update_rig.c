@@ -85,7 +85,7 @@ static struct api_instance_task_config *initial_state(struct rig *r, struct aren
 /* Stands in for startJobUpdate. */
 static void begin(struct command *c)
 {
-    update_begin(c->s, c->args, STR("user"), (struct str){ 0 });
+    update_begin(c->s, c->args, (struct api_job_update_event){ .user = STR("user") });
 }
 
 void web_update(struct rig *r, int instances, int version, const char *settings)

@@ -1,6 +1,6 @@
 /* Questions to SLA coordinators, with a drain as the one who asks. */
 #include "core/base/err.h"
-#include "core/sla/sla_impl.h"
+#include "core/gate/gate_impl.h"
 #include "core/store/task.h"
 #include "test/lib/sched_rig.h"
 

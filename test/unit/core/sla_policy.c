@@ -1,5 +1,5 @@
 /* Which tasks the SLA policies of a job allow to be stopped. */
-#include "core/sla/sla.h"
+#include "core/gate/gate_impl.h"
 #include "test/lib/sched_rig.h"
 
 #include <math.h>
@@ -34,12 +34,11 @@ static void add_task(struct rig *r, int instance, enum api_schedule_status statu
     arena_release(&a);
 }
 
-static uint32_t stopped;
-
-static void stop(struct sched *s, const struct task *t)
+static bool policy_allows(struct rig *r, const struct api_sla_policy *policy)
 {
-    assert_ptr_equal(store_task(sched_store(s), t->id), t);
-    stopped++;
+    const struct task *t = store_task(sched_store(r->s), STR("task-0"));
+    return budget_check(r->s, &(struct gate_request){ .cause = GATE_DRAIN, .task = t, .policy = policy }) ==
+           GATE_ALLOWS;
 }
 
 /* The question is about the first task. `old` tasks have been RUNNING for 60 seconds, `young` ones for 10, and
@@ -75,11 +74,9 @@ static bool is_allowed(const struct row *row, const struct sched_config *config,
     for (int i = 0; i < row->pending; i++) add_task(&r, n++, API_SCHEDULE_STATUS_PENDING, 20, production);
     for (int i = 0; i < row->young; i++) add_task(&r, n++, API_SCHEDULE_STATUS_RUNNING, 10, production);
     rig_lead(&r);
-    stopped = 0;
-    const struct task *t = store_task(sched_store(r.s), STR("task-0"));
-    sla_ask(r.s, &(struct sla_question){ .task = t, .policy = &row->policy, .countdown_ms = -1, .stop = stop });
+    bool allows = policy_allows(&r, &row->policy);
     rig_release(&r);
-    return stopped == 1;
+    return allows;
 }
 
 static void policies(void **state)
@@ -150,10 +147,7 @@ static void a_clock_that_was_ahead_stops_nothing(void **state)
     for (int secs = 0; secs <= 31; secs += 31) {
         rig_run(&r, secs * SECOND);
         rig_step(&r, &(struct sched_event){ .type = EV_TIMER });
-        stopped = 0;
-        const struct task *t = store_task(sched_store(r.s), STR("task-0"));
-        sla_ask(r.s, &(struct sla_question){ .task = t, .policy = &policy, .countdown_ms = -1, .stop = stop });
-        assert_int_equal(stopped, secs > 30);
+        assert_int_equal(policy_allows(&r, &policy), secs > 30);
     }
     rig_release(&r);
 }

@@ -8,7 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
-#include "core/sla/sla_impl.h"
+#include "core/gate/gate_impl.h"
 
 #include <assert.h>
 
@@ -16,8 +16,8 @@ struct question {
     uint64_t id;
     bool sent;
     int64_t deadline_ms; /* monotonic: when the task is stopped anyway; -1: never */
-    sla_stop_fn stop;
-    struct max_unavailable max_unavailable;
+    gate_ask_fn ask_again;
+    enum gate_cause cause;
     struct str url, status_key, task_id; /* in arena */
     struct arena arena;
     struct question *next; /* in the queue */
@@ -34,7 +34,7 @@ struct coordinators {
 
 void coordinators_init(struct sched *s)
 {
-    struct coordinators *c = s->sla->coordinators = xcalloc(1, sizeof(*c));
+    struct coordinators *c = s->gate->coordinators = xcalloc(1, sizeof(*c));
     assert(s->config.max_parallel_coordinated_maintenance > 0);
     c->queue_end = &c->queue;
     c->attempts = stats_int(s->stats, "sla_coordinator_attempts");
@@ -53,7 +53,7 @@ static void forget(struct coordinators *c, struct question *q)
 
 void coordinators_release(struct sched *s)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     while (c->asked) forget(c, c->asked);
     free(c);
 }
@@ -68,7 +68,7 @@ static const struct task *active_task(const struct sched *s, const struct questi
 
 static void send(struct sched *s, struct question *q, const struct task *t)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     struct arena *a = &s->step.update->arena;
     struct str key = coordinator_task_key(s, t, &s->step.scratch);
     int64_t left = q->deadline_ms < 0 ? -1 : q->deadline_ms > s->mono_ms ? q->deadline_ms - s->mono_ms : 0;
@@ -83,7 +83,7 @@ static void send(struct sched *s, struct question *q, const struct task *t)
 
 static void send_queued(struct sched *s)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     while (c->queue && c->n_sent < s->config.max_parallel_coordinated_maintenance) {
         struct question *q = c->queue;
         c->queue = q->next;
@@ -96,15 +96,15 @@ static void send_queued(struct sched *s)
     }
 }
 
-static void add_question(struct sched *s, const struct sla_question *asked)
+static void add_question(struct sched *s, const struct gate_request *asked)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     const struct api_coordinator_sla_policy *p = asked->policy->coordinator_sla_policy;
     struct question *q = xcalloc(1, sizeof(*q));
     q->id = ++c->last_id;
     q->deadline_ms = asked->countdown_ms < 0 ? -1 : s->mono_ms + asked->countdown_ms;
-    q->stop = asked->stop;
-    q->max_unavailable = asked->max_unavailable;
+    q->ask_again = asked->ask_again;
+    q->cause = asked->cause;
     q->url = arena_str(&q->arena, p->coordinator_url);
     q->status_key = arena_str(&q->arena, p->status_key.p ? p->status_key : STR("drain"));
     q->task_id = arena_str(&q->arena, asked->task->id);
@@ -113,9 +113,9 @@ static void add_question(struct sched *s, const struct sla_question *asked)
     c->queue_end = &q->next;
 }
 
-void coordinator_ask(struct sched *s, const struct sla_question *asked)
+void coordinator_ask(struct sched *s, const struct gate_request *asked)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     struct str url = asked->policy->coordinator_sla_policy->coordinator_url;
     if (!url.n) return; /* stored by an older scheduler */
     struct question *q;
@@ -140,7 +140,7 @@ static struct question *question_with(const struct coordinators *c, uint64_t id)
 /* Returns whether the coordinator agrees. */
 static bool read_answer(struct sched *s, const struct question *q, const struct sched_event *ev)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     int status = ev->coordinator.status;
     if (status == 200) {
         stat_add(c->success, 1);
@@ -154,17 +154,22 @@ static bool read_answer(struct sched *s, const struct question *q, const struct 
 
 void coordinator_answered(struct sched *s, const struct sched_event *ev)
 {
-    struct coordinators *c = s->sla->coordinators;
+    struct coordinators *c = s->gate->coordinators;
     struct question *q = question_with(c, ev->coordinator.question);
     if (!q) return;
     bool agrees = read_answer(s, q, ev);
     const struct task *t = active_task(s, q);
     logline(LOG_INFO, "coordinator-answered", "task=%.*s url=%s agrees=%s", STR_ARG(q->task_id), log_value(q->url).text,
             agrees ? "true" : "false");
-    sla_stop_fn stop = q->stop;
-    struct max_unavailable max = q->max_unavailable;
+    struct gate_wait *w = wait_find(s, t, q->cause);
+    gate_ask_fn ask_again = q->ask_again;
     c->n_sent--;
     forget(c, q); /* so that whoever stops the task can ask about the next one */
-    if (agrees && t) sla_agreed(s, t, max, stop);
+    if (w && agrees) {
+        w->has_consent = true;
+        ask_again(s, t);
+    } else if (w && w->verdict == GATE_WAITS_FOR_COORDINATOR) {
+        wait_set_stuck(s, w, true);
+    }
     send_queued(s);
 }

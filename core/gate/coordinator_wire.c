@@ -5,7 +5,7 @@
  *      "forceMaintenanceCountdownMs": "60000"}
  *
  *     {"drain": true} */
-#include "core/sla/sla_impl.h"
+#include "core/gate/gate_impl.h"
 
 #include "core/json/jsonin.h"
 #include "core/thrift/job_key.h"

@@ -1,16 +1,16 @@
 /* Surge: extra instances that serve while an update or a drain replaces regular ones.
  *
- * The gate (sla.h) stops an available instance only if more extras are available than instances are down, and starts
+ * The gate (gate.h) stops an available instance only if more extras are available than instances are down, and starts
  * the extras when it is first asked. An extra is an ordinary task whose first event marks it (task.is_extra). It is no
  * part of the job's size or verdict, and a new leader finds it in the store.
  *
  * Extras are removed in one place, whatever became of their update or drain: when nothing wants them any more, and no
  * regular instance that may still become available depends on them; or when they have the only place of one. */
-#ifndef AURORA_CORE_SLA_SURGE_H
-#define AURORA_CORE_SLA_SURGE_H
+#ifndef AURORA_CORE_GATE_SURGE_H
+#define AURORA_CORE_GATE_SURGE_H
 
+#include "core/gate/gate.h"
 #include "core/sched/command.h"
-#include "core/sla/sla.h"
 
 extern const struct sched_feature surge_feature;
 
@@ -25,10 +25,10 @@ bool surge_request_ok(struct command *c, const struct api_task_config *task, con
 /* The job's surge as the option's value, for a request that does not say; unset if there is none that it could have. */
 struct str surge_to_inherit(struct command *c, const struct api_task_config *task);
 
-/* Whether the extras cover the available task now. Changes nothing. */
-bool surge_covers(struct sched *s, const struct task *t, const struct surge_terms *terms);
-/* For the gate: the same, and starts the extras that are missing. */
-enum sla_verdict surge_ask(struct sched *s, const struct task *t, const struct surge_terms *terms);
+/* For the gate: whether the extras cover the available task. Starts those that are missing. */
+enum gate_verdict surge_ask(struct sched *s, const struct task *t, const struct surge_terms *terms);
+/* Whether an extra is pending, and cannot start. */
+bool surge_is_blocked(struct sched *s, const struct job *j);
 /* A drain is still waiting, and will ask again within this time. The job's extras stay until then. */
 void surge_keep(struct sched *s, const struct job *j, int64_t ms);
 /* Whether an unavailable instance has failed so often, or for so long, that extras no longer wait for it. */

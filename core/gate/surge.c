@@ -1,14 +1,13 @@
-#include "core/sla/surge.h"
+#include "core/gate/surge.h"
 
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/map.h"
-#include "core/placement/fit/holds.h"
+#include "core/gate/gate_impl.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
-#include "core/sla/sla_impl.h"
 #include "core/store/update_status.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/tasks.h"
@@ -19,7 +18,6 @@
 
 enum {
     REVIEW_MS = 1000,
-    STUCK_MS = 10 * 1000,        /* after which a pending task is taken to fit nowhere */
     PATIENCE_MS = 5 * 60 * 1000, /* with an instance that has an agent, but does not become available */
     TAKEOVER_MS = 15 * 1000,     /* after a registration, until drains have asked for their extras again */
 };
@@ -155,21 +153,22 @@ static struct census take_census(struct sched *s, const struct job *j, const str
     return c;
 }
 
-static enum sla_verdict judge(const struct census *c, const struct task *t)
+static enum gate_verdict judge(const struct census *c, const struct task *t)
 {
     /* A pending extra would take the resources that the stopped task frees, which its replacement needs. */
-    if (c->pending && !t->is_extra) return SLA_WAITS_FOR_EXTRA;
+    if (c->pending && !t->is_extra) return GATE_WAITS_FOR_EXTRA;
 
-    if (c->covering > c->down) return SLA_ALLOWS;
-    if (!c->covering || c->pending) return SLA_WAITS_FOR_EXTRA;
-    return SLA_WAITS_FOR_REPLACEMENT;
+    if (c->covering > c->down) return GATE_ALLOWS;
+    if (!c->covering || c->pending) return GATE_WAITS_FOR_EXTRA;
+    return GATE_WAITS_FOR_REPLACEMENT;
 }
 
-bool surge_covers(struct sched *s, const struct task *t, const struct surge_terms *terms)
+bool surge_is_blocked(struct sched *s, const struct job *j)
 {
-    if (!terms->n || !task_is_available(s, t)) return true;
-    struct census c = take_census(s, store_job(s->store, task_job(t)), terms);
-    return judge(&c, t) == SLA_ALLOWS || (t->is_extra && !c.down);
+    struct task_list extras = surge_extras(s, j);
+    for (uint32_t i = 0; i < extras.n; i++)
+        if (gate_task_is_blocked(s, extras.v[i])) return true;
+    return false;
 }
 
 /* ---------------- starting extras ---------------- */
@@ -195,8 +194,8 @@ static void remove_broken(struct sched *s, const struct job *j, const struct con
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n; i++) {
         const struct task *t = extras.v[i];
-        bool is_stuck = t->status == API_SCHEDULE_STATUS_PENDING && task_age_ms(s, t) > STUCK_MS;
-        if (t->config != wanted && (is_stuck || t->status == API_SCHEDULE_STATUS_THROTTLED)) surge_remove(s, t);
+        if (t->config == wanted) continue;
+        if (gate_task_is_blocked(s, t) || t->status == API_SCHEDULE_STATUS_THROTTLED) surge_remove(s, t);
     }
 }
 
@@ -217,17 +216,16 @@ static void start_extras(struct sched *s, const struct job *j, struct config *co
     }
 }
 
-enum sla_verdict surge_ask(struct sched *s, const struct task *t, const struct surge_terms *terms)
+enum gate_verdict surge_ask(struct sched *s, const struct task *t, const struct surge_terms *terms)
 {
     assert(terms->n > 0 && terms->n <= LIMIT_SURGE);
     assert(surge_applies(terms->config->api));
-    if (t->is_extra) return surge_covers(s, t, terms) ? SLA_ALLOWS : SLA_WAITS_FOR_REPLACEMENT;
-
     const struct job *j = store_job(s->store, task_job(t));
-    if (!j->active_update) remove_broken(s, j, terms->config);
+    if (!j->active_update && !t->is_extra) remove_broken(s, j, terms->config);
     struct census c = take_census(s, j, terms);
-    enum sla_verdict verdict = judge(&c, t);
-    if (verdict == SLA_ALLOWS || c.own >= terms->n) return verdict;
+    enum gate_verdict verdict = judge(&c, t);
+    if (t->is_extra) return verdict == GATE_ALLOWS || !c.down ? GATE_ALLOWS : GATE_WAITS_FOR_REPLACEMENT;
+    if (verdict == GATE_ALLOWS || c.own >= terms->n) return verdict;
 
     /* An instance whose replacement is pending gets the next free resources. */
     if (c.covering && j->n_in[API_SCHEDULE_STATUS_PENDING]) return verdict;
@@ -235,7 +233,7 @@ enum sla_verdict surge_ask(struct sched *s, const struct task *t, const struct s
     int32_t missing = count_missing(j, &c, terms);
     if (missing > 0 && quota_has_room(s, terms->config, missing)) {
         start_extras(s, j, terms->config, missing, c.highest);
-        return SLA_WAITS_FOR_EXTRA;
+        return GATE_WAITS_FOR_EXTRA;
     }
 
     /* An extra of another version has the place or the quota. */
@@ -246,14 +244,14 @@ enum sla_verdict surge_ask(struct sched *s, const struct task *t, const struct s
 
     /* The quota is not the cause while the job has all its extras, or has some that are on their way. */
     if (missing <= 0 || (j->n_extra && !c.covering)) return verdict;
-    return SLA_WAITS_FOR_QUOTA;
+    return GATE_WAITS_FOR_SURGE_QUOTA;
 }
 
 /* ---------------- removing extras ---------------- */
 
 static struct surging_job *find(const struct sched *s, const struct job *j)
 {
-    return (struct surging_job *)map_find(&s->sla->surging, j->text);
+    return (struct surging_job *)map_find(&s->gate->surging, j->text);
 }
 
 void surge_remove(struct sched *s, const struct task *extra)
@@ -281,14 +279,14 @@ static bool drain_wants_extras(const struct sched *s, const struct surging_job *
 /* One available extra stays for each regular instance that is on its way back. */
 static void remove_surplus(struct sched *s, const struct job *j)
 {
-    if (job_present(j) && !sla_knows_what_runs(s, j)) return;
+    if (job_present(j) && !gate_knows_what_runs(s, j)) return;
     int32_t needed = take_census(s, j, &(struct surge_terms){ 0 }).down;
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++)
         if (!task_is_available(s, extras.v[i]) || needed-- <= 0) surge_remove(s, extras.v[i]);
 }
 
-/* A blocker_fn. */
+/* A fit_leaves_fn. */
 static bool is_extra(const struct task *t, void *unused)
 {
     (void)unused;
@@ -299,35 +297,20 @@ static bool is_extra(const struct task *t, void *unused)
  * port or a limit constraint. Neither would ever change, so the extra goes first. */
 static void give_way_to_instance(struct sched *s, const struct job *j)
 {
-    if (!j->n_in[API_SCHEDULE_STATUS_PENDING] || s->mono_ms - sched_connected_since(s) < STUCK_MS) return;
+    if (!j->n_in[API_SCHEDULE_STATUS_PENDING]) return;
 
-    const struct task *stuck = NULL;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++) {
-        /* The place of this one is about to become free. */
-        if (status_in(t->status, TASKS_STOPPING)) return;
-
-        bool is_waiting = !t->is_extra && t->status == API_SCHEDULE_STATUS_PENDING;
-        if (!stuck && is_waiting && task_age_ms(s, t) > STUCK_MS && fit_is_crowded_out(s, t)) stuck = t;
+        if (t->is_extra || !fit_is_crowded_out(s, t)) continue;
+        const struct task *extra = gate_make_room(s, t, is_extra, NULL);
+        if (extra) surge_remove(s, extra);
+        return;
     }
-    if (!stuck) return;
-
-    /* The same for an extra that has just given way. */
-    const struct task *ended = store_job_last_terminal(j);
-    if (ended && task_age_ms(s, ended) < STUCK_MS) return;
-
-    struct fit_question q = fit_question_for(s, stuck->config, stuck->instance_id);
-    struct fit_answer a;
-    q.leaves = is_extra;
-    const struct task *extra = fit_find_blocker(s, &q, &a);
-    if (!extra) return;
-    hold_take(s, stuck->config, stuck->instance_id, &a);
-    surge_remove(s, extra);
 }
 
 bool surge_retire(struct sched *s, const struct job *j)
 {
     if (!j->n_extra || drain_wants_extras(s, find(s, j))) return false;
-    if (!sla_knows_what_runs(s, j)) return true;
+    if (!gate_knows_what_runs(s, j)) return true;
     remove_surplus(s, j);
 
     struct task_list extras = surge_extras(s, j);
@@ -339,7 +322,7 @@ bool surge_retire(struct sched *s, const struct job *j)
 static void forget_job(struct sched *s, struct surging_job *w)
 {
     sched_timer_cancel(s, &w->review);
-    map_remove(&s->sla->surging, &w->by_text);
+    map_remove(&s->gate->surging, &w->by_text);
     arena_release(&w->arena);
     free(w);
 }
@@ -375,7 +358,7 @@ static struct surging_job *watch_job(struct sched *s, const struct job *j)
     if (w) return w;
     w = xcalloc(1, sizeof(*w));
     w->key = thrift_clone(&api_job_key_desc, &j->key, &w->arena);
-    map_add(&s->sla->surging, &w->by_text, arena_str(&w->arena, j->text));
+    map_add(&s->gate->surging, &w->by_text, arena_str(&w->arena, j->text));
     sched_timer_set(s, &w->review, TIMER_NEEDS_FRAMEWORK, REVIEW_MS, on_review);
     return w;
 }
@@ -447,7 +430,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 static void release(struct sched *s)
 {
-    while (s->sla->surging.first) forget_job(s, (struct surging_job *)s->sla->surging.first);
+    while (s->gate->surging.first) forget_job(s, (struct surging_job *)s->gate->surging.first);
 }
 
 /* Its state is part of the gate's, which must be released later. */

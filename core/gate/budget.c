@@ -1,0 +1,264 @@
+/* The rules that the scheduler decides itself: how many instances of a job must stay available. */
+#include "core/gate/gate_impl.h"
+
+#include "core/base/limits.h"
+#include "core/gate/surge.h"
+#include "core/record/record.h"
+#include "core/tasks/availability.h"
+#include "core/tasks/reconcile.h"
+
+#include <assert.h>
+
+enum {
+    REPLACEMENT_WAIT_MS = 5 * 60 * 1000, /* for the checks SINGLY and BATCH */
+    LONGEST_WATCH_MS = 10 * 1000,        /* for the check WATCH */
+};
+
+bool sla_policy_complete(const struct api_sla_policy *p)
+{
+    if (!p) return false;
+    if (p->percentage_sla_policy)
+        return p->percentage_sla_policy->has_percentage && p->percentage_sla_policy->has_duration_secs;
+    if (p->count_sla_policy) return p->count_sla_policy->has_count && p->count_sla_policy->has_duration_secs;
+    return p->coordinator_sla_policy && p->coordinator_sla_policy->coordinator_url.n;
+}
+
+/* A task that an update kills is replaced in the step in which it terminates, so every instance has a task. That of a
+ * full agent does not count in a job with one instance per agent: no other agent could take it, and no wait helps. */
+static int64_t present_instances(struct sched *s, const struct job *j)
+{
+    int64_t n = job_present(j);
+    uint32_t pending = job_follows_agents(j) ? j->n_in[API_SCHEDULE_STATUS_PENDING] : 0;
+    for (const struct task *t = NULL; pending && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        pending -= t->status == API_SCHEDULE_STATUS_PENDING;
+        n -= t->config->is_per_agent && fit_is_crowded_out(s, t);
+    }
+    return n;
+}
+
+void sla_set_goal_source(struct sched *s, sla_goal_fn goal_of)
+{
+    s->gate->goal_of = goal_of;
+}
+
+static struct sla_goal goal_of(struct sched *s, const struct job *j)
+{
+    return j->active_update ? s->gate->goal_of(s, j) : (struct sla_goal){ .final_size = -1 };
+}
+
+/* A paused update may never continue, so the job then has its present size, be that above or below the goal. */
+static int64_t sla_job_size(struct sched *s, const struct job *j)
+{
+    struct sla_goal goal = goal_of(s, j);
+    return goal.final_size >= 0 ? goal.size : present_instances(s, j);
+}
+
+/* Small jobs, and jobs that may be preempted, have no claim to a count or a percentage. */
+static bool sla_policy_applies(struct sched *s, const struct task *t, const struct api_sla_policy *p)
+{
+    if (!p || p->coordinator_sla_policy) return p != NULL;
+    if (!t->config->api->production && !s->config.sla_aware_kill_non_prod) return false;
+
+    const struct job *j = store_job(s->store, task_job(t));
+    int64_t least = s->config.min_required_instances_for_sla_check;
+    return job_present(j) >= least || goal_of(s, j).final_size >= least;
+}
+
+/* How many of `size` tasks must run while one is stopped. A policy that would allow none to be stopped allows one. */
+static int64_t least_count(const struct api_count_sla_policy *p, int64_t size)
+{
+    return p->count < size ? p->count : size - 1;
+}
+
+static int64_t least_percentage(const struct api_percentage_sla_policy *p, int64_t size)
+{
+    double wanted = p->percentage, n = (double)size;
+    if (!((1 - wanted / 100.0) * n >= 1)) wanted = (n - 1) / n * 100; /* also if it is not a number */
+    if (wanted <= 0) return 0;
+    int64_t least = (int64_t)(wanted / 100 * n);
+    while (least && (double)(least - 1) / n * 100.0 >= wanted) least--;
+    while ((double)least / n * 100.0 < wanted) least++;
+    return least;
+}
+
+/* Users may say anything. A negative duration counts every task that runs. */
+static int64_t duration_ms_of(const struct api_sla_policy *p)
+{
+    int64_t most = LIMIT_TIMER_DELAY_MS / 1000;
+    int64_t secs =
+        p->percentage_sla_policy ? p->percentage_sla_policy->duration_secs : p->count_sla_policy->duration_secs;
+    if (secs < -1) return -1000;
+    return (secs < most ? secs : most) * 1000;
+}
+
+/* How many other instances must be available while one is stopped. */
+static int64_t least_available(struct sched *s, const struct job *j, const struct api_sla_policy *p)
+{
+    assert(p->percentage_sla_policy || p->count_sla_policy);
+    int64_t size = sla_job_size(s, j);
+    if (!size) return 0;
+    const struct api_percentage_sla_policy *percentage = p->percentage_sla_policy;
+    return percentage ? least_percentage(percentage, size) : least_count(p->count_sla_policy, size);
+}
+
+static bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_sla_policy *p)
+{
+    const struct job *j = store_job(s->store, task_job(t));
+    int64_t least = least_available(s, j, p);
+    if (least <= 0) return true;
+    int64_t duration_ms = duration_ms_of(p);
+    bool counts = task_age_ms(s, t) > duration_ms;
+    return job_has_available(s, j, least + counts, duration_ms);
+}
+
+int64_t sla_uptime_wait_ms(struct sched *s, const struct task *t, const struct api_sla_policy *p)
+{
+    const struct job *j = store_job(s->store, task_job(t));
+    return duration_ms_of(p) > 0 && job_has_available(s, j, least_available(s, j, p) + 1, -1) ? duration_ms_of(p) : 0;
+}
+
+static int64_t least_within(struct max_unavailable max, int64_t size)
+{
+    int64_t budget = max.is_percentage ? size * max.amount / 100 : max.amount;
+    return size - (budget < 1 ? 1 : budget);
+}
+
+/* Preemption asks about many tasks, so this uses only the store's counts. */
+int32_t budget_left(struct sched *s, const struct task *t)
+{
+    struct max_unavailable max = max_unavailable_of(t->config->api);
+    if (!max.amount || !task_is_available(s, t)) return INT32_MAX;
+    const struct job *j = store_job(s->store, task_job(t));
+    int64_t left = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy - least_within(max, job_present(j));
+    return left > 0 ? (int32_t)left : 0;
+}
+
+/* The available replacements, other than `own`, that have not passed their watch. */
+static int64_t count_watched(struct sched *s, const struct job *j, const struct task *own)
+{
+    int64_t watch_ms = version_watch_ms(j->record ? store_job_version(s->store, &j->key, j->record->release) : NULL);
+    if (watch_ms > LONGEST_WATCH_MS) watch_ms = LONGEST_WATCH_MS;
+
+    int64_t n = 0;
+    for (const struct task *t = NULL; (t = store_job_previous(j, t)) && task_age_ms(s, t) < watch_ms;
+         s->step.sla_looks++)
+        n += t != own && t->ancestor_id.p && task_is_available(s, t);
+    return n;
+}
+
+/* Follows the task's ancestors. If none of the latest ones ran, it is the creation of the oldest of them. */
+int64_t sla_outage_began_ms(struct sched *s, const struct task *t)
+{
+    enum { ANCESTORS = 8, LOOKUP_COST = 10 };
+    int64_t began_ms = task_last_event_ms(t);
+    for (int n = 0; t && n < ANCESTORS; n++, t = store_task(s->store, t->ancestor_id)) {
+        s->step.sla_looks += LOOKUP_COST;
+        for (uint32_t i = t->n_events; i > 0; i--) {
+            if (t->events[i - 1].status == API_SCHEDULE_STATUS_RUNNING) return began_ms;
+            began_ms = t->events[i - 1].timestamp_ms;
+        }
+    }
+    return began_ms;
+}
+
+static bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms)
+{
+    if (job_has_available(s, j, present_instances(s, j), -1)) return false;
+    int64_t healthy = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
+    if (!job_has_available(s, j, healthy, -1)) return true; /* some are reported lost, which has no timestamp */
+
+    int64_t from_ms = s->wall_ms - window_ms;
+    const struct task *t = NULL;
+    while ((t = store_job_previous(j, t)) && task_last_event_ms(t) > from_ms) {
+        s->step.sla_looks++;
+        if (!task_runs_healthy(t) && !task_is_leaving(t) && !t->is_extra && sla_outage_began_ms(s, t) > from_ms)
+            return true;
+    }
+    return false;
+}
+
+/* The age of an outage is stored, so a failover does not restart the wait. The gate's own clock bounds the wait when
+ * outages keep recurring, as in a crash loop. */
+static bool awaits_replacement(struct sched *s, const struct job *j)
+{
+    struct gated_job *g = gated_job_of(s, j);
+    if (!sla_has_recent_outage(s, j, REPLACEMENT_WAIT_MS)) {
+        g->waiting_ms = GATE_NEVER;
+        return false;
+    }
+    if (g->waiting_ms == GATE_NEVER) g->waiting_ms = s->mono_ms;
+    return s->mono_ms - g->waiting_ms < REPLACEMENT_WAIT_MS;
+}
+
+/* Whether a restart or a drain has stopped the instance, and it is on its way back. */
+static bool is_returning(struct sched *s, const struct task *t)
+{
+    if (t->status == API_SCHEDULE_STATUS_RUNNING || task_is_leaving(t) || t->is_extra) return false;
+
+    const struct task *stopped = status_in(t->status, TASKS_STOPPING) ? t : store_task(s->store, t->ancestor_id);
+    for (uint32_t i = 0; stopped && i < stopped->n_events; i++)
+        if (status_in(stopped->events[i].status, ST(RESTARTING) | ST(DRAINING))) return !gate_task_is_blocked(s, t);
+    return false;
+}
+
+/* The caller keeps its own stops within the batch, so it waits only if those of others fill the rest. */
+static bool batch_is_taken(struct sched *s, const struct job *j, int32_t batch)
+{
+    int64_t down = j->n_tasks - j->n_terminal - j->n_in[API_SCHEDULE_STATUS_RUNNING];
+    if (down < batch) return false;
+
+    for (const struct task *t = NULL; down && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        if (task_age_ms(s, t) > REPLACEMENT_WAIT_MS) return false;
+        if (is_returning(s, t)) return true;
+        down -= t->status != API_SCHEDULE_STATUS_RUNNING;
+    }
+    return false;
+}
+
+/* Tasks may have been lost while no scheduler was connected, and Mesos does not say so unless it is asked. The regular
+ * reconciliation comes too late for a drain or an update that a new leader continues. */
+bool gate_knows_what_runs(struct sched *s, const struct job *j)
+{
+    if (!s->connected) return false;
+    if (reconcile_is_current(s)) return true;
+
+    struct gated_job *g = gated_job_of(s, j);
+    if (g->reconciled_ms < s->connected_ms) {
+        g->reconciled_ms = s->mono_ms;
+        reconcile_job(s, j);
+    }
+    return s->mono_ms - g->reconciled_ms >= RECONCILE_RESPONSE_MS;
+}
+
+enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
+{
+    const struct task *t = q->task;
+    if (!task_is_available(s, t)) return GATE_ALLOWS;
+
+    const struct job *j = store_job(s->store, task_job(t));
+    bool has_budget = gate_checks(q, CHECK_LIMITS) && q->max_unavailable.amount;
+    bool has_policy = gate_checks(q, CHECK_LIMITS) && sla_policy_applies(s, t, q->policy);
+    bool counts_uptime = has_policy && !q->policy->coordinator_sla_policy;
+
+    /* Without limits the cause sets the pace. A service that is too small for its policy goes one at a time. */
+    if (!has_budget && !has_policy && !q->surge.n) {
+        bool goes_singly = gate_checks(q, CHECK_SINGLY) || (gate_checks(q, CHECK_LIMITS) && q->policy);
+        if (!t->config->api->is_service) return GATE_ALLOWS;
+        if (gate_checks(q, CHECK_BATCH) && batch_is_taken(s, j, q->batch)) return GATE_WAITS_FOR_BATCH;
+        if (!goes_singly) return GATE_ALLOWS;
+        if (!gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
+        return awaits_replacement(s, j) ? GATE_WAITS_FOR_REPLACEMENT : GATE_ALLOWS;
+    }
+
+    if ((has_budget || counts_uptime || q->surge.n) && !gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
+    enum gate_verdict of_surge = q->surge.n ? surge_ask(s, t, &q->surge) : GATE_ALLOWS;
+    if (of_surge != GATE_ALLOWS) return of_surge;
+
+    if (has_budget) {
+        int64_t needed = least_within(q->max_unavailable, sla_job_size(s, j)) + 1;
+        if (!job_has_available(s, j, needed, -1)) return GATE_WAITS_FOR_BUDGET;
+        if (gate_checks(q, CHECK_WATCH) && !job_has_available(s, j, needed + count_watched(s, j, t), -1))
+            return GATE_WAITS_FOR_WATCH;
+    }
+    return counts_uptime && !sla_policy_allows(s, t, q->policy) ? GATE_WAITS_FOR_POLICY : GATE_ALLOWS;
+}

@@ -1,0 +1,107 @@
+/* Inside core/gate. */
+#ifndef AURORA_CORE_GATE_GATE_IMPL_H
+#define AURORA_CORE_GATE_GATE_IMPL_H
+
+#include "core/base/map.h"
+#include "core/gate/gate.h"
+
+enum { GATE_IDLE_MS = 2 * 60 * 1000 }; /* after which the gate forgets what it is not asked about */
+#define GATE_NEVER INT64_MIN
+
+enum gate_check {
+#define CHECK(name, ...) CHECK_##name,
+#define CAUSE(...)
+#include "core/gate/causes.def"
+};
+
+extern const struct gate_cause_row {
+    enum api_schedule_status to;
+    const char *log_name, *noun;
+    unsigned checks; /* as bits */
+} gate_causes[];
+
+static inline bool gate_checks(const struct gate_request *q, enum gate_check check)
+{
+    return gate_causes[q->cause].checks >> check & 1;
+}
+
+struct gate {
+    struct map jobs;
+    struct map waits[TASK_STATES]; /* by the state that they lead to: a task may wait for an update and for a drain */
+    struct map secrets;            /* successor.c */
+    struct map surging;            /* jobs with extra instances: surge.c */
+    struct coordinators *coordinators;
+    sla_goal_fn goal_of;
+    struct usage unplaced; /* the sum over all waits */
+    struct stat *blocked_tasks, *blocked_cpus, *blocked_ram, *blocked_disk;
+    bool is_closing;
+};
+
+/* Times are on the monotonic clock, or GATE_NEVER. */
+struct gated_job {
+    struct map_link by_text; /* first member */
+    int64_t reconciled_ms;   /* when Mesos was asked about its tasks */
+    int64_t waiting_ms;      /* since when it has been waiting for a replacement */
+    struct gate_wait *stuck;
+    struct fit_search search; /* of gate_make_room() */
+    struct sched_timer idle;
+    char text[];
+};
+
+struct gate_wait {
+    struct map_link by_task; /* first member */
+    const struct task *task; /* a counted reference */
+    enum gate_cause cause;
+    enum gate_verdict verdict;
+    struct buf why;
+    struct config *unplaced; /* the successor, with GATE_WAITS_FOR_ROOM; a counted reference */
+    struct fit_search search;
+    bool has_consent;   /* of the coordinator */
+    bool owes_question; /* the coordinator is asked once the other checks pass */
+    struct sched_timer idle;
+    struct gated_job *stuck_in; /* NULL: it needs no attention */
+    struct gate_wait *prev, *next;
+};
+
+/* waits.c */
+struct gated_job *gated_job_of(struct sched *s, const struct job *j);
+struct gate_wait *wait_find(const struct sched *s, const struct task *t, enum gate_cause cause);
+/* Finds or adds one. wait_note() or gate_withdraw() must follow. */
+struct gate_wait *wait_open(struct sched *s, const struct gate_request *q);
+void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *q, enum gate_verdict v, struct str why);
+void wait_set_stuck(struct sched *s, struct gate_wait *w, bool is_stuck);
+void waits_release(struct sched *s);
+
+/* successor.c */
+/* Sets *ret with GATE_ALLOWS, and *ret_why with GATE_WAITS_FOR_ROOM. */
+enum gate_verdict successor_find_room(struct sched *s, const struct fit_question *q, struct fit_search *search,
+                                      struct fit_answer *ret, struct str *ret_why);
+void successor_release(struct sched *s);
+
+/* budget.c */
+/* Whether the job can do without the task. Starts the extras that this needs, but asks no coordinator. */
+enum gate_verdict budget_check(struct sched *s, const struct gate_request *q);
+/* A preemption_budget_fn. */
+int32_t budget_left(struct sched *s, const struct task *t);
+/* Whether the states of the job's tasks are current. If not, Mesos is asked about them. */
+bool gate_knows_what_runs(struct sched *s, const struct job *j);
+/* Since when the instance of a task that does not run healthy has been in that condition. */
+int64_t sla_outage_began_ms(struct sched *s, const struct task *t);
+
+/* coordinator.c */
+void coordinators_init(struct sched *s);
+void coordinators_release(struct sched *s);
+/* Answers a question whose policy names a coordinator. */
+void coordinator_ask(struct sched *s, const struct gate_request *q);
+/* Handles EV_COORDINATOR. */
+void coordinator_answered(struct sched *s, const struct sched_event *ev);
+
+/* coordinator_wire.c */
+/* cluster/role/environment/name/instance */
+struct str coordinator_task_key(const struct sched *s, const struct task *t, struct arena *a);
+struct str coordinator_url(struct str url, struct str task_key, struct arena *a);
+struct str coordinator_request(const struct task *t, struct str task_key, int64_t countdown_ms, struct arena *a);
+/* Whether the answer is a JSON object in which the member `key` is true. */
+bool coordinator_agrees(struct str answer, struct str key, struct arena *a);
+
+#endif

@@ -1,0 +1,97 @@
+/* The gate's answer about successors, as warnings in the response to a call. */
+#include "core/gate/gate_impl.h"
+
+#include "core/sched/long_command.h"
+#include "core/thrift/job_key.h"
+
+enum { SAMPLES = 20 };
+
+struct warner {
+    struct long_command command; /* first member */
+    struct sample {
+        struct config *config; /* a counted reference */
+        int32_t instance;
+        struct str warning; /* unset: none */
+    } samples[SAMPLES];
+    uint32_t n, at;
+    int32_t size; /* instances from this number on make room */
+    struct fit_search search;
+    struct sched_timer retry;
+    struct arena arena;
+};
+
+static bool is_surplus(const struct task *t, void *warner)
+{
+    return t->instance_id >= ((const struct warner *)warner)->size;
+}
+
+static void on_retry(struct sched *s, struct sched_timer *t)
+{
+    (void)s;
+    long_command_wake(&container_of(t, struct warner, retry)->command);
+}
+
+static enum slice check_next(struct sched *s, struct long_command *l)
+{
+    struct warner *x = (struct warner *)l;
+    struct sample *sample = &x->samples[x->at];
+    struct str why;
+    enum gate_verdict v = gate_check_launch(s, sample->config, &why);
+    if (v == GATE_WAITS_FOR_ANSWER) {
+        sched_timer_set(s, &x->retry, TIMER_NEEDS_NOTHING, gate_retry_ms(v, 1), on_retry);
+        return SLICE_WAITS;
+    }
+    if (v == GATE_WAITS_FOR_LAUNCH) sample->warning = arena_str(&x->arena, why);
+
+    /* Volumes and per-agent jobs have warnings of their own. The response does not wait for offers. */
+    struct fit_answer room;
+    if (v == GATE_ALLOWS && !fit_home(s, sample->config, sample->instance, &room.agent)) {
+        struct fit_question q = fit_question_for(s, sample->config, sample->instance);
+        q.leaves = is_surplus;
+        q.arg = x;
+        if (successor_find_room(s, &q, &x->search, &room, &why) == GATE_WAITS_FOR_ROOM)
+            sample->warning = arena_strf(&x->arena, "no agent can take the next task of %s/%d. %s",
+                                         job_key_text(q.config->api->job, &x->arena).p, q.instance, why.p);
+        if (x->search.last_host.len) return SLICE_MORE;
+    }
+    fit_search_release(&x->search);
+    return ++x->at < x->n ? SLICE_MORE : SLICE_LAST;
+}
+
+static void finish(struct command *c, struct long_command *l)
+{
+    const struct warner *x = (struct warner *)l;
+    for (uint32_t i = 0; i < x->n; i++)
+        if (x->samples[i].warning.p) command_warn(c, x->samples[i].warning);
+}
+
+static void release(struct sched *s, struct long_command *l)
+{
+    struct warner *x = (struct warner *)l;
+    for (uint32_t i = 0; i < x->n; i++) config_unref(x->samples[i].config);
+    sched_timer_cancel(s, &x->retry);
+    fit_search_release(&x->search);
+    arena_release(&x->arena);
+    free(x);
+}
+
+void gate_warn(struct command *c, struct task_list tasks, struct config *successor, int32_t size)
+{
+    static const struct long_command_kind kind = { check_next, finish, release };
+    struct warner *x = xcalloc(1, sizeof(*x));
+    x->size = size;
+    for (uint32_t i = 0; i < tasks.n && x->n < SAMPLES; i++) {
+        struct config *config = successor ? successor : tasks.v[i]->config;
+        bool is_new = tasks.v[i]->slave_id.p != NULL;
+        for (uint32_t k = 0; k < x->n; k++) is_new &= x->samples[k].config != config;
+        if (is_new) x->samples[x->n++] = (struct sample){ .config = config_ref(config), tasks.v[i]->instance_id };
+    }
+
+    /* The change has been made, so a busy scheduler does without the warnings. */
+    if (!x->n || c->response->response_code != API_RESPONSE_CODE_OK || !long_commands_have_room(c->s)) {
+        release(c->s, &x->command);
+        return;
+    }
+    command_fix_revision(c);
+    long_command_start(c, &x->command, &kind);
+}
