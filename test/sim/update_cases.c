@@ -29,7 +29,7 @@ struct cluster {
 /* The job j0, or another one of the same role. */
 struct file {
     int job, version, instances, cpus, batch, watch_ms;
-    bool is_preemptible, keeps_failure;
+    bool is_preemptible, keeps_failure, is_cron;
     const char *metadata, *where, *options;
 };
 
@@ -73,11 +73,13 @@ static bool send_file(struct cluster *c, const char *method, struct file f)
     const char *key = SCENARIO_TEXT(&c->x, "{'role':'web','environment':'prod','name':'j%d'}", f.job);
     const char *job = SCENARIO_TEXT(
         &c->x,
-        "'instanceCount':%d,'taskConfig':{'job':%s,'isService':true,'tier':'%s','priority':%d,'metadata':[%s],"
+        "'instanceCount':%d,'taskConfig':{'job':%s,'isService':%s,'tier':'%s','priority':%d,'metadata':[%s],"
         "'constraints':[%s],'resources':[{'numCpus':%d},{'ramMb':1},{'diskMb':1}],"
         "'executorConfig':{'name':'CommandExecutor','data':'%s'}}",
-        f.instances ? f.instances : 1, key, f.is_preemptible ? "preemptible" : "preferred", f.version,
-        or_empty(f.metadata), or_empty(f.where), f.cpus ? f.cpus : 1, f.version == BROKEN ? "false" : "true");
+        f.instances ? f.instances : 1, key, f.is_cron ? "false" : "true",
+        f.is_preemptible ? "preemptible" : "preferred", f.version, or_empty(f.metadata), or_empty(f.where),
+        f.cpus ? f.cpus : 1, f.version == BROKEN ? "false" : "true");
+    if (f.is_cron) job = SCENARIO_TEXT(&c->x, "'cronSchedule':'* * * * *',%s", job);
     if (strcmp(method, "startJobUpdate") != 0) job = SCENARIO_TEXT(&c->x, "'description':{'key':%s,%s}", key, job);
     return allocator_call(c->x.m, method,
                           "{'request':{%s,'metadata':[%s],'settings':{'updateGroupSize':%d,"
@@ -452,8 +454,6 @@ static void a_stuck_update_needs_attention(struct cluster *c, uint64_t seed)
     scenario_set_quota(&c->x, 1);
     deploy(c, (struct file){ .version = 2, .watch_ms = 2 * MINUTE, .options = OPTION("surge", 1) });
     run_with_failover(c, 30 * SECOND);
-    EXPECT(c, !*attention(c));
-    run(c, 40 * SECOND);
     EXPECT(c, strstr(attention(c), "The update is stuck. Instance 0 cannot be stopped until the role has the quota"));
 
     /* A long watch is no reason. */
@@ -473,8 +473,6 @@ static void a_stuck_drain_needs_attention(struct cluster *c, uint64_t seed)
     if (seed % 4 < 2) scenario_set_quota(&c->x, 1); /* then the job has nothing but running tasks */
     scenario_drain(&c->x, 0, 3600);
     run_with_failover(c, 30 * SECOND);
-    EXPECT(c, !*attention(c));
-    run(c, 40 * SECOND);
     EXPECT(c, strstr(attention(c), "The drain of host-a0 is stuck. Instance 0 of web/prod/j0 cannot be stopped"));
     scenario_activate(&c->x, 0);
     run(c, SECOND);
@@ -493,6 +491,183 @@ static void a_crashed_extra_needs_attention(struct cluster *c, uint64_t seed)
     EXPECT(c, strstr(attention(c), "Extra instance 1 has crashed."));
     run_with_failover(c, 30 * SECOND);
     EXPECT(c, !*attention(c));
+}
+
+/* ---------------- the gate ---------------- */
+
+static int count_kills(const struct cluster *c)
+{
+    int n = 0;
+    for (int i = 0; i < c->x.m->n_launches; i++)
+        n += !c->x.m->launches[i].job && c->x.m->launches[i].killed_ms != NOT_YET;
+    return n;
+}
+
+static int64_t metric(const struct cluster *c, const char *name)
+{
+    return stat_get(stats_int(c->x.m->rig.stats, name));
+}
+
+static bool has_warned(const struct cluster *c, const char *text)
+{
+    const struct api_response *r = c->x.m->rig.reply;
+    return r->n_details && strstr(r->details[r->n_details - 1].message.p, text);
+}
+
+static void start_with(struct cluster *c, int agents, uint64_t seed, struct file f)
+{
+    start(c, agents, seed);
+    deploy(c, f);
+    run(c, 15 * SECOND);
+}
+
+static void fail_health_check(struct cluster *c, int instance)
+{
+    struct str id = process_of(c, instance)->task_id;
+    rig_status_of(&c->x.m->rig,
+                  &(struct status_update){ .task_id = id, .state = RIG_RUNNING, .reason = -1, .health = HEALTH_BAD });
+}
+
+static void a_version_without_room_stops_nothing(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1 });
+    occupy(c, 1, 0, 2);
+    deploy(c, (struct file){ .version = 2, .cpus = 3, .options = OPTION("progress_deadline_ms", 30000) });
+    run_with_failover(c, 10 * SECOND);
+    EXPECT(c, strstr(attention(c), "no agent can take its next task. With 3 CPUs"));
+    EXPECT(c, metric(c, "blocked_successors") == 1 && metric(c, "blocked_successors_ram_mb") == 1);
+    EXPECT(c, scenario_call(&c->x, "explain", "") && has_warned(c, "With 3 CPUs"));
+    run(c, 30 * SECOND);
+    EXPECT(c, !is_updating(c) && !count_kills(c) && !metric(c, "blocked_successors"));
+
+    deploy(c, (struct file){ .version = 2, .cpus = 3 });
+    run(c, 10 * SECOND);
+    kill_job(c, 1);
+    run(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "2");
+}
+
+static void a_user_may_go_ahead(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 2 });
+    deploy(c, (struct file){ .version = 2, .instances = 2, .cpus = CPUS + 1 });
+    run(c, 10 * SECOND);
+    const char *id = SCENARIO_TEXT(&c->x, "%s", scenario_status(&c->x)->update_id.p);
+    EXPECT(c, allocator_call(c->x.m, "resumeJobUpdate",
+                             "{'key':{'job':" SCENARIO_JOB ",'id':'%s'},'evenIfBlocked':true}", id));
+    run_with_failover(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "1");
+}
+
+static void auroras_calls_warn_and_go_ahead(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 2 });
+    EXPECT(c, send_file(c, "startJobUpdate", (struct file){ .version = 2, .instances = 2, .cpus = CPUS + 1 }));
+    EXPECT(c, has_warned(c, "no agent can take the next task of web/prod/j0/0"));
+    run_with_failover(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "1");
+    EXPECT(c, allocator_call(c->x.m, "drainHosts", "{'hosts':{'hostNames':['host-a0']}}"));
+    EXPECT(c, has_warned(c, "no agent can take the next task of web/prod/j0/1"));
+    run(c, 5 * SECOND);
+    EXPECT_VERSIONS(c, "-");
+}
+
+static void no_removal_goes_before_the_promotion(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 4, .cpus = 2 });
+    struct file f = { .version = 2, .instances = 2, .cpus = 4, .options = OPTION("canary", 1) };
+    EXPECT(c, send_file(c, "planJob", f) && has_warned(c, "no agent can take"));
+    deploy(c, f);
+    run_with_failover(c, 20 * SECOND);
+    EXPECT(c, !count_kills(c) && *attention(c));
+}
+
+static void a_job_that_never_fitted_shrinks_batch_by_batch(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 8 });
+    c->least = 3;
+    deploy(c, (struct file){ .version = 2, .instances = 3 });
+    run_with_failover(c, MINUTE);
+    EXPECT_VERSIONS(c, "222");
+}
+
+static void a_drain_waits_for_room_until_its_timeout(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2, .where = ONE_PER_HOST });
+    scenario_drain(&c->x, 0, 40);
+    run_with_failover(c, 25 * SECOND);
+    EXPECT(c, !count_kills(c) && strstr(attention(c), "The drain of host-a0 is stuck."));
+    run(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "- 1");
+
+    /* An instance that is down holds back no drain. */
+    fail_health_check(c, process_of(c, 0) ? 0 : 1);
+    scenario_drain(&c->x, 1, 3600);
+    run(c, 5 * SECOND);
+    EXPECT_VERSIONS(c, "- -");
+}
+
+static void drains_watch_each_replacement(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 3, seed, (struct file){ .version = 1, .instances = 3, .watch_ms = MINUTE, .metadata = ONE_DOWN });
+    c->least = 2;
+    scenario_drain(&c->x, 0, 3600);
+    scenario_drain(&c->x, 1, 3600);
+    run(c, 10 * SECOND);
+    EXPECT(c, count_kills(c) == 1);
+    run_with_failover(c, 20 * SECOND);
+    EXPECT_VERSIONS(c, "- - 111");
+}
+
+static void a_restart_keeps_the_budget_unless_it_has_a_size(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed,
+               (struct file){ .version = 1,
+                              .instances = 3,
+                              .metadata = ONE_DOWN,
+                              .where = ONE_PER_HOST,
+                              .options = OPTION("progress_deadline_ms", 30000) });
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    run_with_failover(c, 10 * SECOND);
+    EXPECT(c, strstr(scenario_status(&c->x)->restart_summary.p, "without exceeding max_unavailable"));
+    run(c, 30 * SECOND);
+    EXPECT(c, !count_kills(c) && scenario_status(&c->x)->restarts->state == API_RESTART_STATE_ABORTED);
+
+    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'batchSize':2}"));
+    run(c, SECOND);
+    EXPECT(c, count_kills(c) == 2);
+}
+
+static void a_restart_begins_with_the_unhealthy_instance(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 3, .metadata = ONE_DOWN });
+    fail_health_check(c, 1);
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    run_with_failover(c, MINUTE);
+    EXPECT(c, count_kills(c) == 3 && scenario_status(&c->x)->restarts->restarted == 3);
+}
+
+static void an_update_counts_what_a_restart_has_stopped(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 2 });
+    c->least = 1;
+    EXPECT(c, scenario_call(&c->x, "restartShards", ",'shardIds':[1]"));
+    deploy(c, (struct file){ .version = 2, .instances = 2 });
+    run_with_failover(c, MINUTE);
+    EXPECT_VERSIONS(c, "22");
+}
+
+static void a_cron_run_stays_until_the_next_can_start(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .is_cron = true });
+    for (int i = 0; i < 12 && !process_of(c, 0); i++) run(c, 5 * SECOND);
+    deploy(c, (struct file){ .version = 2, .cpus = CPUS + 1, .is_cron = true });
+    run_with_failover(c, 70 * SECOND);
+    EXPECT(c, !count_kills(c) && strstr(attention(c), "The next run is stuck."));
+
+    deploy(c, (struct file){ .version = 4, .cpus = CPUS, .is_cron = true });
+    run(c, 30 * SECOND);
+    EXPECT(c, count_launches(c, 4) && !count_launches(c, 2));
 }
 
 /* ---------------- running the cases ---------------- */
@@ -543,6 +718,17 @@ int main(int argc, char **argv)
         CASE(a_stuck_update_needs_attention),
         CASE(a_stuck_drain_needs_attention),
         CASE(a_crashed_extra_needs_attention),
+        CASE(a_version_without_room_stops_nothing),
+        CASE(a_user_may_go_ahead),
+        CASE(auroras_calls_warn_and_go_ahead),
+        CASE(no_removal_goes_before_the_promotion),
+        CASE(a_job_that_never_fitted_shrinks_batch_by_batch),
+        CASE(a_drain_waits_for_room_until_its_timeout),
+        CASE(drains_watch_each_replacement),
+        CASE(a_restart_keeps_the_budget_unless_it_has_a_size),
+        CASE(a_restart_begins_with_the_unhealthy_instance),
+        CASE(an_update_counts_what_a_restart_has_stopped),
+        CASE(a_cron_run_stays_until_the_next_can_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -270,9 +270,9 @@ const struct api_job_update_details *jmh_update(struct arena *a, const struct jm
     d.update = KEEP(a, update);
     d.update_events = ARENA_ARRAY(a, struct api_job_update_event, d.n_update_events);
     for (uint32_t i = 0; i < d.n_update_events; i++)
-        d.update_events[i] =
-            (struct api_job_update_event){ true,          API_JOB_UPDATE_STATUS_ROLLING_FORWARD, true, i, STR("user"),
-                                           STR("message") };
+        d.update_events[i] = (struct api_job_update_event){
+            true, API_JOB_UPDATE_STATUS_ROLLING_FORWARD, true, i, .user = STR("user"), .message = STR("message")
+        };
     d.instance_events = ARENA_ARRAY(a, struct api_job_instance_update_event, d.n_instance_events);
     for (uint32_t i = 0; i < d.n_instance_events; i++)
         d.instance_events[i] =

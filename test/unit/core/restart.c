@@ -70,7 +70,7 @@ static void a_forgotten_restart_does_not_continue(void **state)
     web_run(r, 4 * MINUTE);
     assert_string_equal(
         status(r)->restart_summary.p,
-        "Aborted because no scheduler has continued it for too long. 0 of 3 instances restarted. Not restarted: 1-2.");
+        "Aborted because no scheduler has continued it for too long. 1 of 3 instances restarted. Not restarted: 1-2.");
     assert_int_equal(COUNT(r, KILLED), 1);
     web_run(r, 60 * MINUTE);
     assert_null(status(r)->restart_summary.p);
@@ -119,6 +119,19 @@ static void an_instance_has_ten_minutes(void **state)
     rig_run(r, 2 * SECOND);
     assert_state(r, API_RESTART_STATE_FAILED, 0);
     assert_non_null(strstr(status(r)->restart_summary.p, "Not restarted: 1. Instance 0 did not stay up: After 10"));
+}
+
+static void a_batch_task_may_finish(void **state)
+{
+    struct rig *r = *state;
+    assert_string_equal(rig_create(r, "web", 1, ""), "OK");
+    assert_string_equal(call(r, "restartJob", JOB "}"), "OK");
+    rig_offer(r, "a", 10, 1000, 1000, NULL);
+    rig_run(r, SECOND);
+    rig_status(r, "t0", RIG_RUNNING);
+    rig_status(r, "t0", RIG_FINISHED);
+    rig_run(r, SECOND);
+    assert_state(r, API_RESTART_STATE_COMPLETED, 1);
 }
 
 static void failures_are_retried_up_to_both_limits(void **state)
@@ -204,6 +217,7 @@ int main(void)
         RIG_TEST(a_stop_ends_it),
         RIG_TEST(it_passes_over_removed_instances),
         RIG_TEST(an_instance_has_ten_minutes),
+        RIG_TEST(a_batch_task_may_finish),
         cmocka_unit_test(failures_are_retried_up_to_both_limits),
         RIG_TEST(a_batch_may_be_larger_than_a_step),
         RIG_TEST(one_at_a_time_and_each_id_once),
