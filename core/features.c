@@ -9,6 +9,7 @@
 #include "core/placement/agent_roster.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
+#include "core/placement/host_check.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/restart/restart.h"
@@ -33,6 +34,7 @@ const struct sched_feature *const sched_features[] = {
     &roster_feature,
     &preemption_feature,
     &black_holes_feature,
+    &host_check_feature,
     &task_timers_feature,
     &kills_feature,
     &members_feature,

@@ -383,6 +383,7 @@ struct attempt assignment_attempt(struct sched *s, struct assignment *as, uint32
     for (; result.placed < result.tried; result.placed++) {
         struct choice c = choose_agent(as);
         if (c.agent && g->holds) put_holder_first(s, g, c.agent);
+        if (c.agent) c = retry_choose(as, c);
         as->is_exhausted = !c.agent && !as->is_interrupted;
         if (!c.agent) break;
         if (c.fit == FITS_NOW)

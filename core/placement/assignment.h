@@ -76,5 +76,10 @@ struct choice pinned_choose(struct assignment *as);
 
 /* best.c */
 struct choice best_choose(struct assignment *as);
+struct points best_points_of(struct assignment *as, struct held_offer *o);
+
+/* retries.c */
+/* The policy's choice for the next task, or another agent if tasks have just failed on that one. */
+struct choice retry_choose(struct assignment *as, struct choice best);
 
 #endif

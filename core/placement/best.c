@@ -5,7 +5,7 @@
 enum { SUSPECT_POINTS = 100 }; /* more than any maintenance mode */
 
 /* POINT_WAITS is a lower bound until the filter has run. */
-static struct points points_of(struct assignment *as, struct held_offer *o)
+struct points best_points_of(struct assignment *as, struct held_offer *o)
 {
     struct sched *s = as->s;
     struct group *g = as->group;
@@ -27,7 +27,7 @@ static struct choice find_equal(struct assignment *as)
     for (uint32_t at = as->best_at; at < offers_end(all); at = assignment_seek_any(as, at + 1)) {
         struct held_offer *o = offers_at(all, at);
         if (o->rank != as->best->rank || assignment_must_yield(as)) break;
-        struct points p = points_of(as, o);
+        struct points p = best_points_of(as, o);
         if (points_cmp(&p, &as->best_points) > 0) continue;
         enum fit fit = assignment_fit(as, o);
         if (fit == FITS_NOT || (fit == FITS_SOON && !as->best_points.v[POINT_WAITS])) continue;
@@ -43,7 +43,7 @@ static struct choice find_best(struct assignment *as)
     bool has_whole_budget = assignment_spent(as) < LIMIT_STEP_OFFER_LOOKS / 4;
     struct choice best = { as->match, FITS_NOW };
     as->best_at = as->match_at;
-    if (best.agent) as->best_points = points_of(as, best.agent);
+    if (best.agent) as->best_points = best_points_of(as, best.agent);
 
     for (uint32_t at = all->plain.first; (at = assignment_seek_any(as, at)) < offers_end(all); at++) {
         struct held_offer *o = offers_at(all, at);
@@ -54,7 +54,7 @@ static struct choice find_best(struct assignment *as)
             return has_whole_budget ? best : (struct choice){ 0 };
         }
 
-        struct points p = points_of(as, o);
+        struct points p = best_points_of(as, o);
         if (best.agent && points_cmp(&p, &as->best_points) >= 0) continue;
         enum fit fit = assignment_fit(as, o);
         p.v[POINT_WAITS] = fit == FITS_SOON;

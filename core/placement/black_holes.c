@@ -283,6 +283,29 @@ enum agent_trust agent_trust(const struct sched *s, struct str agent_id)
     return a ? a->trust : AGENT_TRUSTED;
 }
 
+bool agent_fails_tasks(const struct sched *s, struct str agent_id)
+{
+    return agent_find(s, agent_id) != NULL;
+}
+
+bool task_failed_on_untried_host(const struct sched *s, const struct task *t)
+{
+    enum { TERMINAL_LOOKS = 64 };
+    if (!t->slave_host.p || task_last_event_ms(t) - assigned_ms(t) > s->config.black_hole_task_age) return false;
+
+    struct arena a = { 0 };
+    struct task_list oldest = store_host_current_tasks(s->store, t->slave_host, 1, &a);
+    bool runs_older =
+        oldest.n && oldest.v[0]->config != t->config && assigned_ms(oldest.v[0]) < t->events[0].timestamp_ms;
+    arena_release(&a);
+    if (runs_older) return false;
+
+    const struct task *earlier = t;
+    for (int i = 0; i < TERMINAL_LOOKS && (earlier = store_job_previous(store_job_of(t), earlier)); i++)
+        if (str_eq(earlier->slave_host, t->slave_host) && task_stop_cause(earlier) != STOP_OWN_FAILURE) return false;
+    return true;
+}
+
 void black_holes_each(const struct sched *s, void (*fn)(const struct doubtful_agent *a, void *arg), void *arg)
 {
     for (const struct failing_agent *a = s->black_holes->agents; a; a = a->hh.next)

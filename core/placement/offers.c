@@ -5,6 +5,7 @@
 #include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"
 #include "core/base/stats.h"
+#include "core/placement/host_check.h"
 #include "core/volumes/volumes.h"
 
 #include <assert.h>
@@ -160,6 +161,7 @@ static void make_usable(struct sched *s, struct held_offer *o)
     outlook_measure(s, o);
     bookings_wake(s, o);
     if ((!o->room && !sched_timer_is_set(&o->due)) || trust == AGENT_RESTS) return;
+    if (host_check_withholds(s, &o->offer)) return;
     holds_wake(s, o->offer.hostname, HOST_CHANGED);
     if (o->traits.takes & TAKES_LAUNCHES) offer_traits_join(&offers->fresh, &o->traits);
     const struct api_host_attributes *h = offer_host(s, o);

@@ -160,7 +160,7 @@ struct sched {
     struct volumes *volumes;
     struct verdicts *verdicts;
     struct secret_watch *secret_watch;
-    struct roll_calls *roll_calls;
+    struct host_checks *host_checks;
     struct time_limits *time_limits;
     struct maintenance_calendar *maintenance_calendar;
 };

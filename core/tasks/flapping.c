@@ -15,9 +15,8 @@ int64_t truncated_backoff(struct sched *s, int64_t last, int64_t initial, int64_
     return next < max ? next : max;
 }
 
-/* Whether t failed by itself soon after it got as far as it did. A partition, the return from one and a change of
- * health do not make a task young again. */
-static bool flapped(const struct sched *s, const struct task *t)
+/* A partition, the return from one and a change of health do not make a task young again. */
+bool task_has_flapped(const struct sched *s, const struct task *t)
 {
     if (task_stop_cause(t) != STOP_OWN_FAILURE) return false;
 
@@ -37,7 +36,7 @@ static int64_t flapping_penalty(struct sched *s, const struct task *t)
 {
     int64_t penalty = 0;
     const struct task *a = store_task(s->store, t->ancestor_id);
-    while (a && flapped(s, a)) {
+    while (a && task_has_flapped(s, a)) {
         int64_t next =
             truncated_backoff(s, penalty, s->config.initial_flapping_task_delay, s->config.max_flapping_task_delay);
         if (next == penalty) break;

@@ -11,5 +11,7 @@ struct str throttle_message(struct sched *s, const struct task *ended);
 int64_t throttle_ms(struct sched *s, const struct task *t);
 /* Whether a THROTTLED task waits for the retry delay of its job, and not because it is flapping. */
 bool throttle_is_retry_delay(const struct task *t);
+/* Whether t failed by itself soon after it got as far as it did. */
+bool task_has_flapped(const struct sched *s, const struct task *t);
 
 #endif

@@ -5,6 +5,7 @@
  * A scheduler or a master that dies may take launches with it that are in the log, but have not reached an agent. So
  * after each registration, the tasks that were ASSIGNED then are asked about until Mesos has responded for all. */
 #include "core/base/buf.h"
+#include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/tasks/group_status.h"
@@ -56,7 +57,7 @@ static int64_t batch_pause(const struct sched *s)
     return pause < most ? pause : most > 1 ? most : 1;
 }
 
-static void ask_about(struct sched *s, struct task_list l)
+void reconcile_tasks(struct sched *s, struct task_list l)
 {
     if (!l.n) return; /* an empty list would ask for all tasks */
     struct arena *a = &s->step.update->arena;
@@ -81,11 +82,20 @@ void reconcile_job(struct sched *s, const struct job *j)
     for (uint32_t i = 0; i < all.n; i++) {
         if (all.v[i]->status == API_SCHEDULE_STATUS_RUNNING) batch.v[batch.n++] = all.v[i];
         if (batch.n < s->config.reconciliation_explicit_batch_size) continue;
-        ask_about(s, batch);
+        reconcile_tasks(s, batch);
         batch.n = 0;
     }
-    ask_about(s, batch);
+    reconcile_tasks(s, batch);
     s->step.sla_looks += all.n;
+}
+
+void reconcile_host(struct sched *s, struct str host)
+{
+    struct task_list all = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
+    struct task_list reported = { all.v, 0 };
+    for (uint32_t i = 0; i < all.n; i++)
+        if (all.v[i]->status != API_SCHEDULE_STATUS_ASSIGNED) reported.v[reported.n++] = all.v[i];
+    reconcile_tasks(s, reported);
 }
 
 static void send_batch(struct sched *s, struct sched_timer *t)
@@ -93,7 +103,7 @@ static void send_batch(struct sched *s, struct sched_timer *t)
     struct reconcile *r = s->reconcile;
     struct task_list l =
         store_walk_next(s->store, &r->walk, TASKS_SLAVE_ASSIGNED, VISITS, r->batch_size, &s->step.scratch);
-    ask_about(s, l);
+    reconcile_tasks(s, l);
     if (store_walk_is_over(&r->walk)) {
         if (r->current_ms == INT64_MAX && r->began_ms >= s->connected_ms)
             r->current_ms = s->mono_ms + RECONCILE_RESPONSE_MS;
@@ -128,7 +138,7 @@ static void ask_about_launches(struct sched *s, struct sched_timer *t)
     struct task_list in_doubt = { assigned.v, 0 };
     for (uint32_t i = 0; i < assigned.n; i++)
         if ((int32_t)(assigned.v[i]->change - r->launches.last_change) <= 0) in_doubt.v[in_doubt.n++] = assigned.v[i];
-    ask_about(s, in_doubt);
+    reconcile_tasks(s, in_doubt);
     r->launches.found |= in_doubt.n > 0;
 
     if (!store_walk_is_over(&r->launches.walk))

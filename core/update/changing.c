@@ -1,11 +1,14 @@
 /* Replaces, adds and removes the task of one instance, as far as the gate allows. */
 #include "core/gate/surge.h"
 #include "core/placement/agent_roster.h"
+#include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_data.h"
 #include "core/thrift/task_messages.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
@@ -127,10 +130,25 @@ static int64_t failures_since(const struct sched *s, const struct instance *i)
     return i->began_ms > s->wall_ms ? INT64_MIN : i->began_ms;
 }
 
+int64_t update_counted_failures(const struct sched *s, const struct updater *u, const struct task *t, int64_t since_ms,
+                                int64_t most)
+{
+    int64_t n = instance_failures(s->store, t, since_ms, most + 1);
+
+    /* Aurora counts each failure, and an instance that is bound to its agent cannot try another. */
+    if (n != 1 || u->cause == GATE_AURORA_UPDATE || t->config->is_per_agent || task_data_mb(t->config->api)) return n;
+
+    /* One broken agent must not fail the update. A broken version fails again on the next one. */
+    const struct task *failed = store_task(s->store, t->ancestor_id);
+    while (failed && task_stop_cause(failed) != STOP_OWN_FAILURE) failed = store_task(s->store, failed->ancestor_id);
+    if (failed && task_failed_on_untried_host(s, failed)) return 0;
+    return n;
+}
+
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t)
 {
     int64_t most = i->updater->settings->max_per_instance_failures;
-    return t && t->config == i->target && instance_failures(s->store, t, failures_since(s, i), most) > most;
+    return t && t->config == i->target && update_counted_failures(s, i->updater, t, failures_since(s, i), most) > most;
 }
 
 /* A rollback owes nothing more than the old configuration to an instance that the update did not take down. */
@@ -157,7 +175,7 @@ enum instance_verdict instance_needs(struct sched *s, struct instance *i, const 
     struct instance_facts f = { .target = i->target, .task = t };
     f.max_failures = i->updater->settings->max_per_instance_failures;
     if (t && t->config == i->target) {
-        f.failures = instance_failures(s->store, t, failures_since(s, i), f.max_failures);
+        f.failures = update_counted_failures(s, i->updater, t, failures_since(s, i), f.max_failures);
         f.stable = s->mono_ms >= stable_at(s, i, t);
     }
 

@@ -61,7 +61,7 @@ void extras_review(struct sched *s, struct updater *u)
         }
 
         /* It is started again and again, so each series of attempts counts as one failed instance. */
-        int64_t failed = u->forward ? instance_failures(s->store, t, since_ms, most) / attempts : 0;
+        int64_t failed = u->forward ? update_counted_failures(s, u, t, since_ms, most) / attempts : 0;
         if (failed) u->extras.last_failed = t->instance_id;
         n_failed += failed;
     }

@@ -191,7 +191,7 @@ static bool send_job(struct run *r, const char *method, int job, int cpus, const
     if (job == SPARE) tier = "revocable";
     struct str file = with_double_quotes(
         r, TEXT(r, "{'job':'web/prod/%s','command':'v%d','tier':'%s','cpus':%d,'ram':%d,'disk':1,%s}", name_of(job),
-                ++r->n_versions, tier, cpus, cpus * MODEL_MB_PER_CPU, fields));
+                ++r->n_versions, tier, cpus, cpus * MODEL_MB_PER_CPU / 2, fields));
     struct jobspec spec;
     struct jobspec_report report = { .arena = &r->m->arena };
     if (!jobspec_read_file(file, &spec, &report)) fail_msg("%s", report.error.text.p);
@@ -521,6 +521,100 @@ static void no_cause_takes_a_service_down(void **state)
     assert_true(totals.n_paid > 0);
 }
 
+/* ---------------- scenarios ---------------- */
+
+static char violation[256];
+
+static int set_up(void **state)
+{
+    static struct run r;
+    violation[0] = '\0';
+    start(&r, 1, violation);
+    *state = &r;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    volume_agents_free(((struct run *)*state)->m);
+    assert_string_equal(violation, "");
+    return 0;
+}
+
+static int count_launches_on(const struct run *r, int agent)
+{
+    int n = 0;
+    for (int i = 0; i < r->m->n_processes; i++) n += r->m->processes[i].agent == agent;
+    return n;
+}
+
+static void one_retry_gets_past_a_broken_agent(void **state)
+{
+    struct run *r = *state;
+    r->broken = 0;
+    assert_true(send_job(r, "applyJob", PROBE, 1, "'instances':6,'service':false,'retries':1,'retry_delay':'20s'"));
+    pass_time(r, 5 * (int64_t)SECOND);
+    volume_agents_fail_over(r->m, NULL);
+    come_to_rest(r);
+    assert_int_equal(status_of(r, PROBE)->available, 6);
+    assert_int_equal(count_launches_on(r, 0), 2);
+    assert_int_equal(count_launches_on(r, 1), 3);
+}
+
+static void a_retry_stays_if_no_other_agent_fits(void **state)
+{
+    struct run *r = *state;
+    assert_true(send_job(r, "applyJob", PROBE, 1, "'where':{'host':'host1'}"));
+    pass_time(r, 5 * (int64_t)SECOND);
+    volume_agents_exit(&r->m->processes[0], RIG_FAILED);
+    pass_time(r, 2 * (int64_t)SECOND);
+    assert_int_equal(count_launches_on(r, 1), 2);
+}
+
+/* The broken agent is empty, so it is the best for each instance. */
+static void a_broken_agent_fails_no_update(void **state)
+{
+    struct run *r = *state;
+    volume_agents_lose(r->m, 0, false);
+    assert_true(deploy(r, WEB, SAME_SIZE));
+    come_to_rest(r);
+    volume_agents_return(r->m, r->broken = 0, false);
+    pass_time(r, 5 * (int64_t)SECOND);
+
+    assert_true(deploy(r, WEB, SAME_SIZE));
+    come_to_rest(r);
+    assert_int_equal(count_launches_on(r, 0), 1);
+    for (int i = 0; i < STOPS_INSTANCES; i++) assert_int_equal(status_of(r, WEB)->instances[i].version, 2);
+}
+
+static void tasks_run_again_within_seconds_of_a_power_cut(void **state)
+{
+    struct run *r = *state;
+    fill_cluster(r);
+    volume_agents_cut_power(r->m, 0);
+    pass_time(r, 8 * (int64_t)SECOND);
+    for (int job = 0; job < SERVICES; job++) assert_true(runs_completely(r, job));
+}
+
+static void places_are_kept_while_the_brake_holds(void **state)
+{
+    struct run *r = *state;
+    r->m->rig.config.mass_failure_max_tasks = 1;
+    volume_agents_fail_over(r->m, NULL);
+    fill_cluster(r);
+    assert_true(call_on_job(r, "descheduleCronJob", CRON));
+
+    for (int agent = 0; agent < VOLUME_AGENTS; agent++) volume_agents_cut_power(r->m, agent);
+    come_to_rest(r);
+    for (int job = 0; job < SERVICES; job++) assert_true(runs_completely(r, job));
+
+    /* This time the master reports the losses before the agents return, with new ids. */
+    for (int agent = 0; agent < VOLUME_AGENTS; agent++) volume_agents_lose(r->m, agent, false);
+    for (int agent = 0; agent < VOLUME_AGENTS; agent++) volume_agents_return(r->m, agent, true);
+    come_to_rest(r);
+    for (int job = 0; job < SERVICES; job++) assert_true(runs_completely(r, job));
+}
+
 static void print_line(enum log_level level, const char *line, void *arg)
 {
     (void)level;
@@ -533,6 +627,12 @@ int main(int argc, char **argv)
     (void)argc;
     seeds_init(argv[0]);
     if (getenv("TRACE")) logline_set_sink(print_line, NULL);
-    const struct CMUnitTest tests[] = { cmocka_unit_test(no_cause_takes_a_service_down) };
+#define SCENARIO(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_cause_takes_a_service_down),         SCENARIO(one_retry_gets_past_a_broken_agent),
+        SCENARIO(a_retry_stays_if_no_other_agent_fits),          SCENARIO(a_broken_agent_fails_no_update),
+        SCENARIO(tasks_run_again_within_seconds_of_a_power_cut), SCENARIO(places_are_kept_while_the_brake_holds),
+    };
+    if (getenv("SEED")) cmocka_set_test_filter(tests[0].name);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include "core/base/stats.h"
 #include "core/placement/agent_roster.h"
 #include "core/placement/placement_impl.h"
+#include "core/tasks/reconcile.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
@@ -135,7 +136,8 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     if (h->predecessor) task_unref(h->predecessor);
     h->predecessor = before;
     h->is_claim = x->is_claim;
-    h->follows_host = !x->volume && (x->is_claim || (before && status_in(before->status, ST(LOST) | ST(PARTITIONED))));
+    h->follows_host = !x->volume && (x->is_claim || x->is_doubted ||
+                                     (before && status_in(before->status, ST(LOST) | ST(PARTITIONED))));
 
     set_size(s, h, x->config, is_on_its_agent(x) ? t : NULL);
     if (x->volume && x->volume->state == API_VOLUME_STATE_CREATING && !x->volume_is_offered)
@@ -331,6 +333,7 @@ void holds_look_for_departures(struct sched *s, const struct offer *offer)
                           offer_has_port(&arrived, t->config->ports->fixed[0].number);
         bool is_suspect = t->config->is_per_agent || status_in(t->status, PLANNED_STOPS);
         if (frees_port || (is_suspect && t->config->usage.ram_mb <= unexpected / MILLI)) hold_in_doubt(s, t, DOUBT_MS);
+        if (frees_port && t->status == API_SCHEDULE_STATUS_RUNNING) reconcile_tasks(s, (struct task_list){ &t, 1 });
     }
 }
 
