@@ -279,6 +279,10 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
     else if (!q->worst)
         job_verdict(q->s, NULL, record, &v);
 
+    /* A client that waits for its instances must not wait for a drain or a restart that is blocked. */
+    bool is_complete = r->is_service && r->available == r->active && !r->update_id.p;
+    if (q->args->wait && v.holdup == HOLDUP_GATE && is_complete) v.state = API_JOB_STATE_RUNNING;
+
     THRIFT_SET(r, more_failing, ARENA_ARRAY(q->a, struct api_instance_status, v.n_failing));
     for (uint32_t i = 0; i < v.n_failing; i++)
         if (r->n_instances == LIMIT_STATUS_ROWS && v.failing[i] > r->instances[r->n_instances - 1].instance_id)
@@ -295,7 +299,8 @@ static void judge_job(struct inquiry *q, const struct api_job_record *record)
         summarize_active(q);
     else
         summarize_inactive(q, record);
-    if (r->active && v.holdup != HOLDUP_NONE) r->summary = arena_strf(q->a, "%s %s", r->summary.p, r->reason.p);
+    if (r->active && v.holdup != HOLDUP_NONE && v.reason == API_JOB_REASON_PENDING)
+        r->summary = arena_strf(q->a, "%s %s", r->summary.p, r->reason.p);
     add_remarks(q, record);
 }
 

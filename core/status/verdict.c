@@ -418,6 +418,8 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
         [API_JOB_REASON_ENDED] = { NULL, "No instance is active." },
     };
     if (v->holdup != HOLDUP_NONE && v->reason == API_JOB_REASON_PENDING) return holdup_text(s, j, v, a);
+    if (v->holdup == HOLDUP_GATE && v->reason == API_JOB_REASON_RUN_OVERDUE)
+        return arena_strf(a, "%s %s", words[v->reason].sentence, holdup_text(s, j, v, a).p);
     if (v->final_failure && v->reason == API_JOB_REASON_CRASHED) return final_failure_text(v->final_failure, a);
     if (v->reason >= API_JOB_REASON_UPDATE_PAUSED && v->reason <= API_JOB_REASON_AWAITING_PULSE) {
         struct str waiting_for = update_waiting_for(s, j->active_update, a);
