@@ -272,8 +272,7 @@ static struct choice choose_agent(struct assignment *as)
     if (may_book != as->may_book) as->best = NULL;
     as->may_book = may_book;
     as->share_left = 0;
-    if (g->data.is_pinned) return data_choose(as);
-    if (g->pinned_host.p) return pinned_choose(as);
+    if (g->data.is_pinned || g->pinned_host.p) return pinned_choose(as);
 
     c = choose_held_agent(as);
     if (c.agent) return c;

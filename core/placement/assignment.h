@@ -67,10 +67,6 @@ struct choice spread_choose(struct assignment *as);
 /* The evaluation ends, with tasks left that will be placed in the next step (`continues`) or on later offers. */
 void spread_suspend(struct assignment *as, bool continues);
 
-/* data.c */
-/* For a pinned group. */
-struct choice data_choose(struct assignment *as);
-
 /* pinned.c */
 struct choice pinned_choose(struct assignment *as);
 

@@ -141,30 +141,12 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
     return false;
 }
 
-struct choice data_choose(struct assignment *as)
+bool data_exchanges_offer(struct sched *s, const struct group *g, struct held_offer *o)
 {
-    struct sched *s = as->s;
-    struct group *g = as->group;
-    struct held_offer *o = data_agent(s, data_volume(s, g));
-    g->nearest = (struct nearest_fit){ 0 };
-    if (!o || o->rank == OFFER_RESTING) return (struct choice){ 0 };
-
-    as->looks += g->filter_cost;
-    bool passes = group_fits_offer(s, g, o, &g->nearest.vetoes);
-    g->nearest.since_ms = s->mono_ms;
-    if (passes && (o->traits.takes & TAKES_LAUNCHES) && (!o->bookings || traits_may_fit(&o->traits, &g->need)))
-        return (struct choice){ o, FITS_NOW };
-
-    /* The offer was on its way when the check ended, so data_on_status() has missed it. */
     const struct api_persistent_volume *v = data_volume(s, g);
-    if (o->is_held && !volume_in_offer(v, &o->offer) && volume_check_is_recent(s, v)) {
-        offer_exchange(s, o);
-        return (struct choice){ 0 };
-    }
-
-    /* The volume of a task that has just ended is due with its other resources. */
-    if (assignment_fit(as, o) != FITS_SOON) return (struct choice){ 0 };
-    return (struct choice){ o, FITS_SOON };
+    if (!v || !o->is_held || volume_in_offer(v, &o->offer) || !volume_check_is_recent(s, v)) return false;
+    offer_exchange(s, o);
+    return true;
 }
 
 bool data_may_preempt(const struct sched *s, const struct group *g)

@@ -64,6 +64,8 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
 /* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation or its check has been
  * requested, and the offer is gone. */
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o);
+/* Declines an offer that lacks the volume because it was on its way when the check ended. Returns whether it was. */
+bool data_exchanges_offer(struct sched *s, const struct group *g, struct held_offer *o);
 /* Whether preempting tasks on the agent of a pinned group can help it. */
 bool data_may_preempt(const struct sched *s, const struct group *g);
 /* Appends why the group waits, if that has to do with its volume. Returns whether vetoes should follow. */

@@ -7,7 +7,7 @@
 #include "core/base/map.h"
 #include "core/sched/sched.h"
 
-/* The pending tasks of one config, or one task that has a reserved agent or a volume. */
+/* The pending tasks of one config, or one task that has a volume or belongs on one agent. */
 struct pending_group {
     struct map_link by_key; /* first member */
     struct pending_group *next;

@@ -1,4 +1,4 @@
-/* The pending instances of jobs with one per agent (roster.h).
+/* The pending instances that can run on one agent only: they have a volume, or their job has one per agent.
  *
  * Each has a group of its own. It looks at its agent alone and is woken through its claim by that agent's offers alone,
  * so 10,000 of them cost no more per offer than one. */
@@ -25,12 +25,11 @@ struct choice pinned_choose(struct assignment *as)
     struct group *g = as->group;
     as->looks += EVALUATION_LOOKS;
     g->nearest = (struct nearest_fit){ .since_ms = s->mono_ms };
-    const struct api_host_attributes *host = store_host(s->store, g->pinned_host);
-    if (!host) return (struct choice){ 0 };
-
-    struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
+    struct fit_agent agent = { 0 };
+    (void)fit_home(s, g->config, g->unbooked->instance, &agent);
     struct held_offer *o = agent.offer;
     enum fit fit = o && o->rank != OFFER_RESTING ? assignment_fit(as, o) : FITS_NOT;
+    if (o && fit != FITS_NOW && data_exchanges_offer(s, g, o)) return (struct choice){ 0 };
     if (fit != FITS_NOT) return (struct choice){ o, fit };
 
     /* A held offer knows more than the outlook, such as which ports are free. */

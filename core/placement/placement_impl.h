@@ -136,7 +136,7 @@ struct victim {
     const struct task *task;
     struct request request;
     struct preemption_cost cost;
-    uint32_t fixed_ports; /* that the pending task lacks and this one has; set by victims_choose() */
+    bool has_port; /* a fixed one that the pending task needs */
 };
 /* Those of one agent. A host may have several agents, in test clusters. */
 struct victims {
@@ -146,7 +146,7 @@ struct victims {
     const struct victim **chosen;
     uint32_t n_chosen;
     uint32_t looks;              /* at tasks */
-    uint32_t lacking_ports;      /* fixed ports of the pending task that are not in the offer */
+    uint32_t port_holders;       /* victims with has_port */
     milli spare[RES_KINDS];      /* for the pending task, without any victim */
     struct preemption_cost cost; /* of the chosen ones */
 };

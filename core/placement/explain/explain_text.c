@@ -67,23 +67,26 @@ struct str explain_missing(const struct explanation *e, const struct fit_answer 
 
 /* ---------------- obstacles ---------------- */
 
-static void reason_text(const struct obstacle *o, struct buf *out)
-{
-    static const char *const texts[] = {
-        [OBSTACLE_LACKS] = "Agent lacks the containerizer or image provider",
-        [OBSTACLE_FULL] = "No free resources",
-        [OBSTACLE_RESTS] = "Agent is quarantined: tasks fail at startup",
-        [OBSTACLE_RESERVED] = "Reserved for another task",
-        [OBSTACLE_STARTING] = "Agent is at its launch limit (-max_starting_tasks_per_agent)",
-        [OBSTACLE_CLAIMED] = "Claimed by an instance that belongs there",
-        [OBSTACLE_NO_VOLUME_DISK] = "Insufficient: unreserved disk for a volume",
-        [OBSTACLE_IDLE_VOLUMES] = "Disk is held by idle volumes",
-    };
-    if (o->type == OBSTACLE_VETO)
-        veto_text(&o->veto, out);
-    else
-        buf_adds(out, texts[o->type]);
-}
+/* The reason, and the rest of a sentence about one agent and about several. */
+static const struct {
+    const char *reason, *one, *many;
+} texts[] = {
+    [OBSTACLE_LACKS] = { "Agent lacks the containerizer or image provider", "cannot run its container",
+                         "cannot run its container" },
+    [OBSTACLE_FULL] = { "No free resources", "has no free resources", "have no free resources" },
+    [OBSTACLE_RESTS] = { "Agent is quarantined: tasks fail at startup", "is quarantined because tasks fail at startup",
+                         "are quarantined because tasks fail at startup" },
+    [OBSTACLE_RESERVED] = { "Reserved for another task", "is reserved for another task",
+                            "are reserved for other tasks" },
+    [OBSTACLE_STARTING] = { "Agent is at its launch limit (-max_starting_tasks_per_agent)", "is at its launch limit",
+                            "are at their launch limit" },
+    [OBSTACLE_CLAIMED] = { "Claimed by an instance that belongs there", "is claimed by an instance that belongs there",
+                           "are claimed by instances that belong there" },
+    [OBSTACLE_NO_VOLUME_DISK] = { "Insufficient: unreserved disk for a volume",
+                                  "has too little unreserved disk for the volume",
+                                  "have too little unreserved disk for the volume" },
+    [OBSTACLE_IDLE_VOLUMES] = { "Disk is held by idle volumes", "holds idle volumes", "hold idle volumes" },
+};
 
 /* What so many agents have or do: the rest of a sentence. */
 static void add_veto_phrase(const struct veto *v, bool one, struct buf *out)
@@ -115,24 +118,11 @@ static void add_veto_phrase(const struct veto *v, bool one, struct buf *out)
 
 static void add_phrase(const struct obstacle *o, struct buf *out)
 {
-    static const char *const texts[][2] = {
-        [OBSTACLE_LACKS] = { "cannot run its container", "cannot run its container" },
-        [OBSTACLE_FULL] = { "have no free resources", "has no free resources" },
-        [OBSTACLE_RESTS] = { "are quarantined because tasks fail at startup",
-                             "is quarantined because tasks fail at startup" },
-        [OBSTACLE_RESERVED] = { "are reserved for other tasks", "is reserved for another task" },
-        [OBSTACLE_STARTING] = { "are at their launch limit", "is at its launch limit" },
-        [OBSTACLE_CLAIMED] = { "are claimed by instances that belong there",
-                               "is claimed by an instance that belongs there" },
-        [OBSTACLE_NO_VOLUME_DISK] = { "have too little unreserved disk for the volume",
-                                      "has too little unreserved disk for the volume" },
-        [OBSTACLE_IDLE_VOLUMES] = { "hold idle volumes", "holds idle volumes" },
-    };
     buf_addf(out, "%u ", o->agents);
     if (o->type == OBSTACLE_VETO)
         add_veto_phrase(&o->veto, o->agents == 1, out);
     else
-        buf_adds(out, texts[o->type][o->agents == 1]);
+        buf_adds(out, o->agents == 1 ? texts[o->type].one : texts[o->type].many);
 }
 
 static int more_agents_first(const void *a, const void *b)
@@ -347,7 +337,10 @@ static struct str summary(struct sched *s, const struct explanation *e, const st
 static struct api_obstacle api_obstacle(const struct obstacle *o, struct arena *a)
 {
     struct buf b = { 0 };
-    reason_text(o, &b);
+    if (o->type == OBSTACLE_VETO)
+        veto_text(&o->veto, &b);
+    else
+        buf_adds(&b, texts[o->type].reason);
     struct str reason = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
     return (struct api_obstacle){ .reason = reason, .has_agents = true, .agents = (int32_t)o->agents };

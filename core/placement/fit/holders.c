@@ -118,7 +118,13 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
     if (x->volume && volume_has_other_role(s, x->volume)) return false;
     if (is_on_its_agent(x)) return status_in(x->task->status, PLANNED_STOPS);
     if (x->is_claim || (h && h->reason != HOLD_PLACE)) return true;
-    return x->predecessor && !has_been_in(x->predecessor, ST(PREEMPTING));
+    if (!x->predecessor || has_been_in(x->predecessor, ST(PREEMPTING))) return false;
+
+    /* The retries of preemptible batch tasks wait for their turn, or jobs that keep failing would fill the cluster. */
+    if (x->config->api->is_service || x->predecessor->status != API_SCHEDULE_STATUS_FAILED) return true;
+    struct request request;
+    request_init(&request, x->config->api, &s->config);
+    return !request.preemptible;
 }
 
 static void update_hold(struct sched *s, struct hold *h, const struct standing *x)
@@ -278,6 +284,7 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
     if (!h || h->has_affinity || !str_eq(h->agent_id, agent_id)) return;
     h->has_affinity = true;
     h->deadline_ms = s->mono_ms + s->config.update_affinity_reservation_hold_time;
+    hold_review(s, job, instance);
     stat_add(s->placement->holds.affinities.size, 1);
     logline(LOG_INFO, "agent-kept", "agent=%s instance=%s/%d", log_value(agent_id).text,
             job_key_text(job, &s->step.scratch).p, instance);
@@ -288,7 +295,10 @@ void hold_check(struct sched *s, struct hold *h)
     struct fit_agent agent = hold_agent(s, h);
     struct fit_answer a;
     if (h->task->booking) return;
-    if (h->prospect == PROSPECT_CAN_START && !hold_could_start(s, h, agent, &s->step.sla_looks)) hold_changed(s, h);
+    if (h->prospect != PROSPECT_NONE && !hold_could_start(s, h, agent, &s->step.sla_looks)) {
+        hold_changed(s, h);
+        h->prospect = PROSPECT_NONE;
+    }
     if (h->reason == HOLD_PLACE || ask(s, h, agent, &a) <= FIT_UNKNOWN) return;
 
     /* A late offer is no reason to preempt a second time. */

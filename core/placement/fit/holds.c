@@ -87,7 +87,7 @@ void holds_wake(struct sched *s, struct str name, enum host_news news)
     if (news == HOST_FREED) host->freed_ms = s->mono_ms;
     if (news == HOST_OFFERED) host->freed_ms = 0;
     for (struct hold *h = host->holds; h; h = h->next) {
-        if (news == HOST_OFFERED) h->prospect = PROSPECT_UNKNOWN;
+        if (news != HOST_CHANGED || h->prospect == PROSPECT_NONE) h->prospect = PROSPECT_UNKNOWN;
         if (h->task && !h->task->booking) pending_wake_group(s, h->task->group);
     }
 }
@@ -223,11 +223,16 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     struct fit_question q = { .config = h->config, .horizon = FIT_SETTLED, .force = TAKES_ALL, .request = &h->request };
     if (h->task && !h->task->booking) q.siblings = group_aggregate(s, h->task->group);
 
+    /* An instance that can move keeps a place only while the room is there, or can be taken back. */
+    bool needs_room = h->reason == HOLD_PLACE && !h->is_claim;
+    q.may_preempt = s->config.enable_preemptor && !h->request.preemptible;
+
     /* The resources and ports of the predecessor may still be on their way back. */
-    if (hold_is_covered(s, h, agent.id)) q.request = &nothing;
+    if (!needs_room && hold_is_covered(s, h, agent.id)) q.request = &nothing;
     struct fit_answer a;
     (void)fit_on_agent(s, &q, agent, &a);
     *looks += a.looks + filter_cost(h->config->api);
+    if (needs_room) return a.verdict == FIT_YES;
     if (a.port.port && task_has_fixed_port(h->predecessor, h->config)) return true;
     return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
 }

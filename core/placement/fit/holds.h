@@ -82,7 +82,7 @@ struct hold *holds_on(const struct sched *s, struct str name);
 bool hold_is_on(const struct hold *h, const struct fit_agent *agent);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
-/* Whether the task could start there if enough others terminated. */
+/* Whether keeping room there can help the task. */
 bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks);
 /* Wakes the groups that hold room on the host. */
 enum host_news { HOST_CHANGED, HOST_FREED, HOST_OFFERED };

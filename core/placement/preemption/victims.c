@@ -90,6 +90,8 @@ static void list_victims(struct sched *s, const struct group *g, struct victims 
         if (!is_more_important(g->config->api, &g->request, v.task->config->api, &v.request)) continue;
         v.cost = victim_cost(v.task, &v.request);
         v.cost.v[COST_BUDGET] = exceeds_budget(s, all, v.task);
+        v.has_port = task_has_fixed_port(v.task, g->config);
+        all->port_holders += v.has_port;
         insert(s, all, &v);
     }
 }
@@ -105,19 +107,19 @@ bool is_more_important(const struct api_task_config *config, const struct reques
 
 struct balance {
     milli missing[RES_KINDS]; /* not above 0: there is enough */
-    int64_t fixed_ports;
+    int64_t port_holders;
 };
 
 static bool suffices(const struct balance *b)
 {
     for (int k = 0; k < RES_KINDS; k++)
         if (b->missing[k] > 0) return false;
-    return b->fixed_ports <= 0;
+    return b->port_holders <= 0;
 }
 
 static struct balance without_victims(const struct victims *all, const struct request *r)
 {
-    struct balance b = { .fixed_ports = all->lacking_ports };
+    struct balance b = { .port_holders = all->port_holders };
     for (int k = 0; k < RES_KINDS; k++)
         if (r->total[k]) b.missing[k] = r->total[k] - all->spare[k];
     return b;
@@ -128,28 +130,8 @@ static struct balance with(const struct sched *s, struct balance b, const struct
                            int sign)
 {
     for (int k = 0; k < RES_KINDS; k++) b.missing[k] -= sign * victim_frees(s, &v->request, k, r->revocable);
-    b.fixed_ports -= sign * (int64_t)v->fixed_ports;
+    b.port_holders -= sign * (int64_t)v->has_port;
     return b;
-}
-
-/* A port that is not in the offer must come from a victim. Otherwise the agent may not have it at all, and the victims
- * would go in vain. */
-static void count_fixed_ports(struct victims *all, const struct config *config)
-{
-    if (!config_fixed_ports(config)) return;
-
-    bool lacks[LIMIT_TASK_PORT_DETAILS] = { false };
-    for (uint32_t i = 0; i < config->ports->n_fixed; i++) {
-        lacks[i] = !offer_has_port(all->agent.offer, config->ports->fixed[i].number);
-        all->lacking_ports += lacks[i];
-    }
-    for (struct victim *v = all->v; v < all->v + all->n; v++)
-        for (uint32_t k = 0; k < v->task->n_ports; k++) {
-            int32_t at = config_fixed_port_index(config, v->task->ports[k].port);
-            if (at < 0 || !lacks[at]) continue;
-            lacks[at] = false;
-            v->fixed_ports++;
-        }
 }
 
 /* The balance after the first n of the chosen victims have gone. */
@@ -213,7 +195,6 @@ bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, st
 
     memcpy(all->spare, a.spare, sizeof(all->spare));
     list_victims(s, g, all);
-    count_fixed_ports(all, g->config);
     struct balance b = without_victims(all, &g->request);
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
         b = with(s, b, &all->v[i], &g->request, 1);

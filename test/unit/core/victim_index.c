@@ -114,16 +114,24 @@ static void maintain(struct rig *r)
     rig_call_json(r, strstr(json, "Sla") ? "slaDrainHosts" : "endMaintenance", json);
 }
 
-static void keep_agent(struct rig *r)
+static void restart(struct rig *r)
 {
-    static const struct api_job_key key = { STR("red"), STR("prod"), STR("kept") };
-    placement_keep_agent(r->s, &key, (int32_t)below(3), agent_name(below(AGENTS)));
+    struct arena a = { 0 };
+    struct task_list l = store_status_tasks(r->s->store, ST(RUNNING), &a);
+    const struct task *t = l.n ? l.v[below(l.n)] : NULL;
+    if (t)
+        rig_call_json(
+            r, "restartShards",
+            arena_strf(&a, "{\"job\":{\"role\":\"%s\",\"environment\":\"prod\",\"name\":\"%s\"},\"shardIds\":[%d]}",
+                       task_job(t)->role.p, task_job(t)->name.p, t->instance_id)
+                .p);
+    arena_release(&a);
 }
 
 static void something_happens(struct rig *r)
 {
     static void (*const events[])(struct rig * r) = { create,  create, end_job, offer,    offer,
-                                                      rescind, report, report,  maintain, keep_agent };
+                                                      rescind, report, report,  maintain, restart };
     if (below(2))
         events[below(sizeof(events) / sizeof(*events))](r);
     else
