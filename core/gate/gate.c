@@ -11,6 +11,7 @@
 enum {
     RETRY_MS = 500,
     ANSWER_MS = 20,
+    BLOCKED_MS = 2000,
     RETRY_MS_PER_WAITER = 10, /* so that early retries stay below 100 a second */
 };
 
@@ -117,7 +118,9 @@ enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q)
 int64_t gate_retry_ms(enum gate_verdict v, int64_t n_waiting)
 {
     if (v == GATE_ALLOWS || v == GATE_WAITS_FOR_POLICY || v == GATE_WAITS_FOR_COORDINATOR) return -1;
-    int64_t ms = n_waiting * RETRY_MS_PER_WAITER, least_ms = v == GATE_WAITS_FOR_ANSWER ? ANSWER_MS : RETRY_MS;
+    int64_t ms = n_waiting * RETRY_MS_PER_WAITER, least_ms = RETRY_MS;
+    if (v == GATE_WAITS_FOR_ANSWER) least_ms = ANSWER_MS;
+    if (v == GATE_WAITS_FOR_ROOM) least_ms = BLOCKED_MS;
     if (ms > GATE_IDLE_MS / 2) return GATE_IDLE_MS / 2;
     return ms > least_ms ? ms : least_ms;
 }

@@ -58,7 +58,9 @@ enum gate_verdict {
     GATE_WAITS_FOR_WATCH,
     GATE_WAITS_FOR_BATCH,
     /* From here on they concern the successor. */
-    GATE_WAITS_FOR_ANSWER, /* secrets are being read, agents are being searched, or offers are on their way */
+    GATE_WAITS_FOR_ANSWER, /* secrets are being read, or agents are being searched */
+    GATE_WAITS_FOR_OFFERS,
+    /* From here on they need attention. */
     GATE_WAITS_FOR_QUOTA,
     GATE_WAITS_FOR_LAUNCH,
     GATE_WAITS_FOR_ROOM,
@@ -77,7 +79,7 @@ bool gate_protects(const struct task *t);
 void gate_withdraw(struct sched *s, const struct task *t, enum gate_cause cause);
 /* Completes "Instance N ..."; NULL if the task is not waiting. */
 const char *gate_why(const struct sched *s, const struct task *t, enum gate_cause cause);
-/* The same in sentences, with the job and the instance that is awaited. */
+/* The same in sentences, with the instance that is awaited. */
 struct str gate_explain(const struct sched *s, const struct task *t, enum gate_cause cause, struct arena *a);
 /* The oldest wait of the job (role/environment/name) that needs attention, or NULL. */
 const struct gate_wait *gate_holdup(const struct sched *s, struct str job);

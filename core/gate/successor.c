@@ -102,9 +102,9 @@ enum gate_verdict successor_find_room(struct sched *s, const struct fit_question
     /* Room that costs no further task comes first. */
     struct fit_question alone = *q;
     alone.leaves = NULL;
-    (void)fit_search(s, &alone, search, ret);
+    if (!fit_search(s, &alone, search, ret)) return GATE_WAITS_FOR_ANSWER;
     if (ret->verdict == FIT_YES) return GATE_ALLOWS;
-    if (ret->verdict == FIT_UNKNOWN) return GATE_WAITS_FOR_ANSWER;
+    if (ret->verdict == FIT_UNKNOWN) return GATE_WAITS_FOR_OFFERS;
 
     struct usage size = q->config->usage;
     *ret_why = arena_strf(&s->step.scratch, "With %g CPUs, %lld MB of RAM and %lld MB of disk, it %s or elsewhere",

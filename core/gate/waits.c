@@ -19,6 +19,7 @@ static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_WATCH] = "until the last replacement has passed its watch",
     [GATE_WAITS_FOR_BATCH] = "until another instance has returned from a restart or a drain",
     [GATE_WAITS_FOR_ANSWER] = "until it is known whether its next task can start",
+    [GATE_WAITS_FOR_OFFERS] = "until Mesos has offered the free resources",
     [GATE_WAITS_FOR_QUOTA] = "until the role has the quota for its next task",
     [GATE_WAITS_FOR_LAUNCH] = "while its next task cannot start",
     [GATE_WAITS_FOR_ROOM] = "while no agent can take its next task",
@@ -120,7 +121,7 @@ static bool is_stuck(struct sched *s, const struct gate_wait *w, enum gate_verdi
     /* From its first refusal on. */
     if (v == GATE_WAITS_FOR_COORDINATOR) return w->verdict == v && w->stuck_in;
 
-    return v == GATE_WAITS_FOR_SURGE_QUOTA || v > GATE_WAITS_FOR_ANSWER;
+    return v == GATE_WAITS_FOR_SURGE_QUOTA || v >= GATE_WAITS_FOR_QUOTA;
 }
 
 void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *q, enum gate_verdict v, struct str why)
@@ -132,7 +133,7 @@ void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *
     sched_timer_set(s, &w->idle, TIMER_NEEDS_NOTHING, idle_ms, forget_wait);
 
     /* An obstacle stands while it is being checked again. */
-    if (v == GATE_WAITS_FOR_ANSWER && w->stuck_in) return;
+    if ((v == GATE_WAITS_FOR_ANSWER || v == GATE_WAITS_FOR_OFFERS) && w->stuck_in) return;
 
     wait_set_stuck(s, w, is_stuck(s, w, v));
     set_unplaced(s, w, v == GATE_WAITS_FOR_ROOM ? q->successor : NULL);
@@ -170,7 +171,9 @@ struct str gate_explain(const struct sched *s, const struct task *t, enum gate_c
     const char *why = gate_why(s, t, cause);
     if (!why) return (struct str){ 0 };
     const struct job *j = store_job(s->store, task_job(t));
-    struct str text = arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), why);
+    struct str text = arena_strf(a, "Instance %d %s.", t->instance_id, why);
+    if (gate_causes[cause].to == API_SCHEDULE_STATUS_DRAINING)
+        text = arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), why);
 
     struct buf extra = { 0 };
     if (surge_describe(s, j, &extra)) {

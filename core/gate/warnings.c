@@ -49,12 +49,12 @@ static enum slice check_next(struct sched *s, struct long_command *l)
         struct fit_question q = fit_question_for(s, sample->config, sample->instance);
         q.leaves = is_surplus;
         q.arg = x;
-        if (successor_find_room(s, &q, &x->search, &room, &why) == GATE_WAITS_FOR_ROOM)
+        v = successor_find_room(s, &q, &x->search, &room, &why);
+        if (v == GATE_WAITS_FOR_ROOM)
             sample->warning = arena_strf(&x->arena, "no agent can take the next task of %s/%d. %s",
                                          job_key_text(q.config->api->job, &x->arena).p, q.instance, why.p);
-        if (x->search.last_host.len) return SLICE_MORE;
+        if (v == GATE_WAITS_FOR_ANSWER) return SLICE_MORE;
     }
-    fit_search_release(&x->search);
     return ++x->at < x->n ? SLICE_MORE : SLICE_LAST;
 }
 

@@ -108,7 +108,7 @@ static void finish(struct command *c, struct long_command *l)
     }
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
-    if (h->request) warn_of_successors(c, h->hosts);
+    if (h->request && !h->request->has_when_blocked) warn_of_successors(c, h->hosts);
 }
 
 static void release(struct sched *s, struct long_command *l)

@@ -243,7 +243,7 @@ static bool is_displaced(struct sched *s, const struct instance *i, const struct
 /* No change of the task tells that its place has been taken, so the instance is looked at from time to time. */
 static void wait_for_pending(struct sched *s, struct instance *i, const struct task *t)
 {
-    int64_t delay_ms = DOUBT_MS + gate_retry_ms(GATE_WAITS_FOR_ROOM, i->updater->n_working);
+    int64_t delay_ms = DOUBT_MS + gate_retry_ms(GATE_WAITS_FOR_OFFERS, i->updater->n_working);
     if (!i->updater->forward && fit_is_crowded_out(s, t) && is_displaced(s, i, store_job(s->store, task_job(t))))
         instance_end(s, i, false);
     else

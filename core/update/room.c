@@ -88,7 +88,10 @@ static bool lacks_room(struct sched *s, const struct instance *i, const struct c
     struct fit_answer answer;
     (void)fit_search(s, &q, &search, &answer);
     fit_search_release(&search);
-    if (answer.verdict < FIT_NOT_NOW) return false;
+    if (answer.verdict == FIT_YES) return false;
+
+    /* In doubt the gate keeps a present task, but no gate holds back the addition on an agent that may be full. */
+    if (answer.verdict == FIT_UNKNOWN && (q.present || !config->is_per_agent)) return false;
 
     if (config != i->target) return true;
     buf_reset(&u->room_obstacle);

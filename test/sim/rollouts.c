@@ -1,7 +1,7 @@
 /* What a deploy promises, judged by the processes on agents of limited size (lib/allocator.h):
  *
  *   - If the plan finds capacity, the update completes, and so does its rollback.
- *   - A version that fits nowhere, or that is broken, costs one batch, however often it is tried.
+ *   - A version that fits nowhere costs nothing, and a broken one one batch, however often it is tried.
  *   - Every prefix of the instance numbers is spread.
  *   - A pause does not change how many instances a drain may stop.
  *   - The progress deadline ignores deliberate waits, and does not end a rollback.
@@ -31,7 +31,7 @@ struct job_file {
     int instances, cpus, version;
     bool fails, keeps_failure; /* the second: there is no rollback */
     int batch, canaries, watch_ms, deadline_ms, max_unavailable, shutdown_delay_ms;
-    bool is_sla_aware;
+    bool is_sla_aware, even_if_blocked;
     const char *wish; /* one more entry of the metadata, with a comma before it */
     const char *more; /* fields of the TaskConfig */
 };
@@ -57,11 +57,11 @@ static bool submit(struct allocator *m, const char *method, const struct job_fil
                           "{'request':{'description':{'key':" KEY ",'instanceCount':%d,'taskConfig':%s},"
                           "'settings':{'updateGroupSize':%d,'waitForBatchCompletion':%s,'slaAware':%s,"
                           "'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':%s},"
-                          "'metadata':[{'key':'by','value':'test'}%s%s]}}",
+                          "'metadata':[{'key':'by','value':'test'}%s%s],'evenIfBlocked':%s}}",
                           f->instances, task, f->batch ? f->batch : 1, allocator_draw(m, 0, 1) ? "true" : "false",
                           f->is_sla_aware ? "true" : "false", f->watch_ms ? f->watch_ms : SECOND,
                           f->keeps_failure ? "false" : "true", option(m, "canary", f->canaries),
-                          option(m, "progress_deadline_ms", f->deadline_ms));
+                          option(m, "progress_deadline_ms", f->deadline_ms), f->even_if_blocked ? "true" : "false");
 }
 
 static bool plan_finds_capacity(struct allocator *m, const struct job_file *f)
@@ -166,6 +166,7 @@ static void run_capacity(uint64_t seed, char why[WHY_BYTES], void *arg)
     struct allocator *m = new_cluster(seed, 2 + (int)(seed % 2), 4 + (int)(seed % 3));
     struct job_file old = crowded_file(m, 1), new = crowded_file(m, 2);
     new.canaries = allocator_draw(m, 0, 1);
+    new.even_if_blocked = new.canaries &&new.instances < old.instances; /* or no removal makes room for the canary */
     /* A limit is measured against the new size, so it may forbid the removals that a smaller job needs. */
     if (new.instances >= old.instances) new.max_unavailable = allocator_draw(m, 0, 1);
     create(m, &old);
@@ -191,11 +192,11 @@ static void run_impossible_version(uint64_t seed, char why[WHY_BYTES], void *arg
     struct job_file f = { .instances = 4, .cpus = 2 };
     create(m, &f);
 
-    f = (struct job_file){ .instances = 2, .cpus = 5, .version = 1 };
+    f = (struct job_file){ .instances = 2, .cpus = 5, .version = 1, .even_if_blocked = seed % 2 };
     REQUIRE(!plan_finds_capacity(m, &f), "the plan finds capacity");
     assert_true(submit(m, "applyJob", &f));
     await_update(m, 20 * SECOND, false);
-    REQUIRE(serving_of(m, 4) == 3, "%d of 4 serve although no removal can help", serving_of(m, 4));
+    REQUIRE(serving_of(m, 4) == 4 - f.even_if_blocked, "%d of 4 serve although no removal can help", serving_of(m, 4));
     allocator_free(m);
 }
 
@@ -430,6 +431,7 @@ static void run_slow_rollback(uint64_t seed, char why[WHY_BYTES], void *arg)
                    other, other);
 
     f.cpus = 5;
+    f.even_if_blocked = true;
     assert_true(submit(m, "applyJob", &f));
     REQUIRE(await_update(m, 30 * SECOND, false) == STATUS(ROLLING_BACK), "the rollback is given up");
     allocator_call(m, "killTasks", "{'job':%s}", other);

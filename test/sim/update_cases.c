@@ -574,7 +574,7 @@ static void auroras_calls_warn_and_go_ahead(struct cluster *c, uint64_t seed)
 
 static void no_removal_goes_before_the_promotion(struct cluster *c, uint64_t seed)
 {
-    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 4, .cpus = 2 });
+    start_with(c, 2, seed, (struct file){ .version = 4, .instances = 4, .cpus = 2 });
     struct file f = { .version = 2, .instances = 2, .cpus = 4, .options = OPTION("canary", 1) };
     EXPECT(c, send_file(c, "planJob", f) && has_warned(c, "no agent can take"));
     deploy(c, f);

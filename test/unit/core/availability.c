@@ -241,7 +241,7 @@ static void a_restart_ends_the_penalty_for_good(void **state)
 static void drain(struct rig *r)
 {
     call(r, "slaDrainHosts",
-         "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"timeoutSecs\":86400,"
+         "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"evenIfBlocked\":true,\"timeoutSecs\":86400,"
          "\"defaultSlaPolicy\":{\"percentageSlaPolicy\":{\"percentage\":95,\"durationSecs\":1800}}}");
     rig_run(r, 0);
 }
@@ -450,7 +450,7 @@ static void a_rollback_does_not_wait_for_what_never_ran(void **state)
     assert_string_equal(web_tasks(r), "777 STARTING 777 STARTING 777 STARTING");
 }
 
-static void a_rollback_completes_when_a_pending_instance_took_the_place(void **state)
+static void a_rollback_keeps_its_place_from_a_pending_instance(void **state)
 {
     struct rig *r = *state;
     web_more = ",\"constraints\":[{\"name\":\"host\",\"constraint\":{\"limit\":{\"limit\":1}}}]";
@@ -461,7 +461,7 @@ static void a_rollback_completes_when_a_pending_instance_took_the_place(void **s
     rig_run(r, SECOND);
     assert_string_equal(web_call(r, "rollbackJobUpdate"), "OK");
     web_run_update(r, MINUTE);
-    assert_string_equal(web_tasks(r), "1 PENDING 1");
+    assert_string_equal(web_tasks(r), "1 1 PENDING");
     assert_int_equal(web_status(r), API_JOB_UPDATE_STATUS_ROLLED_BACK);
 }
 
@@ -503,7 +503,7 @@ int main(void)
         cmocka_unit_test(additions_that_wait_for_quota_use_no_budget),
         RIG_TEST(an_unavailable_instance_that_waited_for_quota_goes_out_of_turn),
         RIG_TEST(a_rollback_does_not_wait_for_what_never_ran),
-        RIG_TEST(a_rollback_completes_when_a_pending_instance_took_the_place),
+        RIG_TEST(a_rollback_keeps_its_place_from_a_pending_instance),
         RIG_TEST(a_crash_during_a_pause_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

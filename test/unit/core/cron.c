@@ -218,8 +218,8 @@ static void kill_existing_waits_for_the_end(void **state)
     assert_string_equal(start(r, "c"), "OK");
     place(r, "a");
     rig_status(r, "t0", RIG_RUNNING);
-    assert_string_equal(start(r, "c"), "OK");
     rig_clear(r);
+    assert_string_equal(start(r, "c"), "OK");
     rig_run(r, 4 * SECOND);
     rig_expect(r, "kill t0\n");
     assert_string_equal(start(r, "c"), "OK"); /* ignored */

@@ -203,7 +203,8 @@ static void tasks_fail(void **state)
     struct rig *r = *state;
     run_job(r, 1, "");
     call(r, "slaDrainHosts", "[\"host-a\"]",
-         ",\"timeoutSecs\":3600" POLICY("\"coordinatorSlaPolicy\":{\"coordinatorUrl\":\"http://127.0.0.1:1/\"}"));
+         ",\"evenIfBlocked\":true,\"timeoutSecs\":3600" POLICY(
+             "\"coordinatorSlaPolicy\":{\"coordinatorUrl\":\"http://127.0.0.1:1/\"}"));
     rig_run(r, MINUTE);
     assert_string_equal(rig_tasks(r), "t0 RUNNING");
     rig_status(r, "t0", RIG_FAILED);
@@ -236,7 +237,10 @@ static int set_up_sla(void **state)
 }
 
 #define COUNT_18 ",\"slaPolicy\":{\"countSlaPolicy\":{\"count\":18,\"durationSecs\":300}}"
-#define SLA_DRAIN(timeout) ",\"timeoutSecs\":" timeout POLICY("\"countSlaPolicy\":{\"count\":17,\"durationSecs\":300}")
+/* The agents are full, and these tests are about policies. */
+#define SLA_DRAIN(timeout)                                                                                             \
+    ",\"evenIfBlocked\":true,\"timeoutSecs\":" timeout POLICY("\"countSlaPolicy\":{\"count\":17,\"durationSecs\":"     \
+                                                              "300}")
 
 /* 20 tasks, 10 of them on each of two hosts. */
 static void drains_respect_policies(void **state)
@@ -483,7 +487,8 @@ static void checks_of_a_large_job_are_spread(void **state)
     for (int i = 0; i < TASKS; i++) replay_task(&r, i);
     rig_lead(&r);
     call(&r, "slaDrainHosts", "[\"host-0.example\"]",
-         ",\"timeoutSecs\":3600" POLICY("\"countSlaPolicy\":{\"count\":2500,\"durationSecs\":600}"));
+         ",\"evenIfBlocked\":true,\"timeoutSecs\":3600" POLICY(
+             "\"countSlaPolicy\":{\"count\":2500,\"durationSecs\":600}"));
     rig_run(&r, 10 * SECOND);
     assert_int_equal(store_status_count(sched_store(r.s), API_SCHEDULE_STATUS_DRAINING), 0);
     rig_run(&r, 11 * MINUTE);

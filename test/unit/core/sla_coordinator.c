@@ -44,7 +44,7 @@ static void drain(struct rig *r, int timeout_secs)
 {
     char json[256];
     (void)snprintf(json, sizeof(json),
-                   "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"timeoutSecs\":%d,"
+                   "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"evenIfBlocked\":true,\"timeoutSecs\":%d,"
                    "\"defaultSlaPolicy\":{\"countSlaPolicy\":{\"count\":1,\"durationSecs\":1}}}",
                    timeout_secs);
     rig_call_json(r, "slaDrainHosts", json);

@@ -59,10 +59,11 @@ static void announce(struct rig *r, int64_t start_ms, int64_t for_ms)
 static void expect_replacement(struct rig *r)
 {
     assert_string_equal(rig_tasks(r), "t0 DRAINING; t1 RUNNING");
+    rig_offer(r, "c", 1, 128, 64, NULL);
     rig_status(r, "t0", RIG_KILLED);
     rig_run(r, 5 * SECOND);
     assert_int_equal(rig_task(r, "t1")->status, API_SCHEDULE_STATUS_RUNNING);
-    start_task(r, "c", "t2");
+    rig_status(r, "t2", RIG_RUNNING);
     rig_run(r, 30 * SECOND);
     assert_string_equal(rig_tasks(r), "t0 KILLED; t1 KILLING; t2 RUNNING");
 }
