@@ -12,6 +12,7 @@ struct roster_entry {
     char *agent_id; /* of the host's latest agent; NULL: another host has taken it */
     uint64_t heard; /* the registration after which it last made an offer; 0: none */
     bool is_lost;
+    int64_t unavailable_from_ms, announced_ms; /* of the latest inverse offer; the second is monotonic, or 0 */
     char host[];
 };
 
@@ -68,6 +69,14 @@ enum agent_presence roster_presence(const struct sched *s, const struct api_host
     if (e && e->is_lost) return AGENT_GONE;
     bool is_heard = e && e->heard && e->heard == s->roster->registrations;
     return is_heard || store_host_active(s->store, host->host) ? AGENT_PRESENT : AGENT_UNHEARD;
+}
+
+int64_t roster_unavailable_from(const struct sched *s, struct str host)
+{
+    enum { REPEATED_WITHIN_MS = 60000 };
+    const struct roster_entry *e = (const struct roster_entry *)map_find(&s->roster->hosts, host);
+    if (!e || !e->announced_ms || s->mono_ms - e->announced_ms > REPEATED_WITHIN_MS) return -1;
+    return e->unavailable_from_ms;
 }
 
 void roster_set_listener(struct sched *s, void (*changed)(struct sched *s, struct str host))
@@ -154,6 +163,16 @@ static void on_offer(struct sched *s, const struct offer *o)
     r->changed(s, e->by_host.key);
 }
 
+static void on_inverse_offer(struct sched *s, const struct inverse_offer *o)
+{
+    const struct api_host_attributes *host = o->hostname.p ? store_host(s->store, o->hostname) : NULL;
+    if (host && host->slave_id.p) roster_watch(s, host);
+    struct roster_entry *e = (struct roster_entry *)map_find(&s->roster->hosts, o->hostname);
+    if (!e) return;
+    e->unavailable_from_ms = o->unavailable_from_ms;
+    e->announced_ms = s->mono_ms;
+}
+
 /* A full agent that returns from a partition makes no offer, but its tasks run again. */
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
@@ -170,6 +189,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     assert(s->roster->changed);
     if (ev->type == EV_REGISTERED) s->roster->registrations++;
     for (uint32_t i = 0; ev->type == EV_OFFERS && i < ev->offers.n; i++) on_offer(s, &ev->offers.v[i]);
+    for (uint32_t i = 0; ev->type == EV_INVERSE_OFFERS && i < ev->inverse_offers.n; i++)
+        on_inverse_offer(s, &ev->inverse_offers.v[i]);
 
     struct roster_entry *e = ev->type == EV_AGENT_LOST ? entry_with_id(s->roster, ev->agent_lost.agent_id) : NULL;
     if (!e) return;

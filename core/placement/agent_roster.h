@@ -16,6 +16,8 @@ enum agent_presence {
     AGENT_GONE,
 };
 enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host);
+/* When the maintenance begins that Mesos keeps announcing for the host; -1: none. A full agent has no offer to tell. */
+int64_t roster_unavailable_from(const struct sched *s, struct str host);
 /* Makes sure that the loss of the host's agent is noticed, although it may never make an offer. */
 void roster_watch(struct sched *s, const struct api_host_attributes *host);
 /* The function is called when an agent has appeared or is lost. */

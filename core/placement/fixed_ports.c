@@ -39,7 +39,7 @@ static struct port_obstacle find_booked(const struct sched *s, const struct conf
 {
     for (const struct hold *b = o ? o->bookings : NULL; b; b = b->next) {
         const struct fixed_port *port = fixed_port_shared(config, b->task->group->config);
-        if (port) return (struct port_obstacle){ port, store_task(s->store, b->task->id) };
+        if (port) return (struct port_obstacle){ .port = port, .holder = store_task(s->store, b->task->id) };
     }
     return (struct port_obstacle){ 0 };
 }
@@ -71,7 +71,7 @@ struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *c
         for (uint32_t k = 0; k < t->n_ports && str_eq(t->slave_id, agent_id); k++) {
             int32_t at = config_fixed_port_index(config, t->ports[k].port);
             if (at < 0) continue;
-            if (!will_stop(t, arg)) return (struct port_obstacle){ &fixed[at], t };
+            if (!will_stop(t, arg)) return (struct port_obstacle){ .port = &fixed[at], .holder = t };
             is_freed[at] = true;
         }
     }
@@ -80,8 +80,11 @@ struct port_obstacle fixed_port_obstacle(struct sched *s, const struct config *c
     if (found.holder && !will_stop(found.holder, arg)) return found;
 
     bool offer_is_complete = o && o->is_held && o->incoming[0][RES_PORTS] <= 0;
-    for (uint32_t i = 0; offer_is_complete && i < config->ports->n_fixed; i++)
-        if (!is_freed[i] && !offer_has_port(o, fixed[i].number)) return (struct port_obstacle){ &fixed[i], NULL };
+    for (uint32_t i = 0; i < config->ports->n_fixed; i++) {
+        if (is_freed[i] || offer_has_port(o, fixed[i].number)) continue;
+        if (offer_is_complete) return (struct port_obstacle){ .port = &fixed[i] };
+        return (struct port_obstacle){ .is_unseen = true };
+    }
     return (struct port_obstacle){ 0 };
 }
 

@@ -28,6 +28,7 @@ bool task_has_fixed_port(const struct task *t, const struct config *config);
 struct port_obstacle {
     const struct fixed_port *port; /* NULL: there is no obstacle */
     const struct task *holder;     /* that has or has booked it; NULL: the agent does not offer it */
+    bool is_unseen; /* without an obstacle: the agent may not have the port, so nothing is preempted for it */
 };
 /* Why the task cannot have its ports when the agent's next offer has come, and the tasks have terminated for which
  * will_stop() is true. `o` may be NULL. Adds the tasks that it read to *looks. */

@@ -20,10 +20,9 @@ struct past {
     struct str held_agent;
 };
 
-static struct past look_back(const struct sched *s, const struct pending_task *next)
+static struct past look_back(const struct sched *s, const struct task *t)
 {
-    struct past past = { .held_agent = next->hold->agent_id };
-    const struct task *t = next->hold->predecessor;
+    struct past past = { 0 };
     for (int i = 0; t && i < ATTEMPTS; i++, t = store_task(s->store, t->ancestor_id)) {
         enum stop_cause cause = task_stop_cause(t);
         if (cause == STOP_PLATFORM) continue;
@@ -61,9 +60,12 @@ struct choice retry_choose(struct assignment *as, struct choice best)
     struct sched *s = as->s;
     const struct group *g = as->group;
     const struct hold *hold = g->unbooked->hold;
-    if (!hold || hold == g->preemption || config_is_pinned(g->config)) return best;
+    if ((hold && hold == g->preemption) || config_is_pinned(g->config)) return best;
+    struct str ancestor_id = store_task(s->store, g->unbooked->id)->ancestor_id;
+    if (!hold && !ancestor_id.p) return best;
 
-    struct past past = look_back(s, g->unbooked);
+    struct past past = look_back(s, hold ? hold->predecessor : store_task(s->store, ancestor_id));
+    if (hold) past.held_agent = hold->agent_id;
     int least = blame_of(s, &past, best.agent->offer.agent_id);
     if (least == BLAME_NONE) return best;
 

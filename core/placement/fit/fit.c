@@ -7,6 +7,8 @@
 #include "core/placement/placement_impl.h"
 #include "core/thrift/job_key.h"
 
+#include <assert.h>
+
 /* Free resources are offered within -max_offer_wait and this time. */
 enum { OFFER_MARGIN_MS = 3000 };
 
@@ -69,6 +71,8 @@ static enum obstacle_type check_agent(const struct sched *s, const struct fit_qu
     if (!a->agent.host) return OBSTACLE_ABSENT;
 
     struct filter_agent agent = { a->agent.host, o ? o->offer.unavailable_from_ms : -1 };
+    if (!o || (!o->is_held && q->horizon == FIT_SETTLED && agent.unavailable_from_ms < 0))
+        agent.unavailable_from_ms = roster_unavailable_from(s, agent.host->host);
     if (!filter_agent(&agent, q->config->api, q->siblings, &s->config, s->wall_ms, &a->vetoes)) return OBSTACLE_VETO;
 
     uint32_t lacking = lacking_settings(s, q->config, a->agent.id);
@@ -107,6 +111,9 @@ static enum fate fate_of(const struct room *r, const struct task *t, struct requ
     if (t == q->present || (may_leave && q->leaves(t, q->arg))) return GIVES_WAY;
     if (q->horizon == FIT_SETTLED && status_in(t->status, TASKS_STOPPING)) return STOPS_ANYWAY;
     if (!q->may_preempt || !can_be_preempted(r->s, t)) return STAYS;
+
+    /* An update that raises the priority must not get around the job's budget by preempting the old version. */
+    if (q->present && q->present->slave_id.p && job_key_eq(task_job(t), task_job(q->present))) return STAYS;
     return is_more_important(q->config->api, q->request, t->config->api, ret_used) ? CAN_BE_PREEMPTED : STAYS;
 }
 
@@ -133,7 +140,7 @@ static void count_task(struct room *r, const struct task *t)
     }
 }
 
-/* Returns whether it is enough. */
+/* Deducts the holds of others from what is free. Returns whether the rest is enough for the task. */
 static bool compute_spare(const struct room *r)
 {
     bool is_enough = true;
@@ -167,6 +174,7 @@ static bool measure_room(struct room *r)
         if (tasks.v[i] != q->present) count_task(r, tasks.v[i]);
     for (int k = 0; q->horizon == FIT_SETTLED && k < RES_KINDS; k++) r->held.promised[k] += r->held.occupied[k];
     if (compute_spare(r)) return true;
+    if (a->port.is_unseen) return false;
 
     for (int k = 0; k < RES_KINDS; k++) a->free[k] += r->victims[k];
     a->needs_preemption = true;
@@ -194,6 +202,8 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     if (q->new_volume && !data_volume_capacity(o, q->new_volume)) return OBSTACLE_NO_VOLUME_DISK;
     if (is_enough && !r.held.port) return OBSTACLE_NONE;
 
+    /* The task would fit if there were no holds. */
+    assert(a->hold);
     filter_resources(a->spare, q->request, &a->vetoes);
     if (r.held.port) vetoes_add_port(&a->vetoes, r.held.port->label);
     a->force_would_help = r.held.yields_to_force;
@@ -226,6 +236,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
 enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
                               struct fit_answer *ret)
 {
+    assert(agent.offer || q->horizon != FIT_OFFERED);
     *ret = (struct fit_answer){ .agent = agent };
     ret->obstacle = check_agent(s, q, ret);
     if (!ret->obstacle) ret->obstacle = check_room(s, q, ret);
@@ -254,6 +265,7 @@ int32_t fit_fill(struct sched *s, struct fit_question q, struct fit_agent agent,
         for (int k = 0; k < RES_KINDS; k++)
             if (q.request->total[k] && n > ret->spare[k] / q.request->total[k]) n = ret->spare[k] / q.request->total[k];
 
+        assert(n > 0);
         for (int k = 0; k < RES_KINDS; k++) planned[k] += n * q.request->total[k];
         if (config_has_limit_constraint(q.config->api)) aggregate_add(siblings, agent.host, (int32_t)n);
         placed += (int32_t)n;

@@ -21,7 +21,8 @@ enum {
 
 static void on_timer(struct sched *s, struct sched_timer *t);
 
-/* Also ends a preemption or an update affinity. */
+/* Ranks the hold behind all others with this reason. If it was a preemption or had update affinity, that ends here and
+ * is counted in the statistics. */
 static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
 {
     struct holds *all = &s->placement->holds;
@@ -44,7 +45,7 @@ void hold_end(struct sched *s, struct hold *h)
     hold_free(s, h);
 }
 
-/* `present` is the instance's task, if that still uses its resources. */
+/* Sizes the hold for a task with this config. `present` is the instance's task if that is on an agent, or NULL. */
 static void set_size(struct sched *s, struct hold *h, const struct config *config, const struct task *present)
 {
     if (h->config != config) {
@@ -66,7 +67,7 @@ static bool has_been_in(const struct task *t, uint32_t states)
     return false;
 }
 
-/* NULL unless the instance's task replaces another one. `h` may be NULL. */
+/* Returns the instance's latest task that had an agent, or NULL if the instance is new. `h` may be NULL. */
 static const struct task *find_predecessor(const struct sched *s, const struct task *t, const struct hold *h)
 {
     if (t->slave_id.p) return t;
@@ -93,7 +94,7 @@ static struct config *next_config(struct sched *s, const struct task *t)
     return replacement ? store_intern_config(s->store, replacement) : NULL;
 }
 
-/* What is known about an instance that is wanted. */
+/* The facts from which an instance's hold is derived. */
 struct standing {
     const struct task *task, *predecessor;
     struct config *config; /* of its next task */
@@ -135,6 +136,9 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
         hold_move(s, h, x->home.host->host, x->home.id);
     else if (is_new && before)
         hold_move(s, h, before->slave_host, before->slave_id);
+    assert(h->host);
+
+    /* A planned stop promises the room. Once hold_check() has withdrawn the promise, it is not renewed. */
     if (before && h->reason == HOLD_PLACE && (is_new || before == t) && has_been_in(before, PLANNED_STOPS))
         set_reason(s, h, HOLD_SUCCESSOR);
 
@@ -170,7 +174,8 @@ static bool outlasts_task(const struct sched *s, const struct hold *h, const str
     return last && task_age_ms(s, last) < EXTENSION_MS + (j->cron ? s->config.cron_start_max_backoff : 0);
 }
 
-/* Returns whether the instance is wanted. With doubt_ms, its task may have terminated unnoticed. */
+/* Creates, updates or ends the instance's hold. Returns false if the instance will get no further task. If doubt_ms is
+ * not 0, its task counts as terminated for that long. */
 static bool review(struct sched *s, const struct api_job_key *job, int32_t instance, int64_t doubt_ms)
 {
     struct hold *h = hold_of(s, job, instance);
@@ -178,7 +183,7 @@ static bool review(struct sched *s, const struct api_job_key *job, int32_t insta
     struct standing x = { .task = j ? store_job_instance(j, instance) : NULL };
     x.config = next_config(s, x.task);
     if (!x.config) {
-        /* An update inserts the successor later in this step. */
+        /* The timer ends the hold, because an update may still insert a successor in this step. */
         if (h && !x.task) h->occupied = (struct request){ 0 };
         if (h) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, outlasts_task(s, h, j) ? EXTENSION_MS : 0, on_timer);
         return false;
@@ -213,7 +218,7 @@ void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms)
 }
 
 /* Whether the instance will fit the agent without a further preemption. */
-static enum fit_verdict ask(struct sched *s, const struct hold *h, struct fit_agent agent, struct fit_answer *ret)
+static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct fit_agent agent, struct fit_answer *ret)
 {
     struct fit_question q = fit_question_for(s, h->config, h->instance);
     struct aggregate siblings = { 0 };
@@ -236,11 +241,12 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 
     /* While its victims are stopping, the task must not preempt a second time. */
     if (h->reason == HOLD_PREEMPTION && s->mono_ms >= h->deadline_ms) {
-        if (!(h->task && h->task->booking) && ask(s, h, hold_agent(s, h), &a) != FIT_YES) set_reason(s, h, HOLD_PLACE);
+        if (!(h->task && h->task->booking) && hold_fits(s, h, hold_agent(s, h), &a) != FIT_YES)
+            set_reason(s, h, HOLD_PLACE);
         h->deadline_ms = s->mono_ms + EXTENSION_MS;
     }
 
-    /* No agent reports a launch that a leader has taken with it. Reconciliation finds that out later. */
+    /* A failed leader may never have sent the launch. The doubt then lasts until reconciliation finds the task lost. */
     bool is_unreported = h->doubt_until_ms && h->predecessor->status == API_SCHEDULE_STATUS_ASSIGNED;
     const struct job *j = store_job(s->store, h->config->api->job);
     if (j && review(s, &j->key, h->instance, is_unreported ? DOUBT_MS : 0)) return;
@@ -270,6 +276,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
 
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent)
 {
+    assert(pending->status == API_SCHEDULE_STATUS_PENDING);
     struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTION);
     h->deadline_ms = s->mono_ms + s->config.offer_reservation_duration;
     stat_add(s->placement->holds.preemptions.size, 1);
@@ -294,12 +301,13 @@ void hold_check(struct sched *s, struct hold *h)
 {
     struct fit_agent agent = hold_agent(s, h);
     struct fit_answer a;
+    assert(h->task);
     if (h->task->booking) return;
     if (h->prospect != PROSPECT_NONE && !hold_could_start(s, h, agent, &s->step.sla_looks)) {
         hold_changed(s, h);
         h->prospect = PROSPECT_NONE;
     }
-    if (h->reason == HOLD_PLACE || ask(s, h, agent, &a) <= FIT_UNKNOWN) return;
+    if (h->reason == HOLD_PLACE || hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
 
     /* A late offer is no reason to preempt a second time. */
     bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
@@ -349,12 +357,12 @@ void holds_look_for_departures(struct sched *s, const struct offer *offer)
 
 /* An earlier leader may have found room for a successor on another agent, and has not stored which. So a successor that
  * cannot stay gets the first offer that it fits. Returns whether the hold has its agent. */
-static bool anchor(struct sched *s, struct hold *h, struct held_offer *o)
+static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer *o)
 {
     struct fit_answer a;
-    if (h->reason == HOLD_PREEMPTION || ask(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
+    if (h->reason == HOLD_PREEMPTION || hold_fits(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
     if (a.verdict == FIT_UNKNOWN && hold_is_covered(s, h, h->agent_id)) return false;
-    if (ask(s, h, offer_agent(s, o), &a) != FIT_YES) return false;
+    if (hold_fits(s, h, offer_agent(s, o), &a) != FIT_YES) return false;
     hold_take(s, h->config, h->instance, &a);
     return true;
 }
@@ -370,7 +378,7 @@ void holds_on_offer(struct sched *s, struct held_offer *o)
     struct holds *all = &s->placement->holds;
     for (struct hold *h = all->adrift, *next; h && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; h = next) {
         next = h->next_adrift;
-        if (!anchor(s, h, o) && !fit_offers_are_in(s)) continue;
+        if (!find_agent_again(s, h, o) && !fit_offers_are_in(s)) continue;
         DL_DELETE2(all->adrift, h, prev_adrift, next_adrift);
         h->prev_adrift = NULL;
     }

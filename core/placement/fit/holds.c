@@ -2,8 +2,10 @@
 #include "core/placement/fit/holds.h"
 
 #include "core/placement/placement_impl.h"
+#include "core/tasks/launch_notices.h"
 #include "core/thrift/job_key.h"
 
+#include <assert.h>
 #include <utlist.h>
 
 /* ---------------- hosts ---------------- */
@@ -162,6 +164,7 @@ void hold_set_task(struct hold *h, struct pending_task *task)
     }
     h->task = task;
     if (!task) return;
+    assert(!task->hold && task->instance == h->instance);
     task->hold = h;
     DL_APPEND2(task->group->holds, h, prev_of_group, next_of_group);
     if (h->reason == HOLD_PREEMPTION) task->group->preemption = h;
@@ -219,6 +222,8 @@ bool hold_is_covered(const struct sched *s, const struct hold *h, struct str age
 
 bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent agent, uint32_t *looks)
 {
+    if (config_launch_problem(s, h->config, &s->step.scratch)) return false;
+
     static const struct request nothing;
     struct fit_question q = { .config = h->config, .horizon = FIT_SETTLED, .force = TAKES_ALL, .request = &h->request };
     if (h->task && !h->task->booking) q.siblings = group_aggregate(s, h->task->group);
@@ -321,6 +326,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
         if (h->prospect == PROSPECT_CAN_START) add_hold(s, h, q, a, sum);
     }
 
+    /* No CPU of an awaited host is free for placement. Plans and the gate do not see that short pause. */
     if (!q->group) return;
     if (host->is_awaited && !own) sum->promised[RES_CPUS] += INT32_MAX;
     if ((a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))

@@ -210,7 +210,7 @@ bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, st
     /* The balance only guides the choice. */
     q.leaves = is_chosen;
     q.arg = all;
-    if (fit_on_agent(s, &q, agent, &a) != FIT_YES) return false;
+    if (fit_on_agent(s, &q, agent, &a) != FIT_YES || a.port.is_unseen) return false;
 
     for (uint32_t i = 0; i < all->n_chosen; i++) cost_add(&all->cost, &all->chosen[i]->cost, 1);
     bool leaves =

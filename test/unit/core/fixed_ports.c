@@ -274,6 +274,18 @@ static void nothing_is_preempted_for_a_port_that_would_not_become_free(void **st
     assert_string_equal(rig_tasks(r), "t0 RUNNING; t1 RUNNING; t2 PENDING; t3 PENDING");
 }
 
+static void nothing_is_preempted_for_a_port_that_no_offer_shows(void **state)
+{
+    struct rig *r = *state;
+    create(r, "victim", "'cpus':4");
+    rig_offer(r, agents[0], 4, 10000, 10000, NULL);
+    rig_run(r, 1000);
+    rig_status(r, "t0", RIG_RUNNING);
+    create(r, "important", FIXES(80) PREFERRED);
+    rig_run(r, 10 * 60 * 1000);
+    assert_string_equal(rig_tasks(r), "t0 RUNNING; t1 PENDING");
+}
+
 static bool has_agent_for(struct rig *r, const struct task *t, int32_t fixed)
 {
     for (unsigned k = 0; k < AGENTS; k++) {
@@ -372,6 +384,7 @@ int main(void)
         PORT_TEST(low_ports_are_picked_last),
         PORT_TEST(only_the_holder_of_the_port_is_preempted),
         PORT_TEST(nothing_is_preempted_for_a_port_that_would_not_become_free),
+        PORT_TEST(nothing_is_preempted_for_a_port_that_no_offer_shows),
         PORT_TEST(no_port_is_shared_and_no_task_waits_needlessly),
         PORT_TEST(no_call_gets_such_a_job_to_an_older_leader),
     };

@@ -306,6 +306,15 @@ static void a_shortage_is_unknown_until_the_offers_are_in(void **state)
     assert_int_equal(verdict_for(r, "t3"), FIT_YES);
 }
 
+static void a_full_agent_is_no_place_while_its_maintenance_is_announced(void **state)
+{
+    struct rig *r = *state;
+    rig_create(r, "important", 1, PREFERRED);
+    struct inverse_offer o = { .hostname = STR("host-a"), .unavailable_from_ms = r->s->wall_ms + MINUTE };
+    rig_step(r, &(struct sched_event){ .type = EV_INVERSE_OFFERS, .inverse_offers = { &o, 1 } });
+    assert_int_equal(verdict_for(r, "t1"), FIT_NOT_NOW);
+}
+
 static uint32_t lacks(struct str agent_id, void *settings)
 {
     (void)agent_id;
@@ -348,6 +357,7 @@ int main(void)
         HOLD_TEST(the_affinity_lasts_for_a_limited_time),
         HOLD_TEST(there_is_no_affinity_without_the_flag),
         HOLD_TEST(a_shortage_is_unknown_until_the_offers_are_in),
+        HOLD_TEST(a_full_agent_is_no_place_while_its_maintenance_is_announced),
         HOLD_TEST(a_task_waits_while_the_agent_lacks_its_image_provider),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
