@@ -5,6 +5,7 @@
 #include "core/base/logline.h"
 #include "core/gate/gate.h"
 #include "core/jobs/checks.h"
+#include "core/placement/fit/holds.h"
 #include "core/record/record.h"
 #include "core/sched/long_command.h"
 #include "core/store/task.h"
@@ -111,7 +112,7 @@ static enum gate_verdict stop_through_gate(struct sched *s, const struct job *jo
         q.task = l.v[i];
         if (q.even_if_blocked && (q.task->instance_id >= job->cron->instance_count || !step_has_capacity(&s->step)))
             break;
-        if (!gate_protects(q.task)) continue;
+        if (!gate_protects(s, q.task, config)) continue;
         v = gate_stop(s, &q);
         q.even_if_blocked = true;
     }
@@ -196,7 +197,26 @@ static bool run_was_waiting(struct sched *s, const struct job *job)
     return false;
 }
 
+/* For the killed tasks from `t` backwards, of one run at most. */
+static void hold_places(struct sched *s, const struct job *job, const struct task *t, const struct config *config)
+{
+    int32_t size = job->cron->instance_count;
+    for (int32_t n = 0; t && n < size && killed_for_run(t); t = store_job_previous(job, t), n++) {
+        struct fit_answer place = { .verdict = FIT_YES };
+        place.agent = fit_agent_of(s, store_host(s->store, t->slave_host), t->slave_id);
+        if (place.agent.host && t->instance_id < size && !hold_of(s, &job->key, t->instance_id))
+            hold_take(s, config, t->instance_id, &place);
+    }
+}
+
 void cron_resume(struct sched *s, struct cron_job *j)
 {
-    if (run_was_waiting(s, j->job)) wait_for_end(s, j);
+    if (!run_was_waiting(s, j->job)) return;
+    wait_for_end(s, j);
+
+    struct config *config = store_intern_config(s->store, j->job->cron->task_config);
+    if (!config) return;
+    hold_places(s, j->job, store_job_previous(j->job, NULL), config);
+    hold_places(s, j->job, store_job_last_terminal(j->job), config);
+    config_unref(config);
 }

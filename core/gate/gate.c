@@ -27,9 +27,12 @@ const struct gate_cause_row gate_causes[] = {
 #include "core/gate/causes.def"
 };
 
-bool gate_protects(const struct task *t)
+bool gate_protects(struct sched *s, const struct task *t, const struct config *successor)
 {
-    return status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t);
+    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t)) return true;
+
+    /* The instance is down, but may return with the config that it has. */
+    return t->config != successor && t->status != API_SCHEDULE_STATUS_KILLING && !gate_task_is_blocked(s, t);
 }
 
 static bool needs_room(const struct sched *s, const struct gate_request *q)
@@ -56,9 +59,7 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     const struct task *t = q->task;
     const struct job *j = store_job(s->store, task_job(t));
     if (gate_checks(q, CHECK_QUOTA) && !quota_allows_step(s, j, t, q->successor)) return GATE_WAITS_FOR_QUOTA;
-
-    /* Nothing is lost by replacing an instance that is down. */
-    if (!q->successor || !gate_protects(t)) return GATE_ALLOWS;
+    if (!q->successor || !gate_protects(s, t, q->successor)) return GATE_ALLOWS;
 
     enum gate_verdict v = GATE_ALLOWS;
     if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked) v = gate_check_launch(s, q->successor, ret_why);

@@ -71,8 +71,8 @@ enum gate_verdict {
 enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q);
 /* When to ask again, if `n_waiting` callers do the same; -1: at the interval that the flags set for SLA policies. */
 int64_t gate_retry_ms(enum gate_verdict v, int64_t n_waiting);
-/* Whether the task serves or is about to, so that it must not be stopped for a successor that cannot start. */
-bool gate_protects(const struct task *t);
+/* Whether anything is lost by stopping the task for this successor, should that not start. */
+bool gate_protects(struct sched *s, const struct task *t, const struct config *successor);
 
 /* ---- waits.c. `t` may be NULL. ---- */
 

@@ -107,9 +107,9 @@ enum gate_verdict successor_find_room(struct sched *s, const struct fit_question
     if (ret->verdict == FIT_UNKNOWN) return GATE_WAITS_FOR_OFFERS;
 
     struct usage size = q->config->usage;
-    *ret_why = arena_strf(&s->step.scratch, "With %g CPUs, %lld MB of RAM and %lld MB of disk, it %s or elsewhere",
-                          (double)size.cpus / 1000, (long long)size.ram_mb, (long long)size.disk_mb,
-                          gate_describe_misfit(s, ret).p);
+    *ret_why = arena_strf(&s->step.scratch, "With %g CPU%s, %lld MB of RAM and %lld MB of disk, it %s or elsewhere",
+                          (double)size.cpus / 1000, size.cpus == 1000 ? "" : "s", (long long)size.ram_mb,
+                          (long long)size.disk_mb, gate_describe_misfit(s, ret).p);
     return q->leaves && fit_find_blocker(s, q, ret) ? GATE_ALLOWS : GATE_WAITS_FOR_ROOM;
 }
 

@@ -252,7 +252,7 @@ static const struct task *find_ailing(struct sched *s, const struct job *j, cons
 {
     if (!j->n_unhealthy && !j->n_in[API_SCHEDULE_STATUS_THROTTLED]) return NULL;
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
-        for (uint32_t i = 0; must_be_stopped(t) && !gate_protects(t) && i < r->n_waiting; i++)
+        for (uint32_t i = 0; must_be_stopped(t) && !gate_protects(s, t, t->config) && i < r->n_waiting; i++)
             if (r->waiting[i].first <= t->instance_id && t->instance_id <= r->waiting[i].last) return t;
     return NULL;
 }

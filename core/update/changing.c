@@ -200,6 +200,9 @@ static void kill_instance(struct sched *s, struct instance *i, const struct task
     if (has_limits && !i->has_consent) count_sla(s, i, "attempt");
     i->checks_sla |= has_limits;
 
+    /* A rollback does not wait for capacity that the job never had. */
+    if (!u->forward && i->was_unavailable && !task_is_available(s, t)) q.even_if_blocked = true;
+
     room_count_on_surplus(s, u, &q);
     set_gate(i, gate_stop(s, &q));
     if (i->gate != GATE_ALLOWS) {

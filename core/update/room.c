@@ -7,7 +7,6 @@
  * From 2 x 4 CPUs to 4 x 2, the additions are deferred until the others have shrunk. In the other direction, instances
  * that the update removes go early, since a changed one needs their room. No other instance stops out of turn. */
 #include "core/tasks/availability.h"
-#include "core/thrift/task_data.h"
 #include "core/update/updater_impl.h"
 
 #include <assert.h>
@@ -76,11 +75,11 @@ bool room_remove_early(struct sched *s, struct updater *u)
     return true;
 }
 
-/* Whether a task of the config is known to fit nowhere. Only for an instance with a home is the search complete. */
-static bool lacks_room(struct sched *s, const struct instance *i, const struct config *config)
+/* Whether its next task is known to fit nowhere. Only for an instance with a home is the search complete. */
+static bool lacks_room(struct sched *s, const struct instance *i)
 {
     struct updater *u = i->updater;
-    struct fit_question q = fit_question_for(s, config, i->id);
+    struct fit_question q = fit_question_for(s, i->target, i->id);
     if (may_remove_early(u)) q.leaves = is_surplus;
     q.arg = u;
 
@@ -91,9 +90,8 @@ static bool lacks_room(struct sched *s, const struct instance *i, const struct c
     if (answer.verdict == FIT_YES) return false;
 
     /* In doubt the gate keeps a present task, but no gate holds back the addition on an agent that may be full. */
-    if (answer.verdict == FIT_UNKNOWN && (q.present || !config->is_per_agent)) return false;
+    if (answer.verdict == FIT_UNKNOWN && (q.present || !i->target->is_per_agent)) return false;
 
-    if (config != i->target) return true;
     buf_reset(&u->room_obstacle);
     buf_addf(&u->room_obstacle, "The next task of instance %d %s.", i->id, gate_describe_misfit(s, &answer).p);
     return true;
@@ -106,7 +104,7 @@ static bool awaits_others(struct sched *s, const struct instance *i, const struc
     if (!instance_is_addition(i) && !i->was_unavailable) return false;
 
     /* A pending task might start as a further canary, so none is created. */
-    if (v == INSTANCE_ADD && !(u->canaries && lacks_room(s, i, i->target))) return false;
+    if (v == INSTANCE_ADD && !(u->canaries && lacks_room(s, i))) return false;
     if (v != INSTANCE_ADD && !(v == INSTANCE_WAIT && fit_is_crowded_out(s, t))) return false;
 
     struct fit_question q = fit_question_for(s, i->target, i->id);
@@ -114,14 +112,6 @@ static bool awaits_others(struct sched *s, const struct instance *i, const struc
     q.leaves = will_change;
     q.arg = u;
     return fit_find_blocker(s, &q, &answer) != NULL;
-}
-
-/* Its hold keeps its place, for example while its volume is being released. */
-static bool will_start(struct sched *s, const struct instance *i, const struct task *t)
-{
-    if (!status_in(t->status, ST(PENDING) | ST(THROTTLED) | ST(RESTARTING)) || !task_data_mb(t->config->api))
-        return false;
-    return !lacks_room(s, i, t->config);
 }
 
 bool room_is_missing(struct sched *s, const struct instance *i, const struct task *t, enum instance_verdict v)
@@ -132,18 +122,18 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
     if (i->updater->even_if_blocked && v == INSTANCE_KILL) return false;
 
     /* Nothing is lost by replacing an instance that stays down. */
-    if (v == INSTANCE_KILL) return (gate_protects(t) || will_start(s, i, t)) && lacks_room(s, i, i->target);
+    if (v == INSTANCE_KILL) return gate_protects(s, t, i->target) && lacks_room(s, i);
 
     /* Other jobs want all their instances, so the update waits for a pending one. */
     if (!i->target->is_per_agent) return false;
 
-    if (v == INSTANCE_ADD) return lacks_room(s, i, i->target);
+    if (v == INSTANCE_ADD) return lacks_room(s, i);
     if (v != INSTANCE_WAIT || t->config != i->target) return false;
 
     /* The update has taken this instance down. It risks no other one for a version that has run nowhere. */
     if (i->range->before && !updater_version_is_proven(s, i->updater)) return false;
 
-    return fit_is_crowded_out(s, t) && lacks_room(s, i, i->target);
+    return fit_is_crowded_out(s, t) && lacks_room(s, i);
 }
 
 bool room_excuses(struct sched *s, const struct instance *i)

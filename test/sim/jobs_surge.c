@@ -191,7 +191,7 @@ static void deploy_without_room(struct run *r, struct totals *totals)
     const char *reason = s->update_waiting_for.p ? s->update_waiting_for.p : "";
     scenario_require(&r->x, strstr(reason, lacks_quota ? "quota" : "Constraint not satisfied: rack"),
                      "honesty: the update waits for \"%s\"", reason);
-    scenario_require(&r->x, s->reason_code == API_JOB_REASON_AVAILABLE && s->active == r->size,
+    scenario_require(&r->x, s->needs_attention && s->available == r->size && s->active == r->size,
                      "end: the verdict is \"%s\"", s->summary.p);
     scenario_require(&r->x, launches == r->x.m->n_launches, "honesty: an instance was restarted");
     totals->waits++;
