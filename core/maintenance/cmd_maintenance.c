@@ -108,7 +108,9 @@ static void finish(struct command *c, struct long_command *l)
     }
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
-    if (h->request && !h->request->has_when_blocked) warn_of_successors(c, h->hosts);
+
+    /* A drain with a timeout waits instead, and says why. */
+    if (h->request && h->request->timeout_secs <= 0) warn_of_successors(c, h->hosts);
 }
 
 static void release(struct sched *s, struct long_command *l)
