@@ -125,7 +125,7 @@ void maintenance_say_blocked(const struct host_statuses *now, const struct host_
 {
     for (const struct api_host_status *h = now->v; h && h < now->v + now->n; h++) {
         const struct api_host_status *earlier = h->waiting_for.n && before ? maintenance_of(before, h->host) : NULL;
-        if (h->waiting_for.n && !(earlier && earlier->waiting_for.n))
+        if (h->waiting_for.n && !(earlier && str_eq(earlier->waiting_for, h->waiting_for)))
             say("The drain of %s is waiting: %s", one_line(h->host), one_line(h->waiting_for));
     }
 }

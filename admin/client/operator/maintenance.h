@@ -29,7 +29,7 @@ enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group
 uint32_t maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
 /* NULL if the host is unknown. */
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);
-/* Prints why drains are blocked to standard error, except those that already were in `before`, which may be NULL. */
+/* Prints why drains are blocked to standard error, except for reasons that are in `before`, which may be NULL. */
 void maintenance_say_blocked(const struct host_statuses *now, const struct host_statuses *before);
 /* Warns of each host that is unknown. */
 void maintenance_warn_unknown(const struct hosts *hosts, const struct host_statuses *l);
