@@ -61,6 +61,9 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     if (gate_checks(q, CHECK_QUOTA) && !quota_allows_step(s, j, t, q->successor)) return GATE_WAITS_FOR_QUOTA;
     if (!q->successor || !gate_protects(s, t, q->successor)) return GATE_ALLOWS;
 
+    /* An instance holds its own place without a search. The tasks of a cron run do not. */
+    if (q->even_if_blocked && q->cause != GATE_CRON) return GATE_ALLOWS;
+
     enum gate_verdict v = GATE_ALLOWS;
     if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked) v = gate_check_launch(s, q->successor, ret_why);
     if (v != GATE_ALLOWS || !needs_room(s, q)) return v;

@@ -214,7 +214,8 @@ static void catch_up(struct sched *s, struct follower *f, const struct task *t, 
     visit_later(s, host->host);
 
     /* Between its kill and its next task an instance does not count, so the gate would let others go. */
-    if (f->replacing >= 0) return;
+    bool has_agent = t->slave_id.p != NULL;
+    if (has_agent && f->replacing >= 0) return;
 
     const struct api_task_config *config = f->config->api;
     struct gate_request q = { .cause = GATE_CATCH_UP,
@@ -225,7 +226,7 @@ static void catch_up(struct sched *s, struct follower *f, const struct task *t, 
                               .max_unavailable = max_unavailable_of(config),
                               .countdown_ms = -1,
                               .ask_again = visit_again };
-    if (gate_stop(s, &q) == GATE_ALLOWS) f->replacing = t->instance_id;
+    if (gate_stop(s, &q) == GATE_ALLOWS && has_agent) f->replacing = t->instance_id;
 }
 
 static void visit(struct sched *s, struct follower *f, const struct api_host_attributes *host)
@@ -249,8 +250,8 @@ static void visit(struct sched *s, struct follower *f, const struct api_host_att
     if (why) {
         remove_instance(s, t, why);
     } else if (t->config != f->config && !t->slave_id.p && !is_in_update(j, t)) {
-        /* Nothing runs, so nothing is lost. The deletion brings the next visit. */
-        remove_instance(s, t, "Replaced by the job's current version.");
+        /* It is deleted, which brings the next visit. */
+        catch_up(s, f, t, host);
     } else if (t->config != f->config && j->record->converges && !j->active_update && host_is_in_service(host)) {
         catch_up(s, f, t, host);
     } else if (!j->active_update) {
