@@ -65,7 +65,8 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     if (q->even_if_blocked && q->cause != GATE_CRON) return GATE_ALLOWS;
 
     enum gate_verdict v = GATE_ALLOWS;
-    if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked) v = gate_check_launch(s, q->successor, ret_why);
+    if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked)
+        v = gate_check_launch(s, q->successor, &w->ticket, ret_why);
     if (v != GATE_ALLOWS || !needs_room(s, q)) return v;
 
     struct fit_question question = fit_question_for(s, q->successor, t->instance_id);
@@ -100,8 +101,11 @@ enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q)
     if (v == GATE_ALLOWS) v = check_successor(s, q, w, &room, &why);
     if (v == GATE_ALLOWS) v = check_coordinator(s, q, w);
     if (v != GATE_ALLOWS) {
-        /* A consent lasts only while the successor is being checked again. */
-        if (v != GATE_WAITS_FOR_ANSWER) w->has_consent = false;
+        /* A consent and a read last only while the successor is being checked. */
+        if (v != GATE_WAITS_FOR_ANSWER) {
+            w->has_consent = false;
+            w->ticket = 0;
+        }
         wait_note(s, w, q, v, why);
         return v;
     }

@@ -89,8 +89,8 @@ struct config *gate_holdup_successor(const struct gate_wait *w);
 
 /* ---- successor.c. Strings are in the step's scratch memory. ---- */
 
-/* The check LAUNCH. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. */
-enum gate_verdict gate_check_launch(struct sched *s, struct config *config, struct str *ret_why);
+/* The check LAUNCH. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. *ticket starts as 0, and must be kept between calls. */
+enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why);
 /* "does not fit on HOST (OBSTACLE)" */
 struct str gate_describe_misfit(struct sched *s, const struct fit_answer *a);
 /* Whether the task is pending for lack of room or of a secret. */

@@ -34,6 +34,7 @@ struct gate {
     sla_goal_fn goal_of;
     struct usage unplaced; /* the sum over all waits */
     struct stat *blocked_tasks, *blocked_cpus, *blocked_ram, *blocked_disk;
+    uint64_t n_reads; /* of secrets */
     bool is_closing;
 };
 
@@ -56,6 +57,7 @@ struct gate_wait {
     struct buf why;
     struct config *unplaced; /* the successor, with GATE_WAITS_FOR_ROOM; a counted reference */
     struct fit_search search;
+    uint64_t ticket;    /* of gate_check_launch() */
     bool has_consent;   /* of the coordinator */
     bool owes_question; /* the coordinator is asked once the other checks pass */
     struct sched_timer idle;

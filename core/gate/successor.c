@@ -7,17 +7,17 @@
 
 #include <assert.h>
 
-enum { FRESH_MS = 1000 }; /* the stops of a batch share one read */
+enum { FRESH_MS = 50 }; /* the stops of a batch share one read */
 
 /* The last read of a config's secrets. */
 struct secrets_check {
     struct map_link by_config; /* first member */
     struct config *config;     /* a counted reference */
     struct secret_request request;
-    enum { NEVER_READ, UNUSED, USED } state;
-    uint64_t stamp;   /* of the stored secrets at that read */
-    int64_t used_ms;  /* first, on the monotonic clock */
-    struct buf error; /* empty: the read succeeded */
+    uint64_t number;        /* of that read, from gate.n_reads; 0: there was none */
+    uint64_t stamp;         /* of the stored secrets at that read */
+    int64_t fresh_until_ms; /* on the monotonic clock */
+    struct buf error;       /* empty: the read succeeded */
     struct sched_timer idle;
 };
 
@@ -39,9 +39,8 @@ void successor_release(struct sched *s)
 
 static void on_read(struct sched *s, struct secret_request *r, const struct secret_read *result)
 {
-    (void)s;
     struct secrets_check *x = container_of(r, struct secrets_check, request);
-    x->state = UNUSED;
+    x->number = ++s->gate->n_reads;
     x->stamp = r->stamp;
     buf_reset(&x->error);
     buf_add_str(&x->error, result->error);
@@ -61,7 +60,7 @@ static struct secrets_check *check_of(struct sched *s, struct config *config)
     return x;
 }
 
-enum gate_verdict gate_check_launch(struct sched *s, struct config *config, struct str *ret_why)
+enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why)
 {
     *ret_why = str_c(config_launch_problem(s, config, &s->step.scratch));
     if (ret_why->p) return GATE_WAITS_FOR_LAUNCH;
@@ -69,14 +68,12 @@ enum gate_verdict gate_check_launch(struct sched *s, struct config *config, stru
     struct secret_list secrets = config_plan(config)->secrets;
     if (!secrets.n) return GATE_ALLOWS;
 
-    /* A read lasts until it is used: a slow caller would never pass otherwise. */
+    /* A file may go at any time, so a caller waits for a read that completes after its first question. */
     struct secrets_check *x = check_of(s, config);
-    if (x->state == UNUSED) {
-        x->state = USED;
-        x->used_ms = s->mono_ms;
-    }
-    bool is_fresh = x->state == USED && s->mono_ms - x->used_ms < FRESH_MS;
-    if (!is_fresh || x->stamp != secrets_stamp(s, config->api->job->role, secrets)) {
+    if (*ticket && x->number >= *ticket) x->fresh_until_ms = s->mono_ms + FRESH_MS;
+    *ticket = 0;
+    if (s->mono_ms >= x->fresh_until_ms || x->stamp != secrets_stamp(s, config->api->job->role, secrets)) {
+        *ticket = s->gate->n_reads + 1;
         secrets_request(s, &x->request);
         return GATE_WAITS_FOR_ANSWER;
     }
@@ -120,7 +117,7 @@ bool gate_task_is_blocked(struct sched *s, const struct task *t)
 
     /* During a read, the result of the last one stands. */
     struct str why;
-    enum gate_verdict v = gate_check_launch(s, t->config, &why);
+    enum gate_verdict v = gate_check_launch(s, t->config, &(uint64_t){ 0 }, &why);
     return v == GATE_WAITS_FOR_LAUNCH || (v == GATE_WAITS_FOR_ANSWER && check_of(s, t->config)->error.len);
 }
 

@@ -15,6 +15,7 @@ struct warner {
     } samples[SAMPLES];
     uint32_t n, at;
     int32_t size; /* instances from this number on make room */
+    uint64_t ticket;
     struct fit_search search;
     struct sched_timer retry;
     struct arena arena;
@@ -36,7 +37,7 @@ static enum slice check_next(struct sched *s, struct long_command *l)
     struct warner *x = (struct warner *)l;
     struct sample *sample = &x->samples[x->at];
     struct str why;
-    enum gate_verdict v = gate_check_launch(s, sample->config, &why);
+    enum gate_verdict v = gate_check_launch(s, sample->config, &x->ticket, &why);
     if (v == GATE_WAITS_FOR_ANSWER) {
         sched_timer_set(s, &x->retry, TIMER_NEEDS_NOTHING, gate_retry_ms(v, 1), on_retry);
         return SLICE_WAITS;

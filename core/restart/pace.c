@@ -24,7 +24,8 @@ struct pacer {
     struct map_link by_text; /* first member */
     struct sched_timer timer;
     bool has_looked;
-    int32_t asked; /* the instance that was last at the gate */
+    uint64_t ticket; /* of gate_check_launch() */
+    int32_t asked;   /* the instance that was last at the gate */
     struct api_job_key *key;
     struct arena arena;
 };
@@ -213,7 +214,7 @@ static int64_t deadline_ms(const struct sched *s, const struct job *j)
 }
 
 /* Restarts the task if the gate allows it. A secret that is missing, or the deadline, ends the restart. */
-static enum gate_verdict restart_task(struct sched *s, const struct job *j, const struct task *t,
+static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const struct job *j, const struct task *t,
                                       struct api_job_restart *r)
 {
     struct arena *a = &s->step.scratch;
@@ -225,7 +226,7 @@ static enum gate_verdict restart_task(struct sched *s, const struct job *j, cons
                               .batch = r->settings->batch_size,
                               .max_unavailable = max_unavailable_of(t->config->api) };
     struct str why;
-    enum gate_verdict v = q.even_if_blocked ? GATE_ALLOWS : gate_check_launch(s, t->config, &why);
+    enum gate_verdict v = q.even_if_blocked ? GATE_ALLOWS : gate_check_launch(s, t->config, &p->ticket, &why);
     if (v == GATE_WAITS_FOR_LAUNCH) {
         r->state = API_RESTART_STATE_ABORTED;
         r->cause = arena_strf(a, "before instance %d, which could not start again: %s", t->instance_id, why.p);
@@ -267,12 +268,12 @@ static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, st
         int32_t id = p->asked = r->waiting[0].first;
         const struct task *t = store_job_instance(j, id);
         bool is_present = t && !task_is_leaving(t);
-        if (must_be_stopped(t)) v = restart_task(s, j, t, r);
+        if (must_be_stopped(t)) v = restart_task(s, p, j, t, r);
 
         const struct task *ailing = v == GATE_WAITS_FOR_BUDGET ? find_ailing(s, j, r) : NULL;
         if (ailing) {
             id = ailing->instance_id;
-            v = restart_task(s, j, ailing, r);
+            v = restart_task(s, p, j, ailing, r);
         }
         if (v != GATE_ALLOWS) break;
 

@@ -472,7 +472,7 @@ static bool version_may_launch(struct sched *s, struct updater *u)
     if (u->may_launch) return true;
 
     struct str why = { 0 };
-    enum gate_verdict v = gate_check_launch(s, u->version, &why);
+    enum gate_verdict v = gate_check_launch(s, u->version, &u->ticket, &why);
     if (v != GATE_WAITS_FOR_ANSWER) buf_reset(&u->launch_obstacle);
     buf_add_str(&u->launch_obstacle, why);
     u->may_launch = v == GATE_ALLOWS;

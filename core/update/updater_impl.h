@@ -81,6 +81,7 @@ struct updater {
     struct config *version;                         /* the desired one, also in a rollback; a reference, or NULL */
     bool may_launch;                                /* the new version has passed gate_check_launch() */
     struct buf launch_obstacle;                     /* why it has not */
+    uint64_t ticket;                                /* of that check */
     struct buf room_obstacle;                       /* a sentence on the instance that was last found to lack room */
     struct {
         bool was_sought, was_found; /* an instance that has the new version without this update's watch */
