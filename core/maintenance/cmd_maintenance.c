@@ -109,7 +109,7 @@ static void finish(struct command *c, struct long_command *l)
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
 
-    /* A drain with a timeout waits instead, and says why. */
+    /* The clients of slaDrainHosts ask getPinnedInstances first. */
     if (h->request && h->request->timeout_secs <= 0) warn_of_successors(c, h->hosts);
 }
 
@@ -194,7 +194,8 @@ void cmd_sla_drain_hosts(struct command *c)
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
                                                     .timeout_secs = args->timeout_secs };
-    if (args->even_if_blocked) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
+    if (args->has_even_if_blocked)
+        THRIFT_SET(&request, when_blocked, args->even_if_blocked ? API_WHEN_BLOCKED_PROCEED : API_WHEN_BLOCKED_WAIT);
     if (args->hosts && !drain_is_complete(c, args)) return;
     run(c, &m, args->hosts, &request);
 }
