@@ -250,11 +250,9 @@ static void put_holder_first(struct sched *s, struct group *g, struct held_offer
     if (g->preemption && chosen->hold == g->preemption) chosen = chosen == first && first->next ? first->next : first;
 
     struct fit_agent agent = offer_agent(s, o);
-    for (const struct hold *h = holds_on(s, o->offer.hostname); h; h = h->next) {
-        if (!h->task || h->task->group != g || h->task->booking || !hold_is_on(h, &agent)) continue;
-        chosen = h->task;
-        if (!g->preemption || h == g->preemption) break;
-    }
+    struct fit_question q = { .config = g->config, .group = g };
+    const struct hold *own = holds_own(holds_on(s, o->offer.hostname), &q, &agent);
+    if (own) chosen = own->task;
 
     /* The agent was chosen for a task that may book it, or for one that may not. */
     bool has_waited = chosen->has_waited;

@@ -111,7 +111,8 @@ struct holds {
     struct map by_instance, hosts;
     struct hold *adrift; /* of the successors that this leader has inherited, while their agents are not known */
     uint64_t seq;
-    struct buf key; /* of the last look-up */
+    struct buf key;     /* of the last look-up */
+    struct hold *found; /* by it, since a step asks about one instance several times; may be NULL */
     struct cache_stats preemptions, affinities;
 };
 

@@ -105,7 +105,7 @@ static void keep_result(struct sched *s, struct secret_request *r, const struct 
     struct group_secrets *own = &g->secrets;
 
     /* The holds of its tasks keep nothing from now on. */
-    for (struct hold *h = g->holds; h && result->error.p && !own->error.p; h = h->next_of_group) hold_changed(s, h);
+    for (struct hold *h = g->holds; h && result->error.p && !own->error.p; h = h->next_of_group) hold_lapse(s, h);
 
     struct arena old = own->arena;
     own->arena = (struct arena){ 0 };

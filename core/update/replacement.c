@@ -1,5 +1,6 @@
 #include "core/update/replacement.h"
 
+#include "core/placement/fit/holds.h"
 #include "core/tasks/tasks.h"
 
 static void insert_if_absent(struct sched *s, const struct api_task_config *api, int32_t id)
@@ -7,7 +8,7 @@ static void insert_if_absent(struct sched *s, const struct api_task_config *api,
     const struct job *j = store_job(s->store, api->job);
     if (j && store_job_instance(j, id)) return;
 
-    struct config *config = store_intern_config(s->store, api);
+    struct config *config = hold_intern_config(s, hold_of(s, api->job, id), api);
     tasks_insert(s, config, &id, 1, "update");
     config_unref(config);
 }

@@ -132,6 +132,7 @@ static void count_task(struct room *r, const struct task *t)
     struct request used;
     enum fate fate = fate_of(r, t, &used);
     for (int k = 0; k < RES_KINDS; k++) {
+        if (!used.total[k]) continue;
         milli amount = victim_frees(r->s, &used, k, r->q->request->revocable);
         r->answer->size[k] += amount;
         if (fate == GIVES_WAY || fate == STOPS_ANYWAY) r->answer->free[k] += amount;
@@ -145,13 +146,14 @@ static bool compute_spare(const struct room *r)
 {
     bool is_enough = true;
     for (int k = 0; k < RES_KINDS; k++) {
+        if (!r->q->request->total[k]) continue;
         milli unpromised = r->answer->free[k] - r->held.promised[k], spare = unpromised - r->held.awaited[k];
 
         /* Whoever stops a task for room gets that room, before the instances that merely wait for the agent. */
         if (r->own[k] && spare < r->own[k]) spare = unpromised < r->own[k] ? unpromised : r->own[k];
         if (r->q->planned) spare -= r->q->planned[k];
         r->answer->spare[k] = spare;
-        if (r->q->request->total[k] && spare < r->q->request->total[k]) is_enough = false;
+        if (spare < r->q->request->total[k]) is_enough = false;
     }
     return is_enough;
 }
@@ -196,6 +198,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     }
 
     bool is_enough = measure_room(&r);
+    if (q->group && (!is_enough || r.held.port || a->port.port)) holds_note_rejection(s, a);
     if (!is_enough) filter_resources(a->hold ? a->free : a->spare, q->request, &a->vetoes);
     if (a->port.port) vetoes_add_port(&a->vetoes, a->port.port->label);
     if (a->vetoes.n) return OBSTACLE_VETO;

@@ -83,7 +83,7 @@ struct fit_answer {
     bool force_would_help;
     bool needs_preemption;  /* with FIT_YES */
     milli free[RES_KINDS];  /* for a task like this one */
-    milli spare[RES_KINDS]; /* what the holds of others leave of it; may be negative */
+    milli spare[RES_KINDS]; /* what the holds of others leave of the kinds that it needs; may be negative */
     milli size[RES_KINDS];  /* free or used by our tasks; known only after a shortage with FIT_SETTLED */
     uint32_t looks;         /* at tasks and holds */
 };

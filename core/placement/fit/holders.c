@@ -35,8 +35,14 @@ static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
     h->has_affinity = false;
     h->reason = reason;
     h->seq = ++all->seq;
-    hold_set_task(h, h->task);
+    if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
+}
+
+void hold_lapse(struct sched *s, struct hold *h)
+{
+    h->has_lapsed = true;
+    set_reason(s, h, HOLD_PLACE);
 }
 
 void hold_end(struct sched *s, struct hold *h)
@@ -86,12 +92,16 @@ static const struct task *find_predecessor(const struct sched *s, const struct t
 }
 
 /* The config with which the instance will start next, as a counted reference; NULL: it will not. */
-static struct config *next_config(struct sched *s, const struct task *t)
+static struct config *next_config(struct sched *s, const struct task *t, const struct hold *h)
 {
     if (!t || task_is_leaving(t)) return NULL;
     if (t->status != API_SCHEDULE_STATUS_KILLING) return config_ref(t->config);
     const struct api_task_config *replacement = replacement_config(s, t);
-    return replacement ? store_intern_config(s->store, replacement) : NULL;
+    if (!replacement) return NULL;
+
+    /* The caller of hold_take() has just named it. */
+    if (h && !h->predecessor) return config_ref(h->config);
+    return hold_intern_config(s, h, replacement);
 }
 
 /* The facts from which an instance's hold is derived. */
@@ -145,6 +155,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     if (before) (void)task_ref(before);
     if (h->predecessor) task_unref(h->predecessor);
     h->predecessor = before;
+    h->unwanted_ms = 0;
     h->is_claim = x->is_claim;
     h->follows_host = !x->volume && (x->is_claim || x->is_doubted ||
                                      (before && status_in(before->status, ST(LOST) | ST(PARTITIONED))));
@@ -168,10 +179,9 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 /* Cron and core/per_agent create the successor only after the old tasks have terminated. */
 static bool outlasts_task(const struct sched *s, const struct hold *h, const struct job *j)
 {
-    if (h->reason != HOLD_SUCCESSOR || !j || (!j->cron && !h->config->is_per_agent)) return false;
-    if (j->n_in[API_SCHEDULE_STATUS_KILLING]) return true;
-    const struct task *last = store_job_last_terminal(j);
-    return last && task_age_ms(s, last) < EXTENSION_MS + (j->cron ? s->config.cron_start_max_backoff : 0);
+    if (j && j->cron) return s->mono_ms - h->unwanted_ms < 2 * (int64_t)EXTENSION_MS + s->config.cron_start_max_backoff;
+    return j && h->config->is_per_agent && h->reason == HOLD_SUCCESSOR &&
+           s->mono_ms - h->unwanted_ms < 2 * (int64_t)EXTENSION_MS;
 }
 
 /* Creates, updates or ends the instance's hold. Returns false if the instance will get no further task. If doubt_ms is
@@ -181,11 +191,14 @@ static bool review(struct sched *s, const struct api_job_key *job, int32_t insta
     struct hold *h = hold_of(s, job, instance);
     const struct job *j = store_job(s->store, job);
     struct standing x = { .task = j ? store_job_instance(j, instance) : NULL };
-    x.config = next_config(s, x.task);
+    x.config = next_config(s, x.task, h);
     if (!x.config) {
+        if (!h) return false;
+        if (!x.task) h->occupied = (struct request){ 0 };
+        if (!h->unwanted_ms || (j && j->n_in[API_SCHEDULE_STATUS_KILLING])) h->unwanted_ms = s->mono_ms;
+
         /* The timer ends the hold, because an update may still insert a successor in this step. */
-        if (h && !x.task) h->occupied = (struct request){ 0 };
-        if (h) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, outlasts_task(s, h, j) ? EXTENSION_MS : 0, on_timer);
+        sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, outlasts_task(s, h, j) ? EXTENSION_MS : 0, on_timer);
         return false;
     }
 
@@ -271,7 +284,9 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
 {
     assert(found->verdict == FIT_YES);
     struct hold *h = take(s, config, instance, found->agent, HOLD_SUCCESSOR);
-    sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
+
+    /* The stop of a task on this agent causes a review anyway. */
+    if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
 }
 
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent)

@@ -115,8 +115,17 @@ static struct str instance_key(struct sched *s, const struct api_job_key *job, i
 
 struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance)
 {
-    const struct map *all = &s->placement->holds.by_instance;
-    return all->first ? (struct hold *)map_find(all, instance_key(s, job, instance)) : NULL;
+    struct holds *all = &s->placement->holds;
+    if (!all->by_instance.first) return NULL;
+    if (!all->found || all->found->instance != instance || !job_key_eq(all->found->config->api->job, job))
+        all->found = (struct hold *)map_find(&all->by_instance, instance_key(s, job, instance));
+    return all->found;
+}
+
+struct config *hold_intern_config(struct sched *s, const struct hold *h, const struct api_task_config *api)
+{
+    if (h && thrift_compare(&api_task_config_desc, h->config->api, api) == 0) return config_ref(h->config);
+    return store_intern_config(s->store, api);
 }
 
 struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance)
@@ -178,6 +187,7 @@ void hold_free(struct sched *s, struct hold *h)
     map_remove(&s->placement->holds.by_instance, &h->by_instance);
     if (h->prev_adrift) DL_DELETE2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
     if (h->predecessor) task_unref(h->predecessor);
+    s->placement->holds.found = NULL;
     config_unref(h->config);
     free(h);
 }
@@ -205,7 +215,7 @@ struct fit_agent hold_agent(const struct sched *s, const struct hold *h)
     return h->follows_host && !agent.offer ? fit_agent_of(s, agent.host, (struct str){ 0 }) : agent;
 }
 
-bool hold_is_on(const struct hold *h, const struct fit_agent *agent)
+static bool hold_is_on(const struct hold *h, const struct fit_agent *agent)
 {
     return str_eq(h->agent_id, agent->id) || (h->follows_host && str_eq(agent->host->slave_id, agent->id));
 }
@@ -251,6 +261,7 @@ static bool comes_before(const struct hold *a, const struct hold *b)
 
     /* Instances that have run there keep their places: first those that cannot go elsewhere, then the latest. */
     if (!a->predecessor != !b->predecessor) return !b->predecessor;
+    if (a->has_lapsed != b->has_lapsed) return b->has_lapsed;
     if (a->is_claim != b->is_claim) return a->is_claim;
     if (a->predecessor && task_last_event_ms(a->predecessor) != task_last_event_ms(b->predecessor))
         return task_last_event_ms(a->predecessor) > task_last_event_ms(b->predecessor);
@@ -292,10 +303,15 @@ static bool binds(const struct hold *h, const struct fit_question *q, const stru
 static void add_hold(const struct sched *s, const struct hold *h, const struct fit_question *q, struct fit_answer *a,
                      struct held *sum)
 {
+    bool mixes_revocable = q->request->revocable || h->request.revocable || h->occupied.revocable;
     milli *kept = h->reason == HOLD_PLACE ? sum->awaited : sum->promised;
     for (int k = 0; k < RES_KINDS; k++) {
-        milli amount = victim_frees(s, &h->request, k, q->request->revocable);
-        milli occupied = victim_frees(s, &h->occupied, k, q->request->revocable);
+        if (!q->request->total[k]) continue;
+        milli amount = h->request.total[k], occupied = h->occupied.total[k];
+        if (mixes_revocable) {
+            amount = victim_frees(s, &h->request, k, q->request->revocable);
+            occupied = victim_frees(s, &h->occupied, k, q->request->revocable);
+        }
         if (occupied > amount) occupied = amount;
         kept[k] += amount - occupied;
         sum->occupied[k] += occupied;
@@ -303,9 +319,21 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
     if (!sum->port) a->hold = h;
     sum->yields_to_force |= force_against(h, q) != TAKES_ALL;
 
+    if (!q->config->ports) return;
+
     /* A port goes from a task to its successor, whoever waits for it. */
     if (task_has_fixed_port(q->present, q->config) && str_eq(q->present->slave_id, a->agent.id)) return;
     if (!sum->port) sum->port = fixed_port_shared(q->config, h->config);
+}
+
+const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent)
+{
+    const struct hold *own = NULL;
+    for (const struct hold *h = first; h; h = h->next) {
+        if (h->config != q->config || !is_own(h, q) || (h->task && h->task->booking)) continue;
+        if ((!own || comes_before(h, own)) && hold_is_on(h, agent)) own = h;
+    }
+    return own;
 }
 
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum)
@@ -313,13 +341,8 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     struct held_host *host = find_host(s, a->agent.host->host);
     if (!host || q->force == TAKES_ALL) return;
 
-    const struct hold *own = NULL;
-    for (const struct hold *h = host->holds; h; h = h->next, a->looks++) {
-        if (h->config != q->config || !is_own(h, q) || (h->task && h->task->booking)) continue;
-        if ((!own || comes_before(h, own)) && hold_is_on(h, &a->agent)) own = h;
-    }
-
-    for (struct hold *h = host->holds; h; h = h->next) {
+    const struct hold *own = holds_own(host->holds, q, &a->agent);
+    for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
         if (!binds(h, q, &a->agent, own)) continue;
         if (h->prospect == PROSPECT_UNKNOWN)
             h->prospect = hold_could_start(s, h, a->agent, &a->looks) ? PROSPECT_CAN_START : PROSPECT_NONE;
@@ -327,8 +350,12 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     }
 
     /* No CPU of an awaited host is free for placement. Plans and the gate do not see that short pause. */
-    if (!q->group) return;
-    if (host->is_awaited && !own) sum->promised[RES_CPUS] += INT32_MAX;
-    if ((a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))
+    if (q->group && host->is_awaited && !own) sum->promised[RES_CPUS] += INT32_MAX;
+}
+
+void holds_note_rejection(struct sched *s, const struct fit_answer *a)
+{
+    struct held_host *host = find_host(s, a->agent.host->host);
+    if (host && (a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))
         (void)add_entry(&host->withheld, a->agent.id, sizeof(struct map_link));
 }

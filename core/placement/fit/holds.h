@@ -41,9 +41,11 @@ struct hold {
     bool follows_host;           /* to the agent that it has after a reboot */
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool is_lent;                /* to preemptible tasks, by a throttled one that can preempt them */
+    bool has_lapsed;             /* it has kept nothing for a while, so others may have moved in */
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first is that of a preemption or an affinity */
+    int64_t unwanted_ms;                 /* since when the instance has had no next task; 0: it has one */
     struct sched_timer timer;
     struct hold *prev, *next; /* of the host, or the bookings of the offer */
     struct hold *prev_of_group, *next_of_group, *prev_adrift, *next_adrift;
@@ -52,6 +54,8 @@ struct hold {
 /* NULL: the instance has none. */
 struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance);
 struct fit_agent hold_agent(const struct sched *s, const struct hold *h);
+/* store_intern_config(), but much cheaper if the hold, which may be NULL, is for that config. */
+struct config *hold_intern_config(struct sched *s, const struct hold *h, const struct api_task_config *api);
 
 /* Holds the room that an answer with FIT_YES has found, instead of what the instance has held so far. In the same step
  * the caller then stops the instance's task or one that is in its way, or creates its task. Later questions see the
@@ -78,8 +82,10 @@ struct held {
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum);
 /* The first one of the host; NULL: none. */
 struct hold *holds_on(const struct sched *s, struct str name);
-/* For an agent of its host. */
-bool hold_is_on(const struct hold *h, const struct fit_agent *agent);
+/* The best one on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
+const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
+/* A group has been rejected, and caches that. The agent is shown to it again when a hold there ends or shrinks. */
+void holds_note_rejection(struct sched *s, const struct fit_answer *a);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
 /* Whether keeping room there can help the task. */
@@ -107,6 +113,8 @@ void hold_review(struct sched *s, const struct api_job_key *job, int32_t instanc
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent);
 /* Its task has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
 void hold_check(struct sched *s, struct hold *h);
+/* A secret of its task is missing. */
+void hold_lapse(struct sched *s, struct hold *h);
 void hold_end(struct sched *s, struct hold *h);
 void holds_on_task_changed(struct sched *s, const struct task_changed *c);
 /* The offer has just arrived. If it has more than the outlook expects, some task may have terminated unnoticed. */
