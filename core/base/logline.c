@@ -72,12 +72,15 @@ static size_t escape(const uint8_t *p, size_t n, char out[5])
 {
     size_t len = utf8_length(p, n);
     bool control = len == 0 || *p < 0x20 || *p == 0x7f || (*p == 0xc2 && p[1] < 0xa0);
-    if (*p == '\n')
+    if (*p == '\n') {
         strcpy(out, "\\n");
-    else if (control)
+    } else if (control) {
         snprintf(out, 5, "\\x%02x", *p);
-    else
-        snprintf(out, 5, "%s%.*s", *p == '"' || *p == '\\' ? "\\" : "", (int)len, (const char *)p);
+    } else {
+        if (*p == '"' || *p == '\\') *out++ = '\\';
+        memcpy(out, p, len);
+        out[len] = '\0';
+    }
     return control ? 1 : len;
 }
 
