@@ -187,7 +187,6 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
 {
     const struct held_offer *o = a->agent.offer;
     struct room r = { .s = s, .q = q, .answer = a };
-    holds_sum(s, q, a, &r.held);
     if (q->horizon == FIT_OFFERED) {
         bag_list_available(&o->bag, q->request->revocable, &s->config, a->free);
         a->port.port = fixed_port_lacking(s, q->config, o);
@@ -197,6 +196,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
             fixed_port_obstacle(s, q->config, o, a->agent.host->host, a->agent.id, frees_its_ports, &r, &a->looks);
     }
 
+    holds_sum(s, q, a, &r.held);
     bool is_enough = measure_room(&r);
     if (q->group && (!is_enough || r.held.port || a->port.port)) holds_note_rejection(s, a);
     if (!is_enough) filter_resources(a->hold ? a->free : a->spare, q->request, &a->vetoes);

@@ -284,6 +284,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
 {
     assert(found->verdict == FIT_YES);
     struct hold *h = take(s, config, instance, found->agent, HOLD_SUCCESSOR);
+    h->has_seen_ports = !found->port.is_unseen;
 
     /* The stop of a task on this agent causes a review anyway. */
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);

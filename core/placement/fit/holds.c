@@ -159,6 +159,7 @@ void hold_move(struct sched *s, struct hold *h, struct str host, struct str agen
     struct str copy = { agent_id.p ? xstrndup(agent_id.p, agent_id.n) : NULL, agent_id.n };
     if (h->host) leave_host(s, h);
     h->agent_id = copy;
+    h->has_seen_ports = false;
     h->host = get_host(s, host);
     DL_APPEND(h->host->holds, h);
 }
@@ -342,6 +343,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     if (!host || q->force == TAKES_ALL) return;
 
     const struct hold *own = holds_own(host->holds, q, &a->agent);
+    if (own && own->has_seen_ports) a->port.is_unseen = false;
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
         if (!binds(h, q, &a->agent, own)) continue;
         if (h->prospect == PROSPECT_UNKNOWN)

@@ -42,6 +42,7 @@ struct hold {
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool is_lent;                /* to preemptible tasks, by a throttled one that can preempt them */
     bool has_lapsed;             /* it has kept nothing for a while, so others may have moved in */
+    bool has_seen_ports;         /* an offer of the agent has shown the fixed ones */
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first is that of a preemption or an affinity */
