@@ -174,7 +174,7 @@ class OneSchedulerTest(SecretsTest):
         wait_until(lambda: problem in self.aurora("status").stdout, DEADLINE_S, what="the job needs attention")
         self.assertIn(problem, self.aurora("job", "status", job).stdout)
         self.assertIn(problem, self.aurora("job", "restart", "--dry-run", job).stderr)
-        self.assertIn(b"prod/named", self.aurora("agent", "drain", "--dry-run", host).stderr)
+        self.assertIn(problem, self.aurora("agent", "drain", "--dry-run", host).stderr)
         self.aurora("job", "scale", job, "1")
         self.assertEqual([t["status"] for t in self.c.tasks(jobName="named")], ["RUNNING"])
 

@@ -94,6 +94,16 @@ class DailyTest(unittest.TestCase):
         self.assertEqual(self.task_ids("fragile")[1:], before[1:])
         self.c.rpc("stopJob", job=key("www/prod/fragile"))
 
+    def test_a_drain_names_its_obstacle_and_can_go_ahead(self):
+        self.serve("tied", where={"host": "node1"})
+        self.addCleanup(self.c.rpc, "stopJob", job=key("www/prod/tied"))
+        self.b.open("/scheduler?view=agents&host=node1")
+        self.b.press("Drain")
+        self.b.wait("no agent can take the next task of www/prod/tied")
+        self.b.find("dialog input[type=checkbox]").click()
+        self.b.wait("sla_host_drain --even-if-blocked")
+        self.look("drain-blocked")
+
     def test_a_rolling_restart_continues_when_the_page_is_closed(self):
         gate = f"{self.c.dir}/gate"
         os.mkdir(gate)
