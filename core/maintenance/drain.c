@@ -104,7 +104,7 @@ static struct surge_terms maintenance_surge(struct sched *s, const struct task *
 struct gate_request maintenance_request(struct sched *s, const struct task *t)
 {
     /* Scripts expect that a job without limits does not block a drain for lack of room. */
-    bool has_limits = t->config->api->sla_policy || max_unavailable_of(t->config->api).amount;
+    bool has_limits = task_has_limits(t->config->api);
     return (struct gate_request){ .cause = has_limits ? GATE_DRAIN : GATE_PLAIN_DRAIN,
                                   .task = t,
                                   .message = STR("Draining machine for maintenance."),

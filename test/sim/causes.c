@@ -159,7 +159,9 @@ static bool call_json(struct run *r, const char *method, const char *arguments)
     const struct tdesc *desc = rig_method(method)->idl->args;
     void *args = arena_alloc(&r->m->arena, desc->size);
     struct str json = with_double_quotes(r, arguments);
-    assert_int_equal(json_read(json.p, json.n, desc, args, &r->m->arena, JSON_STRICT, NULL), 0);
+
+    /* Not strictly, so that the simulation also runs on releases that lack an argument. */
+    assert_int_equal(json_read(json.p, json.n, desc, args, &r->m->arena, 0, NULL), 0);
     return call(r, method, args, json.p);
 }
 

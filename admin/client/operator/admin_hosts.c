@@ -57,6 +57,7 @@ static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, st
 
 void maintenance_preview_drain(struct cluster *c, struct hosts *hosts)
 {
+    rpc_resume_warnings(NULL);
     rpc_preview(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS));
 }
 
@@ -99,13 +100,16 @@ uint32_t maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
     struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = hosts->n, .hosts = hosts->v };
     const struct api_pinned_instances_result *found =
         diagnosis_try(c, API_METHOD_GET_PINNED_INSTANCES, &args, &client.arena).pinned_instances_result;
+    uint32_t n_down = 0;
     for (uint32_t i = 0; found && i < found->n_instances; i++) {
         const struct api_pinned_instance *p = &found->instances[i];
-        warn("%s/%d cannot move from %s, and will be down: %s.", job_text(c->name, p->job), p->instance,
-             one_line(p->host), one_line(p->reason));
+        bool waits = p->blocks_drain && !goes_ahead_if_blocked();
+        n_down += !waits;
+        warn("%s/%d cannot move from %s, %s: %s.", job_text(c->name, p->job), p->instance, one_line(p->host),
+             waits ? "so without --even-if-blocked the drain waits" : "and will be down", one_line(p->reason));
     }
-    if (found && found->n_instances) rpc_skip_warnings(); /* the drain's answer names those with volumes again */
-    return found ? found->n_instances : 0;
+    if (n_down) rpc_skip_warnings(); /* the drain's answer names those with volumes again */
+    return n_down;
 }
 
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)

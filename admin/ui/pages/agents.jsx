@@ -50,6 +50,10 @@ function Drain({ host, cluster, tasks, onClose }) {
     const moving = Math.max(0, tasks - pinned.length);
     const stay = pinned.length === 1 ? "It stays" : "They stay";
     const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS });
+    const waits = !blocked.option && pinned.some((p) => p.blocksDrain);
+    const outcome = waits
+        ? "The drain waits for those that have limits and no volume; any others stay down."
+        : `${stay} down until the agent is back in service.`;
     return (
         <Confirm
             title={`Drain ${host}?`}
@@ -57,7 +61,7 @@ function Drain({ host, cluster, tasks, onClose }) {
                 pinned.length > 0 && [
                     "failed",
                     <b>
-                        {count(pinned.length, "instance")} cannot move. {stay} down until the agent is back in service.
+                        {count(pinned.length, "instance")} cannot move. {outcome}
                     </b>,
                 ],
                 read.error && ["waiting", `It is not known whether all instances can move. ${read.error.message}`],

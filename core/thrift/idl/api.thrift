@@ -758,6 +758,8 @@ struct PinnedInstance {
   2: i32 instance
   3: string host
   4: string reason
+  /** A drain with a timeout leaves it running, and waits. Otherwise it is down during the maintenance. */
+  5: optional bool blocksDrain
 }
 
 struct PinnedInstancesResult {
