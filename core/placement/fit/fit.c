@@ -197,6 +197,13 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     }
 
     holds_sum(s, q, a, &r.held);
+
+    /* Mesos does not offer the ports of an agent that has run out of CPUs and memory, but they are still there. */
+    if (r.held.has_seen_ports && !(o && o->is_held)) {
+        a->port.is_unseen = false;
+        if (!a->free[RES_PORTS]) a->free[RES_PORTS] = q->request->total[RES_PORTS];
+    }
+
     bool is_enough = measure_room(&r);
     if (q->group && (!is_enough || r.held.port || a->port.port)) holds_note_rejection(s, a);
     if (!is_enough) filter_resources(a->hold ? a->free : a->spare, q->request, &a->vetoes);
@@ -230,6 +237,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
 
     if (a->port.port && !a->port.holder) return FIT_NEVER;
     for (int k = 0; k < RES_KINDS; k++) {
+        if (k == RES_PORTS && !(a->agent.offer && a->agent.offer->is_held)) continue;
         milli booked = a->agent.offer ? a->agent.offer->booked[q->request->revocable][k] : 0;
         if (q->request->total[k] > a->size[k] + booked) return FIT_NEVER;
     }

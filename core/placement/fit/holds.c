@@ -343,7 +343,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     if (!host || q->force == TAKES_ALL) return;
 
     const struct hold *own = holds_own(host->holds, q, &a->agent);
-    if (own && own->has_seen_ports) a->port.is_unseen = false;
+    sum->has_seen_ports = own && own->has_seen_ports;
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
         if (!binds(h, q, &a->agent, own)) continue;
         if (h->prospect == PROSPECT_UNKNOWN)

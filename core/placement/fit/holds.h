@@ -42,7 +42,7 @@ struct hold {
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
     bool is_lent;                /* to preemptible tasks, by a throttled one that can preempt them */
     bool has_lapsed;             /* it has kept nothing for a while, so others may have moved in */
-    bool has_seen_ports;         /* an offer of the agent has shown the fixed ones */
+    bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool has_affinity;           /* the task prefers this agent */
 
     int64_t deadline_ms, doubt_until_ms; /* on the monotonic clock; the first is that of a preemption or an affinity */
@@ -79,6 +79,7 @@ struct held {
     milli occupied[RES_KINDS];                     /* promised too, but stopping tasks still use it */
     const struct fixed_port *port;                 /* one of the task's; NULL: none */
     bool yields_to_force;
+    bool has_seen_ports; /* of the task's own hold */
 };
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum);
 /* The first one of the host; NULL: none. */
