@@ -38,8 +38,7 @@ bool gate_protects(struct sched *s, const struct task *t, const struct config *s
 static bool needs_room(const struct sched *s, const struct gate_request *q)
 {
     struct fit_agent home;
-    if (!fit_home(s, q->successor, q->task->instance_id, &home))
-        return gate_checks(q, CHECK_ROOM) || gate_checks(q, CHECK_HOLD);
+    if (!fit_home(s, q->successor, q->task->instance_id, &home)) return gate_checks(q, CHECK_ROOM);
 
     /* It returns when the maintenance ends, which a wait would only delay. */
     if (gate_causes[q->cause].to == API_SCHEDULE_STATUS_DRAINING) return false;
@@ -75,7 +74,6 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     question.arg = (void *)q;
     v = successor_find_room(s, &question, &w->search, ret_room, ret_why);
     if (v != GATE_ALLOWS) ret_room->verdict = FIT_UNKNOWN;
-    if (gate_checks(q, CHECK_HOLD) && v != GATE_WAITS_FOR_ANSWER) return GATE_ALLOWS;
     return q->even_if_blocked ? GATE_ALLOWS : v;
 }
 

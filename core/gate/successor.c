@@ -62,8 +62,12 @@ static struct secrets_check *check_of(struct sched *s, struct config *config)
 
 enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why)
 {
-    *ret_why = str_c(config_launch_problem(s, config, &s->step.scratch));
-    if (ret_why->p) return GATE_WAITS_FOR_LAUNCH;
+    struct str problem = str_c(config_launch_problem(s, config, &s->step.scratch));
+    if (problem.n) {
+        problem.n -= problem.p[problem.n - 1] == '.'; /* callers end the sentence */
+        *ret_why = arena_str(&s->step.scratch, problem);
+        return GATE_WAITS_FOR_LAUNCH;
+    }
 
     struct secret_list secrets = config_plan(config)->secrets;
     if (!secrets.n) return GATE_ALLOWS;

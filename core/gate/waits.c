@@ -175,6 +175,10 @@ struct str gate_explain(const struct sched *s, const struct task *t, enum gate_c
     if (gate_causes[cause].to == API_SCHEDULE_STATUS_DRAINING)
         text = arena_strf(a, "Instance %d of %.*s %s.", t->instance_id, STR_ARG(j->text), why);
 
+    if (gate_causes[cause].to == API_SCHEDULE_STATUS_DRAINING &&
+        wait_find(s, t, cause)->verdict >= GATE_WAITS_FOR_LAUNCH)
+        return arena_strf(a, "%s 'aurora agent drain --even-if-blocked' stops it anyway.", text.p);
+
     struct buf extra = { 0 };
     if (surge_describe(s, j, &extra)) {
         text = arena_strf(a, "%s %s", text.p, buf_cstr(&extra));

@@ -109,8 +109,8 @@ static void finish(struct command *c, struct long_command *l)
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
 
-    /* The clients of slaDrainHosts ask getPinnedInstances first. */
-    if (h->request && h->request->timeout_secs <= 0) warn_of_successors(c, h->hosts);
+    /* Any other drain waits instead, and says why. */
+    if (h->request && (h->request->timeout_secs <= 0 || h->request->has_when_blocked)) warn_of_successors(c, h->hosts);
 }
 
 static void release(struct sched *s, struct long_command *l)
@@ -194,8 +194,7 @@ void cmd_sla_drain_hosts(struct command *c)
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
                                                     .timeout_secs = args->timeout_secs };
-    if (args->has_even_if_blocked)
-        THRIFT_SET(&request, when_blocked, args->even_if_blocked ? API_WHEN_BLOCKED_PROCEED : API_WHEN_BLOCKED_WAIT);
+    if (args->even_if_blocked) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
     run(c, &m, args->hosts, &request);
 }

@@ -103,9 +103,7 @@ static struct surge_terms maintenance_surge(struct sched *s, const struct task *
 
 struct gate_request maintenance_request(struct sched *s, const struct task *t)
 {
-    /* Scripts expect that a job without limits does not block a drain for lack of room. */
-    bool has_limits = task_has_limits(t->config->api);
-    return (struct gate_request){ .cause = has_limits ? GATE_DRAIN : GATE_PLAIN_DRAIN,
+    return (struct gate_request){ .cause = GATE_DRAIN,
                                   .task = t,
                                   .message = STR("Draining machine for maintenance."),
                                   .successor = t->is_extra || t->config->is_per_agent ? NULL : t->config,
@@ -167,7 +165,6 @@ static void drain_task(struct sched *s, struct draining_host *h, const struct ta
     q.ask_again = ask_again;
     bool has_limits = q.policy || q.max_unavailable.amount;
     if (!has_limits) q.policy = request->default_sla_policy;
-    if (request->has_when_blocked) q.cause = GATE_DRAIN;
     if (q.countdown_ms <= 0 || (!has_limits && t->config->is_per_agent)) {
         q.cause = GATE_FORCED_DRAIN;
 

@@ -26,10 +26,4 @@ int32_t option_positive(struct str text);
 struct max_unavailable max_unavailable_parse(struct str text);
 struct max_unavailable max_unavailable_of(const struct api_task_config *c);
 
-/* Whether the job limits its unavailable instances, by max_unavailable or an SLA policy. */
-static inline bool task_has_limits(const struct api_task_config *task)
-{
-    return task->sla_policy || max_unavailable_of(task).amount;
-}
-
 #endif

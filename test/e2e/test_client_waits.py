@@ -131,7 +131,10 @@ class ClientWaitsTest(unittest.TestCase):
         agent = self.aurora("agent list --json")[0]
         self.aurora("job run KEY", SERVICE | {"instances": 2, "cpus": agent["total"]["cpus"] * 0.6})
         self.addCleanup(self.aurora, f"agent activate {agent['host']}")
-        self.assertRegex(self.aurora(f"agent drain {agent['host']}"), f"{self.name} has a pending instance. .*CPU")
+        self.aurora(f"agent drain --detach {agent['host']}")
+        wait_until(lambda: "--even-if-blocked" in self.aurora("job status KEY"), 60, what="the drain is blocked")
+        self.assertRegex(self.aurora(f"agent drain --even-if-blocked {agent['host']}"),
+                         f"{self.name} has a pending instance. .*CPU")
 
     def test_updates(self):
         self.aurora("job run --timeout 100s KEY", SERVICE)
@@ -213,7 +216,7 @@ class ClientWaitsTest(unittest.TestCase):
                                   check=False)
         self.assertEqual((declined.returncode, self.hosts()), (4, [host]))
 
-        self.assertRegex(self.aurora(f"agent drain {host}"), rf"(?s)1 instance cannot run until.*{self.name}/0")
+        self.assertRegex(self.aurora(f"agent drain --yes {host}"), rf"(?s)1 instance cannot run until.*{self.name}/0")
         self.aurora(f"agent activate {host}")
         wait_until(self.hosts, 60, what="the instance runs again")
 

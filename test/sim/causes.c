@@ -281,7 +281,7 @@ static void toggle_drain(struct run *r, int agent)
     r->drained = agent;
     assert_true(call_json(r, "slaDrainHosts",
                           TEXT(r,
-                               "{'hosts':{'hostNames':['host%d']},'timeoutSecs':86400,'evenIfBlocked':false,"
+                               "{'hosts':{'hostNames':['host%d']},'timeoutSecs':86400,"
                                "'defaultSlaPolicy':{'percentageSlaPolicy':{'percentage':95,'durationSecs':1}}}",
                                agent)));
 }

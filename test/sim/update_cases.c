@@ -593,7 +593,7 @@ static void a_job_that_never_fitted_shrinks_batch_by_batch(struct cluster *c, ui
 
 static void a_drain_waits_for_room_until_its_timeout(struct cluster *c, uint64_t seed)
 {
-    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2, .metadata = ONE_DOWN, .where = ONE_PER_HOST });
+    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2, .where = ONE_PER_HOST });
     scenario_drain(&c->x, 0, 40);
     run_with_failover(c, 25 * SECOND);
     EXPECT(c, !count_kills(c) && strstr(attention(c), "The drain of host-a0 is stuck."));

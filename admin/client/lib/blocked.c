@@ -11,3 +11,8 @@ bool goes_ahead_if_blocked(void)
 {
     return is_given;
 }
+
+void go_ahead_if_blocked(void)
+{
+    is_given = true;
+}

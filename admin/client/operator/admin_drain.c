@@ -88,6 +88,7 @@ static bool is_drained(const struct host_statuses *l, struct str host)
 static enum status drain(struct cluster *c, struct hosts *group, struct host_statuses *ret)
 {
     for (uint32_t i = 0; i < group->n; i++) say("Moving tasks away from %.*s", STR_ARG(group->v[i]));
+    go_ahead_if_blocked(); /* as in Aurora */
     maintenance_warn_pinned(c, group);
     enum status st = maintenance_sla_drain(c, group, o.sla, DRAIN_TIMEOUT_SECS, ret);
 

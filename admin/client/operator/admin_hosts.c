@@ -95,7 +95,7 @@ enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group
     return st;
 }
 
-uint32_t maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
+struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
 {
     struct api_get_pinned_instances_args args = { .has_hosts = true, .n_hosts = hosts->n, .hosts = hosts->v };
     const struct api_pinned_instances_result *found =
@@ -106,10 +106,11 @@ uint32_t maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts)
         bool waits = p->blocks_drain && !goes_ahead_if_blocked();
         n_down += !waits;
         warn("%s/%d cannot move from %s, %s: %s.", job_text(c->name, p->job), p->instance, one_line(p->host),
-             waits ? "so without --even-if-blocked the drain waits" : "and will be down", one_line(p->reason));
+             waits ? "so without your consent or --even-if-blocked the drain waits" : "and will be down",
+             one_line(p->reason));
     }
     if (n_down) rpc_skip_warnings(); /* the drain's answer names those with volumes again */
-    return n_down;
+    return (struct pinned_count){ found ? found->n_instances : 0, n_down };
 }
 
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)
@@ -298,6 +299,7 @@ static enum status sla_drain(void)
     struct host_statuses statuses;
     enum status st = hosts_given(&hosts);
     if (!st) st = admin_cluster(&c);
+    go_ahead_if_blocked(); /* as in Aurora */
     if (!st) st = maintenance_sla_drain(c, &hosts, (struct sla){ s.percentage, s.seconds }, s.timeout_secs, &statuses);
     if (st) return st;
     maintenance_warn_unknown(&hosts, &statuses);

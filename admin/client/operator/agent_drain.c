@@ -53,15 +53,10 @@ static enum status find_hosts(struct cluster **ret_cluster, struct hosts *ret)
 static const struct option drain_options[] = {
     GROUP(options),
     FLAG("dry-run", 0, &o.dry_run, "only print what would move, and what cannot"),
-    FLAG("yes", 'y', &o.yes, "on a terminal, do not ask before stopping instances that cannot move"),
+    FLAG("yes", 'y', &o.yes, "stop the instances that cannot move, without asking"),
     GROUP(blocked_options),
     OPTIONS_END,
 };
-
-static bool is_confirmed(void)
-{
-    return o.yes || !user_can_be_asked() || user_agrees("Drain anyway?");
-}
 
 static enum status wait_until_drained(struct cluster *c, struct hosts *hosts)
 {
@@ -137,15 +132,21 @@ static enum status drain(void)
     enum status st = find_hosts(&c, &hosts);
     if (!st) st = maintenance_find_tasks(c, &hosts, &client.arena, &moving);
     if (st) return st;
-    uint32_t n_pinned = maintenance_warn_pinned(c, &hosts);
+    struct pinned_count pinned = maintenance_warpinned.down(c, &hosts);
     if (o.dry_run) {
         maintenance_preview_drain(c, &hosts);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
-        print_result(&hosts, "UNCHANGED", words, n_pinned);
+        print_result(&hosts, "UNCHANGED", words, o.yes ? pinned.all : pinned.down);
         return STATUS_OK;
     }
-    if (n_pinned && !is_confirmed()) return fail(STATUS_FAILED, "Nothing was drained.");
+
+    /* A user who agrees to stop the instances that cannot move does not want to wait for them. */
+    if (pinned.all && (o.yes || user_can_be_asked())) {
+        if (!o.yes && !user_agrees("Drain anyway?")) return fail(STATUS_FAILED, "Nothing was drained.");
+        go_ahead_if_blocked();
+        pinned.down = pinned.all;
+    }
 
     st = maintenance_sla_drain(c, &hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS, &statuses);
     if (!st && !o.detach) st = wait_until_drained(c, &hosts);

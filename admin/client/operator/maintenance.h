@@ -25,8 +25,11 @@ void maintenance_preview_drain(struct cluster *c, struct hosts *hosts);
 /* The active tasks on these hosts. */
 enum status maintenance_find_tasks(struct cluster *c, const struct hosts *group, struct arena *a, struct tasks *ret);
 enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group, uint32_t *ret);
-/* Warns of the instances that no other host can run, and returns how many will be down. An older scheduler reports none. */
-uint32_t maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
+struct pinned_count {
+    uint32_t all, down; /* the drain waits for the rest */
+};
+/* Warns of the instances that no other host can run. An older scheduler reports none. */
+struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
 /* NULL if the host is unknown. */
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host);
 /* Prints why drains are blocked to standard error, except for reasons that are in `before`, which may be NULL. */

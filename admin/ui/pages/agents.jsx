@@ -52,7 +52,7 @@ function Drain({ host, cluster, tasks, onClose }) {
     const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS });
     const waits = !blocked.option && pinned.some((p) => p.blocksDrain);
     const outcome = waits
-        ? "The drain waits for those that have limits and no volume; any others stay down."
+        ? "The drain waits for those that have no volume; any others stay down."
         : `${stay} down until the agent is back in service.`;
     return (
         <Confirm

@@ -5,7 +5,6 @@
 #include "core/base/limits.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
-#include "core/thrift/availability_options.h"
 #include "core/thrift/task_data.h"
 
 struct leaving_task {
@@ -123,7 +122,7 @@ static void report_group(struct unmovable *x, struct leaving_group *g)
         x->found[x->n_found++] = (struct api_pinned_instance){
             .job = job, .has_instance = true, .instance = t->instance, .host = t->host, .reason = str_c(reason)
         };
-        if (task_has_limits(config) && !task_data_mb(config)) THRIFT_SET(&x->found[x->n_found - 1], blocks_drain, true);
+        if (!task_data_mb(config)) THRIFT_SET(&x->found[x->n_found - 1], blocks_drain, true);
     }
     forget_group(x, g);
 }

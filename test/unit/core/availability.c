@@ -240,9 +240,11 @@ static void a_restart_ends_the_penalty_for_good(void **state)
 
 static void drain(struct rig *r)
 {
-    call(r, "slaDrainHosts",
-         "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"evenIfBlocked\":true,\"timeoutSecs\":86400,"
-         "\"defaultSlaPolicy\":{\"percentageSlaPolicy\":{\"percentage\":95,\"durationSecs\":1800}}}");
+    const struct api_response *response =
+        rig_call_json(r, "slaDrainHosts",
+                      "{\"hosts\":{\"hostNames\":[\"host-a\"]},\"evenIfBlocked\":true,\"timeoutSecs\":86400,"
+                      "\"defaultSlaPolicy\":{\"percentageSlaPolicy\":{\"percentage\":95,\"durationSecs\":1800}}}");
+    assert_int_equal(response->response_code, API_RESPONSE_CODE_OK);
     rig_run(r, 0);
 }
 

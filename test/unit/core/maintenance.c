@@ -316,6 +316,7 @@ static void announced_maintenance_moves_tasks(void **state)
     struct rig *r = *state;
     run_job(r, 2, "");
     int64_t threshold = r->config.unavailability_threshold;
+    rig_offer(r, "c", 1, 128, 64, NULL);
     inverse_offer(r, STR("nowhere"), 0);
     inverse_offer(r, STR("host-a"), threshold);
     assert_string_equal(rig_tasks(r), "t0 RUNNING; t1 RUNNING");
