@@ -132,7 +132,7 @@ static enum status drain(void)
     enum status st = find_hosts(&c, &hosts);
     if (!st) st = maintenance_find_tasks(c, &hosts, &client.arena, &moving);
     if (st) return st;
-    struct pinned_count pinned = maintenance_warpinned.down(c, &hosts);
+    struct pinned_count pinned = maintenance_warn_pinned(c, &hosts);
     if (o.dry_run) {
         maintenance_preview_drain(c, &hosts);
         const char *words =
@@ -151,7 +151,8 @@ static enum status drain(void)
     st = maintenance_sla_drain(c, &hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS, &statuses);
     if (!st && !o.detach) st = wait_until_drained(c, &hosts);
     if (!st && !o.detach) warn_of_unplaced(c, &moving);
-    if (!st) print_result(&hosts, o.detach ? "DRAINING" : "DRAINED", o.detach ? "is draining" : "is drained", n_pinned);
+    if (!st)
+        print_result(&hosts, o.detach ? "DRAINING" : "DRAINED", o.detach ? "is draining" : "is drained", pinned.down);
     return st;
 }
 
