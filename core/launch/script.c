@@ -1,6 +1,7 @@
 #include "core/launch/script.h"
 
 #include "core/base/text.h"
+#include "core/launch/final_exec.h"
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/task_data.h"
@@ -173,35 +174,24 @@ static int linger_ticks(const struct api_command_task *command)
     return (int)lrint(fmin(grace_secs * 10 + 10, INT_MAX));
 }
 
-/* Some programs must be process 1 of their container. A command that begins with `exec PROGRAM` can be that without
- * losing a signal, unless the `exec` is part of a pipeline or in the background. Any doubt counts against it. */
-static bool is_only_exec(struct str command)
+/* Appends the argument of `sh -c`, which must not look like an option. */
+static void add_command(struct buf *out, struct str command)
 {
-    command = str_trim(command);
-    if (!str_has_prefix(command, "exec ")) return false;
-
-    /* `exec 2>&1` only redirects. */
-    struct str rest = str_trim((struct str){ command.p + STR("exec ").n, command.n - STR("exec ").n });
-    assert(rest.n > 0);
-    if (strchr("0123456789<>", rest.p[0])) return false;
-
-    for (uint32_t i = 1; i < rest.n; i++) {
-        if (rest.p[i] != '|' && rest.p[i] != '&') continue;
-        bool is_doubled = rest.p[i - 1] == rest.p[i] || (i + 1 < rest.n && rest.p[i + 1] == rest.p[i]);
-        if (!is_doubled && rest.p[i - 1] != '>') return false;
-    }
-    return true;
+    bool is_like_option = str_has_prefix(command, "-") || str_has_prefix(command, "+");
+    add_shell_word(out, is_like_option ? " ' '" : " ", command);
 }
 
 static void add_exec_of_shell(struct buf *out, struct str command)
 {
-    add_shell_word(out, "exec /bin/sh -c ", command);
+    buf_adds(out, "exec /bin/sh -c");
+    add_command(out, command);
     buf_adds(out, OWN_NAME);
 }
 
 static void add_run(struct buf *out, const struct launch_plan *plan, const struct api_command_task *c)
 {
-    if (plan->in_docker && is_only_exec(c->command)) {
+    /* Some programs must be process 1 of their container. */
+    if (plan->in_docker && command_ends_in_exec(c->command)) {
         add_exec_of_shell(out, c->command);
         return;
     }
@@ -211,7 +201,7 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
     else
         buf_add_str(out, STR(SCRIPT_ENDING SCRIPT_FORWARD));
     buf_addf(out, "aurora_run %d", linger_ticks(c));
-    add_shell_word(out, " ", c->command);
+    add_command(out, c->command);
 }
 
 struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,

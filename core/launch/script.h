@@ -1,5 +1,5 @@
 /* The shell scripts that Mesos runs for the scheduler, put together from scripts/. They are made for each launch and
- * never stored, so a change restarts no job. They need a POSIX shell; without id(1) and sleep(1) they still run the
+ * never stored, so a change restarts no job. They need a POSIX shell; without id(1), setsid(1) and sleep(1) they still run the
  * command. The user's text appears only as a quoted word. */
 #ifndef AURORA_CORE_LAUNCH_SCRIPT_H
 #define AURORA_CORE_LAUNCH_SCRIPT_H

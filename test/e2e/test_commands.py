@@ -48,7 +48,8 @@ class CommandTest(unittest.TestCase):
         forms = {"plain": "@", "exec": "exec @", "list": "cd / && @ && sleep 1000", "pipe": "@ | cat",
                  "background": "@ & wait", "subshell": "(@; true) 2>&1", "script": "sh -c '@; true'",
                  "loop": "while true; do @; done", "strict": "set -euf; IFS=:; @\nsleep 1000",
-                 "group": "bash -c 'set -m; @ & wait'", "comment": "@ # '"}
+                 "group": "bash -c 'set -m; @ & wait'", "comment": "@ # '", "exec-script": "exec sh -c '@; true'",
+                 "helper": "@ & exec sleep 1000"}
         for name, form in forms.items():
             self.start(name, form.replace("@", f"sh {self.dir}/server {self.dir}/{name}.notes"), stop="10m")
         for name in forms:

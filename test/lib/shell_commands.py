@@ -11,7 +11,7 @@ from cluster import wait_until
 # These end by themselves. They use only what both dash and busybox have.
 ENDING = [
     "true", "false", "exit 0", "exit 3", "exit 130", "exit 137", "exit 143", "exit 255", "exit 7 # it's a comment",
-    "echo out; echo err >&2", "no-such-program", "/", "echo 'unterminated", "if then",
+    "echo out; echo err >&2", "no-such-program", "/", "echo 'unterminated", "if then", "-e", "+e",
     'echo "$# ${1-unset} ${0##*/}"', "echo \"it's\" '\"' \\\\ '$HOME' \"a  b\" é",
     "echo one\necho two\n\nno-such-program", "printf '%s|' a 'b c' '' *no-such-file",
     # Nothing of the scheduler is in the shell.
@@ -28,6 +28,9 @@ ENDING = [
     "trap 'trap - TERM; echo cleanup; kill $$' TERM; kill $$; sleep 600",
     "sh -c 'kill -INT $$; echo never'; echo $?", "sh -c 'kill $PPID'; sleep 600",
     "trap 'kill 0' EXIT; sleep 600 & echo started",
+    # The shell leads its process group.
+    "sleep 600 & trap '' TERM; kill -TERM -$$ && wait; echo $?",
+    "exec sh -c 'test $(cut -d \" \" -f 5 /proc/$$/stat) = $$'",
     # Children in the background.
     "sleep 600 & echo leaves", "sleep 600 & false", "(exit 4) & wait $!", "sleep 0.1 & sleep 0.2 & wait; echo $?",
     "sleep 600 & kill -KILL $!; wait $! 2>/dev/null; echo $?", "(sleep 0.1 &); sleep 0.3; echo adopted",
@@ -84,8 +87,9 @@ def stop_passing_on_ignored_signals():
 def run_directly(shell, command, signals_all):
     stop_passing_on_ignored_signals()
     with tempfile.NamedTemporaryFile("r") as out, tempfile.NamedTemporaryFile("r") as err:
-        process = subprocess.Popen(["sh", "-c", command], executable=shell, stdin=subprocess.DEVNULL, stdout=out,
-                                   stderr=err, cwd="/", env={"PATH": "/usr/bin:/bin"}, start_new_session=True)
+        process = subprocess.Popen(["sh", "-c", "--", command], executable=shell, stdin=subprocess.DEVNULL,
+                                   stdout=out, stderr=err, cwd="/", env={"PATH": "/usr/bin:/bin"},
+                                   start_new_session=True)
 
         def text(file):
             with open(file.name, encoding="utf-8") as f:

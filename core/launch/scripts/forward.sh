@@ -37,32 +37,31 @@ aurora_open_pipe() {
 # Returns as soon as the runner exists, because that kills the subshell between it and us.
 aurora_start_runner() {
     (
-        read -r aurora_between aurora_rest </proc/self/stat
+        read -r aurora_between _ </proc/self/stat
         (
             trap : HUP INT QUIT USR1 USR2 ALRM TERM
             kill -KILL "$aurora_between"
             exec >&6 2>&6 5<&- 6>&-
-            (
-                # shellcheck disable=SC2034 # the other fields
-                read -r aurora_self aurora_rest </proc/self/stat
-                echo "$aurora_self"
-                # shellcheck disable=SC2086 # the shell gets our name, unless it has that anyway
-                exec /bin/sh -c "$1" ${0#/bin/sh} >&3 2>&4 3>&- 4>&-
-            )
+            (aurora_become "$1")
             printf '\n%s\n' $?
         )
         :
     )
 }
 
-# Sends the signal $1 to what the command's shell has left: our process group at once, and then any other group.
-# shellcheck disable=SC2154 # ending.sh sets group, paths and pid
+# Sends the signal $1 to what the command's shell has left: its process group at once, and then any other group.
+# shellcheck disable=SC2154 # ending.sh sets these variables
 aurora_signal_rest() {
-    kill -"$1" 0
+    main=$shell
+    if [ -n "$aurora_setsid" ]; then
+        kill -"$1" "-$shell"
+    else
+        kill -"$1" 0
+        aurora_stat $$ && main=$group
+    fi
     aurora_search
-    own_group=$group
-    for path in $paths; do
-        if aurora_left "$path" && [ "$group" != "$own_group" ]; then kill -"$1" "$pid"; fi
+    for pid in $pids; do
+        if aurora_has "$pid" && [ "$group" != "$main" ]; then kill -"$1" "$pid"; fi
     done
 }
 
@@ -84,7 +83,7 @@ aurora_run() {
         read -r line <&5
     } &
     while kill -0 $!; do wait $!; done
-    aurora_shell=
+    shell=$aurora_shell aurora_shell=
     report=$(while read -r line; do echo "$line"; done <&5)
 
     if [ -n "$aurora_signal" ]; then

@@ -2,20 +2,29 @@
 # Runs a command whose processes all get the stop signal from Mesos, and outlasts them. Needs ending.sh.
 
 # $1: the grace period in tenths of a second. $2: the command.
+# shellcheck disable=SC2034 # ending.sh uses the variables
 aurora_run() {
     exec 3>&1 4>&2 2>/dev/null
 
-    # A trap, unlike an ignored signal, is not inherited. The command may send these to its whole process group.
+    # A here-document is a pipe, or a removed file, that costs no process. It collects the id of the command's shell, and
+    # our message if a signal kills that.
+    command exec 5<<E
+.
+E
+    command exec 2>>/proc/self/fd/5 || aurora_setsid=
+
+    # A trap, unlike an ignored signal, is not inherited.
     trap : HUP INT QUIT USR1 USR2 ALRM
     trap aurora_stopping=1 TERM
-    report=$(
-        trap : HUP INT QUIT USR1 USR2 ALRM TERM
-        exec 2>&1
-        # shellcheck disable=SC2086 # the shell gets our name, unless it has that anyway
-        (exec /bin/sh -c "$2" ${0#/bin/sh} >&3 2>&4 3>&- 4>&-)
-        echo $?
-    )
+    (aurora_become "$2" >&2)
+    status=$?
+    exec 2>/dev/null
+    shell='' message=''
+    { read -r _; read -r shell; read -r message; } <&5
 
-    [ -z "$aurora_stopping" ] || aurora_linger "$1"
-    aurora_exit "$report"
+    if [ -n "$aurora_stopping" ]; then
+        aurora_search
+        aurora_linger "$1"
+    fi
+    aurora_exit "${message:+$message }$status"
 }

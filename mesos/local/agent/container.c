@@ -121,8 +121,10 @@ static void on_group_signalled(const struct child_result *result, void *arg)
 /* An engine signals only the first process, so a shell in the container signals the group. */
 static void signal_group(struct container *c)
 {
-    char command[32];
-    (void)snprintf(command, sizeof(command), "kill -TERM -%d", (int)c->pid);
+    char command[48];
+    pid_t inner = session_of_command(c->pid);
+    int n = snprintf(command, sizeof(command), "kill -TERM -%d", (int)c->pid);
+    if (inner != c->pid) (void)snprintf(command + n, sizeof(command) - (size_t)n, " -%d", (int)inner);
     char *argv[] = { (char *)c->config.engine->program, "exec", c->name, "/bin/sh", "-c", command, NULL };
     struct child_config config = engine_call(c->config.engine, argv, on_group_signalled, c);
     c->signal = child_start(&config);

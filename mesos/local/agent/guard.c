@@ -28,12 +28,13 @@ static bool read_process(pid_t pid, struct session_process *ret)
     line[n] = 0;
     /* "pid (name) state ppid pgrp session ...". The name may contain any character, so look for the last ')'. */
     const char *at = strrchr(line, ')');
-    unsigned long session, user, system, of_children, system_of_children, pages;
-    if (!at || sscanf(at, ") %*c %*d %*d %lu %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %*d %*d %*u %*u %lu",
-                      &session, &user, &system, &of_children, &system_of_children, &pages) != 6)
+    unsigned long parent, session, user, system, of_children, system_of_children, pages;
+    if (!at || sscanf(at, ") %*c %lu %*d %lu %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %*d %*d %*u %*u %lu",
+                      &parent, &session, &user, &system, &of_children, &system_of_children, &pages) != 7)
         return false;
     double ticks = (double)sysconf(_SC_CLK_TCK);
     *ret = (struct session_process){ .pid = pid,
+                                     .parent = (pid_t)parent,
                                      .session = (pid_t)session,
                                      .user_secs = (double)(user + of_children) / ticks,
                                      .system_secs = (double)(system + system_of_children) / ticks,
@@ -49,26 +50,61 @@ static pid_t next_pid(DIR *proc)
     return 0;
 }
 
+/* The session from which this one was started, or -1. */
+static pid_t outer_session(pid_t session)
+{
+    struct session_process leader;
+    if (!session || !read_process(session, &leader) || !leader.parent) return -1;
+    return getsid(leader.parent);
+}
+
+pid_t session_of_command(pid_t session)
+{
+    if (getsid(session) != session) return session;
+    DIR *proc = opendir("/proc");
+    if (!proc) return session;
+
+    /* Its id is a little higher, unless ids have wrapped around. */
+    pid_t pid = 0;
+    for (int wrapped = 0; wrapped <= 1 && !pid; wrapped++) {
+        rewinddir(proc);
+        while ((pid = next_pid(proc)))
+            if ((pid < session) == wrapped && getsid(pid) == pid && outer_session(pid) == session) break;
+    }
+    closedir(proc);
+    return pid ? pid : session;
+}
+
 void session_each_process(void (*fn)(const struct session_process *p, void *arg), void *arg)
 {
     struct session_process p;
     DIR *proc = opendir("/proc");
     if (!proc) return;
-    for (pid_t pid; (pid = next_pid(proc));)
-        if (read_process(pid, &p)) fn(&p, arg);
+    for (pid_t pid; (pid = next_pid(proc));) {
+        if (!read_process(pid, &p)) continue;
+        p.outer_session = outer_session(p.session);
+        fn(&p, arg);
+    }
     closedir(proc);
 }
 
 void session_signal(pid_t session, int signo)
 {
     assert(session > 1); /* kill() would reach our own group, or every process */
-    kill(-session, signo);
+
+    /* The first signal keeps a command from starting during the search. SIGKILL would remove the way to it. */
+    kill(-session, signo == SIGKILL ? SIGSTOP : signo);
+    pid_t inner = session_of_command(session);
+    if (inner != session) kill(-inner, signo);
+    if (signo == SIGKILL) kill(-session, signo);
 
     DIR *proc = opendir("/proc");
     if (!proc) return;
     /* The group has had the signal, and a second SIGTERM makes many servers exit without draining. */
-    for (pid_t pid; (pid = next_pid(proc));)
-        if (getsid(pid) == session && getpgid(pid) != session) kill(pid, signo);
+    for (pid_t pid; (pid = next_pid(proc));) {
+        pid_t its = getsid(pid);
+        if ((its == session || its == inner) && getpgid(pid) != its) kill(pid, signo);
+    }
     closedir(proc);
 }
 

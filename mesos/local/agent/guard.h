@@ -23,14 +23,18 @@ void guard_stop(struct guard *g);
 
 /* A process and what it has used, its ended children included. */
 struct session_process {
-    pid_t pid, session;
+    pid_t pid, parent, session;
+    pid_t outer_session; /* that of the parent of its session's leader */
     double user_secs, system_secs;
     uint64_t memory_bytes;
 };
 /* All processes of the machine, from /proc. */
 void session_each_process(void (*fn)(const struct session_process *p, void *arg), void *arg);
-/* Sends a signal to all processes of a session, which it finds in /proc, and to the process group with the same
- * number. */
+/* The session that a process of this one has started, as the scheduler's script does for the command. Without one, the
+ * given session. */
+pid_t session_of_command(pid_t session);
+/* Sends a signal to all processes of both sessions, which it finds in /proc, and to the process groups with the same
+ * numbers. */
 void session_signal(pid_t session, int signo);
 
 #endif

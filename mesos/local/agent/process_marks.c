@@ -71,16 +71,32 @@ static uint64_t read_mark(pid_t pid)
     return NO_MARK;
 }
 
-void process_marks_kill(struct process_marks marks)
+/* Returns 0 at the end of /proc. */
+static pid_t next_marked(DIR *proc, struct process_marks marks)
 {
-    DIR *proc = opendir("/proc");
-    if (!proc) return;
-
     for (const struct dirent *entry; (entry = readdir(proc));) {
         pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
         if (pid <= 1) continue;
         uint64_t mark = read_mark(pid);
-        if (mark >= marks.first && mark - marks.first < marks.count) kill(pid, SIGKILL);
+        if (mark >= marks.first && mark - marks.first < marks.count) return pid;
     }
+    return 0;
+}
+
+void process_marks_kill(struct process_marks marks)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    for (pid_t pid; (pid = next_marked(proc, marks));) kill(pid, SIGKILL);
+    closedir(proc);
+}
+
+void process_marks_list(struct process_marks marks, const char *path)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    FILE *list = fopen(path, "wxe");
+    for (pid_t pid; list && (pid = next_marked(proc, marks));) (void)fprintf(list, "%d\n", (int)pid);
+    if (list) (void)fclose(list);
     closedir(proc);
 }

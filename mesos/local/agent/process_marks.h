@@ -25,5 +25,7 @@ void process_marks_end(void);
 
 /* Sends SIGKILL to each process with one of the marks. */
 void process_marks_kill(struct process_marks marks);
+/* Writes their ids into a new file, in the format of cgroup.procs. */
+void process_marks_list(struct process_marks marks, const char *path);
 
 #endif

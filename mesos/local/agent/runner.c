@@ -612,8 +612,18 @@ static void on_grace_over(uv_timer_t *timer)
         kill_now(run);
 }
 
+/* On a real agent, the scheduler's script finds the processes of its task in their cgroup. */
+static void list_processes(const struct run *run)
+{
+    struct buf path = { 0 };
+    buf_addf(&path, "%s.procs", run->sandbox.path);
+    process_marks_list(run->mark, buf_cstr(&path));
+    buf_release(&path);
+}
+
 static void terminate(struct run *run)
 {
+    if (!run->container) list_processes(run);
     if (run->container) {
         container_terminate(run->container);
     } else if (run->sandbox.parent) {

@@ -13,7 +13,7 @@ static void add_usage(struct session_process *sum, const struct session_process 
 static void add_process(const struct session_process *p, void *runner)
 {
     struct run *run = runner_runs(runner);
-    while (run && (!run->pid || run->pid != p->session)) run = run->next;
+    while (run && (!run->pid || (run->pid != p->session && run->pid != p->outer_session))) run = run->next;
     if (run) add_usage(&run->used, p);
 }
 

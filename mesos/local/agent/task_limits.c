@@ -72,7 +72,7 @@ bool launch_argument_too_long(const Mesos__CommandInfo *command, char *const *en
 static void add_session_memory(const struct session_process *p, void *total)
 {
     struct session_process *sum = total;
-    if (p->session == sum->session) sum->memory_bytes += p->memory_bytes;
+    if (p->session == sum->session || p->outer_session == sum->session) sum->memory_bytes += p->memory_bytes;
 }
 
 uint64_t session_memory_bytes(int session)

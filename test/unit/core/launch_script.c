@@ -1,5 +1,6 @@
 /* The script of a task in a Docker container, where only the first process gets the signal.
  * test/e2e/test_launch_commands.py has all kinds of launch, but no bash. */
+#include "core/launch/final_exec.h"
 #include "core/launch/script.h"
 
 #include <setjmp.h>
@@ -90,7 +91,7 @@ static void the_exit_status_is_kept(void **state)
     assert_string_equal(output, "it's\n");
 }
 
-static void only_a_leading_exec_is_the_first_process(void **state)
+static void a_final_exec_is_the_first_process(void **state)
 {
     (void)state;
     const struct {
@@ -101,12 +102,39 @@ static void only_a_leading_exec_is_the_first_process(void **state)
                   { "exec sh -c 'cd / && exec sh -c \"echo \\$PPID\"' || true", true },
                   { PARENT " | cat", false },
                   { PARENT " & wait", false },
-                  { "exec 2>&1; " PARENT, false },
-                  { "true; " PARENT, false } };
+                  { "exec 2>&1; " PARENT, true },
+                  { "cd / && \\\n A='b c' " PARENT " || die", true },
+                  { "# it's next\n" PARENT " # done\n", true },
+                  { ": $(echo ';') \"it's\" '\\' \\'\n\n{ " PARENT "; }", true },
+                  { "true | true; true & " PARENT, true },
+                  { ": <<-\"E\"; true\nit's (\n\tE\n" PARENT, true },
+                  { ": $((1 << 2)) >&-\n" PARENT, true },
+                  { "if true; then " PARENT "; else echo no >&2; exit 1; fi", true },
+                  { "while :; do true && " PARENT "; sleep 1; done", true },
+                  { "case a in a | b) " PARENT ";; *) exit 1;; esac", true },
+                  { "main() { " PARENT "; }; main \"$@\"", true },
+                  { "{ " PARENT "; } | cat", false },
+                  { "(" PARENT ")", false },
+                  { "true |\n" PARENT, false },
+                  { "echo $PPID; exec >&2 2>/dev/null", false },
+                  { "echo $PPID; exec sleep 0", false } };
     char output[100];
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         run_in_docker("/bin/sh", cases[i].command, false, output);
         assert_int_equal(strtol(output, NULL, 10) == getpid(), cases[i].is_first);
+    }
+}
+
+/* The text has no terminator, so that a sanitizer sees a read beyond it. */
+static void no_short_text_is_taken_for_an_exec(void **state)
+{
+    (void)state;
+    static const char alphabet[] = "a2 \n\\'\"()<>&|#=-";
+    enum { LENGTH = 4 };
+    for (uint32_t code = 0; code < 1U << (4 * LENGTH); code++) {
+        char text[LENGTH];
+        for (int i = 0; i < LENGTH; i++) text[i] = alphabet[(code >> (4 * i)) & 15];
+        assert_false(command_ends_in_exec((struct str){ text, LENGTH }));
     }
 }
 
@@ -124,9 +152,8 @@ static void interrupts_are_not_ignored(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_signal_is_forwarded),
-        cmocka_unit_test(the_exit_status_is_kept),
-        cmocka_unit_test(only_a_leading_exec_is_the_first_process),
+        cmocka_unit_test(the_signal_is_forwarded),           cmocka_unit_test(the_exit_status_is_kept),
+        cmocka_unit_test(a_final_exec_is_the_first_process), cmocka_unit_test(no_short_text_is_taken_for_an_exec),
         cmocka_unit_test(interrupts_are_not_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
