@@ -80,6 +80,7 @@ static void add_fetches(struct buf *out, const struct launch_plan *plan, const s
         if (!fetch.sha256.p && fetch.unpacker != UNPACK_BY_SCRIPT) continue;
 
         if (!has_functions) {
+            buf_adds(out, SCRIPT_READ_ZIP SCRIPT_EXTRACT);
             add_shell_word(out, SCRIPT_FETCHED "aurora_kept=", kept_paths(plan, a));
             buf_addc(out, '\n');
             has_functions = true;

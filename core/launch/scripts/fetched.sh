@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Verifies and unpacks fetched files, as the task's user and after everything has been mounted.
-# The job's own PATH need not have the tools for that.
+# The job's own PATH need not have the tools for that. Needs extract.sh.
 
 # $1: a file in the sandbox. $2: the sha256 that it must have.
 aurora_verify() (
@@ -45,21 +45,33 @@ aurora_move() (
     done
 )
 
-# Info-ZIP exits with 1 after a mere warning, such as for the backslashes of Windows. BusyBox does so after an error.
-aurora_unzip() {
-    said=$(unzip -oq "$1" 2>&1)
-    status=$?
-
-    # Info-ZIP fails on an entry that is named "/", so retry without it.
-    case $status:$said in 2:*mapname:*)
-        said=$(unzip -oq "$1" -x / 2>&1)
-        status=$?
-        ;;
+# Tells whether the archive $1 lacks its program, and the agent's own fetcher can stand in. That is beside the executable
+# of our parent, so a task with an image cannot reach it.
+aurora_needs_fetcher() {
+    case $1 in
+    *.zip) tool=unzip ;;
+    *bz2) tool=bzip2 ;;
+    *xz) tool=xz ;;
+    *) return 1 ;;
     esac
+    ! command -v $tool >/dev/null || return
 
-    [ -z "$said" ] || printf '%s\n' "$said" >&2
-    case $status:$said in 1:warning*) return 0 ;; esac
-    return $status
+    # In a task group, only the parent's arguments can be read.
+    parent=$({ readlink "/proc/$PPID/exe" || tr '\0' '\n' <"/proc/$PPID/cmdline" | head -n 1; } 2>/dev/null)
+    for directory in "${parent%/*}" /usr/libexec/mesos /usr/local/libexec/mesos; do
+        fetcher=$directory/mesos-fetcher
+        [ ! -x "$fetcher" ] || return 0
+    done
+    return 1
+}
+
+# Unpacks $1 here. A second name keeps its own out of the JSON.
+aurora_run_fetcher() {
+    ln -f "$1" ../.aurora-archive || return
+    item='"action":"BYPASS_CACHE","uri":{"value":"/proc/self/cwd/../.aurora-archive","output_file":".aurora-archive.tar"}'
+    env -i PATH=/usr/bin:/bin LD_LIBRARY_PATH="$LD_LIBRARY_PATH" LIBPROCESS_IP=127.0.0.1 \
+        MESOS_FETCHER_INFO="{\"sandbox_directory\":\"$PWD\",\"items\":[{$item}]}" "$fetcher" &&
+        rm .aurora-archive.tar ../.aurora-archive
 }
 
 # $1: an archive in the sandbox, in one of the formats that Mesos's fetcher knows.
@@ -68,11 +80,7 @@ aurora_unpack() (
     # shellcheck disable=SC2030,SC2031 # the command must not get it
     PATH=$PATH:/usr/bin:/bin
     cd "$MESOS_SANDBOX" && mkdir .aurora-unpacked && cd .aurora-unpacked || exit
-    case $1 in
-    *.zip) aurora_unzip "../$1" ;;
-    *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar -xof "../$1" ;;
-    *) name=${1##*/} && gunzip <"../$1" >"./${name%.gz}" ;;
-    esac || exit
+    if aurora_needs_fetcher "$1"; then aurora_run_fetcher "../$1"; else aurora_extract "../$1"; fi || exit
     cd .. && aurora_move .aurora-unpacked "$2" || exit
 
     # What was left out may have read-only directories.

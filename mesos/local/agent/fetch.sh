@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # The fetcher of mesos-local. It takes three arguments for each URI, so that no text from a task is parsed as shell
-# code: the URI, the name in the sandbox, and what to do with the file.
+# code: the URI, the name in the sandbox, and what to do with the file. Needs core/launch/scripts/extract.sh.
 
 download() {
     case $1 in
@@ -11,31 +11,6 @@ download() {
         echo 'A URI must be an absolute path, or a file, http(s) or ftp(s) URL' >&2
         false
         ;;
-    esac
-}
-
-# What unzip only warns of, such as the backslashes of Windows, is no failure.
-unpack_zip() {
-    said=$(unzip -qo "$1" 2>&1)
-    status=$?
-
-    # Info-ZIP fails on an entry that is named "/", so retry without it.
-    case $status:$said in 2:*mapname:*)
-        said=$(unzip -qo "$1" -x / 2>&1)
-        status=$?
-        ;;
-    esac
-
-    [ -z "$said" ] || printf '%s\n' "$said" >&2
-    case $status:$said in 1:warning*) return 0 ;; esac
-    return $status
-}
-
-unpack() {
-    case $1 in
-    *.tar | *.tgz | *.tar.gz | *.tbz2 | *.tar.bz2 | *.txz | *.tar.xz) tar --no-same-owner -xf "$1" ;;
-    *.zip) unpack_zip "$1" ;;
-    *.gz) gzip -dc "$1" >"$(basename "$1" .gz)" ;;
     esac
 }
 

@@ -17,13 +17,14 @@ static const char *target_of(const Mesos__CommandInfo__URI *uri)
 static const char *last_step_of(const Mesos__CommandInfo__URI *uri)
 {
     if (uri->executable) return "make_executable";
-    if (uri->extract) return "unpack";
+    if (uri->extract) return "aurora_extract";
     return "true";
 }
 
 char **fetcher_arguments(const Mesos__CommandInfo *c)
 {
-    static const char *const shell[] = { "sh", "-c", SCRIPT_FETCH, "fetcher" };
+    static const char script[] = SCRIPT_READ_ZIP SCRIPT_EXTRACT SCRIPT_FETCH;
+    static const char *const shell[] = { "sh", "-c", script, "fetcher" };
     size_t n = sizeof(shell) / sizeof(*shell);
     char **words = xcalloc(n + 3 * c->n_uris + 1, sizeof(*words));
     for (size_t i = 0; i < n; i++) words[i] = xstrdup(shell[i]);
