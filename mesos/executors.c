@@ -311,11 +311,7 @@ static int add_custom(struct executors *e, struct str text, struct buf *err_text
 int executors_new(const struct executors_config *c, struct executors **ret, struct buf *err_text)
 {
     struct executors *e = xcalloc(1, sizeof(*e));
-    struct executor command = { .name = STR(EXECUTOR_COMMAND),
-                                .task_prefix = STR(""),
-                                .policy = { .allow_root = c->allow_root_jobs,
-                                            .as_executor_user = c->commands_as_executor_user,
-                                            .trust_archives = c->trust_fetched_archives } };
+    struct executor command = { .name = STR(EXECUTOR_COMMAND), .task_prefix = STR("") };
     int err = add(e, &command, err_text);
     assert(!err);
     err = add_thermos(e, c, err_text);
@@ -323,6 +319,10 @@ int executors_new(const struct executors_config *c, struct executors **ret, stru
     if (err) {
         executors_free(e);
         return err;
+    }
+    for (size_t i = 0; i < e->n; i++) {
+        e->v[i].policy = c->policy;
+        e->v[i].policy.as_executor_user = c->commands_as_executor_user;
     }
     *ret = e;
     return 0;

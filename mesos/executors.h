@@ -30,7 +30,8 @@ struct executor {
 struct executors_config {
     struct str thermos_executor_path, thermos_executor_flags;
     struct str thermos_executor_resources; /* URIs, separated by commas */
-    bool thermos_home_in_sandbox, allow_root_jobs, commands_as_executor_user, trust_fetched_archives;
+    bool thermos_home_in_sandbox, commands_as_executor_user;
+    struct launch_policy policy; /* of all executors; its string is not copied */
     milli thermos_cpus, thermos_ram_mb;
     struct str global_container_mounts; /* host:container:ro or :rw, separated by commas; for AuroraExecutor */
     struct str custom_executor_config;  /* content of the file */

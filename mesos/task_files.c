@@ -185,7 +185,14 @@ static void add_content(struct writer *w, const struct launch_plan *plan, uint32
         e.name = hidden_name(index, a);
         e.mtime = SECRET_MTIME;
     }
-    add_entry(w, e);
+
+    /* Root reads this one when it pulls, and may find only logins. The copy for a mount stays whole. */
+    struct entry in_sandbox = e;
+    if (plan->in_docker && docker_setting_at(f->path) == DOCKER_CONFIG) {
+        struct str logins = registry_logins(e.content, a);
+        in_sandbox.content = logins.p ? logins : STR("{}");
+    }
+    add_entry(w, in_sandbox);
     if (!f->mount.p) return;
 
     e.name = sandbox_mount_source(index, a);

@@ -205,10 +205,10 @@ static bool check_features(struct validation *v, const struct api_task_config *t
         return FAIL(v, "Mesos Fetcher for individual jobs is disabled in this cluster.");
     if (t->container && t->container->mesos && t->container->mesos->n_volumes && !v->config->allow_container_volumes)
         return FAIL(v, "This scheduler is configured to disallow container volumes.");
-    if (!t->n_mesos_fetcher_uris) return true;
+    if (!launch_may_have_problem(t)) return true;
 
     struct launch_policy policy = launch_policy_of(v->config);
-    const char *problem = launch_fetch_problem(launch_plan_make(t, v->arena), &policy, v->arena);
+    const char *problem = launch_problem(launch_plan_make(t, v->arena), &policy, v->arena);
     return !problem || FAIL(v, "%s", problem);
 }
 

@@ -91,7 +91,7 @@ static bool mesos_may_unpack(const struct launch_plan *plan, const struct launch
     if (fetcher_sees_volume(plan)) return false;
 
     /* It could replace the login with settings for a client that is root. */
-    if (plan->registry_secret.p) return false;
+    if (plan->registry_secret.p || (plan->in_docker && policy->denies_docker_config)) return false;
 
     return policy->trust_archives || !root_uses_sandbox(plan);
 }
@@ -115,8 +115,15 @@ struct launch_fetch launch_fetch(const struct launch_plan *plan, const struct la
 /* ---------------- what is unsafe ---------------- */
 
 /* What a fetched file at this path would replace or enter, or NULL. */
-static const char *target_problem(const struct launch_plan *plan, struct str path)
+static const char *target_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct str path)
 {
+    /* The scheduler never sees a fetched file, so it cannot reduce it to its logins. */
+    enum docker_setting setting = plan->in_docker ? docker_setting_at(path) : DOCKER_IGNORES;
+    if (setting == DOCKER_PLUGIN) return DOCKER_PLUGIN_RULE;
+    if (setting != DOCKER_IGNORES && policy->denies_docker_config)
+        return "must not be that of Docker's settings without -allow_fetched_docker_config; a login belongs in "
+               "\"registry\"";
+
     bool has_own_files = plan->n_files || plan->has_secret_files;
     bool is_first = true;
     while (path.n && (plan->has_data || has_own_files)) {
@@ -140,11 +147,11 @@ const char *launch_fetch_problem(const struct launch_plan *plan, const struct la
     for (uint32_t i = 0; i < plan->task->n_mesos_fetcher_uris; i++) {
         struct launch_fetch fetch = launch_fetch(plan, policy, i);
         struct str shown = utf8_cut(fetch.name, LIMIT_LOG_VALUE_BYTES);
-        const char *problem = target_problem(plan, fetch.name);
+        const char *problem = target_problem(plan, policy, fetch.name);
         if (!problem && fetch.unpacker != UNPACK_NOTHING && is_gzipped_file(fetch.name)) {
             struct str unpacked = last_name(fetch.name);
             unpacked.n -= STR(".gz").n;
-            problem = target_problem(plan, unpacked);
+            problem = target_problem(plan, policy, unpacked);
         }
         if (problem)
             return arena_strf(a, "fetch: a file's name %s (got \"%.*s\"); choose another with \"file\"", problem,
@@ -160,9 +167,15 @@ const char *launch_fetch_problem(const struct launch_plan *plan, const struct la
                               STR_ARG(shown))
                 .p;
 
-        /* An executor has no script either, but only a volume is at stake. */
+        /* An executor has no script either, but only a volume and Docker's settings are at stake. */
         bool mesos_unpacks =
             fetch.unpacker == UNPACK_BY_MESOS && mesos_may_see_archive(&plan->task->mesos_fetcher_uris[i]);
+        if (mesos_unpacks && plan->in_docker && policy->denies_docker_config)
+            return arena_strf(a,
+                              "fetch: \"%.*s\" could hold settings for Docker, which needs "
+                              "-allow_fetched_docker_config; set \"extract\": false and let the task unpack it",
+                              STR_ARG(shown))
+                .p;
         if (!launch_runs_command(plan) && plan->has_data && mesos_unpacks)
             return arena_strf(a,
                               "fetch: Mesos would unpack \"%.*s\" over the volume of \"data\"; set \"extract\": false "

@@ -1,6 +1,7 @@
 #include "core/launch/plan.h"
 
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/launch/names.h"
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
@@ -230,6 +231,55 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     return plan;
 }
 
+/* ---------------- what cannot be launched ---------------- */
+
+static bool image_is_trusted(struct str image, struct str trusted)
+{
+    /* The name becomes part of a URL. */
+    for (uint32_t i = 0; i < image.n; i++)
+        if (image.p[i] == '%' || (i && image.p[i] == '.' && image.p[i - 1] == '.')) return false;
+
+    while (trusted.n) {
+        struct str entry = str_trim(str_cut(&trusted, ','));
+        if (!entry.n || entry.n > image.n || memcmp(entry.p, image.p, entry.n) != 0) continue;
+        if (entry.n == image.n || entry.p[entry.n - 1] == '/') return true;
+
+        /* A tag or a digest may follow a name. With a slash, the name would be that of a host. */
+        struct str rest = { image.p + entry.n, image.n - entry.n };
+        if ((rest.p[0] == ':' || rest.p[0] == '@') && !memchr(rest.p, '/', rest.n)) return true;
+    }
+    return false;
+}
+
+/* Of plan->processes[index], which has an image of the Mesos containerizer. */
+static struct str image_name(const struct launch_plan *plan, uint32_t index, struct arena *a)
+{
+    if (index) return launch_command(plan)->sidecars[index - 1].image;
+    const struct api_image *image = plan->task->container->mesos->image;
+    if (image->docker) return arena_strf(a, "%.*s:%.*s", STR_ARG(image->docker->name), STR_ARG(image->docker->tag));
+    return image->appc ? image->appc->name : STR("");
+}
+
+/* The Mesos containerizer creates mount points as root, and follows the image's links on the agent. Docker does not. */
+static const char *image_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a)
+{
+    if (plan->in_docker || !policy->trusted_images.n) return NULL;
+    for (uint32_t i = 0; i < plan->n_processes; i++) {
+        if (!plan->processes[i].has_image) continue;
+        struct str name = image_name(plan, i, a), shown = utf8_cut(name, LIMIT_LOG_VALUE_BYTES);
+        if (!image_is_trusted(name, policy->trusted_images))
+            return arena_strf(a, "image: must be in the scheduler's -trusted_images (got \"%.*s\"); use \"docker\"",
+                              STR_ARG(shown))
+                .p;
+    }
+    return NULL;
+}
+
+bool launch_may_have_problem(const struct api_task_config *task)
+{
+    return task_is_extended(task) || task->n_mesos_fetcher_uris || has_mesos_image(task);
+}
+
 const char *launch_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a)
 {
     if (plan->is_unreadable) return "The job has fields that this release of the scheduler does not know.";
@@ -237,5 +287,9 @@ const char *launch_problem(const struct launch_plan *plan, const struct launch_p
     /* It is launched without its `fetch`. */
     if (plan->kind == LAUNCH_BARE_DOCKER) return NULL;
 
-    return launch_fetch_problem(plan, policy, a);
+    for (uint32_t i = 0; plan->in_docker && i < plan->n_files; i++)
+        if (docker_setting_at(plan->files[i].file->path) == DOCKER_PLUGIN) return "files: a path " DOCKER_PLUGIN_RULE;
+
+    const char *problem = image_problem(plan, policy, a);
+    return problem ? problem : launch_fetch_problem(plan, policy, a);
 }

@@ -100,9 +100,11 @@ struct launch_plan {
 
 /* The flags that concern launches. Each admits something, or chooses a user; none changes a plan. */
 struct launch_policy {
-    bool allow_root;       /* -allow_root_jobs */
-    bool as_executor_user; /* -command_user=EXECUTOR_USER */
-    bool trust_archives;   /* -trust_fetched_archives */
+    bool allow_root;           /* -allow_root_jobs */
+    bool as_executor_user;     /* -command_user=EXECUTOR_USER */
+    bool trust_archives;       /* -trust_fetched_archives */
+    bool denies_docker_config; /* -allow_fetched_docker_config=false */
+    struct str trusted_images; /* -trusted_images */
 };
 
 /* The plan is in the arena and points into the task, which need not be valid. */
@@ -138,6 +140,8 @@ const struct launch_process *launch_process_named(const struct launch_plan *plan
 /* Why no task of the plan can be launched, for the job's users, or NULL. Validation rejects such a job, so it was stored
  * by another release or under other flags. */
 const char *launch_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a);
+/* False if launch_problem() is NULL under any policy. It needs no plan. */
+bool launch_may_have_problem(const struct api_task_config *task);
 /* Why the task cannot start with these values of plan->secrets, for the job's users. Unset if it can. */
 struct str launch_secrets_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a);
 

@@ -3,6 +3,27 @@
 #include "core/json/tree.h"
 #include "core/json/write.h"
 
+enum docker_setting docker_setting_at(struct str path)
+{
+    struct str names[2] = { { 0 } };
+    uint32_t depth = 0;
+    while (path.n) {
+        struct str name = str_cut(&path, '/');
+        if (!name.n || str_eq(name, STR("."))) continue;
+        if (str_eq(name, STR("..")) && !depth) return DOCKER_UNKNOWN;
+
+        if (str_eq(name, STR("..")))
+            depth--;
+        else if (++depth <= 2)
+            names[depth - 1] = name;
+    }
+
+    if (depth == 1 && str_eq(names[0], STR(".dockercfg"))) return DOCKER_OLD_LOGINS;
+    if (depth < 2 || !str_eq(names[0], STR(REGISTRY_LOGIN_DIRECTORY))) return DOCKER_IGNORES;
+    if (str_eq(names[1], STR("cli-plugins"))) return DOCKER_PLUGIN;
+    return str_eq(names[1], STR("config.json")) ? DOCKER_CONFIG : DOCKER_IGNORES;
+}
+
 /* With a credential helper, `docker login` leaves only an empty entry in the file. */
 static bool has_credentials(const struct node *entry)
 {

@@ -35,6 +35,7 @@ enum { OFFER_ORDER_KEYS = 4 };
 #define SETTING_FIELD_INT(name, wide, narrow) wide(int64_t, name)
 #define SETTING_FIELD_DOUBLE(name, wide, narrow) wide(double, name)
 #define SETTING_FIELD_REGEX(name, wide, narrow) wide(struct str, name)
+#define SETTING_FIELD_TEXT SETTING_FIELD_REGEX
 #define SETTING_FIELD_TIME SETTING_FIELD_INT
 #define SETTING_FIELD_SECONDS SETTING_FIELD_INT
 #define SETTING_KEEP(type, name) type name;

@@ -7,6 +7,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "core/tasks/launch_notices.h"
 #include "net/url.h"
 #include "zk/detector.h"
 
@@ -148,6 +149,7 @@ static void set_docker_parameters(struct settings *s, const struct flags *f)
 #define READ_BOOL flag_bool
 #define READ_INT flag_int
 #define READ_DOUBLE flag_double
+#define READ_TEXT flag_str
 #define READ_REGEX flag_str
 #define READ_TIME flag_ms
 #define READ_SECONDS(f, id) (flag_ms(f, id) / 1000)
@@ -202,14 +204,13 @@ static int set_executors(struct settings *s, const struct flags *f, struct buf *
         .thermos_executor_flags = flag_str(f, FLAG_thermos_executor_flags),
         .thermos_executor_resources = flag_str(f, FLAG_thermos_executor_resources),
         .thermos_home_in_sandbox = flag_bool(f, FLAG_thermos_home_in_sandbox),
-        .allow_root_jobs = flag_bool(f, FLAG_allow_root_jobs),
-        .trust_fetched_archives = flag_bool(f, FLAG_trust_fetched_archives),
+        .policy = launch_policy_of(&s->sched),
         .commands_as_executor_user = str_eq(flag_str(f, FLAG_command_user), STR("EXECUTOR_USER")),
         .thermos_cpus = (milli)(flag_double(f, FLAG_thermos_executor_cpu) * 1000 + 0.5),
         .thermos_ram_mb = flag_bytes(f, FLAG_thermos_executor_ram) / (1 << 20) * 1000,
         .global_container_mounts = flag_str(f, FLAG_global_container_mounts),
     };
-    if (c.commands_as_executor_user && !c.allow_root_jobs && str_eq(flag_str(f, FLAG_executor_user), STR("root"))) {
+    if (c.commands_as_executor_user && !c.policy.allow_root && str_eq(flag_str(f, FLAG_executor_user), STR("root"))) {
         buf_adds(err_text, "flag -command_user: EXECUTOR_USER would run every command as root; set -allow_root_jobs "
                            "or another -executor_user");
         return ERR_INVALID;
