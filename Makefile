@@ -345,13 +345,13 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     libfaketime libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema python3-venv openapi-specification \
     zsh fish unzip jq spin systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
-    podman containernetworking-plugins iptables busybox-static \
+    podman containernetworking-plugins iptables busybox-static strace \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
 PKGS_TEST += postgresql
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
-PKGS_BENCH := $(PKGS_TEST) etcd-server strace dnsperf valgrind
+PKGS_BENCH := $(PKGS_TEST) etcd-server dnsperf valgrind
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
 install_missing = sh admin/packaging/install-packages $(1)
 deps: ## install missing Debian packages (build)

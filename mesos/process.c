@@ -8,6 +8,7 @@
 #include "core/base/logline.h"
 #include "core/launch/script.h"
 #include "core/launch/variables.h"
+#include "core/store/task.h"
 
 /* The entrypoint, if the job has one, and then the arguments. */
 static void set_arguments(Mesos__CommandInfo *m, const struct process *p, struct arena *a)
@@ -83,6 +84,6 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
     info->health_check = command_health_check(p, check_script(p, a), m, a);
     if (p->plan->variables == VARIABLES_FROM_DOCKER)
         give_variables_to_docker(info->container, p, a);
-    else
+    else if (!task_downloads_variables(p->task))
         command_add_secrets(m, p, a);
 }

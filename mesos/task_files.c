@@ -5,6 +5,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/launch/registry.h"
+#include "core/launch/script.h"
 #include "core/launch/variables.h"
 #include "core/store/task.h"
 
@@ -28,7 +29,7 @@ static const char *const archive_names[] = {
  * use that token, which would open them after a rollback. Task ids have no slash. */
 static struct str signed_text(const struct task *t, enum task_archive which, struct arena *a)
 {
-    if (!config_plan(t->config)->has_secret_files) return t->id;
+    if (!task_downloads_secrets(t)) return t->id;
     return arena_strf(a, "%.*s/%s", STR_ARG(t->id), archive_names[which]);
 }
 
@@ -200,7 +201,7 @@ static void add_content(struct writer *w, const struct launch_plan *plan, uint32
     add_entry(w, e);
 }
 
-/* For a file that only the agent reads. */
+/* For a file that only the agent or the script reads. */
 static void add_private_file(struct writer *w, struct str name, struct str content)
 {
     add_entry(w, (struct entry){ .name = name, .content = content, .mode = 0600, .mtime = SECRET_MTIME });
@@ -228,6 +229,9 @@ static void add_secrets(struct writer *w, const struct launch_plan *plan, const 
     for (uint32_t i = 0; i < plan->n_files; i++)
         if (plan->files[i].is_secret) add_content(w, plan, i, values, a);
     if (plan->has_secrets_file) add_docker_secrets(w, variables_secret(&plan->processes[0], values, a));
+    if (launch_could_show_secrets(plan))
+        add_private_file(w, STR(SCRIPT_SECRETS_FILE),
+                         script_of_secrets(variables_secret(&plan->processes[0], values, a), a));
     if (plan->registry_secret.p) add_registry_login(w, plan->registry_secret, values->secrets, a);
 }
 

@@ -19,7 +19,7 @@ struct task_files_source {
 };
 
 enum task_archive {
-    ARCHIVE_OF_SECRETS, /* fetched first, if plan->has_secret_files: all content with secrets, under hidden names */
+    ARCHIVE_OF_SECRETS, /* fetched first, if task_downloads_secrets(): all content with secrets, under hidden names */
     ARCHIVE_OF_FILES,   /* fetched last, if plan->n_files: the other files, and hard links to those with secrets */
 };
 

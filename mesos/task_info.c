@@ -7,7 +7,7 @@
 #include "mesos/task_names.h"
 
 #include "core/base/err.h"
-#include "core/store/store.h"
+#include "core/store/task.h"
 
 #include <assert.h>
 
@@ -150,7 +150,7 @@ static Mesos__CommandInfo *command_with_uris(const Mesos__CommandInfo *base, con
 
     /* The secrets come first, so that their URL is used up at once. The files come last, and replace those of an
      * archive. */
-    if (b->plan->has_secret_files)
+    if (task_downloads_secrets(b->task))
         m->uris[m->n_uris++] = task_files_uri(b->c->files, b->task, ARCHIVE_OF_SECRETS, b->a);
     for (uint32_t i = 0; i < b->config->n_mesos_fetcher_uris; i++) m->uris[m->n_uris++] = uri_of_job(b, x, i);
     if (b->plan->n_files) m->uris[m->n_uris++] = task_files_uri(b->c->files, b->task, ARCHIVE_OF_FILES, b->a);
@@ -233,7 +233,7 @@ static void set_main_process(struct builder *b, const struct executor *x, struct
 /* Why this scheduler cannot start a job that it or another release has stored, or NULL. */
 static const char *why_unsupported(const struct builder *b, const struct executor *x)
 {
-    if ((b->plan->n_files || b->plan->has_secret_files) && !b->c->files.key.p)
+    if ((b->plan->n_files || task_downloads_secrets(b->task)) && !b->c->files.key.p)
         return "The scheduler has no key for files.";
     return launch_problem(b->plan, &x->policy, b->a);
 }

@@ -123,6 +123,13 @@ static inline bool launch_runs_command(const struct launch_plan *plan)
     return plan->kind != LAUNCH_EXECUTOR && plan->kind != LAUNCH_BARE_DOCKER;
 }
 
+/* Whether it has secret variables that Mesos's command executor would put on command lines. The script takes them from
+ * SCRIPT_SECRETS_FILE instead, if the task has one (task_downloads_variables()). */
+static inline bool launch_could_show_secrets(const struct launch_plan *plan)
+{
+    return (plan->kind == LAUNCH_HOST || plan->kind == LAUNCH_IMAGE) && plan->processes[0].secrets.n;
+}
+
 static inline bool launch_has_sidecars(const struct launch_plan *plan)
 {
     return plan->n_processes > 1;
@@ -137,8 +144,8 @@ static inline bool launch_fetches(const struct launch_plan *plan)
 /* With an unset name, the main process. NULL if there is no such sidecar. */
 const struct launch_process *launch_process_named(const struct launch_plan *plan, struct str sidecar);
 
-/* Why no task of the plan can be launched, for the job's users, or NULL. Validation rejects such a job, so it was stored
- * by another release or under other flags. */
+/* Why no task of the plan can be launched, for the job's users, or NULL. Validation rejects such a job, so it was
+ * stored by another release or under other flags. */
 const char *launch_problem(const struct launch_plan *plan, const struct launch_policy *policy, struct arena *a);
 /* False if launch_problem() is NULL under any policy. It needs no plan. */
 bool launch_may_have_problem(const struct api_task_config *task);

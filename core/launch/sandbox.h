@@ -9,6 +9,8 @@
 #define HIDDEN_FILE_PREFIX ".aurora-"
 /* The secret variables of a Docker task, for `docker run --env-file`. */
 #define DOCKER_SECRETS_FILE HIDDEN_FILE_PREFIX "env"
+/* Those of the command executor, as shell code: scripts/secrets.sh. */
+#define SCRIPT_SECRETS_FILE HIDDEN_FILE_PREFIX "variables"
 /* What the members of a task group share. */
 #define SHARED_DIRECTORY "shared"
 /* The group that may write the volumes of Docker tasks, whatever their user. No host should have an account in it. */

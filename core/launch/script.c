@@ -109,6 +109,25 @@ static void add_sandbox(struct buf *out, const struct launch_plan *plan, const s
 
 /* ---------------- variables ---------------- */
 
+/* `function` is one of scripts/secrets.sh. */
+static void add_secrets_file(struct buf *out, const struct launch_plan *plan, const char *function)
+{
+    if (!launch_could_show_secrets(plan)) return;
+    buf_addf(out, "%s%s \"$MESOS_SANDBOX/" SCRIPT_SECRETS_FILE "\"\n", SCRIPT_SECRETS, function);
+}
+
+struct str script_of_secrets(struct variable_list secrets, struct arena *a)
+{
+    struct buf script = { 0 };
+    for (uint32_t i = 0; i < secrets.n; i++) {
+        assert(variable_name_valid(secrets.v[i].name));
+        buf_addf(&script, "command export %.*s", STR_ARG(secrets.v[i].name));
+        add_shell_word(&script, "=", secrets.v[i].value);
+        buf_addc(&script, '\n');
+    }
+    return finish_script(&script, a);
+}
+
 static bool shell_can_export_all(const struct api_command_task *c)
 {
     for (uint32_t i = 0; i < c->n_environment; i++)
@@ -131,6 +150,7 @@ static void add_with_variables(struct buf *out, const struct launch_plan *plan, 
     for (uint32_t i = 0; plan->variables == VARIABLES_FROM_SCRIPT && i < process->secrets.n; i++) {
         struct str name = process->secrets.v[i].variable;
         assert(variable_name_valid(name));
+        buf_addf(out, "[ -z \"$" SCRIPT_SECRET_PREFIX "%.*s\" ] || ", STR_ARG(name));
         buf_addf(out, "command export \"%.*s=$" SCRIPT_SECRET_PREFIX "%.*s\"; unset " SCRIPT_SECRET_PREFIX "%.*s\n",
                  STR_ARG(name), STR_ARG(name), STR_ARG(name));
     }
@@ -211,6 +231,7 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
     assert(launch_runs_command(plan));
     assert(process->command.command.p);
     struct buf script = begin_script(plan), run = { 0 };
+    add_secrets_file(&script, plan, "aurora_take_secrets");
     add_sandbox(&script, plan, process, policy, a);
     add_run(&run, plan, &process->command);
     return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
@@ -221,6 +242,9 @@ struct str script_of_check(const struct launch_plan *plan, const struct launch_p
     const struct api_health_check *check = process->command.health_check;
     assert(check && check->command.p);
     struct buf script = begin_script(plan), run = { 0 };
+
+    /* The task can write that file, so root must not run it. */
+    if (!plan->check_is_root) add_secrets_file(&script, plan, "aurora_read_secrets");
     add_exec_of_shell(&run, check->command);
     return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
 }
@@ -229,6 +253,7 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a)
 {
     struct buf script = begin_script(plan), run = { 0 };
+    add_secrets_file(&script, plan, "aurora_read_secrets");
     if (terminal_type.n) {
         add_shell_word(&run, "export TERM=", terminal_type);
         buf_addc(&run, '\n');
@@ -238,7 +263,7 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
 
     /* A session inherits the variables of its container, but not what a script has added. Docker's containers of
      * earlier releases had theirs from a script, too. */
-    return finish_with(&script, &run, plan, process, plan->variables != VARIABLES_FROM_MESOS, a);
+    return finish_with(&script, &run, plan, process, plan->kind != LAUNCH_GROUP, a);
 }
 
 /* ---------------- other scripts ---------------- */

@@ -1,10 +1,11 @@
 /* The shell scripts that Mesos runs for the scheduler, put together from scripts/. They are made for each launch and
- * never stored, so a change restarts no job. They need a POSIX shell; without id(1), setsid(1) and sleep(1) they still run the
- * command. The user's text appears only as a quoted word. */
+ * never stored, so a change restarts no job. They need a POSIX shell; without id(1), setsid(1) and sleep(1) they
+ * still run the command. The user's text appears only as a quoted word. */
 #ifndef AURORA_CORE_LAUNCH_SCRIPT_H
 #define AURORA_CORE_LAUNCH_SCRIPT_H
 
 #include "core/launch/plan.h"
+#include "core/launch/variables.h"
 
 /* With VARIABLES_FROM_SCRIPT, a secret reaches the shell under this prefix, so that a job cannot set LD_PRELOAD for an
  * executor that is root. */
@@ -20,6 +21,8 @@ void add_shell_word(struct buf *out, const char *before, struct str word);
 /* Prepares the sandbox, runs the command of the process in a shell of its own, and gives it its grace period. */
 struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,
                              const struct launch_policy *policy, struct arena *a);
+/* The content of SCRIPT_SECRETS_FILE. */
+struct str script_of_secrets(struct variable_list secrets, struct arena *a);
 /* Runs the command check of the process, with the same variables. */
 struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a);
 /* Runs the words literally beside the process, with its variables; without words, a shell. terminal_type may be

@@ -2,6 +2,7 @@
 #include "core/record/record_impl.h"
 
 #include "core/sched/long_command.h"
+#include "core/tasks/launch_notices.h"
 
 static void sweep_batch(struct sched *s, struct sched_timer *t);
 
@@ -44,6 +45,7 @@ static bool sweep_jobs(struct sched *s, struct records *p)
             cost += LIMIT_STEP_UPDATES_SEEN / 2;
             continue;
         }
+        if (!p->has_checked_all) cost += launch_notice_log(s, j) / tasks_per_look;
         if (!j->record_is_checked) {
             cost += CHANGE_COST + (j->n_terminal || !j->record ? j->n_tasks / tasks_per_look : j->n_tasks / 20);
             record_check(s, &j->key);

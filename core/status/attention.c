@@ -5,6 +5,7 @@
 #include "core/record/record.h"
 #include "core/status/secret_watch.h"
 #include "core/tasks/brake.h"
+#include "core/tasks/launch_notices.h"
 
 /* The cost of a batch is counted in rows. */
 enum { JUDGING_COST = 10, DERIVING_COST = 50, TASKS_PER_ROW = 4 };
@@ -89,6 +90,25 @@ static uint32_t examine_job(struct attention_search *search, const struct sched 
     return (is_on_record ? JUDGING_COST : DERIVING_COST) + looks / TASKS_PER_ROW;
 }
 
+/* Returns the cost. */
+static uint32_t examine_launch(struct attention_search *search, const struct sched *s, const struct job_row *row)
+{
+    struct api_cluster_status_result *result = search->result;
+    bool is_suspect =
+        row->job.cron || row->has_update || (row->latest && launch_may_have_notice(row->latest->config->api));
+    if (!is_suspect || result->n_notices == LIMIT_STATUS_ROWS) return 0;
+
+    const struct job *j = store_job(s->store, &row->job.key);
+    struct api_cluster_notice notice;
+    uint32_t looks = 0;
+    if (j && launch_notice_of(s, j, search->arena, &looks, &notice)) {
+        if (!result->notices)
+            THRIFT_SET(result, notices, ARENA_ARRAY(search->arena, struct api_cluster_notice, LIMIT_STATUS_ROWS));
+        result->notices[result->n_notices++] = notice;
+    }
+    return JUDGING_COST + looks / TASKS_PER_ROW;
+}
+
 bool attention_next_batch(struct attention_search *search, const struct sched *s)
 {
     struct brake_state brake;
@@ -96,7 +116,9 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
     for (uint32_t cost = 0; cost < LIMIT_READ_ROWS; cost++) {
         const struct job_row *row = job_rows_next_any(&search->jobs);
         if (!row) return false;
-        if (!job_rows_has(&search->jobs, row) || (is_plainly_running(s, row) && !brake.waiting)) continue;
+        if (!job_rows_has(&search->jobs, row)) continue;
+        if (search->with_notices) cost += examine_launch(search, s, row);
+        if (is_plainly_running(s, row) && !brake.waiting) continue;
         const struct job *j = store_job(s->store, &row->job.key);
         if (j) cost += examine_job(search, s, j);
     }

@@ -33,6 +33,7 @@ void cmd_get_cluster_status(struct command *c)
     struct str role = ((const struct api_get_cluster_status_args *)c->args)->role;
     v->read.image = image_open(c->s->store, 0);
     attention_begin(&v->search, v->read.image, role, &v->read.arena);
+    v->search.with_notices = true;
     placement_walk_offers(c->s, &v->read.cursor);
     batched_read_start(c, &v->read, &survey_kind);
 }

@@ -61,6 +61,7 @@ struct str verdict_text(const struct sched *s, const struct job *j, const struct
 struct attention_search {
     struct job_rows jobs;
     struct api_cluster_status_result *result; /* gets `attention` and `omitted` */
+    bool with_notices;                        /* also `notices` */
     struct arena *arena;
 };
 /* The image needs no parts. It and the arena must live as long as the search. An unset role means all. */

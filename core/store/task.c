@@ -1,5 +1,6 @@
 #include "core/store/task.h"
 
+#include "core/launch/plan.h"
 #include "core/store/task_status.h"
 
 #include <assert.h>
@@ -178,4 +179,17 @@ void task_to_api(const struct task *t, struct api_scheduled_task *out, struct ar
                                         .has_times_partitioned = true,
                                         .times_partitioned = t->times_partitioned };
     events_to_api(t, out, a);
+}
+
+bool task_downloads_variables(const struct task *t)
+{
+    for (uint32_t i = 0; i < t->n_events; i++)
+        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED)
+            return str_eq(t->events[i].message, STR(MESSAGE_DOWNLOADS_VARIABLES));
+    return false;
+}
+
+bool task_downloads_secrets(const struct task *t)
+{
+    return config_plan(t->config)->has_secret_files || task_downloads_variables(t);
 }

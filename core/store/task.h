@@ -39,6 +39,9 @@ static inline bool task_event_begins(const struct task_event *e, struct str pref
 }
 /* The id of the job update that killed the task; unset if none did, or if a user has killed the task since. */
 struct str task_killing_update(const struct task *t);
+/* Whether it was launched with SCRIPT_SECRETS_FILE, and whether with any archive of secrets. */
+bool task_downloads_variables(const struct task *t);
+bool task_downloads_secrets(const struct task *t);
 /* The task is being killed, and not by a job update: its instance no longer belongs to the job. */
 static inline bool task_is_leaving(const struct task *t)
 {

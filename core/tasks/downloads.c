@@ -1,8 +1,12 @@
 #include "core/tasks/downloads.h"
 
+#include "core/base/logline.h"
 #include "core/base/map.h"
 #include "core/launch/plan.h"
+#include "core/sched/group_support.h"
 #include "core/sched/sched_impl.h"
+#include "core/store/task.h"
+#include "core/thrift/task_messages.h"
 
 /* A starting task that has not fetched its secrets yet. */
 struct open_download {
@@ -10,8 +14,17 @@ struct open_download {
     char id[];
 };
 
+/* An agent that has failed to reach us. It tries again after this time. */
+enum { CUT_OFF_MS = 10 * 60 * 1000 };
+struct cut_off_host {
+    struct map_link by_name; /* first */
+    int64_t until_ms;
+    char name[];
+};
+
 struct downloads {
     struct map open;
+    struct map cut_off; /* the oldest first */
 };
 
 bool download_of_secrets_is_open(const struct sched *s, struct str task_id)
@@ -35,6 +48,60 @@ static void open_download(struct sched *s, struct str task_id)
     map_add(&s->downloads->open, &d->by_id, (struct str){ d->id, task_id.n });
 }
 
+static void forget_hosts(struct downloads *all, int64_t now_ms)
+{
+    for (struct cut_off_host *h; (h = (struct cut_off_host *)all->cut_off.first) && h->until_ms <= now_ms;) {
+        map_remove(&all->cut_off, &h->by_name);
+        free(h);
+    }
+}
+
+static bool is_cut_off(const struct sched *s, struct str host)
+{
+    const struct cut_off_host *h = (const struct cut_off_host *)map_find(&s->downloads->cut_off, host);
+    return h && h->until_ms > s->mono_ms;
+}
+
+bool download_fall_back(struct sched *s, const struct task *t)
+{
+    if (!s->config.allow_secrets_on_command_lines || !task_downloads_variables(t)) return false;
+
+    /* Our URL is the first, so another one has failed if it was used. */
+    if (!download_of_secrets_is_open(s, t->id)) return false;
+
+    forget_hosts(s->downloads, s->mono_ms);
+    if (is_cut_off(s, t->slave_host)) return true;
+
+    struct cut_off_host *h = xcalloc(1, sizeof(*h) + t->slave_host.n + 1);
+    memcpy(h->name, t->slave_host.p, t->slave_host.n);
+    h->until_ms = s->mono_ms + CUT_OFF_MS;
+    map_add(&s->downloads->cut_off, &h->by_name, (struct str){ h->name, t->slave_host.n });
+    logline(LOG_WARN, "secrets-on-command-lines", "host=%s reason=download-failed", log_value(t->slave_host).text);
+    return true;
+}
+
+struct str download_choose(const struct sched *s, const struct task *t, struct str host)
+{
+    const struct str through_mesos = { 0 };
+    const struct launch_plan *plan = config_plan(t->config);
+    if (!launch_could_show_secrets(plan)) return through_mesos;
+    if (!s->config.allow_secrets_on_command_lines) return STR(MESSAGE_DOWNLOADS_VARIABLES);
+
+    /* A check that runs as root gets its secrets in no other way. */
+    if (plan->check_is_root && s->config.allow_root_jobs) return through_mesos;
+
+    /* The URL needs a stored key, which releases before 0.3 do not know. */
+    if (!s->config.new_files_key.p || !sched_group_supports(s, GROUP_FEATURES_0_3)) return through_mesos;
+
+    if (is_cut_off(s, host)) return through_mesos;
+
+    /* An instance must not try one agent after another. */
+    const struct task *before = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
+    if (before && task_downloads_variables(before) && is_cut_off(s, before->slave_host)) return through_mesos;
+
+    return STR(MESSAGE_DOWNLOADS_VARIABLES);
+}
+
 /* Only with the first launch that may need it, and before that launch leaves. */
 static void store_key(struct sched *s)
 {
@@ -48,7 +115,7 @@ static void store_key(struct sched *s)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     const struct task *t = c->task;
-    if (!task_is_extended(t->config->api)) return;
+    if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return;
     if (c->deleted || !status_in(t->status, TASKS_FETCHING)) {
         (void)download_of_secrets_take(s, t->id);
         return;
@@ -57,7 +124,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
     store_key(s);
     bool is_launched_now = c->from == API_SCHEDULE_STATUS_PENDING;
-    if (is_launched_now && config_plan(t->config)->has_secret_files) open_download(s, t->id);
+    if (is_launched_now && task_downloads_secrets(t)) open_download(s, t->id);
 }
 
 static void init(struct sched *s)
@@ -68,6 +135,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->downloads->open.first) (void)download_of_secrets_take(s, s->downloads->open.first->key);
+    forget_hosts(s->downloads, INT64_MAX);
     free(s->downloads);
 }
 

@@ -2,6 +2,8 @@
 
 #include "core/launch/sandbox.h"
 #include "core/launch/script.h"
+#include "core/store/task.h"
+#include "core/tasks/downloads.h"
 #include "core/tasks/status.h"
 
 #define FETCH_FAILED "Failed to fetch all URIs"
@@ -78,7 +80,7 @@ static bool holds(enum condition condition, const struct task *t)
     const struct launch_plan *plan = config_plan(t->config);
     switch (condition) {
     case WITH_FILES:
-        return plan->n_files || plan->has_secret_files;
+        return plan->n_files || task_downloads_secrets(t);
     case SCRIPT_FETCHING:
         return script_handles_fetches(plan, &(struct launch_policy){ 0 });
     case DOCKER_STARTING:
@@ -108,7 +110,7 @@ const char *launch_advice(const struct status_update *u, const struct task *t)
     if (u->state != MESOS_FAILED && u->state != MESOS_LOST) return NULL;
 
     /* Other jobs keep Aurora's messages. */
-    if (!task_is_extended(t->config->api) && !holds(SCRIPT_FETCHING, t)) return NULL;
+    if (!task_is_extended(t->config->api) && !holds(SCRIPT_FETCHING, t) && !task_downloads_variables(t)) return NULL;
     if (str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"))) return NULL;
     if (member_failed_to_fetch(u, t) && holds(WITH_FILES, t)) return MEMBER_NOT_STARTED " " FILES_ADVICE;
     if (member_failed_to_fetch(u, t)) return MEMBER_NOT_STARTED;
@@ -146,8 +148,9 @@ bool launch_lost_its_container(const struct status_update *u, const struct task 
 
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
-    if (!task_is_extended(t->config->api)) return false;
+    if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return false;
     if (!member_failed_to_fetch(u, t) && !contains(u->message, FETCH_FAILED)) return false;
+    if (download_fall_back(s, t)) return true;
 
     int64_t leading_since_ms = s->wall_ms - (s->mono_ms - s->leading_ms);
     return assigned_ms(t) >= 0 && assigned_ms(t) < leading_since_ms - 1 && holds(WITH_FILES, t);

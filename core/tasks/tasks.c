@@ -5,6 +5,7 @@
 #include "core/base/stats.h"
 #include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/tasks/downloads.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/kills.h"
 #include "core/tasks/stop_cause.h"
@@ -371,7 +372,7 @@ const struct task *task_assign(struct sched *s, const struct task *t, struct str
         at->assigned_ports_keys[i] = ports[i].name;
         at->assigned_ports[i] = ports[i].port;
     }
-    draft_move(s, d, API_SCHEDULE_STATUS_ASSIGNED, (struct str){ 0 });
+    draft_move(s, d, API_SCHEDULE_STATUS_ASSIGNED, download_choose(s, t, host));
     const struct task *now = save(s, d);
     log_transition(now->id, status_name(from), API_SCHEDULE_STATUS_ASSIGNED, "assign", (struct str){ 0 });
     task_changed(s, now, (int)from, false);

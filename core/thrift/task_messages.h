@@ -8,6 +8,8 @@
 /* Additional RUNNING events. The latest one tells whether the task is healthy. */
 #define MESSAGE_UNHEALTHY "Health check failed."
 #define MESSAGE_HEALTHY "Health check passed."
+/* Of an ASSIGNED event: core/tasks/downloads.h. */
+#define MESSAGE_DOWNLOADS_VARIABLES "Downloads its secret variables."
 /* Prefix of a KILLING event; the id of the update follows. */
 #define MESSAGE_UPDATE_KILL "Killed for job update "
 /* Prefix of the first event of an extra instance: core/gate/surge.h. */

@@ -2,15 +2,21 @@
 
 The same tests run on mesos-local and on a real Mesos. The first one prints its table.
 """
+import contextlib
 import gzip
 import hashlib
 import http.server
 import io
+import json
+import lzma
 import re
+import shutil
+import subprocess
 import tarfile
 import threading
 import unittest
 import zipfile
+from pathlib import Path
 
 import test_containers
 from cluster import wait_until
@@ -200,7 +206,121 @@ class Table(OnAgents):
         self.check_row("docker+entrypoint")
 
 
+def command_lines():
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            yield path.read_bytes().decode(errors="replace").split("\0")
+
+
+class Processes(OnAgents):
+    """What runs for each kind of launch, while the task runs and when it stops."""
+
+    def check_launch(self, row, n_shells, start="exec sh -c"):
+        """n_shells: those of the scheduler's script, beside the command's own processes."""
+        name = f"processes-{row.replace('+', '-')}-{n_shells}"
+        server = 'trap \\"sleep 1; echo drained; exit\\" TERM; (echo ready; exec sleep 999) & wait'
+        script = f'echo "$DB"; kill -0 -$$ && echo leads; sh -c "{server}"; : {name}'
+        self.apply(name, **self.job(row, f"{start} '{script}'", secrets={"DB": "db"}, stop="2m"))
+        task = self.wait_task(name, "RUNNING")
+        self.wait_output(task, "ready")
+
+        def shells():
+            return [w for w in command_lines() if w[1:2] == ["-c"] and "aurora_run" in w[2] and name in w[2]]
+        wait_until(lambda: len(shells()) == n_shells, DEADLINE_S, what=f"{n_shells} shells")
+        self.assertEqual([words[0] for words in command_lines() if SECRET[:11] in "".join(words)], [])
+        for path in self.dir.glob(f"*/**/executors/*{name}*/runs/*/.aurora-[vs]*"):
+            self.assertNotIn(SECRET[:11], path.read_text())
+
+        self.c.rpc("killTasks", job=task["assignedTask"]["task"]["job"])
+        self.assertEqual(self.output(self.wait_task(name, "KILLED")), f"{SECRET}\nleads\nready\ndrained\n")
+
+    def test_command(self):
+        self.check_launch("command", 1)
+
+    def test_command_with_a_sidecar(self):
+        self.check_launch("command+sidecar", 3)
+
+    def test_image(self):
+        self.check_launch("image+command", 1)
+
+    def test_docker(self):
+        self.check_launch("docker+command", 3, start="eval")
+
+    def test_docker_has_only_the_program_of_a_final_exec(self):
+        self.assertEqual(self.run_batch("init", **self.job("docker+command", "exec sh -c 'echo $$ /proc/[0-9]*'")),
+                         "1 /proc/1\n")
+
+    def test_a_stop_reads_no_other_process_and_kills_what_ignores_it(self):
+        for row in ("command", "command+sidecar") + ("image+command",) * IS_REAL:
+            name = "deaf-" + row.replace("+", "-")
+            self.apply(name, **self.job(row, f"sh -c 'trap \"\" TERM; echo ready; sleep 999; : {name}'; :", stop="2s"))
+            task = self.wait_task(name, "RUNNING")
+            self.wait_output(task, "ready")
+            first = subprocess.check_output(["pgrep", "-of", f"^(/bin/)?sh -c .*aurora_run .*{name}"], text=True)
+            with subprocess.Popen(["strace", "-f", "-e", "trace=open,openat", "-p", first.strip()], text=True,
+                                  stderr=subprocess.PIPE) as tracer:
+                self.assertIn("attached", tracer.stderr.readline())
+                self.c.rpc("killTasks", job=task["assignedTask"]["task"]["job"])
+                opened = tracer.stderr.read()
+            self.assertRegex(opened, r'\.procs", O_RDONLY.*= \d', row)
+            self.assertNotRegex(opened, r'["/]1/stat"', row)
+            wait_until(lambda n=name: not any(f": {n}" in "".join(w) for w in command_lines()), DEADLINE_S)
+
+
+class Root(OnAgents):
+    """Root on the agent obeys neither a job's settings for Docker nor the links of an unknown image."""
+
+    @classmethod
+    def configure(cls):
+        super().configure()
+        cls.c.scheduler.argv += ["-allow_fetched_docker_config=false", "-trust_fetched_archives=true",
+                                 "-trusted_images=busybox,registry.test/own/"]
+
+    def test_a_config_in_files_keeps_only_its_logins(self):
+        registry = self.enterContext(Registry(self.dir, private=True))
+        login = json.loads(registry.login())
+        config = login | {"credsStore": "absent"}
+        files = {".docker/config.json": {"text": json.dumps(config), "mount": "/whole"}}
+        job = self.job("docker+command", "echo [; cat .docker/config.json; echo ,; cat /whole; echo ]", files=files,
+                       docker={"image": registry.push("root", "private")}, pull="always")
+        self.assertEqual(json.loads(self.run_batch("login", **job)), [{"auths": login["auths"]}, config])
+
+    def test_what_cannot_be_inspected_is_rejected(self):
+        for name in (".docker/config.json", "./.docker//config.json", "a/../.docker/config.json", ".dockercfg",
+                     "a/.dockercfg.gz", ".docker/cli-plugins/docker-x", "a.tar"):
+            message = self.rejection("root", docker={"image": SHELL}, fetch=[{"url": "http://h/a", "file": name}])
+            self.assertIn("fetch", message or "accepted", name)
+        message = self.rejection("root", docker={"image": SHELL}, files={".docker/cli-plugins/x": {"text": ""}})
+        self.assertIn("root could start", message or "accepted")
+        self.assertIsNone(self.rejection("root", command="true", fetch=["http://h/.dockercfg"]))
+
+    def test_only_trusted_images_run_without_docker(self):
+        for image in (SHELL, "registry.test/own/app:1"):
+            self.assertIsNone(self.rejection("root", image=image))
+        for image in ("busybox2:1", "busybox:5000/app:1", "registry.test/owner/app:1"):
+            for fields in ({"image": image}, {"sidecars": {"helper": HELPER["helper"] | {"image": image}}}):
+                self.assertIn("-trusted_images", self.rejection("root", command="true", **fields) or "accepted")
+            self.assertIsNone(self.rejection("root", docker={"image": image}))
+
+
 class Sandbox(OnAgents):
+    def test_archives_unpack_with_few_tools(self):
+        zipped = io.BytesIO()
+        with zipfile.ZipFile(zipped, "w", zipfile.ZIP_DEFLATED) as z:
+            z.writestr("lib/zip", "zip ")
+            z.writestr("data/db", "")
+        files = {"a.zip": zipped.getvalue(), "b.tar.gz": gzip.compress(archive({"gz": b"gz "})),
+                 "c.txz": lzma.compress(archive({"xz": b"xz "}))}
+        fetch = [f"{self.serve(content)[0]}/{name}" for name, content in files.items()]
+
+        # The mounts are in this module's namespace. Only a real agent has a fetcher that stands in for xz.
+        for tool in [shutil.which(name) for name in ["unzip"] + ["xz"] * IS_REAL]:
+            subprocess.run(["mount", "--bind", "/dev/null", tool], check=True)
+            self.addCleanup(subprocess.run, ["umount", tool], check=True)
+        for row in ("command", "command+sidecar", "docker+command"):
+            job = self.job(row, "cat lib/zip gz xz; echo data/*", fetch=fetch, data={"size": "10 MB"})
+            self.assertEqual(self.run_batch("tools-" + row.replace("+", "-"), **job), "zip gz xz data/*\n")
+
     def test_the_links_of_an_archive_do_not_lead_root_anywhere(self):
         private = self.dir / "private"
         private.mkdir(mode=0o700)

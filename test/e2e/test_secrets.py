@@ -6,7 +6,8 @@ import pathlib
 import subprocess
 import unittest
 
-from cluster import Cluster, wait_until
+from cluster import Cluster, free_port, wait_until
+from command_line import run_aurora
 
 VALUE = "correct-horse 'battery' $staple\né"
 DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
@@ -83,6 +84,44 @@ class SecretsTest(unittest.TestCase):
             self.assertIn("aurora.secret.TOKEN", text)
         for text in [*seen, *stored, s.log]:
             self.assertNotIn("correct-horse", text)
+
+    def restart(self, *flags):
+        s = self.c.scheduler
+        s.stop()
+        s.argv = [word for word in s.argv if word not in getattr(self, "flags", ())] + list(flags)
+        self.flags = flags
+        s.start()
+
+    def named(self, text):
+        """Whether `aurora status` and `aurora_admin check` have the text."""
+        env = {"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}", "AURORA_CONFIG_ROOT": self.c.dir}
+        return [text in run_aurora(word, program=program, env=env, status=None, build=self.c.build).stdout
+                for program, word in (("aurora", "status"), ("aurora_admin", "check"))]
+
+    def test_an_agent_that_cannot_download_them_runs_the_job_which_is_named(self):
+        (self.dir / "www-data/db").write_text(VALUE)
+        nowhere = f"-task_files_url=http://127.0.0.1:{free_port()}"
+        self.restart(nowhere)
+        self.apply("web", secrets={"TOKEN": "db"}, service=False)
+        self.wait_value("web", VALUE)
+        self.assertEqual(self.named("prod/web: ps shows"), [True, True])
+
+        self.restart(nowhere, "-allow_secrets_on_command_lines=false")
+        self.apply("strict", secrets={"TOKEN": "db"}, service=False)
+        self.c.wait_statuses(["FAILED"], jobName="strict")
+
+        self.restart()
+        self.c.rpc("restartShards", job={"role": "www-data", "environment": "prod", "name": "web"}, shardIds=[0])
+        self.wait_value("web", VALUE)
+        self.assertEqual(self.named("ps shows"), [False, False])
+
+    def test_a_stored_job_that_cannot_be_launched_is_named(self):
+        self.apply("web", image="old:1", where={"host": "absent"})
+        self.apply("nightly", image="old:1", cron="0 0 1 1 *")
+        self.restart("-trusted_images=new")
+        for name in ("web", "nightly"):
+            wait_until(lambda n=name: f"launch-notice job=www-data/prod/{n}" in self.c.scheduler.log, 30)
+            self.assertEqual(self.named(f"prod/{name}: No new task can start: image"), [True, True])
 
     def test_only_secrets_of_the_own_role(self):
         for path in ("www-data@db", "db"):

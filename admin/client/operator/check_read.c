@@ -240,6 +240,22 @@ static void read_agents(struct check *c, const struct node *report, const struct
     }
 }
 
+/* Older leaders have none. */
+static void read_notices(struct check *c)
+{
+    struct page page = get_page(c->cluster, "/api/v1/getClusterStatus", REQUEST_MS);
+    const struct node *status = node_member(node_member(page.root, "result"), "clusterStatusResult");
+    for (const struct node *n = first_of(status, "notices"); n; n = n->next) {
+        const struct node *job = node_member(n, "job");
+        const char *message = check_string(n, "message");
+        if (job)
+            message = arena_strf(&client.arena, "%s/%s/%s: %s", check_string(job, "role"),
+                                 check_string(job, "environment"), check_string(job, "name"), message)
+                          .p;
+        check_add_finding(c, number_of(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s", message);
+    }
+}
+
 bool check_read(struct check *c, const struct hosts *only)
 {
     const struct node *report = fetch_report(c);
@@ -249,6 +265,7 @@ bool check_read(struct check *c, const struct hosts *only)
     if (!read_master(c, report)) return false;
 
     read_agents(c, report, only);
+    if (!only->n) read_notices(c);
     if (c->n_agents) return true;
 
     /* The cluster may well have others. */

@@ -111,7 +111,7 @@ static void print_advice(const struct overview *o)
 static void print_attention(const struct overview *o)
 {
     if (!o->status->n_attention) {
-        printf("\nNo job needs attention.\n");
+        if (!o->status->n_notices || !o->status->notices[0].job) printf("\nNo job needs attention.\n");
         return;
     }
     struct table_out table = { 0 };
@@ -125,6 +125,16 @@ static void print_attention(const struct overview *o)
     table_print(&table);
     if (o->status->omitted) printf("... and %d more.\n", o->status->omitted);
     print_advice(o);
+}
+
+static void print_notices(const struct overview *o)
+{
+    if (o->status->n_notices) printf("\nNotices:\n");
+    for (uint32_t i = 0; i < o->status->n_notices; i++) {
+        const struct api_cluster_notice *notice = &o->status->notices[i];
+        if (notice->job) printf("%s: ", job_text(o->cluster->name, notice->job));
+        printf("%s\n", one_line(notice->message));
+    }
 }
 
 static enum status show_status(void)
@@ -151,6 +161,7 @@ static enum status show_status(void)
     print_replicas(o.replicas);
     if (o.voters) print_missing_voters(o.voters);
     print_attention(&o);
+    print_notices(&o);
     return STATUS_OK;
 }
 

@@ -1191,6 +1191,14 @@ struct JobAttention {
   8: optional string taskId
 }
 
+/** What an operator should know, although all tasks may be running. */
+struct ClusterNotice {
+  1: optional JobKey job
+  2: string message
+  /** It changes the exit status of `aurora_admin check`. */
+  3: bool isWarning
+}
+
 struct ScheduledMaintenance {
   1: string host
   2: i64 startMs
@@ -1204,6 +1212,8 @@ struct ClusterStatusResult {
   3: i32 omitted
   /** What Mesos has announced. */
   4: list<ScheduledMaintenance> maintenance
+  /** At most 1,000; unset if there are none. */
+  5: optional list<ClusterNotice> notices
 }
 
 // ---------------------------------------------------------------- administration
