@@ -14,6 +14,7 @@ struct zk_detector {
     struct zk_group *group;
     struct zk_listener *listener;
     int32_t leader; /* number, UNKNOWN or NONE */
+    int64_t owner;  /* the leader's session */
 };
 
 static int copy_part(char *to, size_t cap, const char *from, size_t n)
@@ -127,7 +128,8 @@ static void on_members(const struct zk_member *m, uint32_t n, void *arg)
         d->leader = NONE;
         return;
     }
-    if (m[0].number == d->leader) return;
+    if (m[0].number == d->leader && m[0].owner == d->owner) return;
+    d->owner = m[0].owner;
     d->leader = m[0].number;
     struct buf pid = { 0 };
     int rc = zk_master_pid(m[0].label, m[0].data, &pid);

@@ -105,7 +105,7 @@ static void report(struct zk_group *g)
     for (uint32_t i = 0; i < g->n_slots; i++) {
         if (!g->slots[i].read) continue; /* removed before we could read it */
         m[n++] = g->slots[i].m;
-        own = own || g->slots[i].m.number == g->own;
+        own = own || (g->slots[i].m.number == g->own && g->slots[i].m.owner == zk_session_id(g->cfg.session));
     }
     g->listing = false;
     if (g->cfg.on_members) g->cfg.on_members(m, n, g->cfg.arg);
@@ -132,6 +132,7 @@ static void on_member_data(const struct zk_result *r, void *arg)
         s->data = xstrndup(r->data.p, r->data.n);
         s->m.data = (struct str){ s->data, r->data.n };
         s->m.owner = r->owner;
+        s->m.joined_ms = r->modified_ms;
         s->read = true;
     }
     if (--g->unread == 0) report(g);

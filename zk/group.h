@@ -8,10 +8,11 @@
 struct zk_group;
 
 struct zk_member {
-    int32_t number;
+    int32_t number;   /* starts again when the group's znode is lost, so it orders only the members of one listing */
     struct str label; /* unset: none */
     struct str data;
-    int64_t owner; /* session */
+    int64_t owner;     /* session */
+    int64_t joined_ms; /* by the server's clock */
 };
 
 struct zk_group_config {

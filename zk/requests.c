@@ -149,6 +149,7 @@ static void on_data(int rc, const char *value, int n, const struct Stat *stat, c
         res.data = n > 0 ? (struct str){ value, (uint32_t)n } : STR("");
         res.owner = stat->ephemeralOwner;
         res.version = stat->version;
+        res.modified_ms = stat->mtime;
     }
     finish((struct zk_request *)(uintptr_t)data, &res, rc);
 }
@@ -156,7 +157,10 @@ static void on_data(int rc, const char *value, int n, const struct Stat *stat, c
 static void on_stat(int rc, const struct Stat *stat, const void *data)
 {
     struct zk_result res = { 0 };
-    if (rc == ZOK) res.version = stat->version;
+    if (rc == ZOK) {
+        res.version = stat->version;
+        res.modified_ms = stat->mtime;
+    }
     finish((struct zk_request *)(uintptr_t)data, &res, rc);
 }
 

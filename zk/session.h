@@ -68,6 +68,7 @@ struct zk_result {
     struct str data;         /* get */
     int64_t owner;           /* get: session of an ephemeral node, otherwise 0 */
     int32_t version;         /* get: of the data; set: of the new data */
+    int64_t modified_ms;     /* get, set: when the data was written, by the server's clock */
     const struct str *names; /* children, unordered */
     uint32_t n_names;
 };
