@@ -8,6 +8,9 @@
 #include "log/log.h"
 #include "log/paxos/membership.h"
 
+/* The ballot of all that `log import` writes. */
+#define LOG_IMPORT_PROPOSAL 1
+
 struct log_group_hooks {
     /* Whether the process at this pid is registered in the group's znode. process: that of the message's stamp; 0 asks
      * for a scheduler that sends no stamps. NULL: every sender is. */
@@ -27,7 +30,12 @@ bool log_is_removed_in(const struct log *l, const struct membership *m);
 bool log_is_spare(const struct log *l);
 void log_become_spare(struct log *l);
 
-/* Whether this replica, which has no identity, belongs to the log of `m`. */
+/* Whether the directory is from `log import`, and has not taken part in an election yet. */
+bool log_is_import(const struct log *l);
+/* Gives a replica the count of changes of the group that it joins, which is stored with its first vote. Does nothing
+ * unless the replica has no identity, and is new or an import. */
+void log_join_group(struct log *l, uint32_t changes);
+/* Whether this replica, which has no identity or no entries, belongs to the log of `m`. */
 bool log_may_join(const struct log *l, const struct membership *m);
 /* m is a later membership of this log, one that log_may_join(), or one that quorum_prefers(). */
 void log_adopt(struct log *l, const struct membership *m);

@@ -43,6 +43,9 @@ uint64_t log_quarantine_ms(const struct log *l);
 bool log_checksum(const struct log *l, uint64_t from, uint64_t to, uint64_t *ret);
 /* Makes log_close() mark the directory, which the next log_open() treats as corrupt. */
 void log_mark_diverged(struct log *l);
+/* Makes log_close() mark the directory as one of a log that a restore has replaced. */
+void log_mark_superseded(struct log *l);
+bool log_is_superseded(const struct log *l);
 
 /* The bytes that the log's records can take on its volume, as of the last write to LMDB. */
 uint64_t log_capacity(const struct log *l);

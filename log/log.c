@@ -217,7 +217,7 @@ static int restore(struct log *l, struct buf *err_text)
 
     bool initialize = l->c.initialize && m.status == REPLICA_EMPTY && l->replica.end == 0;
     if (initialize) l->replica.status = REPLICA_VOTING;
-    l->group.is_blank = l->replica.status != REPLICA_VOTING || (l->replica.end == 0 && l->replica.promised == 0);
+    l->group.is_blank = !log_has_voted(l);
     log_group_update(l);
     if (l->integrity.corrupt) return 0; /* the files stay until a quorum responds */
     return initialize || !stored || !m.id ? store_first_metadata(l, err_text) : 0;

@@ -140,7 +140,5 @@ void log_exists_elsewhere(struct log *l, bool exists);
 
 /* This replica's id and its membership, in the form that releases up to 0.2.0 store and announce. */
 const struct quorum_record *log_quorum_record(const struct log *l);
-/* A new replica joins a group whose quorum size has been changed this many times. Before log_set_peers(). */
-void log_join_group(struct log *l, uint32_t changes);
 
 #endif

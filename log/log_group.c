@@ -119,9 +119,13 @@ static void adopt(struct log *l, const struct membership *m, const struct action
 
 bool log_may_join(const struct log *l, const struct membership *m)
 {
-    /* A replica joins one log, once, and never by a membership that is older than its own. */
     const struct membership *own = &l->group.membership;
-    if (own->log || !m->log || m->changes < own->changes) return false;
+    if (!m->log || m->log == own->log || m->changes < own->changes) return false;
+
+    /* A replica joins one log, once. But an empty one may have met a former member before the restored group. */
+    if (own->log)
+        return l->replica.status == REPLICA_EMPTY && l->replica.end == 0 &&
+               generation_replaces(m->changes, own->changes, own->origin.founded);
 
     if (l->group.is_blank) return true;
 
@@ -176,9 +180,19 @@ void log_hear_older(struct log *l)
     log_run(l);
 }
 
+bool log_is_import(const struct log *l)
+{
+    return l->group.was_import && !l->group.membership.log && l->replica.promised == LOG_IMPORT_PROPOSAL;
+}
+
+bool log_has_voted(const struct log *l)
+{
+    return l->replica.status == REPLICA_VOTING && (l->replica.end != 0 || l->replica.promised != 0);
+}
+
 void log_join_group(struct log *l, uint32_t changes)
 {
-    if (l->group.membership.log || l->replica.status == REPLICA_VOTING) return;
+    if (l->group.membership.log || (log_has_voted(l) && !log_is_import(l))) return;
     l->group.membership.changes = changes;
     log_group_update(l);
 }
@@ -282,6 +296,10 @@ int log_group_restore(struct log *l, struct storage_metadata *m, struct buf *err
     g->process = rng_next(&rng) | 1;
     g->was_voter = file.role.voter && file.role.voter == m->id;
     g->spare = file.role.spare;
+
+    /* A scheduler that stores the metadata of a voter lists that replica as seen. */
+    g->was_import =
+        m->status == REPLICA_VOTING && m->promised == LOG_IMPORT_PROPOSAL && (!m->n_seen || is_generation(m->changes));
     l->record = (struct quorum_record){ .replica = m->id, .n_seen = m->n_seen };
     memcpy(l->record.seen, m->seen, m->n_seen * sizeof(*m->seen));
     if (!m->id) take_new_id(l);

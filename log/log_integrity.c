@@ -82,6 +82,16 @@ void log_mark_diverged(struct log *l)
     storage_mark_diverged(l->storage);
 }
 
+void log_mark_superseded(struct log *l)
+{
+    storage_mark_superseded(l->storage);
+}
+
+bool log_is_superseded(const struct log *l)
+{
+    return storage_is_superseded(l->storage);
+}
+
 /* ---- the disk ---- */
 
 void log_integrity_committed(uint64_t promised, uint64_t end, uint64_t known, void *log)

@@ -110,6 +110,7 @@ struct log_group {
     bool was_voter;    /* this replica is or was a voter */
     bool spare;        /* see struct replica_report */
     bool is_blank;     /* it has brought no entries of its own, so it may join any log */
+    bool was_import;   /* see log_is_import(); as of the start */
     bool heard_older;  /* this process has heard a scheduler that knows nothing of memberships */
     struct log_group_hooks hooks;
 };
@@ -219,6 +220,8 @@ void log_reader_stop(struct log *l);
 int log_group_restore(struct log *l, struct storage_metadata *m, struct buf *err_text);
 /* The replica's status or the membership has changed: derives its id, the quorum record and what must be stored. */
 void log_group_update(struct log *l);
+/* Whether the replica has a vote, and a promise or entries. */
+bool log_has_voted(const struct log *l);
 /* The disk is an old image, and the replica is RECOVERING. */
 void log_group_distrust_id(struct log *l);
 /* Adopts the membership in a learned record, if it is a later one. */

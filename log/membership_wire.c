@@ -38,6 +38,10 @@ static Aurora__Log__Membership *membership_to_message(const struct membership *m
     p->message.size = m->size;
     p->message.changes = m->changes;
     p->message.quorums = m->quorums;
+    p->message.has_founded = m->origin.founded != 0;
+    p->message.founded = m->origin.founded;
+    p->message.has_cluster = m->origin.cluster != 0;
+    p->message.cluster = m->origin.cluster;
     p->message.n_voters = m->n;
     p->message.voters = p->pointers;
     for (unsigned i = 0; i < m->n; i++) p->pointers[i] = voter_to_message(&m->voters[i], &p->voters[i]);
@@ -64,6 +68,7 @@ static int membership_from_message(const Aurora__Log__Membership *p, struct memb
     struct membership m = {
         .log = p->log, .epoch = p->epoch, .open = p->open, .size = p->size, .changes = p->changes, .quorums = p->quorums
     };
+    m.origin = (struct log_origin){ p->founded, p->cluster };
     if (p->n_voters > MEMBERSHIP_PLACES_MAX) return ERR_MALFORMED;
     for (; m.n < p->n_voters; m.n++)
         if (voter_from_message(p->voters[m.n], &m.voters[m.n])) return ERR_MALFORMED;
@@ -137,8 +142,9 @@ void report_encode(const struct replica_report *r, const struct membership *m, s
     report.spare = r->spare;
     report.asks = r->asks;
     report.has_rank = report.has_outranked = report.has_probes_disk = true;
-    report.has_disk_age_ms = report.has_quorum_flag = true;
+    report.has_disk_age_ms = report.has_quorum_flag = report.has_registered_ms = true;
     report.rank = r->rank;
+    report.registered_ms = r->registered_ms;
     report.outranked = r->outranked;
     report.probes_disk = r->probes_disk;
     report.disk_age_ms = r->disk_age_ms;
@@ -157,6 +163,7 @@ int report_decode(const void *data, size_t n, struct replica_report *ret, struct
                                 .spare = p->spare,
                                 .asks = p->asks,
                                 .rank = p->rank,
+                                .registered_ms = p->registered_ms,
                                 .outranked = p->outranked,
                                 .probes_disk = p->probes_disk,
                                 .disk_age_ms = p->disk_age_ms,

@@ -318,6 +318,7 @@ static void open_recovery(struct app *a)
                                  .sched = a->sched,
                                  .stream = a->stream,
                                  .snapshots = a->snapshots,
+                                 .standby = a->standby,
                                  .accepts = accepts,
                                  .on_restored = on_restored,
                                  .arg = a };
@@ -541,9 +542,9 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     app_enter(a, PHASE_OPENING);
     err = open_storage(a, err_text);
     if (err) return err;
-    open_recovery(a);
     err = open_standby(a, err_text);
     if (err) return err;
+    open_recovery(a);
     app_enter(a, PHASE_STANDBY);
     start_measuring(a);
     (void)sd_notify(0, "READY=1");

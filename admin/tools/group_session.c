@@ -28,6 +28,7 @@ struct group_session {
     int err;
     struct buf data;
     int32_t version;
+    int64_t modified_ms;
     unsigned members;
 };
 
@@ -57,6 +58,7 @@ static void on_response(const struct zk_result *r, void *arg)
     if (r->err) return;
 
     s->version = r->version;
+    s->modified_ms = r->modified_ms;
     buf_reset(&s->data);
     if (r->data.n) buf_add_str(&s->data, r->data);
     s->members = 0;
@@ -112,12 +114,21 @@ int group_session_read(struct group_session *s, unsigned *ret_members, struct qu
 int group_session_write(struct group_session *s, const struct quorum_record *r)
 {
     struct buf data = { 0 };
-    quorum_encode(r, &data);
+    if (r->size) quorum_encode(r, &data);
     int err = await_response(s, zk_set(s->zk, s->path, str_c(buf_cstr(&data)), s->record_version, on_response, s));
     buf_release(&data);
     return explain_failure(s, err,
                            err == ERR_REJECTED ? "the group's record was changed concurrently; try again"
                                                : "the group's record could not be written");
+}
+
+int group_session_time(struct group_session *s, const struct quorum_record *r, int64_t *ret_ms)
+{
+    int err = group_session_write(s, r);
+    if (err) return err;
+    s->record_version = s->version;
+    *ret_ms = s->modified_ms;
+    return 0;
 }
 
 bool group_session_mark(struct group_session *s, uint64_t replica, uint64_t *ret_end)

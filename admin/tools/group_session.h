@@ -18,6 +18,8 @@ void group_session_close(struct group_session *s);
 /* Counts the registered schedulers, then reads the group's record; size 0: there is none. A scheduler that registers
  * later reads whatever group_session_write() has written by then. */
 int group_session_read(struct group_session *s, unsigned *ret_members, struct quorum_record *ret);
+/* ZooKeeper's clock, in milliseconds since the epoch. Writes r, the record as it was read, to learn it. */
+int group_session_time(struct group_session *s, const struct quorum_record *r, int64_t *ret_ms);
 /* Replaces the record, if it is still the one that was read. */
 int group_session_write(struct group_session *s, const struct quorum_record *r);
 /* The last position in a replica's high-water mark (admin/server/cluster/highwater.h). False: it cannot be read. */

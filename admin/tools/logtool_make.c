@@ -4,6 +4,7 @@
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
+#include "log/group.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -12,7 +13,7 @@
 
 /* The records of an imported log are as large as those that a scheduler writes by default. Imports of the same backup
  * are identical in every byte, so that replicas which are created from it agree on every position. */
-enum { IMPORT_FRAME_BYTES = 512 << 10, IMPORT_OPS = 50, IMPORT_PROPOSAL = 1 };
+enum { IMPORT_FRAME_BYTES = 512 << 10, IMPORT_OPS = 50 };
 
 static enum logtool_status refuse(struct logtool *t, const char *why)
 {
@@ -112,8 +113,8 @@ struct importing {
 static void write_record(struct importing *m, enum action_type type, const void *bytes, size_t n)
 {
     struct action a = { .position = m->next,
-                        .promised = IMPORT_PROPOSAL,
-                        .performed = IMPORT_PROPOSAL,
+                        .promised = LOG_IMPORT_PROPOSAL,
+                        .performed = LOG_IMPORT_PROPOSAL,
                         .has_performed = true,
                         .has_learned = true,
                         .learned = true,
@@ -234,7 +235,7 @@ static enum logtool_status write_state(struct logtool *t, struct storage *s, str
                          *storage_error(s) ? storage_error(s) : err_str(m.err));
         return LOGTOOL_FAILED;
     }
-    made.promised = IMPORT_PROPOSAL;
+    made.promised = LOG_IMPORT_PROPOSAL;
     t->replica.end = m.next - 1;
     t->n_records = m.next;
 

@@ -12,8 +12,6 @@
 #include <time.h>
 #include <uv.h>
 
-enum { UNSEEN_CHANGES_MAX = 99 };
-
 struct founding {
     const struct new_group_config *c;
     const char *path;
@@ -45,6 +43,9 @@ static int check_group(const struct founding *f, unsigned members, struct buf *w
                  "%u schedulers are registered: stop all of them first (one that was killed disappears when its "
                  "session expires)",
                  members);
+    else if (storage_is_superseded(f->c->storage) && !f->c->force)
+        buf_adds(why, "a restore has replaced this log, or another replica has begun a new group already, whose "
+                      "changes would be lost; use a directory of that group, or add --force");
     else if (f->record.size && !quorum_has_seen(&f->record, f->metadata.id) && !f->c->force)
         buf_adds(why, "the group's record does not list this replica: it had no vote, or another replica has begun a "
                       "new group already, whose changes would be lost; use a voter's directory, or add --force");
@@ -111,9 +112,8 @@ static void report_marks(const struct founding *f)
 
 /* ---- the new identity ---- */
 
-/* A former member is rejected because its count of changes is behind the record's. Members that are cut off may
- * have made changes that neither the record nor this directory has seen, so the count leaves room for those. */
-static uint32_t next_changes(const struct founding *f)
+/* A former member is rejected because its count of changes is behind the record's. */
+static uint32_t next_changes(const struct founding *f, int64_t now_ms)
 {
     struct buf bytes = { 0 };
     struct membership stored = { 0 };
@@ -126,13 +126,13 @@ static uint32_t next_changes(const struct founding *f)
 
     if (stored.changes > changes) changes = stored.changes;
     if (f->record.changes > changes) changes = f->record.changes;
-    return changes + UNSEEN_CHANGES_MAX + 1;
+    return generation_after(changes, generation_at(now_ms));
 }
 
-static struct membership first_membership(const struct founding *f)
+static struct membership first_membership(const struct founding *f, int64_t now_ms)
 {
     struct membership m;
-    membership_init(&m, 1, next_changes(f));
+    membership_init(&m, 1, next_changes(f, now_ms));
     int rv = uv_random(NULL, NULL, &m.log, sizeof(m.log), 0, NULL);
     assert(rv == 0);
     m.log |= 1;
@@ -162,14 +162,19 @@ static int store_identity(const struct founding *f, const struct membership *m)
 
 static int found_group(const struct founding *f, struct buf *why)
 {
-    struct membership m = first_membership(f);
+    int64_t now_ms = 0;
+    int err = group_session_time(f->session, &f->record, &now_ms);
+    if (err) return err;
+
+    struct membership m = first_membership(f, now_ms);
     struct quorum_record record = { 0 }; /* no replica has led yet */
     quorum_list_voters(&record, &m);
-    int err = group_session_write(f->session, &record);
+    err = group_session_write(f->session, &record);
     if (err) return err;
 
     err = salvage_apply(f->c->storage, &f->salvage, f->metadata.promised);
     if (!err) err = store_identity(f, &m);
+    if (!err) err = storage_unmark_superseded(f->c->storage);
     if (err) {
         buf_addf(why, "log directory %s: %s; correct that, and run this command again", f->path,
                  storage_error(f->c->storage));

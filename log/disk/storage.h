@@ -53,10 +53,15 @@ void storage_close(struct storage *s);
 unsigned storage_format(const struct storage *s);
 /* The space that data.mdb takes. */
 uint64_t storage_data_bytes(const struct storage *s);
-/* These three do not block, and the loop may call them at any time. See the log_ functions in log/integrity.h. */
+/* These do not block, and the loop may call them at any time. See the log_ functions in log/integrity.h. */
 int64_t storage_created_ms(const struct storage *s);
 uint64_t storage_capacity(const struct storage *s);
 void storage_mark_diverged(struct storage *s);
+void storage_mark_superseded(struct storage *s);
+bool storage_is_superseded(const struct storage *s);
+
+/* Removes that mark from the directory. */
+int storage_unmark_superseded(struct storage *s);
 
 /* False: none have been stored yet. */
 bool storage_metadata(const struct storage *s, struct storage_metadata *ret);

@@ -42,8 +42,9 @@ struct storage {
     struct storage_metadata metadata;
     struct buf membership; /* what this process last wrote to log/disk/membership_file.h */
     unsigned format;
-    bool replaces; /* the files are corrupt and not open; the first write moves them aside */
-    bool diverged; /* see storage_mark_diverged() */
+    bool replaces;   /* the files are corrupt and not open; the first write moves them aside */
+    bool diverged;   /* see storage_mark_diverged() */
+    bool superseded; /* see storage_mark_superseded() */
     int64_t created_ms;
     _Atomic uint64_t capacity;
     uint64_t corrupt_position; /* of the record at which the last read failed; UINT64_MAX: it had another cause */

@@ -256,11 +256,11 @@ static int reject_newer(const struct storage *s, struct buf *err_text)
 int storage_corrupt(struct buf *err_text, const char *path, const char *why)
 {
     if (err_text)
-        buf_addf(err_text,
-                 "log directory %s is corrupt (%s); do not start from it: move it away and start with an empty "
-                 "directory, so that "
-                 "a quorum of other schedulers restores the log, or recover from a backup",
-                 path, why);
+        buf_addf(
+            err_text,
+            "log directory %s is corrupt (%s); do not start from it, and keep it; move it away only if a quorum of "
+            "other schedulers has the log, or to recover from a backup",
+            path, why);
     return ERR_CORRUPT;
 }
 
@@ -507,6 +507,7 @@ static int open_folder(struct storage *s, struct buf *err_text)
     if (mkdir(s->path, MODE_DIR) < 0 && errno != EEXIST) return os_error(err_text, s->path, "cannot create it");
     err = check_folder(s->path, err_text);
     if (!err) err = take_lock(s, err_text);
+    s->superseded = !err && has_file(s, "SUPERSEDED");
     if (!err && has_file(s, "DIVERGED"))
         err = storage_corrupt(err_text, s->path, "the file DIVERGED says that its entries differ from a quorum's");
     if (!err && look(s->path) == FOLDER_EMPTY) err = check_new(s, err_text) ? ERR_CORRUPT : create(s, err_text);
@@ -593,11 +594,31 @@ void storage_mark_diverged(struct storage *s)
     s->diverged = true;
 }
 
-/* If this fails, the next process finds the difference again. */
-static void create_diverged_file(const struct storage *s)
+void storage_mark_superseded(struct storage *s)
+{
+    s->superseded = true;
+}
+
+bool storage_is_superseded(const struct storage *s)
+{
+    return s->superseded;
+}
+
+int storage_unmark_superseded(struct storage *s)
 {
     char name[PATH_BYTES + 32];
-    int fd = open(storage_file(s, "DIVERGED", name), O_WRONLY | O_CREAT | O_CLOEXEC, MODE_FILE);
+    if (!s->superseded) return 0;
+    if (unlink(storage_file(s, "SUPERSEDED", name)) < 0 || storage_sync_directory(s->path) < 0)
+        return storage_failed(s, "cannot remove the file SUPERSEDED", errno);
+    s->superseded = false;
+    return 0;
+}
+
+/* If this fails, the next process finds the reason again. */
+static void create_mark(const struct storage *s, const char *file)
+{
+    char name[PATH_BYTES + 32];
+    int fd = open(storage_file(s, file, name), O_WRONLY | O_CREAT | O_CLOEXEC, MODE_FILE);
     if (fd >= 0) close(fd);
     (void)storage_sync_directory(s->path);
 }
@@ -607,7 +628,8 @@ void storage_close(struct storage *s)
     if (!s) return;
     if (s->writing && storage_checkpoint(s, NULL) == 0) witness_clear(s); /* the next start needs no journal */
     if (s->witness >= 0) close(s->witness);
-    if (s->diverged) create_diverged_file(s);
+    if (s->diverged) create_mark(s, "DIVERGED");
+    if (s->superseded) create_mark(s, "SUPERSEDED");
     unload_files(s);
     buf_release(&s->encoded);
     buf_release(&s->membership);

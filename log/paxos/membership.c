@@ -27,6 +27,14 @@ void membership_found(struct membership *m, const uint32_t *ids, unsigned n)
     assert(membership_is_valid(m));
 }
 
+bool membership_is_founded_by(uint64_t log, uint64_t replica)
+{
+    struct membership m;
+    membership_init(&m, 1, 0);
+    membership_found(&m, &(uint32_t){ (uint32_t)replica }, 1);
+    return m.log == log;
+}
+
 bool membership_is_valid(const struct membership *m)
 {
     if (m->size < 1 || m->size > MEMBERSHIP_PLACES_MAX || m->n > m->size) return false;

@@ -10,6 +10,7 @@
 #define AURORA_LOG_PAXOS_MEMBERSHIP_H
 
 #include "core/base/limits.h"
+#include "log/paxos/generation.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -29,8 +30,9 @@ struct membership {
     uint64_t epoch; /* grows by one with each entry */
     bool open;      /* set by any replica that hears an older scheduler; only the next entry clears it */
     unsigned size;
-    uint32_t changes; /* how often the quorum has changed, as in struct quorum_record */
+    uint32_t changes; /* as in struct quorum_record */
     uint32_t quorums; /* bit q is set if the quorum is or was q */
+    struct log_origin origin;
     unsigned n;
     struct voter voters[MEMBERSHIP_PLACES_MAX];
 };
@@ -54,9 +56,11 @@ struct replica_report {
     /* Release 0.3.0 leaves these zero. */
     bool probes_disk;     /* the receiver should write to its disk, so that its next report shows whether that works */
     uint64_t disk_age_ms; /* since its disk last completed a write */
-    uint32_t rank;        /* grows with the order in which processes have first registered in ZooKeeper */
-    uint64_t outranked;   /* the receiver's process, if a process of a higher rank has its id; else 0 */
+    uint32_t rank;        /* the sequence number of the process's first znode, plus one */
+    uint64_t outranked;   /* the receiver's process, if a later process has its id; else 0 */
     uint32_t quorum_flag; /* -native_log_quorum_size */
+
+    int64_t registered_ms; /* when that znode was created, by ZooKeeper's clock; 0 up to release 0.4.0 */
 };
 
 /* What a directory stores about its own replica, along with the membership. */
@@ -70,6 +74,8 @@ void membership_init(struct membership *m, unsigned quorum, uint32_t changes);
 /* Gives *m, which has no identity, the first epoch of a new log. Founders that know the same ids, in any order, arrive
  * at the same identity. */
 void membership_found(struct membership *m, const uint32_t *ids, unsigned n);
+/* Whether this replica alone has founded the log with that identity, from an empty directory. */
+bool membership_is_founded_by(uint64_t log, uint64_t replica);
 /* Whether the numbers are in range and the voters distinct. Only valid memberships may be passed to other functions. */
 bool membership_is_valid(const struct membership *m);
 

@@ -1,6 +1,7 @@
 #include "log/paxos/quorum.h"
 
 #include "core/base/err.h"
+#include "log/paxos/tally.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -16,6 +17,112 @@ static bool is_in(uint64_t replica, const uint64_t *v, unsigned n)
     for (unsigned i = 0; i < n; i++)
         if (v[i] == replica) return true;
     return false;
+}
+
+/* ---- restores ---- */
+
+#define THE_RECORD "the group in ZooKeeper"
+
+static struct log_origin own_origin(const struct quorum_view *v)
+{
+    if (!v->membership) return (struct log_origin){ 0 };
+    return v->membership->origin;
+}
+
+/* A directory that was started with the flags of another cluster neither replaces that log nor is replaced by it. */
+static bool is_of_cluster(const struct quorum_view *v, struct log_origin origin)
+{
+    return !origin.cluster || origin.cluster == v->cluster;
+}
+
+/* Whether a member is left over from a log that this replica's has replaced. */
+static bool is_former_member(const struct quorum_view *v, const struct quorum_member *m)
+{
+    if (!m->foreign || !is_of_cluster(v, own_origin(v)) || !is_of_cluster(v, m->origin)) return false;
+    return generation_replaces(v->own.changes, m->record.changes, m->origin.founded);
+}
+
+static bool is_restored_without_us(const struct quorum_view *v, const struct quorum_record *r)
+{
+    if (!r->n_seen || quorum_has_seen(r, v->own.replica) || !is_of_cluster(v, own_origin(v))) return false;
+    if (v->membership && r->changes <= v->membership->changes) return false; /* a peer has explained the count */
+    return generation_replaces(r->changes, v->own.changes, own_origin(v).founded);
+}
+
+/* The name of what shows that a restore has replaced this replica's log. NULL: nothing does. */
+static const char *find_replacement(const struct quorum_view *v)
+{
+    if (v->is_import || (!v->own.n_seen && !v->directory)) return NULL;
+
+    /* An import has no identity until it has led, so it replaces nothing before then. */
+    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++)
+        if (m->foreign && is_of_cluster(v, m->origin) && is_restored_without_us(v, &m->record)) return m->name;
+
+    /* A record with one of our voters may only show a resize, unless `log new-group` has written it. */
+    const struct quorum_record *z = &v->znode;
+    bool is_other_log = !quorum_is_related(&v->own, z) || (z->size == 1 && !z->replica);
+    if (v->own.n_seen && is_other_log && is_restored_without_us(v, z)) return THE_RECORD;
+    return NULL;
+}
+
+bool quorum_is_replaced(const struct quorum_view *v, struct buf *why)
+{
+    const char *witness = find_replacement(v);
+    if (witness)
+        buf_addf(why, "%s holds a later log than this directory, which is from before a restore or `log new-group`",
+                 witness);
+    else if (v->marked)
+        buf_adds(why, "the file SUPERSEDED says that this directory is from before a restore or `log new-group`");
+    else
+        return false;
+    buf_adds(why,
+             ", so its data is outdated; move it away to join the restored group, and keep it, since `log dump` may "
+             "find lost writes in it (docs/backups.md)");
+    return true;
+}
+
+static void explain_unordered(const char *other, struct buf *why)
+{
+    buf_addf(why,
+             "%s holds another log than this directory, and it is not known which is the later one; keep the "
+             "directories of both, check -native_log_file_path and -native_log_zk_group_path, and see 'Two logs' in "
+             "docs/backups.md",
+             other);
+}
+
+static void advise_deleting_record(const struct quorum_view *v, struct buf *why)
+{
+    buf_addf(why, "; to abandon that log, stop all schedulers and run `zkCli.sh delete %s`", v->group_path);
+}
+
+/* Deleting the record is the operator's consent: an import alone must not replace a group that is only down. */
+static bool record_bars_import(const struct quorum_view *v, struct buf *why)
+{
+    if (!v->is_import || !v->znode.size || quorum_has_seen(&v->znode, v->own.replica)) return false;
+
+    /* The other imports of this restore have just elected a leader. */
+    if (is_generation(v->own.changes) && v->own.changes == v->znode.changes) return false;
+
+    buf_addf(why, "this directory was imported from a backup, but the znode %s has the record of another log",
+             v->group_path);
+    advise_deleting_record(v, why);
+    buf_adds(why, "; if that log is the restored one already, a further scheduler joins it without an import");
+    return true;
+}
+
+uint32_t quorum_changes_to_join(const struct quorum_view *v, uint32_t unrecorded)
+{
+    /* All imports of one restore read the same time, so they agree without a message. */
+    if (v->is_import && !v->znode.size) return unrecorded;
+    if (v->is_import && !quorum_has_seen(&v->znode, v->own.replica)) return v->own.changes;
+    if (v->znode.size) return v->znode.changes;
+
+    /* A new replica may fetch the log from imports before any of them has led. */
+    uint32_t changes = 0;
+    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++)
+        if (!m->log && !m->blank && is_generation(m->record.changes) && m->record.changes > changes)
+            changes = m->record.changes;
+    return changes;
 }
 
 /* ---- contradictions ---- */
@@ -39,7 +146,9 @@ static bool is_older(const struct quorum_record *a, const struct quorum_record *
 static void explain_change(const struct quorum_view *v, struct buf *why)
 {
     const struct quorum_record *z = &v->znode;
-    if (z->size == 1 && v->own.size > 1 && !z->replica && z->n_seen && z->seen[0] == v->own.replica)
+    if (!quorum_is_related(&v->own, z))
+        explain_unordered(THE_RECORD, why);
+    else if (z->size == 1 && v->own.size > 1 && !z->replica && z->n_seen && z->seen[0] == v->own.replica)
         buf_adds(why, "`aurora-scheduler log new-group` or `log set-quorum` was interrupted on this directory; run it "
                       "again, unless this is a copy from before it, and set -native_log_quorum_size=1");
     else if (v->znode.changes - v->own.changes == 1 && v->znode.size > v->own.size)
@@ -65,6 +174,14 @@ static bool changes_agree(const struct quorum_view *v, struct buf *why)
     for (unsigned i = 0; i < v->n; i++) {
         const struct quorum_member *m = &v->members[i];
         if (!m->heard || (!is_older(&v->own, &m->record) && !is_older(&m->record, &v->own))) continue;
+
+        /* It is from `log initialize`, and takes the count of the imports when they have registered. */
+        if (m->blank && is_generation(v->own.changes)) continue;
+
+        if (!quorum_is_related(&v->own, &m->record)) {
+            explain_unordered(m->name, why);
+            return false;
+        }
         buf_addf(why, "the quorum size was changed %u times here and %u times at %s; move the outdated directory away",
                  v->own.changes, m->record.changes, m->name);
         return false;
@@ -155,8 +272,20 @@ static bool is_current(const struct quorum_view *v, struct buf *why)
     const struct quorum_record *z = &v->znode;
     bool holds_log = v->own.n_seen > 0;
     if (!z->size || !holds_log || is_in(v->own.replica, z->seen, z->n_seen)) return true;
-    buf_adds(why, "this replica was replaced while it was down, or was initialised separately, so its log is unusable; "
-                  "move its directory away and start it again");
+
+    /* The record alone does not prove that a better copy still exists. */
+    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
+        if (!m->heard || !m->record.n_seen || !quorum_has_seen(z, m->record.replica)) continue;
+        buf_adds(why,
+                 "this replica was replaced while it was down, or was initialised separately, so its log is unusable; "
+                 "move its directory away and start it again");
+        return false;
+    }
+    buf_addf(why,
+             "this replica was replaced while it was down, or the znode %s has the record of another log; keep this "
+             "directory until a scheduler of that log runs",
+             v->group_path);
+    advise_deleting_record(v, why);
     return false;
 }
 
@@ -196,15 +325,18 @@ bool quorum_prefers(const struct quorum_record *znode, const struct membership *
 
 /* A log of one voter beside one that has been resized more often: an empty replica has begun it under a flag from
  * before the group grew. */
-static bool is_second_log(const struct quorum_record *r, const struct quorum_record *other)
+static bool is_second_log(uint64_t log, const struct quorum_record *r, const struct quorum_record *other)
 {
-    return r->size == 1 && other->size > 1 && is_older(r, other);
+    if (r->size != 1 || other->size == 1 || !is_older(r, other)) return false;
+
+    /* A restored log has a single voter on purpose. */
+    return !is_generation(r->changes) && membership_is_founded_by(log, r->replica);
 }
 
 /* Whether this replica may start beside a member of another log. If not, the log that was there first stays. */
 static bool prevails_over(const struct quorum_view *v, const struct quorum_member *m)
 {
-    if (is_second_log(&m->record, &v->own)) return true;
+    if (is_second_log(m->log, &m->record, &v->own)) return true;
     if (!quorum_has_seen(&v->znode, v->own.replica)) return false;
     if (!quorum_has_seen(&v->znode, m->record.replica)) return true;
 
@@ -216,10 +348,7 @@ static bool is_only_log(const struct quorum_view *v, struct buf *why)
 {
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
         if (!m->foreign || !v->own.n_seen || prevails_over(v, m)) continue;
-        buf_addf(why,
-                 "%s holds another log than this directory; check -native_log_file_path and "
-                 "-native_log_zk_group_path",
-                 m->name);
+        explain_unordered(m->name, why);
         return false;
     }
     return true;
@@ -228,8 +357,9 @@ static bool is_only_log(const struct quorum_view *v, struct buf *why)
 void quorum_explain_lag(const struct quorum_record *znode, struct buf *why)
 {
     buf_addf(why,
-             "the group's record says that the quorum size was changed to %u, and no replica that knows of that is "
-             "running; start one, or delete the record if it is of another log",
+             "the group's record says that the quorum size was changed to %u, or that a backup was restored, and no "
+             "replica that knows of that is "
+             "running; start one, or see 'Two logs' in docs/backups.md",
              znode->size);
 }
 
@@ -260,7 +390,7 @@ static void explain_later_log(const struct quorum_member *m, struct buf *why)
 static bool holds_second_log(const struct quorum_view *v, struct buf *why)
 {
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
-        if (!m->foreign || !is_second_log(&v->own, &m->record)) continue;
+        if (!m->foreign || !v->membership || !is_second_log(v->membership->log, &v->own, &m->record)) continue;
         explain_later_log(m, why);
         return true;
     }
@@ -269,7 +399,7 @@ static bool holds_second_log(const struct quorum_view *v, struct buf *why)
 
 bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
 {
-    if (holds_second_log(v, why)) return true;
+    if (quorum_is_replaced(v, why) || record_bars_import(v, why) || holds_second_log(v, why)) return true;
     if (v->znode.changes <= v->own.changes) return false;
 
     /* Only an offline command writes a record without a leader. */
@@ -281,7 +411,10 @@ bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
     /* A follower is behind the record for a moment after each resize, so that alone proves nothing. */
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
         if (!m->foreign || !is_older(&v->own, &m->record)) continue;
-        explain_later_log(m, why);
+        if (quorum_is_related(&v->own, &m->record))
+            explain_later_log(m, why);
+        else
+            explain_unordered(m->name, why);
         return true;
     }
     return false;
@@ -323,14 +456,25 @@ static enum quorum_verdict judge_open(const struct quorum_view *v, struct buf *w
 enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why)
 {
     const struct membership *m = v->membership;
-    if (!m) return judge_open(v, why);
-
-    /* The flag may still have the size from before a change. */
     struct quorum_view current = *v;
-    if (membership_had_quorum(m, v->flag)) current.flag = membership_quorum(m);
-    current.own.size = membership_quorum(m);
-    current.own.changes = m->changes;
-    return m->open ? judge_open(&current, why) : judge_closed(&current, why);
+    if (m) {
+        /* The flag may still have the size from before a change. */
+        if (membership_had_quorum(m, v->flag)) current.flag = membership_quorum(m);
+        current.own.size = membership_quorum(m);
+        current.own.changes = m->changes;
+    }
+    if (quorum_is_replaced(&current, why) || record_bars_import(&current, why)) return QUORUM_REFUSED;
+
+    /* Former members contradict nothing. They stop when they hear of this log. */
+    struct quorum_member members[TALLY_MEMBERS_MAX];
+    assert(v->n <= TALLY_MEMBERS_MAX);
+    current.members = members;
+    current.n = 0;
+    for (unsigned i = 0; i < v->n; i++)
+        if (!is_former_member(&current, &v->members[i])) members[current.n++] = v->members[i];
+
+    if (!m || m->open) return judge_open(&current, why);
+    return judge_closed(&current, why);
 }
 
 bool quorum_may_initialize(const struct quorum_view *v)
@@ -345,6 +489,13 @@ bool quorum_may_initialize(const struct quorum_view *v)
 bool quorum_has_seen(const struct quorum_record *r, uint64_t replica)
 {
     return is_in(replica, r->seen, r->n_seen);
+}
+
+bool quorum_is_related(const struct quorum_record *own, const struct quorum_record *other)
+{
+    for (unsigned i = 0; i < own->n_seen; i++)
+        if (quorum_has_seen(other, own->seen[i])) return true;
+    return quorum_has_seen(other, own->replica);
 }
 
 bool quorum_record_eq(const struct quorum_record *a, const struct quorum_record *b)

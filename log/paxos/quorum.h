@@ -20,7 +20,7 @@
 struct quorum_record {
     uint64_t replica; /* the own id; in the group's record the last leader's, 0: nobody has led since a change */
     unsigned size;    /* 0: there is no record */
-    uint32_t changes; /* how often the size has been changed; a lower number means out of date */
+    uint32_t changes; /* grows with each change of the size, and with each restore (log/paxos/generation.h) */
     uint64_t seen[QUORUM_SEEN_MAX]; /* latest first, including the own; none before the log is initialised */
     unsigned n_seen;
 };
@@ -30,6 +30,9 @@ struct quorum_member {
     bool heard;       /* whether it has announced a record */
     struct quorum_record record;
     bool foreign; /* it takes part in a log with another identity */
+    bool blank;   /* it has reported that it has no entries */
+    uint64_t log; /* its log's identity; 0: none, or unknown */
+    struct log_origin origin;
 };
 
 struct quorum_view {
@@ -40,6 +43,10 @@ struct quorum_view {
     const struct membership *membership; /* the latest one known; NULL: the log has no identity */
     bool removed;                        /* this replica was a voter, and is none in it */
     const char *directory;               /* for messages; NULL if the membership is not this directory's own */
+    const char *group_path;              /* for messages */
+    uint32_t cluster;                    /* by the flags; see struct log_origin */
+    bool is_import;                      /* see log_is_import() */
+    bool marked;                         /* an earlier process has found quorum_is_replaced() */
 };
 
 enum quorum_verdict {
@@ -53,6 +60,11 @@ enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why);
 /* For a replica that takes part already: whether another log has taken the place of its own. If so, why gets a
  * sentence. */
 bool quorum_is_superseded(const struct quorum_view *v, struct buf *why);
+/* Whether a restore is known to have replaced this replica's log, so that the directory must never take part again. If
+ * so, why gets a sentence. Both functions above include this. */
+bool quorum_is_replaced(const struct quorum_view *v, struct buf *why);
+/* The count of changes for log_join_group(). unrecorded: generation_at() when the group's znode became empty. */
+uint32_t quorum_changes_to_join(const struct quorum_view *v, uint32_t unrecorded);
 /* Whether a voter of `own` must change to `other`, which has another identity. That happens if it was down while its
  * group was rolled back, changed by the older release, and upgraded again. */
 bool quorum_prefers(const struct quorum_record *znode, const struct membership *other, const struct membership *own,
@@ -82,6 +94,8 @@ void quorum_explain_fetch(unsigned quorum, unsigned holders, struct buf *why);
 bool quorum_claim(struct quorum_record *z, const uint64_t *voters, unsigned n);
 
 bool quorum_has_seen(const struct quorum_record *r, uint64_t replica);
+/* Whether `other` lists the replica of `own`, or one that it has seen: both then have a common history. */
+bool quorum_is_related(const struct quorum_record *own, const struct quorum_record *other);
 bool quorum_record_eq(const struct quorum_record *a, const struct quorum_record *b);
 
 /* A replica announces its record with the first message. With the second it also asks for that of the receiver. Both

@@ -72,7 +72,7 @@ static int check(const struct quorum_change *c, struct buf *why)
         buf_addf(why, "-native_log_quorum_size=%u is not between 1 and %d", c->to, LIMIT_LOG_QUORUM);
         return ERR_INVALID;
     }
-    if (!c->votes) return refuse(why, "this directory does not hold the log: move it away, there is nothing to keep");
+    if (!c->votes) return refuse(why, "this directory does not hold the log: run this command on that of a voter");
     if (c->members) {
         buf_addf(why,
                  "%u schedulers are registered: stop all of them first (one that was killed disappears when its "
@@ -80,6 +80,9 @@ static int check(const struct quorum_change *c, struct buf *why)
                  c->members);
         return ERR_INVALID;
     }
+    if (c->znode.size && !quorum_is_related(&c->own, &c->znode))
+        return refuse(why, "the group's record lists no replica that this directory knows, so it may be of another "
+                           "log; keep the directory, and see 'Two logs' in docs/backups.md");
     if (c->znode.size == 0 || has_begun(c)) return 0;
     if (c->znode.size == c->own.size && c->znode.changes == c->own.changes) return 0;
     if (c->znode.changes > c->own.changes && c->znode.size == c->to)

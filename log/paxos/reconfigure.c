@@ -90,6 +90,16 @@ static enum reconfigure_verdict propose(const struct roll_call *r, const struct 
     return RECONFIGURE_WAITS;
 }
 
+static void begin_successor(const struct roll_call *r, struct membership *ret)
+{
+    *ret = *r->membership;
+    ret->origin.cluster = r->cluster;
+
+    /* Founders write no entry for the first epoch, so the second one may be the first that can have a date. */
+    if (ret->epoch <= 1 && !ret->origin.founded && !is_generation(ret->changes)) ret->origin.founded = r->now;
+    membership_begin_epoch(ret);
+}
+
 /* ---- without an operator ---- */
 
 /* Names the voters of an open membership: the replicas that hold the log, then those that the group's record lists and
@@ -200,8 +210,7 @@ static bool choose_change(const struct roll_call *r, struct membership *next)
 
 enum reconfigure_verdict reconfigure_by_itself(const struct roll_call *r, struct membership *ret, struct buf *why)
 {
-    *ret = *r->membership;
-    membership_begin_epoch(ret);
+    begin_successor(r, ret);
     if (!choose_change(r, ret)) return RECONFIGURE_DONE;
     return propose(r, ret, why) == RECONFIGURE_PROPOSE ? RECONFIGURE_PROPOSE : RECONFIGURE_WAITS;
 }
@@ -262,6 +271,13 @@ static enum reconfigure_verdict drop_vacancies(const struct roll_call *r, struct
     return propose(r, next, why);
 }
 
+static enum reconfigure_verdict begin_generation(const struct roll_call *r, struct membership *next, struct buf *why)
+{
+    next->changes = generation_after(next->changes, r->now);
+    next->origin.founded = 0;
+    return propose(r, next, why);
+}
+
 static enum reconfigure_verdict begin_replacement(const struct roll_call *r, const struct reconfigure_goal *g,
                                                   struct membership *next, struct buf *why)
 {
@@ -280,7 +296,10 @@ enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const str
                                             struct membership *ret, struct buf *why)
 {
     const struct membership *m = r->membership;
-    assert(g->drops_vacancies != (g->add || g->remove));
+    assert(g->restores + g->drops_vacancies + (g->add || g->remove) == 1);
+
+    /* Older schedulers cannot follow a change of the count, and must not prevent a restore. */
+    if (r->older && g->restores) return RECONFIGURE_DONE;
     if (r->older) {
         buf_addf(why, "%u of the schedulers run Java Aurora or a release up to 0.2.0; upgrade them first", r->older);
         return RECONFIGURE_REJECTED;
@@ -291,8 +310,8 @@ enum reconfigure_verdict reconfigure_toward(const struct roll_call *r, const str
     }
 
     bool adds = g->add && !membership_find(m, g->add), removes = g->remove && membership_find(m, g->remove);
-    *ret = *m;
-    membership_begin_epoch(ret);
+    begin_successor(r, ret);
+    if (g->restores) return begin_generation(r, ret, why);
     if (g->drops_vacancies) return drop_vacancies(r, ret, why);
     if (g->add && g->remove && !g->begun && adds != removes) {
         buf_addf(why, "replica %016" PRIx32 " is %s", adds ? g->remove : g->add, adds ? "no voter" : "a voter already");

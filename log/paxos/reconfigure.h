@@ -28,6 +28,8 @@ struct roll_call {
     const uint64_t *listed; /* the replicas in the group's record in ZooKeeper (log/paxos/quorum.h) */
     unsigned n_listed;
     uint64_t identity; /* random, not 0: for a log that has none */
+    uint32_t now;      /* generation_at() the present */
+    uint32_t cluster;  /* see struct log_origin */
 };
 
 /* An operator's command: add, remove, or both to replace. 0: no replica. */
@@ -35,6 +37,7 @@ struct reconfigure_goal {
     uint32_t add, remove;
     bool begun;           /* a replacement has made its first step */
     bool drops_vacancies; /* instead of adding or removing a replica */
+    bool restores;        /* instead of all that: the log begins a new generation */
 };
 
 enum reconfigure_verdict {

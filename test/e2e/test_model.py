@@ -9,7 +9,7 @@ from tiers import extended
 from tree import ROOT
 
 MODELS = pathlib.Path(ROOT, "log/paxos/model")
-PROPERTY = {"log": "agreement", "lease": "one_holder"}
+PROPERTY = {"log": "agreement", "lease": "one_holder", "restore": "latest_stays"}
 
 # Each entry is a model and its -D options. A group without a name is the replacement.
 SAFE = [
@@ -19,6 +19,7 @@ SAFE = [
     "lease RESTARTS",
     "lease THREE_TO_FIVE",
     "lease FIVE_TO_THREE",
+    "restore",
 ]
 # Apart from its switch, each of these searches a part of one above.
 UNSAFE = [
@@ -37,12 +38,16 @@ UNSAFE = [
     "lease NO_GRANT_ORDER THREE_TO_FIVE",
     "lease NO_CURRENT_VOTERS",
     "lease NO_LEASE_FOR_CHANGE",
+    "restore NO_GENERATION",
+    "restore NO_MARK",
+    "restore NO_REGISTRATION_TIME",
 ]
 REACHABLE = [
     "log REACH_WRITE_AFTER_CHANGES WHOLE_ROUNDS HOME=2",
     "log REACH_FILL_AFTER_CHANGE WHOLE_ROUNDS HOME=0",
     "log REACH_SECOND_WRITER ONE_TO_THREE HOME=2",
     "lease REACH_SECOND_HOLDER",
+    "restore REACH_DISPLACED",
 ]
 
 

@@ -54,9 +54,9 @@ def rejected_start(scheduler):
     return scheduler.log[before:]
 
 
-def log_tool(scheduler, command):
+def log_tool(scheduler, command, *options):
     """The last line that `aurora-scheduler log COMMAND` prints. It must succeed."""
-    argv = [scheduler.argv[0], "log", command, f"--path={directory(scheduler)}"]
+    argv = [scheduler.argv[0], "log", command, f"--path={directory(scheduler)}", *options]
     result = subprocess.run(argv, capture_output=True, text=True, timeout=DEADLINE_S, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     return json.loads(result.stdout.splitlines()[-1])

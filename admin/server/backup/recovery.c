@@ -17,6 +17,7 @@ struct turn {
     struct rpc_call *call;
     struct api_response *response; /* in arena */
     struct answer_tasks tasks;     /* of the response, in the staged store */
+    bool has_generation;           /* commitRecovery: the log has begun a new one */
     struct arena arena;
 };
 
@@ -148,8 +149,30 @@ static void on_restored(int err, void *arg)
     r->c.on_restored(r->c.arg);
 }
 
+static void on_retry(uv_timer_t *t)
+{
+    begin(t->data);
+}
+
+static void on_generation(int err, const char *why, void *arg)
+{
+    struct recovery *r = arg;
+    if (r->state == RECOVERY_STOPPED) return;
+    if (err) {
+        answer_failure(r, API_RESPONSE_CODE_ERROR_TRANSIENT,
+                       arena_strf(&r->head->arena, "The backup was not restored: %s", why).p);
+        return;
+    }
+    r->head->has_generation = true;
+    uv_timer_start(&r->retry, on_retry, 0, 0);
+}
+
 static int commit(struct recovery *r)
 {
+    /* This log may have been begun only to take the backup, so the members of an earlier one must stay out. */
+    if (!r->head->has_generation && standby_peers(r->c.standby))
+        return standby_change_replicas(r->c.standby, (struct reconfigure_goal){ .restores = true }, on_generation, r);
+
     if (!r->image) r->image = image_open_all(r->staged.store, r->staged.timestamp_ms);
     int err = stream_snapshot_image(r->c.stream, r->image, on_restored, r);
     if (err) return err;
@@ -207,11 +230,6 @@ static int run_now(struct recovery *r)
     if (r->head->kind == KIND_SNAPSHOT) return snapshot_now(r->c.snapshots, on_snapshot, r);
     if (r->head->kind == KIND_BACKUP) return backup_now(r->c.snapshots, on_backup, r);
     return commit(r);
-}
-
-static void on_retry(uv_timer_t *t)
-{
-    begin(t->data);
 }
 
 #define DRY "Dry run: nothing has been done."

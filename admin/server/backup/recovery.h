@@ -11,6 +11,7 @@
 
 #include "admin/server/backup/snapshots.h"
 #include "admin/api/rpc/calls.h"
+#include "admin/server/cluster/standby.h"
 
 struct recovery;
 
@@ -20,6 +21,7 @@ struct recovery_config {
     struct sched *sched;
     struct stream *stream;
     struct snapshots *snapshots;
+    struct standby *standby;
     /* False: the scheduler takes no commands now, and *why says so to the client. */
     bool (*accepts)(const char **why, void *arg);
     /* The backup is restored and its call answered: the process has to end. */

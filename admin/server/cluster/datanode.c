@@ -14,6 +14,7 @@ struct datanode {
     bool known, reading, dirty, writing, over;
     bool parent_missing; /* the last attempt to create the znode found no parent */
     int32_t version;     /* of the data that was reported last */
+    int64_t modified_ms;
     void (*written)(int err, void *arg);
     void *written_arg;
 };
@@ -41,6 +42,7 @@ static void tell(struct datanode *n, const struct zk_result *r)
 {
     n->known = true;
     n->version = r->version;
+    n->modified_ms = r->modified_ms;
     n->c.on_data(r->data, n->c.arg);
 }
 
@@ -141,6 +143,11 @@ int datanode_write(struct datanode *n, struct str data, void (*cb)(int err, void
     int err = zk_set(n->c.session, n->path, data, n->version, on_written, n);
     n->writing = err == 0;
     return err;
+}
+
+int64_t datanode_modified_ms(const struct datanode *n)
+{
+    return n->modified_ms;
 }
 
 uint64_t datanode_number(struct str data, const char *key, int base)

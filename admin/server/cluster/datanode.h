@@ -23,6 +23,8 @@ int datanode_new(const struct datanode_config *c, struct datanode **ret);
  * be reported again. If the call itself fails, cb is not called. ERR_CLOSED: no data has been reported in this
  * session. ERR_BUSY: a write is under way. */
 int datanode_write(struct datanode *n, struct str data, void (*cb)(int err, void *arg), void *arg);
+/* When the data that on_data() reported last was written, by ZooKeeper's clock. */
+int64_t datanode_modified_ms(const struct datanode *n);
 /* The number after the first occurrence of `key`, such as "end=", in the data; 0 if there is none. */
 uint64_t datanode_number(struct str data, const char *key, int base);
 /* No callback runs after the call. */

@@ -116,13 +116,16 @@ bool member_take_report(struct member *m, const struct replica_report *r, const 
     const struct replica_report *last = &m->report;
     bool news = now_ms >= m->present_ms || memcmp(&r->stamp, &last->stamp, sizeof(r->stamp)) != 0 ||
                 r->self.id != last->self.id || r->participates != last->participates || r->holds_log != last->holds_log;
+    if (r->stamp.process != last->stamp.process || !last->participates) m->first_heard_ms = now_ms;
     m->report = *r;
+    m->origin = reported->origin;
     m->present_ms = now_ms + MEMBERS_PRESENT_MS;
     m->record = (struct quorum_record){ .replica = r->self.id,
                                         .size = membership_quorum(reported),
                                         .changes = reported->changes,
                                         .seen = { r->self.id },
                                         .n_seen = r->holds_log };
+    if (r->holds_log && reported->log) quorum_list_voters(&m->record, reported);
     return news;
 }
 
@@ -152,14 +155,23 @@ bool member_outranks(const struct replica_report *a, const struct replica_report
 {
     if (a->self.id != b->self.id || !a->participates || !b->participates) return false;
     if (a->stamp.log && b->stamp.log && a->stamp.log != b->stamp.log) return false;
+
+    /* Ranks start again when ZooKeeper loses its data. They only break ties, and serve for release 0.4.0. */
+    if (a->registered_ms && b->registered_ms && a->registered_ms != b->registered_ms)
+        return a->registered_ms > b->registered_ms;
     if (a->rank != b->rank) return a->rank > b->rank;
-    return a->stamp.process > b->stamp.process; /* ZooKeeper has lost its data between their starts */
+    return a->stamp.process > b->stamp.process;
 }
 
 bool member_is_outranked(const struct members *m, const struct member *of, uint64_t now_ms)
 {
-    for (const struct member *other = m->v; other < m->v + m->n; other++)
-        if (now_ms < other->present_ms && member_outranks(&other->report, &of->report)) return true;
+    for (const struct member *other = m->v; other < m->v + m->n; other++) {
+        if (now_ms >= other->present_ms || !member_outranks(&other->report, &of->report)) continue;
+
+        /* After a restart on another port, the process that has exited is still present for a while. */
+        uint64_t heard_ms = other->present_ms - MEMBERS_PRESENT_MS;
+        if (heard_ms > of->first_heard_ms + MEMBERS_REPORT_MS) return true;
+    }
     return false;
 }
 
@@ -185,8 +197,13 @@ unsigned members_view(const struct members *m, struct quorum_member v[MEMBERS_MA
     unsigned n = 0;
     for (const struct member *member = m->v; member < m->v + m->n; member++)
         if (member->registered)
-            v[n++] =
-                (struct quorum_member){ member->text, member_has_announced(member), member->record, member->foreign };
+            v[n++] = (struct quorum_member){ .name = member->text,
+                                             .heard = member_has_announced(member),
+                                             .record = member->record,
+                                             .foreign = member->foreign,
+                                             .blank = member->report.stamp.process && !member->report.known,
+                                             .log = member->report.stamp.log,
+                                             .origin = member->origin };
     return n;
 }
 

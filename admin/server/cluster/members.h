@@ -31,6 +31,8 @@ struct member {
     uint64_t process;             /* of its latest znode; 0: an older member */
     uint64_t silent_ms;           /* without a report until then, none is expected */
     uint64_t present_ms;          /* it is present until then */
+    uint64_t first_heard_ms;      /* when its current process first reported that it takes part */
+    struct log_origin origin;     /* of its log */
     struct replica_report report; /* its latest; stamp.process 0: none */
     struct quorum_record record;  /* as announced, or derived from its report; size 0: nothing yet */
 };
@@ -70,7 +72,7 @@ bool member_has_reported(const struct member *m);
 /* Whether two processes take part as one replica, and the second must stop. The one that has started later stays: it
  * was admitted only because the other was silent, and may have voted meanwhile. */
 bool member_outranks(const struct replica_report *a, const struct replica_report *b);
-/* Whether a member that is present outranks this one. */
+/* Whether a member outranks this one, and has been running at the same time. */
 bool member_is_outranked(const struct members *m, const struct member *of, uint64_t now_ms);
 /* When all registered members will have reported or count as silent. */
 uint64_t members_settled_ms(const struct members *m);

@@ -4,6 +4,7 @@
 #include "admin/server/cluster/peers_internal.h"
 #include "core/base/err.h"
 #include "core/base/logline.h"
+#include "log/integrity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -43,7 +44,11 @@ static struct quorum_view view_of(const struct peers *p, struct quorum_member me
                                  .n = members_view(&p->members, members),
                                  .membership = m->log ? m : NULL,
                                  .removed = log_is_removed_in(p->c.log, m),
-                                 .directory = log_membership(p->c.log)->log ? p->c.directory : NULL };
+                                 .directory = log_membership(p->c.log)->log ? p->c.directory : NULL,
+                                 .group_path = p->c.group_path,
+                                 .cluster = p->cluster,
+                                 .is_import = log_is_import(p->c.log),
+                                 .marked = log_is_superseded(p->c.log) };
 }
 
 static enum quorum_verdict judge(const struct peers *p, struct buf *why)
@@ -173,11 +178,30 @@ static void adopt_offered_membership(struct peers *p)
     if (p->role != OBSERVER && peers_latest_membership(p) == &p->offered) log_adopt(p->c.log, &p->offered);
 }
 
+static void join_generation(struct peers *p)
+{
+    if (!p->c.zk || p->unread & UNREAD_RECORD) return;
+    struct quorum_member members[MEMBERS_MAX];
+    struct quorum_view view = view_of(p, members);
+    log_join_group(p->c.log, quorum_changes_to_join(&view, generation_at(datanode_modified_ms(p->node))));
+}
+
+/* The mark keeps the directory out even when ZooKeeper has lost its data and the restored group is down. */
+static void mark_if_replaced(struct peers *p)
+{
+    struct quorum_member members[MEMBERS_MAX];
+    struct quorum_view view = view_of(p, members);
+    struct buf why = { 0 };
+    bool is_judged = p->role != OBSERVER || is_settled(p);
+    if (is_judged && log_votes(p->c.log) && quorum_is_replaced(&view, &why)) log_mark_superseded(p->c.log);
+    buf_release(&why);
+}
+
 static void participate(struct peers *p)
 {
     if (!disk_is_checked(p)) return;
     p->role = PARTICIPANT;
-    log_join_group(p->c.log, p->group.changes);
+    p->participates_ms = uv_now(p->c.loop);
     adopt_offered_membership(p);
     messenger_accept_requests(p->messenger);
     peers_announce(p); /* peers send their requests again */
@@ -282,6 +306,7 @@ void peers_reconsider_soon(struct peers *p)
 void peers_reconsider(struct peers *p)
 {
     if (p->registration == ENDED) return;
+    join_generation(p);
     peers_mark_foreign(p);
     look_for_existing_log(p);
     advance(p);
@@ -382,6 +407,7 @@ static void on_timer_closed(uv_handle_t *h)
 void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
 {
     assert(!p->open_parts);
+    mark_if_replaced(p);
     p->registration = ENDED;
     p->close_cb = cb;
     p->close_arg = arg;
@@ -409,7 +435,7 @@ int peers_new(const struct peers_config *c, struct peers **ret)
     }
     p->c.group_path = xstrdup(c->group_path ? c->group_path : "");
     p->c.directory = c->directory ? xstrdup(c->directory) : NULL;
-    p->c.host = NULL;
+    p->c.host = p->c.cluster = NULL;
     p->listens_until_ms = uv_now(c->loop) + MEMBERS_REPORT_MS * 3 / 2;
     stats_init(p);
     uv_timer_init(c->loop, &p->timer);

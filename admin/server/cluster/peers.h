@@ -25,6 +25,7 @@ struct peers_config {
     struct log *log;        /* opened; outlives it; its messages go through here from now on */
     struct zk_session *zk;  /* outlives it; NULL: peers_set() names the members */
     const char *group_path; /* -native_log_zk_group_path */
+    const char *cluster;    /* -cluster_name; may be NULL */
     unsigned quorum;        /* -native_log_quorum_size */
     const char *host;       /* advertised, with `port`; NULL: this replica has no name */
     uint16_t port;

@@ -36,6 +36,11 @@ struct peers {
     struct members members;
     struct voter self;         /* without the id, which the log knows */
     uint32_t rank;             /* see struct replica_report; 0: not registered yet */
+    int64_t registered_ms;     /* see struct replica_report */
+    int64_t joined_ms;         /* when the latest own znode was created, by ZooKeeper's clock */
+    int64_t clock_offset_ms;   /* that clock minus the loop's */
+    uint64_t participates_ms;  /* when this replica began to take part */
+    uint32_t cluster;          /* see struct log_origin */
     uint64_t listens_until_ms; /* an empty replica with quorum size 1 begins no log before then */
     bool was_voter_elsewhere;  /* a log of other replicas has a voter with this host and directory */
     struct membership offered; /* the latest that peers have reported; an observer does not adopt it yet */

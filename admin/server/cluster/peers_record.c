@@ -57,6 +57,7 @@ static void claim_place(struct peers *p)
     const struct quorum_record *own = log_quorum_record(p->c.log);
     struct quorum_record next = p->group;
     if (p->registration != REGISTERED || !log_votes(p->c.log) || peers_has_place(p) || next.size != own->size) return;
+    if (next.changes < own->changes) return; /* the record of an earlier log */
     (void)quorum_claim(&next, holders, members_holders(&p->members, own->replica, holders));
     write_record(p, &next, on_record_written);
 }

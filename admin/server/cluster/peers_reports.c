@@ -21,6 +21,7 @@ static struct replica_report own_report(const struct peers *p)
                                 .spare = log_is_spare(p->c.log),
                                 .disk_age_ms = log_disk_age_ms(p->c.log),
                                 .rank = p->rank,
+                                .registered_ms = p->registered_ms,
                                 .quorum_flag = p->c.quorum };
     r.self.id = (uint32_t)log_quorum_record(p->c.log)->replica;
     return r;
@@ -120,6 +121,15 @@ static void finish_listing(struct peers *p)
     peers_reconsider(p);
 }
 
+static void note_own_znode(struct peers *p, const struct zk_member *own)
+{
+    if (own->joined_ms != p->joined_ms) p->clock_offset_ms = own->joined_ms - (int64_t)uv_now(p->c.loop);
+    p->joined_ms = own->joined_ms;
+    if (p->rank) return;
+    p->rank = (uint32_t)own->number + 1;
+    p->registered_ms = own->joined_ms;
+}
+
 void peers_on_members(const struct zk_member *m, uint32_t n, void *peers)
 {
     struct peers *p = peers;
@@ -129,7 +139,7 @@ void peers_on_members(const struct zk_member *m, uint32_t n, void *peers)
         register_member(p, m[i].data, member_process(m[i].label));
         if (m[i].owner != zk_session_id(p->c.zk)) continue;
         listed = true;
-        if (!p->rank) p->rank = (uint32_t)m[i].number + 1;
+        note_own_znode(p, &m[i]);
     }
     p->unread &= ~(unsigned)UNREAD_MEMBERS;
     if (p->registration == JOINING || p->registration == REGISTERED) p->registration = listed ? REGISTERED : JOINING;
@@ -237,9 +247,13 @@ static void leave_if_outranked(struct peers *p, const struct upid *from, const s
     /* A process without a rank is of release 0.3.0, and would never stop. */
     if (!other.rank) other.rank = UINT32_MAX;
 
+    /* Release 0.4.0 may take this process's predecessor for a copy, as long as that counts as present. */
+    bool is_credible =
+        r->registered_ms || uv_now(p->c.loop) > p->participates_ms + MEMBERS_PRESENT_MS + MEMBERS_REPORT_MS;
+
     if (member_outranks(&other, &own))
         leave_to_duplicate(p, upid_text(from, name));
-    else if (r->outranked == own.stamp.process)
+    else if (r->outranked == own.stamp.process && is_credible)
         leave_to_duplicate(p, "a scheduler that has started later");
 }
 
@@ -319,6 +333,8 @@ void peers_call_roll(const struct peers *p, struct roll_call *ret)
     ret->listed = p->group.seen;
     ret->n_listed = p->group.n_seen;
     ret->identity = log_stamp(p->c.log).process;
+    ret->now = generation_at((int64_t)uv_now(p->c.loop) + p->clock_offset_ms);
+    ret->cluster = p->cluster;
     members_call_roll(&p->members, uv_now(p->c.loop), ret);
 }
 
@@ -342,6 +358,10 @@ static void describe_self(struct peers *p)
 {
     struct voter *self = &p->self;
     self->features = GROUP_FEATURES_OWN;
+    if (p->c.cluster) {
+        uint32_t of_name = libdeflate_crc32(0, p->c.cluster, strlen(p->c.cluster));
+        p->cluster = libdeflate_crc32(of_name, p->c.group_path, strlen(p->c.group_path));
+    }
     if (!p->c.host) return;
 
     self->site = (uint64_t)libdeflate_crc32(0, p->c.host, strlen(p->c.host)) << 32 |

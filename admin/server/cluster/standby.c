@@ -279,6 +279,7 @@ static int open_peers(struct standby *s, struct buf *err_text)
                               .lp = s->c.lp,
                               .log = s->c.log,
                               .zk = lead_session(s->lead),
+                              .cluster = flag_text(s->c.flags, FLAG_cluster_name),
                               .group_path = flag_text(s->c.flags, FLAG_native_log_zk_group_path),
                               .quorum = (unsigned)flag_int(s->c.flags, FLAG_native_log_quorum_size),
                               .host = s->c.hostname,

@@ -253,6 +253,26 @@ inline step() {
     fi
 }
 
+/* With five voters, A, B and C vote in every epoch, and between whole rounds no tally names them. States that differ
+ * only in their order are then the same. */
+#if defined(WHOLE_ROUNDS) && LAST_REPLICA == 4
+#define disk(r) (epoch[r] << 20 | promised[r] << 16 | record[r].promised << 12 | record[r].performed << 8 | \
+                 record[r].value << 4 | record[r].learned)
+#define swap(x, y) n = x; x = y; y = n
+inline order(a, b) {
+    if
+    :: disk(a) > disk(b) ->
+        swap(epoch[a], epoch[b]); swap(promised[a], promised[b]);
+        swap(record[a].promised, record[b].promised); swap(record[a].performed, record[b].performed);
+        swap(record[a].value, record[b].value); swap(record[a].learned, record[b].learned)
+    :: else
+    fi
+}
+#define sort_replicas() d_step { order(0, 1); order(1, 2); order(0, 1) };
+#else
+#define sort_replicas()
+#endif
+
 proctype proposer() {
 end:
     do
@@ -262,6 +282,7 @@ end:
         :: !is_filler && me.state && !writes_here && !changes_elsewhere -> exit() /* it can do nothing more */
         :: else
         fi;
+        sort_replicas()
         r = 0; n = 0
     }
     od

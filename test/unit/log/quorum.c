@@ -44,7 +44,8 @@ static enum quorum_verdict judge(const struct group *g, unsigned who, struct buf
     if (g->has_znode) v.znode = g->znode;
     for (unsigned i = 0; i < g->n; i++) {
         if (i == who || !g->registered[i]) continue;
-        members[v.n++] = (struct quorum_member){ names[i], g->hears[who][i], record_of(g, i), false };
+        members[v.n++] =
+            (struct quorum_member){ .name = names[i], .heard = g->hears[who][i], .record = record_of(g, i) };
     }
     enum quorum_verdict verdict = quorum_judge(&v, why ? why : &ignored);
     buf_release(&ignored);
@@ -250,7 +251,7 @@ static void says_what_contradicts(void **state)
                                     "-native_log_quorum_size=3"),
                      QUORUM_REFUSED);
     v.znode.size = 0;
-    struct quorum_member peer = { names[1], true, { .replica = 2, .size = 2 }, false };
+    struct quorum_member peer = { .name = names[1], .heard = true, .record = { .replica = 2, .size = 2 } };
     v.members = &peer;
     v.n = 1;
     assert_int_equal(
@@ -278,9 +279,9 @@ static void a_missed_change_is_refused(void **state)
     v.own.n_seen = 1;
     v.flag = v.own.size = 2;
     v.znode = (struct quorum_record){ 0 };
-    struct quorum_member peer = {
-        names[1], true, { .replica = 2, .size = 2, .changes = 2, .seen = { 2 }, .n_seen = 1 }, false
-    };
+    struct quorum_member peer = { .name = names[1],
+                                  .heard = true,
+                                  .record = { .replica = 2, .size = 2, .changes = 2, .seen = { 2, 1 }, .n_seen = 2 } };
     v.members = &peer;
     v.n = 1;
     assert_int_equal(verdict_of(&v, "the quorum size was changed 0 times here and 2 times at "
@@ -312,9 +313,9 @@ static void silent_members_make_it_wait(void **state)
 static void one_replica_counts_once(void **state)
 {
     (void)state;
-    struct quorum_member peers[3] = { { names[1], true, { .replica = 3, .size = 2 }, false },
-                                      { names[2], true, { .replica = 2, .size = 2 }, false },
-                                      { names[3], true, { .replica = 2, .size = 2 }, false } };
+    struct quorum_member peers[3] = { { .name = names[1], .heard = true, .record = { .replica = 3, .size = 2 } },
+                                      { .name = names[2], .heard = true, .record = { .replica = 2, .size = 2 } },
+                                      { .name = names[3], .heard = true, .record = { .replica = 2, .size = 2 } } };
     struct quorum_view v = view(2);
     v.members = peers;
     v.n = 3;
@@ -325,7 +326,7 @@ static void one_replica_counts_once(void **state)
 static void a_copy_is_refused(void **state)
 {
     (void)state;
-    struct quorum_member peer = { names[1], true, { .replica = 1, .size = 2 }, false };
+    struct quorum_member peer = { .name = names[1], .heard = true, .record = { .replica = 1, .size = 2 } };
     struct quorum_view v = view(2);
     v.members = &peer;
     v.n = 1;
@@ -345,6 +346,13 @@ static void a_replaced_replica_is_refused(void **state)
     struct quorum_view v = view(2);
     v.own = (struct quorum_record){ .replica = 1, .size = 2, .seen = { 1, 2, 3 }, .n_seen = 3 };
     v.znode = (struct quorum_record){ .replica = 2, .size = 2, .seen = { 2, 3, 4 }, .n_seen = 3 };
+    v.group_path = "/log";
+    assert_int_equal(verdict_of(&v, "this replica was replaced while it was down, or the znode /log has the record of "
+                                    "another log; keep this directory until a scheduler of that log runs; to abandon "
+                                    "that log, stop all schedulers and run `zkCli.sh delete /log`"),
+                     QUORUM_REFUSED);
+    v.members = &(struct quorum_member){ .name = names[1], .heard = true, .record = v.znode };
+    v.n = 1;
     assert_int_equal(verdict_of(&v, "this replica was replaced while it was down, or was initialised separately, so "
                                     "its log is unusable; move its directory away and start it again"),
                      QUORUM_REFUSED);
@@ -363,7 +371,9 @@ static void an_existing_log_is_not_initialised_again(void **state)
     v.znode = (struct quorum_record){ .size = 2, .seen = { 7 }, .n_seen = 1 };
     assert_false(quorum_may_initialize(&v));
     v.znode = (struct quorum_record){ 0 };
-    struct quorum_member peer = { names[1], true, { .replica = 2, .size = 2, .seen = { 2 }, .n_seen = 1 }, false };
+    struct quorum_member peer = { .name = names[1],
+                                  .heard = true,
+                                  .record = { .replica = 2, .size = 2, .seen = { 2 }, .n_seen = 1 } };
     v.members = &peer;
     v.n = 1;
     assert_false(quorum_may_initialize(&v));
@@ -468,11 +478,72 @@ static void a_second_log_stays_out(void **state)
     (void)state;
     struct membership m;
     struct quorum_view v = closed_view(&m, 3);
-    v.members = &(struct quorum_member){ names[1], true, { .replica = 9, .size = 3, .changes = 1 }, true };
+    v.members = &(struct quorum_member){
+        .name = names[1], .heard = true, .record = { .replica = 9, .size = 3, .changes = 1 }, .foreign = true
+    };
     v.n = 1;
     assert_verdict(&v, QUORUM_REFUSED, "holds another log than this directory");
     v.znode = (struct quorum_record){ .replica = 1, .size = 3, .changes = 1, .seen = { 1 }, .n_seen = 1 };
     assert_verdict(&v, QUORUM_SAFE, "");
+}
+
+/* ---- restores ---- */
+
+#define SOME_DAY_MS INT64_C(1800000000000)
+
+static void only_a_known_order_replaces_a_log(void **state)
+{
+    (void)state;
+    const uint32_t day = generation_at(SOME_DAY_MS), undated = generation_at(0);
+    const struct {
+        uint32_t changes;
+        struct log_origin origin;
+        uint32_t other;
+        bool is_replaced;
+    } cases[] = {
+        { 1, { 0 }, day, true },
+        { 1, { 0 }, undated, true },
+        { 1, { .founded = day, .cluster = 1 }, day, true },
+        { day, { 0 }, day + 1, true },
+        { day, { 0 }, day, false },
+        { 1, { 0 }, 3, false }, /* restored by 0.4.0, or only resized less often */
+        { 1, { .founded = day + 1 }, day, false },
+        { 1, { .cluster = 2 }, day, false },
+        { day + 1, { .cluster = 2 }, day, false },
+        { undated, { 0 }, day, false },
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+        struct membership m;
+        struct buf why = { 0 };
+        struct quorum_view v = closed_view(&m, 3);
+        v.cluster = 1;
+        v.own.changes = m.changes = cases[i].changes;
+        m.origin = cases[i].origin;
+        v.znode =
+            (struct quorum_record){ .replica = 9, .size = 1, .changes = cases[i].other, .seen = { 9 }, .n_seen = 1 };
+        assert_int_equal(quorum_is_replaced(&v, &why), cases[i].is_replaced);
+        buf_release(&why);
+
+        v.members = &(struct quorum_member){ .name = names[1], .heard = true, .record = v.znode, .foreign = true };
+        v.n = 1;
+        const char *says = cases[i].is_replaced ? "move it away" : "keep the directories of both";
+        assert_verdict(&v, QUORUM_REFUSED, says);
+        v.znode = (struct quorum_record){ 0 };
+        assert_verdict(&v, QUORUM_REFUSED, says);
+    }
+}
+
+static void a_generation_grows_whatever_the_clock_says(void **state)
+{
+    (void)state;
+    const int64_t clocks[] = { -1, 0, SOME_DAY_MS, SOME_DAY_MS, SOME_DAY_MS - 3600000, 2 * SOME_DAY_MS, INT64_MAX };
+    uint32_t known = 0;
+    for (size_t i = 0; i < sizeof(clocks) / sizeof(*clocks); i++) {
+        uint32_t next = generation_after(known, generation_at(clocks[i]));
+        assert_true(is_generation(next));
+        assert_in_range(next, known + 1, 999999999); /* what every release reads from the record */
+        known = next;
+    }
 }
 
 /* ---- bytes ---- */
@@ -558,6 +629,8 @@ int main(void)
         cmocka_unit_test(a_flag_may_predate_a_change),
         cmocka_unit_test(a_record_that_is_ahead_keeps_a_replica_out),
         cmocka_unit_test(a_second_log_stays_out),
+        cmocka_unit_test(only_a_known_order_replaces_a_log),
+        cmocka_unit_test(a_generation_grows_whatever_the_clock_says),
         cmocka_unit_test(records_as_text),
         cmocka_unit_test(damaged_records),
     };

@@ -95,8 +95,10 @@ static void a_single_replica_grows(void **state)
     assert_false(p.changes_znode);
     assert_true(p.changes_own && p.may_be_copied);
     c.znode.seen[0] = 9; /* another one was chosen */
-    must_refuse(&c, "the size was changed elsewhere");
+    must_refuse(&c, "keep the directory");
     c.znode = (struct quorum_record){ .replica = 9, .size = 1, .seen = { 9 }, .n_seen = 1 };
+    must_refuse(&c, "keep the directory");
+    c.own.seen[c.own.n_seen++] = 9;
     must_refuse(&c, "replaced while it was down");
 }
 
@@ -195,7 +197,8 @@ static bool safe(const struct world *w, int who, unsigned flag, bool ret_may[2])
     struct quorum_view v = { .flag = flag, .own = w->f[who].own, .znode = w->znode, .members = members };
     struct buf why = { 0 };
     for (int i = 0; i < FOLDERS; i++)
-        if (i != who && w->f[i].up) members[v.n++] = (struct quorum_member){ "peer", true, w->f[i].own, false };
+        if (i != who && w->f[i].up)
+            members[v.n++] = (struct quorum_member){ .name = "peer", .heard = true, .record = w->f[i].own };
     bool ok = quorum_judge(&v, &why) == QUORUM_SAFE;
     ret_may[0] = quorum_may_initialize(&v);
     ret_may[1] = w->znode.size == 0 || quorum_can_fetch(&v, &why);

@@ -219,9 +219,9 @@ static struct quorum_record holder(uint64_t id)
 static void the_holders_of_the_log_include_a_restarted_replica_once(void **state)
 {
     (void)state;
-    const struct quorum_member members[] = { { "old port", true, holder(PEER_ID), false },
-                                             { "new port", true, holder(PEER_ID), false },
-                                             { "other", true, holder(OTHER_ID), false } };
+    const struct quorum_member members[] = { { .name = "old port", .heard = true, .record = holder(PEER_ID) },
+                                             { .name = "new port", .heard = true, .record = holder(PEER_ID) },
+                                             { .name = "other", .heard = true, .record = holder(OTHER_ID) } };
     struct quorum_view view = { .flag = QUORUM, .own = holder(OWN_ID), .members = members, .n = 2 };
     struct buf why = { 0 };
 

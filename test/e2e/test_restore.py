@@ -1,0 +1,156 @@
+"""Each way to restore is final. test/sim/log_cluster.c has the orders in which former members can return."""
+import glob
+import os
+import shutil
+import unittest
+
+from cluster import Scheduler, wait_until
+from kazoo.client import KazooClient
+from releases import build_release
+from replicas import directory, fingerprint, log_tool, write, written
+from resizing import DEADLINE_S
+from test_replicas import BUILD, GroupTest, servers
+from tiers import extended
+
+RELEASE_0_4_0 = "2f11a93a"
+OUTDATED = "is from before a restore"
+
+
+class RestoreTest(GroupTest):
+    def setUp(self):
+        super().setUp()
+        self.zk = KazooClient(servers.zk.address)
+        self.zk.start(DEADLINE_S)
+        self.addCleanup(self.zk.close)
+        self.addCleanup(self.zk.stop)
+
+    def lose_group(self, build=None):
+        """Returns the stopped voters of a group that has grown from one to two, and has made a backup."""
+        g = self.g
+        g.wait_voters([first := g.new(1, build)])
+        g.admin("add", second := g.new(1, build))
+        self.roles = write(first, "backed-up", 1)
+        self.assertEqual(first.rpc("performBackup")["responseCode"], "OK")
+        (self.backup,) = glob.glob(f"{g.dir}/*/scheduler-backup-*")
+        write(first, "lost", 1)
+        self.stop_all()
+        return first, second
+
+    def erase_zookeeper(self):
+        self.zk.delete(self.g.path, recursive=True)
+
+    def machine(self, *command):
+        """A scheduler that has not started, with the directory that this subcommand of `log` makes."""
+        g = self.g
+        s = Scheduler(BUILD, g.dir, f"127.0.0.1:{g.master.port}", g.flags, None, str(len(g.schedulers)))
+        g.schedulers.append(s)
+        log_tool(s, *command)
+        return s
+
+    def imported(self, quorum):
+        return self.machine("import", f"--quorum={quorum}", f"--backup={self.backup}")
+
+    def run_group(self, voters, build=None):
+        """Starts them, checks their state, and adds to it."""
+        self.g.wait_voters([self.g.start(s, len(voters) // 2 + 1, build) for s in voters])
+        self.assertEqual(written(self.g.leader()), self.roles)
+        self.roles = self.roles | write(self.g.leader(), f"after{len(self.roles)}-", 1)
+
+    def assert_rejected(self, voters, text):
+        for s in [self.g.start(s, len(voters) // 2 + 1) for s in voters]:
+            self.assert_exits(s, text)
+
+    def test_two_imports_of_one_backup(self):
+        old = self.lose_group()
+        backed_up = self.roles
+        first = [self.imported(2), self.imported(2)]
+        before = fingerprint(first[0])
+        self.assert_rejected(first, f"`zkCli.sh delete {self.g.path}/log`")
+        self.assertNotIn(" away", first[0].said())
+        self.assertEqual(fingerprint(first[0]), before)
+
+        self.zk.delete(f"{self.g.path}/log")
+        self.run_group(first)
+        self.g.wait_voters([*first, self.g.new(2)])
+        self.assert_rejected([self.imported(1)], "has the record of another log")
+        self.stop_all()
+        self.assert_rejected(old, OUTDATED)
+        self.erase_zookeeper()
+        self.assert_rejected(old, OUTDATED)
+
+        self.roles, second = backed_up, [self.imported(1)]
+        self.run_group(second)
+        self.assert_rejected(first, OUTDATED)
+        self.assertEqual(written(second[0]), self.roles)
+        self.stop_all()
+
+        # The operator prefers the oldest log after all.
+        self.erase_zookeeper()
+        self.assertIn("a restore has replaced this log", self.tool("new-group", old[0], 1, status=3))
+        self.tool("new-group", old[0], 1, "--force")
+        self.roles = backed_up | {"lost0"}
+        self.run_group(old[:1])
+        self.assert_rejected(second, OUTDATED)
+
+    def test_an_import_beside_an_initialized_directory(self):
+        self.lose_group()
+        self.erase_zookeeper()
+        initialized = self.g.start(self.machine("initialize", "--quorum=2"), 2)
+        self.wait_said(initialized, "candidate-waits")
+        self.g.wait_voters([initialized, self.g.start(self.imported(2), 2)])
+        self.assert_kept(self.roles)
+
+    def test_a_backup_that_is_committed_into_an_empty_log(self):
+        old = self.lose_group()
+        self.erase_zookeeper()
+        (s,) = self.g.found(1)
+        backups = next(flag for flag in s.argv if flag.startswith("-backup_dir=")).split("=")[1]
+        if not os.path.samefile(backups, os.path.dirname(self.backup)):
+            shutil.copy(self.backup, backups)
+        self.assertEqual(s.rpc("stageRecovery", backupId=os.path.basename(self.backup))["responseCode"], "OK")
+        s.popen.allow_exit()
+        self.assertEqual(s.rpc("commitRecovery")["responseCode"], "OK")
+        s.popen.wait(DEADLINE_S)
+        self.run_group([s])
+        self.stop_all()
+
+        # Nothing tells the former members of the restore, until the restored scheduler is back.
+        self.erase_zookeeper()
+        self.g.wait_voters([self.g.start(former, 2) for former in old])
+        for former in old:
+            former.popen.allow_exit()
+        self.run_group([s])
+        for former in old:
+            self.assert_exits(former, OUTDATED)
+
+    @extended
+    def test_a_rollback_keeps_the_restore_final(self):
+        release = build_release(RELEASE_0_4_0)
+        old = self.lose_group(release)
+        self.erase_zookeeper()
+        restored = [self.imported(1)]
+        for build in (BUILD, release, BUILD):
+            self.run_group(restored, build)
+            self.assert_exits(self.g.start(old[0], 2, release), "its data is outdated")
+            self.assert_exits(self.g.start(old[1], 2), OUTDATED)
+            self.stop_all()
+
+    @extended
+    def test_a_restore_by_0_4_0_cannot_be_ordered(self):
+        old = self.lose_group()
+        self.erase_zookeeper()
+        restored = [self.imported(1)]
+        self.run_group(restored, build_release(RELEASE_0_4_0))
+        self.stop_all()
+        self.run_group(restored)
+        self.assert_rejected(old, "keep the directories of both")
+        self.assertEqual(wait_until(lambda: written(restored[0]), DEADLINE_S), self.roles)
+        self.assertFalse(any((directory(s) / "SUPERSEDED").exists() for s in old))
+
+
+def setUpModule():
+    servers.start()
+
+
+if __name__ == "__main__":
+    unittest.main()
