@@ -69,6 +69,12 @@ static struct {
     unsigned champion, appends_wanted;                                   /* after healing: the only writer */
     unsigned largest_values; /* the next values that have the largest size */
     bool calm;
+
+    /* After a restore. Nodes are bits. */
+    unsigned restored, former; /* the members of the latest log, and of the one before it */
+    unsigned imports;          /* their next start begins with `log import` */
+    bool former_may_write;     /* nothing can have told them of the restore */
+    uint64_t restored_end;     /* the last position that the latest log has acknowledged */
 } run;
 
 /* ---- shutting down, in the scheduler's order ---- */
@@ -99,6 +105,7 @@ static void stop_member(const char *why, void *arg)
     struct process *m = arg;
     if (m->stopping) return;
     logline(LOG_ERROR, "stopping", "reason=\"%s\"", why);
+    if (run.restored >> m->node->id & 1) checker_fail(&run.c.check, "restored node %u stops: %s", m->node->id, why);
     m->stopping = true;
     uv_timer_start(&m->tick, on_stop_timer, 0, 0);
 }
@@ -131,7 +138,7 @@ static void on_read(struct log_req *r, int err)
 static void read_something(struct process *m)
 {
     uint64_t begin = log_begin(m->log), known = log_known(m->log, begin);
-    if (m->reading || known <= begin) return;
+    if (m->reading || run.c.restored || known <= begin) return;
 
     m->reading = true;
     m->read_next = world_between(&run.c.w, begin, known - 1);
@@ -154,6 +161,16 @@ static void on_recorded(void *arg)
     ((struct process *)arg)->recorded = true;
 }
 
+static void check_write_after_restore(unsigned node, uint64_t position)
+{
+    if (run.former >> node & 1) {
+        if (!run.former_may_write) checker_fail(&run.c.check, "node %u writes to a log that was replaced", node);
+        return;
+    }
+    if (position <= run.restored_end) checker_fail(&run.c.check, "the restored log has lost a write");
+    run.restored_end = position;
+}
+
 static void on_elected_or_written(struct log_req *r, int err)
 {
     struct process *m = r->data;
@@ -166,6 +183,7 @@ static void on_elected_or_written(struct log_req *r, int err)
         return;
     }
 
+    if (m->elected && run.c.restored) check_write_after_restore(m->node->id, r->position);
     if (m->elected && m->node->id == run.champion && run.appends_wanted) run.appends_wanted--;
     m->elected = true;
     if (!m->recording) peers_lead(m->peers);
@@ -276,7 +294,7 @@ static void on_tick(uv_timer_t *t)
     if (m->stopping) return;
 
     if (world_chance(w, 30)) read_something(m);
-    bool healed = run.trouble.healed, champion = m->node->id == run.champion;
+    bool healed = run.trouble.healed, champion = m->node->id == run.champion || run.former >> m->node->id & 1;
     if (m->busy) return;
     if (healed && champion && !run.appends_wanted) {
         if (m->elected && (m->goal.remove || m->changes.cb)) (void)change_membership(m);
@@ -329,6 +347,27 @@ static void join_group(struct process *m)
     m->changes.peers = m->peers;
 }
 
+/* What `log import` writes, without Aurora's entries. */
+static void import_backup(const struct sim_node *n)
+{
+    struct storage *s = NULL;
+    struct action nop = { .promised = LOG_IMPORT_PROPOSAL,
+                          .performed = LOG_IMPORT_PROPOSAL,
+                          .has_performed = true,
+                          .has_learned = true,
+                          .learned = true,
+                          .type = ACTION_NOP };
+    struct storage_metadata m = { .status = REPLICA_VOTING,
+                                  .promised = LOG_IMPORT_PROPOSAL,
+                                  .quorum = n->quorum_flag,
+                                  .id = (uint32_t)rng_next(&run.c.w.rng) | 1 };
+    int err = storage_open(n->directory, 0, &s, NULL);
+    if (!err) err = storage_write(s, &(struct storage_batch){ .metadata = &m, .actions = &nop, .n = 1 });
+    assert(!err);
+    storage_close(s);
+    run.imports &= ~(1U << n->id);
+}
+
 static void run_member(struct sim_node *n)
 {
     struct process m = { .node = n, .write = { .data = &m, .cb = on_elected_or_written } };
@@ -347,6 +386,7 @@ static void run_member(struct sim_node *n)
                                  .election_retries = 3,
                                  .read_timeout_ms = 5000,
                                  .write_timeout_ms = run.write_timeout_ms };
+    if (run.imports >> n->id & 1) import_backup(n);
     run.members[n->id] = &m;
     uv_loop_init(&m.loop);
 
@@ -487,9 +527,13 @@ static void copy_a_replica(struct sim_node *original)
     if (world_chance(&c->w, 700)) node_pause(original, world_between(&c->w, 1, 10 * SECOND_US));
     if (world_chance(&c->w, 500)) cut_both_ways(original->id, copy->id);
     disk_copy(original, copy);
+    if (world_chance(&c->w, 500)) zookeeper_erase();
     node_start(copy);
 
-    if (cluster_run(c, 15 * SECOND_US) && takes_part(original) == takes_part(copy))
+    bool copy_has_voted = false;
+    for (unsigned i = 0; i < 150 && cluster_run(c, SECOND_US / 10); i++) copy_has_voted |= takes_part(copy);
+    if (copy_has_voted && !takes_part(copy)) checker_fail(&c->check, "the later of two copies stops");
+    if (takes_part(original) == takes_part(copy))
         checker_fail(&c->check, "of node %u and its copy, %s vote", original->id, takes_part(copy) ? "both" : "none");
 }
 
@@ -598,6 +642,107 @@ static void outlive_new_group(struct sim_node *survivor)
         if (c->nodes[i].up) checker_fail(&c->check, "node %u outlives its group", i);
 }
 
+/* ZooKeeper loses its data, and later a standby restarts. It must not be taken for a copy (lib/cluster.c). */
+static void restart_after_zookeeper_loss(struct sim_node *n)
+{
+    run.calm = false;
+    zookeeper_erase();
+    if (!cluster_run(&run.c, 10 * SECOND_US)) return;
+    n->restart_quickly = true;
+    node_terminate(n);
+    if (cluster_run(&run.c, 5 * SECOND_US)) (void)expect_progress(1);
+}
+
+/* ---- restores ---- */
+
+static unsigned pick_nodes(unsigned nodes, unsigned n)
+{
+    while ((unsigned)__builtin_popcount(nodes) > n) nodes &= ~(1U << pick_node(nodes)->id);
+    return nodes;
+}
+
+/* Lets exactly these machines run for a while. Each log tries to write. */
+static void run_machines(unsigned nodes)
+{
+    struct cluster *c = &run.c;
+    c->alive = c->installed = nodes;
+    for (struct sim_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        bool runs = nodes >> n->id & 1;
+        if (n->up && !runs) node_crash(n);
+        if (!n->life && runs) node_start(n);
+    }
+    run.appends_wanted = CALM_APPENDS;
+    (void)cluster_run(c, 12 * SECOND_US);
+}
+
+static void expect_restored_log_alone(unsigned former)
+{
+    run_machines(run.restored | former);
+    if (run.appends_wanted) checker_fail(&run.c.check, "the restored log makes no progress");
+    for (unsigned i = 0; i < run.c.n; i++) {
+        const struct process *m = run.members[i];
+        if (!(run.restored >> i & 1) || checker_failed(&run.c.check)) continue;
+        if (!peers_votes(m->peers)) checker_fail(&run.c.check, "restored node %u has no vote", i);
+    }
+}
+
+/* A group is lost, and a backup is restored on other machines. A quorum of the former voters returns, while the
+ * restored group runs or is down, and with or without ZooKeeper's data. Returns the new quorum size. */
+static unsigned restore_backup(unsigned voters, unsigned former_quorum)
+{
+    struct cluster *c = &run.c;
+    unsigned quorum = former_quorum <= 2 && world_chance(&c->w, 700) ? 2 : 1;
+    c->counts->restores++;
+    run_machines(0);
+    c->restored = c->dissolved = true;
+    zookeeper_erase();
+
+    run.former = pick_nodes(voters, former_quorum);
+    run.restored = pick_nodes(((1U << c->n) - 1) & ~run.former, 2 * quorum - 1);
+    run.imports = pick_nodes(run.restored, quorum);
+    run.champion = pick_node(run.imports)->id;
+    run.restored_end = 0;
+    for (struct sim_node *n = c->nodes; n < c->nodes + c->n; n++) {
+        if (!(run.restored >> n->id & 1)) continue;
+        disk_erase(n);
+        n->quorum_flag = quorum;
+        n->replaced = n->corrupt = false;
+    }
+
+    /* One of them, which cannot lead alone, may be there first. */
+    unsigned early = former_quorum > 1 && world_chance(&c->w, 300) ? pick_nodes(run.former, 1) : 0;
+    run_machines(early);
+    expect_restored_log_alone(early);
+
+    for (unsigned round = 0; round < 2; round++) {
+        bool power_cut = world_chance(&c->w, 500), zookeeper_loss = world_chance(&c->w, 500);
+        if (power_cut) run_machines(0);
+        if (zookeeper_loss) zookeeper_erase();
+        run.former_may_write = zookeeper_loss && round == 0;
+        if (power_cut) run_machines(run.former);
+        expect_restored_log_alone(run.former);
+    }
+    return quorum;
+}
+
+static void restore_backups(void)
+{
+    struct cluster *c = &run.c;
+    unsigned voters = majority_voters(c) & c->alive;
+    c->n = SIM_NODES_MAX;
+    c->faults = (struct faults){ .power = 500,
+                                 .new_port = 500,
+                                 .delay_max_us = 10000,
+                                 .disk_max_us = 1000,
+                                 .work_max_us = 100,
+                                 .restart_max_us = 4 * SECOND_US };
+    run.calm = false;
+    run.tick_ms = 200;
+    run.truncate_chance = run.large_chance = 0;
+    unsigned quorum = restore_backup(voters, c->check.quorum);
+    if (!checker_failed(&c->check) && world_chance(&c->w, 500)) (void)restore_backup(run.restored, quorum);
+}
+
 static void disturb_calm_group(void)
 {
     struct cluster *c = &run.c;
@@ -605,8 +750,12 @@ static void disturb_calm_group(void)
     struct sim_node *victim = pick_node(standbys());
     bool is_dispensable = c->check.quorum > 1 && (unsigned)__builtin_popcount(standbys()) >= c->check.quorum;
 
-    uint64_t draw = rng_below(&c->w.rng, 100);
-    if (draw < 30)
+    uint64_t draw = rng_below(&c->w.rng, 130);
+    if (draw >= 115)
+        restore_backups();
+    else if (draw >= 100)
+        restart_after_zookeeper_loss(victim);
+    else if (draw < 30)
         copy_a_replica(victim);
     else if (draw < 45)
         outlive_new_group(victim);

@@ -19,6 +19,7 @@ COORDINATOR, REPLICA, TALLY = "log/paxos/coordinator.c", "log/paxos/replica.c", 
 JOURNAL, LOCAL, OPEN = "log/disk/journal.c", "log/disk/local.c", "log/disk/storage_open.c"
 GROUP, PEERS = "log/log_group.c", "admin/server/cluster/peers.c"
 REPORTS, CHANGES = "admin/server/cluster/peers_reports.c", "admin/server/cluster/replica_changes.c"
+MEMBERS = "admin/server/cluster/members.c"
 
 # name: (file, {text: replacement})
 LOG_BUGS = {
@@ -69,6 +70,14 @@ LOG_BUGS = {
     "hung-disk-counts": (CHANGES, {" + a->report.disk_age_ms": ""}),
     "request-not-sent-again": ("log/log_writer.c", {".resends = true": ".resends = false"}),
     "members-outlive-new-group": (PEERS, {"if (p->role != OBSERVER) leave_if_superseded(p);": ""}),
+    # These are what release 0.4.0 does.
+    "import-without-generation": ("log/paxos/quorum.c", {"return unrecorded;": "return 0;"}),
+    "former-member-forgets": (PEERS, {"    mark_if_replaced(p);": ""}),
+    "copies-ordered-by-sequence": (MEMBERS, {"a->registered_ms && ": "false && "}),
+    "restart-taken-for-a-copy": (
+        MEMBERS,
+        {"a->registered_ms && ": "false && ", "heard_ms > of->first_heard_ms + MEMBERS_REPORT_MS": "true"},
+    ),
 }
 PIPELINE, LEASE = "admin/server/pipeline.c", "admin/server/cluster/lease.c"
 SCHEDULER_BUGS = {

@@ -38,7 +38,9 @@ static void on_log_line(enum log_level level, const char *line, void *arg)
     (void)arg;
     struct sim_node *n = this_node();
     node_trace(n, "%s", line);
-    if (!n || n->guest || n->copied || n->c->dissolved || level != LOG_ERROR || !strstr(line, " away")) return;
+    if (!n || n->guest || n->copied || n->c->dissolved || level != LOG_ERROR) return;
+    if (strstr(line, "is the same replica")) checker_fail(&n->c->check, "node %u is taken for a copy", n->id);
+    if (!strstr(line, " away") && !strstr(line, "replaced while it was down")) return;
 
     const struct membership *m = checker_membership(&n->c->check);
     if (m && membership_find(m, n->replica) && !n->outdated && !n->corrupt)
@@ -290,8 +292,8 @@ void fault_counts_print(const struct fault_counts *t)
            t->crashes, t->power_losses, t->early_crashes, t->exits, t->new_ports, t->voter_restarts, t->torn_writes,
            t->corruptions, t->rejected_starts, t->lost_disks);
     printf("%u records corrupted in running replicas, %u repaired\n", t->rotten_records, t->repaired_records);
-    printf("%u lost files, %u copies, %u hung disks, %u full queues, %u new groups\n", t->lost_files, t->copies,
-           t->hung_disks, t->full_queues, t->new_groups);
+    printf("%u lost files, %u copies, %u hung disks, %u full queues, %u new groups, %u restores\n", t->lost_files,
+           t->copies, t->hung_disks, t->full_queues, t->new_groups, t->restores);
     printf("%u old images, %u guests, %u restores of ZooKeeper; %u commands, %u epochs, %u resizes; "
            "%u runs lost their majority\n",
            t->old_images, t->guests, t->zookeeper_restores, t->commands, t->epochs, t->resizes, t->majorities_lost);

@@ -90,7 +90,7 @@ struct fault_counts {
     unsigned crashes, power_losses, early_crashes, exits, new_ports, voter_restarts;
     unsigned torn_writes, corruptions, rejected_starts, lost_disks;
     unsigned rotten_records, repaired_records;
-    unsigned lost_files, copies, hung_disks, full_queues, new_groups;
+    unsigned lost_files, copies, hung_disks, full_queues, new_groups, restores;
     unsigned old_images, guests, zookeeper_restores, commands, epochs, resizes, majorities_lost;
 };
 
@@ -103,6 +103,7 @@ struct cluster {
     unsigned installed; /* those that have a scheduler, a bit each */
     bool resizes;       /* an operator grows and shrinks the group */
     bool dissolved;     /* `log new-group` has made all directories outdated */
+    bool restored;      /* there are several logs now, which the checker cannot follow */
     unsigned alive;     /* nodes that the supervisor restarts, a bit each */
     unsigned anonymous; /* nodes whose messages have no replica id, like those of older releases */
     unsigned foreign;   /* of those, nodes without binding writes, like Mesos's replicas */

@@ -30,6 +30,11 @@ static bool is_older(const struct sim_node *n)
     return n->c->anonymous >> n->id & 1;
 }
 
+static bool is_checked(const struct sim_node *n)
+{
+    return !n->guest && !n->c->restored;
+}
+
 /* ---- storage ---- */
 
 static bool note_restored(uint64_t position, const struct action *a, void *ledger)
@@ -54,7 +59,7 @@ int __wrap_log_open(const struct log_config *c, struct log **ret, struct buf *wh
     uint64_t changes = disk_changes(n);
 
     int err = __real_log_open(c, ret, why);
-    if (n->guest) return err;
+    if (!is_checked(n)) return err;
     if (err && n->corrupt) n->rejections++;
     if (err) node_trace(n, "sim: %s", buf_cstr(why));
     if (err && err != ERR_IO && err != ERR_NOSPACE) check_rejected_start(n, changes, buf_cstr(why));
@@ -122,8 +127,9 @@ void __wrap_replica_step(struct replica *r, const struct message *request, const
                          struct replica_output *out)
 {
     struct sim_node *n = this_node();
-    if (n->guest) {
-        if (request->stamp.process) checker_fail(&n->c->check, "the guest at node %u acts on our message", n->id);
+    if (!is_checked(n)) {
+        if (n->guest && request->stamp.process)
+            checker_fail(&n->c->check, "the guest at node %u acts on our message", n->id);
         __real_replica_step(r, request, record, out);
         return;
     }
@@ -158,7 +164,7 @@ void __wrap_replica_set_metadata(struct replica *r, enum replica_status status, 
                                  struct replica_output *out)
 {
     struct sim_node *n = this_node();
-    const struct recover *recover = n->guest ? NULL : &n->log->learner.recover;
+    const struct recover *recover = is_checked(n) ? &n->log->learner.recover : NULL;
     if (recover) checker_status(&n->c->check, n->id, r, status, promised, recover->begin, recover->end);
     if (status == REPLICA_RECOVERING) node_risk_early_crash(n);
     __real_replica_set_metadata(r, status, promised, out);
@@ -181,7 +187,8 @@ WRAP(log_peers_own_answer);
 void __wrap_log_peers_own_answer(const struct local_origin *origin, const struct message *response, void *log)
 {
     struct sim_node *n = this_node();
-    if (!n->guest) checker_answered(&n->c->check, n->id, response, response->end == UINT64_MAX ? NULL : &response->end);
+    if (is_checked(n))
+        checker_answered(&n->c->check, n->id, response, response->end == UINT64_MAX ? NULL : &response->end);
 
     bool votes = origin->peer && response->answer == ANSWER_ACCEPT;
     if (votes && (n->restart_after_vote || world_chance(&n->c->w, n->c->faults.restart_voter))) {
@@ -219,7 +226,7 @@ static void observe_request(struct log_req *r, struct action value)
 {
     struct sim_node *n = this_node();
     struct observed *o = &observed[n->id];
-    if (n->guest) return;
+    if (!is_checked(n)) return;
     o->submission = checker_submitted(&n->c->check, value.type == ACTION_NONE ? UINT64_MAX : n->ballot);
     o->value = value;
     o->cb = r->cb;

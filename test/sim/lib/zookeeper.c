@@ -45,6 +45,7 @@ static struct {
     struct znode *znodes, *backup;
     struct session *sessions;
     struct connection *connections;
+    struct znode *empty; /* the first backup */
     int64_t zxid;
     uint64_t down_until_us;
 } server;
@@ -89,6 +90,12 @@ static void put_stat(struct buf *out, const struct znode *z)
                                   { s->numChildren, 4 }, { s->pzxid, 8 } };
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
         put_number(out, fields[i][0], (unsigned)fields[i][1]);
+}
+
+/* Years ahead of the nodes' clocks, which nothing may compare it with. */
+static int64_t clock_ms(void)
+{
+    return INT64_C(1800000000000) + (int64_t)(server.node->c->w.now_us / 1000);
 }
 
 /* Releases the record. */
@@ -204,6 +211,7 @@ static int create_znode(const struct session *s, struct str *in, struct buf *out
     struct znode *z = ARENA_NEW(&server.memory, struct znode);
     *z = (struct znode){ .next = server.znodes, .parent = parent, .path = path, .data = data };
     z->stat.czxid = z->stat.mzxid = z->stat.pzxid = server.zxid;
+    z->stat.ctime = z->stat.mtime = clock_ms();
     z->stat.ephemeralOwner = flags & ZOO_EPHEMERAL ? s->id : 0;
     server.znodes = z;
     put_string(out, path);
@@ -234,6 +242,7 @@ static int set_or_delete_znode(int64_t operation, struct str *in, struct buf *ou
     z->data = data;
     z->stat.version++;
     z->stat.mzxid = ++server.zxid;
+    z->stat.mtime = clock_ms();
     trigger_watches(ZOO_CHANGED_EVENT, z->path);
     put_stat(out, z);
     return ZOK;
@@ -415,6 +424,7 @@ static struct znode *copy_persistent_znodes(const struct znode *from)
 void zookeeper_back_up(void)
 {
     server.backup = copy_persistent_znodes(server.znodes);
+    if (!server.empty) server.empty = server.backup;
 }
 
 void zookeeper_restore(void)
@@ -423,6 +433,12 @@ void zookeeper_restore(void)
     for (struct session *s = server.sessions; s; s = s->next) disconnect(s);
     for (struct session *s = server.sessions; s; s = s->next) end_session(s);
     server.znodes = copy_persistent_znodes(server.backup);
+}
+
+void zookeeper_erase(void)
+{
+    server.backup = server.empty;
+    zookeeper_restore();
 }
 
 unsigned zookeeper_count(const char *prefix)

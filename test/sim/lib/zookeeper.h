@@ -14,6 +14,8 @@ void zookeeper_expire(const struct sim_node *n);
 void zookeeper_back_up(void);
 /* Ends all sessions, and replaces all znodes by that copy. The first copy is of an empty ZooKeeper. */
 void zookeeper_restore(void);
+/* The same with an empty copy. */
+void zookeeper_erase(void);
 /* The number of znodes whose path starts with `prefix`. */
 unsigned zookeeper_count(const char *prefix);
 /* "" if there is no such znode. */
