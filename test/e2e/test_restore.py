@@ -8,7 +8,7 @@ from cluster import Scheduler, wait_until
 from kazoo.client import KazooClient
 from releases import build_release
 from replicas import directory, fingerprint, log_tool, write, written
-from resizing import DEADLINE_S
+from resizing import DEADLINE_S, Group
 from test_replicas import BUILD, GroupTest, servers
 from tiers import extended
 
@@ -18,21 +18,31 @@ OUTDATED = "is from before a restore"
 
 class RestoreTest(GroupTest):
     def setUp(self):
-        super().setUp()
+        self.g = Group(BUILD, servers.dir, servers.zk, servers.master)
+        self.addCleanup(self.g.close)
         self.zk = KazooClient(servers.zk.address)
         self.zk.start(DEADLINE_S)
         self.addCleanup(self.zk.close)
         self.addCleanup(self.zk.stop)
+
+    def back_up(self, s):
+        self.roles = write(s, "backed-up", 1)
+        self.assertEqual(s.rpc("performBackup")["responseCode"], "OK")
+        (self.backup,) = glob.glob(f"{self.g.dir}/*/scheduler-backup-*")
+        write(s, "lost", 1)
+
+    def commit(self, s):
+        self.assertEqual(s.rpc("stageRecovery", backupId=os.path.basename(self.backup))["responseCode"], "OK")
+        s.popen.allow_exit()
+        self.assertEqual(s.rpc("commitRecovery")["responseCode"], "OK")
+        s.popen.wait(DEADLINE_S)
 
     def lose_group(self, build=None):
         """Returns the stopped voters of a group that has grown from one to two, and has made a backup."""
         g = self.g
         g.wait_voters([first := g.new(1, build)])
         g.admin("add", second := g.new(1, build))
-        self.roles = write(first, "backed-up", 1)
-        self.assertEqual(first.rpc("performBackup")["responseCode"], "OK")
-        (self.backup,) = glob.glob(f"{g.dir}/*/scheduler-backup-*")
-        write(first, "lost", 1)
+        self.back_up(first)
         self.stop_all()
         return first, second
 
@@ -60,6 +70,7 @@ class RestoreTest(GroupTest):
         for s in [self.g.start(s, len(voters) // 2 + 1) for s in voters]:
             self.assert_exits(s, text)
 
+    @extended
     def test_two_imports_of_one_backup(self):
         old = self.lose_group()
         backed_up = self.roles
@@ -100,17 +111,14 @@ class RestoreTest(GroupTest):
         self.g.wait_voters([initialized, self.g.start(self.imported(2), 2)])
         self.assert_kept(self.roles)
 
+    @extended
     def test_a_backup_that_is_committed_into_an_empty_log(self):
         old = self.lose_group()
         self.erase_zookeeper()
         (s,) = self.g.found(1)
         backups = next(flag for flag in s.argv if flag.startswith("-backup_dir=")).split("=")[1]
-        if not os.path.samefile(backups, os.path.dirname(self.backup)):
-            shutil.copy(self.backup, backups)
-        self.assertEqual(s.rpc("stageRecovery", backupId=os.path.basename(self.backup))["responseCode"], "OK")
-        s.popen.allow_exit()
-        self.assertEqual(s.rpc("commitRecovery")["responseCode"], "OK")
-        s.popen.wait(DEADLINE_S)
+        shutil.copy(self.backup, backups)
+        self.commit(s)
         self.run_group([s])
         self.stop_all()
 
@@ -122,6 +130,27 @@ class RestoreTest(GroupTest):
         self.run_group([s])
         for former in old:
             self.assert_exits(former, OUTDATED)
+
+    @extended
+    def test_a_commit_beside_a_voter_that_is_down_and_one_of_0_4_0(self):
+        g, release = self.g, build_release(RELEASE_0_4_0)
+        voters = g.found(3)
+        leader, (down, older) = g.leader(), g.followers()
+        older.stop()
+        self.wait_said(g.start(older, 2, release), "candidate-waits")
+        down.stop()
+        self.back_up(leader)
+        self.commit(leader)
+        g.start(leader, 2)
+        self.roles |= write(g.leader(), "after", 1)
+        self.stop_all()
+
+        # It finds only the record, which is ahead of it. Then the older release needs its vote.
+        self.wait_said(g.start(down, 2), "log-quorum-record")
+        g.start(older, 2, release)
+        self.assertEqual(written(g.leader()), self.roles)
+        g.start(leader, 2)
+        g.wait_voters(voters)
 
     @extended
     def test_a_rollback_keeps_the_restore_final(self):
