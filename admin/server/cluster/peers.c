@@ -241,6 +241,22 @@ static void note_being_spare(struct peers *p)
     peers_announce(p);
 }
 
+/* Java Aurora does not report whether it holds the log, so only time shows that too few of its replicas do. */
+static void warn_of_slow_fetch(struct peers *p)
+{
+    struct roll_call roll;
+    if (p->logged_fetch || log_votes(p->c.log) || !log_membership(p->c.log)->open) return;
+    if (uv_now(p->c.loop) < p->participates_ms + MEMBERS_PRESENT_MS) return;
+    peers_call_roll(p, &roll);
+    if (!roll.older) return;
+
+    p->logged_fetch = true;
+    logline(LOG_WARN, "quorum-waits",
+            "reason=\"this replica has not fetched the log yet, which takes %u others that hold it and respond; check "
+            "that all schedulers run, and show log/recovered\" registered=%u",
+            log_quorum_record(p->c.log)->size, peers_members(p) - 1);
+}
+
 /* `log new-group` cannot stop the members that are cut off. */
 static void leave_if_superseded(struct peers *p)
 {
@@ -317,6 +333,7 @@ void peers_reconsider(struct peers *p)
     if (p->role != OBSERVER) {
         publish_membership(p);
         note_being_spare(p);
+        warn_of_slow_fetch(p);
         peers_update_record(p);
         leave_if_removed(p);
     }

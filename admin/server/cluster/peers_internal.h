@@ -53,7 +53,7 @@ struct peers {
     struct crosscheck *crosscheck; /* NULL without ZooKeeper */
     struct zk_listener *listener;
     uv_timer_t timer;
-    bool logged_uninitialized;
+    bool logged_uninitialized, logged_fetch;
     unsigned warned_quorum; /* the quorum size that the flag was last compared with */
     unsigned open_parts;
     void (*close_cb)(void *arg);
