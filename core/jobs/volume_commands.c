@@ -120,6 +120,7 @@ void cmd_list_volumes(struct command *c)
         *shown = *v;
         if (user) shown->task_id = user->id;
         if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
+        if (volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
     }
     command_result(c)->volumes_result = r;

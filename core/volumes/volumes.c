@@ -8,7 +8,7 @@
 
 #include <assert.h>
 
-enum { HOUR_MS = 3600 * 1000 };
+enum { HOUR_MS = 3600 * 1000, HOLDERS_EXAMINED = 32 };
 /* A deleted volume is destroyed whenever it is offered, for as long as its record stays. */
 #define DELETED_KEPT_MS (INT64_C(24) * HOUR_MS)
 #define DELETING_KEPT_MS (90 * DELETED_KEPT_MS)
@@ -173,6 +173,21 @@ const struct task *volume_user(const struct store *s, const struct api_persisten
     const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
     if (!t || !t->slave_id.p || !task_data_mb(t->config->api)) return NULL;
     return store_instance_volume(s, v->job, v->instance) == v ? t : NULL;
+}
+
+bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volume *v)
+{
+    if (v->state != API_VOLUME_STATE_READY || volume_has_other_role(s, v) || volume_user(s->store, v)) return false;
+    if (map_find(&s->volumes->idle, v->id)) return false;
+
+    /* Java Aurora launches no commands. A host with too many tasks to examine is suspect too. */
+    struct arena a = { 0 };
+    struct task_list tasks = store_host_current_tasks(s->store, v->host, HOLDERS_EXAMINED, &a);
+    bool found = tasks.n == HOLDERS_EXAMINED;
+    for (uint32_t i = 0; i < tasks.n && !found; i++)
+        found = !executor_runs_command(tasks.v[i]->config->api->executor_config);
+    arena_release(&a);
+    return found;
 }
 
 /* ---------------- offers ---------------- */

@@ -48,6 +48,8 @@ bool volume_is_unwanted(const struct sched *s, const struct offer_volume *offere
 
 /* The task that runs on the volume, or is on its way to or from it; NULL: none. */
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v);
+/* Whether a task of another job may hold it. Java Aurora launches tasks on any volume that it is offered. */
+bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volume *v);
 /* Whether it is reserved for another role than -mesos_role. It can then be neither used nor destroyed. */
 bool volume_has_other_role(const struct sched *s, const struct api_persistent_volume *v);
 

@@ -37,6 +37,7 @@ static const char *state_text(const struct api_persistent_volume *v)
     if (v->task_id.p) return "in use";
     if (v->other_role) return "other role";
     if (v->spare) return "spare";
+    if (v->not_offered) return "not offered";
     return "unused";
 }
 

@@ -711,6 +711,8 @@ struct PersistentVolume {
   15: optional bool otherRole
   /** It was created for a Docker job, whose user can write it whoever owns it. */
   16: optional bool forDocker
+  /** Not stored: Mesos has not offered it to this leader, so Java Aurora may have given it to another job. */
+  17: optional bool notOffered
 }
 
 struct VolumesResult {
