@@ -15,6 +15,7 @@
 #include "core/restart/restart.h"
 #include "core/sched/sched_impl.h"
 #include "core/status/secret_watch.h"
+#include "core/status/notices.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/group_status.h"
@@ -58,6 +59,7 @@ const struct sched_feature *const sched_features[] = {
     &stop_feature,
     &verdict_feature,
     &secret_watch_feature,
+    &notices_feature,
     NULL,
 };
 /* clang-format on */

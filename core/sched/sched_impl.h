@@ -161,6 +161,7 @@ struct sched {
     struct verdicts *verdicts;
     struct secret_watch *secret_watch;
     struct host_checks *host_checks;
+    struct notices *notices;
     struct time_limits *time_limits;
     struct maintenance_calendar *maintenance_calendar;
 };

@@ -3,6 +3,7 @@
 #include "core/maintenance/calendar.h"
 #include "core/placement/placement.h"
 #include "core/sched/read.h"
+#include "core/status/notices.h"
 #include "core/status/status.h"
 
 struct survey {
@@ -21,6 +22,7 @@ static void finish_survey(struct command *c, struct batched_read *r)
     struct api_cluster_status_result *result = ((struct survey *)r)->search.result;
     THRIFT_SET(result, connected_to_mesos, c->s->connected);
     THRIFT_SET(result, maintenance, calendar_list(c->s, &result->n_maintenance, c->a));
+    notices_describe(c->s, result, c->a);
     command_result(c)->cluster_status_result = result;
 }
 

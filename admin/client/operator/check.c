@@ -3,6 +3,7 @@
 
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/operator/check_rollback.h"
 #include "admin/client/verbs.h"
 
 #include <math.h>
@@ -33,6 +34,7 @@ static const struct option options[] = {
     VALUE("environment", 0, "ENV", parse_text, &o.probes.environment, "of the probes (default: test)"),
     VALUE("timeout", 0, "TIME", parse_timeout, &o.timeout_ms,
           "how long to wait for the agents' flags, and for each probe (default: 2m)"),
+    GROUP(rollback_options),
     OPTIONS_END,
 };
 
@@ -154,9 +156,14 @@ static enum status run(void)
     struct hosts hosts;
     if (!o.probe && (o.probes.image || o.probes.secret))
         return usage_error(&admin_check, "--image and --secret need --probe");
+    if (o.probe && rollback_is_asked()) return usage_error(&admin_check, "--rollback-to excludes --probe");
     if (admin_cluster(&c.cluster) || hosts_read(host_options.list, host_options.file, &hosts))
         return (enum status)MONITOR_UNKNOWN;
 
+    if (rollback_is_asked()) {
+        check_rollback(&c);
+        return (enum status)statuses[check_level(&c)];
+    }
     if (check_read(&c, &hosts)) {
         o.probes.has_chosen_hosts = hosts.n > 0;
         if (o.probe) check_probe(&c, &o.probes);

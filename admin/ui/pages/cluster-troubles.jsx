@@ -134,7 +134,14 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
             : [];
     const mesos = status?.connectedToMesos === false ? [NO_MESOS] : [];
     const others = otherJobs(status, [...failing, ...waiting, ...paused]);
-    return [...mesos, ...brake, ...failing, ...others, ...waiting, ...agents, ...paused, ...replicas];
+    const notices = (status?.notices ?? [])
+        .filter((n) => !n.job)
+        .map(({ message }) => {
+            const [what, ...why] = message.split(". ");
+            const open = ["See the log", "#log"];
+            return { key: "n" + what, icon: "failed", host: "Cluster", what, why: why.join(". "), open };
+        });
+    return [...mesos, ...notices, ...brake, ...failing, ...others, ...waiting, ...agents, ...paused, ...replicas];
 }
 
 const Trouble = ({ t, now }) => (

@@ -1,0 +1,196 @@
+#include "admin/client/operator/check_rollback.h"
+
+#include "admin/client/lib/keys.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/update/updates.h"
+#include "core/jobspec/jobspec.h"
+#include "core/launch/plan.h"
+#include "core/thrift/command_task.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+/* Each lacks all that the next one lacks. */
+enum target { TARGET_JAVA, TARGET_0_1, TARGET_0_2, TARGET_0_3, TARGET_0_4, N_TARGETS };
+static const char *const target_names[N_TARGETS] = { "java", "0.1.0", "0.2.0", "0.3.0", "0.4.0" };
+
+static const char *chosen;
+
+const struct option rollback_options[] = {
+    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0", &chosen,
+           "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
+    OPTIONS_END,
+};
+
+bool rollback_is_asked(void)
+{
+    return chosen != NULL;
+}
+
+/* The result is empty after a finding, and if the leader lacks the method. */
+static struct api_result ask(struct check *c, enum api_method method, const void *args)
+{
+    struct api_response *r = NULL;
+    if (check_level(c) >= LEVEL_UNKNOWN) return (struct api_result){ 0 };
+    if (rpc_ask(c->cluster, method, args, RPC_IF_KNOWN, &client.arena, &r))
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The scheduler's state could not be read.");
+    else if (r->result)
+        return *r->result;
+    return (struct api_result){ 0 };
+}
+
+/* ---- records ---- */
+
+static void find_in_secrets(struct check *c, enum target target)
+{
+    const struct api_secrets_result *all =
+        ask(c, API_METHOD_LIST_SECRETS, &(struct api_list_secrets_args){ 0 }).secrets_result;
+    for (uint32_t i = 0; all && i < all->n_secrets; i++) {
+        const struct api_secret_summary *s = &all->secrets[i];
+        check_add_finding(c, LEVEL_WARNING, NULL, "The stored secret %s/%s would be lost. Keep a backup and its key.",
+                          s->role.p, s->name.p);
+
+        /* The others have no -secrets_dir either, which find_in_config() reports. */
+        if (target < TARGET_0_2) continue;
+        for (uint32_t k = 0; k < s->n_jobs; k++)
+            check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start, unless -secrets_dir has %s/%s.",
+                              job_text(c->cluster->name, &s->jobs[k]), s->role.p, s->name.p);
+        if (s->more_jobs) check_add_finding(c, LEVEL_WARNING, NULL, "Further jobs use %s/%s.", s->role.p, s->name.p);
+    }
+}
+
+static void find_in_volumes(struct check *c, enum target target)
+{
+    const struct api_volumes_result *all =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
+    for (uint32_t i = 0; all && i < all->n_volumes; i++) {
+        const struct api_persistent_volume *v = &all->volumes[i];
+        const char *job = job_text(c->cluster->name, v->job);
+
+        /* Java Aurora takes a volume for reserved disk. One that is in use is offered when its task terminates. */
+        if (target == TARGET_JAVA && !v->other_role)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "Java Aurora would give the volume of %s/%d to any job. Change -mesos_role first, or "
+                              "delete the volume.",
+                              job, v->instance);
+        else
+            check_add_finding(c, LEVEL_NOTE, NULL, "The record of the volume of %s/%d would be lost; its data stays.",
+                              job, v->instance);
+    }
+}
+
+/* ---- jobs ---- */
+
+/* What keeps the target from launching this config; NULL: nothing. */
+static const char *unsupported_part(enum target target, const struct api_task_config *task)
+{
+    if (target == TARGET_0_3) return jobspec_field_of_0_4(task, &client.arena);
+    if (target == TARGET_JAVA && executor_runs_command(task->executor_config)) return "A job without \"executor\"";
+    if (task_is_extended(task)) return jobspec_newer_field(task, &client.arena);
+    return NULL;
+}
+
+static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
+{
+    if (!task || !task->job) return;
+    const char *job = job_text(c->cluster->name, task->job), *part = unsupported_part(target, task);
+    if (part)
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start. %s is not supported there.", job, part);
+    else if (target < TARGET_0_2 && launch_plan_make(task, &client.arena)->secrets.n)
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its secrets.", job);
+}
+
+/* The instances of a job may have several configs. */
+static void find_in_instances(struct check *c, enum target target, struct api_job_key *job)
+{
+    const struct api_config_summary_result *r =
+        ask(c, API_METHOD_GET_CONFIG_SUMMARY, &(struct api_get_config_summary_args){ .job = job })
+            .config_summary_result;
+    for (uint32_t i = 0; r && r->summary && i < r->summary->n_groups; i++)
+        find_in_config(c, target, r->summary->groups[i].config);
+}
+
+static void find_in_jobs(struct check *c, enum target target)
+{
+    const struct api_job_summary_result *all =
+        ask(c, API_METHOD_GET_JOB_SUMMARY, &(struct api_get_job_summary_args){ 0 }).job_summary_result;
+    for (uint32_t i = 0; all && i < all->n_summaries; i++) {
+        const struct api_job_summary *s = &all->summaries[i];
+        if (!s->job || !s->job->key || !s->stats) continue;
+        if (s->stats->active_task_count || s->stats->pending_task_count) find_in_instances(c, target, s->job->key);
+
+        bool is_stopped = s->has_reason_code && s->reason_code == API_JOB_REASON_STOPPED;
+        if (is_stopped && target < TARGET_0_3)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "The stopped job %s would be lost. Save it with 'aurora job export'.",
+                              job_text(c->cluster->name, s->job->key));
+        else if (is_stopped || s->job->cron_schedule.n)
+            find_in_config(c, target, s->job->task_config);
+    }
+}
+
+/* An update may start configs that no task has now: its own, or the earlier ones in a rollback. */
+static void find_in_updates(struct check *c, enum target target)
+{
+    struct api_job_update_query any = { 0 };
+    struct api_get_job_update_summaries_args args = { &any };
+    const struct api_get_job_update_summaries_result *all =
+        ask(c, API_METHOD_GET_JOB_UPDATE_SUMMARIES, &args).get_job_update_summaries_result;
+    for (uint32_t i = 0; all && i < all->n_update_summaries; i++) {
+        const struct api_job_update_summary *s = &all->update_summaries[i];
+        const struct api_job_update_details *d = NULL;
+        if (!s->state || !update_is_active(s->state->status)) continue;
+        if (update_details(c->cluster, s->key, &client.arena, &d) || !d || !d->update->instructions) {
+            check_add_finding(c, LEVEL_UNKNOWN, NULL, "An active update could not be read.");
+            return;
+        }
+
+        const struct api_job_update_instructions *in = d->update->instructions;
+        if (in->desired_state) find_in_config(c, target, in->desired_state->task);
+        for (uint32_t k = 0; k < in->n_initial_state; k++) find_in_config(c, target, in->initial_state[k].task);
+    }
+}
+
+/* ---- the whole ---- */
+
+static void find_losses(struct check *c, enum target target)
+{
+    /* It has all records and job fields of this release. */
+    if (target == TARGET_0_4) return;
+
+    if (target < TARGET_0_3) find_in_volumes(c, target);
+    find_in_secrets(c, target);
+    find_in_jobs(c, target);
+    find_in_updates(c, target);
+    if (target < TARGET_0_3) check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");
+    if (target < TARGET_0_2) check_add_finding(c, LEVEL_NOTE, NULL, "The job history would be lost.");
+    check_add_finding(c, LEVEL_NOTE, NULL, "Some job fields would be ignored; see docs/reference/older-leaders.md.");
+}
+
+static void print_findings(const struct check *c)
+{
+    if (check_level(c) == LEVEL_NOTE)
+        printf("OK: A rollback to %s would keep all jobs, secrets and data.\n", chosen);
+    else if (check_level(c) == LEVEL_WARNING)
+        printf("WARNING: The cluster is not ready for a rollback to %s.\n", chosen);
+    else
+        printf("UNKNOWN: The check is incomplete.\n");
+
+    for (const struct finding *f = c->findings; f; f = f->next)
+        if (f->level != LEVEL_NOTE) printf("WARNING  %s\n", one_line(str_c(f->message)));
+    for (const struct finding *f = c->findings; f; f = f->next)
+        if (f->level == LEVEL_NOTE) printf("NOTE     %s\n", one_line(str_c(f->message)));
+}
+
+void check_rollback(struct check *c)
+{
+    enum target target = TARGET_JAVA;
+    while (target < N_TARGETS && strcmp(target_names[target], chosen) != 0) target++;
+    assert(target < N_TARGETS);
+
+    find_losses(c, target);
+    if (client.json)
+        check_print(c);
+    else
+        print_findings(c);
+}

@@ -1,0 +1,108 @@
+"""What an older leader would drop is named beforehand, and missed afterwards. test/java_aurora.py has Java Aurora."""
+import json
+import pathlib
+import unittest
+
+from cluster import Cluster, free_port, wait_until
+from kazoo.client import KazooClient
+from releases import build_release
+from replicas import set_flags
+from test_stored_secrets import DEADLINE_S, RELEASE_0_3, SecretsTest, key_file, keyed_cluster
+from tiers import extended
+
+
+class GoingBackTest(SecretsTest):
+    def start(self, **options):
+        c = self.c = self.enterContext(keyed_cluster("-mesos_role=first", simulate=True, **options))
+        c.start()
+        wait_until(lambda: c.scheduler.replica()["features"], DEADLINE_S)
+        return c.scheduler
+
+    def restart(self, build=None, **flags):
+        s = self.c.scheduler
+        s.stop()
+        s.argv[0] = f"{build or self.c.build}/aurora-scheduler"
+        set_flags(s, **flags)
+        s.start()
+
+    def assert_warnings(self, release, *texts):
+        report = json.loads(self.admin("check", f"--rollback-to={release}", "--json", status=int(bool(texts))))
+        warnings = [f["message"] for f in report["findings"] if f["level"] == "WARNING"]
+        self.assertEqual(sorted(text for text in texts for w in warnings if text in w), sorted(texts), warnings)
+        self.assertEqual(len(warnings), len(texts), warnings)
+
+    def wait_notices(self, *texts):
+        def shown():
+            status = self.aurora("status").stdout.decode()
+            return all(text in status for text in texts) and self.c.scheduler.var("cluster_notices") == len(texts)
+        wait_until(shown, DEADLINE_S, pause=0.2, what=f"the notices {texts}")
+
+    def register_java_member(self):
+        """Its znode has no label, and it sends no reports."""
+        zk = KazooClient(self.c.zk.address)
+        zk.start(DEADLINE_S)
+        self.addCleanup(zk.close)
+        self.addCleanup(zk.stop)
+        pid = f"log-replica(1)@127.0.0.1:{free_port()}"
+        zk.create("/aurora/log/", pid.encode(), ephemeral=True, sequence=True, makepath=True)
+        return zk
+
+    def test_the_check_names_what_each_release_lacks(self):
+        self.start()
+        self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")
+        self.assertIn("0.3.0", self.admin("check", "--rollback-to=0.9.0", status=2))
+        self.set("token")
+        self.use("web", "token")
+        self.deploy("db", "sleep 999", "RUNNING", data={"size": "10 MB"})
+        self.deploy("template", "sleep 999", "RUNNING", env={"A": {"template": "%instance%"}})
+
+        lost = ["www-data/token would be lost", "template would no longer start"]
+        self.assert_warnings("0.4.0")
+        self.assert_warnings("0.3.0", *lost, "web would no longer start, unless -secrets_dir")
+        self.assert_warnings("0.2.0", *lost, "web would no longer start", "db would no longer start")
+        self.aurora("job", "stop", f"{self.ROLE}/prod/db")
+        self.assert_warnings("0.1.0", *lost, "web would start without its secrets", "db would be lost")
+
+        lost += ["web would no longer start", "db would be lost"]
+        self.assert_warnings("java", *lost, "would give the volume")
+        self.restart(mesos_role="second")
+        self.assert_warnings("java", *lost)
+
+    @extended
+    def test_dropped_secrets_are_missed_while_their_tasks_run(self):
+        s = self.start()
+        for name in ("one", "two"):
+            self.set(name)
+            self.use(name)
+        self.restart(build_release(RELEASE_0_3), secrets_key_file=None)
+        self.c.rpc("snapshot")
+        files = pathlib.Path(self.c.dir, "secrets", self.ROLE)
+        files.mkdir(parents=True)
+        (files / "one").write_text("value")
+        self.restart(secrets_key_file=key_file(s), secrets_dir=files.parent)
+        self.wait_notices("a backup from before that has them. Secret www-data/two is missing")
+        self.set("two")
+        self.wait_notices()
+
+    @extended
+    def test_a_java_member_needs_attention(self):
+        self.start(zk=True, session_ms=15000)
+        self.set("token")
+        self.deploy("db", "sleep 999", "RUNNING", data={"size": "10 MB"})
+        self.wait_notices()
+        zk = self.register_java_member()
+        self.wait_notices("drops all stored secrets", "gives idle volumes to any job")
+        zk.stop()
+        self.wait_notices()
+
+    @extended
+    def test_an_empty_member_says_why_it_waits(self):
+        c = self.c = self.enterContext(Cluster(schedulers=3, start=False, session_ms=15000))
+        c.zk.start()
+        self.register_java_member()
+        c.scheduler.start(active=False)
+        wait_until(lambda: "takes 2 others that hold it" in c.scheduler.log, DEADLINE_S)
+
+
+if __name__ == "__main__":
+    unittest.main()
