@@ -102,7 +102,7 @@ TESTLIB := $(B)/libtest.a
 
 # A step that fails or is interrupted must not leave a file that looks current.
 .DELETE_ON_ERROR:
-.PHONY: all reference run run-ha demo test test-mesos stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-test deps-deb deps-bench unit check
+.PHONY: all reference run run-ha demo test test-mesos test-aurora stress-tests soak asan tsan sim fuzz fuzz-build bench tidy format check-layers install dist deb test-package version tag clean help deps deps-ha deps-test deps-deb deps-bench unit check
 .DEFAULT_GOAL := all
 
 all: $(PROGRAMS) ## build the programs into build/
@@ -268,6 +268,10 @@ test-mesos: releases ## run the tests of jobs, updates, drains and logs on an in
 	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS)$(if $(filter v2,$(CGROUPS)),,$(GUEST_TESTS)))"
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2.
 GUEST_TESTS := ,test_first_cluster
+test-aurora: deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
+	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
+	+@$(SUBMAKE) all
+	@AURORA_BIN="$(AURORA_BIN)" BUILD=build PYTHONPATH=test/lib $(PYTHON) -B test/java_aurora.py -v $(if $(ONLY),-k $(ONLY))
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local
