@@ -198,10 +198,12 @@ static bool send_job(struct run *r, const char *method, int job, int cpus, const
     struct jobspec_report report = { .arena = &r->m->arena };
     if (!jobspec_read_file(file, &spec, &report)) fail_msg("%s", report.error.text.p);
 
-    /* The agents count whole CPUs, so the executor of a task group gets no CPU on top. */
+    /* The agents count whole CPUs, so the executor of a task group gets nothing on top. */
     struct api_task_config *task = spec.job->task_config;
-    for (uint32_t i = 0; i < task->n_resources; i++)
+    for (uint32_t i = 0; i < task->n_resources; i++) {
         if (task->resources[i].has_num_cpus) task->resources[i].num_cpus = cpus;
+        if (task->resources[i].has_ram_mb) task->resources[i].ram_mb = cpus * MODEL_MB_PER_CPU / 2;
+    }
 
     struct api_deploy_request request = { .description = spec.job,
                                           .settings = spec.settings,

@@ -30,7 +30,7 @@ struct model_process *stops_process(struct stops *x, const struct judged_job *j,
 static struct judged_job *job_of(struct stops *x, const struct model_process *p)
 {
     struct judged_job *j = x->jobs;
-    while (!str_has_prefix(str_c(p->instance.p + strlen("web/prod/")), j->name)) {
+    while (strncmp(p->instance.p + strlen("web/prod/"), j->name, strlen(j->name)) != 0) {
         j++;
         assert(j < x->jobs + STOPS_JOBS);
     }
