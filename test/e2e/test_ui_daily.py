@@ -97,9 +97,11 @@ class DailyTest(unittest.TestCase):
     def test_a_drain_names_its_obstacle_and_can_go_ahead(self):
         self.serve("tied", where={"host": "node1"}, max_unavailable=1)
         self.addCleanup(self.c.rpc, "stopJob", job=key("www/prod/tied"))
+        self.serve("stored", where={"host": "node1"}, data={"size": 8})
+        self.addCleanup(self.c.rpc, "stopJob", job=key("www/prod/stored"))
         self.b.open("/scheduler?view=agents&host=node1")
         self.b.press("Drain")
-        self.b.wait("no agent can take the next task of www/prod/tied")
+        self.b.wait("stays pending until the maintenance ends")
         self.b.wait("The drain waits")
         self.b.find("dialog input[type=checkbox]").click()
         self.b.wait("sla_host_drain --even-if-blocked")

@@ -49,8 +49,9 @@ function Drain({ host, cluster, tasks, onClose }) {
     const pinned = read.data?.instances ?? [];
     const moving = Math.max(0, tasks - pinned.length);
     const stay = pinned.length === 1 ? "It stays" : "They stay";
-    const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS });
-    const waits = !blocked.option && pinned.some((p) => p.blocksDrain);
+    const hasObstacle = pinned.some((p) => p.blocksDrain);
+    const blocked = useBlocked("slaDrainHosts", { hosts: { hostNames: [host] }, ...DRAIN_LIMITS }, { hasObstacle });
+    const waits = hasObstacle && !blocked.option;
     const outcome = waits
         ? "The drain waits for those that have no volume; any others stay down."
         : `${stay} down until the agent is back in service.`;

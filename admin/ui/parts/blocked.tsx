@@ -11,13 +11,17 @@ async function readWarnings(method: string, args: object) {
     return details.filter(({ message }) => WARNING.test(message)).map(({ message }) => message.replace(WARNING, ""));
 }
 
-/** Makes a dry run of the call, unless `args` is null. `canWait` is false for a method that always goes ahead. */
-export function useBlocked(method: string, args: object | null, canWait = true) {
+/**
+ * Makes a dry run of the call, unless `args` is null. `canWait` is false for a method that always goes ahead;
+ * `hasObstacle` is true if the dialog itself shows one.
+ */
+export function useBlocked(method: string, args: object | null, { canWait = true, hasObstacle = false }) {
     const [isChecked, setChecked] = useState(false);
     const read = useRead(async () => (args ? readWarnings(method, args) : []), [method, args]);
     const warnings = (read.data ?? []) as string[];
-    const hasChoice = canWait && warnings.length > 0;
-    const goesAhead = warnings.length > 0 && (isChecked || !canWait);
+    const isBlocked = hasObstacle || warnings.length > 0;
+    const hasChoice = canWait && isBlocked;
+    const goesAhead = isBlocked && (isChecked || !canWait);
 
     const notice = (
         <>

@@ -80,7 +80,7 @@ export function Restart({ job, cluster, all, first, isPartial, isService, watchM
     const settings = { watchMs: watch * 1000, ...(!keepsBudget && { batchSize: batch }) };
     const method = isRolling ? "restartJob" : "restartShards";
     const args = { job: jobKey(job), ...(isRolling ? { instances: chosen } : { shardIds: chosen }) };
-    const blocked = useBlocked(method, problem ? null : args, isRolling);
+    const blocked = useBlocked(method, problem ? null : args, { canWait: isRolling });
     const run = () => call(method, isRolling ? { ...args, settings: { ...settings, ...blocked.fields } } : args);
 
     let options = keepsBudget ? "" : ` --batch-size=${batch}`;
