@@ -212,6 +212,8 @@ class Replay:
         return result
 
     def run(self):
+        if self.scenario == "07-maintenance":  # in its first 5 s a leader awaits offers, and warns of no lack of capacity
+            time.sleep(5)
         results = []
         while self.scenario == "04-cron" and time.time() % 60 > SAFE_SECOND:
             time.sleep(0.1)

@@ -108,7 +108,7 @@ static void commands(void **state)
         { "getJobSummary", "{\"role\":\"role\"}" },
         { "getJobs", "{\"ownerRole\":\"role\"}" },
         { "getConfigSummary", "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j4\"}}" },
-        { "restartShards", "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j4\"},\"shardIds\":[3]}" },
+        { "restartShards", "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j4\"},\"shardIds\":[5]}" },
         { "killTasks", "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j4\"},\"instances\":[4]}" },
         { "pruneTasks", "{\"query\":{\"jobName\":\"j1\",\"limit\":3}}" },
         { "getQuota", "{\"ownerRole\":\"role\"}" },
