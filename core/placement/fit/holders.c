@@ -394,7 +394,7 @@ void holds_on_offer(struct sched *s, struct held_offer *o)
     struct holds *all = &s->placement->holds;
     for (struct hold *h = all->adrift, *next; h && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS; h = next) {
         next = h->next_adrift;
-        if (!find_agent_again(s, h, o) && !fit_offers_are_in(s)) continue;
+        if (!fit_offers_are_in(s) && !find_agent_again(s, h, o)) continue;
         DL_DELETE2(all->adrift, h, prev_adrift, next_adrift);
         h->prev_adrift = NULL;
     }

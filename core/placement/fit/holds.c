@@ -352,7 +352,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     }
 
     /* No CPU of an awaited host is free for placement. Plans and the gate do not see that short pause. */
-    if (q->group && host->is_awaited && !own) sum->promised[RES_CPUS] += INT32_MAX;
+    if (q->group && host->is_awaited && !(own && own->is_claim)) sum->promised[RES_CPUS] += INT32_MAX;
 }
 
 void holds_note_rejection(struct sched *s, const struct fit_answer *a)

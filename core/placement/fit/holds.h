@@ -66,7 +66,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
 
-/* Tasks without a hold there stay off the host from the first call to the second. core/per_agent uses the time to create
+/* Tasks without a claim stay off the host from the first call to the second. core/per_agent uses the time to create
  * the instances that the host lacks. */
 void holds_await(struct sched *s, struct str host);
 void holds_settle(struct sched *s, struct str host);
