@@ -104,7 +104,7 @@ class DailyTest(unittest.TestCase):
         self.b.wait("stays pending until the maintenance ends")
         self.b.wait("The drain waits")
         self.b.find("dialog input[type=checkbox]").click()
-        self.b.wait("sla_host_drain --even-if-blocked")
+        self.b.wait("agent drain --even-if-blocked")
         self.look("drain-blocked")
 
     def test_a_rolling_restart_continues_when_the_page_is_closed(self):

@@ -17,7 +17,7 @@ import { special } from "../parts/heat.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { LongTable } from "../parts/longtable.jsx";
 
-// The defaults of `aurora_admin sla_host_drain`.
+// The defaults of `aurora agent drain`.
 const DRAIN_LIMITS = {
     defaultSlaPolicy: { percentageSlaPolicy: { percentage: 95, durationSecs: 30 * 60 } },
     timeoutSecs: 7 * 86400,
@@ -72,7 +72,7 @@ function Drain({ host, cluster, tasks, onClose }) {
                 ["killed", "It gets no new tasks until it is back in service."],
                 ["done", <span className="dim">Other agents stay as they are.</span>],
             ]}
-            command={hostCommand(`sla_host_drain${blocked.option}`, host, cluster)}
+            command={`aurora agent drain${blocked.option} --detach --cluster=${shellWord(cluster)} ${shellWord(host)}`}
             keep="Keep it in service"
             action={`Drain ${tasks ? count(tasks, "task") : "it"}`}
             isDanger={tasks > 0}
