@@ -215,6 +215,24 @@ static bool batch_is_taken(struct sched *s, const struct job *j, int32_t batch)
     return false;
 }
 
+/* A new leader goes through an update from its first instance, which the last one may have skipped for a later one. */
+static bool batch_is_inherited(struct sched *s, const struct job *j, const struct gate_request *q)
+{
+    if (!j->active_update || q->successor == q->task->config || reconcile_is_current(s)) return false;
+
+    int32_t changing = 0;
+    int64_t down = j->n_tasks - j->n_terminal - j->n_in[API_SCHEDULE_STATUS_RUNNING];
+    for (const struct task *t = NULL; down && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        if (t->status == API_SCHEDULE_STATUS_RUNNING) continue;
+        down--;
+        if (t->status == API_SCHEDULE_STATUS_KILLING)
+            changing += !task_is_leaving(t);
+        else if (t->config == q->successor && !t->ancestor_id.p)
+            changing += !gate_task_is_blocked(s, t);
+    }
+    return changing >= q->batch;
+}
+
 /* Tasks may have been lost while no scheduler was connected, and Mesos does not say so unless it is asked. The regular
  * reconciliation comes too late for a drain or an update that a new leader continues. */
 bool gate_knows_what_runs(struct sched *s, const struct job *j)
@@ -245,6 +263,7 @@ enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
         bool goes_singly = gate_checks(q, CHECK_SINGLY) || (gate_checks(q, CHECK_LIMITS) && q->policy);
         if (!t->config->api->is_service) return GATE_ALLOWS;
         if (gate_checks(q, CHECK_BATCH) && batch_is_taken(s, j, q->batch)) return GATE_WAITS_FOR_BATCH;
+        if (gate_checks(q, CHECK_BATCH) && batch_is_inherited(s, j, q)) return GATE_WAITS_FOR_BATCH;
         if (!goes_singly) return GATE_ALLOWS;
         if (!gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
         return awaits_replacement(s, j) ? GATE_WAITS_FOR_REPLACEMENT : GATE_ALLOWS;
