@@ -183,6 +183,9 @@ class Replay:
         expected = recorded_tree(exchange)
         leave_out(exchange, expected, actual)
         drop_field(actual, "waitingFor")
+        if (self.scenario, exchange["n"]) == ("07-maintenance", 22):  # placement decides which instance and host it names
+            for detail in actual["body"]["details"]:
+                detail["message"] = re.sub(r"(?<=web/)\d|(?<=host-)\d", "N", detail["message"])
         left_out = LEFT_OUT.get((self.scenario, exchange["n"]))
         if left_out:
             expected, actual = without(expected, left_out), without(actual, left_out)
