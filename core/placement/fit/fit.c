@@ -198,10 +198,14 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
 
     holds_sum(s, q, a, &r.held);
 
-    /* Mesos does not offer the ports of an agent that has run out of CPUs and memory, but they are still there. */
+    /* Mesos does not offer the ports and disk of an agent that has run out of CPUs and memory. Those that the task was
+     * promised are still there. */
     if (r.held.has_seen_ports && !(o && o->is_held)) {
         a->port.is_unseen = false;
         if (!a->free[RES_PORTS]) a->free[RES_PORTS] = q->request->total[RES_PORTS];
+        if (!o)
+            a->free[RES_DISK_MB] =
+                q->request->total[RES_DISK_MB] + r.held.promised[RES_DISK_MB] + r.held.awaited[RES_DISK_MB];
     }
 
     bool is_enough = measure_room(&r);
