@@ -349,7 +349,7 @@ static void test_placeholders_and_other_percent_signs(void **state)
     assert_true(command_task_read_extended(task, &arena, &command));
     struct placeholder_port port = { STR("http"), 31000 };
     struct secret secret = { .name = STR("db"), .value = STR("a%host%") };
-    struct placeholder_values values = { task->job, &command, 3, STR("h1"), &port, 1, { &secret, 1 } };
+    struct placeholder_values values = { task->job, &command, 3, STR("h1"), &port, 1, { &secret, 1, NULL } };
 
     static const char *const cases[][2] = {
         { "%host%:%host_port:http% %port:http% %job%/%instance%", "h1:31000 80 r/e/n/3" },
