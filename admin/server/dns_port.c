@@ -84,8 +84,9 @@ int dns_port_open(struct app *a, struct buf *err_text)
             logline(LOG_WARN, "no-effect", "flag=dns_domain reason=\"it needs -dns_port\"");
         return 0;
     }
-    if (flag_bool(a->flags, FLAG_private_reads)) {
-        buf_adds(err_text, "flag -dns_port: cannot be combined with -private_reads, because DNS has no authentication");
+    if (flag_bool(a->flags, FLAG_private_reads) && !flag_bool(a->flags, FLAG_public_dns)) {
+        buf_adds(err_text, "flag -dns_port: cannot be combined with -private_reads, because DNS has no authentication"
+                           "; -public_dns allows it");
         return ERR_INVALID;
     }
 
