@@ -2,6 +2,7 @@
 
 #include "mesos/command.h"
 #include "mesos/container.h"
+#include "mesos/locked_agent.h"
 #include "mesos/process.h"
 #include "mesos/proto.h"
 #include "mesos/task_names.h"
@@ -302,6 +303,8 @@ int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, con
     int err = carve_all(&b, lt->task_resources, lt->n_task_resources, &b.info->n_resources, &b.info->resources);
     if (!err) err = set_what_runs(&b, lt, ret_why);
     if (err) return err;
+    *ret_why = locked_agent_adapt(b.info, b.plan, offer, a);
+    if (*ret_why) return ERR_UNSUPPORTED;
     task_names_add(b.info, b.plan, offer, c->dns_domain, a);
     if (c->populate_discovery_info) set_discovery(&b);
     *ret = b.info;

@@ -131,6 +131,10 @@ void agent_write_launch(struct buf *out, const char *container, struct str scrip
     json_add_bool_field(out, "shell", true);
     json_add_string_field(out, "value", script);
     if (user.p) json_add_string_field(out, "user", user);
+
+    /* A session would inherit the token of a command's executor, and the task could read it there. */
+    json_add_raw_field(out, "environment", "%s",
+                       "{\"variables\":[{\"name\":\"MESOS_EXECUTOR_AUTHENTICATION_TOKEN\",\"value\":\"\"}]}");
     json_end_object(out);
 
     if (terminal.rows) {

@@ -414,6 +414,22 @@ static void test_mesos_image_with_a_command(void **state)
     assert_string_equal(c->mesos->image->appc->id, "sha512-1");
 }
 
+static void test_the_executor_of_a_locked_agent_gets_no_variable(void **state)
+{
+    struct fixture *f = *state;
+    f->executor.name = STR("CommandExecutor");
+    f->executor.data = STR("{\"command\":\"true\",\"environment\":{\"LD_PRELOAD\":\"a b\"}}");
+    f->offer->attributes[f->offer->n_attributes++] = &(Mesos__Attribute){ .name = "aurora_locked" };
+    build(f);
+
+    const Mesos__CommandInfo *command = f->info->command;
+    for (size_t i = 0; i < command->environment->n_variables; i++)
+        assert_string_not_equal(command->environment->variables[i]->name, "LD_PRELOAD");
+    const char *words[] = { "env", "--", "LD_PRELOAD=a b", "/bin/sh", "-c" };
+    assert_false(command->shell);
+    for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++) assert_string_equal(command->arguments[i], words[i]);
+}
+
 static void test_a_root_executor_gets_nothing_from_the_job(void **state)
 {
     struct fixture *f = *state;
@@ -535,6 +551,7 @@ int main(void)
         T(test_docker_without_executor),
         T(test_mesos_image_with_executor),
         T(test_mesos_image_with_a_command),
+        T(test_the_executor_of_a_locked_agent_gets_no_variable),
         T(test_a_root_executor_gets_nothing_from_the_job),
         T(test_a_command_has_its_volumes_without_an_image),
         T(test_an_executor_ignores_volumes_without_an_image),
