@@ -16,6 +16,7 @@ from machines import BOOT, ENVIRONMENT, Machine, Machines
 
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
 MEMORY = "4G"
+DISK = "8G"
 COMMAND_S = 300
 
 # Runs the files 0.sh, 1.sh, ... of its working directory, which it keeps when the guest changes its root.
@@ -32,6 +33,7 @@ for n in itertools.count():
 INIT = """#!/bin/sh -e
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
 mount -t proc proc /proc
+mountpoint -q /dev || mount -t devtmpfs devtmpfs /dev
 modprobe --dirname={directory} overlay
 ip address add {address}/24 dev vec0
 ip link set vec0 up
@@ -40,18 +42,32 @@ cd {directory}/commands
 python3 -c {server} {shell} &
 exec sh -c {boot} sh {directory}/root {name}
 """
-# What a real machine has by itself. The guest's kernel has no nftables for IPv4, and overlays cannot be stacked on its
-# root, which is one.
+# What a real machine has by itself. The guest's kernel has no nftables for IPv4 and IPv6.
 COMPLETE = f"""set -e
-mount --make-rshared /
 rm -rf /lib/modules
 ln -s {MODULES} /lib/modules
-update-alternatives --quiet --set iptables /usr/sbin/iptables-legacy
-for directory in /var/lib/docker /var/lib/containerd /var/lib/aurora-mesos; do
-    mkdir -p $directory
-    mount -t tmpfs -o mode=755 tmpfs $directory
-done
+for name in iptables ip6tables; do update-alternatives --quiet --set $name /usr/sbin/$name-legacy; done
 """
+# Changes of BOOT. The guest keeps its files on a disk, and starts the enabled units. Overlays cannot be stacked on its
+# root, which is one.
+ON_DISK = {
+    'mount -t tmpfs tmpfs "$1"': 'mount -o nobarrier /dev/ubda "$1"',
+    'mkdir "$1/changes"': 'mkdir -p "$1/changes"',
+    "rm -rf etc/systemd/system/*": """if mkdir ../lib; then rm -rf etc/systemd/system/*; fi
+        for d in lib/docker lib/containerd lib/aurora-mesos; do mkdir -p ../$d var/$d; mount --bind ../$d var/$d; done
+        ln -sf /dev/null etc/systemd/system/getty.target""",
+    "ln -s /dev/null": "ln -sf /dev/null",
+    "exec chroot": "mount --make-rshared /\nexec chroot",
+    "--unit=basic.target": "--unit=multi-user.target",
+}
+
+
+def boot_script() -> str:
+    script = BOOT
+    for old, new in ON_DISK.items():
+        assert old in script, old
+        script = script.replace(old, new)
+    return script
 
 
 class Guest(Machine):
@@ -67,19 +83,37 @@ class Guest(Machine):
         Path(self.dir, "lib/modules").symlink_to(MODULES)
         init = Path(self.dir, "init")
         init.write_text(INIT.format(directory=self.dir, name=name, address=address, server=shlex.quote(SERVER),
-                                    shell=shlex.join([*ENVIRONMENT, "bash", "-c"]), boot=shlex.quote(BOOT)))
+                                    shell=shlex.join([*ENVIRONMENT, "bash", "-c"]),
+                                    boot=shlex.quote(boot_script())))
         init.chmod(0o755)
+        subprocess.run(["mkfs.ext4", "-q", f"{self.dir}/disk", DISK], check=True, capture_output=True)
 
-        plug = f'ip tuntap add {name} mode tap vnet_hdr && ip link set {name} master br0 up && "$@"'
+        plug = f'ip tuntap add {name} mode tap vnet_hdr; ip link set {name} master br0 up && "$@"'
         # The guest's processes take turns at each system call, which is faster on one CPU.
-        argv = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))),
-                "nsenter", f"--target={switch}", "--net", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc",
-                "sh", "-c", plug, "sh", KERNEL, f"mem={MEMORY}", "root=/dev/root", "rootfstype=hostfs", "ro",
-                f"init={init}", f"uml_dir={self.dir}", f"vec0:transport=tap,ifname={name}", "con=null",
-                "con0=null,fd:1"]
+        self.argv = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0))), "nsenter", f"--target={switch}",
+                     "--net", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c", plug, "sh",
+                     KERNEL, f"mem={MEMORY}", "root=/dev/root", "rootfstype=hostfs", "ro", f"ubda={self.dir}/disk",
+                     f"init={init}", f"uml_dir={self.dir}", f"vec0:transport=tap,ifname={name}", "con=null",
+                     "con0=null,fd:1"]
+        self.power_on()
+
+    def power_on(self) -> None:
         with open(f"{self.dir}.log", "wb") as log:
-            self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            self.popen = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                           env=dict(os.environ, TMPDIR="/dev/shm"), preexec_fn=die_with_parent)
+
+    def reboot(self) -> None:
+        """As after a power failure: no process is asked to stop."""
+        self.run("sync")
+        first = Path(f"/proc/{self.popen.pid}/task/{self.popen.pid}/children").read_text().strip()
+        self.popen.kill()
+        self.popen.wait()
+        wait_until(lambda: not Path("/proc", first).exists(), COMMAND_S, what=f"{self.name} is off")
+        for path in Path(self.dir, "commands").iterdir():
+            path.unlink()
+        self.numbers = itertools.count()
+        self.power_on()
+        self.wait_booted()
 
     def run(self, command: str, check: bool = True, **options: Any) -> subprocess.CompletedProcess[str]:
         path = Path(self.dir, "commands", str(next(self.numbers)))
