@@ -41,7 +41,8 @@ NOT_RUN = {
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
 # Here mesos-local stands in for the masters and agents. test_first_cluster types these too, on a real Mesos.
-NEED_MESOS = (r".*(aurora-mesos-agent|IP=10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
+LOCKS = r".*/etc/aurora-bundles"
+NEED_MESOS = (LOCKS, r".*(aurora-mesos-agent|IP=10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
 MESOS_LOCAL = "systemd-run --unit=mesos mesos-local --ip=10.0.0.1 --port=5050 --agents=2 --agent-hostname=node%d"
 NO_MASTER = r"printf '#!/bin/sh\nexec sleep infinity\n' >/usr/local/sbin/mesos-master && chmod +x /usr/local/sbin/mesos-master"
 # What the text takes for granted. The reader does it before each attempt.

@@ -1,6 +1,6 @@
 """Types docs/first-cluster.md with a real Mesos and the units of aurora-mesos, under systemd (`make test-mesos`).
 
-The agent's machine, node1, has cgroups v2 and Docker. The tests run in the order of their names on one cluster.
+The agent's machine, node1, has cgroups v2 and Docker. The tests run in the order of their names on one locked cluster.
 """
 import json
 import os
@@ -18,8 +18,10 @@ FIRST = test_docs.FIRST
 AGENT, RESOLVER = "10.0.0.4", "10.77.0.1"
 DEADLINE_S = 360
 # The resolver of the machines' network, which knows one name.
-SITE_RESOLVER = ("systemd-run -q dnsmasq -k --conf-file=/dev/null --no-resolv --bind-interfaces "
+SITE_RESOLVER = ("systemd-run -q --unit=site-resolver dnsmasq -k --conf-file=/dev/null --no-resolv --bind-interfaces "
                  "--listen-address=10.0.0.1 --host-record=wiki.example.org,10.0.0.3 --local=/#/")
+# Stands in for `ssh HOST sudo cat FILE`.
+SSH = '#!/bin/sh\nexec curl -q -sf "$1:9000$4"'
 # A server that answers with its job's key, in each kind of network.
 SERVE = "cd $(mktemp -d); echo $AURORA_JOB_KEY >index.html; busybox httpd -f -p "
 MAPPED = {"command": SERVE + "8000", "ports": {"http": {"container": 8000}}}
@@ -39,12 +41,13 @@ def blocks_of_the_page():
 
 
 class PageTest(unittest.TestCase):
-    def test_two_machines_take_at_most_ten_commands(self):
-        self.assertLessEqual(sum(len(block) * where.count("`") // 2 for where, block in blocks_of_the_page()[0]), 10)
+    def test_two_machines_take_at_most_twelve_commands(self):
+        self.assertLessEqual(sum(len(block) * where.count("`") // 2 for where, block in blocks_of_the_page()[0]), 12)
 
 
 @unittest.skipUnless(os.environ.get("TEST_MESOS_BIN"), "needs a real Mesos: make test-mesos")
-class FirstClusterTest(test_docs.Reader):
+class OnRealMesos(test_docs.Reader):
+    """The two machines of the page. It has no tests."""
     patience_s = DEADLINE_S
 
     @classmethod
@@ -57,6 +60,7 @@ class FirstClusterTest(test_docs.Reader):
         for m in cls.machines.values():
             m.run(f"ln -sf {programs}/mesos-master {programs}/mesos-agent /usr/local/sbin")
             m.run(r"printf 'nameserver 10.0.0.1\nsearch example.net example.org\n' >/etc/resolv.conf")
+            m.run(f"install /dev/stdin /usr/local/bin/ssh <<<{shlex.quote(SSH)}")
             # On a busy machine, the guest's agent needs longer for a restart than a master waits by default.
             m.run("echo MASTER_FLAGS=--max_agent_ping_timeouts=40 >>/etc/default/aurora-mesos")
         cls.first.run(SITE_RESOLVER)
@@ -68,7 +72,7 @@ class FirstClusterTest(test_docs.Reader):
         return super().prepare(machine, command, data).replace("check --probe", "check --probe --timeout 10m")
 
     def aurora(self, words):
-        return self.first.run(f"aurora {words}", timeout=DEADLINE_S).stdout
+        return self.first.run(f"HOME=/srv/reader aurora {words}", timeout=DEADLINE_S).stdout
 
     def run_job(self, name, **fields):
         job = shlex.quote(json.dumps({"update": {"watch": "0s"}} | fields))
@@ -82,7 +86,7 @@ class FirstClusterTest(test_docs.Reader):
 
     def wait_for_output(self, machine, command, expected):
         def has_it():
-            output = machine.run(command, check=False).stdout
+            output = self.type(machine, command)[1]
             return expected in output or print(output)
         wait_until(has_it, DEADLINE_S, pause=1, what=f"{command} prints {expected}")
 
@@ -111,6 +115,8 @@ class FirstClusterTest(test_docs.Reader):
                       "echo AGENT_FLAGS=--docker_registry=/srv/images >>/etc/default/aurora-mesos && "
                       "systemctl restart aurora-mesos-agent")
 
+
+class FirstClusterTest(OnRealMesos):
     def test_1_the_job_runs_on_cgroups_v2(self):
         self.assertEqual(self.running()["hello"]["slaveHost"], AGENT)
         self.assert_memory_is_limited()
@@ -166,6 +172,20 @@ class FirstClusterTest(test_docs.Reader):
         self.wait_for_output(self.node, f"dig +short @{RESOLVER} hello.prod.www-data.aurora", AGENT)
         self.wait_for_output(self.first, "aurora job list", "hello")
         self.assert_same_tasks(before)
+
+    def test_7_a_reboot_while_dns_is_down_keeps_the_volume(self):
+        for name in SERVERS:
+            self.aurora(f"job killall www-data/prod/{name}")
+        self.run_job("db", command="echo start >>data/log; xargs <data/log; sleep 9999", data={"size": "10 MB"})
+        self.wait_for_output(self.first, "aurora task logs www-data/prod/db/0", "start")
+
+        self.node.run("sed -i /aurora/d /etc/hosts")
+        self.first.run("systemctl stop site-resolver")
+        self.node.reboot()
+        self.wait_for_output(self.node, "test $(systemctl show -P NRestarts aurora-mesos-dns) -gt 6 && echo yes", "yes")
+        self.first.run(SITE_RESOLVER)
+        self.wait_for_output(self.first, "aurora task logs www-data/prod/db/0", "start start")
+        self.wait_for_output(self.node, f"dig +short @{RESOLVER} db.prod.www-data.aurora", AGENT)
 
 
 if __name__ == "__main__":

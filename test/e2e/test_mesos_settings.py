@@ -4,6 +4,7 @@ test_first_cluster runs them with a real Mesos.
 """
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -191,6 +192,68 @@ class UnitsTest(unittest.TestCase):
               "echo SUBNET=10.9.0.0/16 >>/etc/default/aurora-mesos")
         started("10.9.0.1")
         self.assertEqual(m.run("ip -4 -brief address show mesos-cni0").stdout.split()[2:], ["10.9.0.1/16"])
+
+
+class BundlesTest(unittest.TestCase):
+    """test_locked_cluster shows what the settings achieve."""
+    MAKE = "/usr/share/aurora-mesos/make-bundles"
+
+    @classmethod
+    def setUpClass(cls):
+        cls.m = cls.enterClassContext(Machines()).add("aurora1", "10.0.0.1")
+        cls.m.run(installed(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="aurora-test-"))))
+        cls.m.run(f"{cls.MAKE} /srv/ours >~/.netrc && {cls.MAKE} /srv/other")
+
+    def setUp(self):
+        program = shlex.quote(FORK.replace("container_exec", "--jwt_secret_key= http_executor_domain_sockets"))
+        self.m.run(f"for p in {' '.join(PROGRAMS)} mesos-default-executor; do "
+                   f"install /dev/stdin /usr/local/sbin/$p <<<{program}; done\n"
+                   "rm -rf /etc/aurora-bundles /var/lib/aurora*/locked; cp -a /srv/ours /etc/aurora-bundles\n"
+                   "echo MASTER=10.0.0.1:5050 IP=10.0.0.1 >/etc/default/aurora-mesos")
+
+    def assert_stops(self, part, mistake, message):
+        done = self.m.run(f"cd /etc/aurora-bundles; {mistake}; cd /; /usr/share/aurora-mesos/start {part}", check=False)
+        self.assertEqual(done.returncode, 78, done.stdout)
+        self.assertIn(message, done.stdout)
+
+    def test_a_second_run_changes_nothing(self):
+        self.m.run(f"{self.MAKE} /etc/aurora-bundles | cmp - ~/.netrc && diff -r /srv/ours /etc/aurora-bundles")
+        self.m.run(f"cd /etc/aurora-bundles; rm scheduler; ! {self.MAKE} . && cmp agent /srv/ours/agent")
+
+    def test_a_wrong_bundle_never_starts_open(self):
+        for part in ("master", "agent"):
+            self.setUp()
+            self.assertIn("tls=true", self.m.run(f"/usr/share/aurora-mesos/start {part}").stdout)
+            for mistake, message in (("sed -i s/jwt// /usr/local/sbin/mesos-agent", "with SSL support"),
+                                     (f"cp /srv/other/{part} .", f"{part} is not of this machine's cluster"),
+                                     (f"cp scheduler {part}", f"{part} is not of the kind"),
+                                     (f"truncate -s -9 {part}", f"{part} is corrupt"),
+                                     (f"chmod 644 {part}", f"{part} must have the mode 600"),
+                                     (f"rm {part}", f"{part} is missing"), ("rm -r $PWD", "this machine was locked")):
+                self.assert_stops(part, mistake, message)
+
+    def test_own_flags_do_not_open_an_agent(self):
+        flags = self.m.run("echo AGENT_FLAGS=--isolation=a >>/etc/default/aurora-mesos; "
+                           "/usr/share/aurora-mesos/start --print agent").stdout
+        self.assertIn("--isolation=a,namespaces/pid,linux/nnp\n", flags)
+        for flag in ("--no-authenticate_http_readwrite", "--acls=a", "--attributes=", "--no-http_command_executor"):
+            self.assert_stops("agent", f"echo AGENT_FLAGS={flag} >>/etc/default/aurora-mesos", "on a locked agent")
+
+    def test_the_scheduler_needs_a_login_and_a_certificate(self):
+        self.addCleanup(self.m.run, "systemctl stop aurora-scheduler")
+        self.m.run("echo LIBPROCESS_IP=10.0.0.1 EXTRA_SCHEDULER_ARGS=-dns_port=8600 >>/etc/default/aurora-scheduler\n"
+                   "systemctl start aurora-scheduler")
+        statuses = self.m.run("for words in 127.0.0.1:8081/vars '-n 127.0.0.1:8081/vars' '-k https://10.0.0.1:8083' "
+                              "'-K /run/aurora-scheduler/curlrc https://10.0.0.1:8083'; do "
+                              "curl -so /dev/null -w '%{http_code} ' $words; done").stdout
+        self.assertEqual(statuses, "401 200 000 404 ")
+        self.m.run("cd /run/aurora-scheduler; openssl verify -attime 1 -CAfile ca.pem own.pem")
+
+        # Its libprocess port stands in for a master's.
+        self.assert_stops("agent", "cp /srv/other/agent .; echo MASTER=10.0.0.1:8083 >>/etc/default/aurora-mesos",
+                          "is not of the cluster of the master")
+        self.m.run("rm -r /etc/aurora-bundles; ! systemctl restart aurora-scheduler")
+        self.assertEqual(self.m.run("systemctl show -P ExecMainStatus aurora-scheduler").stdout, "78\n")
 
 
 if __name__ == "__main__":

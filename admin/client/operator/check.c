@@ -137,11 +137,16 @@ static void find_in_access(struct check *c)
             check_add_finding(c, LEVEL_NOTE, NULL, "access: scheduler %s can be read without a login.", s->address);
     if (is_open(c->master_access))
         check_add_finding(c, LEVEL_NOTE, NULL, "access: master %s can be read without a login.", c->master_address);
-    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
         if (is_open(a->access))
             check_add_finding(c, LEVEL_NOTE, a->host,
                               "access: the agent can be read without a login, with the secrets of its tasks; see "
                               "docs/security.md.");
+        if (strcmp(a->access, "closed") == 0 && strcmp(a->program, "mesos-local") != 0)
+            check_add_finding(c, LEVEL_NOTE, a->host,
+                              "access: a known limit: Mesos follows links as root, so a role that starts containers "
+                              "can reach root's files; see docs/security.md.");
+    }
 }
 
 /* ---- the subcommand ---- */

@@ -1,0 +1,139 @@
+# shellcheck shell=bash disable=SC2154 # the variables are those of `start`
+# What keeps the tasks of an agent with a bundle from each other, from root and from ZooKeeper.
+
+# Changes `command`. The operator's own flags can neither replace these settings nor leave them out.
+lock_agent_command() {
+  local i flag
+  for i in "${!command[@]}"; do
+    flag_name "${command[i]}"
+    ! grep -qE -- "^--$REPLY(=|$)" "$here/locked-agent.flags" ||
+      fail "AGENT_FLAGS in $settings cannot have --$REPLY on a locked agent"
+    case ${command[i]} in
+    # A task sees only its own processes, and gains nothing from a setuid program, which an image could bring.
+    --isolation=*)
+      for flag in namespaces/pid linux/nnp; do [[ ${command[i]} == *$flag* ]] || command[i]+=,$flag; done
+      ;;
+    # The scheduler then keeps a job's variables from its executor (mesos/locked_agent.h).
+    --attributes=*) command[i]+=';aurora_locked:yes' ;;
+    --launcher_dir=*)
+      HELPERS=${command[i]#*=}
+      command[i]=--launcher_dir=$WORK_DIR/helpers
+      ;;
+    esac
+  done
+
+  for flag in --isolation= --attributes= --launcher_dir= '--http_command_executor ' "--work_dir=$WORK_DIR/agent "; do
+    [[ "${command[*]} " == *" $flag"* ]] || fail "AGENT_FLAGS in $settings must keep ${flag%[= ]} on a locked agent"
+  done
+  add_flags locked-agent.flags NO_FLAGS
+}
+
+# On a socket of its own the agent would expect TLS, which executors do not speak there. So it inherits one, as from a
+# socket unit. A real unit would let any task start an agent that the operator has stopped.
+pass_socket() {
+  # shellcheck disable=SC2016 # Perl
+  command=(perl -MIO::Socket::UNIX -MPOSIX -e '
+    my $path = shift;
+    unlink $path;
+    $^F = 3; # the highest descriptor that survives exec
+    my $socket = IO::Socket::UNIX->new(Local => $path, Listen => SOMAXCONN) or die "$path: $!\n";
+    $socket->blocking(0);
+    chmod(0666, $path) and dup2(fileno $socket, 3) or die "$path: $!\n";
+    @ENV{qw(LISTEN_PID LISTEN_FDS LISTEN_FDNAMES)} = ($$, 1, "executors");
+    exec @ARGV or die "$ARGV[0]: $!\n"' /run/aurora-mesos/agent.sock "${command[@]}")
+}
+
+# Replaces the helper $1 with the standard input, in one step: tasks may be using it. $2 is its mode.
+write_helper() {
+  cat >"$WORK_DIR/helpers/new"
+  chmod "$2" "$WORK_DIR/helpers/new"
+  mv "$WORK_DIR/helpers/new" "$WORK_DIR/helpers/$1"
+}
+
+check_executor() {
+  # Such a build runs a copy of the executor that any user may read.
+  ! grep -qa 'Failed to clone a sealed file' "$HELPERS/mesos-executor" ||
+    fail "a locked agent needs a Mesos that was built without launcher sealing"
+
+  # CMake leaves an empty entry in the library path of a program until it is installed.
+  if [[ $(LD_DEBUG=libs ldd "$HELPERS/mesos-executor" 2>&1) == *'trying file=lib'* ]]; then
+    echo "aurora-mesos: $HELPERS/mesos-executor loads libraries from a job's sandbox; install Mesos" >&2
+  fi
+}
+
+prepare_helpers() {
+  local name
+  check_executor
+  install -d "$WORK_DIR/helpers"
+  for name in mesos-containerizer mesos-io-switchboard mesos-tcp-connect; do
+    ln -sf "$HELPERS/$name" "$WORK_DIR/helpers/$name"
+  done
+
+  # An executor's token can start a container as root. Linux lets no user inspect a process whose program that user
+  # cannot read.
+  for name in mesos-executor mesos-default-executor; do write_helper $name 711 <"$HELPERS/$name"; done
+
+  # A job could fetch /proc/PID/environ of an executor that is still starting.
+  write_helper mesos-fetcher 755 <<END
+#!/bin/sh
+exec unshare --pid --fork --kill-child --mount-proc ${HELPERS@Q}/mesos-fetcher
+END
+
+  # This executor is root, and obeys every message that reaches its port.
+  write_helper mesos-docker-executor 755 <<END
+#!/bin/bash
+$(declare -p "${!LIBPROCESS_SSL_@}")
+unset LIBPROCESS_SSL_SUPPORT_DOWNGRADE MESOS_EXECUTOR_AUTHENTICATION_TOKEN
+exec ${HELPERS@Q}/mesos-docker-executor "\$@"
+END
+
+  # Root in a container could read the host's traffic, or leave a device in its sandbox.
+  write_helper docker 755 <<END
+#!/bin/bash
+[[ \$3 != run ]] || set -- "\${@:1:3}" --cap-drop=NET_RAW --cap-drop=MKNOD "\${@:4}"
+PATH=${PATH@Q} exec docker "\$@"
+END
+}
+
+# Mesos would let every user read volumes and images. A task reaches its own through mounts.
+close_directories() {
+  install -d "$WORK_DIR/agent" /run/aurora-mesos
+  install -d -m 700 "$WORK_DIR"/agent/{meta,volumes,provisioner} "$WORK_DIR/images" /run/mesos
+}
+
+# Prints the rules that decide which processes of this machine may connect to ZooKeeper.
+zookeeper_clients() {
+  # Root in a Docker container differs from the agent only in its cgroup.
+  if [[ -e /sys/fs/cgroup/cgroup.controllers ]]; then
+    mkdir -p /sys/fs/cgroup/mesos/agent
+    echo '-m cgroup --path mesos/agent'
+  else
+    echo '-m owner --uid-owner 0'
+  fi
+
+  # The machine may be a server too. The range is that of systemd's dynamic users, such as the master's.
+  [[ -e $BUNDLES/master || -e $BUNDLES/scheduler ]] || return 0
+  local user
+  for user in 61184-65519 $(id -u aurora zookeeper 2>/dev/null); do echo "-m owner --uid-owner $user"; done
+}
+
+# ZooKeeper's digests protect neither reads nor the ports between its servers, and Mesos speaks no TLS to it. The rules
+# name no address, since a server has several. They are in the table mangle, where Docker puts none before them.
+close_zookeeper() {
+  local ports=$ZOOKEEPER_PORTS programs=iptables hosts=${MASTER#zk://} port hook
+  hosts=${hosts##*@}
+  [[ $MASTER != zk://* ]] || ports+=$(grep -oE ':[0-9]+' <<<"${hosts%%/*}" | tr ':' ',' | tr -d '\n')
+  [[ ! -e /proc/net/if_inet6 ]] || programs+=' ip6tables'
+
+  for IPTABLES in $programs; do
+    {
+      printf '%s\n' '*mangle' ':AURORA-ZOOKEEPER -' ':AURORA-LOCAL -'
+      for port in ${ports//,/ }; do echo "-A AURORA-ZOOKEEPER -p tcp --dport $port -j DROP"; done
+      zookeeper_clients | sed 's/.*/-A AURORA-LOCAL & -j RETURN/'
+      printf '%s\n' '-A AURORA-LOCAL -j AURORA-ZOOKEEPER' COMMIT
+    } | "$IPTABLES-restore" --wait --noflush || fail "$IPTABLES cannot close the ports $ports of ZooKeeper to tasks"
+
+    ensure_rule mangle OUTPUT -p tcp --syn -j AURORA-LOCAL
+    for hook in "$BRIDGE" docker0; do ensure_rule mangle PREROUTING -i "$hook" -p tcp --syn -j AURORA-ZOOKEEPER; done
+  done
+}

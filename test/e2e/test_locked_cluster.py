@@ -1,0 +1,170 @@
+"""Locks a running cluster as docs/security.md says. Its own jobs try each protection before and after that.
+
+It needs a real Mesos (`make test-mesos`). The tests run in the order of their names on one cluster, which has no route
+to any other machine.
+"""
+import json
+import re
+import shlex
+import unittest
+from pathlib import Path
+
+import test_docs
+import test_first_cluster
+from cluster import wait_until
+from test_first_cluster import AGENT, DEADLINE_S
+from tree import ROOT
+
+SERVER = "10.0.0.1"
+# The second agent is no guest, so its cgroups have no controllers.
+NO_LIMITS = "--isolation=filesystem/linux,volume/secret --agent_subsystems=container_exec --containerizers=mesos"
+ATTEMPTS = Path(ROOT, "test/data/access-attempts.sh").read_text()
+DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE=true"
+SETTINGS = "/etc/default/aurora-mesos /etc/default/aurora-scheduler"
+SMALL = {"cpus": 0.05, "ram": 64, "disk": 32, "stop": "1s"}
+MAPPED = {"ports": {"http": {"container": 8000}}}
+VICTIMS = {
+    "plain": {"command": "echo $A | tee file data/file; sleep 9999", "data": {"size": 10}},
+    "boxed": {"command": "sleep 9999", "docker": {"image": "shell"}, "secrets": {"B": "db"}},
+}
+
+# Each kind of launch, and what it can do on an open cluster.
+NETWORK = {"agent-read", "agent-api", "agent-message", "executor-message", "master-read", "master-api",
+           "scheduler-read", "scheduler-change", "log-message", "zookeeper"}
+ON_HOST = NETWORK | {"processes", "files", "executor-memory", "setuid"}
+IN_DOCKER = NETWORK | {"raw-sockets", "devices"}
+LAUNCHES = {
+    "command": ({}, ON_HOST),
+    "group": ({"sidecars": {"idle": {"command": "exec sleep 9999", "cpus": 0.05}}}, ON_HOST),
+    "image": ({"image": "shell"}, ON_HOST - {"files"}),
+    "image-group": ({"image": "shell"} | MAPPED, ON_HOST - {"files"}),
+    "docker": ({"docker": {"image": "shell"}}, IN_DOCKER),
+    "docker-bridge": ({"docker": {"image": "shell"}} | MAPPED, IN_DOCKER),
+}
+ON_THE_LOCK = {"keys", "agent-tls", "agent-socket", "master-tls"}
+
+
+class AttemptsTest(unittest.TestCase):
+    def test_each_must_succeed_somewhere(self):
+        """Except for the token, which Mesos always removes from a task's environment."""
+        names = set(re.findall(r"(?m)(?:^|\| )attempt (\S+)", ATTEMPTS))
+        self.assertEqual(names, ON_HOST | IN_DOCKER | ON_THE_LOCK | {"token"})
+
+
+class LockedClusterTest(test_first_cluster.OnRealMesos):
+    not_run = (*test_docs.NOT_RUN, test_docs.LOCKS, "aurora_admin check")
+
+    def submit(self, key, **fields):
+        job = SMALL | {"where": {"host": AGENT}, "update": {"watch": "0s"}} | fields
+        return self.aurora(f"job run {key} - <<<{shlex.quote(json.dumps(job))}")
+
+    def attempt(self, name):
+        port = re.search(r":(\d+) ", self.node.run("ss -Hltnp | grep mesos-docker").stdout)[1]
+        self.submit(f"www-data/prod/{name}", command=ATTEMPTS, service=False, **LAUNCHES[name][0],
+                    env={"SERVER": SERVER, "AGENT": AGENT, "EXECUTOR": port})
+        output = self.aurora(f"task logs --tail 100 www-data/prod/{name}/0")
+        self.assertIn("all attempted", output)
+        return set(re.findall(r"(?m)^succeeded: (\S+)$", output))
+
+    def access(self):
+        report = json.loads(self.type(self.first, "aurora_admin check --json")[1])
+        return {server["access"] for server in (*report["agents"], *report["schedulers"], report["master"])}
+
+    def executor_has_variable(self):
+        search = "for p in $(pgrep -u daemon -x mesos-executor); do grep -c victim /proc/$p/environ; done"
+        return bool(int(self.node.run(search, check=False).stdout))
+
+    @property
+    def agents(self):
+        return self.machines["aurora2"], self.node
+
+    def registrations(self, agent):
+        return agent.run("journalctl -o cat -u aurora-mesos-agent | grep -c 'egistered with master'", False).stdout
+
+    def restart_agent(self, agent, change):
+        before = self.registrations(agent)
+        agent.run(f"{change} && systemctl restart aurora-mesos-agent")
+        wait_until(lambda: self.registrations(agent) != before, DEADLINE_S, 2, f"{agent.name} registers")
+
+    def restart_all(self, change):
+        """Without ZooKeeper, an agent would notice the new master only after a timeout."""
+        self.first.run(f"{change} && systemctl restart aurora-scheduler && systemctl restart aurora-mesos-master")
+        for agent in self.agents:
+            self.restart_agent(agent, change)
+            self.wait_for_output(self.first, "curl -n aurora1:8081/offers", agent.address)
+
+    def lock(self):
+        self.first.run("/usr/share/aurora-mesos/make-bundles /etc/aurora-bundles aurora1 >/srv/reader/.netrc")
+        self.restart_all(f"test ! -e /etc/aurora-bundles || echo {DOWNGRADE} | tee -a {SETTINGS}")
+        self.assertIn("open", self.access())
+
+        # These cannot move.
+        for name in VICTIMS:
+            self.aurora(f"job stop daemon/prod/{name}")
+        for agent in self.agents:
+            self.aurora(f"agent drain {agent.address}")
+            self.restart_agent(agent, "rm -f /var/lib/aurora*/locked; ssh aurora1 sudo cat /etc/aurora-bundles/agent | "
+                                      "install -Dm600 /dev/stdin /etc/aurora-bundles/agent")
+            self.aurora(f"agent activate {agent.address}")
+        for name in VICTIMS:
+            self.aurora(f"job start daemon/prod/{name}")
+        wait_until(lambda: VICTIMS.keys() <= self.running().keys(), DEADLINE_S, pause=2)
+
+        before = self.running()
+        self.restart_all(f"sed -i /{DOWNGRADE}/d {SETTINGS}")
+        self.assertEqual(self.access(), {"closed"})
+        self.assertEqual(self.running(), before)
+
+        # Only the drains have stopped tasks, and never both instances.
+        pair = json.loads(self.aurora("job status www-data/prod/pair --json"))[0]
+        self.assertEqual([task["status"] for task in pair["active"]], ["RUNNING"] * 2)
+        self.assertEqual({task["status"] for task in pair["inactive"]}, {"KILLED"})
+        tasks = pair["active"] + pair["inactive"]
+        events = sorted((e["timestamp"], e["status"]) for t in tasks for e in t["taskEvents"])
+        steps = [status for _, status in events if status in ("RUNNING", "DRAINING")]
+        self.assertEqual(steps, ["RUNNING"] * 2 + ["DRAINING", "RUNNING"] * len(pair["inactive"]))
+
+    def test_1_an_open_cluster_allows_each_attempt(self):
+        self.first.run("systemctl start zookeeper")
+        self.add_image()
+        self.aurora("secret set daemon/db <<<secret-of-the-victim")
+        for name, fields in VICTIMS.items():
+            self.submit(f"daemon/prod/{name}", env={"A": "variable-of-the-victim"}, **fields)
+        self.assertEqual(self.access(), {"open"})
+        self.assertTrue(self.executor_has_variable())
+        for name, (_, expected) in LAUNCHES.items():
+            with self.subTest(name):
+                self.assertEqual(self.attempt(name), expected)
+
+    def test_2_it_is_locked_while_a_service_stays_up(self):
+        second = self.agents[0]
+        self.restart_agent(second, f"echo 'MASTER={SERVER}:5050 IP={second.address} "
+                                   f"AGENT_FLAGS=({NO_LIMITS} --image_providers=)' >>/etc/default/aurora-mesos")
+        self.run_job("pair", command="sleep 9999", instances=2, **SMALL)
+        self.lock()
+
+    def test_3_the_locked_cluster_denies_each_attempt(self):
+        self.wait_for_output(self.first, "aurora task logs daemon/prod/plain/0", "variable-of-the-victim")
+        self.assertFalse(self.executor_has_variable())
+        for name in LAUNCHES:
+            with self.subTest(name):
+                self.assertEqual(self.attempt(name), set())
+
+    def test_4_the_credentials_are_replaced(self):
+        self.restart_all(f"echo {DOWNGRADE} | tee -a {SETTINGS}")
+        self.first.run("cp -r /run/aurora-scheduler /srv/old; rm -r /etc/aurora-bundles /var/lib/aurora*/locked")
+        self.lock()
+        old = f"curl -k --cert /srv/old/own.pem --key /srv/old/host.key https://{AGENT}:5051/state"
+        self.assertIn("unknown ca", self.type(self.first, old)[1])
+
+    def test_5_the_attempts_on_the_lock_itself_can_succeed(self):
+        """An open cluster has no keys, no socket and no TLS, so these protections are turned off by themselves."""
+        self.restart_all("cd /usr/share/aurora-mesos; sed -i s/CLIENT_CERT=true/CLIENT_CERT=false/ bundle.sh; "
+                         "sed -i /_readwrite/d locked-agent.flags")
+        self.node.run("chmod 644 /etc/aurora-bundles/agent")
+        self.assertEqual(self.attempt("command"), ON_THE_LOCK)
+        self.assertEqual(self.access(), {"open", "closed"})
+
+
+if __name__ == "__main__":
+    unittest.main()
