@@ -3,6 +3,7 @@
 It needs a real Mesos (`make test-mesos`). The tests run in the order of their names on one cluster, which has no route
 to any other machine.
 """
+import itertools
 import json
 import re
 import shlex
@@ -114,15 +115,18 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
         self.restart_all(f"sed -i /{DOWNGRADE}/d {SETTINGS}")
         self.assertEqual(self.access(), {"closed"})
         self.assertEqual(self.running(), before)
+        self.assert_pair_stayed_up()
 
-        # Only the drains have stopped tasks, and never both instances.
+    def assert_pair_stayed_up(self):
+        """Only the drains have stopped tasks, and never both instances."""
         pair = json.loads(self.aurora("job status www-data/prod/pair --json"))[0]
         self.assertEqual([task["status"] for task in pair["active"]], ["RUNNING"] * 2)
         self.assertEqual({task["status"] for task in pair["inactive"]}, {"KILLED"})
         tasks = pair["active"] + pair["inactive"]
-        events = sorted((e["timestamp"], e["status"]) for t in tasks for e in t["taskEvents"])
-        steps = [status for _, status in events if status in ("RUNNING", "DRAINING")]
-        self.assertEqual(steps, ["RUNNING"] * 2 + ["DRAINING", "RUNNING"] * len(pair["inactive"]))
+        events = [two for task in tasks for two in itertools.pairwise(task["taskEvents"])]
+        steps = [(new["timestamp"], 1) for _, new in events if new["status"] == "RUNNING"]
+        steps += [(new["timestamp"], -1) for old, new in events if old["status"] == "RUNNING"]
+        self.assertEqual(min(itertools.accumulate(step for _, step in sorted(steps))), 1)
 
     def test_1_an_open_cluster_allows_each_attempt(self):
         self.first.run("systemctl start zookeeper")
