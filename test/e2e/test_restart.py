@@ -105,7 +105,7 @@ class RestartTest(Case):
         self.assertRegex(self.aurora("job status KEY").stdout, "Restart: Gave up. .* Not restarted: 1-2. .*status 3")
         self.assertEqual(self.restarted(), [0])
 
-        self.aurora("job restart --watch-secs=10h --strict KEY/0", status=4)
+        self.aurora("job restart --watch-secs=10h --fail-on-give-up KEY/0", status=4)
         os.rmdir(broken)
         self.assertIn("restarted successfully", self.aurora("job restart --watch-secs=0 KEY").stdout)
 

@@ -22,7 +22,7 @@ static struct {
     struct job_key key;
     int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
     const char *config;
-    bool strict, force, open_browser, dry_run, abort;
+    bool strict, fail_on_give_up, force, open_browser, dry_run, abort;
     bool has_batch_size, has_watch;
 } o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
 
@@ -62,7 +62,8 @@ static const struct option options[] = {
           "retry a failing instance up to N times (default: 0)"),
     VALUE("healthcheck-interval-seconds", 0, "SECONDS", parse_interval, &o.interval_secs,
           "seconds between status checks (default: 3)"),
-    FLAG("strict", 0, &o.strict, "exit with 4 if the restart gives up, and with 6 if an instance is not active"),
+    FLAG("strict", 0, &o.strict, "restart nothing if one of the instances is not active"),
+    FLAG("fail-on-give-up", 0, &o.fail_on_give_up, "exit with 4 if the restart gives up"),
     GROUP(blocked_options),
     FLAG("abort", 0, &o.abort, "restart nothing, but end the restart of the job that is running"),
     FLAG("dry-run", 0, &o.dry_run, "only print what would be restarted"),
@@ -381,7 +382,7 @@ static enum status run(void)
     if (o.open_browser) open_job_page(c, &o.key.job);
 
     /* Aurora's client exits with 0 in any case. */
-    if (o.strict && q.gave_up && !q.job_has_stopped) return STATUS_FAILED;
+    if (o.fail_on_give_up && q.gave_up && !q.job_has_stopped) return STATUS_FAILED;
     return STATUS_OK;
 }
 
@@ -389,7 +390,7 @@ const struct verb job_restart = {
     .name = "restart",
     .summary = "Restart the instances of a job in batches",
     .description = "The scheduler paces the restart, and continues it after a failover; Ctrl-C and --timeout abort it. "
-                   "Without --strict, the exit status is 0 even if it gives up after too many failures.",
+                   "By default, the exit status is 0 even if it gives up after too many failures.",
     .options = options,
     .run = run,
 };
