@@ -3,7 +3,7 @@
  *     bench_work tasks|log DIRECTORY
  *
  * Cachegrind writes its counts only when a process exits, but a child inherits them. So a child that exits at once
- * marks a moment. Each line of output has the name of a count, its number of units, and the ids of two such children. */
+ * marks a moment. Each line of output has the name of a count, its number of units, and the ids of two children. */
 #include "admin/server/app.h"
 #include "core/base/logline.h"
 #include "test/bench/work/script.h"
