@@ -43,7 +43,7 @@ struct verdict {
     const struct task *crashed_extra;          /* terminal; for HOLDUP_EXTRA_CRASHES */
     const struct api_task_exit *final_failure; /* if the reason is CRASHED because of run_final_failure() */
     bool is_failed_one_off;
-    bool lacks_secret;                         /* the reason is PENDING only because of secret_watch_problem() */
+    bool lacks_secret; /* the reason is PENDING only because of secret_watch_problem() */
 };
 /* `j` is NULL if only versions of the job are stored. */
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret);
