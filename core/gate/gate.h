@@ -96,7 +96,8 @@ struct str gate_describe_misfit(struct sched *s, const struct fit_answer *a);
 /* Whether the task is pending for lack of room or of a secret. */
 bool gate_task_is_blocked(struct sched *s, const struct task *t);
 /* For a pending task that fits only in the place of tasks of its job for which `leaves` holds. Holds that place, and
- * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is not known yet. */
+ * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is not
+ * known yet. */
 const struct task *gate_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
 /* ---- warnings.c ---- */

@@ -9,7 +9,8 @@
 
 extern const struct sched_feature secret_watch_feature;
 
-/* The job is watched from now on, for as long as its latest active task uses secrets. Returns the cost, in tasks examined. */
+/* The job is watched from now on, for as long as its latest active task uses secrets. Returns the cost, in
+ * tasks examined. */
 uint32_t secret_watch_add(struct sched *s, const struct job *j);
 /* A sentence that names the secret. Unset if the last read has succeeded, or there was none. */
 struct str secret_watch_problem(const struct sched *s, struct str job_text);

@@ -109,7 +109,8 @@ static const char *judge_feature(enum agent_feature_id id, const struct surveyed
     if (id != FEATURE_DOCKER && gap_can_be_fixed(feature_gap(FEATURE_TASKS, false, facts, master_version)))
         return "unknown";
 
-    /* A real agent does not start without its containerizers. mesos-local looks for an engine only when it needs one. */
+    /* A real agent does not start without its containerizers. mesos-local looks for an engine only when it
+     * needs one. */
     if (facts->program == PROGRAM_LOCAL &&
         (id == FEATURE_DOCKER || id == FEATURE_IMAGE || id == FEATURE_MAPPED_PORTS)) {
         buf_adds(reason, "mesos-local needs Docker or Podman for it; --probe with --image tries that");

@@ -33,7 +33,8 @@ enum status rpc_ask(struct cluster *c, enum api_method method, const void *args,
 /* Asks whether the scheduler would accept this call, for --dry-run. Nothing changes. If it would not, prints the reason
  * and returns STATUS_REFUSED. A Java scheduler cannot say, which counts as a yes. */
 enum status rpc_try(struct cluster *c, enum api_method method, const void *args);
-/* Only prints the warnings that the call would get. It is no error if the scheduler would reject it or does not know it. */
+/* Only prints the warnings that the call would get. It is no error if the scheduler would reject it or
+ * does not know it. */
 void rpc_preview(struct cluster *c, enum api_method method, const void *args);
 /* Waits until the scheduler answers, for 10 minutes at most. For verbs whose first call must not be repeated. */
 enum status rpc_wait_ready(struct cluster *c);

@@ -90,7 +90,8 @@ struct fit_answer {
 
 /* ---- one agent: fit.c ---- */
 
-/* Could the instance's next task start, in the place of its present one? The horizon is FIT_SETTLED, and it may preempt.
+/* Could the instance's next task start, in the place of its present one? The horizon is FIT_SETTLED, and
+ * it may preempt.
  * The result is valid during the step. */
 struct fit_question fit_question_for(struct sched *s, const struct config *config, int32_t instance);
 /* An unset id stands for the host's latest agent. */
