@@ -97,11 +97,13 @@ static void test_core_defaults(void **state)
     sched_config_defaults(&core);
 
 #define SETTING(name, kind, def, rule, help)                                                                           \
-    if (KIND_##kind != KIND_REGEX) assert_memory_equal(&core.name, &flags->name, sizeof(core.name));
+    if (KIND_##kind != KIND_REGEX && KIND_##kind != KIND_TEXT)                                                         \
+        assert_memory_equal(&core.name, &flags->name, sizeof(core.name));
 #include "core/sched/settings.def"
 #undef SETTING
     assert_string_equal(core.allowed_job_environments.p, flags->allowed_job_environments.p);
     assert_string_equal(core.stats_url_prefix.p, flags->stats_url_prefix.p);
+    assert_string_equal(core.trusted_images.p, flags->trusted_images.p);
     assert_true(core.allow_docker == flags->allow_docker && core.allow_mesos == flags->allow_mesos);
     assert_true(core.creation_disabled == flags->creation_disabled && core.updates_disabled == flags->updates_disabled);
     assert_int_equal(core.partition_aware, flags->partition_aware);
