@@ -47,7 +47,7 @@ static void move_to_job(struct notices *n, const struct job *j)
 static void walk_from(struct sched *s, const struct job *j)
 {
     move_to_job(s->notices, j);
-    if (j) sched_timer_set(s, &s->notices->timer, TIMER_NEEDS_NOTHING, STEP_PAUSE_MS, continue_walk);
+    if (j) sched_timer_set(s, &s->notices->timer, TIMER_NEEDS_FRAMEWORK, STEP_PAUSE_MS, continue_walk);
 }
 
 static void on_secrets_read(struct sched *s, struct secret_request *r, const struct secret_read *result)
@@ -66,7 +66,7 @@ static void on_secrets_read(struct sched *s, struct secret_request *r, const str
              STR_ARG(result->error));
     const char *text = buf_cstr(&n->lost_secrets);
     if (is_new) logline(LOG_WARN, "secrets-missing", "reason=%s", log_value(str_c(text)).text);
-    sched_timer_set(s, &n->timer, TIMER_NEEDS_NOTHING, SECRETS_RETRY_MS, continue_walk);
+    sched_timer_set(s, &n->timer, TIMER_NEEDS_FRAMEWORK, SECRETS_RETRY_MS, continue_walk);
 }
 
 static void continue_walk(struct sched *s, struct sched_timer *t)
