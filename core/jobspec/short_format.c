@@ -147,7 +147,7 @@ static void complete_lifecycle(struct draft *d, const struct node *object)
         report_warning(d->report, node_member(object, "retries"),
                        "field \"retries\" has no effect on a service, which is always restarted");
 
-    bool is_one_off = option_positive(task_option(task, OPTION_ONE_OFF)) > 0;
+    bool is_one_off = task_is_one_off(task);
     if (is_one_off && task->is_service)
         report_warning(d->report, node_member(object, "one_off"), "field \"one_off\" has no effect on a service");
     else if (is_one_off && (task->max_task_failures > 1 || task->max_task_failures == -1))

@@ -5,6 +5,7 @@
 #include "core/jobs/volume_commands.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/sched/long_command.h"
+#include "core/tasks/tasks.h"
 
 struct host_command;
 
@@ -92,7 +93,7 @@ static void warn_of_successors(struct command *c, const struct api_hosts *hosts)
     for (uint32_t i = 0; i < hosts->n_host_names && i < LIMIT_STEP_HOSTS; i++) {
         struct task_list l = store_host_current_tasks(c->s->store, hosts->host_names[i], LIMIT_HOST_VICTIMS, c->a);
         for (uint32_t k = 0; k < l.n && all.n < LIMIT_HOST_VICTIMS; k++)
-            if (l.v[k]->status != API_SCHEDULE_STATUS_KILLING) all.v[all.n++] = l.v[k];
+            if (task_moves_if_drained(l.v[k])) all.v[all.n++] = l.v[k];
     }
     gate_warn(c, all, NULL, INT32_MAX);
 }

@@ -8,6 +8,7 @@
 #include "core/base/limits.h"
 #include "core/base/stats.h"
 #include "core/maintenance/maintenance_impl.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -106,7 +107,7 @@ struct gate_request maintenance_request(struct sched *s, const struct task *t)
     return (struct gate_request){ .cause = GATE_DRAIN,
                                   .task = t,
                                   .message = STR("Draining machine for maintenance."),
-                                  .successor = t->is_extra || t->config->is_per_agent ? NULL : t->config,
+                                  .successor = task_moves_if_drained(t) ? t->config : NULL,
                                   .policy = t->config->api->sla_policy,
                                   .max_unavailable = max_unavailable_of(t->config->api),
                                   .surge = maintenance_surge(s, t) };

@@ -249,7 +249,7 @@ static bool has_failed_at_once(const struct sched *s, const struct task_changed 
     if (!status_in(c->task->status, bad) || !c->task->slave_id.p || task_stop_cause(c->task) != STOP_OWN_FAILURE)
         return false;
     /* Each one-off command is a job of its own, and often fails by design. */
-    if (option_positive(task_option(c->task->config->api, OPTION_ONE_OFF))) return false;
+    if (task_is_one_off(c->task->config->api)) return false;
     return task_last_event_ms(c->task) - assigned_ms(c->task) <= s->config.black_hole_task_age;
 }
 

@@ -309,7 +309,7 @@ static bool is_one_off(const struct sched *s, const struct api_job_record *r)
 {
     if (r->kind == API_JOB_KIND_CRON) return false;
     const struct api_stored_job_version *version = store_job_version(s->store, r->key, r->release);
-    return version && option_positive(task_option(version->job->task_config, OPTION_ONE_OFF));
+    return version && task_is_one_off(version->job->task_config);
 }
 
 const struct api_task_exit *run_final_failure(const struct api_job_record *r)

@@ -158,11 +158,15 @@ static struct task_facts facts_of(const struct task *t)
 }
 
 /* A one-off command that may have begun is repeated only if a user restarts it. */
-static bool runs_once(const struct task *t, const struct task_order *o)
+static bool runs_once(const struct task *t)
 {
-    const struct api_task_config *config = t->config->api;
-    if (config->is_service || o->never_launched || !option_positive(task_option(config, OPTION_ONE_OFF))) return false;
+    if (t->config->api->is_service || !task_is_one_off(t->config->api)) return false;
     return t->status != API_SCHEDULE_STATUS_RESTARTING || task_exceeded_time_limit(t);
+}
+
+bool task_moves_if_drained(const struct task *t)
+{
+    return t->status != API_SCHEDULE_STATUS_KILLING && !t->is_extra && !t->config->is_per_agent && !runs_once(t);
 }
 
 static void enter(struct sched *s, struct api_scheduled_task *d, enum api_schedule_status to, struct str message,
@@ -290,7 +294,7 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
     enum api_schedule_status from = t ? t->status : TASK_ABSENT;
     if (o->only_from >= 0 && (int)from != o->only_from) return TASK_RESULT_INVALID_CAS_STATE;
     struct task_facts facts = facts_of(t);
-    facts.runs_once = t && status_in(o->to, TASKS_TERMINAL) && runs_once(t, o);
+    facts.runs_once = t && status_in(o->to, TASKS_TERMINAL) && !o->never_launched && runs_once(t);
     unsigned actions;
     enum task_change change = task_fsm(from, o->to, &facts, &actions);
     /* An update replaces the task that it kills, even after an abort. A later kill by a user must prevent that. */

@@ -31,6 +31,8 @@ struct str task_id_prefix(const struct api_job_key *job, int32_t instance, struc
 enum task_result task_change(struct sched *s, struct str task_id, const struct task_order *order);
 /* A user restarts the task. A pending one stays as it is. */
 void task_restart(struct sched *s, const struct task *t, struct str message);
+/* Whether a drain leaves the task with a successor that needs an agent. */
+bool task_moves_if_drained(const struct task *t);
 
 /* Inserts new PENDING tasks. The caller has checked that no active task has one of these instance ids. */
 void tasks_insert(struct sched *s, struct config *config, const int32_t *instance_ids, uint32_t n, const char *cause);

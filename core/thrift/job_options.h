@@ -34,4 +34,9 @@ static inline bool task_is_per_agent(const struct api_task_config *task)
     return str_eq(task_option(task, OPTION_PER_AGENT), STR("true"));
 }
 
+static inline bool task_is_one_off(const struct api_task_config *task)
+{
+    return option_positive(task_option(task, OPTION_ONE_OFF)) > 0;
+}
+
 #endif

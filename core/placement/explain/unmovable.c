@@ -5,6 +5,7 @@
 #include "core/base/limits.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
+#include "core/tasks/tasks.h"
 #include "core/thrift/task_data.h"
 
 struct leaving_task {
@@ -51,8 +52,7 @@ static uint32_t gather_host(struct sched *s, struct unmovable *x, struct str hos
     struct task_list tasks = store_host_current_tasks(s->store, host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     for (uint32_t i = 0; i < tasks.n; i++) {
         const struct task *t = tasks.v[i];
-        /* These have no successor that would need an agent. */
-        if (t->status == API_SCHEDULE_STATUS_KILLING || t->is_extra || t->config->is_per_agent) continue;
+        if (!task_moves_if_drained(t)) continue;
 
         struct str key = { (const char *)&t->config, sizeof(struct config *) };
         struct leaving_group *g = (struct leaving_group *)map_find(&x->groups, key);
