@@ -6,7 +6,7 @@
 #include "core/jobspec/jobspec.h"
 #include "core/placement/agent_roster.h"
 #include "core/placement/explain/capacity.h"
-#include "core/placement/explain/claims.h"
+#include "core/placement/explain/earlier_plans.h"
 #include "core/quota/idle_volumes.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"

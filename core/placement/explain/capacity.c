@@ -2,7 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/explain/claims.h"
+#include "core/placement/explain/earlier_plans.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
 #include "core/thrift/job_key.h"

@@ -7,7 +7,7 @@
 #include "core/placement/explain/stranded.h"
 #include "core/sched/command.h"
 
-/* For a plan that is one of several: claims.h. */
+/* For a plan that is one of several: earlier_plans.h. */
 struct capacity_chain {
     const struct api_agent_claims *taken; /* by the earlier ones; NULL: the plan stands alone, and reports no claims */
     int32_t extras;                       /* of `starting`, those that go away again */

@@ -1,4 +1,4 @@
-#include "core/placement/explain/claims.h"
+#include "core/placement/explain/earlier_plans.h"
 
 #include "core/sched/sched_impl.h"
 #include "core/store/config_ports.h"

@@ -1,7 +1,7 @@
 /* What the plans of earlier jobs in one file take from each agent, and what this plan adds: AgentClaim in the IDL. The
  * client carries the claims from one plan to the next, so the scheduler keeps nothing. */
-#ifndef AURORA_CORE_PLACEMENT_EXPLAIN_CLAIMS_H
-#define AURORA_CORE_PLACEMENT_EXPLAIN_CLAIMS_H
+#ifndef AURORA_CORE_PLACEMENT_EXPLAIN_EARLIER_PLANS_H
+#define AURORA_CORE_PLACEMENT_EXPLAIN_EARLIER_PLANS_H
 
 #include "core/placement/resources.h"
 #include "core/sched/command.h"
