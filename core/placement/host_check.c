@@ -10,11 +10,13 @@
 enum {
     SAMPLE_TASKS = 16,     /* of a host, that an offer is compared with */
     BRAKE_POLL_MS = 30000, /* between two looks at the tasks that the brake holds */
+    RETURN_MS = 3000,      /* for which the witness's agent is awaited, once another one offers its host */
     TASK_LOOKS = 20,       /* the cost of a hold */
 };
 
 enum check_stage {
     CHECK_OVER,
+    CHECK_AWAITS_AGENT,
     CHECK_ASKS_WITNESS,
     CHECK_FOUND_LOSS, /* its timer is about to ask about all tasks */
     CHECK_HOLDS_PLACES,
@@ -38,7 +40,7 @@ struct host_checks {
 
 static bool is_withheld(const struct host_check *c)
 {
-    return c->stage == CHECK_ASKS_WITNESS || c->stage == CHECK_FOUND_LOSS;
+    return c->stage == CHECK_AWAITS_AGENT || c->stage == CHECK_ASKS_WITNESS || c->stage == CHECK_FOUND_LOSS;
 }
 
 static void set_stage(struct sched *s, struct host_check *c, enum check_stage stage)
@@ -63,6 +65,13 @@ static void on_time(struct sched *s, struct sched_timer *t)
     struct host_check *c = container_of(t, struct host_check, timer);
     if (!step_has_capacity(&s->step)) {
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_time);
+        return;
+    }
+
+    if (c->stage == CHECK_AWAITS_AGENT) {
+        reconcile_tasks(s, (struct task_list){ &c->witness, 1 });
+        set_stage(s, c, CHECK_ASKS_WITNESS);
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, RECONCILE_RESPONSE_MS, on_time);
         return;
     }
 
@@ -101,7 +110,8 @@ static void on_status(struct sched *s, const struct status_update *u)
     const struct task *t = store_task(s->store, u->task_id);
     struct host_check *c =
         t && t->slave_host.p ? (struct host_check *)map_find(&s->host_checks->hosts, t->slave_host) : NULL;
-    if (!c || c->stage != CHECK_ASKS_WITNESS || !str_eq(c->witness->id, t->id)) return;
+    if (!c || (c->stage != CHECK_AWAITS_AGENT && c->stage != CHECK_ASKS_WITNESS)) return;
+    if (!str_eq(c->witness->id, t->id)) return;
 
     /* An executor that reports the end of its task has not died with the host. */
     if (status_update_is_final(u) && u->source != SOURCE_EXECUTOR) {
@@ -161,6 +171,14 @@ static const struct task *examine_offer(struct sched *s, const struct offer *o, 
     if (!could_contain(o, sample)) return NULL;
 
     c->witness = task_ref(witness);
+
+    /* A host may have several agents, and a master without memory calls a task lost until its own has registered. */
+    if (!str_eq(witness->slave_id, o->agent_id) && !offers_find_agent(s, witness->slave_id)) {
+        set_stage(s, c, CHECK_AWAITS_AGENT);
+        sched_timer_set(s, &c->timer, TIMER_NEEDS_FRAMEWORK, RETURN_MS, on_time);
+        return NULL;
+    }
+
     set_stage(s, c, CHECK_ASKS_WITNESS);
     sched_timer_set(s, &c->timer, TIMER_NEEDS_FRAMEWORK, RECONCILE_RESPONSE_MS, on_time);
     return witness;

@@ -6,7 +6,7 @@ import unittest
 
 import recordings
 from cluster import Cluster
-from replayer import Replay, add_agents, new_cluster
+from replayer import Replay, new_cluster
 from stored import pack
 
 TOOL = os.path.join(os.environ["BUILD"], "test", "tool_logrecords")
@@ -33,8 +33,7 @@ class AuroraLogs(unittest.TestCase):
         scenario, numbers = LOGS[name]
         with new_cluster(os.environ["BUILD"], scenario) as c:
             subprocess.run([TOOL, os.path.join(c.dir, "log"), "append"], input=pack(records(name)), check=True, timeout=60)
-            c.master.start()
-            add_agents(c.master)
+            c.master.start()  # without agents, whose offers would show that the recorded tasks are gone
             c.scheduler.start()
             replay = Replay(c, c.scheduler, scenario, ())
             for exchange in recordings.read(scenario):
@@ -45,7 +44,7 @@ class AuroraLogs(unittest.TestCase):
 
     def test_frames(self):
         """A snapshot and transactions that Aurora has cut into frames."""
-        with Cluster(simulate=True, start=False) as c:
+        with Cluster(simulate=True, agents=0, start=False) as c:
             subprocess.run([TOOL, os.path.join(c.dir, "log"), "append"], input=pack(records("frames")), check=True, timeout=60)
             c.master.start()
             c.scheduler.start()

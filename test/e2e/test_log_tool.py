@@ -338,7 +338,7 @@ class LogTool(unittest.TestCase):
             self.assertFalse(os.path.exists(folder))
 
     def test_schedulers_lead_with_an_imported_log(self):
-        with Cluster(simulate=True, schedulers=3, start=False) as c:
+        with Cluster(simulate=True, agents=0, schedulers=3, start=False) as c:
             for i in range(2):
                 self.imported(os.path.join(c.dir, f"log{i}"), 2)
             c.start()  # the third one fetches the log

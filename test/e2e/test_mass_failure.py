@@ -1,5 +1,7 @@
 """The brake on mass failure: a Mesos that has lost most tasks does not end the whole cluster."""
 import json
+import os
+import signal
 import unittest
 
 from cluster import Cluster, wait_until
@@ -59,10 +61,12 @@ class MassFailureTest(unittest.TestCase):
         c.master.post("/control/master/failover", {"agents_after_ms": -1})
         wait_until(lambda: c.scheduler.var("scheduler_framework_disconnects") and c.scheduler.var("framework_registered"),
                    DEADLINE_S, what="registered again")
+        os.kill(c.scheduler.pid, signal.SIGSTOP)  # or the disconnection could lose the launch of a replacement
         self.each_agent("return", kill_tasks=True)
         # Nobody tells the scheduler. It asks after each registration.
         framework = json.loads(c.master.get("/state"))["frameworks"][0]["id"]
         c.master.post("/control/frameworks/disconnect", {"framework": framework})
+        os.kill(c.scheduler.pid, signal.SIGCONT)
         wait_waiting(c, TASKS - LIMIT)
         self.assertEqual(look(c)["failedTasks"], LIMIT)
         self.given_up()

@@ -119,6 +119,19 @@ static void a_lost_instance_gets_its_agent_back(void **state)
     assert_string_equal(agent_of(r, "t2"), "a");
 }
 
+static void a_new_agent_of_a_host_raises_the_question_after_a_pause(void **state)
+{
+    struct rig *r = *state;
+    struct offer o = { .id = STR("o"), .agent_id = STR("new"), .hostname = STR("host-a"), .unavailable_from_ms = -1 };
+    fail_over(r);
+    rig_clear(r);
+    rig_step(r, &(struct sched_event){ .type = EV_OFFERS, .offers = { &o, 1 } });
+    rig_run(r, 2 * SECOND);
+    rig_expect(r, "");
+    rig_run(r, 2 * SECOND);
+    rig_expect(r, "reconcile t0\n");
+}
+
 /* The instance crashes twice, so that t2 is throttled. */
 static void throttle(struct rig *r)
 {
@@ -345,6 +358,7 @@ int main(void)
         HOLD_TEST(the_offer_may_come_before_the_status_and_to_a_new_leader),
         HOLD_TEST(a_new_leader_finds_room_for_a_drained_instance_first),
         HOLD_TEST(a_lost_instance_gets_its_agent_back),
+        HOLD_TEST(a_new_agent_of_a_host_raises_the_question_after_a_pause),
         HOLD_TEST(a_throttled_instance_yields_only_to_a_more_important_task),
         HOLD_TEST(a_kill_gives_the_place_up),
         HOLD_TEST(a_preemptor_keeps_its_room_under_a_new_leader),
