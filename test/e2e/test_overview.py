@@ -52,7 +52,7 @@ class OverviewTest(unittest.TestCase):
         self.assertEqual([(a["total"]["cpus"], a["active"], a["attributes"]["rack"]) for a in page["agents"]],
                          [(4, True, f"<{i}>") for i in (1, 2, 3)])
         self.assertGreaterEqual(sum(a["used"]["cpus"] for a in page["agents"]), 2)
-        self.assertIn(("huge", 2), [(x.get("name"), x["count"]) for x in page["changes"]])
+        self.wait(lambda p: ("huge", 2) in [(x.get("name"), x["count"]) for x in p["changes"]], "the change is listed")
         self.assertEqual([r["self"] for r in page["replicas"]], [True])
 
         self.c.rpc("killTasks", job={"role": "www", "environment": "prod", "name": "bad"})
