@@ -38,7 +38,7 @@ def table(heads, rows):
 FLAGS = """# Flags of aurora-scheduler
 
 A flag is written `-name=value` or `-name value`, and a boolean also `-name` and `-no_name`. `@file` stands for the lines
-of a file. [Durations and sizes](../settings.md#values) need a unit, as in `30secs`, `1m30s` or `512MB`.
+of a file. [Durations and sizes](syntax.md#values) need a unit, as in `30secs`, `1m30s` or `512MB`.
 The items of a list are separated by commas.
 
 """
@@ -139,7 +139,7 @@ Reading needs no permission, unless [reads are private](../security.md#private-r
 METHODS = """## Methods of the RPC
 
 `POST /api/v1/METHOD` takes the arguments as a JSON object, and methods that only read can also be called with GET. See
-[RPC](../rpc.md) for the other encodings.
+[RPC](../rpc.md) for the other encodings, and [Arguments and results](api.md) for details.
 
 """
 SERVICES = [("ReadOnlyScheduler", "Methods that only read", "They need no permission without `-private_reads`."),
@@ -181,11 +181,26 @@ def methods(service):
         yield [code(name), ", ".join(re.findall(r"(\w+)(?:,|$)", arguments)), cell(about)]
 
 
+def special_methods() -> str:
+    """The reads for which method_may_be_stale() is false, and the urgent calls."""
+    names = {name.upper(): name for name in re.findall(r"Response (\w+)\(", source("core/thrift/idl/api.thrift"))}
+    need_leader, urgent = [], []
+    for kind, constant, traits in re.findall(r"^    (READS|WRITES|REMOVES)\((\w+)([^)]*)\)", source("core/methods.c"), re.M):
+        name = code(names[constant.replace("_", "")])
+        if kind == "READS" and (".needs_leader" in traits or ".run" not in traits):
+            need_leader.append(name)
+        if ".urgent" in traits:
+            urgent.append(name)
+    rows = [["These reads have no [stale form](../rpc.md#stale-reads), so a standby redirects them.", ", ".join(need_leader)],
+            ["These calls skip the [queue of their client](../security.md#per-client-limits).", ", ".join(urgent)]]
+    return "### Methods with special handling\n\n" + table(["handling", "methods"], rows)
+
+
 def endpoints():
-    text = NOTE.format("admin/api/http/endpoints.c and core/thrift/idl/api.thrift") + ENDPOINTS + pages() + METHODS
+    text = NOTE.format("admin/api/http/endpoints.c, core/methods.c and core/thrift/idl/api.thrift") + ENDPOINTS + pages() + METHODS
     for service, title, permission in SERVICES:
         text += f"### {title}\n\n{permission}\n\n" + table(["method", "arguments", "meaning"], methods(service))
-    return text
+    return text + special_methods()
 
 
 LIMITS = """# Request limits
@@ -197,6 +212,8 @@ it has been translated, and to the JSON data of `CommandExecutor` (`CommandTask`
 
 A job that is already stored above a limit keeps running, and can be scaled, restarted and killed. A new config for it must
 be within the limits.
+
+[Commands](command-tasks.md#limits), [secrets](syntax.md#secrets) and [clients](../security.md#per-client-limits) have further limits.
 
 """
 LIMIT_SECTIONS = {"bytes": "Bytes of one string", "elements": "Elements of one list, set or map",

@@ -209,7 +209,8 @@ class TextTest(unittest.TestCase):
         """What the first column of a table quotes is in the sources, part by part."""
         sources = "".join(map(read, files("*.[ch]") + files("*.def")))
         sources = re.sub(r'"\s*"', "", sources)  # parts of one text
-        quoted = [q for row in re.findall(r"^\| ([^|]+) \|", read("docs/troubleshooting.md"), re.M) for q in re.findall("`([^`]+)`", row)]
+        tables = read("docs/troubleshooting.md") + read("docs/reference/messages.md")
+        quoted = [q for row in re.findall(r"^\| ([^|]+) \|", tables, re.M) for q in re.findall("`([^`]+)`", row)]
         parts = [part.strip() for q in quoted for part in re.split(r"\.\.\.|\d+|\w+=|: |_nanos_\w+|^-", q)]
         self.assertEqual([part for part in parts if part not in sources], [])
 
