@@ -192,7 +192,7 @@ def special_methods() -> str:
         if ".urgent" in traits:
             urgent.append(name)
     rows = [["These reads have no [stale form](../rpc.md#stale-reads), so a standby redirects them.", ", ".join(need_leader)],
-            ["These calls skip the [queue of their client](../security.md#per-client-limits).", ", ".join(urgent)]]
+            ["These calls skip the [queue](../security.md#per-client-limits).", ", ".join(urgent)]]
     return "### Methods with special handling\n\n" + table(["handling", "methods"], rows)
 
 
