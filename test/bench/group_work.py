@@ -32,7 +32,11 @@ def baseline_commit() -> str:
 
 
 def build_baseline() -> str:
-    directory: str = build_release(baseline_commit(), optimized=True, targets=["build/test/bench_work"])
+    """A release runs its own copy of the benchmark. Any other commit runs today's."""
+    commit = baseline_commit()
+    sources = [path.relative_to(ROOT) for path in Path(ROOT, SOURCE).parent.glob("*.[ch]")]
+    directory: str = build_release(commit, optimized=True, targets=["build/test/bench_work"],
+                                   replaced=[] if commit in RELEASES else sources)
     return directory
 
 

@@ -1,21 +1,26 @@
 """The released commits, and builds of them for tests and benchmarks. As a program, it builds all of them."""
 import fcntl
+import hashlib
 import os
 import shutil
 import subprocess
+from pathlib import Path
 
 from tree import ROOT, make
 
 RELEASES = ["e575142", "d9c16ad", "679e382", "fef203dd", "2f11a93a"]  # 0.0.1, 0.1.0, 0.2.0, 0.3.0 and 0.4.0
 
 
-def build_release(commit, optimized=False, targets=("all",)):
+def build_release(commit, optimized=False, targets=("all",), replaced=()):
     """Returns a directory with the programs of a commit. It is built once, and kept in build/releases.
 
     Tests use builds without optimization, which take a third of the time. Benchmarks need optimized=True.
-    targets: what make builds there.
+    targets: what make builds there. replaced: the paths of files that are taken from today's tree.
     """
     tree = os.path.join(ROOT, "build", "releases", commit + ("-optimized" if optimized else ""))
+    contents = {path: Path(ROOT, path).read_bytes() for path in sorted(replaced)}
+    if contents:
+        tree += "-" + hashlib.sha256(b"".join(contents.values())).hexdigest()[:8]
     mark = "-".join([f"{tree}/built", *(os.path.basename(target) for target in targets if target != "all")])
     os.makedirs(tree, exist_ok=True)
     with open(f"{tree}/lock", "w") as lock:
@@ -25,6 +30,8 @@ def build_release(commit, optimized=False, targets=("all",)):
             assert "TEST_TIER" not in os.environ, f"{commit} must be built before the tests start: run `make releases`"
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+            for path, content in contents.items():
+                Path(tree, path).write_bytes(content)
             make(f"-j{os.cpu_count()}", "CC=ccache cc" if shutil.which("ccache") else "CC=cc", *targets, cwd=tree,
                  CFLAGS="-O2 -g1" if optimized else "-O0", CCACHE_DEPEND="1",
                  GIT_CEILING_DIRECTORIES=os.path.dirname(tree))

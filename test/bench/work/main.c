@@ -153,6 +153,7 @@ static unsigned deploy(unsigned jobs, unsigned version)
     for (unsigned i = 0; i < jobs; i++) apply_job(i, version, INSTANCES, SLOT_CPUS);
     while (script_counts().running < goal) pass_time(POLL_US, "tasks");
     pass_time(2 * SECOND_US, "the last watch");
+    if (script_counts().launched != goal) errx(1, "%u launches for %u tasks", script_counts().launched, goal);
     return jobs * INSTANCES;
 }
 
@@ -185,6 +186,7 @@ static unsigned write_snapshot(void)
 
 static unsigned load_snapshot(void)
 {
+    if (script_counts().registrations != 1) errx(1, "the scheduler has lost its connection to the master");
     apps[0] = NULL;
     node_crash(&cluster.nodes[0]);
     await_leader();

@@ -1,7 +1,7 @@
 #include "test/bench/work/script.h"
 
 #include "core/store/store.h"
-#include "mesos/driver.h"
+#include "mesos/driver_internal.h"
 #include "test/lib/mesos_offers.h"
 #include "test/sim/lib/network.h"
 #include "test/sim/lib/thread.h"
@@ -149,6 +149,7 @@ void __wrap_driver_effect(struct driver *d, const struct effect *e)
 {
     switch (e->type) {
     case EFFECT_LAUNCH:
+        script.counts.launched += e->launch.n_tasks;
         end_offer(number_of(e->launch.offer_id), e->launch.n_tasks);
         for (uint32_t i = 0; i < e->launch.n_tasks; i++)
             queue_status(e->launch.tasks[i].task->id, e->launch.agent_id, MESOS__TASK_STATE__TASK_STARTING);
@@ -171,17 +172,27 @@ void __wrap_driver_effect(struct driver *d, const struct effect *e)
     __real_driver_effect(d, e);
 }
 
+/* Without a response, the driver would give up its connection, and lose the updates that are under way. */
+WRAP(driver_send_probe);
+void __wrap_driver_send_probe(struct driver *d)
+{
+    queue_status(STR(DRIVER_PROBE_ID), STR(DRIVER_PROBE_ID), MESOS__TASK_STATE__TASK_LOST);
+    __real_driver_send_probe(d);
+}
+
 static void discard_data(struct socket *s)
 {
     buf_reset(&s->received);
 }
 
-/* The first message of a connection is SUBSCRIBE. */
-static void register_framework(void)
+/* The first message of the driver's connection is SUBSCRIBE. Other connections get no response. */
+static void register_framework(struct socket *s)
 {
-    const char *header = strstr(buf_cstr(&script.from_scheduler->received), "Libprocess-From: ");
+    const char *header = strstr(buf_cstr(&s->received), "Libprocess-From: ");
     if (!header || sscanf(header, "%*s %127[^@]", script.driver) != 1) return;
 
+    script.counts.registrations++;
+    script.from_scheduler = s;
     struct sim_node *scheduler = script.from_scheduler->remote;
     script.to_scheduler = socket_attach(scheduler, scheduler->port, discard_data, NULL);
     assert(script.to_scheduler);
@@ -204,11 +215,7 @@ static void run_master(struct sim_node *n)
     for (unsigned tick = 0;; tick++) {
         thread_sleep(TICK_US);
         struct socket *accepted = socket_accept(listener);
-        if (accepted) {
-            script.from_scheduler = accepted;
-            script.to_scheduler = NULL;
-        }
-        if (script.from_scheduler && !script.to_scheduler) register_framework();
+        if (accepted) register_framework(accepted);
         if (!script.to_scheduler) continue;
 
         discard_data(script.from_scheduler);

@@ -10,7 +10,7 @@
 enum { SCRIPT_AGENTS = 250, SCRIPT_SLOTS = 24, SLOT_CPUS = 1, SLOT_MB = 128 };
 
 struct script_counts {
-    unsigned offers;
+    unsigned registrations, offers, launched;
     unsigned running; /* acknowledgments of TASK_RUNNING */
 };
 
