@@ -343,7 +343,7 @@ compile_commands.json: $(GEN_H) Makefile $(LINTED)
 
 # ---- Debian packages ----
 PKGS_BUILD := gcc make libc6-dev pkgconf libuv1-dev $(PKG_LLHTTP) libprotobuf-c-dev protobuf-c-compiler $(PKG_ZOOKEEPER) \
-    liblmdb-dev libcjson-dev libpcre2-dev libyaml-dev thrift-compiler zlib1g-dev libdeflate-dev libssl-dev libkrb5-dev \
+    liblmdb-dev libcjson-dev libpcre2-dev libyaml-dev thrift-compiler zlib1g-dev libdeflate-dev libisal-dev libssl-dev libkrb5-dev \
     $(PKG_CURL) libldns-dev libarchive-dev libsystemd-dev uthash-dev python3 python3-pip curl tzdata esbuild node-react node-react-dom
 PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift python3-kazoo clang clang-tidy clang-format \
     libfaketime libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \

@@ -23,8 +23,8 @@ endif
 # The flavours of libcurl conflict too, and any of them will do.
 PKG_CURL := $(if $(wildcard /usr/include/*/curl/curl.h),,libcurl4-openssl-dev)
 
-PC_SERVER := libuv libprotobuf-c lmdb libcjson libpcre2-8 yaml-0.1 libdeflate zlib openssl krb5-gssapi libsystemd ldns libarchive \
-    $(if $(LLHTTP_ARCHIVE),,libllhttp)
+PC_SERVER := libuv libprotobuf-c lmdb libcjson libpcre2-8 yaml-0.1 libdeflate libisal zlib openssl krb5-gssapi libsystemd ldns \
+    libarchive $(if $(LLHTTP_ARCHIVE),,libllhttp)
 PC_CLIENT := libcurl libuv libcjson yaml-0.1
 LIBRARY_CPPFLAGS := $(if $(LLHTTP_ARCHIVE),-I/usr/share/include/llhttp) $(call pkg_config,--cflags $(PC_SERVER) $(PC_CLIENT))
 LDLIBS := $(call pkg_config,--libs $(PC_SERVER)) $(ZOOKEEPER_LIBS) -lpthread -lm

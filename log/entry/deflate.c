@@ -5,11 +5,15 @@
 #include "core/thrift/thrift.h"
 
 #include <assert.h>
+#include <isa-l/igzip_lib.h>
 #include <libdeflate.h>
+#include <stdlib.h>
 
 enum { ENTRY_DEFLATED = 5, HEAD_BYTES = 7 };
 /* Tasks are so alike that higher levels do not make them smaller. */
-enum { LEVEL = 1, RAW_WINDOW_BITS = -15, MEMORY_LEVEL = 8, PIECE_BYTES = 1 << 30 };
+enum { LEVEL = 1 };
+/* A piece that does not compress is stored, with 5 more bytes for each 64 KiB. */
+enum { PIECE_BYTES = 256 << 10, PIECE_GROWTH_BYTES = 1024 };
 /* The header of a zlib stream of this level. */
 static const uint8_t zlib_head[2] = { 0x78, 0x01 };
 
@@ -31,43 +35,45 @@ void part_append(struct part *p, const struct part *next)
 
 void deflater_init(struct deflater *d)
 {
-    *d = (struct deflater){ 0 };
-    int rc = deflateInit2(&d->z, LEVEL, Z_DEFLATED, RAW_WINDOW_BITS, MEMORY_LEVEL, Z_DEFAULT_STRATEGY);
-    assert(rc == Z_OK);
+    *d = (struct deflater){ .z = xmalloc(sizeof(*d->z)), .piece = xmalloc(PIECE_BYTES + PIECE_GROWTH_BYTES) };
 }
 
 void deflater_release(struct deflater *d)
 {
-    deflateEnd(&d->z);
+    free(d->z);
+    free(d->piece);
+    *d = (struct deflater){ 0 };
 }
 
-static void deflate_some(struct deflater *d, struct buf *out, const uint8_t *data, size_t n, int flush)
+/* A piece refers to no other one, and the full flush ends it at a byte boundary. */
+static void deflate_piece(struct deflater *d, struct buf *out, uint8_t *data, size_t n, bool last)
 {
-    d->z.next_in = (Bytef *)(uintptr_t)data;
-    d->z.avail_in = (uInt)n;
-    do {
-        size_t room = n / 4 + 64;
-        d->z.next_out = buf_reserve(out, room);
-        d->z.avail_out = (uInt)room;
-        int rc = deflate(&d->z, flush);
-        assert(rc != Z_STREAM_ERROR);
-        buf_commit(out, room - d->z.avail_out);
-    } while (d->z.avail_out == 0);
-    assert(d->z.avail_in == 0);
+    assert(n <= PIECE_BYTES);
+    struct isal_zstream *z = d->z;
+    isal_deflate_stateless_init(z);
+    z->level = LEVEL;
+    z->flush = last ? NO_FLUSH : FULL_FLUSH;
+    z->end_of_stream = last;
+    z->next_in = data;
+    z->avail_in = (uint32_t)n;
+    z->next_out = d->piece;
+    z->avail_out = PIECE_BYTES + PIECE_GROWTH_BYTES;
+
+    int rc = isal_deflate_stateless(z);
+    assert(rc == COMP_OK);
+    assert(z->avail_in == 0);
+    buf_add(out, d->piece, z->total_out);
 }
 
-/* The data is passed in pieces, since zlib's counters have 32 bits. A full flush ends the part at a byte boundary and
- * resets the dictionary, so that the next part does not depend on this one. */
 void deflater_make(struct deflater *d, struct buf *plain, struct part *p, bool last)
 {
     size_t at = 0, n = plain->len;
     part_release(p);
     p->plain_n = n;
     p->adler = libdeflate_adler32(1, plain->data, n);
-    deflateReset(&d->z);
     for (; n - at > PIECE_BYTES; at += PIECE_BYTES)
-        deflate_some(d, &p->deflated, plain->data + at, PIECE_BYTES, Z_NO_FLUSH);
-    deflate_some(d, &p->deflated, plain->data + at, n - at, last ? Z_FINISH : Z_FULL_FLUSH);
+        deflate_piece(d, &p->deflated, plain->data + at, PIECE_BYTES, false);
+    deflate_piece(d, &p->deflated, plain->data + at, n - at, last);
     buf_reset(plain);
 }
 

@@ -18,7 +18,8 @@ void part_release(struct part *p);
 void part_append(struct part *p, const struct part *next);
 
 struct deflater {
-    z_stream z;
+    struct isal_zstream *z;
+    uint8_t *piece; /* its output */
 };
 
 void deflater_init(struct deflater *d);
