@@ -13,12 +13,12 @@
 #ifndef AURORA_NET_LIBPROCESS_IMPL_H
 #define AURORA_NET_LIBPROCESS_IMPL_H
 
+#include "core/base/hash.h"
 #include "net/channel.h"
 #include "net/http.h"
 #include "net/libprocess.h"
 #include "net/libprocess_wire.h"
 
-#include <uthash.h>
 #include <utlist.h>
 
 /* One process watches another. */

@@ -2,6 +2,7 @@
 
 #include "core/base/err.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -18,7 +19,7 @@ int upid_parse(struct str text, struct upid *ret)
     if (!colon || colon - host >= INET_ADDRSTRLEN) return ERR_MALFORMED;
     memcpy(ip, host, (size_t)(colon - host));
     ip[colon - host] = 0;
-    if (uv_inet_pton(AF_INET, ip, &u.ip)) return ERR_MALFORMED;
+    if (inet_pton(AF_INET, ip, &u.ip) != 1) return ERR_MALFORMED;
     /* Like the original, ignore text after the digits. */
     unsigned port = 0;
     const char *digit = colon + 1;
@@ -85,10 +86,23 @@ void lp_encode(struct buf *out, const char *from, const struct upid *to, const c
 {
     const uint8_t *ip = (const uint8_t *)&to->ip;
     buf_reserve(out, n + 512);
-    buf_addf(out,
-             "POST /%s%s%s HTTP/1.1\r\nUser-Agent: libprocess/%s\r\nLibprocess-From: %s\r\nConnection: Keep-Alive\r\n"
-             "Host: %u.%u.%u.%u:%u\r\n",
-             to->id, to->id[0] ? "/" : "", name, from, from, ip[0], ip[1], ip[2], ip[3], to->port);
+    buf_adds(out, "POST /");
+    buf_adds(out, to->id);
+    if (to->id[0]) buf_addc(out, '/');
+    buf_adds(out, name);
+    buf_adds(out, " HTTP/1.1\r\nUser-Agent: libprocess/");
+    buf_adds(out, from);
+    buf_adds(out, "\r\nLibprocess-From: ");
+    buf_adds(out, from);
+    buf_adds(out, "\r\nConnection: Keep-Alive\r\nHost: ");
+    for (size_t i = 0; i < sizeof(to->ip); i++) {
+        if (i) buf_addc(out, '.');
+        buf_add_decimal(out, ip[i]);
+    }
+    buf_addc(out, ':');
+    buf_add_decimal(out, to->port);
+    buf_adds(out, "\r\n");
+
     if (no_answer) buf_adds(out, NO_ANSWER ": none\r\n");
     if (n) {
         buf_adds(out, "Transfer-Encoding: chunked\r\n\r\n");
