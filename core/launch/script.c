@@ -233,8 +233,14 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
     struct buf script = begin_script(plan), run = { 0 };
     add_secrets_file(&script, plan, "aurora_take_secrets");
     add_sandbox(&script, plan, process, policy, a);
+    if (plan->variables != VARIABLES_FROM_SCRIPT) {
+        add_run(&script, plan, &process->command);
+        return finish_script(&script, a);
+    }
+
+    (void)buf_reserve(&run, USUAL_BYTES);
     add_run(&run, plan, &process->command);
-    return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
+    return finish_with(&script, &run, plan, process, true, a);
 }
 
 struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a)
