@@ -88,20 +88,33 @@ static struct arena_chunk *chunk_for(struct arena *a, size_t n)
 
 static size_t padded(size_t n)
 {
-    assert(n <= PTRDIFF_MAX);
     return n ? (n + ARENA_ALIGN - 1) & ~(size_t)(ARENA_ALIGN - 1) : ARENA_ALIGN;
 }
 
-static inline void *take(struct arena *a, size_t n)
+static inline void *take_from(struct arena *a, struct arena_chunk *c, size_t n)
 {
-    n = padded(n);
-    if (a->max_bytes && (n > a->max_bytes || a->used > a->max_bytes - n)) return NULL;
-    struct arena_chunk *c = a->chunks;
-    if (!c || c->cap - c->len < n) c = chunk_for(a, n);
     void *p = c->data + c->len;
     c->len += n;
     a->used += n;
     return p;
+}
+
+/* Not inlined, so that the usual case saves no registers. */
+static __attribute__((noinline)) void *take_from_new_chunk(struct arena *a, size_t n)
+{
+    assert(n <= PTRDIFF_MAX);
+    return take_from(a, chunk_for(a, padded(n)), padded(n));
+}
+
+static inline void *take(struct arena *a, size_t n)
+{
+    size_t size = padded(n);
+    if (a->max_bytes && (size > a->max_bytes || a->used > a->max_bytes - size)) return NULL;
+
+    /* The padding of a huge n may have overflowed. */
+    struct arena_chunk *c = a->chunks;
+    if (!c || c->cap - c->len < size || n > PTRDIFF_MAX) return take_from_new_chunk(a, n);
+    return take_from(a, c, size);
 }
 
 void *arena_alloc_unset(struct arena *a, size_t n)
@@ -120,9 +133,8 @@ struct str arena_str(struct arena *a, struct str s)
     if (!s.p) return s;
     char *p = take(a, (size_t)s.n + 1);
     if (!p) return (struct str){ 0 };
-    if (s.n) memcpy(p, s.p, s.n);
     p[s.n] = 0;
-    return (struct str){ p, s.n };
+    return (struct str){ memcpy(p, s.p, s.n), s.n };
 }
 
 struct str arena_strf(struct arena *a, const char *fmt, ...)

@@ -14,20 +14,24 @@ void buf_grow(struct buf *b, size_t n)
     while (cap - b->len < n) cap *= 2;
     /* After a long string, doubling may ask for four times its size, and malloc then maps new pages for each buffer. */
     if (n >= LONG_BYTES && cap > 2 * b->cap) cap = b->len + n + (b->len + n) / 4;
-    b->data = xrealloc(b->data, cap);
+    b->data = b->data ? xrealloc(b->data, cap) : xmalloc(cap);
     b->cap = cap;
 }
 
 void buf_add_decimal(struct buf *b, int64_t v)
 {
-    char digits[20], *p = digits + sizeof(digits);
+    enum { MOST = 20 };
+    char digits[2 * MOST] = "", *p = digits + MOST;
     uint64_t u = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
     do {
         *--p = (char)('0' + u % 10);
         u /= 10;
     } while (u);
     if (v < 0) *--p = '-';
-    buf_add(b, p, (size_t)(digits + sizeof(digits) - p));
+
+    /* A copy of a fixed size needs no call. */
+    memcpy(buf_reserve(b, MOST), p, MOST);
+    buf_commit(b, (size_t)(digits + MOST - p));
 }
 
 /* Formats %s, %.*s, %d and %u, several times as fast as vsnprintf(); every change of a task is logged with these.

@@ -244,15 +244,20 @@ static const uint8_t class_of[256] = {
 #define EACH_BYTE(c) (0x0101010101010101u * (c))
 #define HAS_ZERO(v) (((v)-EACH_BYTE(1)) & ~(v)&EACH_BYTE(0x80))
 
+/* Marks those of 8 bytes that are not plain. The first byte becomes the lowest one: only above a special byte may
+ * others be marked wrongly. */
+static inline uint64_t special_bytes(const uint8_t *p)
+{
+    uint64_t v = get_le64(p);
+    uint64_t control = (v - EACH_BYTE(0x20)) & ~v & EACH_BYTE(0x80);
+    return control | (v & EACH_BYTE(0x80)) | HAS_ZERO(v ^ EACH_BYTE('"')) | HAS_ZERO(v ^ EACH_BYTE('\\'));
+}
+
 size_t text_plain_run(const uint8_t *p, size_t n, bool for_html)
 {
     size_t i = 0;
     for (; !for_html && i + 8 <= n; i += 8) {
-        /* The first byte becomes the lowest one: only above a special byte may others be marked wrongly. */
-        uint64_t v = get_le64(p + i);
-        uint64_t control = (v - EACH_BYTE(0x20)) & ~v & EACH_BYTE(0x80);
-        uint64_t special =
-            control | (v & EACH_BYTE(0x80)) | HAS_ZERO(v ^ EACH_BYTE('"')) | HAS_ZERO(v ^ EACH_BYTE('\\'));
+        uint64_t special = special_bytes(p + i);
         if (special) return i + (size_t)__builtin_ctzll(special) / 8;
     }
     for (; i < n; i++) {
@@ -291,10 +296,8 @@ static size_t add_special(struct buf *out, const uint8_t *p, size_t n, bool for_
     return len;
 }
 
-void text_json_string(struct buf *out, struct str s, bool for_html)
+static __attribute__((noinline)) void add_escaped(struct buf *out, struct str s, bool for_html)
 {
-    buf_reserve(out, (size_t)s.n + 2);
-    buf_addc(out, '"');
     const uint8_t *p = (const uint8_t *)s.p;
     for (size_t i = 0; i < s.n;) {
         size_t run = text_plain_run(p + i, s.n - i, for_html);
@@ -302,6 +305,21 @@ void text_json_string(struct buf *out, struct str s, bool for_html)
         i += run;
         if (i < s.n) i += add_special(out, p + i, s.n - i, for_html);
     }
+}
+
+/* Most strings need no escape, so they are copied while they are checked. */
+void text_json_string(struct buf *out, struct str s, bool for_html)
+{
+    const uint8_t *from = (const uint8_t *)s.p;
+    uint8_t *to = buf_reserve(out, (size_t)s.n + 2);
+    *to++ = '"';
+
+    size_t i = 0;
+    for (; !for_html && i + 8 <= s.n && !special_bytes(from + i); i += 8) memcpy(to + i, from + i, 8);
+    for (; i < s.n && class_of[from[i]] == PLAIN; i++) to[i] = from[i];
+    buf_commit(out, 1 + i);
+
+    if (i < s.n) add_escaped(out, (struct str){ s.p + i, s.n - (uint32_t)i }, for_html);
     buf_addc(out, '"');
 }
 

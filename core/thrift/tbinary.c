@@ -143,7 +143,8 @@ static void out_container_head(struct out *o, const struct ttypedesc *t, uint32_
     out_i32(o, (int32_t)n);
 }
 
-static int out_container(struct out *o, const struct tfield *f, const void *obj)
+/* Not inlined, so that out_struct() keeps its state in registers. */
+static __attribute__((noinline)) int out_container(struct out *o, const struct tfield *f, const void *obj)
 {
     const struct ttypedesc *t = &f->type;
     uint32_t n = *tfield_count(f, obj);
@@ -162,8 +163,8 @@ static int out_container(struct out *o, const struct tfield *f, const void *obj)
 static int out_struct(struct out *o, const struct tdesc *d, const void *obj)
 {
     unsigned written = 0;
-    for (uint32_t i = 0; i < d->n_fields; i++) {
-        const struct tfield *f = &d->fields[i];
+    const struct tfield *f = d->fields;
+    for (unsigned left = d->n_fields; left > 0; left--, f++) {
         if (!tfield_is_set(f, obj)) continue;
         written++;
         out_field(o, f->type.type, f->id);
