@@ -127,25 +127,21 @@ void variables_merge_files(const struct launch_plan *plan, struct secret_list *v
     }
 }
 
-static void collect_files(struct collector *all, const struct launch_process *process)
+static const struct merged_files *files_of(const struct launch_process *process,
+                                           const struct placeholder_values *values, struct arena *a)
 {
-    const struct merged_files *merged = all->values->secrets.merged;
-    while (merged && !str_eq(merged->sidecar, process->sidecar)) merged = merged->next;
-    if (!merged) {
-        struct env_file **parsed = ARENA_ARRAY(all->arena, struct env_file *, all->values->secrets.n);
-        merged = merge_files(process, all->values, parsed, all->arena);
-    }
+    static const struct merged_files none;
+    if (!process->command.n_env_files) return &none;
 
-    all->problem = merged->problem;
-    for (const struct secret *s = merged->variables.v; s < merged->variables.v + merged->variables.n; s++)
-        set_entry(all, s->variable, s->value, s->name);
+    for (const struct merged_files *merged = values->secrets.merged; merged; merged = merged->next)
+        if (str_eq(merged->sidecar, process->sidecar)) return merged;
+    return merge_files(process, values, ARENA_ARRAY(a, struct env_file *, values->secrets.n), a);
 }
 
+/* From `secrets` and the templates. None has the name of a variable of files_of(). */
 static void collect(struct collector *all, const struct launch_process *process)
 {
     const struct api_command_task *c = &process->command;
-    if (c->n_env_files) collect_files(all, process);
-
     for (const struct secret *s = process->secrets.v; s < process->secrets.v + process->secrets.n; s++) {
         const struct secret *read = secret_list_find(all->values->secrets, s->name);
         if (read) set_entry(all, s->variable, read->value, s->name);
@@ -167,7 +163,10 @@ struct variable_list variables_secret(const struct launch_process *process, cons
     struct collector all = { .values = values, .arena = a };
     collect(&all, process);
 
-    struct variable_list list = { ARENA_ARRAY(a, struct env_variable, map_count(&all.entries)), 0 };
+    struct secret_list files = files_of(process, values, a)->variables;
+    struct variable_list list = { ARENA_ARRAY(a, struct env_variable, (size_t)files.n + map_count(&all.entries)), 0 };
+    for (uint32_t i = 0; i < files.n; i++)
+        list.v[list.n++] = (struct env_variable){ files.v[i].variable, files.v[i].value };
     while (all.entries.first) {
         struct entry *entry = (struct entry *)all.entries.first;
         list.v[list.n++] = (struct env_variable){ entry->by_name.key, entry->value };
@@ -206,7 +205,12 @@ static struct str process_problem(const struct launch_plan *plan, const struct l
                                   struct secret_list secrets, struct arena *a)
 {
     struct placeholder_values values = { .job = plan->task->job, .command = &process->command, .secrets = secrets };
-    struct collector all = { .values = &values, .arena = a };
+    const struct merged_files *files = files_of(process, &values, a);
+    struct collector all = { .values = &values, .arena = a, .problem = files->problem };
+    for (uint32_t i = 0; i < files->variables.n; i++) {
+        const struct secret *s = &files->variables.v[i];
+        set_entry(&all, s->variable, s->value, s->name);
+    }
     collect(&all, process);
 
     uint64_t bytes = 0;
