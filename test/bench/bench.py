@@ -38,8 +38,8 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
           "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
-WITH_BASELINE = {"spread", "launch", "start", "release"}
-GROUP_S = 720 if "AURORA_JMH" not in os.environ else 3600  # no group takes longer, whatever hangs
+WITH_BASELINE = {"spread", "launch", "start", "release", "next", "many", "update"}
+GROUP_S = 3600 if {"AURORA_JMH", "MESOS_BIN"} & set(os.environ) else 720  # no group takes longer, whatever hangs
 
 
 def on_alarm(*_):

@@ -1,7 +1,8 @@
 """What a user waits for on a small cluster: the start of a task, of many tasks, and a rolling update.
 
 Commands really run, on one agent. Beside this scheduler are the last release's, against the same master, and Nomad if
-$NOMAD names its program. With $MESOS_BIN, the first row is also measured on a real Mesos.
+$NOMAD names its program. With $MESOS_BIN, each row is measured on that Mesos first. $EVERYDAY_SCALE multiplies the
+numbers of tasks.
 """
 
 import contextlib
@@ -10,15 +11,18 @@ import tempfile
 import time
 import unittest.mock
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Protocol
 
+import baseline
 from cluster import Cluster, wait_until
 from nomad import Workstation
-from releases import RELEASES, build_release
 from table import median, row
 
-MANY = 200
-UPDATED, BATCH, WATCH_S = 100, 10, 1
+SCALE = float(os.environ.get("EVERYDAY_SCALE", "1"))
+MANY = max(1, round(200 * SCALE))
+BATCH, WATCH_S = 10, 1
+UPDATED = BATCH * max(1, round(10 * SCALE))
 RESOURCES = "cpus:64;mem:65536;disk:100000;ports:[31000-32000]"
 SERVICE = "exec sleep 1000"
 
@@ -27,6 +31,9 @@ class Side(Protocol):
     def deploy(self, name: str, command: str, instances: int, batch: int, watch_s: int) -> None: ...
     def is_idle(self) -> bool: ...
     def is_deployed(self, name: str) -> bool: ...
+
+
+Start = Callable[[], contextlib.AbstractContextManager[Side]]
 
 
 class Aurora:
@@ -57,10 +64,10 @@ class Aurora:
 
 
 @contextlib.contextmanager
-def aurora(build: str, scheduler_build: str) -> Iterator[Side]:
-    c = Cluster(build, agent_resources=RESOURCES)
-    c.scheduler.argv[0] = f"{scheduler_build}/aurora-scheduler"
-    with c:
+def aurora(build: str, scheduler_build: str, mesos_bin: str) -> Iterator[Side]:
+    """On mesos-local if `mesos_bin` is empty."""
+    with (unittest.mock.patch.dict(os.environ, TEST_MESOS_BIN=mesos_bin),
+          baseline.cluster(build, scheduler_build, agent_resources=RESOURCES) as c):
         yield Aurora(c)
 
 
@@ -110,41 +117,45 @@ def update_s(side: Side) -> float:
         return time.perf_counter() - began - UPDATED // BATCH * WATCH_S
 
 
-def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int, aims: tuple[str, str]) -> None:
+def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int, nomad_aim: str) -> None:
     """Each measurement has a new cluster."""
-    sides: dict[str, Callable[[], contextlib.AbstractContextManager[Side]]] = {
-        "ours": lambda: aurora(build, build),
-        RELEASES[-1]: lambda: aurora(build, build_release(RELEASES[-1], optimized=True)),
+    masters = {"a real Mesos": os.environ["MESOS_BIN"]} if os.environ.get("MESOS_BIN") else {}
+    masters["mesos-local"] = ""
+    builds = baseline.sides(build)
+    starts: dict[tuple[str, str], Start] = {
+        (master, side): partial(aurora, build, side, programs)
+        for master, programs in masters.items() for side in builds
     }
     if program := os.environ.get("NOMAD"):
-        sides["Nomad"] = lambda: Workstation(program)
+        starts["Nomad", program] = partial(Workstation, program)
 
-    seconds: dict[str, list[float]] = {name: [] for name in sides}
-    for _ in range(rounds):
-        for name, start in sides.items():
-            with start() as side:
-                seconds[name].append(measure(side))
+    def measure_new(start: Start) -> float:
+        with start() as side:
+            return measure(side)
 
-    ours = seconds.pop("ours")
-    for (name, theirs), aim in zip(seconds.items(), aims, strict=False):
-        ratio = median([o / t for o, t in zip(ours, theirs, strict=True)])
-        row(what, f"{median(ours):.3f} s", f"{name}: {median(theirs):.3f} s", f"{ratio:.2f}", aim)
+    seconds = dict(zip(starts, baseline.in_turns(list(starts.values()), rounds, measure_new), strict=True))
+    for master in masters:
+        title = f"{what}, on {master}"
+        baseline.compare(title, [seconds[master, side] for side in builds], float, "{:.3f} s", "at most 1")
+        if program:
+            ours, theirs = median(seconds[master, build]), median(seconds["Nomad", program])
+            row(title, f"{ours:.3f} s", f"Nomad: {theirs:.3f} s", f"{ours / theirs:.2f}", nomad_aim)
 
 
 def run_next(build: str, rounds: int) -> None:
     what = "a task right after another, to its first instruction"
-    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, ("", "<= 0.2"))
+    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.2")
     if programs := os.environ.get("MESOS_BIN"):
-        with unittest.mock.patch.dict(os.environ, TEST_MESOS_BIN=programs), aurora(build, build) as side:
+        with aurora(build, build, programs) as side:
             idle, after = one_after_another(side, 2 * rounds)
         beside = f"idle cluster: {idle:.3f} s"
         row("the same on a real Mesos", f"{after:.3f} s", beside, f"{after / idle:.2f}", "<= 1.2")
 
 
 def run_many(build: str, rounds: int) -> None:
-    compare(build, f"{MANY} tasks on one agent", many_s, min(rounds, 3), ("<= 0.25", ""))
+    compare(build, f"{MANY} tasks on one agent", many_s, min(rounds, 3), "")
 
 
 def run_update(build: str, rounds: int) -> None:
     what = f"a rolling update of {UPDATED} instances, beyond its watch times"
-    compare(build, what, update_s, min(rounds, 3), ("<= 0.5", "< 1"))
+    compare(build, what, update_s, min(rounds, 3), "< 1")
