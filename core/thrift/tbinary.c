@@ -6,6 +6,7 @@
 #include "core/base/limits.h"
 #include "core/thrift/encoder.h"
 #include "core/thrift/field_limits.h"
+#include "core/thrift/known_configs.h"
 
 #include <assert.h>
 
@@ -280,6 +281,7 @@ struct in {
     struct arena *a;
     unsigned depth;
     struct request_check *check; /* NULL: the input is not a request */
+    struct known_configs *known; /* NULL: configs are not shared */
 };
 
 static size_t in_left(const struct in *in)
@@ -323,7 +325,7 @@ static unsigned least_bytes(unsigned type)
 }
 
 /* Reads the length of a string and checks that the input has as many bytes. */
-static int in_length(struct in *in, uint32_t *ret_n)
+static inline int in_length(struct in *in, uint32_t *ret_n)
 {
     const uint8_t *p = in_take(in, 4);
     if (!p) return ERR_TRUNCATED;
@@ -497,15 +499,42 @@ static int in_container_field(struct in *in, const struct tfield *f, void *obj)
     return 0;
 }
 
+static inline int in_new_struct(struct in *in, const struct tdesc *d, void **ret)
+{
+    *ret = decode_alloc(in->a, 1, d->size);
+    if (!*ret) return ERR_TOO_BIG;
+    return in_struct(in, d, *ret);
+}
+
+static int in_shared_config(struct in *in, void **ret)
+{
+    /* A struct marks its own end, so an input that begins with the bytes of a config has exactly that config. */
+    struct known_configs *known = in->known;
+    for (unsigned age = 1; age <= KNOWN_CONFIGS && age <= known->added; age++) {
+        const struct known_config *k = &known->v[(known->added - age) % KNOWN_CONFIGS];
+        if (k->bytes.n > in_left(in) || memcmp(k->bytes.p, in->p, k->bytes.n) != 0) continue;
+        in->p += k->bytes.n;
+        *ret = k->decoded;
+        return 0;
+    }
+
+    const uint8_t *start = in->p;
+    int err = in_new_struct(in, &api_task_config_desc, ret);
+    if (err) return err;
+
+    /* The input may be gone at the next read. */
+    struct str bytes = arena_str(in->a, (struct str){ (const char *)start, (uint32_t)(in->p - start) });
+    if (bytes.p) known->v[known->added++ % KNOWN_CONFIGS] = (struct known_config){ bytes, *ret };
+    return 0;
+}
+
 static int in_field(struct in *in, const struct tfield *f, void *obj)
 {
     if (ttype_is_container(f->type.type)) return in_container_field(in, f, obj);
     void *at = tfield_at(f, obj);
     if (f->type.type == TT_STRUCT) {
-        void *s = decode_alloc(in->a, 1, f->type.st->size);
-        if (!s) return ERR_TOO_BIG;
-        *(void **)at = s;
-        return in_struct(in, f->type.st, s);
+        if (in->known && f->type.st == &api_task_config_desc) return in_shared_config(in, at);
+        return in_new_struct(in, f->type.st, at);
     }
     if (f->type.type != TT_STRING) *tfield_has(f, obj) = true;
     return in_value(in, &f->type, at);
@@ -531,6 +560,17 @@ static int in_struct(struct in *in, const struct tdesc *d, void *obj)
     return decode_finish(d, obj, in->a);
 }
 
+static inline int read_struct(struct in in, size_t n, const struct tdesc *d, void *obj, size_t *ret_used)
+{
+    if (!in.p) return ERR_TRUNCATED;
+    in.end = in.p + n;
+    int err = in_struct(&in, d, obj);
+    if (err) return err;
+    if (!ret_used) return in_left(&in) ? ERR_MALFORMED : 0;
+    *ret_used = n - in_left(&in);
+    return 0;
+}
+
 int tbinary_read(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a, size_t *ret_used)
 {
     return tbinary_read_request(data, n, d, obj, a, ret_used, NULL);
@@ -539,18 +579,18 @@ int tbinary_read(const void *data, size_t n, const struct tdesc *d, void *obj, s
 int tbinary_read_request(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a,
                          size_t *ret_used, struct request_check *check)
 {
-    struct in in = { data, (const uint8_t *)data + n, a, 0, check };
-    if (!data) return ERR_TRUNCATED;
-    int err = in_struct(&in, d, obj);
-    if (err) return err;
-    if (!ret_used) return in_left(&in) ? ERR_MALFORMED : 0;
-    *ret_used = n - in_left(&in);
-    return 0;
+    return read_struct((struct in){ .p = data, .a = a, .check = check }, n, d, obj, ret_used);
+}
+
+int tbinary_read_sharing(const void *data, size_t n, const struct tdesc *d, void *obj, struct arena *a,
+                         size_t *ret_used, struct known_configs *known)
+{
+    return read_struct((struct in){ .p = data, .a = a, .known = known }, n, d, obj, ret_used);
 }
 
 int tbinary_skip(const void *data, size_t n, unsigned type, size_t *ret_used)
 {
-    struct in in = { data, (const uint8_t *)data + n, NULL, 0, NULL };
+    struct in in = { .p = data, .end = (const uint8_t *)data + n };
     if (!data) return ERR_TRUNCATED;
     int err = in_skip(&in, type);
     if (err) return err;
@@ -560,7 +600,7 @@ int tbinary_skip(const void *data, size_t n, unsigned type, size_t *ret_used)
 
 int tbinary_message_read(const void *data, size_t n, struct tmessage *ret, struct arena *a)
 {
-    struct in in = { data, (const uint8_t *)data + n, a, 0, NULL };
+    struct in in = { .p = data, .end = (const uint8_t *)data + n, .a = a };
     if (n < 4) return ERR_TRUNCATED;
     struct tmessage m = { 0 };
     uint32_t head = get_be32(data);

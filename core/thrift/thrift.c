@@ -25,11 +25,12 @@ int tenum_value(const struct tenum *e, struct str name, int32_t *ret_value)
 
 const struct tfield *tdesc_field_by_id(const struct tdesc *d, int32_t id, uint32_t *at)
 {
-    for (uint32_t i = 0; i < d->n_fields; i++) {
-        uint32_t k = *at + i < d->n_fields ? *at + i : *at + i - d->n_fields;
-        if (d->fields[k].id != id) continue;
-        *at = k + 1 < d->n_fields ? k + 1 : 0;
-        return &d->fields[k];
+    for (uint32_t left = d->n_fields, k = *at; left > 0; left--) {
+        const struct tfield *f = &d->fields[k];
+        if (++k == d->n_fields) k = 0;
+        if (f->id != id) continue;
+        *at = k;
+        return f;
     }
     return NULL;
 }

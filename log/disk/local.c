@@ -271,7 +271,8 @@ static bool keep_record(const struct action *a, void *arg)
 {
     struct local *l = arg;
     if (l->range.n && (l->range.bytes + a->n > LOCAL_READ_BYTES || l->range.n == LOCAL_READ_RECORDS)) return false;
-    uint8_t *bytes = arena_alloc(&l->range.arena, a->n + 1);
+    uint8_t *bytes = arena_alloc_unset(&l->range.arena, a->n + 1);
+    bytes[a->n] = 0;
     if (a->n) memcpy(bytes, a->bytes, a->n);
     struct action *copy = &l->range.v[l->range.n++];
     *copy = *a;

@@ -12,7 +12,6 @@ enum { ENTRY_PLAIN_SNAPSHOT = 1, ENTRY_OPS = 2, ENTRY_NO_OP = 3, ENTRY_DEFLATED 
 enum { TRANSACTION_OPS = 1 };
 enum { OP_SAVE_TASKS = 6 };
 enum { SAVE_TASKS_TASKS = 1 };
-enum { TASK_ASSIGNED_TASK = 1, ASSIGNED_TASK_CONFIG = 4 };
 
 static int corrupt(struct buf *why, const char *text)
 {
@@ -92,8 +91,6 @@ void entry_decoder_release(struct entry_decoder *d)
 {
     if (d->deflated) inflateEnd(&d->z);
     values_release(&d->values);
-    buf_release(&d->config_bytes);
-    buf_release(&d->task_bytes);
 }
 
 static int failed(struct entry_decoder *d, int err, struct buf *why)
@@ -142,59 +139,6 @@ static int find_tasks(struct entry_decoder *d)
     return err ? err : end_op(d);
 }
 
-/* Finds the field with the config in an encoded task. Returns false if there is none. */
-static bool find_config(struct str task, size_t *ret_from, size_t *ret_to)
-{
-    struct values v;
-    unsigned type;
-    uint16_t id;
-    uint16_t want = TASK_ASSIGNED_TASK;
-    values_from_memory(&v, task.p, task.n);
-    while (values_field(&v, &type, &id) == 0 && type != TT_STOP) {
-        size_t from = (size_t)((const char *)v.at - task.p) - 3;
-        bool wanted = type == TT_STRUCT && id == want;
-        if (wanted && want == TASK_ASSIGNED_TASK) {
-            want = ASSIGNED_TASK_CONFIG; /* it is inside this struct */
-            continue;
-        }
-        if (values_skip(&v, type, NULL)) return false;
-        if (!wanted) continue;
-        *ret_from = from;
-        *ret_to = (size_t)((const char *)v.at - task.p);
-        return true;
-    }
-    return false;
-}
-
-static int decode_task(struct str bytes, struct arena *a, struct api_scheduled_task *ret)
-{
-    return tbinary_read(bytes.p, bytes.n, &api_scheduled_task_desc, ret, a, NULL);
-}
-
-/* Decodes a config only if it differs from the last one. Comparing is much cheaper than decoding, and the store
- * recognizes a known config by its address. */
-static int read_task(struct entry_decoder *d, struct arena *a, struct api_scheduled_task *ret)
-{
-    struct str bytes;
-    size_t from, to;
-    int err = values_skip(&d->values, TT_STRUCT, &bytes);
-    if (err) return err;
-    if (!find_config(bytes, &from, &to)) return decode_task(bytes, a, ret);
-    if (d->config && d->config_bytes.len == to - from && !memcmp(d->config_bytes.data, bytes.p + from, to - from)) {
-        buf_reset(&d->task_bytes);
-        buf_add(&d->task_bytes, bytes.p, from);
-        buf_add(&d->task_bytes, bytes.p + to, bytes.n - to);
-        err = decode_task((struct str){ (char *)d->task_bytes.data, (uint32_t)d->task_bytes.len }, a, ret);
-        if (!err) ret->assigned_task->task = d->config;
-        return err;
-    }
-    buf_reset(&d->config_bytes);
-    buf_add(&d->config_bytes, bytes.p + from, to - from);
-    err = decode_task(bytes, a, ret);
-    d->config = err ? NULL : ret->assigned_task->task;
-    return err;
-}
-
 static int read_tasks(struct entry_decoder *d, struct arena *a, const struct api_op **ret)
 {
     uint32_t max = d->tasks < ENTRY_PART_TASKS ? d->tasks : ENTRY_PART_TASKS;
@@ -204,10 +148,12 @@ static int read_tasks(struct entry_decoder *d, struct arena *a, const struct api
     if (!op || !save || !tasks) return ERR_TOO_BIG;
     size_t used = a->used;
     uint32_t n = 0;
-    d->config = NULL;
+    struct known_configs known = { 0 };
     while (n < max && a->used - used < ENTRY_PART_BYTES) {
-        int err = read_task(d, a, &tasks[n++]);
+        void *task;
+        int err = values_struct_sharing(&d->values, &api_scheduled_task_desc, &task, a, &known);
         if (err) return err;
+        tasks[n++] = *(struct api_scheduled_task *)task;
     }
     d->tasks -= n;
     *save = (struct api_save_tasks){ .has_tasks = true, .n_tasks = n, .tasks = tasks };

@@ -26,9 +26,6 @@ struct entry_decoder {
     /* The position in a transaction: the number of operations left in the list, and of tasks left in the operation. */
     uint32_t ops, tasks;
     bool in_save_tasks;
-    /* The last task's config, encoded and decoded. The tasks of an operation usually share one. */
-    struct buf config_bytes, task_bytes;
-    struct api_task_config *config; /* in the arena of the part in progress */
 };
 
 /* All of these return 0 or ERR_CORRUPT, with the reason appended to why. */

@@ -117,13 +117,14 @@ int values_skip(struct values *v, unsigned type, struct str *ret)
 
 /* First tries to decode the buffered bytes, which usually hold the whole struct. If they do not, fetches all of it
  * before the second attempt, so that at most one attempt wastes memory. */
-int values_struct(struct values *v, const struct tdesc *d, void **ret, struct arena *a)
+int values_struct_sharing(struct values *v, const struct tdesc *d, void **ret, struct arena *a,
+                          struct known_configs *known)
 {
     size_t used = 0;
     for (bool whole = false;; whole = true) {
         void *obj = arena_alloc(a, d->size);
         if (!obj) return ERR_TOO_BIG;
-        int err = buffered(v) ? tbinary_read(v->at, buffered(v), d, obj, a, &used) : ERR_TRUNCATED;
+        int err = buffered(v) ? tbinary_read_sharing(v->at, buffered(v), d, obj, a, &used, known) : ERR_TRUNCATED;
         if (!err) {
             v->at += used;
             *ret = obj;
@@ -135,6 +136,11 @@ int values_struct(struct values *v, const struct tdesc *d, void **ret, struct ar
         if (err) return err;
         v->at -= bytes.n;
     }
+}
+
+int values_struct(struct values *v, const struct tdesc *d, void **ret, struct arena *a)
+{
+    return values_struct_sharing(v, d, ret, a, NULL);
 }
 
 int values_end(struct values *v)

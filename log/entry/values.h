@@ -6,7 +6,7 @@
 #define AURORA_LOG_ENTRY_VALUES_H
 
 #include "core/base/buf.h"
-#include "core/thrift/thrift.h"
+#include "core/thrift/known_configs.h"
 
 /* Reads up to n bytes into data; *ret_n is 0 at the end. A non-zero result ends the reading. */
 typedef int (*values_get)(void *data, size_t n, size_t *ret_n, void *arg);
@@ -29,6 +29,8 @@ int values_list(struct values *v, uint32_t *ret_n);
 int values_i64(struct values *v, int64_t *ret);
 /* Decodes a struct into the arena. */
 int values_struct(struct values *v, const struct tdesc *d, void **ret, struct arena *a);
+int values_struct_sharing(struct values *v, const struct tdesc *d, void **ret, struct arena *a,
+                          struct known_configs *known);
 /* Skips a value of this wire type. *ret gets its bytes, which are valid until the next call; ret may be NULL. */
 int values_skip(struct values *v, unsigned type, struct str *ret);
 /* Returns whether the next field has this header, without consuming it. */
