@@ -1,6 +1,7 @@
 #include "admin/server/pipeline.h"
 
 #include "core/base/limits.h"
+#include "core/launch/variables.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -81,7 +82,11 @@ static void count(struct pipeline *p, const struct held *h, int sign)
 /* The approximate cost of carrying out an effect. A launch builds a message for each task. */
 static uint32_t weight(const struct effect *e)
 {
-    return e->type == EFFECT_LAUNCH ? e->launch.n_tasks : 1;
+    if (e->type != EFFECT_LAUNCH) return 1;
+
+    uint32_t work = e->launch.n_tasks;
+    for (uint32_t i = 0; i < e->launch.n_tasks; i++) work += variables_extra_work(e->launch.tasks[i].secrets);
+    return work;
 }
 
 /* The end of a step costs 1. */

@@ -114,6 +114,22 @@ static struct merged_files *merge_files(const struct launch_process *process, co
     return merged;
 }
 
+void variables_reuse_files(struct secret_list earlier, struct secret_list *values)
+{
+    if (earlier.n != values->n) return;
+    for (uint32_t i = 0; i < earlier.n; i++)
+        if (!str_eq(earlier.v[i].value, values->v[i].value)) return;
+    values->merged = earlier.merged;
+}
+
+uint32_t variables_extra_work(struct secret_list values)
+{
+    enum { VARIABLES_PER_LAUNCH = 100 };
+    uint32_t n = 0;
+    for (const struct merged_files *merged = values.merged; merged; merged = merged->next) n += merged->variables.n;
+    return n / VARIABLES_PER_LAUNCH;
+}
+
 void variables_merge_files(const struct launch_plan *plan, struct secret_list *values, struct arena *a)
 {
     if (values->merged) return;

@@ -28,6 +28,11 @@ struct variable_list variables_secret(const struct launch_process *process, cons
 /* Parses each secret of `env_file` once, and fills values->merged. The other functions then parse nothing, for any
  * number of tasks. */
 void variables_merge_files(const struct launch_plan *plan, struct secret_list *values, struct arena *a);
+/* If `earlier`, a read for the same plan, has the same values, its merged files serve for these too. They are not
+ * copied. */
+void variables_reuse_files(struct secret_list earlier, struct secret_list *values);
+/* What the merged files add to the work of one launch, in launches of a plain task. */
+uint32_t variables_extra_work(struct secret_list values);
 /* The part of launch_secrets_problem() that concerns the variables of all processes. */
 struct str variables_problem(const struct launch_plan *plan, struct secret_list values, struct arena *a);
 

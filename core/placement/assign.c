@@ -7,6 +7,7 @@
  * Second: which agent is the best? That may be one whose offer is due, which the task then books. Limit constraints
  * count the tasks that were placed a moment ago, so the tasks of one attempt cannot exceed them together. */
 #include "core/base/stats.h"
+#include "core/launch/variables.h"
 #include "core/placement/assignment.h"
 #include "core/placement/fixed_ports.h"
 #include "core/tasks/tasks.h"
@@ -322,6 +323,7 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
     }
     if (n_ports) fixed_ports_assign(s->store, g->config, &o->bag, r->revocable, ports, assigned, n_ports);
 
+    s->step.placed += variables_extra_work(g->secrets.list);
     struct carves task = { 0 }, executor = { 0 };
     bag_take(&o->bag, r, ports, n_ports, &s->config, &o->arena, &task, &executor);
     const struct task *now = task_assign(s, t, o->offer.agent_id, o->offer.hostname, assigned, n_ports);

@@ -87,6 +87,7 @@ void secrets_on_read(struct sched *s, const struct secret_read *result)
         struct arena *a = &s->step.scratch;
         if (r->task && !checked.error.p) {
             const struct launch_plan *plan = launch_plan_make(r->task, a);
+            if (r->earlier) variables_reuse_files(*r->earlier, &checked.secrets);
             variables_merge_files(plan, &checked.secrets, a);
             checked.error = launch_secrets_problem(plan, checked.secrets, a);
         }
@@ -133,6 +134,7 @@ bool secrets_ready(struct sched *s, struct group *g)
     if (is_fresh && !secrets_are_outdated(s, g)) return true;
 
     own->request.task = g->config->api;
+    own->request.earlier = &own->list;
     own->request.done = keep_result;
     secrets_request(s, &own->request);
     return false;

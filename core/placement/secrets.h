@@ -16,6 +16,8 @@ struct secret_request {
     const struct api_task_config *task;
     struct str role, name; /* of the single one, if `task` is NULL */
     uint64_t stamp;        /* of the stored secrets when the read began */
+    /* The last result for the same config, which spares parsing the same values again. May be NULL. */
+    const struct secret_list *earlier;
     /* Called once, in a later step. The result is valid during the call. */
     void (*done)(struct sched *s, struct secret_request *r, const struct secret_read *result);
     struct secret_request *prev, *next; /* in the queue; prev is NULL outside it */

@@ -226,6 +226,20 @@ static void test_a_launch_parses_no_file_again(void **state)
     assert_string_equal(joined(variables_secret(&plan->processes[1], &values, &arena)), "C=3 B=2 ");
 }
 
+static void test_only_a_changed_value_is_parsed_again(void **state)
+{
+    (void)state;
+    const struct launch_plan *plan = plan_of(RUN "'env_file':{'secret':'a'}");
+    struct secret_list reads[] = { values_for(plan, "A=1"), values_for(plan, "A=1"), values_for(plan, "A=2") };
+    for (int i = 0; i < 3; i++) {
+        variables_reuse_files(i ? reads[i - 1] : plan->secrets, &reads[i]);
+        variables_merge_files(plan, &reads[i], &arena);
+    }
+    assert_ptr_equal(reads[1].merged, reads[0].merged);
+    assert_string_equal(reads[1].merged->variables.v[0].value.p, "1");
+    assert_string_equal(reads[2].merged->variables.v[0].value.p, "2");
+}
+
 static int release_arena(void **state)
 {
     (void)state;
@@ -243,6 +257,7 @@ int main(void)
         cmocka_unit_test(test_a_value_that_keeps_the_task_from_starting),
         cmocka_unit_test(test_each_limit_and_one_past_it),
         cmocka_unit_test(test_a_launch_parses_no_file_again),
+        cmocka_unit_test(test_only_a_changed_value_is_parsed_again),
     };
     return cmocka_run_group_tests(tests, NULL, release_arena);
 }
