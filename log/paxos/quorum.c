@@ -282,8 +282,8 @@ static bool is_current(const struct quorum_view *v, struct buf *why)
         return false;
     }
     buf_addf(why,
-             "this replica was replaced while it was down, or the znode %s has the record of another log; keep this "
-             "directory until a scheduler of that log runs",
+             "this replica was replaced while it was down, or was initialised separately: the znode %s has the record "
+             "of another log; keep this directory until a scheduler of that log runs",
              v->group_path);
     advise_deleting_record(v, why);
     return false;

@@ -347,9 +347,10 @@ static void a_replaced_replica_is_refused(void **state)
     v.own = (struct quorum_record){ .replica = 1, .size = 2, .seen = { 1, 2, 3 }, .n_seen = 3 };
     v.znode = (struct quorum_record){ .replica = 2, .size = 2, .seen = { 2, 3, 4 }, .n_seen = 3 };
     v.group_path = "/log";
-    assert_int_equal(verdict_of(&v, "this replica was replaced while it was down, or the znode /log has the record of "
-                                    "another log; keep this directory until a scheduler of that log runs; to abandon "
-                                    "that log, stop all schedulers and run `zkCli.sh delete /log`"),
+    assert_int_equal(verdict_of(&v, "this replica was replaced while it was down, or was initialised separately: the "
+                                    "znode /log has the record of another log; keep this directory until a scheduler "
+                                    "of that log runs; to abandon that log, stop all schedulers and run `zkCli.sh "
+                                    "delete /log`"),
                      QUORUM_REFUSED);
     v.members = &(struct quorum_member){ .name = names[1], .heard = true, .record = v.znode };
     v.n = 1;
