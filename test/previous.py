@@ -37,6 +37,10 @@ def make_tree(release, tree):
     subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
     for program in Path(ROOT, "docs/examples").glob("*.py"):
         shutil.copy(program, tree / "docs/examples")
+
+    # Tests that search the sources follow no links. The copies keep their times, so make rebuilds nothing.
+    for module in ("admin", "core", "log", "mesos", "net", "zk"):
+        shutil.copytree(Path(ROOT, module), tree / module, symlinks=True)
     link_entries(ROOT, tree)
 
 
