@@ -59,7 +59,7 @@ COMPUTING, COMPUTING_NICE = ("core_", "sim_"), 7
 # Of the others, this many more than there are cores run side by side. Sanitized groups of schedulers need a larger share.
 EXTRA_JOBS = {"quick": 4, "extended": 2, "all": 2}
 # These judge response times, so each runs alone, after all others.
-ALONE = {"test_overload"}
+ALONE = {"test_hand_over", "test_overload"}
 # These start first, so that the run does not end with one of them alone.
 LONGEST = {"test_costs", "test_demo", "test_faults", "test_launch_commands", "test_releases", "test_ui"}
 

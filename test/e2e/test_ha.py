@@ -2,16 +2,13 @@
 
 test/lib/checker.py has the clients and the comparison. SEED replays the random choices of the load.
 """
-import datetime
 import json
 import os
 import random
-import re
 import signal
 import socket
 import subprocess
 import threading
-import time
 import unittest
 import urllib.error
 import urllib.request
@@ -20,13 +17,11 @@ from checker import LOAD_S, SEED, Job, World, check, start_load
 from cluster import Cluster, wait_until
 from tiers import extended
 
-HAND_OVER_MS = 100
-LOST_MS = 10000  # less than -native_log_election_timeout
 FLAGS = ["-history_max_per_job_threshold=100000", "-dlog_snapshot_interval=2secs", "-initial_task_kill_retry_interval=1secs",
          "-reconciliation_initial_delay=1secs"]
 
 
-class LeaderTest(unittest.TestCase):
+class GroupTest(unittest.TestCase):
     """The tests share a cluster. At the end of each, three schedulers run and one leads."""
 
     @classmethod
@@ -60,6 +55,8 @@ class LeaderTest(unittest.TestCase):
         self.c.wait_votes()
         self.c.wait_caught_up([scheduler])
 
+
+class LeaderTest(GroupTest):
     def test_killed_leader(self):
         for _ in range(3):
             clients, dead = self.load(), self.c.scheduler
@@ -69,32 +66,6 @@ class LeaderTest(unittest.TestCase):
             check(self, self.c, self.world)
             self.restart(dead)
         self.assertGreater(sum(j.created == "told" for _, j in self.world.jobs.values()), 3)
-
-    def hand_over(self):
-        """Stops the leader under load. Returns how many milliseconds later the next one was at work."""
-        # For its first second a scheduler grants no lease, because it may have forgotten an earlier grant.
-        wait_until(lambda: all(s.var("jvm_uptime_secs") >= 1 for s in self.c.schedulers), 60, what="all may grant a lease")
-        clients, old = self.load(), self.c.scheduler
-        began = time.time()
-        old.popen.terminate()
-        self.assertEqual(old.popen.wait(30), 0)
-        self.join(clients)
-        new = self.c.leader()
-        leads = re.findall(r"^(\S+)Z INFO lifecycle state=ACTIVE$", new.log, re.M)[-1]
-        check(self, self.c, self.world)
-        self.restart(old)
-        return round((datetime.datetime.fromisoformat(leads + "+00:00").timestamp() - began) * 1000)
-
-    @extended
-    def test_stopped_leader(self):
-        """SIGTERM gives up the leadership first. Other tests may be busy with the machine, so only one of them must be quick. None may
-        wait for the end of a time-out."""
-        took = []
-        while len(took) < 5 or (min(took) >= HAND_OVER_MS and len(took) < 40):
-            took.append(self.hand_over())
-        print(f"hand-overs took {sorted(took)} ms", flush=True)
-        self.assertLess(min(took), HAND_OVER_MS)
-        self.assertLess(max(took), LOST_MS)
 
     def ask_frozen(self, frozen):
         """Freezes it and sends a read, the first thing that it sees when it wakes up. Returns a function that returns the answer, b"" if there is none."""

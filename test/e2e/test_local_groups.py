@@ -35,9 +35,7 @@ class Launches(Local):
 
     def send(self, tasks, operation):
         """Waits for an offer of the whole agent, so that earlier tasks have returned their resources."""
-        for passed in [m for m in self.s.passed if m[0] == "ResourceOffersMessage"]:
-            self.s.passed.remove(passed)
-            self.s.inbox.put((*passed, None))
+        self.s.requeue_offers()
         while True:
             offer = self.s.offer()
             if any(r["name"] == "cpus" and r["scalar"]["value"] == 4 for r in offer["resources"]):

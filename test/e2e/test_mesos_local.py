@@ -97,6 +97,7 @@ class Local(unittest.TestCase):
 
     def run_task(self, peer, command, task_id="t", **more):
         """Launches a task on the next offer and returns when it runs."""
+        peer.requeue_offers()
         offer = peer.offer(lambda o: any(r["name"] == "cpus" for r in o["resources"]))
         peer.accept(offer, command_task(task_id, offer, command, **more))
         self.assertEqual(peer.update(task_id)["state"], "TASK_STARTING")

@@ -176,6 +176,12 @@ class Peer:
                 return dict(value, _from=sender, _name=name)
             self.passed.append((name, value))
 
+    def requeue_offers(self):
+        """Lets offer() find those that arrived while another message was expected."""
+        for passed in [m for m in self.passed if m[0] == "ResourceOffersMessage"]:
+            self.passed.remove(passed)
+            self.inbox.put((*passed, None))
+
     def offer(self, where=lambda o: True):
         m = self.expect("ResourceOffersMessage", where=lambda m: any(where(o) for o in m["offers"]))
         return next(o for o in m["offers"] if where(o))
