@@ -13,7 +13,7 @@
 struct held_host {
     struct map_link by_name; /* first member */
     struct hold *holds;
-    bool is_awaited;
+    bool is_awaited, is_releasing;
     int64_t freed_ms;           /* when a task terminated, if no offer has come since; otherwise 0 */
     struct map withheld;        /* by id: the agents that a hold has kept from a group, which caches that veto */
     struct sched_timer release; /* set when a hold has ended or shrunk */
@@ -42,12 +42,14 @@ static struct held_host *get_host(struct sched *s, struct str name)
 static void on_release(struct sched *s, struct sched_timer *t)
 {
     struct held_host *host = container_of(t, struct held_host, release);
+    host->is_releasing = true;
     while (host->withheld.first) {
         struct map_link *agent = host->withheld.first;
         map_remove(&host->withheld, agent);
         offers_renew(s, agent->key);
         free(agent);
     }
+    host->is_releasing = false;
     if (host->holds || host->is_awaited) return;
     sched_timer_cancel(s, t);
     map_remove(&s->placement->holds.hosts, &host->by_name);
@@ -89,7 +91,9 @@ void holds_wake(struct sched *s, struct str name, enum host_news news)
     if (news == HOST_FREED) host->freed_ms = s->mono_ms;
     if (news == HOST_OFFERED) host->freed_ms = 0;
     for (struct hold *h = host->holds; h; h = h->next) {
-        if (news != HOST_CHANGED || h->prospect == PROSPECT_NONE) h->prospect = PROSPECT_UNKNOWN;
+        /* A prospect does not depend on other holds. Judging it after each release would cause the next release. */
+        bool may_have_changed = news != HOST_CHANGED || (h->prospect == PROSPECT_NONE && !host->is_releasing);
+        if (may_have_changed) h->prospect = PROSPECT_UNKNOWN;
         if (h->task && !h->task->booking) pending_wake_group(s, h->task->group);
     }
 }
