@@ -187,7 +187,11 @@ static void print_verdict(struct cluster *c, const struct api_job_status_result 
 {
     struct buf out = { 0 };
     diagnosis_add_line(&out, "Status: ", status->summary);
-    if (status->update_waiting_for.n) diagnosis_add_line(&out, "Update: ", status->update_waiting_for);
+
+    /* The summary of a stuck update includes what it waits for. */
+    struct str wait = status->update_waiting_for;
+    bool is_in_summary = wait.n && status->summary.n && memmem(status->summary.p, status->summary.n, wait.p, wait.n);
+    if (wait.n && !is_in_summary) diagnosis_add_line(&out, "Update: ", wait);
     if (status->restart_summary.n) diagnosis_add_line(&out, "Restart: ", status->restart_summary);
     for (uint32_t i = 0; i < status->n_instances; i++)
         for (uint32_t k = 0; k < status->instances[i].n_older_secrets; k++)
