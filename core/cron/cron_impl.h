@@ -62,7 +62,7 @@ bool cron_keys_agree(const struct cron_job *j);
 void cron_trigger(struct sched *s, struct cron_job *j, bool even_if_blocked);
 /* Gives up a run that is waiting at the gate. */
 void cron_leave_gate(struct sched *s, struct cron_job *j);
-/* For a new leader: goes on with a run for which an earlier leader has killed the old tasks. */
+/* For a new leader: goes on with a run that was waiting at the gate, or for the old tasks to terminate. */
 void cron_resume(struct sched *s, struct cron_job *j);
 
 #endif

@@ -209,9 +209,27 @@ static void hold_places(struct sched *s, const struct job *job, const struct tas
     }
 }
 
+/* The wait itself is not stored, but the verdict that it has caused is: PENDING, although no task is. That tells it
+ * from a run that was due while there was no leader, which is skipped. */
+static bool run_was_at_gate(const struct sched *s, const struct cron_job *j)
+{
+    const struct job *job = j->job;
+    if (!job->record || job->record->reason != API_JOB_REASON_PENDING) return false;
+    if (job->n_in[API_SCHEDULE_STATUS_PENDING]) return false;
+
+    const struct api_stored_run *run = run_in_progress(job->record);
+    if (!run || !j->zone) return false;
+    int64_t due_ms = schedule_next(&j->schedule, j->zone, run->started_ms);
+    return due_ms >= 0 && due_ms <= s->wall_ms;
+}
+
 void cron_resume(struct sched *s, struct cron_job *j)
 {
-    if (!run_was_waiting(s, j->job)) return;
+    if (!run_was_waiting(s, j->job)) {
+        j->is_at_gate = run_was_at_gate(s, j);
+        if (j->is_at_gate) sched_timer_set(s, &j->waiting, TIMER_NEEDS_FRAMEWORK, FIRST_CHECK_MS, on_gate_retry);
+        return;
+    }
     wait_for_end(s, j);
 
     struct config *config = store_intern_config(s->store, j->job->cron->task_config);
