@@ -7,6 +7,7 @@
 
 struct buf;
 struct command;
+struct config;
 
 extern const struct sched_feature placement_feature, preemption_feature;
 
@@ -22,6 +23,8 @@ void placement_set_agent_lacks(struct sched *s, agent_lacks_fn lacks, void *arg)
 /* Update affinity, for a task that has just been stopped: its successor prefers this agent, for
  * -update_affinity_reservation_hold_time. Does nothing unless -enable_update_affinity is set. */
 void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_t instance, struct str agent_id);
+/* Whether its tasks cannot move to another host. */
+bool config_is_pinned(const struct config *config);
 /* Whether two configs in storage form have the same placement policy and preferences. */
 bool placement_same_preferences(const struct api_task_config *a, const struct api_task_config *b);
 /* volume_mark_deleted(), and what follows for the volume's agent and for a task that waits for it. */

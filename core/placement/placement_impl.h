@@ -482,8 +482,6 @@ void group_reason(const struct group *g, const char *separator, struct buf *out)
 const struct group *pending_group_of(const struct sched *s, struct str task_id);
 
 /* pinned.c */
-/* Whether its tasks cannot move to another host. */
-bool config_is_pinned(const struct config *config);
 void pinned_init(struct sched *s, struct group *g, const struct task *t);
 
 /* turns.c */

@@ -7,7 +7,6 @@
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
-#include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/update/instance.h"
@@ -116,15 +115,6 @@ static void add_ids(struct api_range **v, uint32_t *n, const struct ranges *more
 
 enum watch { WATCH_GOES_ON, WATCH_PASSED, WATCH_FAILED, WATCH_IS_MOOT };
 
-/* The task that has exited by itself, among the ancestors of t. NULL: it has been pruned. */
-static const struct task *find_exit(const struct sched *s, const struct task *t)
-{
-    do {
-        t = t->ancestor_id.p ? store_task(s->store, t->ancestor_id) : NULL;
-    } while (t && task_stop_cause(t) != STOP_OWN_FAILURE);
-    return t;
-}
-
 /* Whether the last task of the instance has done its work. */
 static bool has_finished(struct sched *s, const struct job *j, int32_t id)
 {
@@ -151,8 +141,8 @@ static enum watch watch_instance(struct sched *s, const struct job *j, const str
 
     /* Its history also tells of a task that has crashed between two looks, or before its first health check. The
      * failure that has led to a retry may have the timestamp of the batch. */
-    if (instance_failures(s->store, t, r->batch_ms + 1, 0) > 0) {
-        const struct task *exited = find_exit(s, t);
+    if (instance_own_failures(s, t, r->batch_ms + 1, 0) > 0) {
+        const struct task *exited = instance_last_failure(s->store, t);
         *ret_why = exited ? task_exit(exited, &s->step.scratch)->message : STR("The task has exited");
         return WATCH_FAILED;
     }

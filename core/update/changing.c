@@ -1,14 +1,11 @@
 /* Replaces, adds and removes the task of one instance, as far as the gate allows. */
 #include "core/gate/surge.h"
 #include "core/placement/agent_roster.h"
-#include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
-#include "core/tasks/stop_cause.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
-#include "core/thrift/task_data.h"
 #include "core/thrift/task_messages.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
@@ -133,16 +130,9 @@ static int64_t failures_since(const struct sched *s, const struct instance *i)
 int64_t update_counted_failures(const struct sched *s, const struct updater *u, const struct task *t, int64_t since_ms,
                                 int64_t most)
 {
-    int64_t n = instance_failures(s->store, t, since_ms, most + 1);
-
-    /* Aurora counts each failure, and an instance that is bound to its agent cannot try another. */
-    if (n != 1 || u->cause == GATE_AURORA_UPDATE || t->config->is_per_agent || task_data_mb(t->config->api)) return n;
-
-    /* One broken agent must not fail the update. A broken version fails again on the next one. */
-    const struct task *failed = store_task(s->store, t->ancestor_id);
-    while (failed && task_stop_cause(failed) != STOP_OWN_FAILURE) failed = store_task(s->store, failed->ancestor_id);
-    if (failed && task_failed_on_untried_host(s, failed)) return 0;
-    return n;
+    /* Aurora counts each failure. */
+    if (u->cause == GATE_AURORA_UPDATE) return instance_failures(s->store, t, since_ms, most + 1);
+    return instance_own_failures(s, t, since_ms, most);
 }
 
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t)

@@ -1,5 +1,6 @@
 #include "core/update/instance.h"
 
+#include "core/placement/black_holes.h"
 #include "core/placement/filter.h"
 #include "core/placement/placement.h"
 #include "core/store/task.h"
@@ -30,6 +31,30 @@ int64_t instance_failures(const struct store *s, const struct task *t, int64_t s
         t = ancestor;
     }
     return n;
+}
+
+const struct task *instance_last_failure(const struct store *s, const struct task *t)
+{
+    do {
+        t = store_task(s, t->ancestor_id);
+    } while (t && task_stop_cause(t) != STOP_OWN_FAILURE);
+    return t;
+}
+
+int64_t instance_own_failures(const struct sched *s, const struct task *t, int64_t since_ms, int64_t most)
+{
+    int64_t n = instance_failures(s->store, t, since_ms, most + 1);
+
+    /* An instance that is bound to its agent cannot try another. */
+    if (n != 1 || config_is_pinned(t->config)) return n;
+
+    /* One broken agent must fail no update and no restart. A broken version fails again on the next one. */
+    const struct task *failed = instance_last_failure(s->store, t);
+    if (!failed || !task_failed_on_untried_host(s, failed)) return n;
+
+    /* The instance was there before, so it is no move that has broken it. */
+    const struct task *before = store_task(s->store, failed->ancestor_id);
+    return before && str_eq(before->slave_host, failed->slave_host) ? n : 0;
 }
 
 /* ---------------- agents ---------------- */

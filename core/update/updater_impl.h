@@ -148,7 +148,7 @@ void instance_end_penalty(struct sched *s, const struct instance *i);
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
 /* Whether the instance has failed more often than the update allows. t is its present task, or NULL. */
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t);
-/* As instance_failures(), without a single failure for which the agent may be to blame. */
+/* Those of instance_failures() that count against the update. */
 int64_t update_counted_failures(const struct sched *s, const struct updater *u, const struct task *t, int64_t since_ms,
                                 int64_t most);
 
