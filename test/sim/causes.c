@@ -581,19 +581,75 @@ static void a_retry_stays_if_no_other_agent_fits(void **state)
 }
 
 /* The broken agent is empty, so it is the best for each instance. */
-static void a_broken_agent_fails_no_update(void **state)
+static void add_broken_agent(struct run *r)
 {
-    struct run *r = *state;
     volume_agents_lose(r->m, 0, false);
     assert_true(deploy(r, WEB, SAME_SIZE));
     come_to_rest(r);
     volume_agents_return(r->m, r->broken = 0, false);
     pass_time(r, 5 * (int64_t)SECOND);
+}
 
+static void a_broken_agent_fails_no_restart(void **state)
+{
+    struct run *r = *state;
+    add_broken_agent(r);
+    restart(r, WEB);
+    come_to_rest(r);
+    assert_int_equal(count_launches_on(r, 0), 1);
+    assert_int_equal(status_of(r, WEB)->restarts[0].state, API_RESTART_STATE_COMPLETED);
+}
+
+static void a_broken_agent_fails_no_update(void **state)
+{
+    struct run *r = *state;
+    add_broken_agent(r);
     assert_true(deploy(r, WEB, SAME_SIZE));
     come_to_rest(r);
     assert_int_equal(count_launches_on(r, 0), 1);
     for (int i = 0; i < STOPS_INSTANCES; i++) assert_int_equal(status_of(r, WEB)->instances[i].version, 2);
+}
+
+static void a_cron_run_waits_at_the_gate_across_a_failover(void **state)
+{
+    struct run *r = *state;
+    assert_true(deploy(r, CRON, SAME_SIZE));
+    while (!r->m->n_processes && !violation[0]) pass_time(r, SECOND);
+    toggle_secret(r, CRON);
+    pass_time(r, 130 * (int64_t)SECOND);
+    volume_agents_fail_over(r->m, NULL);
+    pass_time(r, 10 * (int64_t)SECOND);
+    assert_true(r->m->processes[0].is_alive);
+
+    /* The run starts long before the next one is due, and only once. */
+    toggle_secret(r, CRON);
+    pass_time(r, 10 * (int64_t)SECOND);
+    assert_int_equal(r->m->n_processes, 2);
+    volume_agents_fail_over(r->m, NULL);
+    pass_time(r, 20 * (int64_t)SECOND);
+    assert_true(r->m->processes[1].is_alive);
+}
+
+static void nothing_stops_for_a_task_that_the_flags_forbid(void **state)
+{
+    struct run *r = *state;
+    assert_true(send_job(r, "applyJob", PROBE, 1, "'image':'debian'"));
+    pass_time(r, 5 * (int64_t)SECOND);
+    r->m->rig.config.trusted_images = STR("alpine");
+    volume_agents_fail_over(r->m, NULL);
+
+    restart(r, PROBE);
+    toggle_drain(r, r->m->processes[0].agent);
+    come_to_rest(r);
+    assert_true(r->m->processes[0].is_alive);
+    assert_non_null(strstr(status_of(r, PROBE)->summary.p, "-trusted_images"));
+    assert_non_null(strstr(status_of(r, PROBE)->restart_summary.p, "-trusted_images"));
+
+    r->m->rig.config.trusted_images = STR("debian");
+    volume_agents_fail_over(r->m, NULL);
+    come_to_rest(r);
+    assert_false(r->m->processes[0].is_alive);
+    assert_true(r->m->processes[1].is_alive);
 }
 
 static void tasks_run_again_within_seconds_of_a_power_cut(void **state)
@@ -638,9 +694,15 @@ int main(int argc, char **argv)
     if (getenv("TRACE")) logline_set_sink(print_line, NULL);
 #define SCENARIO(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_cause_takes_a_service_down),         SCENARIO(one_retry_gets_past_a_broken_agent),
-        SCENARIO(a_retry_stays_if_no_other_agent_fits),          SCENARIO(a_broken_agent_fails_no_update),
-        SCENARIO(tasks_run_again_within_seconds_of_a_power_cut), SCENARIO(places_are_kept_while_the_brake_holds),
+        cmocka_unit_test(no_cause_takes_a_service_down),
+        SCENARIO(one_retry_gets_past_a_broken_agent),
+        SCENARIO(a_retry_stays_if_no_other_agent_fits),
+        SCENARIO(a_broken_agent_fails_no_update),
+        SCENARIO(tasks_run_again_within_seconds_of_a_power_cut),
+        SCENARIO(places_are_kept_while_the_brake_holds),
+        SCENARIO(a_broken_agent_fails_no_restart),
+        SCENARIO(a_cron_run_waits_at_the_gate_across_a_failover),
+        SCENARIO(nothing_stops_for_a_task_that_the_flags_forbid),
     };
     if (getenv("SEED")) cmocka_set_test_filter(tests[0].name);
     return cmocka_run_group_tests(tests, NULL, NULL);

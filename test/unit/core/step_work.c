@@ -116,6 +116,11 @@ static void commands(void **state)
           "{\"ownerRole\":\"role\",\"quota\":{\"resources\":[{\"numCpus\":1},{\"ramMb\":1},{\"diskMb\":1}]}}" },
     };
     struct rig *r = *state;
+
+    /* The agent of this instance is lost and the others are full, so the call searches them all. */
+    const char *lost = "{\"job\":{\"role\":\"role\",\"environment\":\"prod\",\"name\":\"j4\"},\"shardIds\":[3]}";
+    assert_non_null(strstr(rig_answer(r, rig_call_json(r, "restartShards", lost)), "OK: Warning: no agent can take"));
+
     for (size_t i = 0; i < sizeof(calls) / sizeof(*calls); i++) {
         print_message("%s %s\n", calls[i].method, calls[i].args);
         assert_string_equal(rig_answer(r, rig_call_json(r, calls[i].method, calls[i].args)), "OK");
