@@ -59,6 +59,12 @@ static void kill_process(struct allocator *m, struct str task_id)
     }
 }
 
+static void ask_about(struct allocator *m, struct str task_id)
+{
+    for (struct launched *p = m->launches; p < m->launches + m->n_launches; p++)
+        p->is_asked_about |= p->exited_ms == NOT_YET && str_eq(p->task_id, task_id);
+}
+
 static void revive(struct allocator *m)
 {
     for (int i = 0; i < m->n_agents; i++) m->agents[i].refused_until_ms = 0;
@@ -72,6 +78,8 @@ static void on_step(struct rig *r)
         const struct effect *e = &r->update.effects[i];
         if (e->type == EFFECT_KILL) kill_process(m, e->kill.task_id);
         if (e->type == EFFECT_REVIVE && m->honours_revive) revive(m);
+        for (uint32_t k = 0; e->type == EFFECT_RECONCILE && k < e->reconcile.n; k++)
+            ask_about(m, e->reconcile.tasks[k].task_id);
         for (uint32_t k = 0; e->type == EFFECT_LAUNCH && k < e->launch.n_tasks; k++)
             start_process(m, e->launch.tasks[k].task);
         for (uint32_t k = 0; e->type == EFFECT_DECLINE && k < e->decline.n; k++)
@@ -126,7 +134,9 @@ void allocator_run(struct allocator *m, int64_t ms)
     for (int64_t end = m->rig.now_ms + ms; m->rig.now_ms < end; rig_run(&m->rig, TICK_MS)) {
         if (m->rig.now_ms >= m->next_round_ms) allocate(m);
         for (struct launched *p = m->launches; p < m->launches + m->n_launches; p++) {
-            if (p->starts_ms <= m->rig.now_ms) report(m, p, RIG_RUNNING);
+            bool is_confirmed = p->is_asked_about && p->starts_ms == NOT_YET && p->exited_ms == NOT_YET;
+            p->is_asked_about = false;
+            if (is_confirmed || p->starts_ms <= m->rig.now_ms) report(m, p, RIG_RUNNING);
             if (p->exits_ms <= m->rig.now_ms && p->exited_ms == NOT_YET)
                 report(m, p, p->fails ? RIG_FAILED : RIG_KILLED);
         }

@@ -24,6 +24,7 @@ struct launched {
     int priority;
     bool is_production, fails;
     bool was_preempted;
+    bool is_asked_about;                       /* by a reconciliation that the master has yet to respond to */
     int64_t launched_ms, killed_ms, exited_ms; /* NOT_YET */
     int64_t starts_ms, exits_ms;               /* when the next status update is due; NOT_YET: never */
 };
