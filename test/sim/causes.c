@@ -45,6 +45,7 @@ struct run {
     struct stops judge;
     int n_versions, queue_cpus;
     enum variant variants[STOPS_JOBS]; /* as last deployed */
+    bool has_varied[STOPS_JOBS];       /* a rollback may return to any earlier variant */
     bool lacks_secret[STOPS_JOBS];     /* each job up to CRON has a secret of its own name */
     struct secret_read read;           /* the open one; id 0: none */
     int drained, broken;               /* agents, or NO_AGENT */
@@ -245,6 +246,7 @@ static bool deploy(struct run *r, int job, enum variant variant)
     r->judge.jobs[job].has_grown |= variant == LARGER;
     if (!send_version(r, "applyJob", job, variant)) return false;
     r->variants[job] = variant;
+    r->has_varied[job] |= variant != SAME_SIZE;
     note_prospects(r, job);
     return true;
 }
@@ -384,10 +386,13 @@ static void check_plan_of_new_job(struct run *r)
     bool explained = r->m->rig.reply->result->explain_result->fitting > 0;
 
     int n_before = r->m->n_processes;
+    const struct model_process *cron_run = stops_process(&r->judge, &r->judge.jobs[CRON], 0);
     assert_true(send_job(r, "applyJob", PROBE, 1, "'instances':1"));
     pass_time(r, 8 * (int64_t)SECOND);
     bool placed = stops_process(&r->judge, &r->judge.jobs[PROBE], 0) != NULL;
-    bool was_alone = r->m->n_processes == n_before + placed; /* a cron run may have come between */
+
+    /* A cron run may have begun meanwhile, or have been killed for a smaller one. */
+    bool was_alone = r->m->n_processes == n_before + placed && (!cron_run || cron_run->is_alive);
     if (planned != explained || (was_alone && planned != placed))
         stops_violate(&r->judge, "agree", "room for a new job: plan %d, explain %d, placement %d", planned, explained,
                       placed);
@@ -444,7 +449,7 @@ static void check_that_waits_end(struct run *r)
     for (int job = QUEUE; job <= URGENT; job++) (void)call_on_job(r, "killTasks", job);
     for (int job = 0; job <= CRON; job++) {
         if (r->lacks_secret[job]) toggle_secret(r, job);
-        if (r->variants[job] == SAME_SIZE && !r->judge.jobs[job].has_grown) continue;
+        if (!r->has_varied[job] && !r->judge.jobs[job].has_grown) continue;
         steer_update(r, "abortJobUpdate", job);
         assert_true(deploy(r, job, SAME_SIZE));
     }
