@@ -50,7 +50,10 @@ static bool needs_room(const struct sched *s, const struct gate_request *q)
 static bool makes_room(const struct task *t, void *request)
 {
     const struct gate_request *q = request;
-    return t->is_extra || (q->leaves && q->leaves(t, q->arg));
+    if (q->leaves && q->leaves(t, q->arg)) return true;
+
+    /* An instance that is pending already may need that very place. */
+    return t->is_extra && !store_job_of(t)->n_in[API_SCHEDULE_STATUS_PENDING];
 }
 
 static enum gate_verdict check_successor(struct sched *s, const struct gate_request *q, struct gate_wait *w,
