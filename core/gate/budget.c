@@ -3,6 +3,7 @@
 
 #include "core/base/limits.h"
 #include "core/gate/surge.h"
+#include "core/placement/fit/holds.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/reconcile.h"
@@ -202,15 +203,22 @@ static bool is_returning(struct sched *s, const struct task *t)
 }
 
 /* The caller keeps its own stops within the batch, so it waits only if those of others fill the rest. */
-static bool batch_is_taken(struct sched *s, const struct job *j, int32_t batch)
+static bool batch_is_taken(struct sched *s, const struct job *j, const struct gate_request *q)
 {
     int64_t down = j->n_tasks - j->n_terminal - j->n_in[API_SCHEDULE_STATUS_RUNNING];
-    if (down < batch) return false;
+    if (down < q->batch) return false;
 
+    int32_t replaced = 0;
     for (const struct task *t = NULL; down && (t = store_job_previous(j, t)); s->step.sla_looks++) {
         if (task_age_ms(s, t) > REPLACEMENT_WAIT_MS) return false;
+        if (t->status == API_SCHEDULE_STATUS_RUNNING) continue;
         if (is_returning(s, t)) return true;
-        down -= t->status != API_SCHEDULE_STATUS_RUNNING;
+        down--;
+
+        /* A catch-up or an earlier update may have stopped it, or a rollback that does not wait for it. */
+        if (!q->successor || q->cause == GATE_AURORA_UPDATE) continue;
+        const struct hold *h = hold_of(s, &j->key, t->instance_id);
+        if (h && h->reason == HOLD_SUCCESSOR && ++replaced >= q->batch) return true;
     }
     return false;
 }
@@ -262,7 +270,7 @@ enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
     if (!has_budget && !has_policy && !q->surge.n) {
         bool goes_singly = gate_checks(q, CHECK_SINGLY) || (gate_checks(q, CHECK_LIMITS) && q->policy);
         if (!t->config->api->is_service) return GATE_ALLOWS;
-        if (gate_checks(q, CHECK_BATCH) && batch_is_taken(s, j, q->batch)) return GATE_WAITS_FOR_BATCH;
+        if (gate_checks(q, CHECK_BATCH) && batch_is_taken(s, j, q)) return GATE_WAITS_FOR_BATCH;
         if (gate_checks(q, CHECK_BATCH) && batch_is_inherited(s, j, q)) return GATE_WAITS_FOR_BATCH;
         if (!goes_singly) return GATE_ALLOWS;
         if (!gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
