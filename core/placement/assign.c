@@ -225,17 +225,28 @@ static bool books_without_match(const struct assignment *as)
     return !g->request.preemptible && (g->holds || store_job(as->s->store, g->config->api->job)->active_update);
 }
 
+/* An instance that grows stays on its agent while other jobs wait. They would take the place that it leaves, and the
+ * room that it takes elsewhere may be all that the next instance could grow into. */
+static bool grows_in_place(const struct sched *s, const struct hold *h)
+{
+    const struct task *before = h->predecessor;
+    if (h->reason != HOLD_SUCCESSOR || !before || !s->placement->pending.lists[GROUP_WAITING]) return false;
+    if (!str_eq(before->slave_id, h->agent_id) || hold_is_covered(s, h, h->agent_id)) return false;
+    return placement_same_preferences(before->config->api, h->config->api);
+}
+
 /* The agent on which the group has preempted, or that an updated instance prefers. */
 static struct choice choose_held_agent(struct assignment *as)
 {
     const struct group *g = as->group;
     const struct hold *h = g->preemption ? g->preemption : g->holds;
-    if (!h || h->task->booking || (!g->preemption && !h->has_affinity)) return (struct choice){ 0 };
+    if (!h || h->task->booking) return (struct choice){ 0 };
+    if (!g->preemption && !h->has_affinity && !grows_in_place(as->s, h)) return (struct choice){ 0 };
     struct held_offer *o = hold_agent(as->s, h).offer;
     if (!o || o->rank == OFFER_RESTING) return (struct choice){ 0 };
 
     /* On a host that is going into maintenance, the instance would be stopped a second time. */
-    if (h->has_affinity && o->rank != OFFER_PLAIN) return (struct choice){ 0 };
+    if (!g->preemption && o->rank != OFFER_PLAIN) return (struct choice){ 0 };
     as->match = NULL;
     enum fit fit = assignment_fit(as, o);
     return (struct choice){ fit == FITS_NOT ? NULL : o, fit };
