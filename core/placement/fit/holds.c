@@ -341,13 +341,19 @@ const struct hold *holds_own(const struct hold *first, const struct fit_question
     return own;
 }
 
+static bool has_run_on_host(const struct hold *h)
+{
+    const struct task *t = h->predecessor;
+    return t && t->config == h->config && str_eq(t->slave_host, h->host->by_name.key);
+}
+
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum)
 {
     struct held_host *host = find_host(s, a->agent.host->host);
     if (!host || q->force == TAKES_ALL) return;
 
     const struct hold *own = holds_own(host->holds, q, &a->agent);
-    sum->has_seen_ports = own && own->has_seen_ports;
+    sum->has_seen_ports = own && (own->has_seen_ports || has_run_on_host(own));
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
         if (!binds(h, q, &a->agent, own)) continue;
         if (h->prospect == PROSPECT_UNKNOWN)
