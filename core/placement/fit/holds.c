@@ -257,6 +257,14 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
 }
 
+/* Whether the instance wants more than the place that it had. */
+static bool has_grown(const struct hold *h)
+{
+    if (!h->predecessor) return false;
+    struct usage had = h->predecessor->config->usage, wants = h->config->usage;
+    return wants.cpus > had.cpus || wants.ram_mb > had.ram_mb || wants.disk_mb > had.disk_mb;
+}
+
 /* A total order, so that holds which do not fit together never wait for each other. */
 static bool comes_before(const struct hold *a, const struct hold *b)
 {
@@ -268,6 +276,7 @@ static bool comes_before(const struct hold *a, const struct hold *b)
     if (!a->predecessor != !b->predecessor) return !b->predecessor;
     if (a->has_lapsed != b->has_lapsed) return b->has_lapsed;
     if (a->is_claim != b->is_claim) return a->is_claim;
+    if (has_grown(a) != has_grown(b)) return has_grown(b);
     if (a->predecessor && task_last_event_ms(a->predecessor) != task_last_event_ms(b->predecessor))
         return task_last_event_ms(a->predecessor) > task_last_event_ms(b->predecessor);
     return a->seq < b->seq;
