@@ -73,20 +73,30 @@ static bool has_been_in(const struct task *t, uint32_t states)
     return false;
 }
 
+/* For how long a cron job may be between the end of a killed run and the tasks of the next. */
+static int64_t cron_gap_ms(const struct sched *s)
+{
+    return 2 * (int64_t)EXTENSION_MS + s->config.cron_start_max_backoff;
+}
+
 /* Returns the instance's latest task that had an agent, or NULL if the instance is new. `h` may be NULL. */
 static const struct task *find_predecessor(const struct sched *s, const struct task *t, const struct hold *h)
 {
     if (t->slave_id.p) return t;
     const struct task *ancestor = store_task(s->store, t->ancestor_id);
     if (ancestor && ancestor->slave_id.p) return ancestor;
-    if (h) return h->predecessor;
-
-    /* The tasks that an update or core/per_agent creates have no ancestor. */
     const struct job *j = store_job_of(t);
+    if (h && (h->predecessor || !j->cron)) return h->predecessor;
+
+    /* The tasks that an update, a cron run or core/per_agent creates have no ancestor. */
     const struct task *last = store_job_last_terminal(j);
     for (int i = 0; last && last->instance_id != t->instance_id; i++)
         last = i < PREDECESSOR_LOOKS ? store_job_previous(j, last) : NULL;
-    if (!last || !last->slave_id.p || !last->config->api->is_service) return NULL;
+    if (!last || !last->slave_id.p) return NULL;
+
+    if (j->cron && has_been_in(last, PLANNED_STOPS) && t->n_events)
+        return t->events[0].timestamp_ms - task_last_event_ms(last) < cron_gap_ms(s) ? last : NULL;
+    if (!last->config->api->is_service) return NULL;
     bool was_given_up = has_been_in(last, ST(KILLING)) && !task_killing_update(last).p;
     return t->config->is_per_agent || !was_given_up ? last : NULL;
 }
@@ -179,7 +189,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 /* Cron and core/per_agent create the successor only after the old tasks have terminated. */
 static bool outlasts_task(const struct sched *s, const struct hold *h, const struct job *j)
 {
-    if (j && j->cron) return s->mono_ms - h->unwanted_ms < 2 * (int64_t)EXTENSION_MS + s->config.cron_start_max_backoff;
+    if (j && j->cron) return s->mono_ms - h->unwanted_ms < cron_gap_ms(s);
     return j && h->config->is_per_agent && h->reason == HOLD_SUCCESSOR &&
            s->mono_ms - h->unwanted_ms < 2 * (int64_t)EXTENSION_MS;
 }
