@@ -62,9 +62,25 @@ void outlook_expect(struct sched *s, struct held_offer *o, const struct bag *bag
     make_due(s, o);
 }
 
+static void note_surplus(const struct sched *s, struct held_offer *o, milli cpus)
+{
+    o->surplus_cpus = cpus;
+    o->offered_ms = s->wall_ms;
+}
+
+/* Whether the last offer has had the resources of the task, ahead of the report that it has terminated. */
+static bool was_offered_early(const struct sched *s, const struct held_offer *o, const struct task *t, milli cpus)
+{
+    if (o->surplus_cpus != cpus || s->wall_ms - o->offered_ms > OFFER_LEAD_MS) return false;
+
+    /* A task that has changed since that offer was still there. */
+    return t->n_events > 1 && t->events[t->n_events - 2].timestamp_ms < o->offered_ms;
+}
+
 void outlook_deduct(const struct sched *s, struct held_offer *o, const struct bag *bag)
 {
     bag_add_available(bag, &s->config, -1, o->incoming);
+    note_surplus(s, o, -o->incoming[0][RES_CPUS]);
     for (int revocable = 0; revocable < 2; revocable++)
         for (int k = 0; k < RES_KINDS; k++)
             if (o->incoming[revocable][k] < 0) o->incoming[revocable][k] = 0;
@@ -83,6 +99,8 @@ void outlook_on_offer(struct sched *s, struct held_offer *o)
         return;
     }
 
+    milli offered_cpus = o->booked[0][RES_CPUS] - missing[0][RES_CPUS];
+    note_surplus(s, o, offered_cpus - o->incoming[0][RES_CPUS]);
     memset(o->incoming, 0, sizeof(o->incoming));
     if (o->room) sched_timer_cancel(s, &o->due);
 }
@@ -96,7 +114,10 @@ void outlook_on_task_gone(struct sched *s, const struct task *t)
 
     struct request freed;
     request_init(&freed, t->config->api, &s->config);
-    outlook_add(s, o->incoming, &freed, 1);
+    if (was_offered_early(s, o, t, freed.total[RES_CPUS]))
+        o->surplus_cpus = 0;
+    else
+        outlook_add(s, o->incoming, &freed, 1);
     make_due(s, o);
     /* Its successor needs the port. In a second offer, it would take another allocation to merge the two. */
     if (config_fixed_ports(t->config)) offer_exchange(s, o);

@@ -25,6 +25,7 @@ enum offer_rank {
 };
 
 enum { SLOT_SIZES = 4 };
+enum { OFFER_LEAD_MS = 2000 }; /* by so much an offer may precede the status update that explains it */
 
 /* An agent with its offer. It outlives the offer while the next one is due (outlook.c). */
 struct held_offer {
@@ -54,6 +55,8 @@ struct held_offer {
     struct usage free;            /* when it came */
     milli incoming[2][RES_KINDS]; /* free on the agent, but not offered yet; indexed like traits.free */
     milli booked[2][RES_KINDS];
+    milli surplus_cpus;     /* what the last offer had beyond `incoming` */
+    int64_t offered_ms;     /* when that came, on the wall clock */
     struct sched_timer due; /* set while an offer, or the end of a launch, is worth waiting for */
     struct hold *bookings;  /* the oldest first */
     uint32_t n_bookings;

@@ -14,7 +14,6 @@
 
 enum {
     PREDECESSOR_LOOKS = 64, /* terminal tasks of a job among which one is looked for */
-    DOUBT_MS = 2000,        /* by so much an offer may precede the status update that explains it */
     EXTENSION_MS = 1000,    /* of a hold that waits for other tasks to stop */
 };
 #define PLANNED_STOPS (TASKS_STOPPING & ~ST(PREEMPTING))
@@ -272,7 +271,7 @@ static void on_timer(struct sched *s, struct sched_timer *t)
     /* A failed leader may never have sent the launch. The doubt then lasts until reconciliation finds the task lost. */
     bool is_unreported = h->doubt_until_ms && h->predecessor->status == API_SCHEDULE_STATUS_ASSIGNED;
     const struct job *j = store_job(s->store, h->config->api->job);
-    if (j && review(s, &j->key, h->instance, is_unreported ? DOUBT_MS : 0)) return;
+    if (j && review(s, &j->key, h->instance, is_unreported ? OFFER_LEAD_MS : 0)) return;
     if (!outlasts_task(s, h, j)) hold_end(s, h);
 }
 
@@ -376,7 +375,10 @@ void holds_look_for_departures(struct sched *s, const struct offer *offer)
         bool frees_port = config_fixed_ports(t->config) && str_eq(t->slave_id, offer->agent_id) &&
                           offer_has_port(&arrived, t->config->ports->fixed[0].number);
         bool is_suspect = t->config->is_per_agent || status_in(t->status, PLANNED_STOPS);
-        if (frees_port || (is_suspect && t->config->usage.ram_mb <= unexpected / MILLI)) hold_in_doubt(s, t, DOUBT_MS);
+        if (doubts_launches && t->status == API_SCHEDULE_STATUS_ASSIGNED)
+            is_suspect |= task_age_ms(s, t) >= s->mono_ms - sched_connected_since(s);
+        if (frees_port || (is_suspect && t->config->usage.ram_mb <= unexpected / MILLI))
+            hold_in_doubt(s, t, OFFER_LEAD_MS);
         if (frees_port && t->status == API_SCHEDULE_STATUS_RUNNING) reconcile_tasks(s, (struct task_list){ &t, 1 });
     }
 }
