@@ -158,13 +158,19 @@ static bool compute_spare(const struct room *r)
     return is_enough;
 }
 
+/* If its launch was lost, the task's room is part of what is free already. */
+static bool may_be_unsent(struct sched *s, const struct task *t)
+{
+    return t->status == API_SCHEDULE_STATUS_ASSIGNED && hold_of(s, task_job(t), t->instance_id);
+}
+
 /* Visits the agent's other tasks only if the answer depends on them. Returns whether there are enough resources. */
 static bool measure_room(struct room *r)
 {
     const struct fit_question *q = r->q;
     struct fit_answer *a = r->answer;
     memcpy(a->size, a->free, sizeof(a->size));
-    if (q->present) count_task(r, q->present);
+    if (q->present && !may_be_unsent(r->s, q->present)) count_task(r, q->present);
     bool is_enough = compute_spare(r);
     if (q->horizon != FIT_SETTLED && !q->leaves) return is_enough;
     if (is_enough && !config_fixed_ports(q->config)) return true;

@@ -39,6 +39,7 @@ struct fit_question {
     enum fit_force force;
     bool may_preempt;           /* the tasks that it may preempt are assumed gone, if that is needed */
     bool is_plan;               /* which replaces the holds of its job */
+    bool ignores_doubts;        /* tasks that may have terminated unnoticed hold no place */
     const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
     fit_leaves_fn leaves;       /* further tasks that are: of the job, or with `group` of any; may be NULL */
     fit_leaves_fn frees_ports;  /* tasks of which only the ports are; may be NULL */

@@ -34,6 +34,7 @@ static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
     h->has_affinity = false;
     h->reason = reason;
     h->seq = ++all->seq;
+    h->inherited_ms = 0;
     if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
 }
@@ -160,6 +161,12 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     /* A planned stop promises the room. Once hold_check() has withdrawn the promise, it is not renewed. */
     if (before && h->reason == HOLD_PLACE && (is_new || before == t) && has_been_in(before, PLANNED_STOPS))
         set_reason(s, h, HOLD_SUCCESSOR);
+
+    /* A launch that may never have been sent was given this room, in spite of all other holds. */
+    if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && h->reason == HOLD_PLACE) {
+        set_reason(s, h, HOLD_SUCCESSOR);
+        h->inherited_ms = task_last_event_ms(t);
+    }
 
     if (before) (void)task_ref(before);
     if (h->predecessor) task_unref(h->predecessor);
@@ -322,12 +329,34 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
             job_key_text(job, &s->step.scratch).p, instance);
 }
 
+/* An earlier leader may have promised the room of preemptible tasks on another agent. No offer shows that room. */
+static void find_victims_again(struct sched *s, struct hold *h)
+{
+    if (h->request.preemptible || h->reason == HOLD_PREEMPTION) return;
+
+    /* Its own agent may yet turn out to have the room. */
+    struct fit_answer a;
+    if (hold_fits(s, h, hold_agent(s, h), &a) <= FIT_UNKNOWN) return;
+
+    struct fit_question q = fit_question_for(s, h->config, h->instance);
+    struct fit_search search = { 0 };
+    q.ignores_doubts = true; /* the first offers raise them, and the earlier leader had none */
+    (void)fit_search(s, &q, &search, &a);
+    fit_search_release(&search);
+    if (a.verdict != FIT_YES || !a.needs_preemption) return;
+    hold_move(s, h, a.agent.host->host, a.agent.id);
+    h->has_seen_ports = !a.port.is_unseen;
+    if (!h->task) set_size(s, h, h->config, q.present);
+}
+
 void hold_check(struct sched *s, struct hold *h)
 {
-    struct fit_agent agent = hold_agent(s, h);
-    struct fit_answer a;
     assert(h->task);
     if (h->task->booking) return;
+    if (h->prev_adrift) find_victims_again(s, h);
+
+    struct fit_agent agent = hold_agent(s, h);
+    struct fit_answer a;
     if (h->prospect != PROSPECT_NONE && !hold_could_start(s, h, agent, &s->step.sla_looks)) {
         hold_changed(s, h);
         h->prospect = PROSPECT_NONE;
@@ -343,8 +372,20 @@ void hold_check(struct sched *s, struct hold *h)
 
 /* ---------------- events ---------------- */
 
+/* A host's first offer may have had the room of tasks that died in a reboot. Their instances get it back before those
+ * that it has drawn from other hosts. */
+static void demote_newcomers(struct sched *s, struct str host)
+{
+    for (struct hold *h = holds_on(s, host); h; h = h->next)
+        if (h->reason == HOLD_SUCCESSOR && h->predecessor && !str_eq(h->predecessor->slave_host, host))
+            hold_lapse(s, h);
+}
+
 void holds_on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    if (c->from == API_SCHEDULE_STATUS_RUNNING && c->task->status == API_SCHEDULE_STATUS_LOST && !fit_offers_are_in(s))
+        demote_newcomers(s, c->task->slave_host);
+
     /* Most changes are those of tasks that start for the first time, or that end for good. */
     const struct task *t = c->task;
     bool may_begin = status_in(t->status, PLANNED_STOPS | ST(PARTITIONED)) || c->from < 0 ||
@@ -355,13 +396,19 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     if (may_begin || hold_of(s, task_job(t), t->instance_id)) hold_review(s, task_job(t), t->instance_id);
 
     struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
-    if (h && h->reason == HOLD_SUCCESSOR && !h->prev_adrift && !config_is_pinned(h->config))
+    if (!h || h->reason != HOLD_SUCCESSOR) return;
+    if (h->predecessor) h->inherited_ms = task_last_event_ms(h->predecessor);
+    if (!h->prev_adrift && !config_is_pinned(h->config))
         DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
 }
 
 void holds_look_for_departures(struct sched *s, const struct offer *offer)
 {
-    if (!store_next_agent_number(s->store) && !store_has_fixed_ports(s->store) && !holds_on(s, offer->hostname)) return;
+    /* The first offer after a registration includes the room of launches that were lost with a leader or a master. */
+    bool doubts_launches = !fit_offers_are_in(s) && store_agent_starting(s->store, offer->agent_id);
+    bool has_claims = store_next_agent_number(s->store) || store_has_fixed_ports(s->store);
+    if (!doubts_launches && !has_claims && !holds_on(s, offer->hostname)) return;
+
     struct held_offer arrived = { 0 };
     const struct held_offer *known = offers_find_agent(s, offer->agent_id);
     bag_init(&arrived.bag, offer, &s->step.scratch);
@@ -390,7 +437,11 @@ static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer 
     struct fit_answer a;
     if (h->reason == HOLD_PREEMPTION || hold_fits(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
     if (a.verdict == FIT_UNKNOWN && hold_is_covered(s, h, h->agent_id)) return false;
-    if (hold_fits(s, h, offer_agent(s, o), &a) != FIT_YES) return false;
+    if (hold_fits(s, h, offer_agent(s, o), &a) != FIT_YES) {
+        /* The agent's ports are known only as long as this offer is held. */
+        if (config_fixed_ports(h->config)) find_victims_again(s, h);
+        return false;
+    }
     hold_take(s, h->config, h->instance, &a);
     return true;
 }

@@ -269,6 +269,9 @@ static bool has_grown(const struct hold *h)
 static bool comes_before(const struct hold *a, const struct hold *b)
 {
     if (a->reason != b->reason) return a->reason < b->reason;
+
+    /* A promise respects those before it. If two inherited ones conflict, the earlier one had been withdrawn. */
+    if (a->inherited_ms != b->inherited_ms) return a->inherited_ms > b->inherited_ms;
     if (a->reason != HOLD_PLACE) return a->seq < b->seq;
     if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
 
@@ -303,6 +306,7 @@ static bool binds(const struct hold *h, const struct fit_question *q, const stru
 {
     if (is_own(h, q) || !hold_is_on(h, agent)) return false;
     if (h->task && h->task->group->secrets.error.p) return false;
+    if (q->ignores_doubts && h->reason == HOLD_PLACE && h->doubt_until_ms) return false;
     if (h->is_lent && q->request->preemptible) return false;
 
     /* The outlook has deducted its booking. */

@@ -26,6 +26,7 @@ struct hold {
     struct map_link by_instance; /* first member */
     enum hold_reason reason;
     uint64_t seq;          /* grows with each hold that gets a reason */
+    int64_t inherited_ms;  /* when an earlier leader promised the room, on the wall clock; 0: none did */
     struct config *config; /* of the task that will start; a counted reference */
     int32_t instance;
     struct pending_task *task;      /* NULL: the instance has none yet */
@@ -115,7 +116,7 @@ void hold_review(struct sched *s, const struct api_job_key *job, int32_t instanc
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent);
 /* Its task has found no agent. A promise that cannot be kept becomes a HOLD_PLACE, or ends. */
 void hold_check(struct sched *s, struct hold *h);
-/* A secret of its task is missing. */
+/* It yields to the other places on its agent from now on, as when a secret of its task is missing. */
 void hold_lapse(struct sched *s, struct hold *h);
 void hold_end(struct sched *s, struct hold *h);
 void holds_on_task_changed(struct sched *s, const struct task_changed *c);
