@@ -12,6 +12,7 @@
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
+#include <utlist.h>
 
 enum { ROUND_MARGIN_MS = 2000 }; /* by how much a round may be late */
 
@@ -33,8 +34,8 @@ struct draining_host {
 
 struct maintenance {
     struct draining_host *hosts;
-    struct draining_host *due, *due_last; /* hosts whose round has come; that of the first is in progress */
-    const struct task **tasks;            /* of the first, to be asked about; counted references */
+    struct draining_host *due; /* hosts whose round has come; that of the first is in progress */
+    const struct task **tasks; /* of the first, to be asked about; counted references */
     uint32_t n, at;
     struct sched_timer work;
     struct stat *missing_request;
@@ -57,31 +58,11 @@ static void drop_tasks(struct maintenance *m)
     m->n = m->at = 0;
 }
 
-static void add_due(struct maintenance *m, struct draining_host *h)
-{
-    assert(!h->due);
-    h->due = true;
-    h->prev = m->due_last;
-    h->next = NULL;
-    if (h->prev)
-        h->prev->next = h;
-    else
-        m->due = h;
-    m->due_last = h;
-}
-
 static void remove_due(struct maintenance *m, struct draining_host *h)
 {
     if (!h->due) return;
     if (m->due == h) drop_tasks(m);
-    if (h->prev)
-        h->prev->next = h->next;
-    else
-        m->due = h->next;
-    if (h->next)
-        h->next->prev = h->prev;
-    else
-        m->due_last = h->prev;
+    DL_DELETE(m->due, h);
     h->due = false;
 }
 
@@ -198,7 +179,10 @@ static void work(struct sched *s, struct sched_timer *t);
 static void on_round(struct sched *s, struct sched_timer *t)
 {
     struct maintenance *m = s->maintenance;
-    add_due(m, container_of(t, struct draining_host, round));
+    struct draining_host *h = container_of(t, struct draining_host, round);
+    assert(!h->due);
+    h->due = true;
+    DL_APPEND(m->due, h);
     if (!sched_timer_is_set(&m->work)) sched_timer_set(s, &m->work, TIMER_NEEDS_FRAMEWORK, 0, work);
 }
 
