@@ -72,21 +72,6 @@ struct assignment *assignment_begin(struct sched *s, struct group *g)
     return as;
 }
 
-uint32_t assignment_share_left(const struct assignment *as)
-{
-    return as->share_left;
-}
-
-bool assignment_is_interrupted(const struct assignment *as)
-{
-    return as->is_interrupted;
-}
-
-bool assignment_has_match(const struct assignment *as)
-{
-    return as->match != NULL;
-}
-
 uint32_t assignment_end(struct assignment *as)
 {
     spread_suspend(as, !as->is_exhausted);

@@ -1,4 +1,4 @@
-/* One evaluation of a group: shared by assign.c and the two ways to choose an agent, spread.c and best.c. */
+/* One evaluation of a group: shared by pending.c, assign.c and the ways to choose an agent. */
 #ifndef AURORA_CORE_PLACEMENT_ASSIGNMENT_H
 #define AURORA_CORE_PLACEMENT_ASSIGNMENT_H
 

@@ -12,7 +12,7 @@
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 #include "core/base/stats.h"
-#include "core/placement/placement_impl.h"
+#include "core/placement/assignment.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
@@ -278,8 +278,7 @@ static uint32_t attempt_size(const struct sched *s, const struct assignment *as,
     if (room < max) max = room;
     if (placed < LIMIT_STEP_PLACED_TASKS) return max;
     if (placed >= 2 * LIMIT_STEP_PLACED_TASKS) return 0;
-    uint32_t left = assignment_share_left(as);
-    return left < max ? left : max;
+    return as->share_left < max ? as->share_left : max;
 }
 
 struct evaluation {
@@ -301,8 +300,8 @@ static struct evaluation attempt_all(struct sched *s, struct group *g)
         e.placed += last.placed;
         s->step.placed += last.placed;
     }
-    e.interrupted = g->unbooked && (last.placed == last.tried || assignment_is_interrupted(as));
-    e.has_match = assignment_has_match(as);
+    e.interrupted = g->unbooked && (last.placed == last.tried || as->is_interrupted);
+    e.has_match = as->match != NULL;
     e.looks = assignment_end(as);
     return e;
 }
@@ -399,9 +398,4 @@ static void on_round(struct sched *s, struct sched_timer *t)
     else
         evaluate(s, g);
     if (p->lists[GROUP_READY]) start_round(s, wait);
-}
-
-void pending_on_step_end(struct sched *s)
-{
-    s->placement->pending.looks_in_step = 0;
 }

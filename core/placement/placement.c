@@ -143,7 +143,7 @@ static void on_step_end(struct sched *s)
 {
     offers_launch_used(s);
     revive_on_step_end(s);
-    pending_on_step_end(s);
+    s->placement->pending.looks_in_step = 0;
     sibling_volumes_on_step_end(s);
 }
 

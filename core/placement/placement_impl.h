@@ -479,7 +479,6 @@ void pending_try_after(struct sched *s, struct group *g, int64_t delay_ms);
 void pending_clear(struct sched *s);
 /* The task, which has no booking, is the next one of its group to be placed. */
 void pending_put_first(struct pending_task *p);
-void pending_on_step_end(struct sched *s);
 /* "a, b" or "a,b": the reasons of the nearest fit. */
 void group_reason(const struct group *g, const char *separator, struct buf *out);
 const struct group *pending_group_of(const struct sched *s, struct str task_id);
@@ -531,12 +530,6 @@ struct assignment;
 struct assignment *assignment_begin(struct sched *s, struct group *g);
 /* Tries to place the first max_tasks tasks of the group. */
 struct attempt assignment_attempt(struct sched *s, struct assignment *a, uint32_t max_tasks);
-/* How many more tasks belong on the offer that the last one was placed on. */
-uint32_t assignment_share_left(const struct assignment *a);
-/* The evaluation has taken long enough. It goes on where it has stopped. */
-bool assignment_is_interrupted(const struct assignment *a);
-/* Whether an offer fits, even if the choice among the agents is not complete. */
-bool assignment_has_match(const struct assignment *a);
 /* Returns how many offers were looked at. */
 uint32_t assignment_end(struct assignment *a);
 struct fit_question group_question(struct sched *s, struct group *g, enum fit_horizon horizon);

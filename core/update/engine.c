@@ -58,6 +58,13 @@ static enum api_job_update_status status_of(const struct api_job_update_details 
     return d->update->summary->state->status;
 }
 
+/* A change that no user has asked for. The message may be unset. */
+static void set_status(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
+                       struct str message)
+{
+    update_apply_event(s, d, (struct api_job_update_event){ .status = status, .message = message });
+}
+
 /* ---------------- the queue ---------------- */
 
 static void enqueue(struct updates *us, struct active_update *a)
@@ -103,8 +110,7 @@ bool update_pulse(struct sched *s, const struct api_job_update_key *key)
     enum api_job_update_status status = status_of(a->details);
     int next = update_target(UPDATE_PULSE, status);
     assert(next != UPDATE_NO_STATUS);
-    if (next != (int)status)
-        update_set_status(s, a->details, (enum api_job_update_status)next, (struct str){ 0 }, (struct str){ 0 });
+    if (next != (int)status) set_status(s, a->details, (enum api_job_update_status)next, (struct str){ 0 });
     return true;
 }
 
@@ -127,8 +133,8 @@ static void begin_to_roll(struct sched *s, struct active_update *a)
         return;
     }
     stat_add(s->updates->recovery_errors, 1);
-    update_set_status(s, a->details, API_JOB_UPDATE_STATUS_ERROR, (struct str){ 0 },
-                      STR("Internal scheduler error: Update group size(s) must be positive."));
+    set_status(s, a->details, API_JOB_UPDATE_STATUS_ERROR,
+               STR("Internal scheduler error: Update group size(s) must be positive."));
 }
 
 static void stop_rolling(struct sched *s, struct active_update *a)
@@ -156,12 +162,6 @@ static void forget(struct sched *s, struct active_update *a)
     stop_rolling(s, a);
     HASH_DEL(s->updates->active, a);
     free(a);
-}
-
-void update_set_status(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
-                       struct str user, struct str message)
-{
-    update_apply_event(s, d, (struct api_job_update_event){ .status = status, .user = user, .message = message });
 }
 
 void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e)
@@ -232,17 +232,11 @@ bool update_is_stuck(const struct sched *s, const struct job *j)
 
 /* ---------------- work ---------------- */
 
-static void change(struct sched *s, const struct active_update *a, enum api_job_update_status status,
-                   struct str message)
-{
-    update_set_status(s, a->details, status, (struct str){ 0 }, message);
-}
-
 static void fail(struct sched *s, const struct active_update *a, bool forward)
 {
     bool back = forward && a->details->update->instructions->settings->rollback_on_failure;
     struct str message = updater_failure(s, a->updater, &s->step.scratch);
-    change(s, a, back ? API_JOB_UPDATE_STATUS_ROLLING_BACK : API_JOB_UPDATE_STATUS_FAILED, message);
+    set_status(s, a->details, back ? API_JOB_UPDATE_STATUS_ROLLING_BACK : API_JOB_UPDATE_STATUS_FAILED, message);
 }
 
 /* One piece of work. The update may be gone afterwards. */
@@ -250,10 +244,10 @@ static void work_on(struct sched *s, struct active_update *a)
 {
     bool forward = status_of(a->details) == API_JOB_UPDATE_STATUS_ROLLING_FORWARD;
     if (update_misses_pulse(s, a->details)) {
-        change(s, a,
-               forward ? API_JOB_UPDATE_STATUS_ROLL_FORWARD_AWAITING_PULSE
-                       : API_JOB_UPDATE_STATUS_ROLL_BACK_AWAITING_PULSE,
-               STR("Pulses from external service have timed out."));
+        set_status(s, a->details,
+                   forward ? API_JOB_UPDATE_STATUS_ROLL_FORWARD_AWAITING_PULSE
+                           : API_JOB_UPDATE_STATUS_ROLL_BACK_AWAITING_PULSE,
+                   STR("Pulses from external service have timed out."));
         return;
     }
     switch (updater_work(s, a->updater)) {
@@ -263,14 +257,14 @@ static void work_on(struct sched *s, struct active_update *a)
     case UPDATER_WAITS:
         return;
     case UPDATER_PAUSES:
-        change(s, a, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR("Update auto paused"));
+        set_status(s, a->details, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR("Update auto paused"));
         return;
     case UPDATER_CANARIES_DONE:
-        change(s, a, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR(MESSAGE_CANARY_PAUSE));
+        set_status(s, a->details, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED, STR(MESSAGE_CANARY_PAUSE));
         return;
     case UPDATER_DONE:
-        change(s, a, forward ? API_JOB_UPDATE_STATUS_ROLLED_FORWARD : API_JOB_UPDATE_STATUS_ROLLED_BACK,
-               (struct str){ 0 });
+        set_status(s, a->details, forward ? API_JOB_UPDATE_STATUS_ROLLED_FORWARD : API_JOB_UPDATE_STATUS_ROLLED_BACK,
+                   (struct str){ 0 });
         return;
     case UPDATER_FAILED:
         fail(s, a, forward);
@@ -314,8 +308,8 @@ static void take_over(struct sched *s, const struct api_job_update_details *d)
         replacement_fill_gaps(s, d);
         follow(s, d, last_pulse(s, d));
     } else {
-        update_set_status(s, d, API_JOB_UPDATE_STATUS_ERROR, (struct str){ 0 },
-                          STR("Internal scheduler error: Another update of the job is active."));
+        set_status(s, d, API_JOB_UPDATE_STATUS_ERROR,
+                   STR("Internal scheduler error: Another update of the job is active."));
     }
 }
 

@@ -4,11 +4,8 @@
 
 #include "core/sched/sched_impl.h"
 
-/* Stores the new state, which must be allowed, and begins or ends the work on the update. user and message may be
- * unset. */
-void update_set_status(struct sched *s, const struct api_job_update_details *d, enum api_job_update_status status,
-                       struct str user, struct str message);
-/* The same for an event with further fields. It may repeat the present state if it has whenBlocked. */
+/* Stores the event, whose state must be allowed, and begins or ends the work on the update. It may repeat the present
+ * state if it has whenBlocked. */
 void update_apply_event(struct sched *s, const struct api_job_update_details *d, struct api_job_update_event e);
 
 /* Whether the update depends on pulses, and the last one is too long ago. */

@@ -131,12 +131,6 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
     buf_addc(out, '.');
 }
 
-static bool waits_for_watch(const struct sched *s, const struct instance *i)
-{
-    const struct task *t = instance_task(s, i);
-    return i->gate == GATE_ALLOWS && (!t || task_is_available(s, t)) && is_watched(s, i);
-}
-
 static void describe_watched(const struct updater *u, const int32_t *ids, int n, struct buf *out)
 {
     buf_addf(out, "%s%s %d", out->len ? " " : "", n > 1 ? "Instances" : "Instance", ids[0]);
@@ -164,7 +158,7 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     int32_t watched[DESCRIBED_INSTANCES];
     int n_watched = 0;
     for (const struct instance *i = u->working; i && n < DESCRIBED_INSTANCES; i = i->working_next, n++) {
-        if (waits_for_watch(s, i))
+        if (i->gate == GATE_ALLOWS && is_watched(s, i))
             watched[n_watched++] = i->id;
         else
             describe_instance(s, i, &out);
