@@ -202,8 +202,7 @@ static void hold_places(struct sched *s, const struct job *job, const struct tas
 {
     int32_t size = job->cron->instance_count;
     for (int32_t n = 0; t && n < size && killed_for_run(t); t = store_job_previous(job, t), n++) {
-        struct fit_answer place = { .verdict = FIT_YES };
-        place.agent = fit_agent_of(s, store_host(s->store, t->slave_host), t->slave_id);
+        struct fit_answer place = { .verdict = FIT_YES, .agent = fit_agent_of_task(s, t) };
         if (!place.agent.host || t->instance_id >= size || hold_of(s, &job->key, t->instance_id)) continue;
         hold_take(s, config, t->instance_id, &place);
         hold_of(s, &job->key, t->instance_id)->inherited_ms = task_last_event_ms(t);

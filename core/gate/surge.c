@@ -380,12 +380,9 @@ bool surge_describe(const struct sched *s, const struct job *j, struct buf *out)
         if (t->is_extra && !task_is_available(s, t) && (!worst || t->status == API_SCHEDULE_STATUS_PENDING)) worst = t;
     if (!worst) return false;
 
-    struct buf reason = { 0 };
-    placement_pending_reason(s, worst->id, &reason);
-    buf_addf(out, "%sExtra instance %d %s", out->len ? " " : "", worst->instance_id, task_why_unavailable(s, worst));
-    if (reason.len) buf_addf(out, " (%s)", buf_cstr(&reason));
+    buf_addf(out, "%sExtra instance %d ", out->len ? " " : "", worst->instance_id);
+    placement_why_unavailable(s, worst, out);
     buf_addc(out, '.');
-    buf_release(&reason);
     return true;
 }
 

@@ -402,13 +402,12 @@ static bool begin_next_host(struct sched *s)
         dequeue_first(&p->due);
     } else {
         if (!p->is_scanning) return false;
-        const struct api_host_attributes *next = store_next_host(s->store, text_of(&p->scanned));
+        const struct api_host_attributes *next = fit_next_host(s, &p->scanned);
         if (!next || !p->jobs.first) {
             end_scan(s);
             return false;
         }
         roster_watch(s, next);
-        set_text(&p->scanned, next->host);
         set_text(&p->host, next->host);
     }
     p->next_job = (struct follower *)p->jobs.first;

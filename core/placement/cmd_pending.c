@@ -4,6 +4,7 @@
 #include "core/placement/pending_groups.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/read.h"
+#include "core/tasks/availability.h"
 
 /* The tasks of a group share one copy of its reason. */
 struct known_reason {
@@ -30,10 +31,14 @@ static struct str reason_of(struct command *c, const struct task *t, struct know
     return known->text;
 }
 
-void placement_pending_reason(const struct sched *s, struct str task_id, struct buf *out)
+void placement_why_unavailable(const struct sched *s, const struct task *t, struct buf *out)
 {
-    const struct group *g = pending_group_of(s, task_id);
-    if (g) group_reason(g, ", ", out);
+    const struct group *g = pending_group_of(s, t->id);
+    struct buf reason = { 0 };
+    if (g) group_reason(g, ", ", &reason);
+    buf_adds(out, task_why_unavailable(s, t));
+    if (reason.len) buf_addf(out, " (%s)", buf_cstr(&reason));
+    buf_release(&reason);
 }
 
 /* Returns false if the query is too large for one step. */

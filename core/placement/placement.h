@@ -34,8 +34,8 @@ void placement_delete_volume(struct sched *s, const struct api_persistent_volume
 void placement_walk_offers(const struct sched *s, struct cursor *c);
 const struct offer *placement_next_offer(struct cursor *c);
 
-/* Appends why a task is pending, as getPendingReason does; nothing if that is not known. */
-void placement_pending_reason(const struct sched *s, struct str task_id, struct buf *out);
+/* Appends task_why_unavailable(), and the reason of a pending task in parentheses. */
+void placement_why_unavailable(const struct sched *s, const struct task *t, struct buf *out);
 void cmd_get_pending_reason(struct command *c);
 
 #endif

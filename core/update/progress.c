@@ -108,15 +108,6 @@ bool updater_is_stuck(const struct updater *u)
 
 /* ---------------- explanations ---------------- */
 
-static void describe_unavailable(const struct sched *s, const struct task *t, struct buf *out)
-{
-    struct buf reason = { 0 };
-    placement_pending_reason(s, t->id, &reason);
-    buf_adds(out, task_why_unavailable(s, t));
-    if (reason.len) buf_addf(out, " (%s)", buf_cstr(&reason));
-    buf_release(&reason);
-}
-
 static void describe_instance(const struct sched *s, const struct instance *i, struct buf *out)
 {
     const struct task *t = instance_task(s, i);
@@ -125,7 +116,7 @@ static void describe_instance(const struct sched *s, const struct instance *i, s
     if (why)
         buf_adds(out, why);
     else if (t && !task_is_available(s, t))
-        describe_unavailable(s, t, out);
+        placement_why_unavailable(s, t, out);
     else
         buf_adds(out, "is being changed");
     buf_addc(out, '.');
