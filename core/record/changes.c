@@ -118,7 +118,7 @@ void record_killed(struct sched *s, const struct api_job_key *key, bool killed_a
     if (size) {
         /* Of a job with several versions, only another one may be left. */
         struct job_versions all = store_job_versions(s->store, key);
-        if (all.n > 1) r->release = version_of_tasks(j, &all);
+        if (all.n > 1) r->release = version_of_tasks(s, j, &all);
         record_set_instances(r, job_instances(s, j, &s->step.scratch));
     } else {
         record_set_goal(r, r->kind, API_JOB_GOAL_ENDED, s->wall_ms);
@@ -287,7 +287,7 @@ void record_update_changed(struct sched *s, const struct api_job_update_details 
         (void)version_prove(s, r, PROOF_SO_FAR, NULL);
     } else if (size) {
         struct job_versions all = store_job_versions(s->store, update->job);
-        r->release = version_of_tasks(j, &all);
+        r->release = version_of_tasks(s, j, &all);
     }
     record_store(s, r);
 }

@@ -81,7 +81,7 @@ static void derive_updating_service(struct derivation *d)
     } else {
         /* It only removes instances. */
         if (is_on_record) return;
-        r->release = version_of_tasks(d->job, &d->versions);
+        r->release = version_of_tasks(d->s, d->job, &d->versions);
     }
     take_instances_of_tasks(d);
 }
@@ -90,7 +90,7 @@ static void derive_running_service(struct derivation *d, const struct task *late
 {
     struct api_job_configuration job = job_of_tasks(latest->config->api, 0);
     set_goal(d, API_JOB_KIND_SERVICE, API_JOB_GOAL_RUNNING);
-    if (!version_holds(d, &job)) d->r->release = version_of_tasks(d->job, &d->versions);
+    if (!version_holds(d, &job)) d->r->release = version_of_tasks(d->s, d->job, &d->versions);
     take_instances_of_tasks(d);
 }
 

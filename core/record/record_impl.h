@@ -63,7 +63,7 @@ void version_set_available(struct api_job_record *r, int32_t number);
 /* Makes it the job's version. */
 void version_adopt(struct api_job_record *r, int32_t number, int64_t now_ms);
 /* The version that the active tasks have: the newest good one among them, or else the newest. 0: none. */
-int32_t version_of_tasks(const struct job *j, const struct job_versions *all);
+int32_t version_of_tasks(const struct sched *s, const struct job *j, const struct job_versions *all);
 /* New agents get the version of a job with one instance per agent. If its update has not succeeded, the last good one
  * takes its place. */
 void version_leave_failed(const struct sched *s, struct api_job_record *r);

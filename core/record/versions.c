@@ -56,14 +56,14 @@ int32_t version_shown(const struct sched *s, const struct api_job_record *r)
     return r->release;
 }
 
-int32_t version_of_tasks(const struct job *j, const struct job_versions *all)
+int32_t version_of_tasks(const struct sched *s, const struct job *j, const struct job_versions *all)
 {
     const struct config *configs[MAX_CONFIGS];
     uint32_t n = 0, looks = LIMIT_RECORD_LOOKS;
     for (const struct task *t = store_job_previous(j, NULL); t && looks--; t = store_job_previous(j, t)) {
         uint32_t i = 0;
         while (i < n && configs[i] != t->config) i++;
-        if (i == n && n < MAX_CONFIGS && !task_is_leaving(t) && !t->is_extra) configs[n++] = t->config;
+        if (i == n && n < MAX_CONFIGS && task_is_instance(s, t)) configs[n++] = t->config;
     }
 
     int32_t failed = 0;
