@@ -27,6 +27,7 @@ struct active_update {
     int64_t pulsed_ms;                            /* monotonic clock; NEVER */
     struct updater *updater;                      /* NULL unless the update is rolling */
     int64_t planned_size;                         /* cache of planned_size(); -1: not computed */
+    int when_blocked;                             /* cache of update_when_blocked(), which reads all events */
     bool queued;
     struct active_update *prev, *next; /* in the queue */
     UT_hash_handle hh;                 /* by the job's text */
@@ -127,7 +128,7 @@ static int64_t last_pulse(const struct sched *s, const struct api_job_update_det
 static void begin_to_roll(struct sched *s, struct active_update *a)
 {
     bool forward = status_of(a->details) == API_JOB_UPDATE_STATUS_ROLLING_FORWARD;
-    a->updater = updater_new(s, a->details, forward, a);
+    a->updater = updater_new(s, a->details, forward, a->when_blocked, a);
     if (a->updater) {
         update_wake(s, a);
         return;
@@ -152,6 +153,7 @@ static void follow(struct sched *s, const struct api_job_update_details *d, int6
     memcpy(a->job, job.p, job.n);
     a->details = d;
     a->pulsed_ms = pulsed_ms;
+    a->when_blocked = update_when_blocked(d);
     a->planned_size = -1;
     HASH_ADD_KEYPTR(hh, s->updates->active, a->job, job.n, a);
     if (update_in(status_of(d), UPDATES_ROLLING)) begin_to_roll(s, a);
@@ -172,6 +174,7 @@ void update_apply_event(struct sched *s, const struct api_job_update_details *d,
     record_update_changed(s, d);
     struct active_update *a = find(s, d->update->summary->key->job);
     if (!a || a->details != d) return;
+    if (e.has_when_blocked) a->when_blocked = e.when_blocked;
     a->planned_size = -1;
     stop_rolling(s, a);
     if (update_in(status, UPDATES_ROLLING)) begin_to_roll(s, a);

@@ -96,15 +96,15 @@ static int64_t last_resume(const struct api_job_update_details *d)
     return INT64_MIN;
 }
 
-struct updater *updater_new(struct sched *s, const struct api_job_update_details *d, bool forward,
+struct updater *updater_new(struct sched *s, const struct api_job_update_details *d, bool forward, int when_blocked,
                             struct active_update *owner)
 {
     const struct api_job_update_instructions *in = d->update->instructions;
     struct updater *u = xcalloc(1, sizeof(*u));
     *u = (struct updater){ .details = d, .settings = in->settings, .forward = forward, .owner = owner };
     u->actions = forward ? &forward_actions : &back_actions;
-    u->cause = update_when_blocked(d) ? GATE_UPDATE : GATE_AURORA_UPDATE;
-    u->even_if_blocked = update_when_blocked(d) == API_WHEN_BLOCKED_PROCEED;
+    u->cause = when_blocked ? GATE_UPDATE : GATE_AURORA_UPDATE;
+    u->even_if_blocked = when_blocked == API_WHEN_BLOCKED_PROCEED;
     if (in->desired_state) u->version = store_intern_config(s->store, in->desired_state->task);
     u->may_launch = !forward || !u->version || u->even_if_blocked;
     u->n_events = d->n_instance_events;

@@ -11,7 +11,7 @@ struct active_update; /* core/update/engine.h */
 struct updater;
 
 /* The update must stay stored as long as the updater exists. Returns NULL if its strategy is not valid. */
-struct updater *updater_new(struct sched *s, const struct api_job_update_details *d, bool forward,
+struct updater *updater_new(struct sched *s, const struct api_job_update_details *d, bool forward, int when_blocked,
                             struct active_update *owner);
 void updater_free(struct sched *s, struct updater *u);
 
