@@ -22,6 +22,8 @@
 
 /* Aurora forgets why a group waits after this time. */
 enum { NEAREST_FIT_MS = 600000 };
+/* What it costs to let a group wait, in runs of the filter. */
+enum { WAITING_LOOKS = 10 };
 
 /* ---------------- states ---------------- */
 
@@ -349,9 +351,10 @@ static void check_holds(struct sched *s, struct group *g)
 {
     if (g->preemption) hold_check(s, g->preemption);
     for (uint32_t i = 0; i < HOLDS_PER_EVALUATION && i < g->n_tasks - g->n_booked && g->holds; i++) {
+        if (s->step.sla_looks >= LIMIT_STEP_SLA_LOOKS / 2) return; /* the next check may take the rest */
         struct hold *h = g->holds;
         hold_set_task(h, h->task);
-        if (s->step.sla_looks < LIMIT_STEP_SLA_LOOKS) hold_check(s, h);
+        hold_check(s, h);
     }
 }
 
@@ -380,6 +383,7 @@ static void evaluate(struct sched *s, struct group *g)
         check_holds(s, g);
         preemption_try(s, g);
         wait_for_offers(s, g, e.placed > 0);
+        p->looks_in_step += WAITING_LOOKS;
     }
 }
 

@@ -109,6 +109,8 @@ struct cache_stats {
 };
 
 enum { HOLDS_PER_EVALUATION = 10 };
+/* What each of fit_answer.looks counts in step.sla_looks: measuring a task costs more than examining it. */
+enum { ROOM_LOOKS = 4 };
 
 struct holds {
     struct map by_instance, hosts;

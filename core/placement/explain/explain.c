@@ -134,7 +134,7 @@ static void add_best(struct explanation *e, const struct fit_answer *c)
     e->best[k].host = arena_str(&e->arena, c->agent.host->host);
 }
 
-/* Whether waiting or preempting would help. Returns how many tasks were looked at. */
+/* Whether waiting or preempting would help. Returns the work done, which includes a second run of the filter. */
 static uint32_t compare_sizes(struct sched *s, struct explanation *e, struct fit_question q, const struct fit_answer *c)
 {
     struct fit_answer later;
@@ -150,7 +150,7 @@ static uint32_t compare_sizes(struct sched *s, struct explanation *e, struct fit
     e->large_enough += fits;
     e->too_small += !fits;
     if (c->vetoes.n == 1 && !c->port.port) add_best(e, c);
-    return later.looks;
+    return later.looks + filter_cost(q.config->api);
 }
 
 /* ---------------- all agents ---------------- */

@@ -258,7 +258,7 @@ static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct 
         (void)fit_count_siblings(s, &q, &siblings);
     (void)fit_on_agent(s, &q, agent, ret);
     aggregate_release(&siblings);
-    s->step.sla_looks += ret->looks + filter_cost(h->config->api);
+    s->step.sla_looks += ROOM_LOOKS * ret->looks + filter_cost(h->config->api);
     return ret->verdict;
 }
 
@@ -357,10 +357,12 @@ void hold_check(struct sched *s, struct hold *h)
 
     struct fit_agent agent = hold_agent(s, h);
     struct fit_answer a;
-    if (h->prospect != PROSPECT_NONE && !hold_could_start(s, h, agent, &s->step.sla_looks)) {
+    uint32_t looks = 0;
+    if (h->prospect != PROSPECT_NONE && !hold_could_start(s, h, agent, &looks)) {
         hold_changed(s, h);
         h->prospect = PROSPECT_NONE;
     }
+    s->step.sla_looks += ROOM_LOOKS * looks;
     if (h->reason == HOLD_PLACE || hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
 
     /* A late offer is no reason to preempt a second time. */

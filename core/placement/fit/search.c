@@ -62,7 +62,7 @@ static enum fit_verdict ask(struct sched *s, const struct fit_question *q, struc
                             struct fit_answer *ret)
 {
     (void)fit_on_agent(s, q, agent, ret);
-    s->step.sla_looks += ret->looks + FILTER_LOOKS * filter_cost(q->config->api);
+    s->step.sla_looks += ROOM_LOOKS * ret->looks + FILTER_LOOKS * filter_cost(q->config->api);
     return ret->verdict;
 }
 
