@@ -129,7 +129,9 @@ void updater_free(struct sched *s, struct updater *u)
     sched_timer_cancel(s, &u->poll);
     sched_timer_cancel(s, &u->extras.retire);
     config_unref(u->version);
-    while (u->instances) instance_drop(s, u->instances);
+
+    /* The newest first: their timers are due last, so the heap of timers hardly has to be reordered. */
+    while (u->instances) instance_drop(s, ELMT_FROM_HH(u->instances->hh.tbl, u->instances->hh.tbl->tail));
     if (u->target) config_unref(u->target);
     buf_release(&u->launch_obstacle);
     buf_release(&u->room_obstacle);
