@@ -6,6 +6,7 @@ maintenance, and long names.
 """
 import contextlib
 import json
+import tempfile
 import time
 from pathlib import Path
 
@@ -122,7 +123,14 @@ class Scene(Cluster):
             wait_until((hold / "held").exists, 60, what=f"instance {instance} is about to crash")
             yield
         finally:
-            hold.rename(f"{hold}-over")
+            hold.rename(tempfile.mkdtemp(dir=self.dir))
+
+    def crash_after(self, instance, seconds):
+        """Its next task then counts as failing for twice this time, instead of 5 seconds."""
+        with self.without_crash(instance):
+            (task,) = self.tasks(jobName="bidder-frontend", instanceIds=[instance], statuses=["RUNNING", "STARTING", "ASSIGNED"])
+            time.sleep(seconds)
+        wait_until(lambda: self.tasks(taskIds=[task["assignedTask"]["taskId"]], statuses=["FAILED"]), what="the crash")
 
     def roll(self):
         """Starts an update that takes a while."""

@@ -96,6 +96,7 @@ class Pages(Case):
         self.check("/scheduler/search/prod/index-builder", "not enough CPUs on one agent")
 
     def test_instance(self):
+        scene.crash_after(7, 15)
         with scene.without_crash(7):  # the usage of a task that has just ended is a 404
             self.check(JOB + "/7", "has failed", "ui-instance")
             browser.driver.get("about:blank")
