@@ -195,7 +195,10 @@ void cmd_sla_drain_hosts(struct command *c)
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
                                                     .timeout_secs = args->timeout_secs };
-    if (args->even_if_blocked) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
+
+    /* An older client has no option for going ahead, and its scripts rely on that. It gets the warnings. */
+    if (args->even_if_blocked || c->ev->command.options.is_older_client)
+        THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
     run(c, &m, args->hosts, &request);
 }

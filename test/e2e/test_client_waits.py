@@ -136,6 +136,17 @@ class ClientWaitsTest(unittest.TestCase):
         self.assertRegex(self.aurora(f"agent drain --even-if-blocked {agent['host']}"),
                          f"{self.name} has a pending instance. .*CPU")
 
+    def test_drain_of_a_full_cluster_by_an_older_client(self):
+        agent = self.aurora("agent list --json")[0]
+        self.aurora("job run KEY", SERVICE | {"instances": 2, "cpus": agent["total"]["cpus"] * 0.6})
+        self.addCleanup(self.aurora, f"agent activate {agent['host']}")
+        call = {"hosts": {"hostNames": [agent["host"]]}, "timeoutSecs": 3600,
+                "defaultSlaPolicy": {"percentageSlaPolicy": {"percentage": 0, "durationSecs": 0}}}
+        headers = {"Content-Type": "application/json", "User-Agent": "Aurora Admin"}
+        status, _, body = self.cluster.scheduler.request("POST", "/api/v1/slaDrainHosts", json.dumps(call), headers)
+        self.assertEqual(status, 200, body)
+        wait_until(lambda: self.cluster.tasks(jobName=self.name, statuses=["PENDING"]), what="the drain goes ahead")
+
     def test_updates(self):
         self.aurora("job run --timeout 100s KEY", SERVICE)
         self.aurora("update info --last KEY", status=6)

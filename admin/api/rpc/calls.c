@@ -390,8 +390,9 @@ static void read_options(struct rpc_call *call, struct http_request *r)
     call->accepts_stale = call->request.form == RPC_V1 && accepts_stale(r, call->request.method);
 
     /* Later clients add their version. */
+    struct str client = http_request_header(r, "User-Agent");
     call->options.is_older_client =
-        call->request.form == RPC_TJSON && str_eq(http_request_header(r, "User-Agent"), STR("aurora"));
+        (call->request.form == RPC_TJSON && str_eq(client, STR("aurora"))) || str_has_prefix(client, "Aurora Admin");
 }
 
 static void set_state(struct rpc_call *call, enum call_state state)
