@@ -326,6 +326,21 @@ class DailyTest(unittest.TestCase):
         self.assertEqual(json.loads(self.editor())["instances"], "per agent")
         self.b.open("/scheduler/www/prod/each/0", "Kill: the job has one instance per agent")
 
+    def test_events_overtake_a_response(self):
+        path = self.serve("overtaken", instances=2)
+        self.b.open("/scheduler?view=jobs", "overtaken")
+        self.b.js("""const real = fetch, released = new Promise((resolve) => (window.release = resolve));
+                     window.fetch = async (url, options) => {
+                         const response = await real(url, options);
+                         if (url.includes("getTasks")) await (window.held = released);
+                         return response;
+                     };""")
+        self.b.js(f"document.querySelector('a[href=\"{path}\"]').click()")
+        wait_until(lambda: self.b.js("return !!window.held"), what="the page has asked for the tasks")
+        self.serve("overtaken", instances=3)
+        self.b.js("release()")
+        self.b.wait("All 3 instances run")
+
     def test_submit_reads_yaml(self):
         self.b.open("/scheduler?view=submit", "JSON or YAML")
         self.paste("job: www/prod/yaml\ncpus: 0.01\ncommand: |\n  echo one\n  exec sleep 999\ninstances: many\n")

@@ -124,12 +124,15 @@ export function useRead(read, deps, pauseMs = 1000) {
             if (mine.last) await whenVisible();
             await whenLive(300);
             mine.began = Date.now();
+            mine.changes = [];
             try {
-                next = { data: await read(), error: null, isRead: true };
+                const data = await read();
+                next = { data: mine.changes.reduce((d, change) => change(d), data), error: null, isRead: true };
             } catch (error) {
                 next = { error: error instanceof TypeError ? new Error("The response is not valid.") : error };
             }
             mine.busy = false;
+            mine.changes = null;
             mine.last = Date.now();
             if (mine.gone) return;
             setResult((old) => ({ ...old, ...next }));
@@ -162,7 +165,12 @@ export function useRead(read, deps, pauseMs = 1000) {
 
     return {
         ...result,
-        setData: (change) => setResult((old) => ({ ...old, data: change(old.data) })),
+        // An event can overtake a response that lacks it. So a change also applies to the read in progress, and must
+        // be harmless if that has it already.
+        setData: (change) => {
+            job.current.changes?.push(change);
+            setResult((old) => ({ ...old, data: change(old.data) }));
+        },
         reload: () => job.current.reload(),
         reloadNow: () => job.current.reloadNow(), // without the pause, after the user's own action
     };

@@ -19,6 +19,12 @@ async function readUpdate(job, id) {
     return detailsList?.[0] ?? null;
 }
 
+function withSteps(details, steps) {
+    const keyOf = (e) => `${e.instanceId} ${e.timestampMs} ${e.action}`;
+    const known = new Set(details.instanceEvents.filter((e) => e.timestampMs >= steps[0].timestampMs).map(keyOf));
+    return { ...details, instanceEvents: [...details.instanceEvents, ...steps.filter((e) => !known.has(keyOf(e)))] };
+}
+
 function useUpdate(job, id) {
     const update = useRead(() => readUpdate(job, id), [jobName(job), id], 1000);
     useEvents({ job: jobName(job), kinds: ["update"] }, (events) => {
@@ -26,7 +32,7 @@ function useUpdate(job, id) {
         const steps = mine
             .filter((e) => e.action)
             .map((e) => ({ instanceId: e.instance, timestampMs: e.at, action: e.action, message: e.message }));
-        if (steps.length) update.setData((old) => old && { ...old, instanceEvents: [...old.instanceEvents, ...steps] });
+        if (steps.length) update.setData((old) => old && withSteps(old, steps));
         if (mine.some((e) => e.status)) update.reload();
     });
     return update;
