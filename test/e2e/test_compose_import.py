@@ -57,6 +57,11 @@ class Import(TaskClientTest):
     def secret(self, name):
         return self.run_import("--print-secret", name).stdout.decode().removesuffix("\n")
 
+    def test_a_name_that_depends_on_another_mount(self):
+        job = self.job("volumes: [./a:/srv/db, ./b:/opt/db]")
+        self.assertEqual(job["data"]["mounts"], {"db": "/opt/db", "db-2": "/srv/db"})
+        self.assert_noted('4: /srv/db is stored as "db-2"')
+
     def test_a_small_file_and_no_scheduler(self):
         self.write({"compose.yaml": "version: '3'\nservices:\n  web: {build: ., ports: [8080:80], container_name: w}"})
         self.shell = {"AURORA_URL": "not a URL"}

@@ -245,10 +245,19 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
     }
 
     mount->fate = FATE_DATA;
-    if (outer)
+    if (outer) {
         note_add(m->p, mount->at, "%s is now a part of the volume at %s", mount->target.p, outer->text.p);
-    else
-        item_set_text(m->data, free_name(m->data, name), mount->target);
+        return;
+    }
+
+    /* An earlier import may have given the usual name to this path, and the files stay with the name. */
+    const char *chosen = free_name(m->data, name), *usual = free_name(NULL, name);
+    if (strcmp(chosen, usual) != 0)
+        note_add(m->p, mount->at,
+                 "%s is stored as \"%s\", since \"%s\" is taken; if the job has data already, keep its present "
+                 "names in \"data.mounts\"",
+                 mount->target.p, chosen, usual);
+    item_set_text(m->data, chosen, mount->target);
 }
 
 static void add_named_volume(struct mounter *m, struct mount *mount)
