@@ -47,6 +47,10 @@ class GoingBackTest(SecretsTest):
         zk.create("/aurora/log/", pid.encode(), ephemeral=True, sequence=True, makepath=True)
         return zk
 
+    def test_the_check_needs_a_leader(self):
+        self.start().stop()
+        self.assertRegex(self.admin("check", "--rollback-to=0.4.0", status=3), "UNKNOWN: ")
+
     def test_the_check_names_what_each_release_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")

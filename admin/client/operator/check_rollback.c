@@ -155,8 +155,11 @@ static void find_in_updates(struct check *c, enum target target)
 
 static void find_losses(struct check *c, enum target target)
 {
-    /* It has all records and job fields of this release. */
-    if (target == TARGET_0_4) return;
+    /* It has all records and job fields of this release. The call only shows that a scheduler leads. */
+    if (target == TARGET_0_4) {
+        (void)ask(c, API_METHOD_GET_ROLE_SUMMARY, &(struct api_get_role_summary_args){ 0 });
+        return;
+    }
 
     if (target < TARGET_0_3) find_in_volumes(c, target);
     find_in_secrets(c, target);
