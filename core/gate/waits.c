@@ -153,7 +153,10 @@ void waits_release(struct sched *s)
 {
     s->gate->is_closing = true;
     for (struct map *waits = s->gate->waits; waits < s->gate->waits + TASK_STATES; waits++)
-        while (waits->first) forget_wait(s, &((struct gate_wait *)waits->first)->idle);
+        for (struct map_link *l = waits->first, *next; l; l = next) {
+            next = l->next;
+            forget_wait(s, &((struct gate_wait *)l)->idle);
+        }
     while (s->gate->jobs.first) forget_job(s, &((struct gated_job *)s->gate->jobs.first)->idle);
 }
 

@@ -36,7 +36,7 @@ class TaskLogsTest(unittest.TestCase):
 
     def test_several_jobs(self):
         jobs = [{"job": f"www/test/{name}", "command": f"echo I am {name}"} for name in ("m", "n")]
-        for name, job in zip("mn", jobs):
+        for name, job in zip("mn", jobs, strict=True):
             self.c.rpc("applyJob", **job, cron="0 0 1 1 *", cpus=0.1, ram=16)
             self.c.rpc("startCronJob", job={"role": "www", "environment": "test", "name": name})
             self.task(name, "FINISHED")

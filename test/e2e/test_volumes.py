@@ -77,7 +77,7 @@ class VolumesTest(VolumeCase):
         self.start()
         self.run_client("job run KEY", database(1, instances=3))
         self.run_client("job kill --no-batching KEY/1")
-        job = dict(zip(("role", "environment", "name"), KEY.split("/")))
+        job = dict(zip(("role", "environment", "name"), KEY.split("/"), strict=True))
         for size in 1, 3:
             self.assertNotIn("renumbers", str(self.c.rpc("scaleJob?dryRun", job=job, instances=size)))
         self.assertIn("instance 1 starts without the data of instance 2", self.run_client("job scale -d KEY 2"))
