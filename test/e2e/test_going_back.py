@@ -49,7 +49,7 @@ class GoingBackTest(SecretsTest):
 
     def test_the_check_needs_a_leader(self):
         self.start().stop()
-        self.assertRegex(self.admin("check", "--rollback-to=0.4.0", status=3), "UNKNOWN: ")
+        self.assertRegex(self.admin("check", "--rollback-to=0.4.0", status=2), "No scheduler responds")
 
     def test_the_check_names_what_each_release_lacks(self):
         self.start()

@@ -256,6 +256,11 @@ static void read_notices(struct check *c)
     }
 }
 
+bool check_finds_leader(struct check *c)
+{
+    return fetch_report(c) != NULL;
+}
+
 bool check_read(struct check *c, const struct hosts *only)
 {
     const struct node *report = fetch_report(c);

@@ -155,11 +155,8 @@ static void find_in_updates(struct check *c, enum target target)
 
 static void find_losses(struct check *c, enum target target)
 {
-    /* It has all records and job fields of this release. The call only shows that a scheduler leads. */
-    if (target == TARGET_0_4) {
-        (void)ask(c, API_METHOD_GET_ROLE_SUMMARY, &(struct api_get_role_summary_args){ 0 });
-        return;
-    }
+    /* It has all records and job fields of this release. */
+    if (target == TARGET_0_4) return;
 
     if (target < TARGET_0_3) find_in_volumes(c, target);
     find_in_secrets(c, target);
@@ -177,7 +174,7 @@ static void print_findings(const struct check *c)
     else if (check_level(c) == LEVEL_WARNING)
         printf("WARNING: The cluster is not ready for a rollback to %s.\n", chosen);
     else
-        printf("UNKNOWN: The check is incomplete.\n");
+        printf("%s: The check is incomplete.\n", check_level(c) == LEVEL_CRITICAL ? "CRITICAL" : "UNKNOWN");
 
     for (const struct finding *f = c->findings; f; f = f->next)
         if (f->level != LEVEL_NOTE) printf("WARNING  %s\n", one_line(str_c(f->message)));
@@ -191,7 +188,7 @@ void check_rollback(struct check *c)
     while (target < N_TARGETS && strcmp(target_names[target], chosen) != 0) target++;
     assert(target < N_TARGETS);
 
-    find_losses(c, target);
+    if (check_finds_leader(c)) find_losses(c, target);
     if (client.json)
         check_print(c);
     else
