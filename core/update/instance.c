@@ -52,9 +52,11 @@ int64_t instance_own_failures(const struct sched *s, const struct task *t, int64
     const struct task *failed = instance_last_failure(s->store, t);
     if (!failed || !task_failed_on_untried_host(s, failed)) return n;
 
-    /* The instance was there before, so it is no move that has broken it. */
+    /* The instance was there before, or was crashing already, so it is no move that has broken it. */
     const struct task *before = store_task(s->store, failed->ancestor_id);
-    return before && str_eq(before->slave_host, failed->slave_host) ? n : 0;
+    if (!before) return 0;
+    if (str_eq(before->slave_host, failed->slave_host) || task_stop_cause(before) == STOP_OWN_FAILURE) return n;
+    return 0;
 }
 
 /* ---------------- agents ---------------- */
