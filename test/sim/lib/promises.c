@@ -90,6 +90,11 @@ static const struct api_sla_policy *policy_for(const struct store *s, const stru
     static const struct str killed = STR("Killed for job update");
     if (!before || before->status == t->status || !serves(before)) return NULL;
     if (t->status == API_SCHEDULE_STATUS_DRAINING) return policy_for_drain(s, t, last->timestamp);
+
+    /* An update may take over a task that a drain has stopped in the same transaction. */
+    if (t->n_task_events > 1 && last[-1].status == API_SCHEDULE_STATUS_DRAINING)
+        return policy_for_drain(s, t, last[-1].timestamp);
+
     if (t->status != API_SCHEDULE_STATUS_KILLING || last->message.n < killed.n ||
         memcmp(last->message.p, killed.p, killed.n) != 0)
         return NULL;
