@@ -391,8 +391,9 @@ static void read_options(struct rpc_call *call, struct http_request *r)
 
     /* Later clients add their version. */
     struct str client = http_request_header(r, "User-Agent");
+    bool lacks_version = str_eq(client, STR("aurora")) || str_eq(client, STR("aurora_admin"));
     call->options.is_older_client =
-        (call->request.form == RPC_TJSON && str_eq(client, STR("aurora"))) || str_has_prefix(client, "Aurora Admin");
+        (call->request.form == RPC_TJSON && lacks_version) || str_has_prefix(client, "Aurora Admin");
 }
 
 static void set_state(struct rpc_call *call, enum call_state state)

@@ -88,7 +88,7 @@ static struct curl_slist *set_request(CURL *h, const struct http_exchange *x)
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE, (long)x->body.n);
     }
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(h, CURLOPT_USERAGENT, client.is_admin ? client.program : "aurora/" BUILD_VERSION);
+    curl_easy_setopt(h, CURLOPT_USERAGENT, client.is_admin ? "aurora_admin/" BUILD_VERSION : "aurora/" BUILD_VERSION);
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "");
     return headers;
 }
