@@ -201,7 +201,7 @@ endef
 $(foreach s,$(UNIT_SRC),$(eval $(call unit_rule,$(s),$(notdir $(patsubst %/,%,$(dir $(s)))))))
 # A simulation intercepts each function for which test/sim/lib defines a __wrap_. LMDB and ZooKeeper's client are linked
 # statically, so that this covers their calls too.
-SIM_PARTS = $(SIMLIB_OBJ) $(OBJ)/test/sim/small_journal.o $(TESTLIB) $(LIBS_admin)
+SIM_PARTS = $(SIMLIB_OBJ) $(OBJ)/test/sim/small_journal.o $(OBJ)/test/sim/fixed_image.o $(TESTLIB) $(LIBS_admin)
 sim_link = $(LDFLAGS) $$(nm $(filter %.o,$(1)) | sed -n 's/.* T __wrap_/-Wl,--wrap=/p') $(1) -lcmocka \
     -l:liblmdb.a -l:libzookeeper_st.a $(filter-out -llmdb -lzookeeper_st,$(LDLIBS))
 SIM_LINK = $(call sim_link,$(SIM_PARTS))
@@ -209,6 +209,9 @@ SIM_CC = $(CC) $(CPPFLAGS) -DJOURNAL_BYTES=1048576UL $(CFLAGS)
 $(OBJ)/test/sim/small_journal.o: log/disk/journal.c
 	@mkdir -p $(@D)
 	@$(SIM_CC) $(WARN) -MMD -MP -c $< -o $@
+$(OBJ)/test/sim/fixed_image.o: core/store/image.c | $(GEN_H)
+	@mkdir -p $(@D)
+	@$(SIM_CC) -iquote test/sim/lib $(WARN) -MMD -MP -c $< -o $@
 $(B)/test/sim_%: $(OBJ)/test/sim/%.o $(SIM_PARTS)
 	@mkdir -p $(@D)
 	@$(CC) $(CFLAGS) $< $(SIM_LINK) -o $@
