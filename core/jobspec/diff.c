@@ -68,7 +68,13 @@ size_t jobspec_diff_budget(const struct api_task_config *task)
 struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,
                                  struct arena *a)
 {
-    enum jobspec_format format = jobspec_best_format(after);
+    return jobspec_diff_with(before, after, jobspec_best_format(after), a);
+}
+
+struct api_job_diff jobspec_diff_with(const struct api_job_configuration *before,
+                                      const struct api_job_configuration *after, enum jobspec_format format,
+                                      struct arena *a)
+{
     if (before && format == JOBSPEC_SHORT) format = jobspec_best_format(before);
 
     struct differ d = { .result = a, .is_after = true };

@@ -20,12 +20,25 @@ const struct field *field_named(const char *name)
     return f;
 }
 
-/* The name of f within the group, or NULL if it belongs elsewhere. */
+/* In these two, a `group` of NULL is the job itself. */
 static const char *name_in_group(const struct field *f, const struct field *group)
 {
-    struct str name = str_c(f->name);
-    if (group && !(strip_prefix(&name, group->name) && strip_prefix(&name, "."))) return NULL;
-    return strchr(name.p, '.') ? NULL : name.p;
+    return group ? f->name + strlen(group->name) + 1 : f->name;
+}
+
+/* The field after `f`, or the first one if `f` is the group; NULL after the last. */
+static const struct field *next_in_group(const struct field *f, const struct field *group)
+{
+    f = f ? f + 1 : job_fields;
+    if (!group) {
+        while (f->name && strchr(f->name, '.')) f++;
+        return f->name ? f : NULL;
+    }
+
+    /* The fields of a group follow it in the table. */
+    if (!f->name || !strchr(f->name, '.')) return NULL;
+    assert(strncmp(f->name, group->name, strlen(group->name)) == 0);
+    return f;
 }
 
 /* ---- reading ---- */
@@ -69,15 +82,11 @@ void field_read(struct draft *d, const struct field *f, const struct node *n)
 void fields_read(struct draft *d, const struct field *group, const struct node *object)
 {
     const char *known[sizeof(job_fields) / sizeof(*job_fields)] = { 0 }, **next = known;
-    for (const struct field *f = job_fields; f->name; f++)
-        if ((*next = name_in_group(f, group))) next++;
+    for (const struct field *f = group; (f = next_in_group(f, group));) *next++ = name_in_group(f, group);
     if (object) report_unknown_fields(d, group, object, known);
 
-    for (const struct field *f = job_fields; f->name && !d->report->error.text.p; f++) {
-        const char *name = name_in_group(f, group);
-        if (!name) continue;
-
-        const struct node *n = given_field(object, name);
+    for (const struct field *f = group; (f = next_in_group(f, group)) && !d->report->error.text.p;) {
+        const struct node *n = given_field(object, name_in_group(f, group));
         if (!n && f->required) report_error(d->report, object, "field \"%s\" is required", f->name);
         field_read(d, f, n);
     }
@@ -129,10 +138,7 @@ void field_write(const struct draft *d, const struct field *f, const char *name,
 void fields_write(const struct draft *d, const struct field *group, struct buf *out)
 {
     buf_addc(out, '{');
-    for (const struct field *f = job_fields; f->name; f++) {
-        const char *name = name_in_group(f, group);
-        if (name) field_write(d, f, name, out);
-    }
+    for (const struct field *f = group; (f = next_in_group(f, group));) field_write(d, f, name_in_group(f, group), out);
     buf_addc(out, '}');
 }
 

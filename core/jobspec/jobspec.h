@@ -123,5 +123,9 @@ size_t jobspec_diff_budget(const struct api_task_config *task);
 /* Lists the fields of both jobs' files side by side, equal ones included. `before` is NULL for a new job. */
 struct api_job_diff jobspec_diff(const struct api_job_configuration *before, const struct api_job_configuration *after,
                                  struct arena *a);
+/* For several diffs of one job: `format` is jobspec_best_format() of `after`, which is a third of the work. */
+struct api_job_diff jobspec_diff_with(const struct api_job_configuration *before,
+                                      const struct api_job_configuration *after, enum jobspec_format format,
+                                      struct arena *a);
 
 #endif
