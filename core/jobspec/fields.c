@@ -146,6 +146,7 @@ void fields_write(const struct draft *d, const struct field *group, struct buf *
 
 static void read_group(struct draft *d, const struct field *f, const struct node *n)
 {
+    assert(f != NULL);
     if (n->kind != NODE_OBJECT) {
         report_mismatch(d, f, n, arena_strf(d->arena, "an object such as {\"%s\": ...}", name_in_group(f + 1, f)).p);
         return;
