@@ -33,7 +33,8 @@ def link_entries(source, target):
 def make_tree(release, tree):
     """Today's tree, with the tests of the release, and with its manual, whose commands and jobs they run."""
     tree.mkdir(parents=True)
-    archive = subprocess.check_output(["git", "archive", release, "test", "docs", "README.md"], cwd=ROOT)
+    paths = ["test", "docs", "README.md", "CHANGELOG.md"]
+    archive = subprocess.check_output(["git", "archive", release, *paths], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
     for program in Path(ROOT, "docs/examples").glob("*.py"):
         shutil.copy(program, tree / "docs/examples")
