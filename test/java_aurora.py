@@ -180,9 +180,15 @@ class MoveTest(unittest.TestCase):
         s.stop(DEADLINE_S)
         shutil.rmtree(directory(s))
         self.wait_unregistered()
+        earlier = os.path.getsize(s.log_path)
         self.start(s, kind)
         self.wait_recovered(s)
         self.check()
+
+        # Otherwise two of Aurora's can elect a leader whose ballot is too low for ours, and which then exits.
+        if kind == JAVA and kind_of(self.leader()) == OURS:
+            log = pathlib.Path(s.log_path)
+            wait(lambda: b"Persisted promised to" in log.read_bytes()[earlier:], "it has promised the ballot")
 
     def move_group(self, kind):
         """While the group is mixed, leaders are killed until the one of the old kind leads again."""

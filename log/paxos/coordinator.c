@@ -37,7 +37,7 @@ void coordinator_members(struct coordinator *c, unsigned n)
     assert(n >= 1);
     assert(n <= COORDINATOR_MEMBERS_MAX);
     c->members = n;
-    c->brief = 0; /* a number may belong to another member now */
+    c->brief = c->forgetful = c->informed = 0; /* a number may belong to another member now */
     if (!c->round.unsent) tally_members_changed(&c->round.tally);
     /* A member that disappeared and came back has lost the request, or its answer was dropped. Writes can be repeated;
      * a repeated promise request would be rejected. */
@@ -212,6 +212,7 @@ static void attempt(struct coordinator *c, uint64_t now_ms, struct coordinator_o
     uint64_t floor = c->highest > c->local->promised ? c->highest : c->local->promised;
     if (c->proposal > floor) floor = c->proposal;
     c->proposal = floor + 1;
+    c->forgetful = c->informed = 0;
     c->attempts--;
     c->deadline_ms = now_ms + c->config.election_timeout_ms;
     start_round(c, COORDINATOR_PROMISE, &(struct message){ .kind = MESSAGE_PROMISE_REQUEST, .proposal = c->proposal },
@@ -394,7 +395,11 @@ static bool waits_for_answers(const struct coordinator *c)
 static void note_knowledge(struct coordinator *c, unsigned member, const struct message *m)
 {
     uint64_t bit = (uint64_t)1 << member;
+    bool accepts_ballot = m->answer == ANSWER_ACCEPT && m->proposal == c->proposal;
+    if (accepts_ballot && m->kind == MESSAGE_PROMISE_RESPONSE) c->informed |= bit;
     if (m->kind != MESSAGE_WRITE_RESPONSE) return;
+
+    if (accepts_ballot && member != 0 && !m->knows_chosen) c->forgetful |= bit;
     c->brief = m->answer == ANSWER_ACCEPT && m->knows_chosen ? c->brief | bit : c->brief & ~bit;
 }
 
@@ -491,9 +496,25 @@ static void written(struct coordinator *c, struct coordinator_output *out)
     finish(c, 0, out);
 }
 
+/* A replica of Mesos that has fetched the log has promised nothing, and writes do not change that. A quorum of those
+ * would elect a successor with a lower ballot than ours. Our replica would reject its writes, and Java Aurora exits at
+ * the first rejection. */
+static void share_ballot(struct coordinator *c, struct coordinator_output *out)
+{
+    uint64_t members = c->forgetful & ~c->informed;
+    if (!members) return;
+
+    c->informed |= members;
+    out->has_request = true;
+    out->skipped = ~members;
+    out->request = c->round.number - 1; /* that round is over, so no response counts */
+    out->message = (struct message){ .kind = MESSAGE_PROMISE_REQUEST, .proposal = c->proposal };
+}
+
 void coordinator_advance(struct coordinator *c, uint64_t now_ms, struct coordinator_output *out)
 {
     *out = (struct coordinator_output){ 0 };
+    if (c->state == COORDINATOR_ELECTED) share_ballot(c, out);
     if (c->state == COORDINATOR_IDLE || c->state == COORDINATOR_ELECTED) return;
     if (c->outdated)
         restart_in_new_epoch(c, now_ms, out);
@@ -512,6 +533,8 @@ void coordinator_advance(struct coordinator *c, uint64_t now_ms, struct coordina
         send_round(c, now_ms, out);
     else if (now_ms >= coordinator_resend_ms(c))
         resend_round(c, now_ms, out);
+    else if (c->state == COORDINATOR_WRITE)
+        share_ballot(c, out);
 }
 
 uint64_t coordinator_resend_ms(const struct coordinator *c)

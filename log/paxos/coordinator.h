@@ -74,6 +74,8 @@ struct coordinator {
     uint64_t fill;        /* the proposal that filling has reached */
     uint64_t highest;     /* proposal in any rejection */
     uint64_t brief;       /* members, a bit each, that accepted their last write and know MESSAGE_CHOSEN */
+    uint64_t forgetful;   /* members, a bit each, that accepted a write as Mesos does; see share_ballot() */
+    uint64_t informed;    /* members, a bit each, that have promised `proposal`, or were asked to since the election */
     uint64_t index;       /* the next position to write; while filling, the last one to fill */
     uint64_t from;        /* the first position to fill */
     uint64_t position;    /* of the current round */

@@ -129,6 +129,32 @@ static void a_renewal_keeps_the_ballot_and_needs_the_new_quorum(void **state)
     assert_int_equal(s->c.state, COORDINATOR_ELECTED);
 }
 
+static void a_replica_of_mesos_that_joins_promises_the_ballot(void **state)
+{
+    struct script *s = *state;
+    become_elected(s);
+    coordinator_members(&s->c, 3);
+    for (int write = 0; write < 2; write++) {
+        coordinator_write(&s->c, &hello, 0, &s->out);
+        struct message of_mesos = wrote(s, ANSWER_ACCEPT, 0), ours = of_mesos;
+        ours.knows_chosen = true;
+        answer(s, 0, ours);
+        answer(s, 1, ours);
+        learn(s);
+        coordinator_advance(&s->c, 10, &s->out);
+        assert_true(s->out.done);
+
+        answer(s, 2, of_mesos);
+        coordinator_advance(&s->c, 10, &s->out);
+        assert_int_equal(s->out.has_request, write == 0);
+        if (write > 0) break;
+        assert_int_equal(~s->out.skipped, 1 << 2);
+        assert_int_equal(s->out.message.kind, MESSAGE_PROMISE_REQUEST);
+        assert_false(s->out.message.has_position);
+        assert_int_equal(s->out.message.proposal, s->c.proposal);
+    }
+}
+
 static void another_writers_epoch_ends_a_write_and_restarts_an_election(void **state)
 {
     struct script *s = *state;
@@ -757,6 +783,7 @@ int main(void)
         SCRIPT_TEST(a_request_waits_until_a_quorum_is_listed),
         SCRIPT_TEST(promises_are_asked_for_again_when_the_members_change),
         SCRIPT_TEST(a_renewal_keeps_the_ballot_and_needs_the_new_quorum),
+        SCRIPT_TEST(a_replica_of_mesos_that_joins_promises_the_ballot),
         SCRIPT_TEST(another_writers_epoch_ends_a_write_and_restarts_an_election),
         SCRIPT_TEST(a_single_replica_sends_no_write_to_a_peer_that_joins),
         SCRIPT_TEST(unsound_answers_count_for_nothing),
