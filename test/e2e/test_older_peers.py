@@ -45,6 +45,16 @@ class OlderLeader(test_several_jobs.Case):
         job = test_several_jobs.service("large", 99, update={"progress_deadline": "1s", "watch": "0s"})
         self.assertIn("No progress within the deadline of 1 s", self.aurora(4, job, "run", "--timeout=1m").stderr)
 
+    def test_a_rollback_has_its_deadline(self):
+        marker = Path(self.c.dir, "broken")
+        update = {"progress_deadline": "1s", "watch": "100ms"}
+        health = {"command": f"test ! -e {marker}", "every": "1s", "grace": "10m"}
+        job = test_several_jobs.service("web", health=health)
+        self.aurora(0, job, "run")
+        marker.touch()
+        done = self.aurora(4, {**job, "env": {"VERSION": "2"}, "update": update}, "run", "--timeout=20m")
+        self.assertIn("its rollback is still waiting", done.stderr)
+
 
 if __name__ == "__main__":
     unittest.main()
