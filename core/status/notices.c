@@ -115,6 +115,14 @@ static uint32_t find_notices(const struct sched *s, const char *ret[NOTICES_MAX]
     return n;
 }
 
+/* The secrets of a stopped job may have been removed on purpose. */
+static bool is_warning(const struct sched *s, const char *text)
+{
+    if (text != (const char *)s->notices->lost_secrets.data) return true;
+    const struct job *j = store_job(s->store, s->notices->job);
+    return j && !job_is_stopped(j);
+}
+
 void notices_describe(const struct sched *s, struct api_cluster_status_result *result, struct arena *a)
 {
     const char *texts[NOTICES_MAX];
@@ -127,7 +135,7 @@ void notices_describe(const struct sched *s, struct api_cluster_status_result *r
     for (uint32_t i = 0; i < n; i++) {
         struct api_cluster_notice *notice = &result->notices[result->n_notices++];
         *notice = (struct api_cluster_notice){ .message = arena_str(a, str_c(texts[i])) };
-        THRIFT_SET(notice, is_warning, true);
+        THRIFT_SET(notice, is_warning, is_warning(s, texts[i]));
     }
 }
 
