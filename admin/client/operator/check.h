@@ -81,7 +81,7 @@ const char *check_string(const struct node *object, const char *field);
 /* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run
  * jobs or there is no report. */
 bool check_read(struct check *c, const struct hosts *only);
-/* Only waits for the leader's report. Returns false after a finding. */
+/* Only waits for the leader's report, and takes the agents that it has. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
 
 struct probe_options {

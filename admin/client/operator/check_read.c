@@ -258,7 +258,9 @@ static void read_notices(struct check *c)
 
 bool check_finds_leader(struct check *c)
 {
-    return fetch_report(c) != NULL;
+    const struct node *report = fetch_report(c);
+    if (report) read_agents(c, report, &(struct hosts){ 0 });
+    return report != NULL;
 }
 
 bool check_read(struct check *c, const struct hosts *only)

@@ -153,8 +153,19 @@ static void find_in_updates(struct check *c, enum target target)
 
 /* ---- the whole ---- */
 
+static void find_in_access(struct check *c)
+{
+    for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++)
+        if (strcmp(a->access, "closed") == 0)
+            check_add_finding(c, LEVEL_WARNING, a->host,
+                              "Agents need a login. If bundles lock this cluster, unlock it first: earlier releases "
+                              "ignore them. See docs/upgrading.md.");
+}
+
 static void find_losses(struct check *c, enum target target)
 {
+    find_in_access(c);
+
     /* It has all records and job fields of this release. */
     if (target == TARGET_0_4) return;
 
@@ -189,6 +200,9 @@ void check_rollback(struct check *c)
     assert(target < N_TARGETS);
 
     if (check_finds_leader(c)) find_losses(c, target);
+
+    /* The report has no table of agents. */
+    c->n_agents = c->n_features = 0;
     if (client.json)
         check_print(c);
     else
