@@ -137,7 +137,7 @@ class AuthTest(unittest.TestCase):
             with open(self.audit, encoding="utf-8") as f:
                 return f.read()
         for line in lines:
-            wait_until(lambda line=line: line in read(), 20, what=line)
+            wait_until(lambda line=line: line in read(), what=line)
 
     def test_audit(self):
         """Each request that changes something, or was to, is in the file and in the log, with the client that a proxy names."""
@@ -164,7 +164,7 @@ class AuthTest(unittest.TestCase):
             self.assertNotIn("getJobs", f.read())
         os.rename(self.audit, self.audit + ".1")
         os.kill(self.c.scheduler.pid, signal.SIGHUP)
-        wait_until(lambda: os.path.exists(self.audit), 20, what="a new audit log")
+        wait_until(lambda: os.path.exists(self.audit), what="a new audit log")
         self.assertEqual(self.call("snapshot", "root:secret")["responseCode"], "OK")
         self.expect_audit("method=snapshot outcome=OK")
 
@@ -175,7 +175,7 @@ class AuthTest(unittest.TestCase):
             seen = scheduler.log.count(said)
             self.write(text)
             os.kill(scheduler.pid, signal.SIGHUP)
-            wait_until(lambda: scheduler.log.count(said) > seen, 20, what=said)
+            wait_until(lambda: scheduler.log.count(said) > seen, what=said)
         self.addCleanup(reload, INI, "users-read")
         self.assertEqual(self.call("snapshot", "root:secret")["responseCode"], "OK")
         reload("[users]\nroot\n", "ERROR users-kept")
@@ -191,12 +191,12 @@ class AuthTest(unittest.TestCase):
         self.addCleanup(browser.close)
         browser.open("/scheduler/www/devel/toy", "Its instance runs")
         browser.driver.get(f"http://root:secret@127.0.0.1:{self.c.scheduler.http_port}/login")
-        wait_until(lambda: browser.driver.current_url.endswith("/scheduler"), 20, what="the login leads to the pages")
+        wait_until(lambda: browser.driver.current_url.endswith("/scheduler"), what="the login leads to the pages")
         browser.open("/scheduler/www/devel/toy", "Its instance runs")
         browser.press("Scale…")
         browser.type("dialog[open] input", "3")
         browser.press("Scale to 3 instances")
-        wait_until(lambda: not browser.js("return document.querySelector('dialog[open]')"), 20, what="the dialog is closed")
+        wait_until(lambda: not browser.js("return document.querySelector('dialog[open]')"), what="the dialog is closed")
         browser.wait("All 3 instances run")  # by the stream of events
 
 

@@ -59,7 +59,7 @@ class KerberosTest(unittest.TestCase):
     def test_users(self):
         status, body, _ = self.snapshot(self.users["sally"])
         self.assertEqual((status, json.loads(body)["responseCode"]), (200, "OK"))
-        wait_until(lambda: "user=sally address=127.0.0.1 method=snapshot outcome=OK" in self.c.scheduler.log, 20, what="the audit line")
+        wait_until(lambda: "user=sally address=127.0.0.1 method=snapshot outcome=OK" in self.c.scheduler.log, what="the audit line")
         self.assertRegex(self.c.scheduler.log, r"\n\[\d+\] \d+\.\d+: ")  # the library's own words, for -kerberos_debug
         for user in ("bob", "eve"):
             status, body, _ = self.snapshot(self.users[user])
@@ -96,7 +96,7 @@ class KerberosTest(unittest.TestCase):
                     json.dump([{"name": "main", "scheduler_uri": f"http://localhost:{standby.http_port}", "auth_mechanism": "KERBEROS"}], f)
                 run_aurora("set_quota", "main", "www", "1", "1GB", "1GB", build=c.build, program="aurora_admin",
                            env=os.environ | {"AURORA_CONFIG_ROOT": c.dir} | self.users["sally"])
-                wait_until(lambda c=c: "user=sally address=127.0.0.1 method=setQuota outcome=OK" in c.scheduler.log, 20, what="the audit line")
+                wait_until(lambda c=c: "user=sally address=127.0.0.1 method=setQuota outcome=OK" in c.scheduler.log, what="the audit line")
 
     def test_user_of_another_realm(self):
         """There is a sally in each realm, and only ours is an administrator."""
@@ -112,7 +112,7 @@ class KerberosTest(unittest.TestCase):
         _, _, said = self.snapshot(self.users["sally"])
         seen = re.findall(r"^> Authorization: (Negotiate \S+)", said, re.M)[-1]
         self.assertEqual(self.c.scheduler.request("POST", "/api/v1/snapshot", "{}", {"Authorization": seen})[0], 401)
-        wait_until(lambda: "Request is a replay" in self.c.scheduler.log, 20, what="the reason in the log")
+        wait_until(lambda: "Request is a replay" in self.c.scheduler.log, what="the reason in the log")
 
     def test_no_ticket(self):
         for value, status in ((None, 401), (BAD, 401), ("Negotiate", 400), ("Negotiate *", 400), ("Basic c2FsbHk6YW55", 400)):

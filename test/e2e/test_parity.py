@@ -150,7 +150,7 @@ class RunningTest(unittest.TestCase):
                 self.assertIn(f"| {where}", differences)
         self.assertGreater(len(wanted), 80)
         try:
-            wait_until(lambda: not self.missing(wanted), 20, what="all statistics")
+            wait_until(lambda: not self.missing(wanted), what="all statistics")
         except AssertionError:
             self.assertEqual(self.missing(wanted), [])
 

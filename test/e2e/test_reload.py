@@ -41,7 +41,7 @@ class ReloadTest(unittest.TestCase):
         scheduler = self.c.scheduler
         seen = scheduler.log.count(said)
         os.kill(scheduler.pid, signal.SIGHUP)
-        wait_until(lambda: scheduler.log.count(said) > seen, 20, what=said)
+        wait_until(lambda: scheduler.log.count(said) > seen, what=said)
 
     def usual(self):
         return json.loads(self.c.scheduler.get("/tiers"))["tiers"]["usual"]

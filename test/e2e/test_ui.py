@@ -56,7 +56,7 @@ class Case(unittest.TestCase):
         if typed:
             browser.type("dialog[open] input[data-first]", typed)
         browser.press(button)
-        wait_until(lambda: not browser.js("return document.querySelector('dialog[open]')"), 20, what=f"{button} has worked")
+        wait_until(lambda: not browser.js("return document.querySelector('dialog[open]')"), what=f"{button} has worked")
 
 
 class Pages(Case):
@@ -176,7 +176,7 @@ class Output(Case):
         browser.open("/scheduler/ads/devel/thermos", "Its instance runs")
         task = scene.tasks(role="ads", jobName="thermos")[0]["assignedTask"]["taskId"]
         url = f"/api/v1/output?task={task}&file=sandbox/.logs/server/1/stdout"
-        wait_until(lambda: scene.scheduler.request("GET", url)[0] == 200, 20, what="the output is there")
+        wait_until(lambda: scene.scheduler.request("GET", url)[0] == 200, what="the output is there")
         browser.press("0")
         browser.wait("It has printed nothing yet")
         browser.find("select[aria-label=Process]").send_keys("server")
@@ -248,7 +248,7 @@ class UserActions(Case):
         browser.wait("All 2 instances run")
         browser.press("Deschedule…")
         self.confirm("Take it off the schedule", typed="hourly-rollup")
-        wait_until(lambda: "hourly-rollup" not in scene.scheduler.get("/cron").decode(), 10, what="it is off the schedule")
+        wait_until(lambda: "hourly-rollup" not in scene.scheduler.get("/cron").decode(), what="it is off the schedule")
 
     def test_maintenance(self):
         browser.open("/scheduler?view=agents&host=b9.example.com", "in use")

@@ -225,7 +225,7 @@ class CommandsTest(unittest.TestCase):
         for picture, page in (("role", "/scheduler/www"), ("jobs", "/scheduler?view=jobs"), ("cluster", "/scheduler")):
             self.browser.open(page, "attention")
             rows = "return [...document.querySelectorAll('.todo, .jobs')].map(e => e.innerText).join()"
-            wait_until(lambda rows=rows: "status 9" in self.browser.js(rows), 20, what=page)
+            wait_until(lambda rows=rows: "status 9" in self.browser.js(rows), what=page)
             self.look(picture)
 
     def test_crashing_service(self):

@@ -179,7 +179,7 @@ class DailyTest(unittest.TestCase):
         self.serve("conf", env={"NEWER": "1"})
         self.b.press("Revert to version 1")
         self.b.find("dialog [role=alert]")
-        wait_until(lambda: "env.NEWER" in self.b.find("dialog").text, 20, what="the new diff")
+        wait_until(lambda: "env.NEWER" in self.b.find("dialog").text, what="the new diff")
         self.assertEqual(self.status("conf")["version"], 3)
 
         self.b.open(self.serve("conf", env={f"POSTGRES_PASSWORD{i}": "x" for i in range(6)}), "Version 4")
@@ -233,10 +233,10 @@ class DailyTest(unittest.TestCase):
         self.b.driver.execute_cdp_cmd("Browser.setDownloadBehavior",
                                       {"behavior": "allow", "downloadPath": f"{self.c.dir}/got"})
         self.b.press("r é#1.txt")
-        got = wait_until(lambda: glob.glob(f"{self.c.dir}/got/*.txt"), 20, what="the download")
+        got = wait_until(lambda: glob.glob(f"{self.c.dir}/got/*.txt"), what="the download")
         self.assertEqual(pathlib.Path(got[0]).read_text(), "a&b")
         self.b.find("select[aria-label=Sandbox]").send_keys("Sidecar")
-        wait_until(lambda: re.search(r"^own\s.*0 B", self.b.text(), re.M), 20, what="the sidecar's file")
+        wait_until(lambda: re.search(r"^own\s.*0 B", self.b.text(), re.M), what="the sidecar's file")
 
         host = self.status("app")["instances"][0]["host"]
         self.b.open(f"/scheduler?view=agents&host={host}")
@@ -315,7 +315,7 @@ class DailyTest(unittest.TestCase):
         def elapsed():
             return re.search(r"Update in progress\s+(.+)", self.b.text())[1]
         before = elapsed()
-        wait_until(lambda: elapsed() != before, 20, what="the time of the update advances")
+        wait_until(lambda: elapsed() != before, what="the time of the update advances")
         self.look("surge")
 
     def test_one_instance_per_agent(self):
