@@ -38,6 +38,7 @@ def make_tree(release, tree):
     subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
     for program in Path(ROOT, "docs/examples").glob("*.py"):
         shutil.copy(program, tree / "docs/examples")
+    link_entries(Path(ROOT, "docs/examples"), tree / "docs/examples")  # `make install` needs today's
 
     # Tests that search the sources follow no links. The copies keep their times, so make rebuilds nothing.
     for module in ("admin", "core", "log", "mesos", "net", "zk"):
