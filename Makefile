@@ -59,11 +59,13 @@ PROTO_C := $(PROTOS:%.proto=$(GEN)/%.pb-c.c)
 PROTO_H := $(PROTO_C:.c=.h)
 IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
 GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
+# An unpacked archive may be inside another project's repository.
+GIT := git --git-dir=.git
 # What /vars says about the build. The date is that of the commit, so that two builds of a commit are equal.
-BUILD_INFO := $(shell git log -1 --format='%H %cd' --date=format:'%Y-%m-%d %H:%M:%S' 2>/dev/null || echo unknown - -)
+BUILD_INFO := $(shell $(GIT) log -1 --format='%H %cd' --date=format:'%Y-%m-%d %H:%M:%S' 2>/dev/null || echo unknown - -)
 # Between releases the file VERSION has a suffix: 1.2.0-dev. The commit that removes it is the release 1.2.0, with the tag v1.2.0.
 # A build of a later commit than the file's last change adds its distance and its id: 1.2.0-dev-15-g0123abc.
-VERSION_COMMIT := $(shell git log -1 --format=%H -- VERSION 2>/dev/null)
+VERSION_COMMIT := $(shell $(GIT) log -1 --format=%H -- VERSION 2>/dev/null)
 VERSION := $(shell cat VERSION)$(if $(VERSION_COMMIT),$(shell n=$$(git rev-list --count $(VERSION_COMMIT)..HEAD); \
     [ "$$n" = 0 ] || echo "-$$n-g$$(git rev-parse --short HEAD)"))
 BUILD_TAG := $(if $(findstring -,$(VERSION)),,v$(VERSION))
@@ -415,7 +417,7 @@ test-package: deb ## install, run, upgrade and remove the package in a new Debia
 version: ## print the version of what is built here
 	@echo $(VERSION)
 tag: ## give the commit of the last release its tag
-	commit=$(if $(BUILD_TAG),HEAD,$(RELEASE_COMMIT)) && number=$$(git show $$commit:VERSION) && \
+	commit=$(if $(BUILD_TAG),HEAD,$(RELEASE_COMMIT)) && number=$$($(GIT) show $$commit:VERSION) && \
 	    git tag -a -m "aurora-scheduler $$number" v$$number $$commit
 clean: ## remove build/
 	rm -rf build compile_commands.json

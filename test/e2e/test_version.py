@@ -59,6 +59,13 @@ class CloneTest(unittest.TestCase):
         shutil.rmtree(f"{self.clone}/.git")
         self.assertEqual(version(self.clone), "7.8.9-dev")
 
+    def test_an_archive_ignores_the_repository_around_it(self):
+        subprocess.run("git archive --prefix=copy/ HEAD | tar -x", shell=True, cwd=self.clone, check=True)
+        self.assertEqual(version(f"{self.clone}/copy", "BUILD_INFO"), "unknown - -")
+        with self.assertRaises(subprocess.CalledProcessError):
+            make("tag", cwd=f"{self.clone}/copy")
+        self.assertEqual(git("tag", cwd=self.clone), "")
+
     def test_a_release_has_the_plain_version_with_any_history(self):
         self.commit("VERSION", "7.8.9\n")
         self.assertEqual([version(self.clone, v) for v in ("VERSION", "DEB_VERSION", "BUILD_TAG")],
