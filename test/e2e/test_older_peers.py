@@ -33,7 +33,7 @@ class FailingBatchJob(unittest.TestCase):
 @extended
 class OlderLeader(test_several_jobs.Case):
     def setUp(self):
-        self.c = self.enterContext(Cluster(start=False))
+        self.c = self.enterContext(Cluster(start=False, flags=["-allowed_container_types=MESOS,DOCKER"]))
         self.c.scheduler.argv[0] = f"{build_release(RELEASE_0_3)}/aurora-scheduler"
         self.c.start()
 
@@ -44,6 +44,11 @@ class OlderLeader(test_several_jobs.Case):
     def test_a_new_job_has_its_deadline(self):
         job = test_several_jobs.service("large", 99, update={"progress_deadline": "1s", "watch": "0s"})
         self.assertIn("No progress within the deadline of 1 s", self.aurora(4, job, "run", "--timeout=1m").stderr)
+
+    def test_a_command_like_a_docker_job_is_accepted(self):
+        self.aurora(0, test_several_jobs.service("large", 99, docker={"image": "a"}), "run", "--detach")
+        words = ["run", "www/prod", "--like=www/prod/large", "--keep", "--timeout=5s", "true"]
+        self.assertIn("Created", run_aurora(*words, env=client_env(self.c.scheduler.http_port), status=9).stderr)
 
     def test_a_rollback_has_its_deadline(self):
         marker = Path(self.c.dir, "broken")

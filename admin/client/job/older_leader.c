@@ -10,10 +10,8 @@ enum {
     MIN_ROLLBACK_MS = 30 * 1000, /* most rollbacks complete, and the caller should see that */
 };
 
-/* ---- the progress deadline ---- */
-
 /* A status does not tell. The method restartJob is of the same release as `overdue`. */
-static bool leader_is_older(struct cluster *c)
+bool leader_is_older(struct cluster *c)
 {
     struct buf methods = { 0 };
     long http = 0;
@@ -22,6 +20,8 @@ static bool leader_is_older(struct cluster *c)
     buf_release(&methods);
     return is_older;
 }
+
+/* ---- the progress deadline ---- */
 
 static bool has_progressed(const struct stall *w, const struct api_job_status_result *status, bool is_rolling_back)
 {

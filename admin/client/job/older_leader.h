@@ -5,6 +5,9 @@
 
 #include "admin/client/lib/rpc.h"
 
+/* Asks the leader. False if it does not respond. */
+bool leader_is_older(struct cluster *c);
+
 /* The progress of one wait. All but the first two fields start as zero. */
 struct stall {
     struct cluster *cluster;
