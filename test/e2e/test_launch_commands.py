@@ -21,6 +21,7 @@ def comparable(result, command, in_engine):
     A shell's messages begin with the name under which it was started, which differs between executors."""
     status = 128 - result.status if in_engine and result.status < 0 else result.status
     stderr = re.sub(r"(?m)^(/bin/)?sh: (line \d+: )?", "sh: ", result.stderr)
+    stderr = re.sub(r"^WARNING: Your kernel does not support swap limit .*\n", "", stderr)  # Docker's own
     return Result(status, result.stdout, "" if command in STOPPED else stderr)
 
 
