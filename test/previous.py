@@ -82,17 +82,33 @@ def failures(result):
 
 
 def read_expected(release):
-    """The listed tests, in the form of failures()."""
-    expected = set()
+    """The listed tests, in the form of failures(), each with the number of runs within which it fails."""
+    expected = {}
     for entry in tomllib.loads(EXPECTED.read_text()).get(release, []):
         if entry.get("kind") not in KINDS or not entry.get("reason") or not set(entry["pairings"]) <= set(PAIRINGS):
             sys.exit(f"{EXPECTED}: {entry} needs a reason, a kind of {KINDS} and pairings of {list(PAIRINGS)}")
-        expected |= {f"{test} [{pairing}]" for test in entry["tests"] for pairing in entry["pairings"]}
+        expected |= {f"{test} [{pairing}]": entry.get("runs", 1)
+                     for test in entry["tests"] for pairing in entry["pairings"]}
     return expected
 
 
+def module_and_pairing(test):
+    return re.fullmatch(r"(\w+)\.\S+ \[(.+)\]", test).groups()
+
+
+def further_failures(test, jobs, runs):
+    """Repeats the module of a listed test that has passed, until that test fails."""
+    own = [job for job in jobs if job.name == "{} [{}]".format(*module_and_pairing(test))]
+    failed = set()
+    for _ in range(runs):
+        failed.update(*map(failures, run_jobs(own, 1)))
+        if test in failed:
+            break
+    return failed
+
+
 def is_selected(test, options):
-    module, pairing = re.fullmatch(r"(\w+)\.\S+ \[(.+)\]", test).groups()
+    module, pairing = module_and_pairing(test)
     return pairing in options.pairings and (not options.only or module in options.only)
 
 
@@ -114,7 +130,8 @@ def parse_options():
 
 def main():
     options = parse_options()
-    expected = {test for test in read_expected(options.release) if is_selected(test, options)}
+    runs = read_expected(options.release)
+    expected = {test for test in runs if is_selected(test, options)}
 
     home = Path(options.build, "previous", options.release)
     shutil.rmtree(home, ignore_errors=True)
@@ -130,6 +147,8 @@ def main():
 
     results = run_jobs(jobs, options.jobs)
     failed = set().union(*map(failures, results))
+    for test in sorted(expected - failed):
+        failed |= further_failures(test, jobs, runs[test] - 1)
     for test in sorted(failed - expected):
         print(f"BREAK {test}")
     for test in sorted(expected - failed):
