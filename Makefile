@@ -60,7 +60,7 @@ PROTO_H := $(PROTO_C:.c=.h)
 IDL := core/thrift/idl/api.thrift core/thrift/idl/storage.thrift
 GEN_H := $(GEN)/api.gen.h $(GEN)/build_info.h $(GEN)/scripts.gen.h $(PROTO_H)
 # An unpacked archive may be inside another project's repository.
-GIT := git --git-dir=.git
+GIT := $(if $(wildcard .git),git,false)
 # What /vars says about the build. The date is that of the commit, so that two builds of a commit are equal.
 BUILD_INFO := $(shell $(GIT) log -1 --format='%H %cd' --date=format:'%Y-%m-%d %H:%M:%S' 2>/dev/null || echo unknown - -)
 # Between releases the file VERSION has a suffix: 1.2.0-dev. The commit that removes it is the release 1.2.0, with the tag v1.2.0.
