@@ -47,7 +47,7 @@ class OlderLeader(test_several_jobs.Case):
 
     def test_a_command_like_a_docker_job_is_accepted(self):
         self.aurora(0, test_several_jobs.service("large", 99, docker={"image": "a"}), "run", "--detach")
-        words = ["run", "www/prod", "--like=www/prod/large", "--keep", "--timeout=5s", "true"]
+        words = ["run", "www/prod", "--like=www/prod/large", "--keep", "--timeout=20s", "true"]
         self.assertIn("Created", run_aurora(*words, env=client_env(self.c.scheduler.http_port), status=9).stderr)
 
     def test_a_rollback_has_its_deadline(self):
