@@ -20,14 +20,14 @@ enum { RESTARTS = sizeof(restarts) / sizeof(restarts[0]) };
 struct proposer {
     struct replica local;
     struct coordinator coordinator;
-    struct coordinator_output sent; /* the latest output that had a request */
+    struct coordinator_output sent; /* the request of the current round */
 };
 
 static void advance(struct proposer *p)
 {
     struct coordinator_output out;
     coordinator_advance(&p->coordinator, 0, &out);
-    if (out.has_request) p->sent = out;
+    if (out.has_request && out.request == p->coordinator.round.number) p->sent = out;
 }
 
 static void accept_request(struct proposer *p, const struct coordinator_output *sent, unsigned member, uint32_t id)
