@@ -10,13 +10,14 @@
 
 enum { NOTICES_MAX = 3, JOBS_PER_STEP = 20, STEP_PAUSE_MS = 10 };
 
-/* A leader that begins without stored secrets walks through the jobs once. Only a read shows whether -secrets_dir has
+/* A leader that begins without stored secrets walks through the jobs. Only a read shows whether -secrets_dir has
  * the secrets of a job instead. The walk stays at a job for as long as that read fails. */
 struct notices {
     struct sched_timer timer;
     struct secret_request request;
     struct arena arena;            /* of `job` and request.task */
     const struct api_job_key *job; /* where the walk is */
+    bool is_at_stopped_jobs;       /* only a second walk has them: their secrets may be gone on purpose */
     struct buf lost_secrets;       /* the notice; empty: none */
 };
 
@@ -46,6 +47,10 @@ static void move_to_job(struct notices *n, const struct job *j)
 
 static void walk_from(struct sched *s, const struct job *j)
 {
+    if (!j && !s->notices->is_at_stopped_jobs) {
+        s->notices->is_at_stopped_jobs = true;
+        j = store_next_job(s->store, NULL);
+    }
     move_to_job(s->notices, j);
     if (j) sched_timer_set(s, &s->notices->timer, TIMER_NEEDS_FRAMEWORK, STEP_PAUSE_MS, continue_walk);
 }
@@ -76,6 +81,7 @@ static void continue_walk(struct sched *s, struct sched_timer *t)
     if (!j) j = store_next_job(s->store, NULL); /* the place is lost with its job */
 
     for (int i = 0; j && i < JOBS_PER_STEP; i++, j = store_next_job(s->store, &j->key)) {
+        if (job_is_stopped(j) && !n->is_at_stopped_jobs) continue;
         const struct api_task_config *task = config_to_start(j);
         if (!task || !launch_plan_make(task, &s->step.scratch)->secrets.n) continue;
         move_to_job(n, j);
@@ -115,7 +121,6 @@ static uint32_t find_notices(const struct sched *s, const char *ret[NOTICES_MAX]
     return n;
 }
 
-/* The secrets of a stopped job may have been removed on purpose. */
 static bool is_warning(const struct sched *s, const char *text)
 {
     if (text != (const char *)s->notices->lost_secrets.data) return true;
@@ -149,7 +154,9 @@ static int64_t count_notices(void *sched)
 
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
-    if (ev->type == EV_LEADING && !has_stored_secrets(s)) walk_from(s, store_next_job(s->store, NULL));
+    if (ev->type != EV_LEADING || has_stored_secrets(s)) return;
+    s->notices->is_at_stopped_jobs = false;
+    walk_from(s, store_next_job(s->store, NULL));
 }
 
 static void init(struct sched *s)

@@ -75,9 +75,10 @@ class GoingBackTest(SecretsTest):
     @extended
     def test_dropped_secrets_are_missed_while_their_tasks_run(self):
         s = self.start()
-        for name in ("one", "two"):
+        for name in ("idle", "one", "two"):
             self.set(name)
             self.use(name)
+        self.aurora("job", "stop", f"{self.ROLE}/prod/idle")
         self.restart(build_release(RELEASE_0_3), secrets_key_file=None)
         self.c.rpc("snapshot")
         files = pathlib.Path(self.c.dir, "secrets", self.ROLE)
@@ -86,9 +87,10 @@ class GoingBackTest(SecretsTest):
         self.restart(secrets_key_file=key_file(s), secrets_dir=files.parent)
         self.wait_notices("a backup from before that has them. Secret www-data/two is missing")
         self.assertRegex(self.admin("check", status=1), "WARNING +Jobs name secrets")
-        self.aurora("job", "stop", f"{self.ROLE}/prod/two")
-        self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
         self.set("two")
+        self.wait_notices("Secret www-data/idle is missing")
+        self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
+        self.set("idle")
         self.wait_notices()
 
     @extended
