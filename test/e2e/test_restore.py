@@ -2,6 +2,7 @@
 import glob
 import os
 import shutil
+import time
 import unittest
 
 from cluster import Scheduler, wait_until
@@ -47,6 +48,8 @@ class RestoreTest(GroupTest):
         return first, second
 
     def erase_zookeeper(self):
+        """Afterwards only the clock orders logs. It counts seconds, and each change of a group adds one."""
+        time.sleep(3)
         self.zk.delete(self.g.path, recursive=True)
 
     def machine(self, *command):
