@@ -1,6 +1,7 @@
 """Each way to restore is final. test/sim/log_cluster.c has the orders in which former members can return."""
 import glob
 import os
+import re
 import shutil
 import time
 import unittest
@@ -14,6 +15,7 @@ from test_replicas import BUILD, GroupTest, servers
 from tiers import extended
 
 RELEASE_0_4_0 = "2f11a93a"
+ZERO_SECONDS = 1700000000  # of a generation (log/paxos/generation.c)
 OUTDATED = "is from before a restore"
 
 
@@ -48,8 +50,10 @@ class RestoreTest(GroupTest):
         return first, second
 
     def erase_zookeeper(self):
-        """Afterwards only the clock orders logs. It counts seconds, and each change of a group adds one."""
-        time.sleep(3)
+        """Afterwards only the clock orders logs, so it must have passed the generation of the last one."""
+        record, _ = self.zk.get(f"{self.g.path}/log")
+        generation = int(re.search(rb"changes=(\d+)", record)[1])
+        wait_until(lambda: int(time.time()) - ZERO_SECONDS > generation, DEADLINE_S, what="a later generation")
         self.zk.delete(self.g.path, recursive=True)
 
     def machine(self, *command):
