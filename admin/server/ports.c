@@ -13,6 +13,7 @@
 #include "core/base/logline.h"
 #include "core/base/origin.h"
 #include "core/base/text.h"
+#include "core/json/write.h"
 #include "core/placement/placement.h"
 #include "net/descriptors.h"
 #include "net/tls.h"
@@ -157,8 +158,7 @@ static void add_url(struct buf *out, const char *member, const char *scheme, con
 {
     struct buf url = { 0 };
     origin_write(&url, scheme, host, port);
-    buf_addf(out, ",\"%s\":", member);
-    json_write_string(out, str_c(buf_cstr(&url)), JSON_PLAIN);
+    json_add_string_field(out, member, str_c(buf_cstr(&url)));
     buf_release(&url);
 }
 
@@ -168,16 +168,15 @@ static bool describe_leader(struct buf *out, void *app)
     const struct app *a = app;
     struct zk_endpoint leader = { .port = a->http_port, .https_port = a->https_port };
     enum lead_who who = a->lead ? lead_who(a->lead, &leader) : steps_run(a) ? LEAD_US : LEAD_NOBODY;
-    buf_adds(out, "\"cluster\":");
-    json_write_string(out, a->settings->sched.cluster_name, JSON_PLAIN);
-    buf_addf(out, ",\"leads\":%s", who == LEAD_US ? "true" : "false");
+    json_add_string_field(out, "cluster", a->settings->sched.cluster_name);
+    json_add_bool_field(out, "leads", who == LEAD_US);
     const char *host = a->lead ? leader.host : a->settings->hostname.p;
     if (who == LEAD_NOBODY)
-        buf_adds(out, ",\"leader\":null");
+        json_add_raw_field(out, "leader", "null");
     else
         add_url(out, "leader", "http", host, leader.port);
     if (who != LEAD_NOBODY && leader.https_port) add_url(out, "leaderHttps", "https", host, leader.https_port);
-    buf_adds(out, ",\"others\":");
+    json_add_name(out, STR("others"));
     elsewhere_write_json(a->lead, out);
     return who == LEAD_US;
 }
@@ -448,7 +447,7 @@ static int env_port(const char *name, uint16_t *ret, struct buf *err_text)
 
 static void add_number(struct buf *out, const char *name, double value)
 {
-    buf_addf(out, "%c\"%s\":", out->len ? ',' : '{', name);
+    json_add_name(out, str_c(name));
     java_double(out, value);
 }
 
@@ -474,10 +473,11 @@ static void on_libprocess_request(struct http_request *r, void *app)
         exchange_reply_text(r, 404, "404 Not Found.");
         return;
     }
+    json_begin_object(&out);
     add_number(&out, "log/ensemble_size", a->peers ? peers_members(a->peers) : 1);
     add_number(&out, "log/recovered", a->log && log_votes(a->log));
     add_machine(&out);
-    buf_addc(&out, '}');
+    json_end_object(&out);
     exchange_reply(r, 200, TYPE_JSON, &out, a->loop);
 }
 

@@ -8,6 +8,7 @@
 #include "core/gate/gate_impl.h"
 
 #include "core/json/jsonin.h"
+#include "core/json/write.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -46,14 +47,15 @@ struct str coordinator_request(const struct task *t, struct str task_key, int64_
     struct buf b = { 0 };
     struct api_scheduled_task api;
     task_to_api(t, &api, a);
-    buf_adds(&b, "{\"taskConfig\":");
+    json_begin_object(&b);
+    json_add_name(&b, STR("taskConfig"));
     int err = json_write(&b, &api_scheduled_task_desc, &api, JSON_SIMPLE);
     assert(!err); /* it has been stored */
     (void)err;
-    buf_adds(&b, ",\"task\":");
+    json_add_name(&b, STR("task"));
     json_write_string(&b, task_key, JSON_SIMPLE);
-    if (countdown_ms >= 0) buf_addf(&b, ",\"forceMaintenanceCountdownMs\":\"%lld\"", (long long)countdown_ms);
-    buf_addc(&b, '}');
+    if (countdown_ms >= 0) json_add_raw_field(&b, "forceMaintenanceCountdownMs", "\"%lld\"", (long long)countdown_ms);
+    json_end_object(&b);
     return keep(&b, a);
 }
 

@@ -4,6 +4,7 @@
 #include "core/base/err.h"
 #include "core/base/text.h"
 #include "core/base/uuid.h"
+#include "core/json/write.h"
 #include "core/launch/sandbox.h"
 
 #include <cjson/cJSON.h>
@@ -115,10 +116,12 @@ static uint32_t whole_characters(struct str data)
 
 static void write_range(struct str data, int64_t offset, int64_t next, int64_t size, struct buf *out)
 {
-    buf_addf(out, "{\"offset\":%lld,\"next\":%lld,\"size\":%lld,\"data\":", (long long)offset, (long long)next,
-             (long long)(size > next ? size : next));
-    text_json_string(out, data.p ? data : STR(""), false);
-    buf_addc(out, '}');
+    json_begin_object(out);
+    json_add_int_field(out, "offset", offset);
+    json_add_int_field(out, "next", next);
+    json_add_int_field(out, "size", size > next ? size : next);
+    json_add_string_field(out, "data", data.p ? data : STR(""));
+    json_end_object(out);
 }
 
 void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out)
@@ -164,10 +167,13 @@ static bool write_entry(const cJSON *e, struct buf *out)
     const char *slash = path ? strrchr(path, '/') : NULL;
     if (!slash || !mode) return false;
     if (sandbox_name_is_internal(str_c(slash + 1))) return true;
-    buf_adds(out, out->len > 1 ? ",{\"name\":" : "{\"name\":");
-    text_json_string(out, str_c(slash + 1), false);
-    buf_addf(out, ",\"folder\":%s,\"size\":%.0f,\"at\":%.0f}", *mode == 'd' ? "true" : "false",
-             member_number(e, "size"), member_number(e, "mtime") * 1000);
+
+    json_begin_object_element(out);
+    json_add_string_field(out, "name", str_c(slash + 1));
+    json_add_bool_field(out, "folder", *mode == 'd');
+    json_add_raw_field(out, "size", "%.0f", member_number(e, "size"));
+    json_add_raw_field(out, "at", "%.0f", member_number(e, "mtime") * 1000);
+    json_end_object(out);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/json/write.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,25 +55,24 @@ static const struct option options[] = {
 
 static void add_tasks(struct buf *out, const struct tasks *l, bool active)
 {
-    bool first = true;
+    json_begin_array_field(out, active ? "active" : "inactive");
     for (uint32_t i = 0; i < l->n; i++) {
         if (status_is_active(l->v[i].status) != active) continue;
-        if (!first) buf_addc(out, ',');
+        json_add_separator(out);
         json_write(out, &api_scheduled_task_desc, &l->v[i], JSON_PLAIN);
-        first = false;
     }
+    json_end_array(out);
 }
 
 static void add_job(struct buf *out, const struct found_job *job, const struct tasks *l,
                     const struct api_job_status_result *status)
 {
-    buf_addf(out, "%s{\"job\":\"%s\",\"active\":[", out->len > 1 ? "," : "", job->text);
+    json_begin_object_element(out);
+    json_add_string_field(out, "job", str_c(job->text));
     add_tasks(out, l, true);
-    buf_adds(out, "],\"inactive\":[");
     add_tasks(out, l, false);
-    buf_addc(out, ']');
     diagnosis_add_json(out, job->cluster, status, shown_failure(status));
-    buf_addc(out, '}');
+    json_end_object(out);
 }
 
 /* ---- text ---- */
@@ -241,6 +241,18 @@ static const char *pattern_text(void)
     return arena_strf(&client.arena, "%s/%s/%s/%s", pattern.cluster, pattern.role, pattern.environment, pattern.name).p;
 }
 
+/* Both arguments are NULL if the job is unknown. */
+static void print_no_match_as_json(struct cluster *c, const struct api_job_status_result *status)
+{
+    struct buf out = { 0 };
+    json_begin_object(&out);
+    json_add_string_field(&out, "jobspec", str_c(pattern_text()));
+    json_add_string_field(&out, "error", STR("No matching jobs found"));
+    diagnosis_add_json(&out, c, status, NULL);
+    json_end_object(&out);
+    print_buf(&out);
+}
+
 static enum status no_such_instances(void)
 {
     struct buf list = { 0 };
@@ -273,9 +285,7 @@ static enum status nothing_found(void)
         suggest_jobs();
         return st;
     }
-    struct buf out = { 0 };
-    buf_addf(&out, "{\"jobspec\":\"%s\",\"error\":\"No matching jobs found\"}", pattern_text());
-    print_buf(&out);
+    print_no_match_as_json(NULL, NULL);
     return STATUS_OK;
 }
 
@@ -288,11 +298,7 @@ static enum status only_runs_found(struct cluster *c, const struct api_job_statu
         print_verdict(c, status);
         return fail(STATUS_PARAMETER, "Found no tasks of %s", pattern_text());
     }
-    struct buf out = { 0 };
-    buf_addf(&out, "{\"jobspec\":\"%s\",\"error\":\"No matching jobs found\"", pattern_text());
-    diagnosis_add_json(&out, c, status, NULL);
-    buf_addc(&out, '}');
-    print_buf(&out);
+    print_no_match_as_json(c, status);
     return STATUS_OK;
 }
 

@@ -148,19 +148,27 @@ static struct str write_job_file(const struct probing *p, const struct probe_job
                                  const struct check_agent *agent)
 {
     struct buf out = { 0 };
-    buf_addc(&out, '{');
+    json_begin_object(&out);
     json_add_string_field(&out, "job",
                           arena_strf(&client.arena, "%s/%s/%s", key->role.p, key->environment.p, key->name.p));
-    buf_adds(&out, ",\"service\":false,\"one_off\":true,\"cpus\":0.05,\"ram\":64,\"disk\":32,\"stop\":1");
-    buf_addf(&out, ",\"time_limit\":%lld", (long long)p->check->timeout_ms / 1000 + TIME_LIMIT_MARGIN_SECS);
-    buf_adds(&out, ",\"where\":{");
+    json_add_bool_field(&out, "service", false);
+    json_add_bool_field(&out, "one_off", true);
+    json_add_raw_field(&out, "cpus", "0.05");
+    json_add_int_field(&out, "ram", 64);
+    json_add_int_field(&out, "disk", 32);
+    json_add_int_field(&out, "stop", 1);
+    json_add_int_field(&out, "time_limit", (int64_t)p->check->timeout_ms / 1000 + TIME_LIMIT_MARGIN_SECS);
+    json_begin_object_field(&out, "where");
     json_add_string_field(&out, "host", str_c(agent->selector));
-    buf_addf(&out, "},%s", job->fields);
+    json_end_object(&out);
+
+    json_add_separator(&out);
+    buf_adds(&out, job->fields);
     if (job->input != NEEDS_NOTHING) {
         json_write_string(&out, str_c(input_of(p->options, job)), JSON_PLAIN);
         buf_adds(&out, job->rest);
     }
-    buf_addc(&out, '}');
+    json_end_object(&out);
 
     struct str file = arena_str(&client.arena, str_c(buf_cstr(&out)));
     buf_release(&out);
