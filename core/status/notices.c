@@ -15,10 +15,12 @@ enum { NOTICES_MAX = 3, JOBS_PER_STEP = 20, STEP_PAUSE_MS = 10 };
 struct notices {
     struct sched_timer timer;
     struct secret_request request;
-    struct arena arena;            /* of `job` and request.task */
-    const struct api_job_key *job; /* where the walk is */
-    bool is_at_stopped_jobs;       /* only a second walk has them: their secrets may be gone on purpose */
-    struct buf lost_secrets;       /* the notice; empty: none */
+    struct arena arena;                  /* of `job` and request.task */
+    const struct api_job_key *job;       /* where the walk is */
+    bool is_at_stopped_jobs;             /* only a second walk has them: their secrets may be gone on purpose */
+    struct buf lost_secrets;             /* the notice; empty: none */
+    const struct api_job_key *named_job; /* whose secret the notice names; the walk may have left it */
+    struct arena named_job_arena;
 };
 
 /* ---------------- secrets that are gone ---------------- */
@@ -62,6 +64,9 @@ static void on_secrets_read(struct sched *s, struct secret_request *r, const str
         walk_from(s, store_next_job(s->store, n->job));
         return;
     }
+
+    arena_release(&n->named_job_arena);
+    n->named_job = thrift_clone(&api_job_key_desc, n->job, &n->named_job_arena);
 
     bool is_new = !n->lost_secrets.len;
     buf_reset(&n->lost_secrets);
@@ -124,7 +129,7 @@ static uint32_t find_notices(const struct sched *s, const char *ret[NOTICES_MAX]
 static bool is_warning(const struct sched *s, const char *text)
 {
     if (text != (const char *)s->notices->lost_secrets.data) return true;
-    const struct job *j = store_job(s->store, s->notices->job);
+    const struct job *j = store_job(s->store, s->notices->named_job);
     return j && !job_is_stopped(j);
 }
 
@@ -171,6 +176,7 @@ static void release(struct sched *s)
     secrets_cancel(s, &n->request);
     sched_timer_cancel(s, &n->timer);
     arena_release(&n->arena);
+    arena_release(&n->named_job_arena);
     buf_release(&n->lost_secrets);
     free(n);
 }

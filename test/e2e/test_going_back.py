@@ -87,6 +87,8 @@ class GoingBackTest(SecretsTest):
         self.restart(secrets_key_file=key_file(s), secrets_dir=files.parent)
         self.wait_notices("a backup from before that has them. Secret www-data/two is missing")
         self.assertRegex(self.admin("check", status=1), "WARNING +Jobs name secrets")
+        self.aurora("job", "stop", f"{self.ROLE}/prod/two")
+        self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
         self.set("two")
         self.wait_notices("Secret www-data/idle is missing")
         self.assertRegex(self.admin("check"), "NOTE +Jobs name secrets")
