@@ -183,7 +183,7 @@ class Command:
     def __init__(self, build, *words):
         self.name, text = " ".join(words), ask(build, *words)
         usage, _, rest = text.partition("\n\n")
-        self.arguments = re.sub(r"\[-[^\]]*\] ?", "", usage.partition(self.name)[2]).strip()
+        self.arguments = re.sub(r"\[-(?:[^\[\]]|\[[^\]]*\])*\] ?", "", usage.partition(self.name)[2]).strip()
         self.text = re.split(r"\n\n(?:arguments|options):\n", rest)[0].strip()
         self.rows = rows(rest)
 
