@@ -12,11 +12,11 @@ IMPURE = re.compile(r"\b(fopen|fread|fwrite|printf|fprintf|puts|getenv|system|ra
 MODULES = {
     "core": dict(may={"core"}, libs={"uthash", "yaml"}, pure=True),
     "net": dict(may={"core", "net"}, libs={"uv", "llhttp", "openssl", "uthash"}),
-    "log": dict(may={"core", "log"}, libs={"uv", "lmdb", "protobuf-c", "openssl", "zlib", "uthash"}),
+    "log": dict(may={"core", "log"}, libs={"uv", "lmdb", "protobuf-c", "openssl", "zlib", "uthash", "libdeflate", "isa-l"}),
     "zk": dict(may={"core", "zk"}, libs={"uv", "zookeeper", "cjson"}),
     "mesos": dict(may={"core", "net", "mesos"}, libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},
-                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl"}),
+                  libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi"}),
 }
 # The subfolders of a module, lowest first: each may include itself and those before it. Files that lie in the module's
 # own folder may include all of them.
@@ -36,6 +36,7 @@ SHARED_HEADERS = {"log/log.h", "admin/client/verbs.h"}
 LIB_OF = [(r"uv\.h|uv/", "uv"), (r"llhttp\.h", "llhttp"), (r"yaml\.h", "yaml"), (r"lmdb\.h", "lmdb"), (r"protobuf-c/", "protobuf-c"),
           (r"zookeeper/", "zookeeper"), (r"cjson/", "cjson"), (r"openssl/", "openssl"), (r"zlib\.h", "zlib"),
           (r"systemd/", "systemd"), (r"ldns/", "ldns"), (r"curl/", "curl"), (r"archive(_entry)?\.h", "archive"),
+          (r"libdeflate\.h", "libdeflate"), (r"isa-l/", "isa-l"), (r"pcre2\.h", "pcre2"), (r"gssapi/", "gssapi"),
           (r"uthash\.h|utlist\.h|utarray\.h", "uthash")]
 # Folders of other modules that are as pure as the core.
 PURE_FOLDERS = {"log/paxos"}
