@@ -213,7 +213,7 @@ it has been translated, and to the JSON data of `CommandExecutor` (`CommandTask`
 A job that is already stored above a limit keeps running, and can be scaled, restarted and killed. A new config for it must
 be within the limits.
 
-[Commands](command-tasks.md#limits), [secrets](syntax.md#secrets) and [clients](../security.md#per-client-limits) have further limits.
+[Commands](command-tasks.md#limits), [secrets](syntax.md#secrets) and [clients](client-limits.md) have further limits.
 
 """
 LIMIT_SECTIONS = {"bytes": "Bytes of one string", "elements": "Elements of one list, set or map",

@@ -1,4 +1,4 @@
-"""The table of client limits in docs/security.md, with default flags."""
+"""The table of client limits in docs/reference/client-limits.md, with default flags."""
 import http.client
 import pathlib
 import re
@@ -8,8 +8,9 @@ import socket
 import unittest
 
 from cluster import Cluster, wait_until
-from secured import DEADLINE_S, MANUAL, ROOT, job, run_job
+from secured import DEADLINE_S, ROOT, job, run_job
 
+MANUAL = (ROOT / "docs/reference/client-limits.md").read_text()
 MB = 1 << 20
 BATCH = 128
 CONSTANTS = {"connections": ("HOST_CONNECTIONS", "HTTP_CONNECTIONS"),

@@ -1,4 +1,4 @@
-"""The memory limits, timeouts and descriptor shares of docs/security.md, at full size and with default flags.
+"""The memory limits, timeouts and descriptor shares of client-limits.md, at full size and with default flags.
 
 The figures are read from the page. Each test goes to a limit and one past it.
 """
@@ -15,8 +15,8 @@ import unittest
 
 from clock import Clock
 from cluster import Cluster, free_port, wait_until
-from secured import DEADLINE_S, MANUAL, job, succeed
-from test_client_limits import MB, amount
+from secured import DEADLINE_S, job, succeed
+from test_client_limits import MANUAL, MB, amount
 from tiers import extended
 
 PROSE = " ".join(MANUAL.split())

@@ -12,7 +12,7 @@ import unittest
 from certs import Authority
 from checker import SEED, Client, World, check
 from cluster import Cluster, wait_until
-from secured import MANUAL
+from tree import ROOT
 
 DEADLINE_S = 60
 # What Mesos accepts unless LIBPROCESS_SSL_CIPHERS says otherwise. All of them need an RSA key.
@@ -179,7 +179,8 @@ class MasterTest(unittest.TestCase):
         c.master.start()
         c.scheduler.start(active=False)
         wait_until(lambda: "WARN mesos-silent " in c.scheduler.log, DEADLINE_S, what="the warning")
-        self.assertIn(re.search(r"\| `(.*)` \| The master cannot connect", MANUAL)[1], c.scheduler.log)
+        with open(f"{ROOT}/docs/reference/tls.md") as page:
+            self.assertIn(re.search(r"\| `(.*)` \| The master cannot connect", page.read())[1], c.scheduler.log)
         self.assertIn("mismatch", c.master.log)
 
     def test_as_mesos_is_configured(self):
