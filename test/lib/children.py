@@ -16,6 +16,7 @@ import re
 import signal
 import subprocess
 import tempfile
+import threading
 import unittest
 
 LOG_LINES = 15  # shown of each process
@@ -27,6 +28,7 @@ ENDINGS = {signal.SIGINT, signal.SIGKILL, signal.SIGTERM, *CRASHES}
 SANITIZER_REPORT = re.compile(rb"WARNING: ThreadSanitizer|==ERROR: |: runtime error: ")
 
 watched = []  # every Child whose fate or log may still matter
+judging = threading.Lock()  # a rig may finish in one thread while a test ends in another, and both close logs
 before_each_test = []  # functions that take the unittest.TestCase
 
 
@@ -94,13 +96,14 @@ class Child(subprocess.Popen):
 
     def forget_if_blameless(self):
         """Before a restart, so that a long run does not use up its descriptors."""
-        if self not in watched or self.poll() is None or self.exit_problem():
-            return
-        scanned = self.scanned
-        if self.sanitizer_report():
-            self.scanned = scanned
-        else:
-            self.forget()
+        with judging:
+            if self not in watched or self.poll() is None or self.exit_problem():
+                return
+            scanned = self.scanned
+            if self.sanitizer_report():
+                self.scanned = scanned
+            else:
+                self.forget()
 
 
 def take_problems(children):
@@ -124,12 +127,13 @@ def keep_logs(children):
 
 def finish(directory, failed):
     """Judges the processes that logged below a directory, once a rig has ended them. failed: the test has, already."""
-    children = [child for child in watched if child.log_path.startswith(directory + os.sep)]
-    problems = take_problems(children)
-    if failed or problems:
-        print(keep_logs(children) + problems, flush=True)
-    for child in children:
-        child.forget()
+    with judging:
+        children = [child for child in watched if child.log_path.startswith(directory + os.sep)]
+        problems = take_problems(children)
+        if failed or problems:
+            print(keep_logs(children) + problems, flush=True)
+        for child in children:
+            child.forget()
     if problems and not failed:
         raise AssertionError(problems)
 
@@ -139,7 +143,8 @@ class WatchingResult(unittest.TextTestResult):
 
     def add_evidence(self, entries):
         test, traceback = entries[-1]
-        entries[-1] = test, keep_logs(watched) + traceback + take_problems(watched)
+        with judging:
+            entries[-1] = test, keep_logs(watched) + traceback + take_problems(watched)
 
     def addFailure(self, test, err):
         super().addFailure(test, err)
@@ -155,7 +160,8 @@ class WatchingResult(unittest.TextTestResult):
             self.add_evidence(self.failures if issubclass(err[0], test.failureException) else self.errors)
 
     def fails_for_problems(self, test):
-        problems = take_problems(watched)
+        with judging:
+            problems = take_problems(watched)
         if problems:
             self.addFailure(test, (AssertionError, AssertionError(problems), None))
         return bool(problems)
