@@ -35,7 +35,7 @@ class Launches(Local):
 
     def send(self, tasks, operation):
         """Waits for an offer of the whole agent, so that earlier tasks have returned their resources."""
-        self.s.requeue_offers()
+        self.s.requeue("ResourceOffersMessage")
         while True:
             offer = self.s.offer()
             if any(r["name"] == "cpus" and r["scalar"]["value"] == 4 for r in offer["resources"]):
@@ -99,7 +99,7 @@ class Groups(Launches):
             a, b = (self.last(t)["container_status"]["container_id"] for t in "ab")
             self.assertEqual(a["parent"], b["parent"])
             self.assertNotEqual(a["value"], b["value"])
-            exited = self.s.expect("ExitedExecutorMessage")
+            exited = self.s.executor_exit()
             self.assertEqual((exited["executor_id"]["value"], exited["status"]), ("e", 0))
             self.stop()
 

@@ -97,7 +97,7 @@ class Local(unittest.TestCase):
 
     def run_task(self, peer, command, task_id="t", **more):
         """Launches a task on the next offer and returns when it runs."""
-        peer.requeue_offers()
+        peer.requeue("ResourceOffersMessage")
         offer = peer.offer(lambda o: any(r["name"] == "cpus" for r in o["resources"]))
         peer.accept(offer, command_task(task_id, offer, command, **more))
         self.assertEqual(peer.update(task_id)["state"], "TASK_STARTING")
@@ -281,7 +281,7 @@ class Commands(Local):
         self.control("/tasks/update", task="t", state="TASK_FAILED", message="as told", reason="REASON_CONTAINER_LIMITATION")
         s = self.s.update("t")
         self.assertEqual((s["state"], s["message"], s["reason"]), ("TASK_FAILED", "as told", "REASON_CONTAINER_LIMITATION"))
-        self.assertEqual(self.s.expect("ExitedExecutorMessage")["executor_id"]["value"], "e")
+        self.assertEqual(self.s.executor_exit()["executor_id"]["value"], "e")
 
 
 class Users(Local):

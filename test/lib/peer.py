@@ -176,11 +176,16 @@ class Peer:
                 return dict(value, _from=sender, _name=name)
             self.passed.append((name, value))
 
-    def requeue_offers(self):
-        """Lets offer() find those that arrived while another message was expected."""
-        for passed in [m for m in self.passed if m[0] == "ResourceOffersMessage"]:
+    def requeue(self, name):
+        """Lets expect() find the messages of this name that arrived while another message was expected."""
+        for passed in [m for m in self.passed if m[0] == name]:
             self.passed.remove(passed)
             self.inbox.put((*passed, None))
+
+    def executor_exit(self):
+        """It may overtake the status updates of its tasks, since each of those waits for an acknowledgement."""
+        self.requeue("ExitedExecutorMessage")
+        return self.expect("ExitedExecutorMessage")
 
     def offer(self, where=lambda o: True):
         m = self.expect("ResourceOffersMessage", where=lambda m: any(where(o) for o in m["offers"]))
