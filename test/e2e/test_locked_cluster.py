@@ -94,22 +94,25 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
             self.restart_agent(agent, change)
             self.wait_for_output(self.first, "curl -n aurora1:8081/offers", agent.address)
 
-    def lock(self):
-        self.first.run("/usr/share/aurora-mesos/make-bundles /etc/aurora-bundles aurora1 >/srv/reader/.netrc")
-        self.restart_all(f"test ! -e /etc/aurora-bundles || echo {DOWNGRADE} | tee -a {SETTINGS}")
-        self.assertIn("open", self.access())
-
+    def change_drained_agents(self, change):
         # These cannot move.
         for name in VICTIMS:
             self.aurora(f"job stop daemon/prod/{name}")
         for agent in self.agents:
             self.aurora(f"agent drain {agent.address}")
-            self.restart_agent(agent, "rm -f /var/lib/aurora*/locked; ssh aurora1 sudo cat /etc/aurora-bundles/agent | "
-                                      "install -Dm600 /dev/stdin /etc/aurora-bundles/agent")
+            self.restart_agent(agent, change)
             self.aurora(f"agent activate {agent.address}")
         for name in VICTIMS:
             self.aurora(f"job start daemon/prod/{name}")
         wait_until(lambda: VICTIMS.keys() <= self.running().keys(), DEADLINE_S, pause=2)
+
+    def lock(self):
+        self.first.run("/usr/share/aurora-mesos/make-bundles /etc/aurora-bundles aurora1 >/srv/reader/.netrc")
+        self.restart_all(f"test ! -e /etc/aurora-bundles || echo {DOWNGRADE} | tee -a {SETTINGS}")
+        self.assertIn("open", self.access())
+
+        self.change_drained_agents("rm -f /var/lib/aurora*/locked; ssh aurora1 sudo cat /etc/aurora-bundles/agent | "
+                                   "install -Dm600 /dev/stdin /etc/aurora-bundles/agent")
 
         before = self.running()
         self.restart_all(f"sed -i /{DOWNGRADE}/d {SETTINGS}")
@@ -163,11 +166,27 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
 
     def test_5_the_attempts_on_the_lock_itself_can_succeed(self):
         """An open cluster has no keys, no socket and no TLS, so these protections are turned off by themselves."""
-        self.restart_all("cd /usr/share/aurora-mesos; sed -i s/CLIENT_CERT=true/CLIENT_CERT=false/ bundle.sh; "
-                         "sed -i /_readwrite/d locked-agent.flags")
+        self.restart_all("cd /usr/share/aurora-mesos; sed -i~ s/CLIENT_CERT=true/CLIENT_CERT=false/ bundle.sh; "
+                         "sed -i~ /_readwrite/d locked-agent.flags")
         self.node.run("chmod 644 /etc/aurora-bundles/agent")
         self.assertEqual(self.attempt("command"), ON_THE_LOCK)
         self.assertEqual(self.access(), {"open", "closed"})
+
+    def test_6_it_is_unlocked_while_a_service_stays_up(self):
+        """As docs/upgrading.md says."""
+        remove_bundles = "rm -r /etc/aurora-bundles /var/lib/aurora*/locked"
+        check = "aurora_admin check --rollback-to=0.4.0"
+        self.node.run("chmod 600 /etc/aurora-bundles/agent")
+        self.first.run(f"echo {DOWNGRADE} | tee -a {SETTINGS}")
+        self.restart_all("cd /usr/share/aurora-mesos; mv bundle.sh{~,}; mv locked-agent.flags{~,}")
+        self.assertIn("unlock it first", self.type(self.first, check)[1])
+
+        self.change_drained_agents(f"{remove_bundles} /var/lib/aurora-mesos/agent/meta/slaves/latest")
+        self.first.run(f"{remove_bundles}; sed -i /{DOWNGRADE}/d {SETTINGS}; systemctl restart aurora-mesos-master")
+        self.restart_all("true")
+        self.assertEqual(self.access(), {"open"})
+        self.assertNotIn("unlock it first", self.type(self.first, check)[1])
+        self.assert_pair_stayed_up()
 
 
 if __name__ == "__main__":
