@@ -28,13 +28,6 @@ def write(scheduler, positions):
 
 
 class CatchUpTest(unittest.TestCase):
-    def follows(self, follower, leader):
-        """Waits until it has applied everything, also the last position."""
-        def caught_up():
-            now = follower.replica()  # one reading: a follower that was away has no lag until it hears of newer positions
-            return now["lag"] == 0 and now["heard"] == leader.replica()["known"]
-        wait_until(caught_up, 60, what="the follower has caught up")
-
     @extended
     def test_many_missed_positions(self):
         with Cluster(schedulers=3, agents=20, simulate=True, session_ms=10000) as c:
@@ -44,13 +37,13 @@ class CatchUpTest(unittest.TestCase):
             write(leader, MISSED)
             away.start(active=False)
             start = time.monotonic()
-            self.follows(away, leader)
+            away.wait_follows(leader)
             took = time.monotonic() - start
             n = leader.replica()["known"] - first
             print(f"{n} positions in {took:.2f} s", flush=True)
             self.assertGreaterEqual(n, MISSED)
             write(leader, 5)
-            self.follows(away, leader)
+            away.wait_follows(leader)
 
     def test_away_during_the_last_write(self):
         with Cluster(schedulers=3, simulate=True, session_ms=10000) as c:
@@ -59,7 +52,7 @@ class CatchUpTest(unittest.TestCase):
             c.rpc("createJob", description=World().description(Job("last", 1)))
             c.wait_statuses(["RUNNING"])
             away.start(active=False)
-            self.follows(away, leader)
+            away.wait_follows(leader)
 
     def test_away_during_a_truncation(self):
         with Cluster(schedulers=3, simulate=True, session_ms=10000, flags=["-dlog_snapshot_interval=1secs"]) as c:
@@ -72,7 +65,7 @@ class CatchUpTest(unittest.TestCase):
                        what="what the follower has is truncated")
             begin = leader.replica()["begin"]
             away.start(active=False)
-            self.follows(away, leader)
+            away.wait_follows(leader)
             wait_until(lambda: away.replica()["begin"] >= begin, 60, what="the follower has learned the truncation")
             # It leads with that state.
             for s in c.schedulers:

@@ -40,15 +40,6 @@ def runs_or_reset(job):
     return lambda name, data: name == "reset" or is_task(job, "RUNNING")(name, data)
 
 
-def wait_in_step(c):
-    """A standby that joins after the first snapshot begins with a reset. Waits until that is over."""
-    def in_step(standby):
-        now = standby.replica()
-        return now["lag"] == 0 and now["heard"] == c.scheduler.replica()["known"]
-    for standby in c.followers():
-        wait_until(lambda s=standby: in_step(s), DEADLINE_S, what="the standby has applied the log")
-
-
 class OneSchedulerTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -166,7 +157,7 @@ class FailOverTest(unittest.TestCase):
                      master_flags=["--allocation-interval=100ms"]) as c:
             dead, witness = c.scheduler, c.followers()[0]
             other = c.followers()[1]
-            wait_in_step(c)
+            c.wait_in_step()  # a standby that joins after the first snapshot begins with a reset
             with Stream(dead.http_port, "?kind=task") as s, Stream(witness.http_port, "?kind=task") as w:
                 self.assertTrue(next(s)[1]["leads"])
                 hello = next(w)[1]
@@ -197,7 +188,7 @@ class StandbyTest(unittest.TestCase):
     def test_snapshots_cost_no_events(self):
         """The log is truncated right after each change, sooner than a standby reads it."""
         with Cluster(agents=1, simulate=True, schedulers=3, master_flags=["--allocation-interval=100ms"]) as c:
-            wait_in_step(c)
+            c.wait_in_step()
             with contextlib.ExitStack() as stack:
                 streams = [stack.enter_context(Stream(s.http_port, "?kind=task")) for s in c.schedulers]
                 for n in range(self.ROUNDS):
@@ -219,7 +210,7 @@ class StandbyTest(unittest.TestCase):
         with Cluster(agents=1, simulate=True, schedulers=3, net=net, master_flags=["--allocation-interval=100ms"]) as c:
             create(c, "first", 1)
             c.wait_statuses(["RUNNING"])
-            wait_in_step(c)
+            c.wait_in_step()
             away = c.followers()[0]
             names = {s: f"s{i}" for i, s in enumerate(c.schedulers)}
             host = c.tasks()[0]["assignedTask"]["slaveHost"]

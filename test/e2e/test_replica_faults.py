@@ -181,8 +181,7 @@ class OldImage(GroupTest):
         for program, version in ((f"{build_release('d9c16ad')}/aurora-scheduler", 3), (current, 2)):
             self.assertEqual(self.c.leader().rpc("snapshot")["responseCode"], "OK")
             roles |= write(self.c.scheduler, f"format{version}-", 3)
-            wait_until(lambda: all(s.replica()["lag"] == 0 for s in self.c.followers()), DEADLINE_S, what="no holes")
-            stop(*self.c.schedulers)
+            self.c.stop_in_step()
             for s in self.c.schedulers:
                 s.argv[0] = current
                 self.assertEqual(log_tool(s, "verify")["format"], version)

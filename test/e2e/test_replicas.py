@@ -219,6 +219,7 @@ class ResizeTest(GroupTest):
         absent = next(s for s in g.followers() if s in voters)
         for s in newcomers:
             self.wait_said(s, "aurora_admin replica add")
+        absent.wait_follows(g.leader())
         absent.stop()
         shutil.copytree(directory(absent), f"{g.dir}/before")
         for s in newcomers:
@@ -298,6 +299,7 @@ class NewGroupTest(GroupTest):
         leader.rpc("snapshot")
         kept |= write(leader, "later", 5)
         wait_until(lambda: all(r.get("lag") == 0 for r in g.listing()["replicas"]), DEADLINE_S, what="no lag")
+        survivor.wait_follows(leader)
         self.assertIn("another process", self.tool("new-group", survivor, 1, status=3))
         survivor.stop()
         lost = write(leader, "lost", 7)

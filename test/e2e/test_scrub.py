@@ -75,12 +75,10 @@ class Group(unittest.TestCase):
         self.all = self.c.schedulers
         self.roles = write(self.c.leader(), "role", 9)
         self.c.wait_votes()
-        for s in self.all:
-            wait_until(lambda s=s: s.replica()["lag"] == 0, DEADLINE_S, what=f"{s.name} has everything")
+        self.c.wait_in_step()
 
     def assert_sound(self, *schedulers):
-        for s in schedulers:
-            s.stop()
+        self.c.stop_in_step()
         for s in schedulers:
             self.assertEqual(log_tool(s, "verify")["summary"], "sound")
             self.assertFalse((directory(s) / "corrupt").exists())
@@ -90,8 +88,8 @@ class Group(unittest.TestCase):
         restart(*self.all)
         leader = self.c.leader()
         kept, replaced = self.c.followers()
+        self.c.wait_in_step()
         for i, s in enumerate(self.all):
-            wait_until(lambda s=s: s.replica()["lag"] == 0, DEADLINE_S)
             flip_while_running(s, b"role%d" % i)
         for s in self.all:
             wait_repaired(s, 1)
@@ -130,7 +128,8 @@ class Group(unittest.TestCase):
         s = self.c.followers()[0]
         for writes in 1, 0:  # met by the first write, then by scrubbing
             restart(s)
-            wait_until(lambda: s.replica()["votes"] and s.replica()["lag"] == 0, DEADLINE_S)
+            self.c.wait_votes()
+            self.c.wait_in_step()
             before = len(s.log)
             os.truncate(directory(s) / "data.mdb", 2 * mmap.PAGESIZE)  # an access beyond the end raises SIGBUS
             write(self.c.leader(), "later", writes)
@@ -147,7 +146,7 @@ class Group(unittest.TestCase):
         s.start(active=False)
         self.assertRegex(s.log, "log-replica-corrupt .*unreadable sector")
         self.c.wait_votes()
-        wait_until(lambda: s.replica()["lag"] == 0, DEADLINE_S)
+        self.c.wait_in_step()
 
 
 class Single(unittest.TestCase):

@@ -279,6 +279,14 @@ class Scheduler(Process):
     def replica(self):
         return json.loads(self.get("/replica"))
 
+    def wait_follows(self, leader):
+        """Waits until it has applied all of the leader's log. Its own lag is 0 until it hears of newer positions."""
+        def has_caught_up():
+            now = self.replica()
+            return now["lag"] == 0 and now["heard"] == leader.replica()["known"]
+
+        wait_until(has_caught_up, what=f"{self.name} has caught up")
+
     @property
     def alive(self):
         return self.popen is not None and self.popen.poll() is None
@@ -405,6 +413,20 @@ class Cluster:
         """Waits until every replica votes. Before that, a new log needs all of them."""
         for s in self.schedulers:
             wait_until(lambda s=s: s.replica()["votes"], seconds, what=f"{s.name} votes")
+
+    def wait_in_step(self):
+        """Waits until every running follower has applied all of the log."""
+        leader = self.leader()
+        for s in self.followers():
+            if s.alive:
+                s.wait_follows(leader)
+
+    def stop_in_step(self):
+        """Stops all schedulers with logs that have no holes. The leader is the last, so that no successor writes."""
+        self.wait_in_step()
+        self.scheduler.popen.allow_exit()  # it may find itself without a quorum
+        for s in (*self.followers(), self.scheduler):
+            s.stop()
 
     def leader(self, seconds=60):
         """Waits until a scheduler leads, and returns it. c.scheduler and the functions below refer to it from now on."""
