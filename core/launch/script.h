@@ -34,7 +34,7 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
  * marks a session, too. A mark consists of letters, digits and dashes. */
 struct str script_with_mark(struct str script, const char *mark, struct arena *a);
 /* Suspends the processes with that mark at the line REAPER_SUSPEND, lets them continue at REAPER_RESUME, and kills them
- * when its input ends. */
+ * when its input ends. It prints one line when it has started. */
 #define REAPER_SUSPEND "suspend\n"
 #define REAPER_RESUME "resume\n"
 struct str script_of_reaper(const char *mark, struct arena *a);

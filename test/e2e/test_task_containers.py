@@ -1,15 +1,23 @@
 """`aurora task exec`, logs, files and `aurora run` with images, sidecars and Docker."""
 import json
 import os
+import pathlib
+import shutil
 import unittest
 
 from cluster import free_port, wait_until
 from engines import BUSYBOX, Engine
 from task_client import DEADLINE_S, TaskClientTest, new_cluster, processes_with, unique_sleep
+from tiers import extended
 
 FLAGS = ("-enable_task_exec", "-enable_mesos_fetcher", "-allowed_container_types=MESOS,DOCKER")
 IDENTITY = 'echo "$(id -u) $COLOUR $PASSWORD $(test -e /etc/debian_version && echo host || echo image)"'
 FIELDS = {"env": {"COLOUR": "a 'b'"}, "secrets": {"PASSWORD": "db"}}
+# Docker may start two commands in either order. While the file exists, the one that kills the user's is late.
+SLOW_DOCKER = """#!/bin/sh
+case "$*" in *aurora_reap*) [ ! -e "$0.slow" ] || sleep 3 ;; esac
+exec {docker} "$@"
+"""
 
 
 class ContainersTest(TaskClientTest):
@@ -21,6 +29,10 @@ class ContainersTest(TaskClientTest):
         cls.c = cls.enterClassContext(new_cluster(*FLAGS))
         cls.c.master.argv.remove("--no-switch-user")
         os.chmod(cls.c.dir, 0o755)
+        docker = pathlib.Path(cls.c.dir, "docker")
+        docker.write_text(SLOW_DOCKER.format(docker=shutil.which("docker")))
+        docker.chmod(0o755)
+        cls.c.master.env["PATH"] = f"{cls.c.dir}:{os.environ['PATH']}"
         cls.c.start()
 
     def check_exec(self, name, expected, *options):
@@ -51,6 +63,14 @@ class ContainersTest(TaskClientTest):
         self.deploy("docker", docker={"image": BUSYBOX}, **FIELDS)
         self.check_exec("docker", "0 a 'b' sword fish image")
         self.check_run_like("docker", "0 a 'b' sword fish image")
+
+    @extended
+    def test_a_command_ends_with_its_client_on_a_slow_docker(self):
+        self.deploy("slow", docker={"image": BUSYBOX}, **FIELDS)
+        slow = pathlib.Path(self.c.dir, "docker.slow")
+        slow.touch()
+        self.addCleanup(slow.unlink)
+        self.check_exec("slow", "0 a 'b' sword fish image")
 
     def test_a_sidecar_whose_image_is_missing_has_empty_output(self):
         sidecar = {"image": f"127.0.0.1:{free_port()}/none", "command": "true"}

@@ -223,6 +223,16 @@ int agent_convert_output(struct str record, struct buf *out)
     return err;
 }
 
+bool agent_is_stdout(struct str record)
+{
+    struct arena a = { 0 };
+    const char *at, *why;
+    const struct node *io = node_parse(arena_str(&a, record), &a, &at, &why);
+    bool is_stdout = str_eq(string_of(FIELD_AT(io, "data", "type")), STR("STDOUT"));
+    arena_release(&a);
+    return is_stdout;
+}
+
 int agent_read_wait_status(struct str response)
 {
     struct arena a = { 0 };

@@ -26,6 +26,8 @@ void agent_write_call(struct buf *out, const char *type, const char *field, cons
 void agent_write_input(struct buf *out, const char *container, struct window_size resize, struct str data, bool eof);
 /* Appends {"stdout":BASE64} or {"stderr":BASE64} and a newline if the ProcessIO record has data. ERR_MALFORMED. */
 int agent_convert_output(struct str record, struct buf *out);
+/* Whether the ProcessIO record has data of the standard output. */
+bool agent_is_stdout(struct str record);
 /* The status of waitpid(2) from the response to WAIT_CONTAINER, or -1. */
 int agent_read_wait_status(struct str response);
 

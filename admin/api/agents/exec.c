@@ -363,6 +363,7 @@ static void free_ended_sessions(struct execs *e)
         DL_DELETE(e->sessions, s);
         buf_release(&s->container);
         buf_release(&s->records);
+        buf_release(&s->reaper.records);
         arena_release(&s->arena);
         free(s);
     }

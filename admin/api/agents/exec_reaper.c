@@ -5,7 +5,10 @@
  * and lets it continue once the agent has nothing more to send. In Docker it also kills the command at the end. */
 #include "admin/api/agents/exec_session.h"
 
+#include "core/base/err.h"
+#include "core/base/limits.h"
 #include "core/launch/script.h"
+#include "net/recordio.h"
 
 #include <assert.h>
 
@@ -39,17 +42,33 @@ static void on_waited(struct http_call *c, int err)
 
 static bool command_awaits_reaper(const struct session *s)
 {
-    return s->request && !s->has_launched;
+    return s->request && !s->has_launched && !s->calls[CALL_OUTPUT].in_flight;
+}
+
+/* An agent responds once it has started Docker's client. Only the reaper's own line shows that it runs in the
+ * container. If it were dismissed before that, nothing would kill the command. */
+static void start_command_when_ready(struct session *s, struct str part)
+{
+    struct buf *records = &s->reaper.records;
+    buf_add_str(records, part);
+    struct str rest = { buf_cstr(records), (uint32_t)records->len }, record;
+    int err = recordio_next(&rest, LIMIT_EXEC_RECORD_BYTES, &record);
+    while (!err && !agent_is_stdout(record)) err = recordio_next(&rest, LIMIT_EXEC_RECORD_BYTES, &record);
+    buf_consume(records, records->len - rest.n);
+
+    if (err == ERR_TRUNCATED) return;
+    if (err) {
+        fail_session(s, 502, "The agent's response cannot be parsed");
+        return;
+    }
+    start_command(s);
 }
 
 static void on_output(struct http_call *c, struct str part)
 {
     struct session *s = c->data;
-    (void)part;
-    if (s->reaper.state != REAPER_STARTING) return;
-
     s->reaper.state = REAPER_RUNNING;
-    if (command_awaits_reaper(s)) start_command(s);
+    if (command_awaits_reaper(s)) start_command_when_ready(s, part);
     if (!s->request) reaper_dismiss(s);
 }
 
@@ -68,6 +87,15 @@ static void on_end(struct http_call *c, int err)
     s->reaper.why_gone = "The process that does so has terminated";
     agent_write_call(&s->calls[CALL_REAPER_WAIT].body, "WAIT_CONTAINER", "wait_container", s->reaper.container);
     call_agent(s, CALL_REAPER_WAIT, on_waited, NULL);
+    if (!command_awaits_reaper(s)) return;
+
+    if (err) {
+        fail_session(s, 502, describe_failure(s, c, err));
+        return;
+    }
+
+    /* Docker could not start it. The command meets the same error, and shows it to the user. */
+    start_command(s);
 }
 
 void reaper_launch(struct session *s)

@@ -37,6 +37,7 @@ struct reaper {
     enum reaper_state state;
     const char *container; /* as JSON */
     const char *why_gone;
+    struct buf records; /* the incomplete end of its output, while the command awaits it */
     bool has_suspended; /* its last order was REAPER_SUSPEND */
 };
 

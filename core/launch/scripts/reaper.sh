@@ -20,6 +20,7 @@ aurora_signal_marked() {
 
 # $1: the mark. A later round finds what was forked during an earlier one.
 aurora_reap() {
+    echo ready
     signalled=
     while read -r order; do
         if [ "$order" = suspend ]; then
