@@ -13,9 +13,9 @@ from tiers import extended
 FLAGS = ("-enable_task_exec", "-enable_mesos_fetcher", "-allowed_container_types=MESOS,DOCKER")
 IDENTITY = 'echo "$(id -u) $COLOUR $PASSWORD $(test -e /etc/debian_version && echo host || echo image)"'
 FIELDS = {"env": {"COLOUR": "a 'b'"}, "secrets": {"PASSWORD": "db"}}
-# Docker may start two commands in either order. While the file exists, the one that kills the user's is late.
+# Docker may start two commands in either order. The one that kills the user's is late by the seconds in a file.
 SLOW_DOCKER = """#!/bin/sh
-case "$*" in *aurora_reap*) [ ! -e "$0.slow" ] || sleep 3 ;; esac
+case "$*" in *aurora_reap*) [ ! -e "$0.slow" ] || sleep "$(cat "$0.slow")" ;; esac
 exec {docker} "$@"
 """
 
@@ -49,6 +49,11 @@ class ContainersTest(TaskClientTest):
             client.kill()
             wait_until(lambda mark=mark: not processes_with(mark), DEADLINE_S, what="the command is killed")
 
+    def slow_down_docker(self, seconds):
+        slow = pathlib.Path(self.c.dir, "docker.slow")
+        slow.write_text(str(seconds))
+        self.addCleanup(slow.unlink)
+
     def check_run_like(self, name, expected):
         done = self.aurora("run", "www-data/test", "--like", f"www-data/prod/{name}", "sh", "-c", f"{IDENTITY}; exit 3",
                            status=3)
@@ -67,10 +72,16 @@ class ContainersTest(TaskClientTest):
     @extended
     def test_a_command_ends_with_its_client_on_a_slow_docker(self):
         self.deploy("slow", docker={"image": BUSYBOX}, **FIELDS)
-        slow = pathlib.Path(self.c.dir, "docker.slow")
-        slow.touch()
-        self.addCleanup(slow.unlink)
+        self.slow_down_docker(3)
         self.check_exec("slow", "0 a 'b' sword fish image")
+
+    @extended
+    def test_no_command_starts_on_a_docker_that_hangs(self):
+        self.deploy("hung", docker={"image": BUSYBOX})
+        self.slow_down_docker(999)
+        done = self.aurora("task", "exec", "www-data/prod/hung/0", "echo", "started", status=4)
+        self.assertEqual(done.stdout, b"")
+        self.assertIn(b"the command was not started", done.stderr)
 
     def test_a_sidecar_whose_image_is_missing_has_empty_output(self):
         sidecar = {"image": f"127.0.0.1:{free_port()}/none", "command": "true"}

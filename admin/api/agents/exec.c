@@ -406,7 +406,10 @@ static void watch_session(struct session *s, uint64_t now)
         fail_session(s, 409, why);
         return;
     }
-    if (!s->has_launched) return;
+    if (!s->has_launched) {
+        reaper_check_start(s, now);
+        return;
+    }
 
     if (now - s->heartbeat_ms >= HEARTBEAT_MS) send_heartbeat(s, now);
     reaper_control_flow(s, now);

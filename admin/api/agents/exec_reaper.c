@@ -13,6 +13,8 @@
 #include <assert.h>
 
 enum {
+    /* Below the time for which the client waits for a response. */
+    READY_MS = 45000,
     /* Every agent keeps up with less than this. */
     HEAVY_BYTES_PER_TICK = 25 << 10,
     /* The command is suspended after a heavy burst of this length, or when the client has lagged at this many ticks. */
@@ -94,7 +96,7 @@ static void on_end(struct http_call *c, int err)
         return;
     }
 
-    /* Docker could not start it. The command meets the same error, and shows it to the user. */
+    /* Docker could not start it. If the error lasts, the command reports it with Docker's text and exit status. */
     start_command(s);
 }
 
@@ -102,10 +104,19 @@ void reaper_launch(struct session *s)
 {
     assert(s->reaper.state == REAPER_NONE);
     s->reaper.state = REAPER_STARTING;
+    s->reaper.launched_ms = uv_now(s->e->c.loop);
     s->reaper.container = agent_nested_id(arena_strf(&s->arena, "%s-reaper", s->name).p, s->parent, &s->arena).p;
     agent_write_launch(&s->calls[CALL_REAPER].body, s->reaper.container, script_of_reaper(s->name, &s->arena),
                        s->q.unix_user, (struct window_size){ 0 });
     call_agent(s, CALL_REAPER, on_end, on_output);
+}
+
+void reaper_check_start(struct session *s, uint64_t now)
+{
+    /* Until the agent responds, the timeout of the call applies. */
+    if (s->reaper.state != REAPER_RUNNING || !command_awaits_reaper(s)) return;
+    if (now - s->reaper.launched_ms < READY_MS) return;
+    fail_session(s, 502, "Docker does not respond on the agent, so the command was not started");
 }
 
 void reaper_dismiss(struct session *s)

@@ -37,8 +37,9 @@ struct reaper {
     enum reaper_state state;
     const char *container; /* as JSON */
     const char *why_gone;
-    struct buf records; /* the incomplete end of its output, while the command awaits it */
-    bool has_suspended; /* its last order was REAPER_SUSPEND */
+    uint64_t launched_ms; /* on the loop's clock */
+    struct buf records;   /* the incomplete end of its output, while the command awaits it */
+    bool has_suspended;   /* its last order was REAPER_SUSPEND */
 };
 
 /* A burst of output lasts until the agent has nothing more to send. */
@@ -100,6 +101,8 @@ const char *describe_failure(struct session *s, const struct http_call *c, int e
 
 /* If the command has not been launched, that follows once the reaper runs. */
 void reaper_launch(struct session *s);
+/* At each tick of a session that has not launched its command. It may fail the session. */
+void reaper_check_start(struct session *s, uint64_t now);
 /* At each tick of a session that has launched its command. It may fail the session. */
 void reaper_control_flow(struct session *s, uint64_t now);
 /* At the end of the session, and at each tick after it. */
