@@ -78,7 +78,6 @@ class Group(unittest.TestCase):
         self.c.wait_in_step()
 
     def assert_sound(self, *schedulers):
-        self.c.stop_in_step()
         for s in schedulers:
             self.assertEqual(log_tool(s, "verify")["summary"], "sound")
             self.assertFalse((directory(s) / "corrupt").exists())
@@ -104,6 +103,9 @@ class Group(unittest.TestCase):
         self.c.wait_votes()
         self.assertIs(self.c.leader(), leader)
         self.assertEqual(written(leader), self.roles)
+        self.c.wait_in_step()
+        kept.stop()
+        leader.stop()
         self.assert_sound(kept, leader)
 
     def test_two_replicas_repair_each_other_at_their_start_while_the_third_is_down(self):
@@ -121,6 +123,7 @@ class Group(unittest.TestCase):
         self.assertEqual(written(self.c.leader()), self.roles)
         wait_repaired(a, 2)
         wait_repaired(b, 1)
+        self.c.stop_in_step()
         self.assert_sound(a, b)
 
     @extended
