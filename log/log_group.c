@@ -138,7 +138,9 @@ void log_adopt(struct log *l, const struct membership *m)
 {
     assert(membership_supersedes(m, &l->group.membership) || log_may_join(l, m) ||
            membership_find(m, l->record.replica));
-    adopt(l, m, NULL);
+    struct membership whole = *m;
+    log_writer_restore_origin(l, &whole);
+    adopt(l, &whole, NULL);
     log_run(l);
 }
 

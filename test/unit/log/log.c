@@ -526,6 +526,7 @@ struct network {
     unsigned quorum;           /* 0: two */
     bool empty;                /* the members begin the log together */
     bool reports;              /* they tell each other their memberships after every message */
+    bool drops_origin;         /* those reports lack the origin, as those of release 0.4.0 do */
 };
 
 /* What libprocess would carry, on its way through one loop iteration. */
@@ -552,6 +553,7 @@ static void share_memberships(struct network *net)
     for (struct member *from = net->v; from < net->v + MEMBERS; from++) {
         for (struct member *to = net->v; from->log && to < net->v + MEMBERS; to++) {
             struct membership m = *log_membership(from->log);
+            if (net->drops_origin) m.origin = (struct log_origin){ 0 };
             if (to->log && (membership_supersedes(&m, log_membership(to->log)) || log_may_join(to->log, &m)))
                 log_adopt(to->log, &m);
         }
@@ -792,10 +794,8 @@ static void read_again(struct log_req *r, int err)
 }
 
 /* A follower learns a change and reports it, while the writer's own replica is busy with a read. */
-static void a_writer_may_hear_of_its_own_change_first(void **state)
+static void change_membership_during_reads(struct network net)
 {
-    (void)state;
-    struct network net = { .empty = true, .reports = true };
     struct log_req r;
     start_network(&net);
     for (int i = 0; i < MEMBERS; i++)
@@ -810,15 +810,29 @@ static void a_writer_may_hear_of_its_own_change_first(void **state)
         int result = 1;
         struct membership next = *log_membership(writer);
         membership_begin_epoch(&next);
+        next.origin = (struct log_origin){ .founded = 1000, .cluster = 7 };
         r = (struct log_req){ .data = &result, .cb = on_done };
         log_reconfigure(writer, &r, &next);
         assert_int_equal(wait_for(&result), 0);
         assert_int_equal(log_membership(writer)->epoch, next.epoch);
+        assert_memory_equal(&log_membership(writer)->origin, &next.origin, sizeof(next.origin));
         assert_int_equal(append(writer, "after", NULL), 0);
     }
     reader.goes_on = false;
     while (!reader.has_ended) uv_run(&loop, UV_RUN_ONCE);
     stop_network(&net);
+}
+
+static void a_writer_may_hear_of_its_own_change_first(void **state)
+{
+    (void)state;
+    change_membership_during_reads((struct network){ .empty = true, .reports = true });
+}
+
+static void a_writer_may_hear_of_its_own_change_from_an_older_release(void **state)
+{
+    (void)state;
+    change_membership_during_reads((struct network){ .empty = true, .reports = true, .drops_origin = true });
 }
 
 /* Recovery has a deadline that nothing advances after the failure. */
@@ -1025,6 +1039,7 @@ int main(void)
         WITH_LOOP(a_peer_on_a_new_port_does_not_vote_twice),
         WITH_LOOP(founders_are_the_first_voters),
         WITH_LOOP(a_writer_may_hear_of_its_own_change_first),
+        WITH_LOOP(a_writer_may_hear_of_its_own_change_from_an_older_release),
         WITH_LOOP(a_disk_failure_during_recovery_leaves_the_loop_idle),
         WITH_LOOP(a_full_log_is_told_to_the_follower),
     };
