@@ -387,6 +387,8 @@ class Cluster:
             for s in self.schedulers:
                 wait_until(lambda s=s: s.replica().get("features") != 0, what=f"{s.name} knows the feature level")
 
+        wait_until(lambda: self.scheduler.var("scheduler_lifecycle_ACTIVE"), pause=0.01, what="the leader is active")
+
         def has_stored_the_agents():
             stats = self.scheduler.vars()
             return stats["scheduler_resource_offers"] and not stats.get("log_stream_queued_bytes")
