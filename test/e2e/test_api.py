@@ -6,6 +6,7 @@ import unittest
 import jsonschema
 
 from cluster import Cluster
+from schedules import NOT_DUE
 
 OPENAPI_SCHEMA = "/usr/share/openapi-specification/schemas/v3.0/schema.json"
 HELLO = os.path.join(os.path.dirname(__file__), "../../docs/examples/hello.json")
@@ -89,7 +90,7 @@ class ApiTest(unittest.TestCase):
 
     def test_the_message_of_a_revert(self):
         for command in ("true", "false"):
-            self.cluster.rpc("applyJob", job="other/prod/nightly", command=command, cron="0 3 29 2 *")
+            self.cluster.rpc("applyJob", job="other/prod/nightly", command=command, cron=NOT_DUE)
         key = {"role": "other", "environment": "prod", "name": "nightly"}
         self.addCleanup(self.cluster.rpc, "descheduleCronJob", job=key)
         self.assertIn("(got 1025)", str(self.cluster.rpc("revertJob", job=key, message="é" * 1025)))

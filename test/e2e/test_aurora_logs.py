@@ -6,7 +6,7 @@ import unittest
 
 import recordings
 from cluster import Cluster
-from replayer import Replay, new_cluster
+from replayer import Replay, new_cluster, wait_until_no_job_is_due
 from stored import pack
 
 TOOL = os.path.join(os.environ["BUILD"], "test", "tool_logrecords")
@@ -34,6 +34,7 @@ class AuroraLogs(unittest.TestCase):
         with new_cluster(os.environ["BUILD"], scenario) as c:
             subprocess.run([TOOL, os.path.join(c.dir, "log"), "append"], input=pack(records(name)), check=True, timeout=60)
             c.master.start()  # without agents, whose offers would show that the recorded tasks are gone
+            wait_until_no_job_is_due(scenario)
             c.scheduler.start()
             replay = Replay(c, c.scheduler, scenario, ())
             for exchange in recordings.read(scenario):

@@ -9,6 +9,7 @@ import unittest
 import thrift_api
 from browser import Browser
 from cluster import Cluster, free_port, wait_until
+from schedules import NOT_DUE
 from thrift.protocol.TBinaryProtocol import TBinaryProtocol
 from thrift.transport.TSocket import TSocket
 from thrift.transport.TTransport import TFramedTransport
@@ -76,7 +77,7 @@ class AuthTest(unittest.TestCase):
 
     def test_versions_name_their_user_and_need_permission(self):
         key = {"role": "www", "environment": "devel", "name": "versions"}
-        self.call("applyJob", "bob:builder", job="www/devel/versions", command="true", cron="0 0 29 2 *")
+        self.call("applyJob", "bob:builder", job="www/devel/versions", command="true", cron=NOT_DUE)
         self.addCleanup(self.call, "descheduleCronJob", "bob:builder", job=key)
         for method, args in (("scaleJob", {"instances": 2}), ("revertJob", {"version": 1}), ("stopJob", {}), ("startJob", {})):
             self.assertEqual("AUTH_FAILED", self.call(method, "bob:builder", job=key | {"role": "ads"}, **args)["responseCode"])

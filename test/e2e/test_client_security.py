@@ -11,6 +11,7 @@ import unittest
 
 from certs import Authority, openssl
 from cluster import Cluster, free_port, wait_until
+from schedules import NOT_DUE
 from secured import DEADLINE_S, aurora, job, login, recording_server, run_job, succeed, update_request, write
 
 CONTROLS = "\x1b]0;title\x07\x9b2J\x1b[8m\x08\x01\r\x7f§"
@@ -142,7 +143,7 @@ class ClientSecurityTest(unittest.TestCase):
             wrong = {"name": text, "constraint": {"value": {"values": [text]}}}
             common = {"command": text, "metadata": [{"key": text, "value": text}], "contactEmail": text}
             run_job(c, job("web", isService=True, **common))
-            succeed(c, "scheduleCronJob", description=job("cron", **common) | {"cronSchedule": "0 0 29 2 *"})
+            succeed(c, "scheduleCronJob", description=job("cron", **common) | {"cronSchedule": NOT_DUE})
             succeed(c, "applyJob", request={"description": job("stuck", constraints=[wrong], isService=True, **common),
                                             "message": text})
             succeed(c, "startJobUpdate", request=update_request(job("next", **common)), message=text)

@@ -12,6 +12,7 @@ import unittest
 from clock import Clock
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from schedules import DISTANT_DAY
 
 SERVICE = {"command": "exec sleep 999", "update": {"watch": "0s"}}
 
@@ -169,9 +170,10 @@ class ClientWaitsTest(unittest.TestCase):
         self.assertIn("Started", self.aurora("job start KEY"))
 
     def test_cron(self):
-        job = {"cron": "0 3 29 2 *", "time_zone": "Asia/Tokyo", "overlap": "skip"}
+        job = {"cron": f"0 3 {DISTANT_DAY} 2 *", "time_zone": "Asia/Tokyo", "overlap": "skip"}
         self.assertRegex(self.aurora("job run KEY", job | {"command": "echo fine"}), r"Next run: .* 19:00:00 CET")
-        self.assertRegex(self.aurora("cron list"), rf"/{self.name} +0 3 29 2 \* +Asia/Tokyo +.* CET +SCHEDULED")
+        self.assertRegex(self.aurora("cron list"),
+                         rf"/{self.name} +0 3 {DISTANT_DAY} 2 \* +Asia/Tokyo +.* CET +SCHEDULED")
         self.assertRegex(self.aurora("cron start --wait KEY"), r"(?s)\| fine.*The run succeeded")
         self.aurora("job run KEY", job | {"command": "echo broken; exit 3"})
         self.assertEqual(self.aurora("cron start --wait --json KEY", status=4)["output"], "broken\n")

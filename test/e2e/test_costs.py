@@ -9,6 +9,7 @@ import unittest
 import cost_cases
 import costs
 from cluster import wait_until
+from schedules import NOT_DUE
 from stored import api, encode, storage
 
 ITERATION_WORK = 20_000_000  # basic blocks; `make bench` has the CPU time of the same cases
@@ -68,7 +69,7 @@ def large_backup():
         return storage.StoredJobUpdateDetails(api.JobUpdateDetails(api.JobUpdate(summary, instructions), [event], []))
 
     def cron_job(template):
-        return storage.StoredCronJob(api.JobConfiguration(key=template.job, cronSchedule="1 0 1 1 *",
+        return storage.StoredCronJob(api.JobConfiguration(key=template.job, cronSchedule=NOT_DUE,
                                                           taskConfig=template, instanceCount=1))
 
     now, each = int(time.time() * 1000), range(LARGE)

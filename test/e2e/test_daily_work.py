@@ -7,6 +7,7 @@ from zoneinfo import ZoneInfo
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
 from crashing import CrashingTask
+from schedules import DISTANT_DAY, DISTANT_MONTH
 
 
 def service(release, instances=1, **update):
@@ -79,11 +80,12 @@ class DailyWorkTest(unittest.TestCase):
 
     def test_history_keeps_twenty_versions(self):
         for minute in range(21):
-            self.cluster.rpc("applyJob", job=f"www-data/prod/{self.name}", command="true", cron=f"{minute} 0 29 2 *")
+            self.cluster.rpc("applyJob", job=f"www-data/prod/{self.name}", command="true",
+                             cron=f"{minute} 0 1 {DISTANT_MONTH} *")
         self.assertEqual([v["number"] for v in self.aurora("job history --json KEY")["versions"]], [*range(21, 1, -1)])
         self.assertIn("from 2 to 21 (got 1)", self.aurora("job revert KEY 1", status=10))
         self.aurora("job revert KEY 2")
-        self.assertEqual(self.status()["cronSchedule"], "1 0 29 2 *")
+        self.assertEqual(self.status()["cronSchedule"], f"1 0 1 {DISTANT_MONTH} *")
         self.aurora("cron deschedule KEY")
         wait_until(lambda: "result" not in self.cluster.rpc("getJobHistory", job=self.key), 30, what="the pruning")
 
@@ -179,7 +181,7 @@ class DailyWorkTest(unittest.TestCase):
         self.assertRegex(said, r"Waiting for the update. Instance 0 is pending.*\nPending: .*CPU")
 
     def test_cron(self):
-        job = {"command": "exit 5", "cron": "30 3 1 1,7 *"}
+        job = {"command": "exit 5", "cron": f"30 3 {DISTANT_DAY} 1,7 *"}
         self.assertIn('(got "Mars/Olympus")', self.aurora("job run KEY", job | {"time_zone": "Mars/Olympus"}, 10))
         for zone in ("Europe/Berlin", "America/Indiana/Knox", "UTC"):
             times = self.aurora("job run --json KEY", job | {"time_zone": zone})["status"]["nextRunsMs"]

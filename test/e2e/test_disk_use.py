@@ -11,6 +11,7 @@ from pathlib import Path
 from cluster import Cluster, wait_until
 from releases import build_release
 from replicas import DEADLINE_S, directory, fingerprint, flip, log_tool, write, written
+from schedules import NOT_DUE
 from tiers import extended
 
 MB = 1 << 20
@@ -36,7 +37,7 @@ class DiskUse(unittest.TestCase):
             command = base64.b64encode(random.Random(i).randbytes(75000)).decode()
             task = {"job": key, "owner": {"user": "www"}, "resources": [{"numCpus": 1}, {"ramMb": 1}, {"diskMb": 1}],
                     "executorConfig": {"name": "CommandExecutor", "data": command}}
-            job = {"key": key, "instanceCount": 1, "cronSchedule": "0 0 1 1 *", "taskConfig": task}
+            job = {"key": key, "instanceCount": 1, "cronSchedule": NOT_DUE, "taskConfig": task}
             self.assertEqual(self.c.rpc("scheduleCronJob", description=job)["responseCode"], "OK")
 
     @extended

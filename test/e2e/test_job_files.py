@@ -10,6 +10,7 @@ import random_jobs
 from cluster import Cluster, wait_until
 from command_line import run_aurora
 from releases import build_release
+from schedules import NOT_DUE
 from tiers import extended
 from tree import ROOT
 
@@ -105,7 +106,7 @@ class Deployments(Case):
 
     def test_rejections(self):
         self.start()
-        cron = {"job": "www/prod/cron", "command": "a", "cron": "0 3 29 2 *"}
+        cron = {"job": "www/prod/cron", "command": "a", "cron": NOT_DUE}
         batch = {"job": "www/prod/batch", "command": "a", "service": False}
         self.assertEqual(["CREATE", "SCHEDULE", "CREATE"], [self.apply(job)["action"] for job in (WEB, cron, batch)])
         self.assert_rejected(cron | {"cron": None}, "Deschedule the job first")

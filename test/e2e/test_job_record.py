@@ -7,6 +7,7 @@ import unittest
 import releases
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from schedules import NOT_DUE
 from tiers import extended
 
 WITHOUT_RECORDS = "679e382"
@@ -99,14 +100,14 @@ class JobRecordTest(JobCase):
         self.assertIn("The last run failed", self.aurora("job status KEY", status=6))
 
     def test_a_cron_job_without_tasks_is_not_called_missing(self):
-        self.aurora("job run KEY", {"command": "true", "cron": "0 3 29 2 *"})
+        self.aurora("job run KEY", {"command": "true", "cron": NOT_DUE})
         self.assertIn("Waiting for the next run", self.aurora("job status KEY", status=6))
         self.aurora("job stop KEY")
         self.assertIn("The job is stopped", self.aurora("cron show KEY", status=6))
         self.assertIn("The job is stopped", self.aurora("cron start KEY", status=10))
 
     def test_skipped_run(self):
-        self.aurora("job run KEY", {"command": "exec sleep 999", "cron": "0 3 29 2 *", "overlap": "skip"})
+        self.aurora("job run KEY", {"command": "exec sleep 999", "cron": NOT_DUE, "overlap": "skip"})
         self.addCleanup(self.aurora, "job stop KEY")
         self.assertIn("has been started", self.aurora("cron start KEY"))
         self.assertIn("was skipped", self.aurora("cron start KEY"))

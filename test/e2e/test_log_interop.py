@@ -5,6 +5,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster
+from schedules import NOT_DUE
 from stored import (api, assert_restored, by_id, config, deduplicated, deflated, encode, framed, java_snapshot, pack, read_backup,
                     reduplicated, storage, stored, task, unframed, unpack)
 
@@ -68,7 +69,7 @@ class LogInterop(unittest.TestCase):
         gone = "www-prod-a-1-java"
         added = stored(task("added", 0, api.ScheduleStatus.RUNNING, snapshot.timestamp))
         host = stored(api.HostAttributes("host-2", {api.Attribute("rack", {"r9"})}, api.MaintenanceMode.NONE, "agent-9"))
-        cron = stored(api.JobConfiguration(key=api.JobKey("www", "prod", "cron2"), cronSchedule="* * * * *", taskConfig=config("cron2"),
+        cron = stored(api.JobConfiguration(key=api.JobKey("www", "prod", "cron2"), cronSchedule=NOT_DUE, taskConfig=config("cron2"),
                                            cronCollisionPolicy=api.CronCollisionPolicy.KILL_EXISTING, instanceCount=1))
         key = next(iter(snapshot.jobUpdateDetails)).details.update.summary.key
         c = self.start_on([

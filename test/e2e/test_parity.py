@@ -9,6 +9,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 from recordings import DATA, ROOT
+from schedules import NOT_DUE
 from test_statistics import expand
 
 REQUIRED = ["cluster_name", "native_log_file_path", "mesos_master_address"]
@@ -94,7 +95,7 @@ class RunningTest(unittest.TestCase):
         create(cls.c, "other", "sim:")
         create(cls.c, "lost", "sim:lifetime=50 outcome=lost")
         create(cls.c, "failed", "sim:lifetime=50 outcome=failed", service=False)
-        create(cls.c, "cron", "sim:", service=False, cron="0 0 1 1 *")
+        create(cls.c, "cron", "sim:", service=False, cron=NOT_DUE)
         cls.c.rpc("setQuota", ownerRole="www", quota={"resources": [{"numCpus": 1}, {"ramMb": 1}, {"diskMb": 1}]})
         cls.c.wait_statuses(["RUNNING"], role="www", jobName="other")
         task = cls.c.tasks(role="www", jobName="other")[0]["assignedTask"]["taskId"]

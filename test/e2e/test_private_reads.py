@@ -9,6 +9,7 @@ import unittest
 
 from browser import Browser
 from cluster import Cluster, free_port, wait_until
+from schedules import NOT_DUE
 from secured import (DEADLINE_S, ROOT, USERS, aurora, job, login, require_logins, run_job, succeed, update_request,
                      usual_arguments, write)
 
@@ -37,7 +38,7 @@ class PrivateReadsTest(unittest.TestCase):
                            job("own", "ads", "own-command", cpus=999)):
             succeed(c, "createJob", description=never_runs)
         for i in range(12):  # large enough for getJobs to be streamed
-            cron = job(f"cron{i}", command=SECRET + "x" * 100000) | {"cronSchedule": "0 0 29 2 *"}
+            cron = job(f"cron{i}", command=SECRET + "x" * 100000) | {"cronSchedule": NOT_DUE}
             succeed(c, "scheduleCronJob", description=cron)
         started = succeed(c, "startJobUpdate", request=update_request(job("next", command=SECRET)))
         cls.update = started["result"]["startJobUpdateResult"]["key"]

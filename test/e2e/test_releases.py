@@ -11,6 +11,7 @@ from checker import SEED, World, check, start_load
 from cluster import Cluster, wait_until
 from interface import job, key, observe
 from releases import RELEASES, build_release
+from schedules import NOT_DUE
 from test_ha import FLAGS
 from tiers import extended
 from tree import ROOT
@@ -74,7 +75,7 @@ class ReleasesTest(unittest.TestCase):
         self.ok("setQuota", ownerRole="ops", quota={"resources": [{"numCpus": 7}, {"ramMb": 700}, {"diskMb": 7000}]})
         cron = config("nightly", "true")
         self.ok("scheduleCronJob", description={"key": cron["job"], "owner": {"user": "ops"}, "instanceCount": 1, "taskConfig": cron,
-                                                "cronSchedule": "0 3 * * *"})
+                                                "cronSchedule": NOT_DUE})
         self.ok("startJobUpdate", request={"taskConfig": config("web", "true"), "instanceCount": 12, "settings": {
             "updateGroupSize": 1, "maxPerInstanceFailures": 9, "maxFailedInstances": 9, "minWaitInInstanceRunningMs": 500}})
 
@@ -87,7 +88,7 @@ class ReleasesTest(unittest.TestCase):
         self.assertEqual(len(self.c.tasks(role="ops", jobName="web", statuses=["RUNNING"])), 12)
         self.assertIn({"numCpus": 7}, self.ok("getQuota", ownerRole="ops")["getQuotaResult"]["quota"]["resources"])
         jobs = self.ok("getJobs", ownerRole="ops")["getJobsResult"]["configs"]
-        self.assertEqual([j["cronSchedule"] for j in jobs if j["key"]["name"] == "nightly"], ["0 3 * * *"])
+        self.assertEqual([j["cronSchedule"] for j in jobs if j["key"]["name"] == "nightly"], [NOT_DUE])
 
     def test_upgrade_and_back(self):
         for s in self.c.schedulers:

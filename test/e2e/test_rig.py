@@ -10,6 +10,7 @@ from pathlib import Path
 
 from cluster import Cluster
 from crashing import CrashingTask
+from schedules import NOT_DUE
 
 EXAMPLE = """
 import os, signal, tempfile, unittest
@@ -105,7 +106,7 @@ class SharedClusterTest(unittest.TestCase):
         task = CrashingTask(self.c.dir, status=7)
         self.apply("batch", task.command, service=False, instances=2)
         self.apply("updating", update={"watch": "10m"})
-        self.apply("nightly", cron="0 3 1 1 *")
+        self.apply("nightly", cron=NOT_DUE)
         self.c.wait_statuses(["RUNNING", "RUNNING"], jobName="batch")
         task.crash()
         self.c.wait_statuses(["RUNNING", "FAILED"], jobName="batch")

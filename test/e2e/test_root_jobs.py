@@ -4,6 +4,7 @@ import json
 import unittest
 
 from cluster import Cluster
+from schedules import NOT_DUE
 
 IMAGES = [{"mesos": {"image": {"docker": {"name": "box", "tag": "1"}}}},
           {"mesos": {"image": {"appc": {"name": "box", "imageId": "sha512-1"}}}},
@@ -21,7 +22,7 @@ def submit(c, method, container, check):
             "executorConfig": {"name": "CommandExecutor", "data": data}}
     if method == "startJobUpdate":
         return c.rpc(method, request={"taskConfig": task, "instanceCount": 1, "settings": {"updateGroupSize": 1}})
-    cron = {"cronSchedule": "0 0 1 1 *"} if method == "scheduleCronJob" else {}
+    cron = {"cronSchedule": NOT_DUE} if method == "scheduleCronJob" else {}
     return c.rpc(method, description={"key": key, "instanceCount": 1, "taskConfig": task, **cron})
 
 

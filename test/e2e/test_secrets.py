@@ -8,6 +8,7 @@ import unittest
 
 from cluster import Cluster, free_port, wait_until
 from command_line import run_aurora
+from schedules import NOT_DUE
 
 VALUE = "correct-horse 'battery' $staple\né"
 DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
@@ -117,7 +118,7 @@ class SecretsTest(unittest.TestCase):
 
     def test_a_stored_job_that_cannot_be_launched_is_named(self):
         self.apply("web", image="old:1", where={"host": "absent"})
-        self.apply("nightly", image="old:1", cron="0 0 1 1 *")
+        self.apply("nightly", image="old:1", cron=NOT_DUE)
         self.restart("-trusted_images=new")
         for name in ("web", "nightly"):
             wait_until(lambda n=name: f"launch-notice job=www-data/prod/{n}" in self.c.scheduler.log, 30)

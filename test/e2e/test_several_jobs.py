@@ -6,6 +6,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
+from schedules import NOT_DUE
 from tiers import extended
 
 
@@ -43,7 +44,7 @@ class SeveralJobs(Case):
         marker = f"{self.c.dir}/migrated"
         jobs = [{"job": "www/prod/migrate", "command": f"sleep 1; touch {marker}", "service": False},
                 {"job": "www/prod/check", "command": f"test -e {marker}", "service": False},
-                {"job": "www/prod/nightly", "command": "true", "cron": "0 3 * * *"}]
+                {"job": "www/prod/nightly", "command": "true", "cron": NOT_DUE}]
         plans = json.loads(self.aurora(0, jobs, "plan", "--json").stdout)
         self.assertEqual(["CREATE", "CREATE", "SCHEDULE"], [p["action"] for p in plans])
         self.assertEqual([], self.names())
@@ -157,7 +158,7 @@ class Plans(Case):
     def test_the_capacity_is_for_the_sum(self):
         self.assertEqual([1, 1, 0, 2], self.placeable(*(service(n, 5) for n in "abc"), service("d", 2, instances=3)))
         batch, cron = ({"job": f"www/prod/{name}", "command": "true", "cpus": 5, "instances": 2} for name in "xy")
-        self.assertEqual([2, 2, 2], self.placeable(batch | {"service": False}, cron | {"cron": "0 3 * * *"},
+        self.assertEqual([2, 2, 2], self.placeable(batch | {"service": False}, cron | {"cron": NOT_DUE},
                                                    service("a", 5, instances=2)))
         self.assertNotIn("claims", self.aurora(0, [service("a"), service("b")], "plan", "--json").stdout)
 

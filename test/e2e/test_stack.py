@@ -16,6 +16,7 @@ from cluster import Cluster, Process, free_port, wait_until
 from command_line import run_aurora
 from dns_client import dig
 from private_network import enter_private_network
+from schedules import MIDDAY_FLAG
 from tiers import extended
 from tree import ROOT
 
@@ -84,7 +85,7 @@ class Stack(unittest.TestCase):
         pathlib.Path(c.dir, "secrets.key").write_bytes(base64.b64encode(os.urandom(32)))
         ports = [free_port() for _ in c.schedulers]
         for s, port in zip(c.schedulers, ports, strict=True):
-            s.argv += [f"-dns_port={port}", f"-secrets_key_file={c.dir}/secrets.key"]
+            s.argv += [f"-dns_port={port}", f"-secrets_key_file={c.dir}/secrets.key", MIDDAY_FLAG]
         cluster = {"name": "local", "zk": c.zk.address, "scheduler_zk_path": "/aurora/scheduler"}
         pathlib.Path(c.dir, "clusters.json").write_text(json.dumps([cluster]))
         c.start()

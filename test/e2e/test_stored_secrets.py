@@ -15,6 +15,7 @@ import unittest
 from certs import Authority
 from cluster import Cluster, wait_until
 from releases import build_release
+from schedules import NOT_DUE
 from secured import USERS, aurora, login, recording_server, require_logins
 from task_client import DEADLINE_S, TaskClientTest
 from tiers import extended
@@ -262,7 +263,7 @@ class OneSchedulerTest(SecretsTest):
         self.check_value("unfiled", "filed")
 
     def test_a_cron_job_warns_of_a_missing_secret(self):
-        job = json.dumps({"cron": "0 3 1 1 *", "command": "true", "secrets": {"A": "nightly"}}).encode()
+        job = json.dumps({"cron": NOT_DUE, "command": "true", "secrets": {"A": "nightly"}}).encode()
         run = ("job", "run", "www-data/prod/nightly", "-")
         self.assertIn(b"'aurora secret set www-data/nightly'", self.aurora(*run, stdin=job).stderr)
         self.set("nightly")

@@ -6,6 +6,7 @@ import unittest
 
 from cluster import Cluster, wait_until
 from command_line import run_aurora
+from schedules import NOT_DUE
 
 RECORD = "I0101 10:00:00.000000  4242 checker_process.cpp:985] HTTP health check returned: 200"
 
@@ -37,7 +38,7 @@ class TaskLogsTest(unittest.TestCase):
     def test_several_jobs(self):
         jobs = [{"job": f"www/test/{name}", "command": f"echo I am {name}"} for name in ("m", "n")]
         for name, job in zip("mn", jobs, strict=True):
-            self.c.rpc("applyJob", **job, cron="0 0 1 1 *", cpus=0.1, ram=16)
+            self.c.rpc("applyJob", **job, cron=NOT_DUE, cpus=0.1, ram=16)
             self.c.rpc("startCronJob", job={"role": "www", "environment": "test", "name": name})
             self.task(name, "FINISHED")
 

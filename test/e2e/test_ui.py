@@ -11,6 +11,7 @@ import urllib.parse
 from browser import Browser, axe_source, violations
 from cluster import wait_until
 from scene import EVIL, LONG, Scene
+from schedules import NOT_DUE
 
 PICTURES = os.path.join(os.environ["BUILD"], "screenshots")
 DOCS = "docs/images"
@@ -109,7 +110,7 @@ class Pages(Case):
 
     def test_lists(self):
         self.check("/updates", "payments/prod/ledger")
-        self.check("/scheduler?view=jobs", "hourly-rollup")
+        self.check("/scheduler?view=jobs", "yearly-rollup")
         self.check("/scheduler?view=agents", "a1.example.com")
         self.check("/scheduler?view=agents&host=a1.example.com", "in use")
 
@@ -242,13 +243,13 @@ class UserActions(Case):
         browser.wait("been aborted")
 
     def test_cron(self):
-        browser.open("/scheduler/ads/prod/hourly-rollup", "It runs next at")
+        browser.open("/scheduler/ads/prod/yearly-rollup", "It runs next at")
         browser.press("Start now…")
         self.confirm("Start it now")
         browser.wait("All 2 instances run")
         browser.press("Deschedule…")
-        self.confirm("Take it off the schedule", typed="hourly-rollup")
-        wait_until(lambda: "hourly-rollup" not in scene.scheduler.get("/cron").decode(), what="it is off the schedule")
+        self.confirm("Take it off the schedule", typed="yearly-rollup")
+        wait_until(lambda: "yearly-rollup" not in scene.scheduler.get("/cron").decode(), what="it is off the schedule")
 
     def test_maintenance(self):
         browser.open("/scheduler?view=agents&host=b9.example.com", "in use")
@@ -278,7 +279,7 @@ class UserActions(Case):
         self.assertEqual([], [e for e in browser.errors() if "planJob" not in e or "status of 400" not in e])
 
     def test_submit_keeps_another_deploy(self):
-        job = {"job": "ads/devel/shared", "command": "echo v1", "cron": "0 3 29 2 *"}
+        job = {"job": "ads/devel/shared", "command": "echo v1", "cron": NOT_DUE}
         scene.scheduler.rpc("applyJob", **job)
         browser.open("/scheduler?view=submit&job=ads/devel/shared", "Nothing differs")
         browser.type("textarea", json.dumps(job | {"instances": 2}))

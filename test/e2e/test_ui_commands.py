@@ -7,9 +7,9 @@ import unittest
 from browser import Browser
 from cluster import Cluster, wait_until
 from scene import key
+from schedules import NOT_DUE
 from tiers import extended
 
-CRON = "0 3 1 1 *"
 OLD, NEW = "exec sleep 998", "exec sleep 999"
 INTERNALS = r"UNSECURE|\d{4} ms|undefined|NaN|TypeError|\.cpp:|(?i:all 1 )|\b1 (instances|tasks)"
 STOPPING = ("KILLING", "RESTARTING")
@@ -110,7 +110,7 @@ class CommandsTest(unittest.TestCase):
     @extended
     def test_stop_and_start_a_cron_job(self):
         for way, name in self.both_ways():
-            path = self.apply(name, cron=CRON)
+            path = self.apply(name, cron=NOT_DUE)
             self.act(way, path, "Stop")
             self.assertNotIn(name, self.c.scheduler.get("/cron").decode())
             self.browser.wait("The job is stopped")
@@ -170,7 +170,7 @@ class CommandsTest(unittest.TestCase):
 
     def test_cron(self):
         for way, name in self.both_ways():
-            path = self.apply(name, cron=CRON)
+            path = self.apply(name, cron=NOT_DUE)
             self.act(way, path, "Start now")
             self.wait_running(name, [OLD])
             self.act(way, path, "Deschedule")
@@ -181,7 +181,7 @@ class CommandsTest(unittest.TestCase):
 
     @extended
     def test_a_skipped_run_is_no_success(self):
-        path = self.apply("skips", cron=CRON, overlap="skip")
+        path = self.apply("skips", cron=NOT_DUE, overlap="skip")
         self.browser.open(path)
         self.browser.press("Start now")
         self.c.rpc("startCronJob", job=key("www/prod/skips"))
@@ -217,7 +217,7 @@ class CommandsTest(unittest.TestCase):
 
     @extended
     def test_failed_cron_run(self):
-        path = self.apply("report", "echo no $((6 * 7)); exit 9", cron=CRON, time_zone="Asia/Tokyo")
+        path = self.apply("report", "echo no $((6 * 7)); exit 9", cron=NOT_DUE, time_zone="Asia/Tokyo")
         self.browser.open(path, "Asia/Tokyo")
         self.c.rpc("startCronJob", job=key("www/prod/report"))
         self.browser.wait("no 42")

@@ -7,11 +7,11 @@ import unittest
 
 from browser import Browser
 from cluster import Cluster, wait_until
+from schedules import NOT_DUE
 
 ROLE = "www"
 SERVES, STARTS, STOPS = "sim:kill=0", "sim:running=3600000 kill=0", "sim:kill=3600000"
 CRASHES, FINISHES = "sim:lifetime=50 outcome=failed kill=0", "sim:lifetime=50 outcome=finished"
-NEVER = "0 0 1 1 *"
 SHARED_PAGES = ["/scheduler", "/scheduler?view=jobs", "/scheduler?view=agents", "/scheduler?view=find&q=www",
                 "/scheduler?view=submit", f"/scheduler/{ROLE}", f"/scheduler/{ROLE}/prod", "/updates", "/graphview"]
 
@@ -91,7 +91,7 @@ class States(Cluster):
         yield lambda: self.tasks(jobName=name, statuses=["KILLED"]) and self.has(name, "AVAILABLE")()
 
     def cron(self, name, command, **fields):
-        self.run(name, command, cron=NEVER, **fields)
+        self.run(name, command, cron=NOT_DUE, **fields)
         self.ok("startCronJob", job=key(name))
 
     # ---- services ----
@@ -160,7 +160,7 @@ class States(Cluster):
         yield lambda: self.status(name)["state"] == "STOPPED"
 
     def job_cron_scheduled(self, name):
-        self.run(name, cron=NEVER)
+        self.run(name, cron=NOT_DUE)
         yield self.has(name, "SCHEDULED")
 
     def job_cron_running(self, name, **fields):

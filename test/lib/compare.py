@@ -13,7 +13,7 @@ JAVA = re.compile(r"[ :]*\b(org\.apache|org\.quartz|java)\..*", re.S)  # the nam
 TEXTS = [(re.compile(r"^(offer-\d+|[-\w]+-O\d+)$"), "<offer>"),
          (re.compile(r"^(framework-\d+|[-0-9a-f]{36}-\d{4})$"), "<framework>"),
          (IDS, "<id>"),
-         (re.compile(r"\b1[78]\d{11}\b"), "<time>"),
+         (re.compile(r"\b(?:1[7-9]|2\d)\d{11}\b"), "<time>"),
          (re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d$"), "<time>"),
          (re.compile(r"(?<=^Latest failure: instance )\d+"), "<n>"),  # of several that failed at the same time
          (re.compile(r"penalized for \d+ ms"), "penalized for <n> ms"),

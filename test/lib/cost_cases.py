@@ -6,6 +6,8 @@ import re
 import xml.etree.ElementTree as ET
 from pathlib import Path
 
+from schedules import NOT_DUE
+
 ROOT = Path(__file__).resolve().parents[2]
 IDL = ET.parse(ROOT / "build/gen/storage.xml").getroot()
 TYPES = {node.get("name"): node for tag in ("struct", "union", "enum") for node in IDL.iterfind(f".//{{*}}{tag}")}
@@ -108,7 +110,7 @@ class Requests:
     def string(self, name, n):
         """Strings that the scheduler parses get as many items as fit."""
         if name == "JobConfiguration.cronSchedule":
-            return ("1," * ((n - 9) // 2) + "1 0 1 1 *").rjust(n)
+            return ("1," * ((n - len(NOT_DUE)) // 2) + NOT_DUE).rjust(n)
         if name == "Metadata.value":
             return ",".join(str(100000 + i) for i in range(n // 7 + 1))[:n].ljust(n, "0")
         if name == "DeployRequest.file":
@@ -143,7 +145,7 @@ class Requests:
         if method == "setSecret":
             del args["bytes"]
         if method in ("scheduleCronJob", "replaceCronTemplate"):
-            args = {field: {**value, "cronSchedule": "1 0 1 1 *"} for field, value in args.items()}
+            args = {field: {**value, "cronSchedule": NOT_DUE} for field, value in args.items()}
         return self.resized(METHODS[method], args, dimension.path, dimension, n) if dimension else args
 
 

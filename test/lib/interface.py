@@ -13,6 +13,7 @@ import sys
 from cluster import Cluster, wait_until
 from command_line import run_aurora
 from releases import build_release
+from schedules import NOT_DUE
 
 PAGES = """/ /index.html /scheduler /updates /graphview /agents /slaves /offers /pendingtasks /state /cron /tiers
     /maintenance /massfailure /quotas /utilization /mname /structdump /structdump/task/TASK
@@ -53,7 +54,7 @@ SETUP_CALLS = {
     "createJob bad-name": {"description": job("a b")},
     "createJob unknown-field": {"description": job("typo", instances=1)},
     "setQuota": {"ownerRole": "www", "quota": QUOTA},
-    "scheduleCronJob": {"description": job("nightly", cronSchedule="0 3 29 2 *")},
+    "scheduleCronJob": {"description": job("nightly", cronSchedule=NOT_DUE)},
     "startJobUpdate": {"request": UPDATE},
 }
 CALLS = {

@@ -19,9 +19,10 @@ from answers import answer_tree, leave_out, recorded_tree
 from cluster import Cluster, wait_until
 from compare import Comparison, Difference, IDS, UUID
 from recordings import LATER, Corrected, body, read, read_launches
+from schedules import MIDDAY_FLAG
 
 # Aurora sends no REVIVE. With it, an update can be over before the calls that were recorded while it ran.
-FLAGS = ["-cluster_name=local", "-thermos_executor_path=/usr/bin/thermos_executor", "-revive_interval=0secs"]
+FLAGS = ["-cluster_name=local", "-thermos_executor_path=/usr/bin/thermos_executor", "-revive_interval=0secs", MIDDAY_FLAG]
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-default_docker_parameters=read-only=true,net=host",
               "-require_docker_use_executor=false", "-enable_mesos_fetcher=true", "-allow_container_volumes=true", "-allow_gpu_resource=true"]
 SCENARIO_FLAGS = {
@@ -70,6 +71,11 @@ SAFE_SECOND = 25  # of a minute: the first exchanges of 04-cron do not expect an
 PATIENCE_S = 30   # how long an answer may stay wrong before we stop asking, beyond the recorded time
 START_S = 30
 INSTANCE = re.compile(rf"-\d+-(?={UUID.pattern})")
+
+
+def wait_until_no_job_is_due(scenario):
+    while scenario == "04-cron" and time.time() % 60 > SAFE_SECOND:
+        time.sleep(0.1)
 
 
 class Result:
@@ -218,8 +224,7 @@ class Replay:
         if self.scenario == "07-maintenance":  # in its first 5 s a leader awaits offers, and warns of no lack of capacity
             time.sleep(5)
         results = []
-        while self.scenario == "04-cron" and time.time() % 60 > SAFE_SECOND:
-            time.sleep(0.1)
+        wait_until_no_job_is_due(self.scenario)
         for e in read(self.scenario):
             accepted = [a for a in self.accepted if a.applies(self.scenario, e)]
             if any(a.field == LATER for a in accepted):

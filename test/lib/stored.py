@@ -10,6 +10,7 @@ from thrift.Thrift import TType
 from thrift.transport.TTransport import TMemoryBuffer
 
 import thrift_api
+from schedules import NOT_DUE
 
 api, service, storage = thrift_api.generate(with_storage=True)
 NOT_IN_AURORA = {"answers", "jobVersions", "jobRecords", "persistentVolumes", "savedMs"}  # fields that only our IDL has
@@ -95,7 +96,7 @@ def java_snapshot():
     now_ms = int(time.time() * 1000) - 60000
     running, finished = api.ScheduleStatus.RUNNING, api.ScheduleStatus.FINISHED
     quota = api.ResourceAggregate({api.Resource(numCpus=4.5), api.Resource(ramMb=1024), api.Resource(diskMb=2048)})
-    cron = api.JobConfiguration(key=api.JobKey("www", "prod", "cron"), owner=api.Identity("me"), cronSchedule="0 5 * * *",
+    cron = api.JobConfiguration(key=api.JobKey("www", "prod", "cron"), owner=api.Identity("me"), cronSchedule=NOT_DUE,
                                 cronCollisionPolicy=api.CronCollisionPolicy.CANCEL_NEW, taskConfig=config("cron"), instanceCount=3)
     return stored(storage.Snapshot(
         timestamp=now_ms,
