@@ -99,7 +99,7 @@ class Scene(Cluster):
                     taskLinks={"runbook": "https://wiki.example.com/bidder"},
                     resources=[{"numCpus": 1}, {"ramMb": 1024}, {"diskMb": 256}, {"namedPort": "http"}])
         self.create("ads/prod/click-log", 12, tier="preferred")
-        self.create("ads/prod/yearly-rollup", 2, "sleep 5", cron=NOT_DUE, service=False)
+        self.create("ads/prod/yearly-rollup", 2, "sleep 600", cron=NOT_DUE, service=False)
         self.create("ads/devel/export-backfill", 4, 'echo exported; case "$MESOS_EXECUTOR_ID" in *-2-*) sleep 600;; esac', service=False)
         self.create("search/prod/index-builder", 6, cpus=17)
         self.create("search/prod/query-router", 40, tier="preferred", metadata=[{"key": "version", "value": "8.3"}])

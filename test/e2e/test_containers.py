@@ -142,7 +142,10 @@ class OnCluster(unittest.TestCase):
             return task["status"] in ENDED | {status} and task
         task = wait_until(first, DEADLINE_S, pause=0.1, what=f"{name} is {status}")
         if task["status"] != status:
-            self.fail(f"{task['taskEvents']}\n{self.output(task, 'stderr')}")
+            stderr = ""
+            with contextlib.suppress(OSError):  # a task that has not started may have none
+                stderr = self.output(task, "stderr")
+            self.fail(f"{task['taskEvents']}\n{stderr}")
         return task
 
     def output(self, task, file="stdout", sidecar=None):
