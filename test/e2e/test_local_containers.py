@@ -96,6 +96,15 @@ class Cases:
         super().tearDown()
         self.assertEqual(self.engine.containers(), [])
 
+    def begin_with_wrapper(self, script):
+        """The script runs before each call of the engine's client, which it knows as $real."""
+        client = pathlib.Path(self.dir, "bin", self.ENGINE)
+        client.parent.mkdir()
+        client.write_text(f'#!/bin/sh\nreal={shutil.which(self.ENGINE)}\n{script}\nexec $real "$@"\n')
+        client.chmod(0o755)
+        with mock.patch.dict(os.environ, PATH=f"{client.parent}:{os.environ['PATH']}"):
+            self.begin()
+
     def result(self, task_id):
         self.assertEqual(self.end(task_id)[0], "TASK_FINISHED", (self.last(task_id), self.output(task_id, "stderr")))
         return self.output(task_id)
@@ -308,15 +317,7 @@ class Docker(Cases, Launches):
     ENGINE = "docker"
 
     def test_a_task_is_killed_although_the_calls_that_signal_it_hang(self):
-        client = pathlib.Path(self.dir, "bin/docker")
-        client.parent.mkdir()
-        client.write_text(f"""#!/bin/sh
-case "$1 $2" in exec* | "container kill") exec sleep 1000 ;; esac
-exec {shutil.which("docker")} "$@"
-""")
-        client.chmod(0o755)
-        with mock.patch.dict(os.environ, PATH=f"{client.parent}:{os.environ['PATH']}"):
-            self.begin()
+        self.begin_with_wrapper('case "$1 $2" in exec* | "container kill") exec sleep 1000 ;; esac')
 
         self.launch(task("stuck", shell("sleep 1000"), container=image(BUSYBOX)))
         self.running("stuck")
@@ -327,6 +328,18 @@ exec {shutil.which("docker")} "$@"
 @extended
 class Podman(Cases, Launches):
     ENGINE = "podman"
+
+    def test_a_task_starts_while_a_related_image_is_being_stored(self):
+        """A pull lists an image before it writes the manifest. Here it does so after the first call has failed."""
+        other = self.engine.run("image", "inspect", "--format={{.Id}}", self.engine.add_image("localhost/other:test"))
+        manifest = pathlib.Path("/run/containers/images/vfs-images", other.strip(), "manifest")
+        self.addCleanup(manifest.write_bytes, manifest.read_bytes())
+        hidden = manifest.rename(manifest.with_name("hidden"))
+        self.begin_with_wrapper(f'[ ! -e {hidden} ] || {{ $real "$@" && exit; mv {hidden} {manifest}; exit 125; }}')
+
+        self.launch(task("early", shell("echo started"), container=docker(BUSYBOX)))
+        self.assertEqual(self.result("early").strip(), "started")
+        self.assertFalse(hidden.exists(), "no call has failed")
 
 
 if __name__ == "__main__":

@@ -41,17 +41,29 @@ static const char janitor_script[] =
     "done\n";
 
 /* Arguments: the program, the image, its name for a pull, whether to pull in any case, and the directory of the logins.
- * Docker also finds its daemon through that directory, so it is asked for the address first. */
+ * Docker also finds its daemon through that directory, so it is asked for the address first.
+ *
+ * To inspect an image, Podman reads those that share its layers, and fails while a pull has stored only part of one.
+ * So the inspection of an image that exists is retried. */
 static const char image_script[] =
-    "[ \"$4\" = always ] || { \"$1\" image inspect -- \"$2\" >/dev/null 2>&1 &&\n"
-    "  exec \"$1\" image inspect -- \"$2\"; }\n"
-    "if [ \"$2\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
-    "  head -c 10240 /dev/zero | \"$1\" import - \"$2\"\n"
-    "elif [ -z \"$5\" ]; then \"$1\" pull --quiet -- \"$3\"\n"
-    "elif [ \"$2\" != \"$3\" ]; then \"$1\" pull --quiet --authfile \"$5/config.json\" -- \"$3\"\n"
-    "else host=$(\"$1\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
-    "  \"$1\" --host \"$host\" --config \"$5\" pull --quiet -- \"$3\"; fi >/dev/null &&\n"
-    "  exec \"$1\" image inspect -- \"${3#docker://}\"\n";
+    "program=$1 image=$2 source=$3 pull=$4 logins=$5\n"
+    "is_podman() { [ \"$image\" != \"$source\" ]; }\n"
+    "inspect() {\n"
+    "  for pause in 0 1 2 5; do\n"
+    "    sleep $pause\n"
+    "    json=$(\"$program\" image inspect -- \"$1\") && { printf '%s' \"$json\"; return; }\n"
+    "    is_podman && \"$program\" image exists -- \"$1\" 2>/dev/null || break\n"
+    "  done\n"
+    "  return 1\n"
+    "}\n"
+    "[ \"$pull\" != always ] && inspect \"$image\" 2>/dev/null && exit\n"
+    "if [ \"$image\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
+    "  head -c 10240 /dev/zero | \"$program\" import - \"$image\"\n"
+    "elif [ -z \"$logins\" ]; then \"$program\" pull --quiet -- \"$source\"\n"
+    "elif is_podman; then \"$program\" pull --quiet --authfile \"$logins/config.json\" -- \"$source\"\n"
+    "else host=$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
+    "  \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi >/dev/null &&\n"
+    "  inspect \"${source#docker://}\"\n";
 
 void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir)
 {
