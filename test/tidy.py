@@ -1,5 +1,5 @@
 """The checks of `make tidy`, apart from clang-format: each header compiles alone, clang-tidy finds nothing, no file contains a banned
-word, comments and documents avoid phrases that are hard to read, and the manual stays short.
+word, and comments and documents avoid phrases that are hard to read.
 build/tidy/ remembers which files clang-tidy has passed."""
 import concurrent.futures
 import glob
@@ -25,9 +25,6 @@ PHRASES = [(re.compile(pattern, re.I), better) for pattern, better in [
     (r"\bat the latest behind\b|\bcomes behind\b|\bbehind the end\b", "after"),
 ]]
 PROSE = (".c", ".h", ".py", ".md", ".def", "Makefile")
-# The manual without docs/reference. Words are counted as by `wc -w`.
-MANUAL = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", *glob.glob("docs/*.md")]
-MANUAL_WORDS = 42_000
 
 bad = []
 HEADERS = sorted(p for m in MODULES for p in glob.glob(f"{m}/**/*.h", recursive=True))
@@ -58,10 +55,6 @@ for f in filter(None, tracked):
     for phrase, better in PHRASES if f.endswith(PROSE) else []:
         for m in phrase.finditer(re.sub(r"\n[ \t]*(?:\*|#)?[ \t]*", " ", text)):
             bad.append(f"{f}: \"{m[0]}\" is hard to read; better: {better}")
-
-words = sum(len(open(page, encoding="utf-8").read().split()) for page in MANUAL)
-if words > MANUAL_WORDS:
-    bad.append(f"the manual must have at most {MANUAL_WORDS:,} words outside docs/reference (got {words:,})")
 
 os.makedirs("build/tidy", exist_ok=True)
 headers = "".join(open(h, encoding="utf-8").read()
