@@ -43,13 +43,6 @@ pass_socket() {
     exec @ARGV or die "$ARGV[0]: $!\n"' /run/aurora-mesos/agent.sock "${command[@]}")
 }
 
-# Replaces the helper $1 with the standard input, in one step: tasks may be using it. $2 is its mode.
-write_helper() {
-  cat >"$WORK_DIR/helpers/new"
-  chmod "$2" "$WORK_DIR/helpers/new"
-  mv "$WORK_DIR/helpers/new" "$WORK_DIR/helpers/$1"
-}
-
 check_executor() {
   # Such a build runs a copy of the executor that any user may read.
   ! grep -qa 'Failed to clone a sealed file' "$HELPERS/mesos-executor" ||
@@ -65,9 +58,8 @@ prepare_helpers() {
   local name
   check_executor
   install -d "$WORK_DIR/helpers"
-  for name in mesos-containerizer mesos-io-switchboard mesos-tcp-connect; do
-    ln -sf "$HELPERS/$name" "$WORK_DIR/helpers/$name"
-  done
+  for name in mesos-containerizer mesos-tcp-connect; do link_helper $name; done
+  wrap_switchboard
 
   # An executor's token can start a container as root. Linux lets no user inspect a process whose program that user
   # cannot read.
@@ -88,11 +80,7 @@ exec ${HELPERS@Q}/mesos-docker-executor "\$@"
 END
 
   # Root in a container could read the host's traffic, or leave a device in its sandbox.
-  write_helper docker 755 <<END
-#!/bin/bash
-[[ \$3 != run ]] || set -- "\${@:1:3}" --cap-drop=NET_RAW --cap-drop=MKNOD "\${@:4}"
-PATH=${PATH@Q} exec docker "\$@"
-END
+  wrap_docker docker --cap-drop=NET_RAW --cap-drop=MKNOD
 }
 
 # Mesos would let every user read volumes and images. A task reaches its own through mounts.
@@ -136,4 +124,15 @@ close_zookeeper() {
     ensure_rule mangle OUTPUT -p tcp --syn -j AURORA-LOCAL
     for hook in "$BRIDGE" docker0; do ensure_rule mangle PREROUTING -i "$hook" -p tcp --syn -j AURORA-ZOOKEEPER; done
   done
+}
+
+lock_agent() {
+  unpack_bundle agent "$WORK_DIR"
+  require_tls
+  use_certificate "$IP" "$NAME"
+  join_cluster agent "$WORK_DIR" "$MASTER"
+  prepare_helpers
+  close_directories
+  close_zookeeper
+  pass_socket
 }

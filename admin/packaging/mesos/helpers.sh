@@ -1,0 +1,74 @@
+# shellcheck shell=bash disable=SC2154 # the variables are those of `start`
+# The programs that an agent starts: links to those of Mesos, and wrappers around them, in $WORK_DIR/helpers.
+
+# Replaces the helper $1 with the standard input, in one step: tasks may be using it. $2 is its mode.
+write_helper() {
+  cat >"$WORK_DIR/helpers/new"
+  chmod "$2" "$WORK_DIR/helpers/new"
+  mv "$WORK_DIR/helpers/new" "$WORK_DIR/helpers/$1"
+}
+
+link_helper() {
+  ln -sf "$HELPERS/$1" "$WORK_DIR/helpers/$1"
+}
+
+# Mesos stores a copy of the output of `task exec` and of command checks in the task's sandbox, where a dump of a
+# database would count toward `disk`. Only such sessions wait for a connection.
+wrap_switchboard() {
+  write_helper mesos-io-switchboard 755 <<END
+#!/bin/bash -p
+[[ " \$* " != *' --wait_for_connection=true '* ]] || exec &>/dev/null
+exec ${HELPERS@Q}/mesos-io-switchboard "\$@"
+END
+}
+
+# wrap_docker PROGRAM [OPTION...]: each `docker run` gets the options, and a limit on its log.
+wrap_docker() {
+  local options=("${@:2}")
+  write_helper docker 755 <<END
+#!/bin/bash -p
+export PATH=${PATH@Q}
+docker=${1@Q} options=(${options[*]@Q}) TRIM_OUTPUT=$TRIM_OUTPUT
+$(<"$here/docker-wrapper.sh")
+END
+}
+
+# Changes `command`, so that an agent without a bundle uses the wrappers.
+wrap_open_agent() {
+  install -d "$WORK_DIR/helpers"
+  wrap_docker "$(flag_value docker docker)"
+
+  # The agent itself works on a file system with noexec.
+  if [[ ! -x $WORK_DIR/helpers/docker ]]; then
+    echo "aurora-mesos: programs in $WORK_DIR cannot be executed, so Docker's logs have no limit" >&2
+    return
+  fi
+  set_flag docker "$WORK_DIR/helpers/docker"
+
+  # Without this program there are no sessions.
+  HELPERS=$(flag_value launcher_dir "$HELPERS")
+  [[ -x $HELPERS/mesos-io-switchboard ]] || return 0
+
+  local name
+  for name in $(find "$HELPERS/" -maxdepth 1 -name 'mesos-*' ! -type d -printf '%f\n'); do link_helper "$name"; done
+  wrap_switchboard
+  set_flag launcher_dir "$WORK_DIR/helpers"
+}
+
+# clusterd appends the output of each `task exec` in a Docker container to /stdout and /stderr, which it creates
+# readable for all users and never removes. That output may contain secrets.
+discard_session_output() {
+  [[ "${command[*]}" == *container_exec* && "${command[*]}" =~ --containerizers=[a-z,]*docker ]] || return 0
+
+  local file
+  for file in /stdout /stderr; do
+    if [[ -L $file ]]; then
+      continue
+    elif [[ -f $file ]]; then
+      echo "aurora-mesos: $file may have secrets from 'aurora task exec'; discard it with: ln -sf /dev/null $file" >&2
+      chmod go= $file || true
+    else
+      ln -sT /dev/null $file || true # with a read-only root, such sessions fail, and other tasks run
+    fi
+  done
+}
