@@ -5,10 +5,9 @@
 needs_log_limit() {
   [[ $TRIM_OUTPUT == yes ]] || return 1
 
-  # The job has chosen a driver. Mesos puts a job's parameters before the name, and the job's own arguments after it.
+  # The job has chosen a driver.
   local word
   for word; do
-    [[ $word != --name ]] || break
     [[ $word != --log-driver=* || $word == --log-driver=json-file ]] || return 1
   done
 
