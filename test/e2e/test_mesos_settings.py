@@ -71,6 +71,18 @@ class FlagsTest(unittest.TestCase):
             self.assertEqual({flag.partition("=")[0] for flag in ready - flags},
                              {"--containerizers", "--http_command_executor", "--image_providers"})
 
+    def test_lists_may_span_lines(self):
+        for part in ("master", "agent", "dns"):
+            ready = self.flags(f"--print {part}")
+            for quotes in ('""', "()"):
+                setting = f"{part.upper()}_FLAGS={quotes[0]}\n  --a=1 --b\n\n  # --c\n\t--d=*\n{quotes[1]}"
+                flags = self.flags(f"--print {part}", setting)
+                self.assertEqual([flag for flag in flags if flag not in ready], ["--a=1", "--b", "--d=*"])
+
+        flags = self.flags("--print agent", 'ATTRIBUTES="\n a:1;\n b:2\n c:3\n"\nPORTS="80-80,\n 90-99"')
+        self.assertIn("--attributes=host:10.0.0.4;aurora_dns:10.77.0.1;a:1;b:2;c:3", flags)
+        self.assertIn("--resources=ports:[80-80,90-99]", flags)
+
     def test_masters_and_schedulers_follow_from_the_master(self):
         def named(words, settings):
             return [f for f in self.flags(words, settings) if f.startswith(("--zk", "--quorum", "--server"))]
