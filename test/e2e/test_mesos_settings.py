@@ -97,7 +97,8 @@ class FlagsTest(unittest.TestCase):
 
     def test_mistakes_name_the_setting(self):
         for mistake in ("MASTER=", "MASTER=aurora1", "MASTER=zk://aurora1:2181", "IP=", "IP=node1", "IP=127.0.1.1",
-                        "IP=10.0.0.256", "SUBNET=10.77.0.0/25", "SUBNET=10.77.0.1/24", "WORK_DIR=", "MESOS_BIN=/none"):
+                        "IP=10.0.0.256", "SUBNET=10.77.0.0/25", "SUBNET=10.77.0.1/24", "WORK_DIR=", "MESOS_BIN=/none",
+                        "TRIM_OUTPUT=off", "PRUNE_DOCKER_IMAGES=yes"):
             with self.subTest(mistake):
                 done = self.start("agent", JOINED + mistake)
                 self.assertEqual((done.returncode, done.stdout), (78, ""))
@@ -106,6 +107,7 @@ class FlagsTest(unittest.TestCase):
 
     @needs_root
     def test_the_manual_shows_the_ready_flags(self):
+        self.install(APACHE)  # like clusterd 0.9.0, it has no container_exec
         ready = self.flags("--print agent", host=V2)
         shown = [line for page in ("first-cluster", "containers")
                  for line in re.findall(r"(?m)^--\S+", Path(ROOT, f"docs/{page}.md").read_text())]
@@ -129,7 +131,7 @@ class FlagsTest(unittest.TestCase):
     def test_the_units_are_sound(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
         units = sorted(self.dir.glob("lib/systemd/system/aurora-mesos-*"))
-        self.assertEqual(len(units), 4)
+        self.assertEqual(len(units), 5)
         for unit in units:
             unit.write_text(unit.read_text().replace("=/opt/", f"={self.dir}/opt/"))
         done = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", *units], capture_output=True,

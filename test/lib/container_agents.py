@@ -64,6 +64,8 @@ def container_agents(c: Cluster, engine: Engine, images: list[str], without: tup
     roots = [f"{Path(c.dir).name}-{agent.name}" for agent in c.master.agents]
     for agent, root in zip(c.master.agents, roots, strict=True):
         subprocess.run([START, "network", agent.settings], check=True)
+        subprocess.run(["bash", "-ec", f'. "$0"; enable_controllers {root} cpu,memory',
+                        Path(START).with_name("cgroups.sh")], check=True)
         agent.env = {}
         agent.argv = [word for word in agent.argv if not word.startswith(PLAIN_AGENT)]
         agent.argv += [flag for flag in agent.root_flags if flag_name(flag) not in without]

@@ -19,7 +19,8 @@ ROLES = ("root", "www", "www-data", "nobody")
 START = f"{ROOT}/admin/packaging/mesos/start"
 AGENT_IP = "10.76.0.1"  # of container_agents.py: tasks in a network of their own cannot reach the loopback
 NEED_ROOT = ("--isolation", "--enforce_container_disk_quota", "--image_providers", "--containerizers",
-             "--agent_subsystems", "--network_cni_config_dir", "--network_cni_plugins_dir", "--default_container_dns")
+             "--agent_subsystems", "--network_cni_config_dir", "--network_cni_plugins_dir", "--default_container_dns",
+             "--image_gc_config")
 
 
 def ready_command(part, home, master, flags):

@@ -50,7 +50,7 @@ wrap_open_agent() {
   [[ -x $HELPERS/mesos-io-switchboard ]] || return 0
 
   local name
-  for name in $(find "$HELPERS/" -maxdepth 1 -name 'mesos-*' ! -type d -printf '%f\n'); do link_helper "$name"; done
+  find "$HELPERS/" -maxdepth 1 -name 'mesos-*' ! -type d -printf '%f\n' | while read -r name; do link_helper "$name"; done
   wrap_switchboard
   set_flag launcher_dir "$WORK_DIR/helpers"
 }

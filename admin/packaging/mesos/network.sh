@@ -1,9 +1,21 @@
 # shellcheck shell=bash disable=SC2154 # the variables are those of `start`
 # The network of an agent's tasks: its bridge, its rules in the firewall, and its search domains.
 
-# Inserts the rule unless the table $1 has it. It comes first, since a firewall may end its chain with a rejection.
+BRIDGE=mesos-cni0
+IPTABLES=iptables
+inserted_rules=0
+
+# Inserts the rule unless the table $1 has it, and counts it in `inserted_rules`. It comes first, since a firewall may
+# end its chain with a rejection.
 ensure_rule() {
-  $IPTABLES --wait --table "$1" --check "${@:2}" 2>/dev/null || $IPTABLES --wait --table "$1" --insert "${@:2}"
+  # Two units may do this at the same time. No task can open the lock.
+  [[ -e $WORK_DIR/rules.lock ]] || (umask 077 && : >>"$WORK_DIR/rules.lock")
+  {
+    flock 9
+    ! $IPTABLES --wait --table "$1" --check "${@:2}" 2>/dev/null || return 0
+    $IPTABLES --wait --table "$1" --insert "${@:2}"
+  } 9<"$WORK_DIR/rules.lock"
+  inserted_rules=$((inserted_rules + 1))
 }
 
 # The host's search domains become an attribute. An agent whose attributes have changed does not start, so it keeps those
@@ -42,10 +54,24 @@ prepare_network() {
     ip address add "$address" dev $BRIDGE
   fi
   ip link set $BRIDGE up
+  allow_forwarding
+}
 
+allow_forwarding() {
   # Docker makes the host drop forwarded packets. Tasks may connect anywhere, and are reached on their mapped ports.
   ensure_rule filter FORWARD -i $BRIDGE -j ACCEPT
   ensure_rule filter FORWARD -o $BRIDGE -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j ACCEPT
   # Lets a task reach the mapped ports of its own agent.
   ensure_rule nat POSTROUTING -s "$SUBNET" -d "$SUBNET" -m conntrack --ctstate DNAT -j MASQUERADE
+}
+
+# Prints a line if any rule was missing.
+restore_rules() {
+  if [[ -s $WORK_DIR/locked ]]; then
+    # shellcheck disable=SC2034 # for locked-agent.sh
+    CREDENTIALS=/run/aurora-mesos-agent
+    close_zookeeper
+  fi
+  IPTABLES=iptables allow_forwarding
+  ((inserted_rules == 0)) || echo "aurora-mesos: rules were missing in the firewall; restored: $inserted_rules"
 }

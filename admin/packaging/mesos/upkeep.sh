@@ -1,0 +1,124 @@
+# shellcheck shell=bash disable=SC2154 # the variables are those of `start`
+# The unit aurora-mesos-upkeep: it watches an agent's firewall, and the disk of Docker's images.
+
+FIREWALL_PERIOD_S=2
+IMAGES_PERIOD_S=600
+FULL_DISK_PERCENT=80
+NAMED_TASKS=3
+# While this file exists, its one line tells the operator what to restart. aurora-output passes it to the scheduler.
+NOTICE_FILE=/run/aurora-mesos/needs-restart
+
+# ---------------- the firewall ----------------
+
+list_rules() {
+  { iptables-save && ip6tables-save; } 2>/dev/null | grep '^-A' || true
+}
+
+# Prints the task of the container $1. Its executor has the task's id, perhaps with a prefix.
+task_of_container() {
+  local run
+  run=$(compgen -G "$WORK_DIR/agent/meta/slaves/latest/frameworks/*/executors/*/runs/$1") || return 0
+  run=${run%/runs/*}
+  echo "${run##*/}"
+}
+
+# Prints the tasks that have an address in SUBNET, but none of the rules $1. Only a launch creates their rules.
+tasks_without_rules() {
+  local lease container
+  for lease in $(compgen -G "$LEASES/aurora/[0-9]*"); do
+    container=''
+    IFS=$'\r' read -r container _ 2>/dev/null <"$lease" || true # the task may have just ended
+    [[ $1 == *"$container"* ]] || task_of_container "$container"
+  done
+}
+
+# Whether Docker's rules are missing in $1. It creates them only when it starts.
+docker_lacks_rules() {
+  [[ -e /sys/class/net/docker0 && $1 != *'-j DOCKER'* ]] || return 1
+
+  # Docker can be set up to do without iptables.
+  [[ -e /run/aurora-mesos/docker-had-rules ]]
+}
+
+# Prints what needs a restart while the firewall has the rules $1, or nothing.
+needed_restarts() {
+  local steps=() tasks
+  if docker_lacks_rules "$1"; then steps+=("Run 'systemctl restart docker', which restarts its tasks."); fi
+
+  mapfile -t tasks < <(tasks_without_rules "$1")
+  if ((${#tasks[@]} > NAMED_TASKS)); then tasks=("${tasks[@]:0:NAMED_TASKS}" "and $((${#tasks[@]} - NAMED_TASKS)) more"); fi
+  if ((${#tasks[@]})); then steps+=("Restart these tasks, or drain the agent: ${tasks[*]}"); fi
+
+  if ((${#steps[@]})); then echo "The firewall has lost the rules of mapped ports. ${steps[*]}"; fi
+}
+
+publish_notice() {
+  if [[ $1 ]]; then
+    echo "aurora-mesos: $1" >&2
+    echo "$1" >$NOTICE_FILE.new
+    mv $NOTICE_FILE.new $NOTICE_FILE
+  elif [[ -e $NOTICE_FILE ]]; then
+    echo "aurora-mesos: all mapped ports have their rules again" >&2
+    rm $NOTICE_FILE
+  fi
+}
+
+watch_firewall() {
+  local rules complete=unknown restored notice previous=unknown published=unknown
+  install -d /run/aurora-mesos
+  while sleep $FIREWALL_PERIOD_S; do
+    rules=$(list_rules)
+    if [[ $rules == *'-j DOCKER'* ]]; then : >/run/aurora-mesos/docker-had-rules; fi
+
+    # A new process reads the settings again: the agent may have been restarted with others.
+    if [[ $rules != "$complete" ]] && restored=$("$here/start" rules "$settings"); then
+      if [[ $restored ]]; then
+        echo "$restored" >&2
+      elif [[ $(list_rules) == "$rules" ]]; then
+        complete=$rules
+      fi
+    fi
+
+    # A task that is starting or ending lacks its rules for a moment, so a finding must be seen twice.
+    notice=$(needed_restarts "$rules")
+    if [[ $notice == "$previous" && $notice != "$published" ]]; then
+      publish_notice "$notice"
+      published=$notice
+    fi
+    previous=$notice
+  done
+}
+
+# ---------------- Docker's images ----------------
+
+is_nearly_full() {
+  local percent
+  percent=$(df --output=pcent "$1" | tr -dc 0-9)
+  ((${percent:-0} >= FULL_DISK_PERCENT))
+}
+
+# Mesos removes no image of Docker. Docker keeps those that any container uses.
+prune_images() {
+  local directory options=()
+  directory=$(timeout 60 docker info --format '{{.DockerRootDir}}' 2>/dev/null) || return 0
+  [[ $directory ]] && is_nearly_full "$directory" || return 0
+
+  # An image with a name may have been built here, and exist nowhere else.
+  if [[ $PRUNE_DOCKER_IMAGES == all ]]; then options=(--all); fi
+  echo "aurora-mesos: the disk of $directory is nearly full; removing $PRUNE_DOCKER_IMAGES unused images" >&2
+  timeout $IMAGES_PERIOD_S docker image prune --force "${options[@]}" | tail -1 >&2
+}
+
+watch_images() {
+  while true; do
+    # A request would start a Docker that the operator has stopped.
+    if [[ -e /run/docker.pid ]]; then prune_images; fi
+    sleep $IMAGES_PERIOD_S
+  done
+}
+
+# Removing images can take minutes, which the firewall must not wait for.
+run_upkeep() {
+  if [[ $PRUNE_DOCKER_IMAGES != no ]]; then watch_images & fi
+  watch_firewall
+}
