@@ -65,7 +65,6 @@ allow_forwarding() {
   ensure_rule nat POSTROUTING -s "$SUBNET" -d "$SUBNET" -m conntrack --ctstate DNAT -j MASQUERADE
 }
 
-# Prints a line if any rule was missing.
 restore_rules() {
   if [[ -s $WORK_DIR/locked ]]; then
     # shellcheck disable=SC2034 # for locked-agent.sh
@@ -73,5 +72,5 @@ restore_rules() {
     close_zookeeper
   fi
   IPTABLES=iptables allow_forwarding
-  ((inserted_rules == 0)) || echo "aurora-mesos: rules were missing in the firewall; restored: $inserted_rules"
+  ((inserted_rules == 0)) || echo "aurora-mesos: rules were missing in the firewall; restored: $inserted_rules" >&2
 }

@@ -2,6 +2,7 @@
 # The unit aurora-mesos-upkeep: it watches an agent's firewall, and the disk of Docker's images.
 
 FIREWALL_PERIOD_S=2
+RECHECK_ROUNDS=10
 IMAGES_PERIOD_S=600
 FULL_DISK_PERCENT=80
 NAMED_TASKS=3
@@ -64,19 +65,17 @@ publish_notice() {
 }
 
 watch_firewall() {
-  local rules complete=unknown restored notice previous=unknown published=unknown
+  local rules checked=unknown round=0 notice previous=unknown published=unknown
   install -d /run/aurora-mesos
   while sleep $FIREWALL_PERIOD_S; do
     rules=$(list_rules)
     if [[ $rules == *'-j DOCKER'* ]]; then : >/run/aurora-mesos/docker-had-rules; fi
 
-    # A new process reads the settings again: the agent may have been restarted with others.
-    if [[ $rules != "$complete" ]] && restored=$("$here/start" rules "$settings"); then
-      if [[ $restored ]]; then
-        echo "$restored" >&2
-      elif [[ $(list_rules) == "$rules" ]]; then
-        complete=$rules
-      fi
+    # Two reloads in a row look like no change, so unchanged rules are checked too, less often. A new process reads the
+    # settings again: the agent may have been restarted with others.
+    if [[ $rules != "$checked" ]] || ((++round % RECHECK_ROUNDS == 0)); then
+      "$here/start" rules "$settings" || true
+      checked=$rules
     fi
 
     # A task that is starting or ending lacks its rules for a moment, so a finding must be seen twice.
