@@ -26,7 +26,8 @@ FLAGS = ("-allowed_container_types=MESOS,DOCKER", "-allow_container_volumes=true
 # Ready flags that are no condition of a feature: addresses, directories and times.
 OPTIONAL = {"master", "ip", "hostname", "attributes", "resources", "reconfiguration_policy", "work_dir", "docker",
             "docker_store_dir", "fetcher_cache_dir", "launcher_dir", "executor_registration_timeout",
-            "executor_reregistration_timeout", "systemd_enable_support", "default_container_dns", "image_gc_config"}
+            "executor_reregistration_timeout", "systemd_enable_support", "default_container_dns", "image_gc_config",
+            "external_log_file"}
 REGISTRATIONS = itertools.count(1)
 
 

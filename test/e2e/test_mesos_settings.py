@@ -83,6 +83,13 @@ class FlagsTest(unittest.TestCase):
         self.assertIn("--attributes=host:10.0.0.4;aurora_dns:10.77.0.1;a:1;b:2;c:3", flags)
         self.assertIn("--resources=ports:[80-80,90-99]", flags)
 
+    def test_the_trimmer_follows_the_agents_directory(self):
+        own = "AGENT_FLAGS=--work_dir=/srv/mesos\n"
+        self.assertIn("--external_log_file=/srv/mesos/aurora-output.status", self.flags("--print agent", own))
+        trimming = self.flags("--print output", own)
+        self.assertIn("--work_dir=/srv/mesos", trimming)
+        self.assertEqual(self.flags("--print output", own + "TRIM_OUTPUT=no"), [*trimming, "--no-trim"])
+
     def test_masters_and_schedulers_follow_from_the_master(self):
         def named(words, settings):
             return [f for f in self.flags(words, settings) if f.startswith(("--zk", "--quorum", "--server"))]
@@ -131,7 +138,7 @@ class FlagsTest(unittest.TestCase):
     def test_the_units_are_sound(self):
         make("install", f"DESTDIR={self.dir}", "PREFIX=/opt")
         units = sorted(self.dir.glob("lib/systemd/system/aurora-mesos-*"))
-        self.assertEqual(len(units), 5)
+        self.assertEqual(len(units), 6)
         for unit in units:
             unit.write_text(unit.read_text().replace("=/opt/", f"={self.dir}/opt/"))
         done = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", *units], capture_output=True,
