@@ -79,11 +79,11 @@ files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call file
 # The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
 module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
     $(call files_below,$(1),*.$(2)))
-module_src = $(filter-out admin/server/main.c mesos/local/main.c admin/client/main.c,$(call module_files,$(1),c))
+module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/output/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
-PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin
+PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output
 UNIT_SRC := $(wildcard test/unit/*/*.c)
 # test/unit/core/store.c becomes the program core_store.
 unit_name = $(subst /,_,$(patsubst test/unit/%.c,%,$(1)))
@@ -177,6 +177,8 @@ $(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
+$(B)/aurora-output: $(OBJ)/mesos/output/main.o $(call lib,mesos) $(LIBS_core)
+	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(call pkg_config,--libs libprotobuf-c) -lpthread -lm -o $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_client) -o $@
 # The evaluator of .aurora files. Debian does not package pystachio, so pip fetches it; everything else builds without it.

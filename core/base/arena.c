@@ -1,5 +1,6 @@
 #include "core/base/arena.h"
 
+#include "core/base/arena_thread.h"
 #include "core/base/buf.h"
 #include "core/base/limits.h"
 
@@ -74,6 +75,18 @@ static void chunk_free(struct arena_chunk *c)
     c->next = s->first;
     s->first = c;
     s->bytes += c->cap;
+}
+
+void arena_thread_release(void)
+{
+    for (struct spare_chunks *s = spare; s < spare + CHUNK_SIZES; s++) {
+        while (s->first) {
+            struct arena_chunk *c = s->first;
+            s->first = c->next;
+            free(c);
+        }
+        s->bytes = 0;
+    }
 }
 
 /* A new chunk with room for n bytes. A large allocation gets a chunk of its own, placed second, so that the first one

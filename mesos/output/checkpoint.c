@@ -1,0 +1,176 @@
+#include "mesos/output/checkpoint.h"
+
+#include "mesos/checkpoint.pb-c.h"
+#include "mesos/output/paths.h"
+#include "mesos/proto.h"
+
+#include "core/launch/task_members.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <math.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define MAX_RECORD_BYTES (16 * MEGABYTE)
+#define MAX_DISK_MB 1e10
+
+/* ---------------- records: a length in the host's byte order, and a message ---------------- */
+
+static void *next_record(FILE *f, const ProtobufCMessageDescriptor *type, struct arena *a)
+{
+    uint32_t n;
+    if (fread(&n, sizeof(n), 1, f) != 1 || n > MAX_RECORD_BYTES) return NULL;
+
+    void *bytes = arena_alloc_unset(a, (size_t)n + 1);
+    if (fread(bytes, 1, n, f) != n) return NULL;
+    return proto_unpack(type, bytes, n, a);
+}
+
+static void *first_record(const char *path, const ProtobufCMessageDescriptor *type, struct arena *a)
+{
+    FILE *f = fopen(path, "re");
+    if (!f) return NULL;
+
+    void *message = next_record(f, type, a);
+    (void)fclose(f);
+    return message;
+}
+
+bool checkpoint_append(const char *path, const void *message)
+{
+    if (!path_make_parents(path)) return false;
+    int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (fd < 0) return false;
+
+    struct buf record = { 0 };
+    uint32_t n = (uint32_t)protobuf_c_message_get_packed_size(message);
+    buf_add(&record, &n, sizeof(n));
+    proto_pack(message, &record);
+    bool ok = write(fd, record.data, record.len) == (ssize_t)record.len;
+    buf_release(&record);
+    close(fd);
+    return ok;
+}
+
+/* ---------------- an executor and its tasks ---------------- */
+
+static int64_t sandbox_disk(Mesos__Resource *const *resources, size_t n)
+{
+    double mb = 0;
+    for (size_t i = 0; i < n; i++) {
+        const Mesos__Resource *r = resources[i];
+        bool is_volume = r->disk && r->disk->volume;
+        if (strcmp(r->name, "disk") == 0 && r->scalar && r->scalar->value > 0 && !is_volume) mb += r->scalar->value;
+    }
+    return llround(fmin(mb, MAX_DISK_MB) * (double)MEGABYTE);
+}
+
+/* The framework's name is the operator's choice, but every release, and Java Aurora, sets this label. */
+static bool is_of_aurora(const Mesos__Checkpoint__Task *task)
+{
+    for (size_t i = 0; task->labels && i < task->labels->n_labels; i++)
+        if (strcmp(task->labels->labels[i]->key, "org.apache.aurora.tier") == 0) return true;
+    return false;
+}
+
+static void add_task(struct checkpoint *c, const Mesos__Checkpoint__Task *task, const Mesos__ExecutorInfo *executor)
+{
+    struct str id = arena_str(&c->arena, str_c(task->task_id->value)), sidecar;
+    c->tasks[c->n_tasks++] = id.p;
+    c->disk_bytes += sandbox_disk(task->resources, task->n_resources);
+
+    (void)member_id_split(id, &sidecar);
+    if (sidecar.p) return;
+    c->main_task = id.p;
+    c->job = arena_str(&c->arena, str_c(task->name));
+
+    /* Of the executors that the scheduler names, only that of a group has no source. */
+    c->is_group = task->executor_id && !executor->source;
+}
+
+static enum checkpoint_result read_records(struct checkpoint *c, const char *executor, struct arena *scratch)
+{
+    const Mesos__ExecutorInfo *info =
+        first_record(arena_strf(scratch, "%s/executor.info", executor).p, &mesos__executor_info__descriptor, scratch);
+    if (!info) return CHECKPOINT_INCOMPLETE;
+    c->disk_bytes = sandbox_disk(info->resources, info->n_resources);
+
+    bool is_foreign = false;
+    glob_t files = path_glob(c->run, "tasks/*/task.info");
+    for (size_t i = 0; i < files.gl_pathc && i < CHECKPOINT_MAX_TASKS; i++) {
+        const Mesos__Checkpoint__Task *task =
+            first_record(files.gl_pathv[i], &mesos__checkpoint__task__descriptor, scratch);
+        if (!task) continue;
+        is_foreign |= !is_of_aurora(task);
+        add_task(c, task, info);
+    }
+    globfree(&files);
+
+    if (is_foreign) return CHECKPOINT_FOREIGN;
+    if (!c->main_task) return CHECKPOINT_INCOMPLETE;
+    return CHECKPOINT_READ;
+}
+
+/* AGENT/frameworks/FRAMEWORK/executors/EXECUTOR */
+static const char *from_agent_id(const char *work_dir, const char *executor)
+{
+    assert(str_has_prefix(str_c(executor), work_dir));
+    return executor + strlen(work_dir) + strlen("/meta/slaves/");
+}
+
+enum checkpoint_result checkpoint_read(const char *work_dir, const char *executor, struct checkpoint *ret)
+{
+    *ret = (struct checkpoint){ 0 };
+    struct arena *a = &ret->arena, scratch = { 0 };
+    const char *container = path_link_name(AT_FDCWD, arena_strf(a, "%s/runs/latest", executor).p, a);
+    if (!container) return CHECKPOINT_INCOMPLETE;
+
+    ret->run = arena_strf(a, "%s/runs/%s", executor, container).p;
+    ret->sandbox = arena_strf(a, "%s/slaves/%s/runs/%s", work_dir, from_agent_id(work_dir, executor), container).p;
+    ret->layer = arena_strf(a, "%s/provisioner/containers/%s/backends/overlay/scratch", work_dir, container).p;
+    enum checkpoint_result result = read_records(ret, executor, &scratch);
+    arena_release(&scratch);
+    return result;
+}
+
+void checkpoint_release(struct checkpoint *c)
+{
+    arena_release(&c->arena);
+    *c = (struct checkpoint){ 0 };
+}
+
+/* ---------------- its end ---------------- */
+
+bool checkpoint_has_terminated(const char *work_dir, const char *executor)
+{
+    if (access(executor, F_OK) != 0) return errno == ENOENT;
+
+    struct arena a = { 0 };
+    bool has_sentinel = access(arena_strf(&a, "%s/runs/latest/" CHECKPOINT_SENTINEL, executor).p, F_OK) == 0;
+
+    /* An agent that has taken a new id writes no sentinel for the executors of the old one. */
+    const char *agent = path_link_name(AT_FDCWD, arena_strf(&a, "%s/meta/slaves/latest", work_dir).p, &a);
+    struct str rest = str_c(from_agent_id(work_dir, executor));
+    bool is_abandoned = agent && !str_eq(str_cut(&rest, '/'), str_c(agent));
+    arena_release(&a);
+    return has_sentinel || is_abandoned;
+}
+
+bool checkpoint_was_killed_for_disk(const struct checkpoint *c)
+{
+    struct arena a = { 0 };
+    FILE *f = fopen(arena_strf(&a, "%s/tasks/%s/task.updates", c->run, c->main_task).p, "re");
+    bool was_killed = false;
+    while (f && !was_killed) {
+        arena_release(&a);
+        const Mesos__Checkpoint__UpdateRecord *r = next_record(f, &mesos__checkpoint__update_record__descriptor, &a);
+        if (!r) break;
+        was_killed =
+            r->update && r->update->status->reason == MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_DISK;
+    }
+    if (f) (void)fclose(f);
+    arena_release(&a);
+    return was_killed;
+}

@@ -1,0 +1,58 @@
+#include "mesos/output/links.h"
+
+#include "mesos/output/paths.h"
+
+#include "core/base/alloc.h"
+#include "core/base/uuid.h"
+
+#include <ctype.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { JOB_KEY_PARTS = 3, LINK_DIRECTORIES = JOB_KEY_PARTS + 1 };
+
+/* A task's id ends with -INSTANCE-UUID. Empty if this one does not. */
+static struct str instance_of(struct str task)
+{
+    if (task.n <= UUID_SIZE) return STR("");
+
+    uint32_t end = task.n - UUID_SIZE, start = end;
+    while (start && isdigit((unsigned char)task.p[start - 1])) start--;
+    return (struct str){ task.p + start, end - start };
+}
+
+const char *output_link_path(const char *links_dir, const struct checkpoint *c, const char *task, const char *name,
+                             struct arena *a)
+{
+    struct str instance = instance_of(str_c(c->main_task)), rest = c->job;
+    if (!links_dir || !instance.n || strchr(task, '/')) return NULL;
+
+    const char *directory = links_dir;
+    for (int i = 0; i < JOB_KEY_PARTS; i++) {
+        struct str part = str_cut(&rest, '/');
+        if (!part.n) return NULL;
+
+        /* ".." would lead elsewhere, and patterns skip the other names with a leading dot. No job key has a "%". */
+        directory = arena_strf(a, "%s/%s%.*s", directory, part.p[0] == '.' ? "%" : "", STR_ARG(part)).p;
+    }
+    return arena_strf(a, "%s/%.*s/%s.%s", directory, STR_ARG(instance), task, name).p;
+}
+
+bool output_link_make(const char *path, int fd)
+{
+    if (!path_make_parents(path)) return false;
+    return linkat(AT_FDCWD, path_of_descriptor(fd).text, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+}
+
+void output_link_remove(const char *path)
+{
+    if (unlink(path) != 0) return;
+
+    char *directory = xstrdup(path);
+    for (int i = 0; i < LINK_DIRECTORIES; i++) {
+        *strrchr(directory, '/') = 0;
+        if (rmdir(directory) != 0) break;
+    }
+    free(directory);
+}

@@ -1,0 +1,45 @@
+/* Opening and listing files, also where a job controls the names. */
+#ifndef AURORA_MESOS_OUTPUT_PATHS_H
+#define AURORA_MESOS_OUTPUT_PATHS_H
+
+#include "core/base/arena.h"
+
+#include <dirent.h>
+#include <glob.h>
+#include <sys/stat.h>
+
+#define MEGABYTE ((int64_t)1 << 20)
+
+/* Opens a path below `directory`. Follows no symbolic link and enters no mount, so it reaches no volume. Returns -1 on
+ * failure. */
+int path_open_beneath(int directory, const char *path, int flags);
+/* The same for a directory. NULL on failure. */
+DIR *path_list_beneath(int directory, const char *path);
+/* The next name other than "." and "..", or NULL. */
+const char *path_next_name(DIR *list);
+
+/* The last component of a symbolic link's target, or NULL. */
+const char *path_link_name(int directory, const char *path, struct arena *a);
+
+/* The paths that match `pattern` below `directory`, whose own name is no pattern. It follows links, so it is only for
+ * directories that no job can write. The caller calls globfree(). */
+glob_t path_glob(const char *directory, const char *pattern);
+/* The element of gl_pathv with this path, or NULL. */
+char **path_glob_find(const glob_t *paths, const char *path);
+
+/* Creates the missing directories above an absolute path. */
+bool path_make_parents(const char *path);
+
+/* A path that leads to an open file, whatever has happened to its names. */
+struct descriptor_path {
+    char text[32];
+};
+struct descriptor_path path_of_descriptor(int fd);
+
+/* What `du`, and so an agent, counts for a file. */
+static inline int64_t allocated_bytes(const struct stat *st)
+{
+    return (int64_t)st->st_blocks * 512;
+}
+
+#endif

@@ -1,0 +1,269 @@
+#include "mesos/output/watch.h"
+
+#include "mesos/output/chore.h"
+#include "mesos/output/disk_use.h"
+#include "mesos/output/paths.h"
+#include "mesos/output/trim.h"
+
+#include "core/base/logline.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+enum {
+    FAST_BYTES_PER_MS = 100 * 1024, /* the next look comes before output at this rate could exceed `disk` */
+    MAX_LOOK_PAUSE_MS = 500,
+    END_PAUSE_MS = 3000,              /* between looks for the executor's end */
+    STARTUP_MS = 2000,                /* until then, streams and sidecars are expected to be missing */
+    MAX_SEARCH_PAUSE_MS = 600 * 1000, /* on a file system that does not change */
+    EXCESS_MEMORY_MS = 30 * 1000,     /* an excess explains a kill for this long */
+    CORE_PARTS = 10,                  /* all searches together get a tenth of a core, and so does all measuring */
+};
+
+struct watch {
+    const struct output_settings *settings;
+    char *executor;
+    int64_t since_ms, look_ms, end_look_ms;
+    bool is_failing;
+
+    /* Of these three chores one runs at a time, and owns the fields below them. */
+    struct chore search, trim, finish;
+    enum checkpoint_result result;
+    struct checkpoint checkpoint;
+    struct streams streams;
+    bool has_all_streams;
+    int64_t searched_ms, searched_churn_bytes;
+    int64_t keep_bytes;
+    int trim_error;
+    struct disk_use excess; /* the last use above `disk`; zero if that was long ago */
+    int64_t excess_ms;
+
+    /* This one runs beside them, on copies: a task with a million files is trimmed while they are counted. */
+    struct chore measure;
+    struct measurement {
+        char *sandbox, *layer;
+        struct streams streams;
+        struct disk_use use;
+    } measurement;
+    bool needs_measuring;
+    int64_t measured_ms;
+    struct disk_use use;
+};
+
+/* ---------------- chores, each in its thread ---------------- */
+
+static void run_search(void *arg)
+{
+    struct watch *w = arg;
+
+    /* The agent records the tasks of a group one by one. A failure to read them again changes nothing. */
+    struct checkpoint fresh;
+    enum checkpoint_result result = checkpoint_read(w->settings->work_dir, w->executor, &fresh);
+    if (result == CHECKPOINT_INCOMPLETE) {
+        checkpoint_release(&fresh);
+    } else {
+        checkpoint_release(&w->checkpoint);
+        w->checkpoint = fresh;
+        w->result = result;
+    }
+    if (w->result != CHECKPOINT_READ) return;
+
+    w->has_all_streams = streams_find(&w->streams, &w->checkpoint, w->settings->links_dir);
+    if (!w->has_all_streams && w->searched_ms - w->since_ms > STARTUP_MS)
+        streams_find_deleted(&w->streams, &w->checkpoint);
+}
+
+static void run_measure(void *arg)
+{
+    struct measurement *m = arg;
+    m->use = disk_use_measure(m->sandbox, m->layer, &m->streams);
+}
+
+static void run_trim(void *arg)
+{
+    struct watch *w = arg;
+    w->trim_error = trim_streams(&w->streams, w->keep_bytes);
+}
+
+/* Mesos reports only the sum. */
+static void explain_kill(const struct watch *w)
+{
+    const struct checkpoint *c = &w->checkpoint;
+    const struct stream *errors = streams_of_task(&w->streams, c->main_task, "stderr");
+    if (!errors) return;
+    int fd = stream_open(errors, O_WRONLY | O_APPEND);
+    if (fd < 0) return;
+
+    /* By now the agent has removed the image's layer, and a burst of output has been trimmed. */
+    struct disk_use use = disk_use_measure(c->sandbox, c->layer, &w->streams);
+    if (disk_use_total(&use) <= c->disk_bytes && disk_use_total(&w->excess)) use = w->excess;
+
+    struct buf line = { 0 };
+    buf_addf(&line, "aurora: killed for its use of disk (disk: %lld MB): ", (long long)(c->disk_bytes / MEGABYTE));
+    disk_use_write(&line, &use);
+    if (disk_use_total(&use) <= c->disk_bytes)
+        buf_adds(&line, ". That fits, so the cause was its volume, or files that are gone");
+    dprintf(fd, "\n%s.\n", buf_cstr(&line));
+    buf_release(&line);
+    close(fd);
+}
+
+static void run_finish(void *arg)
+{
+    struct watch *w = arg;
+    run_search(w);
+    if (w->result == CHECKPOINT_READ && checkpoint_was_killed_for_disk(&w->checkpoint)) explain_kill(w);
+
+    /* Closing a deleted file frees its blocks, which can take long. */
+    streams_close(&w->streams);
+}
+
+/* ---------------- what is due ---------------- */
+
+static bool has_rested(const struct chore *c, int64_t since_ms, const struct watch_tick *tick)
+{
+    return tick->now_ms - since_ms >= chore_pause_ms(c, (int64_t)CORE_PARTS * tick->n_watches);
+}
+
+static bool is_over(struct watch *w, int64_t now_ms)
+{
+    if (w->result == CHECKPOINT_FOREIGN) return true;
+
+    /* The explanation of a kill should be there when the user looks for it. */
+    if (now_ms < w->end_look_ms && !disk_use_total(&w->excess)) return false;
+    w->end_look_ms = now_ms + END_PAUSE_MS;
+    return checkpoint_has_terminated(w->settings->work_dir, w->executor);
+}
+
+static bool needs_search(const struct watch *w, int64_t free_bytes, const struct watch_tick *tick)
+{
+    int64_t age_ms = w->searched_ms - w->since_ms, pause_ms = tick->now_ms - w->searched_ms;
+
+    /* A task may rename its output as soon as it runs. */
+    if (!w->has_all_streams && age_ms <= STARTUP_MS) return true;
+    if (!has_rested(&w->search, w->searched_ms, tick)) return false;
+
+    /* The agent may be pulling an image. */
+    if (!w->has_all_streams && pause_ms >= age_ms / 8) return true;
+
+    /* Files, or the output of a new session, may have taken a good part of what was free. */
+    if (tick->churn_bytes - w->searched_churn_bytes > MAX(free_bytes / 4, MEGABYTE / 4)) return true;
+    return pause_ms >= MIN(STARTUP_MS + 8 * age_ms, MAX_SEARCH_PAUSE_MS);
+}
+
+static void measure_if_due(struct watch *w, const struct watch_tick *tick)
+{
+    if (!w->needs_measuring || w->measure.is_running || !has_rested(&w->measure, w->measured_ms, tick)) return;
+
+    struct measurement *m = &w->measurement;
+    if (!m->sandbox) {
+        m->sandbox = xstrdup(w->checkpoint.sandbox);
+        m->layer = xstrdup(w->checkpoint.layer);
+    }
+    m->streams = w->streams;
+    chore_start(&w->measure, run_measure, m);
+    w->needs_measuring = !w->measure.is_running;
+}
+
+static void note_excess(struct watch *w, int64_t now_ms)
+{
+    if (disk_use_total(&w->use) > w->checkpoint.disk_bytes) {
+        w->excess = w->use;
+        w->excess_ms = now_ms;
+    } else if (now_ms - w->excess_ms > EXCESS_MEMORY_MS) {
+        w->excess = (struct disk_use){ 0 };
+    }
+}
+
+/* Measures the output, which is cheap, and starts the chores that this calls for. */
+static void look(struct watch *w, bool has_just_trimmed, const struct watch_tick *tick)
+{
+    w->use.output_bytes = streams_measure(&w->streams);
+    note_excess(w, tick->now_ms);
+    measure_if_due(w, tick);
+
+    struct output_allowance allowance = output_allowance(w->checkpoint.disk_bytes, w->use.file_bytes);
+    int64_t free_bytes = allowance.room_bytes - w->use.output_bytes;
+    if (w->has_all_streams) w->look_ms = tick->now_ms + MIN(free_bytes / FAST_BYTES_PER_MS, MAX_LOOK_PAUSE_MS);
+
+    /* An agent does not limit a task without `disk`. */
+    bool needs_trim = w->settings->trims && w->checkpoint.disk_bytes > 0 &&
+                      w->use.output_bytes > allowance.limit_bytes && trim_can_gain(&w->streams);
+    if (!needs_trim) w->is_failing = false;
+
+    /* Trimming comes first. If it is needed all the time, the two alternate. */
+    if ((!needs_trim || has_just_trimmed) && needs_search(w, free_bytes, tick)) {
+        w->searched_ms = tick->now_ms;
+        w->searched_churn_bytes = tick->churn_bytes;
+        chore_start(&w->search, run_search, w);
+    } else if (needs_trim) {
+        w->keep_bytes = allowance.keep_bytes;
+        chore_start(&w->trim, run_trim, w);
+    }
+}
+
+/* ---------------- the watch ---------------- */
+
+struct watch *watch_new(const struct output_settings *settings, const char *executor, int64_t now_ms)
+{
+    struct watch *w = xcalloc(1, sizeof(*w));
+    w->settings = settings;
+    w->executor = xstrdup(executor);
+    w->since_ms = w->searched_ms = now_ms;
+    return w;
+}
+
+static void watch_free(struct watch *w)
+{
+    assert(!w->measure.is_running && !w->streams.n);
+    checkpoint_release(&w->checkpoint);
+    free(w->measurement.sandbox);
+    free(w->measurement.layer);
+    free(w->executor);
+    free(w);
+}
+
+static void note_trim(struct watch *w)
+{
+    if (w->trim_error && !w->is_failing)
+        logline(LOG_WARN, "output-not-trimmed", "task=%s error=%s", log_value(str_c(w->checkpoint.main_task)).text,
+                log_value(str_c(strerror(w->trim_error))).text);
+    w->is_failing = w->trim_error != 0;
+}
+
+bool watch_step(struct watch *w, const struct watch_tick *tick)
+{
+    if (chore_collect(&w->finish)) {
+        watch_free(w);
+        return false;
+    }
+    if (chore_collect(&w->measure)) {
+        w->use = w->measurement.use;
+        w->measured_ms = w->look_ms = tick->now_ms;
+    }
+    if (chore_collect(&w->search)) {
+        w->needs_measuring = w->result == CHECKPOINT_READ;
+        w->look_ms = tick->now_ms;
+    }
+    bool has_just_trimmed = chore_collect(&w->trim);
+    if (has_just_trimmed) {
+        note_trim(w);
+        w->look_ms = tick->now_ms;
+    }
+    if (tick->now_ms < w->look_ms || w->search.is_running || w->trim.is_running || w->finish.is_running) return true;
+
+    if (!w->measure.is_running && is_over(w, tick->now_ms))
+        chore_start(&w->finish, run_finish, w);
+    else
+        look(w, has_just_trimmed, tick);
+    return true;
+}
+
+bool watch_is_failing(const struct watch *w)
+{
+    return w->is_failing;
+}
