@@ -15,8 +15,8 @@
 
 /* What Linux appends to the path of a descriptor whose name has been removed. */
 #define DELETED " (deleted)"
-/* The id of a nested container ends with a UUID. */
-#define NESTED "containers/*-*-*-*-????????????"
+/* The id of a nested container ends with a UUID, or is that of a session of `task exec`. */
+#define NESTED "containers/@(*-*-*-*-????????????|aurora-exec-*)"
 
 enum {
     MAX_LISTED_NAMES = 4096,                    /* in one search */
@@ -195,7 +195,8 @@ static void find_in_place(struct search *s, const char *directory, struct str pa
     if (!list) return;
     for (const char *name = path_next_name(list); name && s->listed < MAX_LISTED_NAMES; name = path_next_name(list)) {
         s->listed++;
-        if (fnmatch(first, name, 0) == 0) find_in_place(s, arena_strf(&s->arena, "%s%s/", directory, name).p, pattern);
+        if (fnmatch(first, name, FNM_EXTMATCH) == 0)
+            find_in_place(s, arena_strf(&s->arena, "%s%s/", directory, name).p, pattern);
     }
     closedir(list);
 }

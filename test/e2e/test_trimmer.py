@@ -95,7 +95,8 @@ class Trimmer(unittest.TestCase):
     def test_sessions_checks_and_thermos(self):
         self.start()
         nested = f"containers/{uuid.uuid4()}"
-        for place in (nested, f"{nested}/containers/check-{uuid.uuid4()}", "sandbox/.logs/web/0"):
+        for place in ("containers/aurora-exec-0123456789abcdef", f"{nested}/containers/check-{uuid.uuid4()}",
+                      "sandbox/.logs/web/0"):
             e = Executor(self.work).launch()
             self.link(e)
             self.wait_trimmed(append(e.sandbox / place / "stderr", 5))
