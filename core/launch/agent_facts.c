@@ -2,6 +2,7 @@
 
 #include "core/base/text.h"
 #include "core/json/tree.h"
+#include "core/launch/output_status.h"
 
 #include <assert.h>
 
@@ -40,7 +41,7 @@ static const struct flag_rule {
     { NEED_CPU_CONTROLLER, CLUSTERD_AGENTS, "agent_subsystems", "cpu", "cpu in --agent_subsystems" },
     { NEED_MEMORY_CONTROLLER, CLUSTERD_AGENTS, "agent_subsystems", "memory", "memory in --agent_subsystems" },
     { NEED_CONTAINER_EXEC, CLUSTERD_AGENTS, "agent_subsystems", "container_exec",
-      "container_exec in --agent_subsystems" },
+      "container_exec in --agent_subsystems (only after clusterd 0.9.0, if 'mesos-agent --help' names it)" },
     { NEED_EXECUTOR_LOGINS, AGENTS_WITH_LOGINS, "authenticate_http_executors", "true",
       "--authenticate_http_executors (because of --authenticate_http_readwrite)" },
     { NEED_HTTP_EXECUTOR, ALL_AGENTS, "http_command_executor", "true", "--http_command_executor" },
@@ -114,6 +115,13 @@ static bool breaks_rule(const struct node *flags, enum mesos_program program, co
     return true;
 }
 
+static bool serves_report(const struct node *flags)
+{
+    struct str path = flag_value(flags, "external_log_file"), name = { 0 };
+    while (path.n) name = str_cut(&path, '/');
+    return str_eq(name, STR(OUTPUT_STATUS_FILE));
+}
+
 bool agent_facts_read_flags(struct agent_facts *facts, struct str response)
 {
     struct arena a = { 0 };
@@ -125,6 +133,7 @@ bool agent_facts_read_flags(struct agent_facts *facts, struct str response)
         /* Only the fork has this one, with a default. */
         facts->program = flag_value(flags, "cleanup_log_files").p ? PROGRAM_CLUSTERD : PROGRAM_APACHE;
         facts->has_flags = true;
+        facts->serves_report = serves_report(flags);
         for (const struct flag_rule *rule = rules; rule < rules + N_RULES; rule++)
             if (breaks_rule(flags, facts->program, rule)) facts->lacks |= rule->setting;
     }
@@ -148,6 +157,21 @@ void agent_facts_read_processes(struct agent_facts *facts, struct str response)
     const char *end = response.p + response.n;
     for (const char *p = response.p; p && end - p >= actor.n; p = memchr(p + 1, '"', (size_t)(end - p - 1)))
         if (memcmp(p, actor.p, actor.n) == 0) facts->has_cgroups_v2 = true;
+}
+
+bool agent_facts_depend_on_sessions(const struct agent_facts *facts)
+{
+    return facts->lacks & NEED_CONTAINER_EXEC;
+}
+
+void agent_facts_read_session(struct agent_facts *facts, int status, struct str response)
+{
+    /* An agent that needs the subsystem says so before it asks its ACLs or looks for the container. */
+    bool is_denied_by_acls = status == 403 && !response.n;
+    if (status != 400 && !is_denied_by_acls) return;
+
+    facts->has_early_exec = true;
+    facts->lacks &= ~(uint32_t)NEED_CONTAINER_EXEC;
 }
 
 uint32_t agent_facts_lacking(const struct agent_facts *facts)

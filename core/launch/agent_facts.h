@@ -51,6 +51,8 @@ struct agent_facts {
     enum mesos_program program;
     bool has_flags;      /* they have been read */
     bool has_cgroups_v2; /* and uses them; only looked for if agent_facts_depend_on_cgroups() */
+    bool serves_report;  /* core/launch/output_status.h */
+    bool has_early_exec; /* clusterd up to 0.9.0: sessions need no flag, and Docker tasks have none */
 };
 
 /* "1.11.0" or "1.9.1-rc2". Returns 0 for anything else. */
@@ -63,6 +65,14 @@ bool agent_facts_read_flags(struct agent_facts *facts, struct str response);
 bool agent_facts_depend_on_cgroups(const struct agent_facts *facts);
 /* ...and the names of its libprocess actors, the response to GET /__processes__, tell. */
 void agent_facts_read_processes(struct agent_facts *facts, struct str response);
+/* clusterd has needed container_exec since after 0.9.0, which does not start with it. Both have the same version and
+ * flags. If that matters, this is true after the flags have been read... */
+bool agent_facts_depend_on_sessions(const struct agent_facts *facts);
+/* ...and the way in which POST /api/v1 rejects this session tells. Its container does not exist, so nothing starts. */
+#define AGENT_FACTS_SESSION                                                                                            \
+    "{\"type\":\"LAUNCH_NESTED_CONTAINER_SESSION\",\"launch_nested_container_session\":"                               \
+    "{\"container_id\":{\"value\":\"aurora-check\",\"parent\":{\"value\":\"aurora-check\"}}}}"
+void agent_facts_read_session(struct agent_facts *facts, int status, struct str response);
 /* The settings that the agent lacks and would need for some feature. */
 uint32_t agent_facts_lacking(const struct agent_facts *facts);
 

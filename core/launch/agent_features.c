@@ -46,7 +46,8 @@ const struct agent_feature agent_features[N_FEATURES] = {
     [FEATURE_ISOLATION] = { "isolation", "enforcing \"cpus\" and \"ram\"", .settings = CGROUPS,
                             .local_limit = "mesos-local enforces \"cpus\" only in containers" },
     [FEATURE_DISK_QUOTA] = { "disk_quota", "enforcing \"disk\"", .settings = NEED_DISK_ISOLATOR | NEED_DISK_QUOTA,
-                             .local_limit = "mesos-local does not enforce \"disk\"" },
+                             .local_limit =
+                                 "mesos-local enforces \"disk\" only with --enforce-disk, and otherwise warns" },
     [FEATURE_RECOVERY] = { "recovery", "keeping a task's result while its agent restarts",
                            .settings = NEED_HTTP_EXECUTOR, .local_limit = "tasks end with mesos-local" },
     [FEATURE_APPC] = { "appc", "an Appc image", .settings = MOUNTS | NEED_APPC_PROVIDER },
@@ -108,6 +109,8 @@ struct feature_gap feature_gap(enum agent_feature_id id, bool in_docker, const s
                                .master_is_old = master_version && master_version < f->version };
     gap.settings = agent_facts_lacking(agent) & (in_docker ? f->docker_settings : f->settings);
     if (agent->has_cgroups_v2 && !in_docker) gap.limit = f->v2_limit;
+    if (id == FEATURE_EXEC && agent->has_early_exec && agent->has_cgroups_v2)
+        gap.limit = "clusterd 0.9.0 runs no commands in tasks on cgroups v2; use 'aurora run --like'";
     return gap;
 }
 

@@ -19,8 +19,9 @@ enum {
 };
 
 #define SILENT_CHECK                                                                                                   \
-    "Its health check command never ran. In a task group that needs an agent with --agent_subsystems=container_exec, " \
-    "and a bug of clusterd prevents it on cgroups v2. Use an HTTP or TCP check, or \"docker\"."
+    "Its health check command never ran. In a task group that needs an agent with cgroups v1, because of a bug of "    \
+    "clusterd, and after its release 0.9.0 --agent_subsystems=container_exec. Use an HTTP or TCP check, or "           \
+    "\"docker\"."
 
 enum member_state { MEMBER_UNHEARD, MEMBER_STARTING, MEMBER_RUNNING, MEMBER_ENDED };
 

@@ -28,6 +28,11 @@ OPTIONAL = {"master", "ip", "hostname", "attributes", "resources", "reconfigurat
             "docker_store_dir", "fetcher_cache_dir", "launcher_dir", "executor_registration_timeout",
             "executor_reregistration_timeout", "systemd_enable_support", "default_container_dns", "image_gc_config",
             "external_log_file"}
+AGENT_TIME = 1_000_000_000  # far from the scheduler's
+REPORT = "/files/read?path=/slave/log&offset=0&length=1024"
+# How clusterd rejects a session in a container that does not exist: 0.9.0, and later commits without container_exec.
+NO_CONTAINER = (400, b"Root container aurora-check not found")
+NO_SUBSYSTEM = (403, b"Remote container execution is disabled; enable it with --agent_subsystems=container_exec")
 REGISTRATIONS = itertools.count(1)
 
 
@@ -43,6 +48,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         body = body if isinstance(body, bytes) else json.dumps(body).encode()
         is_allowed = self.headers["Authorization"] == agent.login or self.path in agent.open_paths
         self.send_response_only(200 if is_allowed else 401)
+        self.send_header("Date", self.date_time_string(AGENT_TIME))
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_POST(self):
+        call = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        assert "command" not in call["launch_nested_container_session"]
+        status, body = self.server.agent.session
+        self.send_response_only(status)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -58,6 +73,7 @@ class Agent:
         self.listed = recorded["master"]["/master/slaves"]["slaves"][0]
         self.listed |= {"reregistered_time": 2e9 + next(REGISTRATIONS), **dict(listed)}
         self.requests, self.login, self.open_paths = [], None, ()
+        self.session = NO_SUBSYSTEM
 
 
 class OnRecordings(CheckTest):
@@ -172,6 +188,37 @@ class Check(OnRecordings):
         self.play(Agent(isolation=isolation, image_providers="APPC,DOCKER", containerizers="mesos,docker"),
                   Agent(cleanup_log_files=None, agent_subsystems=None))
         self.assertEqual({agent["program"] for agent in self.check()["agents"]}, {"clusterd", "mesos"})
+
+    def test_the_release_of_clusterd_is_not_told_to_add_container_exec(self):
+        v1, v2 = (Agent(cgroups, "--agent_subsystems=container_exec", containerizers="docker,mesos")
+                  for cgroups in ("v1", "v2"))
+        v1.session = v2.session = NO_CONTAINER
+        self.play(v1, v2)
+        report = self.check()
+        self.assertNotIn("container_exec", json.dumps(report))
+        self.assert_finding(report, "NOTE", "0.9.0 runs no commands in tasks on cgroups v2", ["n2"])
+        self.assertEqual({agent["access"] for agent in report["agents"]}, {"open"})
+
+    def test_agents_with_unbounded_output_are_named_in_a_note(self):
+        def reporting(line):
+            agent = Agent(external_log_file="/var/lib/mesos/aurora-output.status")
+            agent.responses[REPORT] = {"data": line, "offset": 0}
+            return agent
+
+        def named(report):
+            return sorted(host for f in report["findings"] if f["message"].startswith("output:") for host in f["hosts"])
+
+        good = reporting(f"trimming {AGENT_TIME - 30} 1 2 a notice\n")
+        self.play(good, Agent(), reporting(f"trimming {AGENT_TIME - 31} 1 2\n"), reporting(""),
+                  reporting(f"off {AGENT_TIME} 1 2\n"), reporting(f"unable {AGENT_TIME} 1 2\n"))
+        report = self.check()
+        self.assertEqual(named(report), ["n2", "n3", "n4", "n5", "n6"])
+        for text, hosts in (("--external_log_file", ["n2"]), ("aurora-output does not run", ["n3", "n4"]),
+                            ("turned off", ["n5"]), ("cannot trim", ["n6"])):
+            self.assert_finding(report, "NOTE", text, hosts)
+
+        good.responses[REPORT]["data"] = f"stopped {AGENT_TIME} 1 2\n"
+        wait_until(lambda: named(self.check("--hosts=n1")) == ["n1"], DEADLINE_S)
 
     def test_a_cluster_may_do_without_docker(self):
         self.play(Agent(removal="--containerizers"))

@@ -128,6 +128,7 @@ static void begin_group(struct buf *out, const struct surveyed *like, uint32_t m
     add_version(out, facts->version);
     add_optional(out, "problem", agent_problems[like->outcome]);
     add_optional(out, "access", access_name(like->access));
+    add_optional(out, "output", output_state_advice(like->report.state));
     json_add_name(out, STR("active"));
     buf_adds(out, like->outcome == SURVEY_INACTIVE ? "false" : "true");
 
@@ -167,10 +168,10 @@ static int compare_results(const struct surveyed *a, const struct surveyed *b)
 {
     const uint32_t x[] = { a->outcome,         a->facts.program,        a->facts.version,
                            a->facts.has_flags, a->facts.has_cgroups_v2, agent_facts_lacking(&a->facts),
-                           a->access };
+                           a->access,          a->facts.has_early_exec, a->report.state };
     const uint32_t y[] = { b->outcome,         b->facts.program,        b->facts.version,
                            b->facts.has_flags, b->facts.has_cgroups_v2, agent_facts_lacking(&b->facts),
-                           b->access };
+                           b->access,          b->facts.has_early_exec, b->report.state };
     return memcmp(x, y, sizeof(x));
 }
 

@@ -93,6 +93,9 @@ void cancel_call(struct session *s, enum call_kind kind)
     if (s->calls[kind].in_flight) http_client_cancel(&s->calls[kind].http);
 }
 
+/* From Apache Mesos, and from clusterd up to 0.9.0. */
+#define NO_DOCKER_SESSIONS "Nested containers are not supported"
+
 const char *describe_failure(struct session *s, const struct http_call *c, int err)
 {
     if (err == ERR_TIMEOUT) return "The request to the agent timed out";
@@ -100,11 +103,15 @@ const char *describe_failure(struct session *s, const struct http_call *c, int e
     if (err) return "The agent does not respond";
     if (c->status == 401) return "The agent requires a valid login (flag -mesos_agent_http_authentication_file)";
     if (c->status == 403)
-        return "The agent does not allow commands in containers. Start it with --agent_subsystems=container_exec if it "
-               "has that flag, and check its ACLs";
+        return "The agent does not allow commands in containers. Start it with --agent_subsystems=container_exec if "
+               "'mesos-agent --help' names that, and check its ACLs";
     if (c->ret_body.n && memmem(c->ret_body.p, c->ret_body.n, CGROUPS_V2_BUG, strlen(CGROUPS_V2_BUG)))
         return "The agent's Mesos has a bug on cgroups v2, with which it runs commands only in tasks with \"docker\" "
-               "(\"" CGROUPS_V2_BUG "\"). 'aurora run --like' starts the command as a task of its own";
+               "(\"" CGROUPS_V2_BUG "\"), and clusterd 0.9.0 in none. 'aurora run --like' starts the command as a "
+               "task of its own";
+    if (c->ret_body.n && memmem(c->ret_body.p, c->ret_body.n, NO_DOCKER_SESSIONS, strlen(NO_DOCKER_SESSIONS)))
+        return "The agent's Mesos runs no commands in tasks with \"docker\" (\"" NO_DOCKER_SESSIONS "\"). "
+               "'aurora run --like' starts the command as a task of its own";
 
     struct str message = str_trim(utf8_cut(c->ret_body, AGENT_MESSAGE_BYTES));
     return arena_strf(&s->arena, "The agent responded with status %d: %.*s", c->status, STR_ARG(message)).p;

@@ -1,5 +1,6 @@
 #include "admin/api/agents/survey.h"
 
+#include "admin/api/agents/machine_report.h"
 #include "core/base/err.h"
 #include "core/base/hash.h"
 #include "core/base/limits.h"
@@ -30,6 +31,7 @@ struct visit {
     uint32_t agent; /* in the list */
     struct agent_facts facts;
     struct access_probe probe;
+    struct http_header headers[2];
 };
 
 struct agent_survey {
@@ -109,9 +111,8 @@ static struct agent_facts listed_facts(const struct agent_survey *s, const struc
 
 /* ---------------- requests ---------------- */
 
-/* Returns false if the request was not sent. */
-static bool send_request(struct agent_survey *s, struct visit *v, const char *target,
-                         void (*cb)(struct http_call *c, int err))
+static void prepare_request(struct agent_survey *s, struct visit *v, const char *target,
+                            void (*cb)(struct http_call *c, int err))
 {
     v->call = (struct http_call){ .data = s,
                                   .cb = cb,
@@ -131,8 +132,20 @@ static bool send_request(struct agent_survey *s, struct visit *v, const char *ta
         v->call.headers = &s->master_login;
     }
     v->call.n_headers = v->call.headers != NULL;
+}
+
+/* Returns false if the request was not sent. */
+static bool send_prepared(struct agent_survey *s, struct visit *v)
+{
     v->is_busy = v->call.ip && http_client_call(s->client, &v->call) == 0;
     return v->is_busy;
+}
+
+static bool send_request(struct agent_survey *s, struct visit *v, const char *target,
+                         void (*cb)(struct http_call *c, int err))
+{
+    prepare_request(s, v, target, cb);
+    return send_prepared(s, v);
 }
 
 static enum survey_outcome outcome_of(const struct http_call *c, int err)
@@ -199,25 +212,85 @@ static void add_to_worst(struct agent_facts *worst, const struct agent_facts *fa
     if (facts->version && (!worst->version || facts->version < worst->version)) worst->version = facts->version;
 }
 
+static void on_report(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    struct visit *v = (struct visit *)c;
+    if (s->is_closing) return;
+
+    /* After a failure the last report stays, so that its problems do not end and begin again. */
+    struct surveyed *agent = &s->results.agents[v->agent];
+    if (!err) machine_report_read(&agent->report, c);
+    agent->report_ms = uv_now(s->c.loop);
+    v->is_busy = false;
+}
+
+/* Ends a visit, or is all of it. */
+static void ask_for_report(struct agent_survey *s, struct visit *v)
+{
+    struct surveyed *agent = &s->results.agents[v->agent];
+    v->is_busy = false;
+    if (agent->outcome != SURVEY_READ || !agent->facts.has_flags) return;
+    if (!agent->facts.serves_report) {
+        agent->report.state = OUTPUT_UNREPORTED;
+        return;
+    }
+
+    /* A check of a large cluster does not wait for every agent again. */
+    uint64_t pause_ms = (uint64_t)count_agents(s) * PAUSE_MS_PER_AGENT;
+    if (agent->report_ms && uv_now(s->c.loop) - agent->report_ms < pause_ms) return;
+    (void)send_request(s, v, MACHINE_REPORT_TARGET, on_report);
+}
+
 static void on_agent_access(struct access_probe *p, enum access access)
 {
     struct agent_survey *s = p->call.data;
     struct visit *v = container_of(p, struct visit, probe);
     s->results.agents[v->agent].access = access;
-    v->is_busy = false;
+    ask_for_report(s, v);
 }
 
 static void finish_visit(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
 {
     struct surveyed *agent = &s->results.agents[v->agent];
     agent->outcome = outcome;
-    probe_access(s, v, outcome, on_agent_access);
 
     /* After a failure, what was read from the same process is still true. */
-    if (outcome != SURVEY_READ) return;
-    agent->facts = v->facts;
-    agent->read_ms = uv_now(s->c.loop);
-    add_to_worst(&s->results.worst, &agent->facts);
+    if (outcome == SURVEY_READ) {
+        agent->facts = v->facts;
+        agent->read_ms = uv_now(s->c.loop);
+        add_to_worst(&s->results.worst, &agent->facts);
+    }
+    probe_access(s, v, outcome, on_agent_access);
+}
+
+static void on_session(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    struct visit *v = (struct visit *)c;
+    if (s->is_closing) return;
+
+    /* Only a timeout is worth another attempt. */
+    if (!err) agent_facts_read_session(&v->facts, c->status, c->ret_body);
+    v->call.n_headers--; /* probe_access() takes any header for a login */
+    finish_visit(s, v, err == ERR_TIMEOUT ? SURVEY_UNREACHABLE : SURVEY_READ);
+}
+
+/* `outcome` is that of the visit so far. */
+static void ask_about_sessions(struct agent_survey *s, struct visit *v, enum survey_outcome outcome)
+{
+    if (outcome != SURVEY_READ || !agent_facts_depend_on_sessions(&v->facts)) {
+        finish_visit(s, v, outcome);
+        return;
+    }
+
+    prepare_request(s, v, "/api/v1", on_session);
+    if (v->call.n_headers) v->headers[0] = v->call.headers[0];
+    v->headers[v->call.n_headers++] = (struct http_header){ STR("Content-Type"), STR("application/json") };
+    v->call.headers = v->headers;
+    v->call.method = "POST";
+    v->call.body = STR(AGENT_FACTS_SESSION);
+    if (!send_prepared(s, v)) finish_visit(s, v, SURVEY_UNREACHABLE);
 }
 
 static void on_processes(struct http_call *c, int err)
@@ -229,7 +302,7 @@ static void on_processes(struct http_call *c, int err)
     /* An operator may have disabled this endpoint. Only a timeout is worth another attempt. */
     enum survey_outcome outcome = outcome_of(c, err);
     if (outcome == SURVEY_READ) agent_facts_read_processes(&v->facts, c->ret_body);
-    finish_visit(s, v, outcome == SURVEY_UNREACHABLE ? SURVEY_UNREACHABLE : SURVEY_READ);
+    ask_about_sessions(s, v, outcome == SURVEY_UNREACHABLE ? SURVEY_UNREACHABLE : SURVEY_READ);
 }
 
 static void on_agent_flags(struct http_call *c, int err)
@@ -241,7 +314,7 @@ static void on_agent_flags(struct http_call *c, int err)
     enum survey_outcome outcome = outcome_of(c, err);
     if (outcome == SURVEY_READ && !agent_facts_read_flags(&v->facts, c->ret_body)) outcome = SURVEY_MALFORMED;
     if (outcome != SURVEY_READ || !agent_facts_depend_on_cgroups(&v->facts))
-        finish_visit(s, v, outcome);
+        ask_about_sessions(s, v, outcome);
     else if (!send_request(s, v, "/__processes__", on_processes))
         finish_visit(s, v, SURVEY_UNREACHABLE);
 }
@@ -260,8 +333,11 @@ static void visit_agents(struct agent_survey *s)
     bool is_waiting = false;
     for (struct visit *v = s->visits; v < s->visits + LIMIT_SURVEY_REQUESTS; v++) {
         for (; !v->is_busy && s->next_agent < list->n; s->next_agent++) {
-            if (!needs_visit(s, &s->results.agents[s->next_agent])) continue;
             v->agent = s->next_agent;
+            if (!needs_visit(s, &s->results.agents[v->agent])) {
+                ask_for_report(s, v);
+                continue;
+            }
             v->facts = listed_facts(s, &list->v[v->agent]);
             if (!send_request(s, v, "/flags", on_agent_flags)) finish_visit(s, v, SURVEY_UNREACHABLE);
         }
@@ -283,8 +359,16 @@ static struct surveyed first_result(const struct agent_survey *s, const struct a
 
     /* Its agents are the master's own process. */
     if (s->results.master.facts.program == PROGRAM_LOCAL) result = s->results.master;
+    if (result.report.notice.p) result.report.notice.p = xstrdup(result.report.notice.p);
     if (!a->active) result.outcome = SURVEY_INACTIVE;
     return result;
+}
+
+static void release_list(struct agent_survey *s)
+{
+    for (uint32_t i = 0; i < count_agents(s); i++) machine_report_release(&s->results.agents[i].report);
+    agents_return(s->results.list);
+    free(s->results.agents);
 }
 
 /* Takes the reference. Both lists are sorted by id. */
@@ -303,8 +387,7 @@ static void replace_list(struct agent_survey *s, struct agent_list *list)
         add_to_worst(&r->worst, &agents[i].facts);
     }
 
-    agents_return(r->list);
-    free(r->agents);
+    release_list(s);
     r->list = list;
     r->agents = agents;
 }
@@ -491,8 +574,7 @@ static void on_part_closed(void *survey)
     void (*cb)(void *arg) = s->close_cb;
     void *arg = s->close_arg;
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
-    agents_return(s->results.list);
-    free(s->results.agents);
+    release_list(s);
     tls_free(s->anonymous_tls);
     free(s);
     cb(arg);

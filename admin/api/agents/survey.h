@@ -2,13 +2,14 @@
  *
  * A survey reads the master's version and flags, then its list of agents, then the flags of those agents that are new,
  * have registered again, or could not be read before. An agent's flags change only when it restarts, so a survey of a
- * steady cluster asks few agents. Requests start at a bounded rate, and surveys are rarer in a larger cluster. */
+ * steady cluster asks only for their reports (machine_report.h). Requests start at a bounded rate, and surveys are rarer in a larger cluster. */
 #ifndef AURORA_ADMIN_API_AGENTS_SURVEY_H
 #define AURORA_ADMIN_API_AGENTS_SURVEY_H
 
 #include "admin/api/agents/access_probe.h"
 #include "admin/api/agents/agents.h"
 #include "core/launch/agent_facts.h"
+#include "core/launch/output_status.h"
 
 struct agent_survey;
 
@@ -26,7 +27,9 @@ struct surveyed {
     struct agent_facts facts;
     enum survey_outcome outcome;
     enum access access;
-    uint64_t read_ms; /* with SURVEY_READ, on the loop's clock */
+    uint64_t read_ms;            /* with SURVEY_READ, on the loop's clock */
+    struct output_status report; /* the last one; each survey that runs by itself asks for it */
+    uint64_t report_ms;
 };
 
 struct survey_results {

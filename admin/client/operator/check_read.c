@@ -217,7 +217,11 @@ static void read_group(struct check *c, const struct node *group, const struct h
         agent.host = check_string(n, "host");
         agent.selector = node_member(n, "hostAttribute") ? check_string(n, "hostAttribute") : agent.host;
         agent.is_dedicated = node_member(n, "dedicated") != NULL;
-        if (!only->n || hosts_have(only, str_c(agent.host))) c->agents[c->n_agents++] = agent;
+        if (only->n && !hosts_have(only, str_c(agent.host))) continue;
+
+        c->agents[c->n_agents++] = agent;
+        const char *output = check_string(group, "output");
+        if (*output) check_add_finding(c, LEVEL_NOTE, agent.host, "output: %s; see docs/reference/output.md.", output);
     }
 }
 

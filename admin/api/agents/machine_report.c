@@ -1,0 +1,44 @@
+#include "admin/api/agents/machine_report.h"
+
+#include "core/json/tree.h"
+
+#include <stdlib.h>
+#include <strings.h>
+#include <time.h>
+
+/* The agent's clock may differ from ours. 0 if the response has no date; then no report counts as old. */
+static int64_t agent_secs(const struct http_call *response, struct arena *a)
+{
+    for (uint32_t i = 0; i < response->n_ret_headers; i++) {
+        const struct http_header *h = &response->ret_headers[i];
+        if (!h->value.n || strcasecmp(arena_str(a, h->name).p, "Date") != 0) continue;
+
+        struct tm date = { 0 };
+        if (strptime(arena_str(a, h->value).p, "%a, %d %b %Y %T GMT", &date)) return timegm(&date);
+    }
+    return 0;
+}
+
+void machine_report_read(struct output_status *report, const struct http_call *response)
+{
+    /* An agent serves the file only if it existed at the agent's start, and if its ACLs allow that. */
+    machine_report_release(report);
+    report->state = OUTPUT_UNREPORTED;
+    if (response->status != 200 || !response->ret_body.n) return;
+
+    struct arena a = { 0 };
+    const char *at, *why;
+    const struct node *data = node_member(node_parse(arena_str(&a, response->ret_body), &a, &at, &why), "data");
+    if (data && data->kind == NODE_STRING) {
+        struct output_status status = output_status_parse(data->string, agent_secs(response, &a));
+        status.notice.p = status.notice.n ? xstrndup(status.notice.p, status.notice.n) : NULL;
+        *report = status;
+    }
+    arena_release(&a);
+}
+
+void machine_report_release(struct output_status *report)
+{
+    free((char *)report->notice.p);
+    *report = (struct output_status){ 0 };
+}
