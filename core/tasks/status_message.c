@@ -31,12 +31,12 @@ struct str status_message(const struct status_update *u, const struct task *t, s
 {
     assert(str_eq(u->task_id, t->id));
     bool is_out_of_memory = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_MEMORY"));
+    bool is_out_of_disk = str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK"));
     if (str_eq(u->reason_name, STR("REASON_EXECUTOR_UNREGISTERED"))) return (struct str){ 0 };
 
     /* Aurora's texts for updates without a message. */
     if (!u->message.p && is_out_of_memory) return STR("Task used more memory than requested.");
-    if (!u->message.p && str_eq(u->reason_name, STR("REASON_CONTAINER_LIMITATION_DISK")))
-        return STR("Task used more disk than requested.");
+    if (!u->message.p && is_out_of_disk) return STR("Task used more disk than requested.");
 
     if (launch_lost_its_container(u, t, now_ms))
         return arena_strf(a, "Agent %.*s came back without the task, as after a reboot.", STR_ARG(t->slave_host));
@@ -54,6 +54,15 @@ struct str status_message(const struct status_update *u, const struct task *t, s
         return out_of_memory(t, sidecar, a);
     /* The executor of a group puts the exit status first. */
     if (is_out_of_memory && task_is_extended(t->config->api)) return out_of_memory(t, sidecar, a);
+
+    /* An agent names only the sum: "Disk usage (130MB) exceeds quota (128MB)". mesos/output/watch.c adds the rest. */
+    if (is_out_of_disk && ends_with(u->message, STR("B)"))) {
+        struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
+        return arena_strf(a,
+                          "%.*s. The last line of the task's stderr says what used it. If it does not, the agent "
+                          "runs no aurora-output, and the cause may be the task's output.",
+                          STR_ARG(text));
+    }
 
     /* The agent puts the cause after the sandbox's long path. */
     struct str role = t->config->api->job->role;

@@ -193,6 +193,9 @@ static void messages_of_updates(void **state)
           "Memory limit exceeded: the task ran out of memory (ram: 128 MB)." },
         { STR("REASON_TASK_UNKNOWN"), "health check timed out", "health check timed out" }, /* an executor says so */
         { STR("REASON_CONTAINER_LIMITATION_DISK"), NULL, "Task used more disk than requested." },
+        { STR("REASON_CONTAINER_LIMITATION_DISK"), "Disk usage (65MB) exceeds quota (64MB)",
+          "Disk usage (65MB) exceeds quota (64MB). The last line of the task's stderr says what used it. If it does "
+          "not, the agent runs no aurora-output, and the cause may be the task's output." },
         { STR("REASON_EXECUTOR_UNREGISTERED"), "noise", NULL },
         { STR("REASON_COMMAND_EXECUTOR_FAILED"), "x", "x" },
     };
