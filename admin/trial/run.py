@@ -14,6 +14,7 @@ import datetime
 import http.client
 import json
 import os
+import re
 import resource
 import shlex
 import shutil
@@ -39,7 +40,7 @@ FIXED_PORTS = "1024-9999"
 # Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
 ATTRIBUTES = "--attributes=host:127.0.0.%d;rack:r%d;zone:a"
 AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully",
-          ATTRIBUTES]
+          "--gc-delay=7days", ATTRIBUTES]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
 
@@ -100,6 +101,7 @@ class Process:
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("LIBPROCESS_")}
         with open(self.log, "ab") as log:
             os.fchmod(log.fileno(), 0o600)
+            self.shown_bytes = log.tell()
             self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                           start_new_session=True, preexec_fn=die_with_parent,
                                           env=inherited | (env or {}))
@@ -109,6 +111,17 @@ class Process:
             with open(self.log, encoding="utf-8", errors="replace") as f:
                 tail = "".join(f.readlines()[-15:])
             raise SystemExit(f"{self.name} exited with status {self.popen.returncode}; the end of {self.log}:\n{tail}")
+
+    def show_warnings(self) -> None:
+        """Those that the log has gained since the last call. It has escaped all that a job could choose."""
+        with contextlib.suppress(FileNotFoundError), open(self.log, "rb") as f:
+            f.seek(self.shown_bytes)
+            text = f.read().decode("utf-8", "replace")
+            self.shown_bytes = f.tell()
+            for job, message in re.findall(r'^disk-exceeded job=(\S+) message="(.*)"', text, re.M):
+                say(f"warning: a real agent would kill a task of {job}. {message}")
+            if re.search("^output-unbounded ", text, re.M):
+                say(f"warning: the output of tasks is unbounded here; see {self.log}")
 
     def exits_within(self, seconds: float) -> bool:
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -137,6 +150,7 @@ class Run:
     def check(self) -> None:
         for p in self.processes:
             p.check()
+            p.show_warnings()
 
     def wait_for(self, what: str, condition: Callable[[], T | None]) -> T:
         end, error = time.monotonic() + WAIT_S, ""

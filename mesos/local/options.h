@@ -11,9 +11,9 @@ struct options {
     uint16_t port, advertise_port, dns_port;
     uint32_t agents, burst_limit;
     bool switch_user, simulate, authenticate, help, verbose;
-    bool enforce_memory, http_command_executor, stop_gracefully;
+    bool enforce_memory, enforce_disk, trim_output, http_command_executor, stop_gracefully;
     uint64_t seed;
-    int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms;
+    int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;
     struct sim_script script;
 };
 

@@ -21,8 +21,8 @@ def key(role):
     return {"role": role, "environment": "prod", "name": "job"}
 
 
-def create(cluster, role, instances, command, cpus=1000):
-    task = {"resources": [{"numCpus": cpus}, {"ramMb": 32}, {"diskMb": 32}],
+def create(cluster, role, instances, command, cpus=1000, disk_mb=32):
+    task = {"resources": [{"numCpus": cpus}, {"ramMb": 32}, {"diskMb": disk_mb}],
             "executorConfig": {"name": "CommandExecutor", "data": command}}
     response = cluster.rpc("createJob", description={"key": key(role), "instanceCount": instances, "taskConfig": task})
     assert response["responseCode"] == "OK", response
@@ -146,7 +146,7 @@ class BrokenBodyTest(HttpTest):
     def test_downloads(self):
         self.cluster = self.enterContext(Cluster())
         create(self.cluster, "www", 1, "touch empty; yes abcdefgh | head -c 30000000 >big; cp big rotated; touch done; "
-               "sleep 600", cpus=0.1)
+               "sleep 600", cpus=0.1, disk_mb=128)
         sandbox = wait_until(lambda: next(Path(self.cluster.dir).rglob("done"), None), 60).parent
         path = f"/api/v1/download?task={self.cluster.tasks()[0]['assignedTask']['taskId']}&file="
         self.assertEqual(self.get(path + "empty").read(), b"")

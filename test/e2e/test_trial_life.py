@@ -48,6 +48,12 @@ class Plans(Case):
                                            instances=2, ports=ports))
         self.assertEqual([], self.warnings(image=BUSYBOX, volumes=["/usr/share:/x"]))
 
+    def test_it_warns_where_a_real_agent_would_kill_for_disk(self):
+        self.deploy("large", "fallocate -l 5M dump; exec sleep 999", disk=4)
+        wait_until(lambda: "warning: a real agent would kill a task of www-data/prod/large" in self.c.log, DEADLINE_S)
+        self.assertIn("(dump 5.0 MB)", self.c.log)
+        self.assertEqual([t["status"] for t in self.c.tasks(jobName="large")], ["RUNNING"])
+
     def test_accounts(self):
         self.assert_warns(REFUSED, "no account 'shop'", "shop/prod/new")
         self.assert_warns(REFUSED, "without a login shell", "sync/prod/new")

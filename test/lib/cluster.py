@@ -151,6 +151,8 @@ class Master(Process):
         argv = [f"{build}/mesos-local", "--ip=127.0.0.1", f"--port={port}", f"--agents={agents}",
                 f"--work-dir={directory}/mesos"]
         argv.append("--simulate" if simulate else "--no-switch-user")  # most roles in the tests are not users of the machine
+        if os.path.exists(f"{build}/aurora-output"):  # releases without that program lack the flag too
+            argv.append("--enforce-disk")
         if resources or not simulate:
             argv.append(f"--agent-resources={resources or 'cpus:4;mem:4096;disk:10000;' + task_ports()}")
         super().__init__("mesos-local", argv + flags, directory)

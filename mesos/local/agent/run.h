@@ -1,5 +1,5 @@
 /* A task that the runner (runner.h) runs: as a process of the host, or in a container. Other files of the agent may
- * read it; only runner.c changes it. */
+ * read it; only runner.c changes it, except for the results of disk_survey.c. */
 #ifndef AURORA_MESOS_LOCAL_RUN_H
 #define AURORA_MESOS_LOCAL_RUN_H
 
@@ -15,6 +15,12 @@ struct outcome {
     struct buf message; /* empty as long as there is no outcome */
 };
 
+/* Of a task's executor, when it was last measured. A limit is 0 before that, and if there is none. */
+struct run_disk {
+    int64_t used_bytes, limit_bytes;
+    int64_t volume_used_bytes, volume_limit_bytes;
+};
+
 struct run {
     struct runner *r;
     const struct runner_config *config;
@@ -25,6 +31,9 @@ struct run {
     struct words volumes; /* of its persistent volumes, in pairs: the name in the sandbox, and the directory */
     char **env;
     struct task_limits limits;
+    char *records; /* the directory of its executor's checkpoints; NULL without a sandbox, and after the end */
+    struct run_disk disk;
+    bool was_warned_of_disk;
 
     struct named_task *names; /* NULL without --dns-port, and after the end */
     const char *hosts_file;   /* of a process of the host; NULL: it has the host's */
@@ -55,6 +64,9 @@ struct run *runner_runs(struct runner *r);
 struct run *runner_find(struct runner *r, const char *container_id);
 /* The id that Mesos gives to the task's container. The task must have a sandbox. */
 const char *run_container_id(const struct run *run);
+/* Whether the task has not ended, and belongs to the executor with these records. */
+bool run_has_executor(const struct run *run, const char *records);
+void run_kill_for_disk(struct run *run, const char *message);
 /* Appends a line to the task's stderr. */
 void run_complain(const struct run *run, const char *what, const char *detail);
 

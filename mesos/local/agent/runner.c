@@ -8,8 +8,10 @@
 #include "mesos/local/agent/health.h"
 #include "mesos/local/agent/mounts.h"
 #include "mesos/local/agent/own_hosts.h"
+#include "mesos/local/agent/records.h"
 #include "mesos/local/agent/registry_login.h"
 #include "mesos/local/agent/run.h"
+#include "mesos/local/agent/upkeep.h"
 #include "mesos/local/agent/volumes.h"
 #include "mesos/proto.h"
 #include "net/addr.h"
@@ -35,7 +37,8 @@ struct runner {
     char *work_dir;
     struct rng rng;
     struct engine engine;
-    struct names *names; /* NULL without --dns-port, and once it has closed */
+    struct names *names;   /* NULL without --dns-port, and once it has closed */
+    struct upkeep *upkeep; /* NULL once it has closed */
     struct run *runs;
     struct group *groups;
     uv_timer_t *stopper; /* NULL until runner_stop_tasks() */
@@ -48,7 +51,7 @@ struct runner {
 
 static void runner_maybe_closed(struct runner *r)
 {
-    if (!r->closing || r->runs || r->names) return;
+    if (!r->closing || r->runs || r->names || r->upkeep) return;
     void (*cb)(void *) = r->cb;
     void *arg = r->arg;
     engine_release(&r->engine);
@@ -142,6 +145,9 @@ static void finish(struct run *run)
     names_leave(run->names);
     run->names = NULL;
     run->hosts_file = NULL;
+    if (run->records) records_end(run);
+    free(run->records);
+    run->records = NULL;
     if (group_leave(&run->member)) report_outcome(run);
 }
 
@@ -234,6 +240,14 @@ static void kill_now(struct run *run)
         session_signal(run->pid, SIGKILL);
 }
 
+void run_kill_for_disk(struct run *run, const char *message)
+{
+    assert(run->running);
+    set_outcome(run, MESOS__TASK_STATE__TASK_FAILED, MESOS__TASK_STATUS__REASON__REASON_CONTAINER_LIMITATION_DISK,
+                message);
+    kill_now(run);
+}
+
 /* ---------------- a process of the host ---------------- */
 
 /* Starts a process in the sandbox, as the task's user. *ret_opened: the handle must be closed, even after an error. */
@@ -259,6 +273,7 @@ static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o,
     if (stdout_fd >= 0 && stderr_fd >= 0) {
         *ret_opened = true;
         run->open_parts++;
+        records_link_output(run);
         err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file);
     }
     if (stdout_fd >= 0) close(stdout_fd);
@@ -561,6 +576,8 @@ static void prepare(struct run *run, struct buf *why)
         return;
     }
     task_set_sandbox(run->task, run->sandbox.path);
+    run->records = records_begin(run);
+    upkeep_expect_output(r->upkeep);
     if (r->names) join_names(run);
     if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) ||
         !mounts_prepare(&run->sandbox, run->info, &run->volumes, why) || !attachments_record(run, why)) {
@@ -712,6 +729,7 @@ int runner_new(const struct runner_config *c, struct runner **ret)
     struct sockaddr_storage dns_server = { 0 };
     if (c->dns_port && addr_parse(c->ip, c->dns_port, &dns_server) == 0)
         r->names = names_new(&r->engine, &dns_server, DNS_DOMAIN);
+    r->upkeep = upkeep_new(r);
     *ret = r;
     return 0;
 }
@@ -737,6 +755,11 @@ const char *run_container_id(const struct run *run)
     return strrchr(run->sandbox.path, '/') + 1;
 }
 
+bool run_has_executor(const struct run *run, const char *records)
+{
+    return run->records && strcmp(run->records, records) == 0;
+}
+
 struct run *runner_find(struct runner *r, const char *container_id)
 {
     struct run *run = r->runs;
@@ -756,6 +779,13 @@ static void on_names_closed(void *arg)
     runner_maybe_closed(r);
 }
 
+static void on_upkeep_closed(void *arg)
+{
+    struct runner *r = arg;
+    r->upkeep = NULL;
+    runner_maybe_closed(r);
+}
+
 void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
 {
     struct run *run, *next;
@@ -768,5 +798,5 @@ void runner_close(struct runner *r, void (*cb)(void *arg), void *arg)
     }
     if (r->stopper) uv_close((uv_handle_t *)r->stopper, free_handle);
     if (r->names) names_close(r->names, on_names_closed, r);
-    runner_maybe_closed(r);
+    upkeep_close(r->upkeep, on_upkeep_closed, r);
 }

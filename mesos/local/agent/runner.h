@@ -16,6 +16,9 @@ struct runner_config {
     bool switch_user;        /* run a command as the user of its task or framework; needs root */
     bool is_private;         /* switch only to unprivileged users without a login shell, and confine containers */
     bool enforce_memory;     /* kill a command that uses more than its limit */
+    bool enforce_disk;       /* the same for `disk` and volumes */
+    bool trim_output;        /* keep output within `disk` */
+    int64_t gc_delay_ms;     /* how long the sandbox of a terminated task stays; 0: forever */
     const char *engine;      /* see struct engine; this and the next two strings outlive the runner */
     const char *cni_network; /* the name of the only CNI network */
     const char *ip;          /* on which ports are published, unless the agent's host name is an address */
@@ -34,7 +37,7 @@ int runner_new(const struct runner_config *c, struct runner **ret);
 void *runner_run(struct runner *r, struct task *t, const Mesos__TaskInfo *info);
 void runner_kill(void *run, int64_t grace_ms);
 void runner_forget(void *run);
-/* Appends the answer to an agent's /monitor/statistics: what running tasks use. Disks are not measured. */
+/* Appends the answer to an agent's /monitor/statistics: what running tasks use. */
 void runner_write_statistics(struct runner *r, double now_secs, struct buf *out);
 /* Stops every task as a kill by its scheduler would, with its grace period, and any that is launched later. cb is
  * called from the loop when none is left, unless runner_close() comes first. */

@@ -59,6 +59,17 @@ static struct task_limits group_limits(const struct run *run)
     return sum;
 }
 
+static void write_disk(const struct run_disk *disk, struct buf *out)
+{
+    if (disk->limit_bytes) {
+        json_add_int_field(out, "disk_used_bytes", disk->used_bytes);
+        json_add_int_field(out, "disk_limit_bytes", disk->limit_bytes);
+    }
+    if (disk->volume_limit_bytes)
+        json_add_raw_field(out, "disk_statistics", "[{\"persistence\":{},\"used_bytes\":%lld,\"limit_bytes\":%lld}]",
+                           (long long)disk->volume_used_bytes, (long long)disk->volume_limit_bytes);
+}
+
 static void write_executor(const struct run *run, double now_secs, struct buf *out)
 {
     struct session_process used = run->used;
@@ -78,6 +89,7 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_add_int_field(out, "mem_rss_bytes", (int64_t)used.memory_bytes);
     if (limits.memory_bytes) json_add_int_field(out, "mem_limit_bytes", (int64_t)limits.memory_bytes);
     if (limits.cpus > 0 && run->container) json_add_raw_field(out, "cpus_limit", "%g", limits.cpus);
+    write_disk(&run->disk, out);
     json_end_objects(out, 2);
 }
 

@@ -1,0 +1,19 @@
+/* What keeps the work directory from filling up: the trimmer of output, in a child process; surveys of the tasks' use
+ * of disk; and the removal of old sandboxes. */
+#ifndef AURORA_MESOS_LOCAL_UPKEEP_H
+#define AURORA_MESOS_LOCAL_UPKEEP_H
+
+#include "mesos/local/agent/runner.h"
+
+/* With this first argument, mesos-local is aurora-output. */
+#define OUTPUT_MODE "--as-aurora-output"
+
+struct upkeep;
+
+struct upkeep *upkeep_new(struct runner *r);
+/* Starts the trimmer, if that has not happened yet. */
+void upkeep_expect_output(struct upkeep *u);
+/* cb is called from the loop. The runner must last until then. */
+void upkeep_close(struct upkeep *u, void (*cb)(void *arg), void *arg);
+
+#endif
