@@ -8,7 +8,6 @@
 
 #include "core/base/alloc.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/statvfs.h>
 
@@ -22,7 +21,6 @@ enum {
 struct trimmer {
     struct output_settings settings;
     struct watch_tick tick;
-    int64_t free_bytes;
 
     glob_t frameworks; /* their directories of executors */
     int64_t frameworks_ms;
@@ -84,16 +82,6 @@ static void watch_new_executors(struct trimmer *t)
     t->executors = listed;
 }
 
-static void measure_churn(struct trimmer *t)
-{
-    struct statvfs fs;
-    if (statvfs(t->settings.work_dir, &fs) != 0) return;
-
-    int64_t free_bytes = (int64_t)(fs.f_bfree * fs.f_frsize);
-    t->tick.churn_bytes += llabs(free_bytes - t->free_bytes);
-    t->free_bytes = free_bytes;
-}
-
 static void run_sweep(void *settings)
 {
     output_sweep(settings);
@@ -113,8 +101,10 @@ bool trimmer_tick(struct trimmer *t, int64_t now_ms)
     t->tick.now_ms = now_ms;
     if (executors_may_have_changed(t)) watch_new_executors(t);
     t->has_listed = true;
-    measure_churn(t);
     sweep_if_due(t);
+
+    struct statvfs fs;
+    if (statvfs(t->settings.work_dir, &fs) == 0) t->tick.free_bytes = (int64_t)(fs.f_bfree * fs.f_frsize);
 
     bool is_failing = false;
     uint32_t kept = 0;

@@ -14,20 +14,26 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+/* With this much of `disk` free, there is time to search, measure and trim. */
+#define AMPLE_BYTES (48 * MEGABYTE)
+#define NOISE_BYTES (MEGABYTE / 4)
+
 enum {
     FAST_BYTES_PER_MS = 100 * 1024, /* the next look comes before output at this rate could exceed `disk` */
-    MAX_LOOK_PAUSE_MS = 500,
-    END_PAUSE_MS = 3000,              /* between looks for the executor's end */
-    STARTUP_MS = 2000,                /* until then, streams and sidecars are expected to be missing */
-    MAX_SEARCH_PAUSE_MS = 600 * 1000, /* on a file system that does not change */
-    EXCESS_MEMORY_MS = 30 * 1000,     /* an excess explains a kill for this long */
-    CORE_PARTS = 10,                  /* all searches together get a tenth of a core, and so does all measuring */
+    MAX_LOOK_PAUSE_MS = 1000,
+    END_PAUSE_MS = 5000,          /* between looks for the executor's end */
+    STARTUP_MS = 2000,            /* until then, streams and sidecars are expected to be missing */
+    ROUTINE_SEARCH_MS = 2000,     /* without a cause, one sandbox is searched in this time, on average */
+    EXCESS_MEMORY_MS = 30 * 1000, /* an excess explains a kill for this long */
+    CORE_PARTS = 10,              /* all searches together get a tenth of a core, and so does all measuring */
+    QUIET_CORE_PARTS = 1000,
 };
 
 struct watch {
     const struct output_settings *settings;
     char *executor;
     int64_t since_ms, look_ms, end_look_ms;
+    int64_t least_free_bytes, most_free_bytes; /* of the file system, since the last search */
     bool is_failing;
 
     /* Of these three chores one runs at a time, and owns the fields below them. */
@@ -36,7 +42,7 @@ struct watch {
     struct checkpoint checkpoint;
     struct streams streams;
     bool has_all_streams;
-    int64_t searched_ms, searched_churn_bytes;
+    int64_t searched_ms;
     int64_t keep_bytes;
     int trim_error;
     struct disk_use excess; /* the last use above `disk`; zero if that was long ago */
@@ -56,11 +62,9 @@ struct watch {
 
 /* ---------------- chores, each in its thread ---------------- */
 
-static void run_search(void *arg)
+/* A failure to read it again changes nothing. */
+static void read_checkpoint(struct watch *w)
 {
-    struct watch *w = arg;
-
-    /* The agent records the tasks of a group one by one. A failure to read them again changes nothing. */
     struct checkpoint fresh;
     enum checkpoint_result result = checkpoint_read(w->settings->work_dir, w->executor, &fresh);
     if (result == CHECKPOINT_INCOMPLETE) {
@@ -70,6 +74,14 @@ static void run_search(void *arg)
         w->checkpoint = fresh;
         w->result = result;
     }
+}
+
+static void run_search(void *arg)
+{
+    struct watch *w = arg;
+
+    /* The agent records the tasks of a group one by one. */
+    if (w->result != CHECKPOINT_READ || w->checkpoint.is_group) read_checkpoint(w);
     if (w->result != CHECKPOINT_READ) return;
 
     w->has_all_streams = streams_find(&w->streams, &w->checkpoint, w->settings->links_dir);
@@ -124,9 +136,9 @@ static void run_finish(void *arg)
 
 /* ---------------- what is due ---------------- */
 
-static bool has_rested(const struct chore *c, int64_t since_ms, const struct watch_tick *tick)
+static bool has_rested(const struct chore *c, int64_t since_ms, int64_t parts, const struct watch_tick *tick)
 {
-    return tick->now_ms - since_ms >= chore_pause_ms(c, (int64_t)CORE_PARTS * tick->n_watches);
+    return tick->now_ms - since_ms >= chore_pause_ms(c, parts * tick->n_watches);
 }
 
 static bool is_over(struct watch *w, int64_t now_ms)
@@ -145,19 +157,31 @@ static bool needs_search(const struct watch *w, int64_t free_bytes, const struct
 
     /* A task may rename its output as soon as it runs. */
     if (!w->has_all_streams && age_ms <= STARTUP_MS) return true;
-    if (!has_rested(&w->search, w->searched_ms, tick)) return false;
+    if (!has_rested(&w->search, w->searched_ms, CORE_PARTS, tick)) return false;
 
     /* The agent may be pulling an image. */
     if (!w->has_all_streams && pause_ms >= age_ms / 8) return true;
 
-    /* Files, or the output of a new session, may have taken a good part of what was free. */
-    if (tick->churn_bytes - w->searched_churn_bytes > MAX(free_bytes / 4, MEGABYTE / 4)) return true;
-    return pause_ms >= MIN(STARTUP_MS + 8 * age_ms, MAX_SEARCH_PAUSE_MS);
+    /* Files, or the output of a new session, may have taken a good part of what was free. A neighbor whose output
+     * grows and is trimmed in turn does not widen this range. */
+    int64_t moved_bytes = w->most_free_bytes - w->least_free_bytes;
+    if (moved_bytes > MAX(free_bytes / 4, free_bytes - AMPLE_BYTES) && moved_bytes > NOISE_BYTES) return true;
+
+    /* The first search may have come before the last task of a group. */
+    if (w->checkpoint.is_group && age_ms <= STARTUP_MS) return pause_ms >= STARTUP_MS;
+
+    /* A deletion elsewhere can hide growth. */
+    return pause_ms >= (int64_t)tick->n_watches * ROUTINE_SEARCH_MS;
 }
 
 static void measure_if_due(struct watch *w, const struct watch_tick *tick)
 {
-    if (!w->needs_measuring || w->measure.is_running || !has_rested(&w->measure, w->measured_ms, tick)) return;
+    if (!w->needs_measuring || w->measure.is_running) return;
+
+    /* With next to no output that could give way, the files matter only for explaining a kill. */
+    int64_t parts = CORE_PARTS;
+    if (w->use.output_bytes < w->checkpoint.disk_bytes / 100) parts = QUIET_CORE_PARTS;
+    if (!has_rested(&w->measure, w->measured_ms, parts, tick)) return;
 
     struct measurement *m = &w->measurement;
     if (!m->sandbox) {
@@ -198,7 +222,7 @@ static void look(struct watch *w, bool has_just_trimmed, const struct watch_tick
     /* Trimming comes first. If it is needed all the time, the two alternate. */
     if ((!needs_trim || has_just_trimmed) && needs_search(w, free_bytes, tick)) {
         w->searched_ms = tick->now_ms;
-        w->searched_churn_bytes = tick->churn_bytes;
+        w->least_free_bytes = w->most_free_bytes = tick->free_bytes;
         chore_start(&w->search, run_search, w);
     } else if (needs_trim) {
         w->keep_bytes = allowance.keep_bytes;
@@ -237,6 +261,9 @@ static void note_trim(struct watch *w)
 
 bool watch_step(struct watch *w, const struct watch_tick *tick)
 {
+    w->least_free_bytes = MIN(w->least_free_bytes, tick->free_bytes);
+    w->most_free_bytes = MAX(w->most_free_bytes, tick->free_bytes);
+
     if (chore_collect(&w->finish)) {
         watch_free(w);
         return false;

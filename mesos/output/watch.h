@@ -7,9 +7,7 @@
 /* What all watches share in one tick. */
 struct watch_tick {
     int64_t now_ms;
-    /* The sum of all changes, up or down, of the file system's free space. While that stands still no sandbox has
-     * grown, so none needs to be searched or measured. */
-    int64_t churn_bytes;
+    int64_t free_bytes; /* of the file system. While it stands still, no sandbox needs to be searched or measured */
     uint32_t n_watches;
 };
 

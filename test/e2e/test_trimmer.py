@@ -1,7 +1,9 @@
 """aurora-output on a work directory that the test fills. With a disk of 4 MB, trimming begins at 3 MB."""
+import fcntl
 import os
 import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -148,6 +150,19 @@ class Trimmer(unittest.TestCase):
         self.start()
         self.let_it_work()
         self.assert_whole(data, e.stdout)
+
+    def test_a_lease_and_a_large_tree_delay_no_other_task(self):
+        e = Executor(self.work).launch()
+        seed = append(e.sandbox / "containers" / ("d/" * 100) / "file", 0)
+        for i in range(10_000):
+            os.link(seed, e.sandbox / f"containers/aurora-exec-{i}")
+        self.addCleanup(signal.signal, signal.SIGIO, signal.signal(signal.SIGIO, signal.SIG_IGN))
+        with append(e.stdout, 5).open() as leased:
+            fcntl.fcntl(leased, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+            process = self.start()
+            wait_until(lambda: f"output-not-trimmed task={e.task}" in process.log, DEADLINE_S)
+            self.let_it_work()
+        self.wait_trimmed(e.stdout)
 
     def test_odd_names_and_corrupt_checkpoints(self):
         corrupt, dots = Executor(self.work).launch(), Executor(self.work, "../../..").launch()
