@@ -20,6 +20,7 @@ import group_http  # noqa: E402
 import group_job  # noqa: E402
 import group_limits  # noqa: E402
 import group_log  # noqa: E402
+import group_output  # noqa: E402
 import group_placement  # noqa: E402
 import group_release  # noqa: E402
 import group_resize  # noqa: E402
@@ -36,7 +37,7 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
-          "work": group_work.run}
+          "output": group_output.run, "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
 WITH_BASELINE = {"spread", "launch", "start", "release", "next", "many", "update"}
 GROUP_S = 3600 if {"AURORA_JMH", "MESOS_BIN"} & set(os.environ) else 720  # no group takes longer, whatever hangs
