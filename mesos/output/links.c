@@ -6,6 +6,7 @@
 #include "core/base/uuid.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -39,10 +40,45 @@ const char *output_link_path(const char *links_dir, const struct checkpoint *c, 
     return arena_strf(a, "%s/%.*s/%s.%s", directory, STR_ARG(instance), task, name).p;
 }
 
+static bool link_descriptor(const char *path, int fd)
+{
+    return linkat(AT_FDCWD, path_of_descriptor(fd).text, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+}
+
+/* The same file, as seen through the mount of a directory. Only root may do this. Returns -1 on failure. */
+static int reopen_in_mount_of(int directory, int fd)
+{
+    /* On another file system, the handle would name another file. */
+    struct stat file, there;
+    if (fstat(fd, &file) != 0 || fstat(directory, &there) != 0 || file.st_dev != there.st_dev) return -1;
+
+    struct file_handle *handle = xcalloc(1, sizeof(*handle) + MAX_HANDLE_SZ);
+    handle->handle_bytes = MAX_HANDLE_SZ;
+    int mount_id, same = -1;
+    if (name_to_handle_at(fd, "", handle, &mount_id, AT_EMPTY_PATH) == 0)
+        same = open_by_handle_at(directory, handle, O_PATH | O_CLOEXEC);
+    free(handle);
+    return same;
+}
+
 bool output_link_make(const char *path, int fd)
 {
     if (!path_make_parents(path)) return false;
-    return linkat(AT_FDCWD, path_of_descriptor(fd).text, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+    if (link_descriptor(path, fd)) return true;
+    if (errno != EXDEV) return false;
+
+    /* Linux links only within one mount, and an agent may mount its work directory onto itself. */
+    char *parent = xstrndup(path, (size_t)(strrchr(path, '/') - path));
+    int directory = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    free(parent);
+    if (directory < 0) return false;
+    int same = reopen_in_mount_of(directory, fd);
+    close(directory);
+    if (same < 0) return false;
+
+    bool ok = link_descriptor(path, same);
+    close(same);
+    return ok;
 }
 
 void output_link_remove(const char *path)

@@ -29,7 +29,7 @@ enum { EXIT_USAGE = 2 };
 static const char usage[] =
     "aurora-output: keeps the output of Aurora's tasks on a Mesos agent within their disk.\n\n"
     "  --work_dir=DIR            the agent's --work_dir; required\n"
-    "  --links_dir=DIR           where to keep hard links to the output, for a log shipper; on the same mount\n"
+    "  --links_dir=DIR           where to keep hard links to the output, for a shipper; on the same file system\n"
     "  --terminated_output=SIZE  for the output of all terminated tasks, like 20GB (a tenth of the file system)\n"
     "  --notice_file=FILE        while it exists, report its first line to the scheduler\n"
     "  --no-trim                 remove no output\n"
@@ -143,7 +143,7 @@ static void probe(struct program *p, struct arena *a)
 
     const char *link = arena_strf(a, "%s/.probe", p->links_dir).p;
     if (!output_link_make(link, p->status_fd) && errno != EEXIST)
-        logline(LOG_ERROR, "output-not-linked", "needs=\"--links_dir on the mount of --work_dir\" error=%s",
+        logline(LOG_ERROR, "output-not-linked", "needs=\"--links_dir on the file system of --work_dir\" error=%s",
                 log_value(str_c(strerror(errno))).text);
     unlink(link);
 }

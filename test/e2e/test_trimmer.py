@@ -151,6 +151,13 @@ class Trimmer(unittest.TestCase):
         self.let_it_work()
         self.assert_whole(data, e.stdout)
 
+    @needs_root
+    def test_links_when_the_agent_has_mounted_its_work_directory(self):
+        self.mount("--bind", self.work, self.work)
+        self.start()
+        e = Executor(self.work).launch()
+        self.assertTrue(self.link(e).samefile(e.stdout))
+
     def test_a_lease_and_a_large_tree_delay_no_other_task(self):
         e = Executor(self.work).launch()
         seed = append(e.sandbox / "containers" / ("d/" * 100) / "file", 0)
