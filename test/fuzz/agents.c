@@ -59,7 +59,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     use_list_after_response(text);
     read_as_session(text);
     if (sandbox_read_piece(text, &piece, &offset) && offset >= 0 && offset < INT64_MAX / 2) {
-        sandbox_write_piece((struct str){ buf_cstr(&piece), (uint32_t)piece.len }, offset, -1, offset % 2, &out);
+        sandbox_write_tail((struct str){ buf_cstr(&piece), (uint32_t)piece.len }, offset, -1, offset - offset % 2,
+                           &out);
         assert_json(&out);
     }
     if (sandbox_write_usage(text, STR("a"), &out) == 0) assert_json(&out);

@@ -5,6 +5,7 @@
 #include "core/base/text.h"
 #include "core/base/uuid.h"
 #include "core/json/write.h"
+#include "core/launch/output_gap.h"
 #include "core/launch/sandbox.h"
 
 #include <cjson/cJSON.h>
@@ -114,41 +115,80 @@ static uint32_t whole_characters(struct str data)
     return data.n;
 }
 
-static void write_range(struct str data, int64_t offset, int64_t next, int64_t size, struct buf *out)
+static void begin_range(struct str data, int64_t offset, int64_t next, int64_t size, struct buf *out)
 {
     json_begin_object(out);
     json_add_int_field(out, "offset", offset);
     json_add_int_field(out, "next", next);
     json_add_int_field(out, "size", size > next ? size : next);
     json_add_string_field(out, "data", data.p ? data : STR(""));
+}
+
+void sandbox_write_piece(struct str data, int64_t offset, int64_t size, struct buf *out)
+{
+    data.n = whole_characters(data);
+    begin_range(data, offset, offset + data.n, size, out);
     json_end_object(out);
 }
 
-void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out)
+static void end_tail(int64_t kept_from, struct buf *out)
 {
-    const char *line = tail && offset > 0 && data.n ? memchr(data.p, '\n', data.n) : NULL;
+    if (kept_from > OUTPUT_HEAD_BYTES) json_add_int_field(out, "removedBefore", kept_from - OUTPUT_HEAD_BYTES);
+    json_end_object(out);
+}
+
+void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t kept_from, struct buf *out)
+{
+    const char *line = offset > kept_from && data.n ? memchr(data.p, '\n', data.n) : NULL;
     uint32_t skip = line ? (uint32_t)(line + 1 - data.p) : 0;
     data = (struct str){ data.p + skip, data.n - skip };
     data.n = whole_characters(data);
     offset += skip;
-    write_range(data, offset, offset + data.n, size, out);
+    begin_range(data, offset, offset + data.n, size, out);
+    end_tail(kept_from, out);
 }
 
 void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out)
 {
-    /* A record must not be split between two pieces. */
-    const char *line_end = offset + data.n < size ? memrchr(data.p, '\n', data.n) : NULL;
-    data.n = line_end ? (uint32_t)(line_end + 1 - data.p) : whole_characters(data);
-
+    data.n = whole_characters(data);
     struct buf own = { 0 };
     own_output_filter(data, &own);
-    write_range((struct str){ buf_cstr(&own), (uint32_t)own.len }, offset, offset + data.n, size, out);
+    begin_range((struct str){ buf_cstr(&own), (uint32_t)own.len }, offset, offset + data.n, size, out);
+    json_end_object(out);
     buf_release(&own);
 }
 
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out)
 {
-    write_range((struct str){ buf_cstr(&tail->text), (uint32_t)tail->text.len }, tail->from, size, size, out);
+    begin_range((struct str){ buf_cstr(&tail->text), (uint32_t)tail->text.len }, tail->from, size, size, out);
+    end_tail(tail->kept_from, out);
+}
+
+void sandbox_write_gap(int64_t offset, int64_t resume, int64_t size, struct buf *out)
+{
+    struct buf line = { 0 };
+    output_add_gap_line(&line, resume - offset);
+    begin_range(str_c(buf_cstr(&line)), offset, resume, size, out);
+    json_add_int_field(out, "removed", resume - offset);
+    json_end_object(out);
+    buf_release(&line);
+}
+
+void sandbox_write_gone(int64_t offset, int64_t resume, struct buf *out)
+{
+    if (offset < OUTPUT_HEAD_BYTES) offset = OUTPUT_HEAD_BYTES;
+    struct buf why = { 0 };
+    buf_addf(&why,
+             "%lld bytes of the output were removed. A task with more disk keeps more. For the rest, use "
+             "'aurora task logs --all' or the parameter skip=1",
+             (long long)(resume - offset));
+
+    json_begin_object(out);
+    json_add_string_field(out, "error", str_c(buf_cstr(&why)));
+    json_add_int_field(out, "removed", resume - offset);
+    json_add_int_field(out, "next", resume);
+    json_end_object(out);
+    buf_release(&why);
 }
 
 /* ---------------- a folder ---------------- */

@@ -100,7 +100,7 @@ static struct str from_second_line(struct str text)
 bool own_tail_prepend(struct own_tail *t, struct str piece, int64_t offset, uint32_t max_bytes)
 {
     if (piece.n > t->from - offset) piece.n = (uint32_t)(t->from - offset);
-    struct str lines = offset ? from_second_line(piece) : piece;
+    struct str lines = offset > t->kept_from ? from_second_line(piece) : piece;
     t->from = offset + (piece.n - lines.n);
 
     struct buf joined = { 0 };
@@ -113,5 +113,5 @@ bool own_tail_prepend(struct own_tail *t, struct str piece, int64_t offset, uint
     buf_reset(&t->text);
     buf_add_str(&t->text, kept);
     buf_release(&joined);
-    return is_full || offset == 0;
+    return is_full || offset <= t->kept_from;
 }

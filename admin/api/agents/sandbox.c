@@ -3,6 +3,7 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/launch/output_gap.h"
 #include "net/http_client.h"
 #include "net/url.h"
 
@@ -28,6 +29,13 @@ struct sandbox {
     void *close_arg;
 };
 
+/* The question under way, if it is about the gap in trimmed output. */
+enum gap_question {
+    GAP_NOT_ASKED,
+    GAP_MARK,
+    GAP_SIZE, /* of the file, which the mark must not exceed */
+};
+
 /* A request of a client. */
 struct reader {
     struct exchange x; /* first */
@@ -39,6 +47,10 @@ struct reader {
     bool looked_twice;       /* for the agent */
     bool asked_executor_log; /* the question under way is about the member whose fetch has failed */
     bool streaming, paused;
+    bool can_have_gap;
+    enum gap_question gap_question;
+    int64_t resume;   /* the end of the gap when the mark was last read; 0: none is known */
+    struct buf piece; /* what was read at `at` */
     struct secret_sizes secret_sizes;
     struct own_tail own_tail;
     unsigned n_tail_pieces;
@@ -67,6 +79,7 @@ static void free_reader(struct exchange *x)
     s->n_readers--;
     buf_release(&r->target);
     buf_release(&r->ip);
+    buf_release(&r->piece);
     buf_release(&r->own_tail.text);
     arena_release(&r->arena);
     free(r);
@@ -189,8 +202,10 @@ static void write_target(struct reader *r)
     buf_adds(t, r->q.want == SANDBOX_LIST ? "/files/browse?path=" : "/files/read?path=");
     url_encode(r->q.path, t);
     if (r->q.want == SANDBOX_LIST) return;
-    if (r->asked_size)
+    if (r->asked_size || r->gap_question == GAP_SIZE)
         buf_adds(t, "&offset=-1");
+    else if (r->gap_question == GAP_MARK)
+        buf_addf(t, "&offset=%d&length=%d", OUTPUT_HEAD_BYTES, OUTPUT_MARK_BYTES);
     else
         buf_addf(t, "&offset=%lld&length=%u", (long long)r->at, piece_bytes(r));
 }
@@ -222,14 +237,41 @@ static void reply(struct reader *r)
     exchange_send(&r->x);
 }
 
+static void ask_about_gap(struct reader *r, enum gap_question question)
+{
+    assert(r->can_have_gap);
+    r->gap_question = question;
+    ask(r);
+}
+
 static void begin_download(struct reader *r)
 {
     static const struct http_header headers[] = { { STR("Content-Disposition"), STR("attachment") },
                                                   { STR("X-Content-Type-Options"), STR("nosniff") } };
     if (r->at < 0) r->at = r->size > LIMIT_SANDBOX_DOWNLOAD_BYTES ? r->size - LIMIT_SANDBOX_DOWNLOAD_BYTES : 0;
     if (r->at > r->size) r->at = r->size;
+    bool meets_gap = output_meets_gap(r->at, r->size, r->resume);
+
+    /* A client without an offset asks for the end of the file, whatever is left of it. It learns of the whole gap. */
+    if (meets_gap && r->q.offset < 0) {
+        r->q.skips_gaps = true;
+        if (r->at > OUTPUT_HEAD_BYTES) r->at = OUTPUT_HEAD_BYTES;
+    }
+
+    /* Any other client may count the bytes to find its next offset. */
+    if (meets_gap && !r->q.skips_gaps) {
+        r->x.answer.status = 410;
+        sandbox_write_gone(r->at, r->resume, &r->x.answer.body);
+        exchange_send(&r->x);
+        return;
+    }
+
+    /* Trimming may overtake the download, so one that skips gaps has no known length. */
     r->streaming = true;
-    http_stream_begin_sized(r->x.request, 200, "application/octet-stream", headers, 2, (size_t)(r->size - r->at));
+    if (r->can_have_gap && r->q.skips_gaps)
+        http_stream_begin(r->x.request, 200, "application/octet-stream", headers, 2);
+    else
+        http_stream_begin_sized(r->x.request, 200, "application/octet-stream", headers, 2, (size_t)(r->size - r->at));
     ask(r);
 }
 
@@ -253,48 +295,137 @@ static void on_size(struct reader *r, int64_t size)
 {
     r->asked_size = false;
     r->size = size;
-    if (r->q.want == SANDBOX_DOWNLOAD) {
+    if (r->q.want == SANDBOX_DOWNLOAD && r->can_have_gap && size > OUTPUT_HEAD_BYTES && size > r->at) {
+        ask_about_gap(r, GAP_MARK);
+    } else if (r->q.want == SANDBOX_DOWNLOAD) {
         begin_download(r);
     } else if (r->tail) {
         r->own_tail.from = size;
         ask_for_piece_before(r, size);
     } else { /* nothing new; or the file was emptied, and begins anew */
-        sandbox_write_piece(STR(""), size < r->at ? 0 : r->at, size, false, &r->x.answer.body);
+        sandbox_write_piece(STR(""), size < r->at ? 0 : r->at, size, &r->x.answer.body);
         reply(r);
     }
 }
 
-static void on_download(struct reader *r, struct buf *data)
+static void on_download(struct reader *r, struct str piece)
 {
-    if ((int64_t)data->len > r->size - r->at) data->len = (size_t)(r->size - r->at); /* the file has grown */
-    r->at += (int64_t)data->len;
-    bool over = !data->len || r->at >= r->size;
-    r->paused = !http_stream_write(r->x.request, data);
-    if (over)
+    int64_t left = r->size - r->at;
+    if (piece.n > left) piece.n = (uint32_t)left; /* the file has grown */
+    struct str kept = output_before_gap(piece, r->at, r->resume);
+    bool is_at_gap = piece.n && !kept.n;
+    if (!piece.n || (is_at_gap && !r->q.skips_gaps)) {
+        end_stream(r);
+        return;
+    }
+
+    if (is_at_gap) {
+        int64_t next = r->resume < r->size ? r->resume : r->size;
+        buf_reset(&r->piece);
+        output_add_gap_line(&r->piece, next - r->at);
+        r->at = next;
+    } else {
+        /* The rest of a line may be gone by the time it is read. */
+        if (r->can_have_gap && kept.n < left) kept = output_whole_lines(kept);
+        r->piece.len = kept.n;
+        r->at += kept.n;
+    }
+
+    r->paused = !http_stream_write(r->x.request, &r->piece);
+    if (r->at == r->size)
         end_stream(r);
     else if (!r->paused)
         ask(r);
 }
 
-static void on_piece(struct reader *r, struct buf *data)
+static void on_tail(struct reader *r, struct str piece)
 {
-    struct str piece = { (const char *)data->data, (uint32_t)data->len };
-    if (r->q.want == SANDBOX_DOWNLOAD) {
-        on_download(r, data);
-    } else if (r->tail && r->q.own) {
+    /* Only what follows the gap is a part of the tail. The gap may have grown past the piece since it was chosen. */
+    int64_t kept_from = r->resume;
+    if (kept_from > r->own_tail.from) kept_from = r->own_tail.from;
+    if (kept_from > r->at + piece.n) kept_from = r->at + piece.n;
+    if (kept_from > r->at) {
+        uint32_t gone = (uint32_t)(kept_from - r->at);
+        piece = (struct str){ piece.p + gone, piece.n - gone };
+        r->at = kept_from;
+    }
+
+    if (r->q.own) {
+        r->own_tail.kept_from = kept_from;
         on_own_tail(r, piece);
-    } else if (!data->len && !r->tail) {
+        return;
+    }
+    sandbox_write_tail(piece, r->at, r->size, kept_from, &r->x.answer.body);
+    reply(r);
+}
+
+static void on_piece_at_offset(struct reader *r, struct str piece)
+{
+    if (!piece.n) {
         r->asked_size = true;
         ask(r);
-    } else {
-        /* A full piece is hardly ever the last one. */
-        int64_t size = r->size >= 0 ? r->size : r->at + (int64_t)data->len + (data->len >= r->q.length);
-        if (r->q.own)
-            sandbox_write_own_piece(piece, r->at, size, &r->x.answer.body);
-        else
-            sandbox_write_piece(piece, r->at, size, r->tail, &r->x.answer.body);
-        reply(r);
+        return;
     }
+
+    /* A full piece is hardly ever the last one. */
+    int64_t size = r->size >= 0 ? r->size : r->at + piece.n + (piece.n >= r->q.length);
+    struct str kept = output_before_gap(piece, r->at, r->resume);
+
+    /* A record of Mesos must not be split between two pieces, and the rest of a line may be trimmed. */
+    if (r->q.whole_lines && r->at + kept.n < size) kept = output_whole_lines(kept);
+
+    if (!kept.n)
+        sandbox_write_gap(r->at, r->resume, size, &r->x.answer.body);
+    else if (r->q.own)
+        sandbox_write_own_piece(kept, r->at, size, &r->x.answer.body);
+    else
+        sandbox_write_piece(kept, r->at, size, &r->x.answer.body);
+    reply(r);
+}
+
+/* r->resume now tells which bytes of r->piece are true. */
+static void on_gap_known(struct reader *r)
+{
+    struct str piece = { buf_cstr(&r->piece), (uint32_t)r->piece.len };
+    r->gap_question = GAP_NOT_ASKED;
+    if (r->streaming)
+        on_download(r, piece);
+    else if (r->q.want == SANDBOX_DOWNLOAD)
+        begin_download(r);
+    else if (r->tail)
+        on_tail(r, piece);
+    else
+        on_piece_at_offset(r, piece);
+}
+
+static void on_size_after_mark(struct reader *r, int64_t size)
+{
+    /* No trimmer writes such a mark. It is the task's own output. */
+    if (r->resume > size) r->resume = 0;
+    if (r->size < 0) r->size = size;
+    on_gap_known(r);
+}
+
+static void on_mark(struct reader *r, struct str mark)
+{
+    r->resume = output_mark_parse(mark);
+    if (r->resume > r->size && r->resume > r->at)
+        ask_about_gap(r, GAP_SIZE);
+    else
+        on_gap_known(r);
+}
+
+static void on_piece(struct reader *r, struct str piece)
+{
+    buf_reset(&r->piece);
+    buf_add_str(&r->piece, piece);
+
+    /* A tail says how much is gone, however far back that is. */
+    bool reports_gap = r->tail && !r->n_tail_pieces && r->size > OUTPUT_HEAD_BYTES;
+    if (r->can_have_gap && (reports_gap || output_needs_mark(piece, r->at, r->at + piece.n)))
+        ask_about_gap(r, GAP_MARK);
+    else
+        on_gap_known(r);
 }
 
 static void on_usage(struct reader *r, struct str body)
@@ -309,7 +440,7 @@ static void on_usage(struct reader *r, struct str body)
 
 static void on_not_found(struct reader *r)
 {
-    if (!r->q.other_path.p || r->streaming) {
+    if (!r->q.other_path.p || r->streaming || r->gap_question != GAP_NOT_ASKED) {
         fail(r, 404, r->q.not_found);
         return;
     }
@@ -391,8 +522,12 @@ static void on_success(struct reader *r, struct str body)
         fail(r, 502, "The agent's response cannot be parsed");
     else if (r->asked_size)
         on_size(r, offset);
+    else if (r->gap_question == GAP_SIZE)
+        on_size_after_mark(r, offset);
+    else if (r->gap_question == GAP_MARK)
+        on_mark(r, (struct str){ buf_cstr(&data), (uint32_t)data.len });
     else
-        on_piece(r, &data);
+        on_piece(r, (struct str){ buf_cstr(&data), (uint32_t)data.len });
     buf_release(&data);
 }
 
@@ -465,6 +600,7 @@ void sandbox_serve(struct sandbox *s, struct http_request *request, const struct
     r->q.mounts_in = arena_str(&r->arena, q->mounts_in);
     r->at = q->offset;
     r->size = -1;
+    r->can_have_gap = output_can_have_gap(q->path);
     r->tail = q->want == SANDBOX_PIECE && q->offset < 0;
     r->asked_size = r->tail || q->want == SANDBOX_DOWNLOAD;
     r->x.free = free_reader;

@@ -1,6 +1,13 @@
 /* Files of tasks, and what tasks use, for clients that cannot reach the agents, such as the pages of the web interface.
  * Each request to us becomes requests to the agent: /files/read for pieces of 64 KiB, /files/browse for folders,
- * /monitor/statistics. */
+ * /monitor/statistics.
+ *
+ * No byte of the gap in trimmed output (core/launch/output_gap.h) is passed on:
+ *
+ *     a piece at an offset     ends before the gap, or stands for the rest of it: sandbox_write_gap()
+ *     the last piece           begins after the gap, and says how large that is
+ *     a download               has a line in place of the gap, or, if the client counts bytes, fails: with 410 at the
+ *                              start, and later by closing the connection */
 #ifndef AURORA_ADMIN_API_AGENTS_SANDBOX_H
 #define AURORA_ADMIN_API_AGENTS_SANDBOX_H
 
@@ -31,6 +38,8 @@ struct sandbox_query {
     struct str executor_sandbox;
     int64_t offset;        /* of the piece; -1: the last one, from the start of a line */
     bool own;              /* omit the records of Mesos from the piece (own_output.h) */
+    bool whole_lines;      /* a piece of output that is not the last one ends with a line, if it can */
+    bool skips_gaps;       /* a download from an offset need not have every byte */
     bool unless_private;   /* first look at the file's status, and deny access if it may have a secret */
     struct str mounts_in;  /* with unless_private: task_place_open_mounts() */
     uint32_t length;       /* of the piece, at most LIMIT_SANDBOX_PIECE_BYTES */
@@ -52,12 +61,18 @@ void sandbox_drained(struct sandbox *s, struct http_request *r);
 /* ---- answer.c: what agents say ---- */
 /* Reads {"data": .., "offset": ..}. The data are bytes, whatever they mean. False: it is something else. */
 bool sandbox_read_piece(struct str json, struct buf *data, int64_t *ret_offset);
-/* Writes a piece as an answer to our client. Leaves out a character that is not complete. tail: leaves out the
- * beginning up to the first line that is complete. size: of the file; -1: not known. */
-void sandbox_write_piece(struct str data, int64_t offset, int64_t size, bool tail, struct buf *out);
-/* Like sandbox_write_piece(), without the records of Mesos. */
+/* Writes a piece as an answer to our client. Leaves out a character that is not complete. size: of the file; -1: not
+ * known. */
+void sandbox_write_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
+/* The same for the last piece, from its first complete line on. kept_from: the end of the gap; 0: there is none. */
+void sandbox_write_tail(struct str data, int64_t offset, int64_t size, int64_t kept_from, struct buf *out);
+/* Like these two, without the records of Mesos. */
 void sandbox_write_own_piece(struct str data, int64_t offset, int64_t size, struct buf *out);
 void sandbox_write_own_tail(struct own_tail *tail, int64_t size, struct buf *out);
+/* Writes the piece that stands for a gap. Its data tell the users of clients that know nothing of gaps. */
+void sandbox_write_gap(int64_t offset, int64_t resume, int64_t size, struct buf *out);
+/* Writes the error of a download that would lack bytes. */
+void sandbox_write_gone(int64_t offset, int64_t resume, struct buf *out);
 /* Writes what an executor uses, as far as the agent measures it. ERR_NOT_FOUND, ERR_MALFORMED, ... */
 int sandbox_write_usage(struct str json, struct str executor, struct buf *out);
 /* Calls fn for each executor with the same fields, each after a comma. cpuLimit is only an enforced limit. */

@@ -84,7 +84,7 @@ const struct route endpoint_routes[] = {
       .about = "resource usage of a task (?task=ID)", .parameters = "task:string sidecar:string" },
     { "/api/v1/download", "GET, OPTIONS", page_download, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,
       .about = "a file of a task (?task=ID&file=NAME)",
-      .parameters = "task:string sidecar:string file:string offset:integer", .file_type = TYPE_BYTES },
+      .parameters = "task:string sidecar:string file:string offset:integer skip:integer", .file_type = TYPE_BYTES },
     { "/taskfiles/", "GET, OPTIONS", page_taskfiles, TYPE_BYTES, .traits = LEADER | STORAGE | PUBLIC,
       .about = "the files of a starting task, for its agent: /taskfiles/ID/TOKEN" },
     { "/api/v1/jobusage", "GET, OPTIONS", page_job_usage, TYPE_JSON, .traits = LEADER | STORAGE | ALL_USERS,

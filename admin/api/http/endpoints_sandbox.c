@@ -94,7 +94,8 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
     q.unless_private = reads_file && place.plan->has_secret_files;
     if (q.unless_private && !is_output) q.mounts_in = task_place_open_mounts(&place, framework_id, a);
     q.client = auth_client(p->site->c.auth, p->request);
-    q.own = page_number(p, "own", 0, 1) && str_eq(name, STR("stderr"));
+    q.whole_lines = page_number(p, "own", 0, 1) && is_output;
+    q.own = q.whole_lines && str_eq(name, STR("stderr"));
     q.agent_id = t->slave_id;
     q.not_found = why_no_file(t);
     sandbox_serve(p->site->c.sandbox, p->request, &q);
@@ -134,6 +135,7 @@ void page_files(struct page *p)
 void page_download(struct page *p)
 {
     struct sandbox_query q = { .want = SANDBOX_DOWNLOAD, .offset = page_number(p, "offset", -1, INT64_MAX / 2) };
+    q.skips_gaps = page_number(p, "skip", 0, 1);
     serve(p, q, "file", true);
 }
 

@@ -72,7 +72,10 @@ static void test_answers(void **state)
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct buf out = { 0 };
-        sandbox_write_piece(str_c(rows[i].data), rows[i].offset, 9, rows[i].tail, &out);
+        if (rows[i].tail)
+            sandbox_write_tail(str_c(rows[i].data), rows[i].offset, 9, 0, &out);
+        else
+            sandbox_write_piece(str_c(rows[i].data), rows[i].offset, 9, &out);
         assert_string_equal(buf_cstr(&out), rows[i].answer);
         buf_release(&out);
     }
