@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/json/tree.h"
+#include "core/launch/output_gap.h"
 #include "net/url.h"
 
 #include <stdlib.h>
@@ -93,6 +94,49 @@ enum status outputs_find(struct cluster *c, struct str task_id, const char *side
     return st;
 }
 
+/* ---- gaps ---- */
+
+/* 0 if it is missing. */
+static int64_t byte_count(const struct node *piece, const char *name)
+{
+    const struct node *field = node_member(piece, name);
+    return field ? (int64_t)field->number : 0;
+}
+
+enum status output_gap_of_older_leader(struct cluster *c, const char *path, int64_t *ret_resume)
+{
+    struct arena a = { 0 };
+    const struct node *piece;
+    const char *why;
+    const char *mark_path = arena_strf(&a, "%s&offset=%d&length=%d", path, OUTPUT_HEAD_BYTES, OUTPUT_MARK_BYTES).p;
+    enum status st = ask(c, mark_path, &a, &piece, &why);
+    const struct node *mark = node_member(piece, "data");
+    *ret_resume = mark ? output_mark_parse(mark->string) : 0;
+
+    /* A mark that points past the end is the task's own output. */
+    if (*ret_resume) st = ask(c, arena_strf(&a, "%s&length=1", path).p, &a, &piece, &why);
+    if (piece && *ret_resume > byte_count(piece, "size")) *ret_resume = 0;
+    if (!st && !piece) st = STATUS_FAILED;
+    arena_release(&a);
+    return st;
+}
+
+static void skip_gap(struct output *o, int64_t from, int64_t resume)
+{
+    /* The end of an incomplete line is gone, so the line counts as removed. */
+    o->removed += resume - from + (int64_t)o->line.len;
+    buf_reset(&o->line);
+    o->next = resume;
+}
+
+const char *output_take_removed(struct output *o, struct arena *a)
+{
+    long long removed = o->removed;
+    o->removed = 0;
+    if (!removed) return NULL;
+    return arena_strf(a, "%lld bytes of output were removed", removed).p;
+}
+
 /* ---- reading ---- */
 
 static void pass_lines(struct output *o, struct str data, output_line_cb fn, void *arg)
@@ -108,6 +152,40 @@ static void pass_lines(struct output *o, struct str data, output_line_cb fn, voi
     }
 }
 
+static enum status take_piece(struct output *o, const struct node *piece, output_line_cb fn, void *arg, bool *ret_more)
+{
+    struct str data = node_member(piece, "data")->string;
+    int64_t from = byte_count(piece, "offset"), next = byte_count(piece, "next"), size = byte_count(piece, "size");
+
+    if (node_member(piece, "removed")) {
+        skip_gap(o, from, next);
+        if (!o->pause_at) o->pause_at = size;
+        *ret_more = next < size;
+        return STATUS_OK;
+    }
+
+    int64_t resume = 0;
+    if (output_can_have_gap(str_c(o->file)) && output_needs_mark(data, from, next)) {
+        enum status st = output_gap_of_older_leader(o->cluster, o->path, &resume);
+        if (st == STATUS_FAILED) {
+            o->error = "The agent does not respond";
+            return STATUS_OK;
+        }
+        if (st) return st;
+    }
+    if (output_meets_gap(from, next, resume)) {
+        skip_gap(o, from, resume);
+        *ret_more = true;
+        return STATUS_OK;
+    }
+
+    pass_lines(o, data, fn, arg);
+    o->removed += byte_count(piece, "removedBefore");
+    *ret_more = next < size && next != o->next;
+    o->next = next;
+    return STATUS_OK;
+}
+
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more)
 {
     struct arena a = { 0 };
@@ -117,22 +195,22 @@ enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *re
     path = o->next < 0 ? o->path : arena_strf(&a, "%s&offset=%lld", o->path, (long long)o->next).p;
     if (!o->raw) path = arena_strf(&a, "%s&own=1", path).p;
     enum status st = ask(o->cluster, path, &a, &piece, &why);
-    const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next"),
-                      *size = node_member(piece, "size");
+    const struct node *data = node_member(piece, "data"), *next = node_member(piece, "next");
     *ret_more = false;
     if (!why || !o->error || strcmp(why, o->error) != 0) o->error = why ? arena_str(&client.arena, str_c(why)).p : NULL;
-    if (!st && data && data->kind == NODE_STRING && next) {
-        pass_lines(o, data->string, fn, arg);
-        *ret_more = size && next->number < size->number && (int64_t)next->number != o->next;
-        o->next = (int64_t)next->number;
-    }
+    if (!st && data && data->kind == NODE_STRING && next) st = take_piece(o, piece, fn, arg, ret_more);
     arena_release(&a);
+
+    /* A reader that has met a gap may never reach the end, and other files are waiting. */
+    o->is_behind = *ret_more && o->pause_at && o->next >= o->pause_at;
+    if (o->is_behind) *ret_more = false;
+    if (!*ret_more) o->pause_at = 0;
     return st;
 }
 
 void output_end(struct output *o, output_line_cb fn, void *arg)
 {
-    if (o->line.len) fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
+    if (o->line.len && !o->is_behind) fn(o, (struct str){ buf_cstr(&o->line), (uint32_t)o->line.len }, arg);
     buf_release(&o->line);
 }
 
@@ -171,7 +249,16 @@ enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb 
         o->next = start = end > window ? end - window : 0;
         buf_reset(&text);
         buf_reset(&o->line);
-        for (more = true; !st && more && o->next < end;) st = output_read(o, append_line, &text, &more);
+        for (more = true; !st && more && o->next < end;) {
+            int64_t removed = o->removed;
+            st = output_read(o, append_line, &text, &more);
+            if (o->removed == removed) continue;
+
+            /* The last lines are those after a gap, however few they are. */
+            buf_reset(&text);
+            o->removed = o->next - OUTPUT_HEAD_BYTES;
+            start = 0;
+        }
     }
 
     /* An unfinished last line is one of those that are wanted. */
@@ -211,6 +298,8 @@ static void add_file_tail(const char *process, const char *file, void *tail)
     if (o.error) t->error = o.error;
     output_end(&o, collect_line, &text);
 
+    const char *removed = output_take_removed(&o, &client.arena);
+    if (removed) buf_addf(t->out, "(%s: %s)\n", file, removed);
     size_t from = start_of_last_lines(&text, t->n_lines, &more);
     buf_add(t->out, buf_cstr(&text) + from, text.len - from);
     buf_release(&text);

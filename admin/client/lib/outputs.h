@@ -16,6 +16,9 @@ struct output {
     struct buf line;     /* the beginning of one */
     const char *error;   /* why it cannot be read at the moment, or NULL */
     const char *path;    /* of the request; output_read() sets it */
+    int64_t removed;     /* bytes that trimming has removed before `next`, and that the user has not been told of */
+    int64_t pause_at;    /* the file's size when this pass met its first gap; 0: it has met none */
+    bool is_behind;      /* the last pass ended at pause_at, not at the end of the file */
     bool raw;            /* with the log of the Mesos executor */
     bool optional;       /* of a removed instance: a read error is only a warning */
     bool ending;         /* another task has taken the place of this one */
@@ -31,13 +34,21 @@ const char *output_path(const char *page, struct str task_id, const char *sideca
  * for each; its strings are valid during the call. `sidecar` may be NULL. */
 enum status outputs_find(struct cluster *c, struct str task_id, const char *sidecar,
                          void (*fn)(const char *process, const char *file, void *arg), void *arg);
-/* Reads what the file has now. *ret_more: there may be more already. */
+/* Reads what the file has now. *ret_more: there may be more already. A pass that calls it until there is no more
+ * ends even if the task writes faster. */
 enum status output_read(struct output *o, output_line_cb fn, void *arg, bool *ret_more);
 /* Instead of the first output_read(): passes on only the last lines, however long they are. */
 enum status output_read_last(struct output *o, uint32_t n_lines, output_line_cb fn, void *arg);
+/* "12 bytes of output were removed", or NULL if there is nothing to tell. Resets o->removed. */
+const char *output_take_removed(struct output *o, struct arena *a);
 /* Passes on a last line without an end, and frees what the output holds. */
 void output_end(struct output *o, output_line_cb fn, void *arg);
 /* Appends the last lines of each output file of a task or its sidecar, or a line that says why that fails. */
 void output_tail(struct cluster *c, struct str task_id, const char *sidecar, unsigned n_lines, struct buf *out);
+
+/* A leader before 0.6.0 serves the mark and the zeros of trimmed output as data. Call this after reading data for which
+ * output_needs_mark() holds. *ret_resume: the end of the gap; 0 if there is none, or if the leader handles it.
+ * Returns STATUS_FAILED without a message if the agent does not tell. */
+enum status output_gap_of_older_leader(struct cluster *c, const char *path, int64_t *ret_resume);
 
 #endif

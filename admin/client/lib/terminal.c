@@ -1,6 +1,7 @@
 #include "admin/client/lib/terminal.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -70,6 +71,12 @@ static ssize_t write_filtered(void *cookie, const char *data, size_t n)
     size_t done = 0;
     while (done < out.len) {
         ssize_t written = write(s->fd, out.data + done, out.len - done);
+
+        /* Another process may have made a shared pipe non-blocking. A slow reader is no error. */
+        if (written < 0 && errno == EAGAIN) {
+            (void)poll(&(struct pollfd){ .fd = s->fd, .events = POLLOUT }, 1, -1);
+            continue;
+        }
         if (written < 0 && errno != EINTR) break;
         if (written > 0) done += (size_t)written;
     }

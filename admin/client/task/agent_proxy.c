@@ -5,11 +5,19 @@
 #include "core/base/text.h"
 #include "core/json/tree.h"
 #include "core/json/write.h"
+#include "core/launch/output_gap.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 
-enum { STATUS_NOT_FOUND = 127, HTTP_METHOD_NOT_ALLOWED = 405, DOWNLOAD_ATTEMPTS = 5, DOWNLOAD_RETRY_MS = 1000 };
+enum {
+    STATUS_NOT_FOUND = 127,
+    HTTP_METHOD_NOT_ALLOWED = 405,
+    HTTP_GONE = 410,
+    DOWNLOAD_ATTEMPTS = 5,
+    DOWNLOAD_RETRY_MS = 1000
+};
 
 enum status proxy_check_release(struct cluster *c)
 {
@@ -66,25 +74,67 @@ enum status proxy_fail(long http_status, struct buf *body, const char *cause)
 
 struct transfer {
     struct download *d;
-    bool stopped;
+    enum status stopped; /* why the client has ended it */
 };
+
+static enum status check_suspect_data(struct download *d)
+{
+    struct arena a = { 0 };
+    int64_t resume;
+    const char *path = output_path("output", d->task_id, d->sidecar, "file", d->file, &a);
+    enum status st = output_gap_of_older_leader(d->cluster, path, &resume);
+    arena_release(&a);
+    if (st == STATUS_FAILED && !d->quiet) return fail(st, "The agent does not respond.");
+    if (st || !output_meets_gap(d->suspect_from, d->suspect_to, resume)) return st;
+
+    d->gap = (struct download_gap){ .bytes = resume - d->suspect_from, .end = resume, .was_passed_on = true };
+    return STATUS_FAILED;
+}
 
 static bool on_piece(struct str piece, void *transfer)
 {
     struct transfer *t = transfer;
-    t->stopped = !t->d->on_data(piece, t->d->arg);
-    t->d->offset += piece.n;
+    struct download *d = t->d;
+    int64_t end = d->offset + piece.n;
+
+    /* Only the check after the transfer is conclusive. This one saves reading a gap of any size. */
+    if (end > OUTPUT_HEAD_BYTES && output_can_have_gap(str_c(d->file)) && output_needs_mark(piece, d->offset, end)) {
+        bool is_first = !d->suspect_to;
+        d->suspect_to = end;
+        if (is_first) {
+            d->suspect_from = d->offset;
+            t->stopped = check_suspect_data(d);
+        }
+    }
+    if (t->stopped) return false;
+
+    if (!d->on_data(piece, d->arg)) t->stopped = STATUS_CRASH;
+    d->offset = end;
     return !t->stopped;
+}
+
+/* Returns whether the response reports a gap. */
+static bool read_gap(struct http_exchange *x, struct arena *a, struct download_gap *ret)
+{
+    if (x->status != HTTP_GONE) return false;
+    const char *at, *why;
+    const struct node *error = node_parse(str_c(buf_cstr(&x->answer)), a, &at, &why);
+    const struct node *removed = node_member(error, "removed"), *next = node_member(error, "next");
+    if (!removed || !next) return false;
+    *ret = (struct download_gap){ .bytes = (int64_t)removed->number, .end = (int64_t)next->number };
+    return true;
 }
 
 enum status proxy_download(struct download *d)
 {
     enum status st = STATUS_OK;
     int failures = 0;
+    d->gap = (struct download_gap){ 0 };
     for (struct wait w = { .pause_ms = DOWNLOAD_RETRY_MS }; wait_round(&w);) {
         struct arena a = { 0 };
         struct transfer t = { .d = d };
         const char *path = output_path("download", d->task_id, d->sidecar, "file", d->file, &a);
+        if (d->skips_gaps) path = arena_strf(&a, "%s&skip=1", path).p;
         int64_t from = d->offset;
         struct http_exchange x = { .cluster = d->cluster,
                                    .path = arena_strf(&a, "%s&offset=%lld", path, (long long)from).p,
@@ -92,13 +142,18 @@ enum status proxy_download(struct download *d)
                                    .only_success = true,
                                    .arg = &t };
         http_run(&x);
+        if (!t.stopped && d->suspect_to) t.stopped = check_suspect_data(d);
+        if (!t.stopped || d->gap.bytes) d->suspect_from = d->suspect_to = 0;
 
         bool is_transient = !x.status || x.status == 429 || x.status == 503;
         failures = d->offset > from ? 0 : failures + 1;
+        bool knows_offset = !d->skips_gaps || d->offset == from;
         if (is_transient) cluster_forget_url(d->cluster);
         if (t.stopped)
-            st = STATUS_CRASH;
-        else if (x.status != 200 && (!is_transient || failures == DOWNLOAD_ATTEMPTS))
+            st = t.stopped;
+        else if (read_gap(&x, &a, &d->gap))
+            st = STATUS_FAILED;
+        else if (x.status != 200 && (!is_transient || !knows_offset || failures == DOWNLOAD_ATTEMPTS))
             st = d->quiet ? STATUS_FAILED : proxy_fail(x.status, &x.answer, buf_cstr(&x.error));
         http_release(&x);
         arena_release(&a);
@@ -142,7 +197,9 @@ bool proxy_print_output(bool is_stderr, struct str data)
         data = (struct str){ buf_cstr(&line), (uint32_t)line.len };
     }
     bool ok = fwrite(data.p, 1, data.n, to) == data.n && fflush(to) == 0;
+    if (!ok)
+        fail(STATUS_CRASH, "The output cannot be written. %s. Free some space or write it elsewhere, and try again.",
+             strerror(errno));
     buf_release(&line);
-    if (!ok) fail(STATUS_CRASH, "The output cannot be written.");
     return ok;
 }

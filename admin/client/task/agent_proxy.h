@@ -33,8 +33,19 @@ struct download {
     bool (*on_data)(struct str data, void *arg);
     void *arg;
     bool quiet; /* an error of the scheduler or the agent is not printed */
+    /* Gaps in trimmed output arrive as lines. `offset` then only counts bytes, so the transfer cannot be resumed. */
+    bool skips_gaps;
+
+    struct download_gap {
+        int64_t bytes; /* 0: the last call has met no gap */
+        int64_t end;
+        bool was_passed_on; /* a leader before 0.6.0 may have served some of it as data */
+    } gap;
+    /* The data that such a leader may have read from a gap, until they are checked. Both 0: there are none. */
+    int64_t suspect_from, suspect_to;
 };
-/* Reads the file up to its present end. A transfer that breaks is resumed. */
+/* Reads the file up to its present end. A transfer that breaks is resumed. If trimming has removed a part of what it
+ * should read, it sets `gap` and returns STATUS_FAILED without a message. */
 enum status proxy_download(struct download *d);
 
 /* A usage error if a word of a command is not UTF-8, which JSON would change. */

@@ -19,6 +19,9 @@
 
 enum { POLL_MS = 250, QUIET_WAIT_MS = 3000, MAX_TIMEOUT_SECS = 2000000, LAST_CALL_SECS = 10 };
 
+/* After a round with this much output, the next one follows sooner, to stay ahead of trimming. */
+enum { BUSY_BYTES = 64 << 10, BUSY_POLL_MS = 20 };
+
 #define LIKE_HINT "For the environment of a job, use 'aurora run ROLE/ENV --like KEY COMMAND'."
 
 static struct one_off o;
@@ -84,6 +87,9 @@ static struct {
     bool has_started;
 } attempt;
 
+/* Trimming has overtaken the copy of stdout, in any attempt. */
+static bool has_lost_output;
+
 static bool print_stdout(struct str data, void *unused)
 {
     (void)unused;
@@ -100,14 +106,49 @@ static void print_stderr(const struct output *file, struct str line, void *unuse
     buf_release(&text);
 }
 
+static enum status copy_stdout(void)
+{
+    /* A file or a pipe gets nothing after a gap, since a program would take it for what follows directly. */
+    if (has_lost_output && !isatty(STDOUT_FILENO)) return STATUS_OK;
+
+    struct download *d = &attempt.out;
+    enum status st = proxy_download(d);
+    while (d->gap.bytes) {
+        /* The command is not killed for this: it may be a migration that only talks much. */
+        has_lost_output = true;
+        if (isatty(STDOUT_FILENO)) (void)print_stdout(STR("\n"), NULL);
+        warn("stdout: %lld bytes of output were removed before they were read. For every byte, run the command with a "
+             "--disk that is twice as large as its output.",
+             (long long)d->gap.bytes);
+        if (!isatty(STDOUT_FILENO)) return STATUS_OK;
+
+        if (d->offset < d->gap.end) d->offset = d->gap.end;
+        st = proxy_download(d);
+    }
+    return st;
+}
+
+static enum status copy_stderr(void)
+{
+    enum status st = STATUS_OK;
+    for (bool more = true; more && !st;) {
+        st = output_read(&attempt.err, print_stderr, NULL, &more);
+        struct arena a = { 0 };
+        const char *removed = output_take_removed(&attempt.err, &a);
+        if (removed) warn("stderr: %s. A larger --disk keeps more.", removed);
+        arena_release(&a);
+    }
+    return st;
+}
+
 /* Until the task has terminated, an error only delays the output. */
 static enum status copy_output(bool is_last)
 {
     if (!attempt.out.task_id.p) return STATUS_OK;
     attempt.out.quiet = !is_last;
-    enum status st = proxy_download(&attempt.out);
+    enum status st = copy_stdout();
     if (st == STATUS_FAILED && !is_last) return STATUS_OK;
-    for (bool more = true; more && !st;) st = output_read(&attempt.err, print_stderr, NULL, &more);
+    if (!st) st = copy_stderr();
     if (is_last) output_end(&attempt.err, print_stderr, NULL);
     return st || !is_last || !attempt.err.error ? st : fail(STATUS_FAILED, "stderr: %s.", attempt.err.error);
 }
@@ -164,6 +205,7 @@ static enum status report_result(const struct api_scheduled_task *t, const struc
     bool has_exited =
         e->status != API_SCHEDULE_STATUS_KILLED && (e->has_exit_status || e->status == API_SCHEDULE_STATUS_FINISHED);
     enum status copied = copy_output(has_exited || signal);
+    if (!copied && has_lost_output) copied = STATUS_FAILED;
 
     if (client.json && has_exited) printf("{\"exit\":%d}\n", e->exit_status);
     const char *interruption = t && e->status != API_SCHEDULE_STATUS_FINISHED ? interruption_of(t, e) : NULL;
@@ -206,7 +248,9 @@ static enum status wait_for_command(struct cluster *c)
     for (struct wait w = { .pause_ms = POLL_MS, .ends_at_timeout = true }; wait_round(&w);) {
         struct arena a = { 0 };
         bool done = false;
+        int64_t copied = attempt.out.offset;
         enum status st = poll_job(c, wait_elapsed_ms(&w), &a, &done);
+        w.pause_ms = attempt.out.offset - copied >= BUSY_BYTES ? BUSY_POLL_MS : POLL_MS;
         arena_release(&a);
         if (st || done) return st;
     }

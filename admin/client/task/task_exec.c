@@ -66,6 +66,7 @@ static void on_signal(int signal)
 struct session {
     struct exec_sender sender;
     bool has_terminal, has_begun, has_ended;
+    bool was_cut_off;   /* the scheduler has ended it, not the command */
     enum status status; /* once it has ended */
     struct buf lines;   /* the incomplete last one */
 };
@@ -104,7 +105,8 @@ static void on_last_line(struct session *s, const struct node *field, struct str
     if (client.json) printf("%.*s\n", STR_ARG(line));
 
     int number = field->number >= 0 && field->number <= UINT8_MAX ? (int)field->number : 0;
-    if (str_eq(field->name, STR("error")))
+    s->was_cut_off = str_eq(field->name, STR("error"));
+    if (s->was_cut_off)
         end_session(s, fail(STATUS_FAILED, "The session has ended. %.*s.", STR_ARG(field->string)));
     else if (str_eq(field->name, STR("signal")))
         end_session(s, fail((enum status)(STATUS_SIGNAL_BASE + number), "The command was terminated by signal %d (%s).",
@@ -213,6 +215,8 @@ static enum status run(void)
         st = fail(STATUS_NETWORK, "%s\nThe command is not retried, because it may have started.", buf_cstr(&x.error));
     else
         st = proxy_fail(x.status, &x.answer, buf_cstr(&x.error));
+    if (s.has_begun && (!s.has_ended || s.was_cut_off) && !s.has_terminal)
+        say("The output may be incomplete. For all of it, run the command again.");
     proxy_hint_at_shell(st, &o.command);
     http_release(&x);
     buf_release(&body);

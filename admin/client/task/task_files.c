@@ -127,6 +127,24 @@ static const char *local_path(void)
     return is_directory ? arena_strf(&client.arena, "%s/%s", o.destination, name).p : o.destination;
 }
 
+/* Continues a download that has met a gap. */
+static enum status download_kept_output(struct download *d)
+{
+    long long removed = d->gap.bytes;
+    if (d->gap.was_passed_on)
+        return fail(
+            STATUS_FAILED,
+            "%lld bytes of output were removed. For the rest, use 'aurora task logs --all', or upgrade the schedulers.",
+            removed);
+
+    warn("%s: at least %lld bytes of output were removed; a line marks the place. A task with more disk keeps more.",
+         d->file, removed);
+    d->skips_gaps = true;
+    enum status st = proxy_download(d);
+    if (d->gap.bytes) return fail(st, "An older scheduler has become the leader. Use 'aurora task logs --all'.");
+    return st;
+}
+
 static enum status download_file(void)
 {
     bool to_stdout = o.destination && strcmp(o.destination, "-") == 0;
@@ -137,6 +155,8 @@ static enum status download_file(void)
     terminal_allow_raw_pipes();
     enum status st = proxy_choose_task(&o.key, o.previous ? TASK_PREVIOUS : TASK_LATEST, &d.cluster, &d.task_id);
     if (!st) st = proxy_download(&d);
+    int64_t removed = d.gap.bytes;
+    if (removed) st = download_kept_output(&d);
     if (to_stdout) return st;
 
     if (!st && !save_data(STR(""), &file)) st = STATUS_CRASH; /* an empty file has no data */
@@ -148,6 +168,7 @@ static enum status download_file(void)
         json_begin_object(&out);
         json_add_string_field(&out, "file", str_c(file.path));
         json_add_int_field(&out, "bytes", d.offset);
+        if (removed) json_add_int_field(&out, "removed", removed);
         json_end_object(&out);
     } else {
         buf_addf(&out, "Saved %s (%s).", file.path, plural((uint64_t)d.offset, "byte"));

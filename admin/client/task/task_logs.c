@@ -16,6 +16,8 @@
 #include <stdlib.h>
 
 #define LOOK_MS 1000
+/* While a task writes much, to stay ahead of trimming. */
+#define BUSY_LOOK_MS 100
 /* How often to look for instances that were replaced. */
 #define TASKS_MS 2000
 
@@ -68,6 +70,7 @@ static struct {
     struct job_files *v;
     uint32_t n, cap;
     bool are_named; /* lines name the job, because the command line may select several */
+    bool is_busy;   /* in this round, a file had more than one piece */
 } jobs;
 
 /* ---- lines ---- */
@@ -226,13 +229,28 @@ static enum status find_tasks(struct job_files *files)
 
 /* ---- reading ---- */
 
+static void report_removed(const struct job_files *files, struct output *f)
+{
+    struct arena a = { 0 };
+    const char *removed = output_take_removed(f, &a);
+    if (removed)
+        warn("%sinstance %d, %s: %s. A task with more disk keeps more.", files->subject, f->instance, f->file, removed);
+    arena_release(&a);
+}
+
 static enum status read_file(struct job_files *files, struct output *f)
 {
     const char *before = f->error;
     enum status st = STATUS_OK;
     bool is_tail = o.tail >= 0 && f->next < 0;
     if (is_tail) st = output_read_last(f, (uint32_t)o.tail, print_line, files);
-    for (bool more = !is_tail; more && !st;) st = output_read(f, print_line, files, &more);
+    report_removed(files, f);
+    for (bool more = !is_tail; more && !st;) {
+        st = output_read(f, print_line, files, &more);
+        report_removed(files, f);
+        jobs.is_busy |= more;
+    }
+
     /* A file that does not exist yet must not lose its beginning. */
     if (f->error && f->next < 0 && strstr(f->error, "no such file")) f->next = 0;
     if (f->error && f->error != before) warn("%sinstance %d, %s: %s", files->subject, f->instance, f->file, f->error);
@@ -259,6 +277,7 @@ static enum status read_files(struct job_files *files)
     }
     files->n = n;
     fflush(stdout);
+    if (!st && ferror(stdout)) return fail(STATUS_CRASH, "The output cannot be written.");
     return st;
 }
 
@@ -354,6 +373,8 @@ static enum status follow(void)
             if (looks) st = find_tasks(&jobs.v[i]);
             if (!st) st = read_files(&jobs.v[i]);
         }
+        w.pause_ms = jobs.is_busy ? BUSY_LOOK_MS : LOOK_MS;
+        jobs.is_busy = false;
     }
     return st;
 }
