@@ -1,6 +1,7 @@
 // Reads what a task writes, and follows it.
 import { useEffect, useState } from "react";
 import { get } from "./api.js";
+import { count, megabytes } from "./format.js";
 
 const KEPT = 400000; // characters; the rest is in the download
 const PAUSE_MS = 1000;
@@ -13,7 +14,14 @@ export const sandboxOf = (task, sidecar) => (sidecar ? { task, sidecar } : { tas
 /** The sidecar that made a task fail, or "". */
 export const failedSidecar = (task) => /^Sidecar ([\w-]+): /.exec(task.message ?? "")?.[1] ?? "";
 
-/** {text, error}. Follows the files, and joins their pieces in the order in which they arrive, as `task logs` does. */
+/** Says how much trimming has removed. */
+export const removedText = (bytes) =>
+    `${bytes < 2 ** 20 ? count(bytes, "byte") : megabytes(Math.round(bytes / 2 ** 20))} of earlier output were removed`;
+
+/**
+ * {text, error, removed}. Follows the files, and joins their pieces in the order in which they arrive, as `task logs`
+ * does. `removed` counts the bytes that were trimmed before they could be read.
+ */
 export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = "" } = {}) {
     const [state, setState] = useState({ text: null, error: null });
     useEffect(() => {
@@ -23,6 +31,7 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
         let timer = null;
         let text = null;
         let lastFile = null; // of the end of the text
+        let removed = 0;
         const offsets = new Map();
 
         /** Returns whether more is there already. */
@@ -32,6 +41,12 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
             const piece = await get(outputUrl("output", { ...sandboxOf(taskId, sidecar), file, length, own, ...from }));
             offsets.set(file, piece.next);
             text ??= "";
+            removed += piece.removed ?? piece.removedBefore ?? 0;
+            if (piece.removed) {
+                // The end of an incomplete line is gone. The data are a line that says how much else is.
+                if (file === lastFile) text = text.slice(0, text.lastIndexOf("\n") + 1);
+                piece.data = piece.data.trimStart();
+            }
             if (piece.data) {
                 const endsOtherLine = text && file !== lastFile && !text.endsWith("\n");
                 text = (text + (endsOtherLine ? "\n" : "") + piece.data).slice(-KEPT);
@@ -55,7 +70,7 @@ export function useOutput(taskId, files, { length = 65536, own = 1, sidecar = ""
             // One missing file is no error while another is there.
             const allAreMissing = errors.length === files.length && errors.every((e) => e.status === 404);
             const error = (allAreMissing ? errors[0] : errors.find((e) => e.status !== 404)) ?? null;
-            setState((old) => (old.text === text && old.error === error ? old : { text, error }));
+            setState((old) => (old.text === text && old.error === error ? old : { text, error, removed }));
             if (hasMore) read();
             else if (!allAreMissing) again();
         };
@@ -112,8 +127,10 @@ export async function readTail(taskId, linesPerFile, sidecar = "") {
     const outputs = sidecar ? [{ name: sidecar, folder: "" }] : await findOutputs(taskId);
     const files = outputs.flatMap(({ name, folder }) => STREAMS.map((file) => [name, folder + file]));
     const tails = files.map(async ([name, file]) => {
-        const { data } = await get(outputUrl("output", { ...sandboxOf(taskId, sidecar), file, length: 3000, own: 1 }));
+        const args = { ...sandboxOf(taskId, sidecar), file, length: 3000, own: 1 };
+        const { data, removedBefore } = await get(outputUrl("output", args));
         const lines = data.trim() ? data.trimEnd().split("\n").slice(-linesPerFile) : [];
+        if (removedBefore) lines.unshift(`(${file}: ${removedText(removedBefore)})`);
         return lines.map((line) => (name ? `${name}: ${line}` : line));
     });
     return (await Promise.all(tails)).flat().join("\n");

@@ -54,7 +54,7 @@ function Listing({ sandbox, path, onOpen }: ListingProps) {
     };
     const row = ({ name, folder, size, at }: Entry) => {
         const file = [...path, name].join("/");
-        const url = outputUrl("download", { ...sandbox, file, offset: 0 });
+        const url = outputUrl("download", { ...sandbox, file, offset: 0, skip: 1 });
         return (
             <tr key={name}>
                 <td className="one">

@@ -1,6 +1,15 @@
 // What tasks print: as a panel, and as a drawer at the bottom of the page.
 import { useEffect, useMemo, useRef, useState } from "react";
-import { failedSidecar, findOutputs, firstStream, outputUrl, sandboxOf, STREAMS, useOutput } from "../lib/output.js";
+import {
+    failedSidecar,
+    findOutputs,
+    firstStream,
+    outputUrl,
+    removedText,
+    sandboxOf,
+    STREAMS,
+    useOutput,
+} from "../lib/output.js";
 import { ENDED } from "../lib/states.js";
 import { Choice, Name } from "./basics.jsx";
 
@@ -33,8 +42,16 @@ export function Log({ text, label, end, innerRef, onScroll }) {
     );
 }
 
+/** The note below the last line, or null. */
+function endNote({ text, error, removed, isOver }) {
+    if (error) return error.message;
+    if (removed) return `${removedText(removed)}. A task with more disk keeps more.`;
+    if (text) return null;
+    return isOver ? "It printed nothing here." : "It has printed nothing yet.";
+}
+
 /** The log stays at its end, unless the reader has scrolled up. */
-export function FollowedLog({ text, error, isOver, label }) {
+export function FollowedLog({ text, error, removed, isOver, label }) {
     const box = useRef();
     const atEnd = useRef(true);
     useEffect(() => {
@@ -49,15 +66,7 @@ export function FollowedLog({ text, error, isOver, label }) {
         <Log
             text={text || ""}
             label={label}
-            end={
-                error
-                    ? error.message
-                    : text
-                      ? null
-                      : isOver
-                        ? "It printed nothing here."
-                        : "It has printed nothing yet."
-            }
+            end={endNote({ text, error, removed, isOver })}
             innerRef={box}
             onScroll={onScroll}
         />
@@ -158,7 +167,7 @@ export function Drawer({ task, sidecars, first, onClose }) {
                         <a
                             key={file}
                             className="btn s opt"
-                            href={outputUrl("download", { ...sandboxOf(task.id, sidecar), file, offset: 0 })}
+                            href={outputUrl("download", { ...sandboxOf(task.id, sidecar), file, offset: 0, skip: 1 })}
                             download={file.split("/").pop()}
                         >
                             Download {file.split("/").pop()}
