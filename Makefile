@@ -257,7 +257,7 @@ test: deps-test ## run the unit tests and the quick end-to-end tests; ends with 
 .PHONY: test-all test-previous releases
 releases: deps-test ## build the earlier releases that tests run, in build/releases
 	@$(PYTHON) -B test/lib/releases.py
-test-all: releases ## run all tests, also under sanitizers; needs the git history
+test-all: releases build/syslog-ng/installed ## run all tests, also under sanitizers; needs the git history
 	+@$(SUBMAKE) unit
 	+@$(SUBMAKE) MODE=asan unit
 	@$(PYTHON) test/run.py --build build --build build/asan $(TEST_OPTIONS)
@@ -266,7 +266,7 @@ test-previous: releases ## run the last release's end-to-end tests on today's pr
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_updates,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_trimmed_reads,test_updates,test_volumes
 test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)
@@ -379,6 +379,11 @@ build/test-tools/installed: test/requirements.txt
 build/axe-core/installed:
 	@$(call install_missing,$(if $(shell command -v npm),,npm))
 	@mkdir -p $(@D) && cd $(@D) && tar -xzf "$$(npm pack --loglevel=error axe-core@4)" package/axe.min.js
+	@touch $@
+# Only unpacked, because installing it would replace the machine's own syslog daemon.
+build/syslog-ng/installed: | deps-test
+	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && apt-get download -qq syslog-ng-core && dpkg-deb -x *.deb .
+	@$(call install_missing,$$(dpkg-deb -f $(@D)/*.deb Depends | grep -o '\blib[-a-z0-9.+]*'))
 	@touch $@
 deps-deb: ## install missing Debian packages (deb)
 	@$(call install_missing,$(PKGS_DEB))
