@@ -2,9 +2,11 @@
 
 Most tests write and trim a task's files themselves, so that they decide when a reader is overtaken.
 """
+import contextlib
 import json
 import os
 import pathlib
+import pty
 import random
 import re
 import tempfile
@@ -27,6 +29,14 @@ BINARY = random.Random(1).randbytes(HEAD - 9) + bytes(3 * HEAD) + random.Random(
 
 def removed(text):
     return sum(map(int, re.findall(rb"(\d+) bytes of (?:the )?output were removed", text)))
+
+
+def replace_trimmed(path, data, resume):
+    """No reader sees the file grow before it is trimmed."""
+    grown = path.with_name("grown")
+    grown.write_bytes(data)
+    trim(grown, resume)
+    grown.replace(path)
 
 
 class ReaderTest(TaskClientTest):
@@ -192,6 +202,22 @@ class TodayTest(ReaderTest):
         output = self.overtaken_run()
         self.assert_same(output, numbered(0, len(output) // LINE))
 
+    def test_a_terminal_gets_what_follows_the_gap(self):
+        script, find = self.idle_command()
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        client = self.spawn("run", "www/test", "sh", "-c", script, stdout=theirs)
+        os.close(theirs)
+        replace_trimmed(find(), numbered(0, 3000), 2999 * LINE)
+        self.finish(find())
+        self.assertEqual(client.wait(DEADLINE_S), 4)
+
+        shown = b""
+        with contextlib.suppress(OSError):
+            while data := os.read(ours, HEAD):
+                shown += data
+        self.assertEqual(shown.strip(), numbered(2999, 3000).strip())
+
     @extended
     def test_a_run_that_keeps_up_may_exceed_its_disk(self):
         script, find = self.idle_command()
@@ -259,11 +285,7 @@ class TodayTest(ReaderTest):
         browser.open(f"/scheduler/{self.key}/0", "2 MB of earlier output were removed")
         browser.wait("half a li")
 
-        # The page must see the file grow only once it is trimmed.
-        grown = path.with_name("grown")
-        grown.write_bytes(numbered(0, 43000))
-        trim(grown, 42998 * LINE)
-        grown.replace(path)
+        replace_trimmed(path, numbered(0, 43000), 42998 * LINE)
         browser.wait("000042999")
         gap = b"[aurora: %d bytes of output were removed here]\n" % (20998 * LINE - len("half a li"))
         wanted = numbered(21997, 22000) + gap + numbered(42998, 43000) + b"4 MB of earlier output were removed"

@@ -205,6 +205,7 @@ static enum status report_result(const struct api_scheduled_task *t, const struc
     bool has_exited =
         e->status != API_SCHEDULE_STATUS_KILLED && (e->has_exit_status || e->status == API_SCHEDULE_STATUS_FINISHED);
     enum status copied = copy_output(has_exited || signal);
+    if (copied) say("With --keep, the output stays on the agent, for 'aurora task download'.");
     if (!copied && has_lost_output) copied = STATUS_FAILED;
 
     if (client.json && has_exited) printf("{\"exit\":%d}\n", e->exit_status);
