@@ -243,7 +243,7 @@ class TodayTest(ReaderTest):
                 self.assertEqual(client.wait(DEADLINE_S), 0)
 
     def test_a_full_disk_is_an_error(self):
-        for words in (*self.commands_that_print_binary(), ("task", "logs", self.key)):
+        for words in (*self.commands_that_print_binary(), ("task", "logs", "--follow", self.key)):
             with self.subTest(words[:2]), open("/dev/full", "wb") as full:
                 client = self.spawn(*words, stdout=full)
                 self.assertIn(b"cannot be written", client.communicate(timeout=DEADLINE_S)[1])
