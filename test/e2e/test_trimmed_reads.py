@@ -13,7 +13,7 @@ import tempfile
 import unittest
 
 from browser import Browser
-from cluster import wait_until
+from cluster import Process, wait_until
 from command_line import run_aurora
 from releases import build_release
 from task_client import DEADLINE_S, TaskClientTest, new_cluster
@@ -220,6 +220,13 @@ class TodayTest(ReaderTest):
 
     @extended
     def test_a_run_that_keeps_up_may_exceed_its_disk(self):
+        # Only mesos-local has the trimmer built in.
+        for agent in getattr(self.c.master, "agents", []):
+            work_dir = next(flag for flag in reversed(agent.argv) if flag.startswith("--work_dir="))
+            trimmer = Process("aurora-output", [f"{self.c.build}/aurora-output", work_dir], self.c.dir)
+            trimmer.spawn()
+            self.addCleanup(trimmer.stop)
+
         script, find = self.idle_command()
         client = self.spawn("run", "www/test", "--disk", "16", "sh", "-c", script)
         path = find()
