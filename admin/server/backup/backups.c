@@ -23,6 +23,11 @@ struct backups {
     uint32_t n;
     struct stat *success, *failed;
 
+    /* For backups_health(). */
+    char *failure;
+    int64_t newest_ms;
+    uint64_t expected_since_ms, expected_within_ms; /* in the loop's time; 0: none is expected */
+
     /* For the backup that is being written, the head of the queue. */
     bool writing;
     atomic_bool cancel;
@@ -51,6 +56,7 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     b->dir = xstrdup(c->dir);
     int64_t newest_ms = backup_newest_ms(c->dir), now_ms = c->now_ms(c->arg);
     b->last_ms = newest_ms < now_ms ? newest_ms : now_ms;
+    b->newest_ms = b->last_ms;
     b->success = stats_int(c->stats, "scheduler_backup_success");
     b->failed = stats_int(c->stats, "scheduler_backup_failed");
     b->work.data = b;
@@ -62,6 +68,20 @@ bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_m
 {
     return snapshot_ms > b->last_ms &&
            b->c.now_ms(b->c.arg) >= (b->last_ms ? b->last_ms : created_ms) + b->c.interval_ms;
+}
+
+void backups_expect_within(struct backups *b, uint64_t ms)
+{
+    b->expected_since_ms = uv_now(b->c.loop);
+    b->expected_within_ms = ms;
+}
+
+struct backups_health backups_health(const struct backups *b)
+{
+    uint64_t waited_ms = uv_now(b->c.loop) - b->expected_since_ms;
+    return (struct backups_health){ .failure = b->failure,
+                                    .is_overdue = b->expected_within_ms && waited_ms > b->expected_within_ms,
+                                    .newest_ms = b->newest_ms };
 }
 
 /* ---------------- writing ---------------- */
@@ -79,10 +99,15 @@ static void write_next(struct backups *b);
 static void report(struct backups *b)
 {
     unsigned long long ms = (uv_hrtime() - b->began_ns) / 1000000;
+    free(b->failure);
+    b->failure = NULL;
     if (b->err && !b->closing) {
+        b->failure = xstrdup(buf_cstr(&b->why));
         stat_add(b->failed, 1);
         logline(LOG_ERROR, "backup-failed", "file=%s/%s reason=\"%s\"", b->dir, b->name, buf_cstr(&b->why));
     } else if (!b->err) {
+        b->newest_ms = b->c.now_ms(b->c.arg);
+        b->expected_since_ms = uv_now(b->c.loop);
         stat_add(b->success, 1);
         logline(LOG_INFO, "backup", "file=%s/%s tasks=%u ms=%llu removed=%u", b->dir, b->name, b->head->image->n, ms,
                 b->pruned);
@@ -106,6 +131,7 @@ static void closed(struct backups *b)
     void *arg = b->close_arg;
     buf_release(&b->why);
     buf_release(&b->prune_why);
+    free(b->failure);
     free(b->dir);
     free(b);
     cb(arg);

@@ -34,6 +34,16 @@ bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_m
  * waiting. Otherwise cb, which may be NULL, runs later, once; err is the result of backup_write(), or ERR_CLOSED. */
 int backups_save(struct backups *b, struct image *image, void (*cb)(int err, void *arg), void *arg);
 
+struct backups_health {
+    const char *failure; /* why the last attempt failed, or NULL. Valid until the loop runs again. */
+    bool is_overdue;     /* none has been written for much longer than the flags ask for */
+    int64_t newest_ms;   /* when the newest backup was written, since the epoch; 0: unknown, or there is none */
+};
+/* From now on, backups are overdue whenever none has been written for this long, by the monotonic clock. */
+void backups_expect_within(struct backups *b, uint64_t ms);
+/* Does not touch the disk. */
+struct backups_health backups_health(const struct backups *b);
+
 /* Drops the backups that wait (ERR_CLOSED) and stops the one that is being written. Then no image is held any more, and
  * cb runs, perhaps before this returns. */
 void backups_close(struct backups *b, void (*cb)(void *arg), void *arg);

@@ -13,6 +13,8 @@
 #define LOG_PER_STATE_PERCENT 150
 /* A volume must hold two snapshots and the log between them, in pages that may be half empty. */
 #define CAPACITY_SHARES 4
+/* A backup waits for its interval, and then for a snapshot. It is overdue this long after both have passed. */
+#define OVERDUE_MARGIN_MS 600000
 
 struct snapshots {
     struct snapshots_config c;
@@ -84,6 +86,12 @@ bool snapshots_has_backups(const struct snapshots *s)
     return s->backups != NULL;
 }
 
+struct backups_health snapshots_backups_health(const struct snapshots *s)
+{
+    if (!s->backups) return (struct backups_health){ 0 };
+    return backups_health(s->backups);
+}
+
 /* ---------------- when due ---------------- */
 
 static bool is_due_by_size(const struct snapshots *s)
@@ -142,6 +150,8 @@ void snapshots_start(struct snapshots *s, struct sched *sched, struct stream *st
     s->sched = sched;
     s->stream = stream;
     s->started_ms = now_ms(s);
+    uint64_t intervals_ms = (uint64_t)s->c.interval_ms + (uint64_t)s->c.backups.interval_ms;
+    if (s->backups) backups_expect_within(s->backups, intervals_ms + OVERDUE_MARGIN_MS);
     stream_watch_growth(stream, on_growth, s);
     check_after(s, CHECK_INTERVAL_MS);
 }

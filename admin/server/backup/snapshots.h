@@ -32,5 +32,7 @@ void snapshots_close(struct snapshots *s, void (*cb)(void *arg), void *arg);
 int snapshot_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
 int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
 bool snapshots_has_backups(const struct snapshots *s);
+/* All zero without -backup_dir. Only a leader's backups fail or are overdue. */
+struct backups_health snapshots_backups_health(const struct snapshots *s);
 
 #endif
