@@ -26,6 +26,8 @@ struct snapshots {
     int64_t started_ms;    /* when this process became the leader */
     int64_t attempt_ms;    /* when it last began a snapshot that was due */
     uint64_t failed_bytes; /* the log's growth when that failed; 0 after a success */
+    int last_err;          /* of the last snapshot that was due */
+    int64_t newest_ms;     /* the time of the log's newest snapshot when that one ended */
     unsigned open;         /* the timer and the backups, until they are closed */
     void (*closed)(void *arg);
     void *closed_arg;
@@ -92,6 +94,15 @@ struct backups_health snapshots_backups_health(const struct snapshots *s)
     return backups_health(s->backups);
 }
 
+int snapshots_last_error(const struct snapshots *s)
+{
+    if (!s->last_err) return 0;
+
+    /* A snapshot that an operator has requested has succeeded since. */
+    if (stream_growth(s->stream).snapshot_ms != s->newest_ms) return 0;
+    return s->last_err;
+}
+
 /* ---------------- when due ---------------- */
 
 static bool is_due_by_size(const struct snapshots *s)
@@ -116,6 +127,8 @@ static void on_written(int err, void *arg)
     if (err == ERR_CLOSED) return;
     struct snapshots *s = arg;
     s->writing = false;
+    s->last_err = err;
+    s->newest_ms = stream_growth(s->stream).snapshot_ms;
     s->failed_bytes = err ? stream_growth(s->stream).bytes : 0;
     if (err) logline(LOG_WARN, "snapshot-failed", "reason=\"%s\"", err_str(err));
 }

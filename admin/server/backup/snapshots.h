@@ -34,5 +34,7 @@ int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
 bool snapshots_has_backups(const struct snapshots *s);
 /* All zero without -backup_dir. Only a leader's backups fail or are overdue. */
 struct backups_health snapshots_backups_health(const struct snapshots *s);
+/* The error of the last snapshot that was due; 0 once any snapshot has succeeded. */
+int snapshots_last_error(const struct snapshots *s);
 
 #endif
