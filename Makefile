@@ -50,7 +50,7 @@ LIBS_log := $(call lib,log) $(LIBS_core)
 LIBS_zk := $(call lib,zk) $(LIBS_core)
 LIBS_mesos := $(call lib,mesos) $(LIBS_net)
 LIBS_local := $(call lib,mesos/local) $(LIBS_mesos)
-LIBS_client := $(call lib,admin/client) $(call lib,zk) $(LIBS_net)
+LIBS_client := $(call lib,admin/client) $(call lib,log) $(call lib,zk) $(LIBS_net)
 LIBS_admin := $(call lib,admin) $(call lib,log) $(call lib,zk) $(LIBS_mesos)
 LIBS_core_deps := -lyaml -lm
 

@@ -88,9 +88,12 @@ const struct method method_table[] = {
     WRITES(SET_QUOTA, .role = "ownerRole", .run = cmd_set_quota),
     WRITES(FORCE_TASK_STATE, .run = cmd_force_task_state),
     WRITES(PERFORM_BACKUP),
+    /* It hands out the whole state, so it is audited and closed to other origins, as a change is. */
+    WRITES(DOWNLOAD_BACKUP, .optional = "offset"),
     READS(LIST_BACKUPS),
     WRITES(STAGE_RECOVERY),
     READS(QUERY_RECOVERY, .query = "query"),
+    READS(COMPARE_RECOVERY, .also_for = "queryRecovery"),
     REMOVES(DELETE_RECOVERY_TASKS, .query = "query"),
     WRITES(COMMIT_RECOVERY),
     WRITES(UNLOAD_RECOVERY),

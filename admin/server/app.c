@@ -315,6 +315,7 @@ static void open_recovery(struct app *a)
 {
     struct recovery_config c = { .loop = a->loop,
                                  .dir = flag_text(a->flags, FLAG_backup_dir),
+                                 .hostname = a->settings->hostname,
                                  .sched = a->sched,
                                  .stream = a->stream,
                                  .snapshots = a->snapshots,

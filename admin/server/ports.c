@@ -70,6 +70,10 @@ static void run_call(struct rpc_call *call, void *app)
         replica_calls_run(a, call);
         return;
     }
+    if (q->method->writes && a->recovery && recovery_bars_changes(a->recovery)) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "A backup is being restored");
+        return;
+    }
     /* A scheduler that does not lead answers what needs no storage. The commands refuse the rest. */
     if (a->phase >= PHASE_LEADING && !steps_accept(a, q->method->urgent, &why)) {
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, why);

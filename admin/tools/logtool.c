@@ -270,6 +270,7 @@ static const struct command {
     { "read", OPTION_PATH | OPTION_FROM | OPTION_TO, OPTION_PATH, command_read },
     { "dump", OPTION_PATH | OPTION_FROM | OPTION_TO | OPTION_TJSON, OPTION_PATH, command_dump },
     { "verify", OPTION_PATH, OPTION_PATH, logtool_verify },
+    { "verify-backup", OPTION_BACKUP, OPTION_BACKUP, logtool_verify_backup },
     { "compact", OPTION_PATH, OPTION_PATH, logtool_compact },
     { "initialize", OPTION_PATH | OPTION_QUORUM, OPTION_PATH | OPTION_QUORUM, logtool_initialize },
     { "import", OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP, OPTION_PATH | OPTION_QUORUM | OPTION_BACKUP,
@@ -283,6 +284,7 @@ static const char USAGE[] =
     "       aurora-scheduler log compact    --path=DIR\n"
     "       aurora-scheduler log initialize --path=DIR --quorum=SIZE\n"
     "       aurora-scheduler log import     --path=DIR --quorum=SIZE --backup=FILE\n"
+    "       aurora-scheduler log verify-backup --backup=FILE\n"
     "       aurora-scheduler log set-quorum | new-replica FLAGS  (see docs/log.md)\n"
     "       aurora-scheduler log new-group [--dry-run] [--force] FLAGS  (see docs/log.md)\n"
     "\n"
@@ -293,6 +295,7 @@ static const char USAGE[] =
     "  compact     verifies, then frees unused space; the log of a single scheduler becomes one snapshot\n"
     "  initialize  turns an empty directory into a voting replica of a log with this quorum size\n"
     "  import      like initialize, and loads a backup into the new log\n"
+    "  verify-backup  checks a backup file, and prints what it holds and the keys that its secrets need\n"
     "Exit status: 0 success, 1 stored data is corrupt or missing, 2 invalid arguments,\n"
     "3 the command failed (no log, another program's directory, directory in use, I/O error).\n";
 
@@ -373,6 +376,10 @@ static bool parse(struct logtool *t, const struct command *c, int argc, const ch
         given |= (int)o;
     }
     if (t->help || (c->needed & ~given) == 0) return true;
+    if (c->needed == OPTION_BACKUP) {
+        logtool_complain(t, "%s needs --backup", c->name);
+        return false;
+    }
     logtool_complain(t, "%s needs --path%s%s", c->name, c->needed & OPTION_QUORUM ? " and --quorum" : "",
                      c->needed & OPTION_BACKUP ? " and --backup" : "");
     return false;

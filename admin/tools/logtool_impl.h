@@ -46,6 +46,7 @@ enum logtool_status logtool_verify(struct logtool *t);
 /* As logtool_verify(). If all is well and every position is learned, *ret_state gets the replayed state, to be
  * freed. */
 enum logtool_status logtool_verify_state(struct logtool *t, struct store **ret_state);
+enum logtool_status logtool_verify_backup(struct logtool *t);
 enum logtool_status logtool_compact(struct logtool *t);
 enum logtool_status logtool_initialize(struct logtool *t);
 enum logtool_status logtool_import(struct logtool *t);

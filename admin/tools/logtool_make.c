@@ -252,10 +252,10 @@ enum logtool_status logtool_import(struct logtool *t)
     struct storage *s = NULL;
     struct store *state = NULL;
     struct storage_metadata m;
-    int64_t timestamp_ms;
+    struct backup_head head;
     enum logtool_status status = LOGTOOL_FAILED;
     int err = look_before(t, &why);
-    if (!err && backup_read(t->backup, &state, &timestamp_ms, &why)) {
+    if (!err && backup_read(t->backup, &state, &head, &why)) {
         logtool_complain(t, "backup %s: %s; nothing was changed", t->backup, buf_cstr(&why));
         buf_reset(&why);
         err = ERR_INVALID;

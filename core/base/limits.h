@@ -422,6 +422,8 @@
 #define LIMIT_BACKUP_NAMES 10000
 /* Backups that wait to be written. */
 #define LIMIT_BACKUP_QUEUE 16
+/* Of a backup file in one response. */
+#define LIMIT_BACKUP_PART_BYTES (1 << 20)
 /* Calls of the recovery methods that wait for each other. */
 #define LIMIT_RECOVERY_CALLS 64
 

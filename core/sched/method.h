@@ -19,7 +19,7 @@ struct method {
     bool checks_arguments; /* they are alternatives or filters, so the handler says what is missing */
     bool checks_in_steps;  /* a write that first reads in batches, so that a dry run may take several steps too */
     const char *optional;  /* otherwise: the arguments that may be left out, besides "message", between spaces */
-    const char *also_for;  /* another method for a job, whose permission allows this one too; NULL: none */
+    const char *also_for;  /* another method, whose permission allows this one too; NULL: none */
     /* Where the arguments name what the call is about, as a path of members ("description.key"); NULL: they do not. */
     const char *job;   /* a JobKey */
     const char *role;  /* a string */

@@ -17,6 +17,7 @@ enum { TASKS = 4 }; /* the field number in Snapshot */
 
 struct writer {
     struct buf bytes; /* not passed to put() yet */
+    struct backup_seal seal;
     backup_put put;
     void *arg;
     int err;
@@ -24,6 +25,7 @@ struct writer {
 
 static void flush(struct writer *w)
 {
+    backup_seal_feed(&w->seal, w->bytes.data, w->bytes.len);
     if (!w->err) w->err = w->put(w->bytes.data, w->bytes.len, w->arg);
     buf_reset(&w->bytes);
 }
@@ -58,7 +60,7 @@ static void put_tasks(struct writer *w, const struct image *image)
     }
 }
 
-int backup_encode(const struct image *image, backup_put put, void *arg)
+int backup_encode(const struct image *image, int64_t rank, backup_put put, void *arg)
 {
     struct writer w = { .put = put, .arg = arg };
     /* Fields are written in ascending order, so the tasks come in the middle of the others. */
@@ -69,10 +71,12 @@ int backup_encode(const struct image *image, backup_put put, void *arg)
     before.n_host_attributes = after.n_host_attributes;
     before.host_attributes = after.host_attributes;
     after.has_timestamp = after.has_host_attributes = after.has_tasks = false;
+    backup_head_add_rank(&w.bytes, rank);
     put_fields(&w, &before);
     put_tasks(&w, image);
     put_fields(&w, &after);
-    buf_addc(&w.bytes, TT_STOP);
+    flush(&w);
+    backup_seal_add_tail(&w.seal, &w.bytes);
     flush(&w);
     buf_release(&w.bytes);
     return w.err;
@@ -80,15 +84,34 @@ int backup_encode(const struct image *image, backup_put put, void *arg)
 
 /* ---------------- decoding ---------------- */
 
-int backup_decode(backup_get get, void *arg, struct store *store, int64_t *ret_timestamp_ms)
+struct reader {
+    struct backup_seal seal;
+    backup_get get;
+    void *arg;
+};
+
+static int get_and_feed(void *data, size_t n, size_t *ret_n, void *arg)
 {
+    struct reader *r = arg;
+    int err = r->get(data, n, ret_n, r->arg);
+    if (!err) backup_seal_feed(&r->seal, data, *ret_n);
+    return err;
+}
+
+int backup_decode(backup_get get, void *arg, struct store *store, struct backup_head *ret)
+{
+    struct reader r = { .get = get, .arg = arg };
     struct values v;
     int64_t timestamp_ms = INT64_MIN;
-    values_from(&v, get, arg);
+    values_from(&v, get_and_feed, &r);
     int err = state_read(&v, store, &timestamp_ms);
     if (!err) err = values_end(&v);
     values_release(&v);
-    if (!err && timestamp_ms == INT64_MIN) err = ERR_MALFORMED;
-    if (!err) *ret_timestamp_ms = timestamp_ms;
-    return err;
+    if (err) return err;
+    if (backup_seal_check(&r.seal) == BACKUP_SEAL_BROKEN) return ERR_CORRUPT;
+    if (timestamp_ms == INT64_MIN) return ERR_MALFORMED;
+
+    *ret = backup_head_parse(r.seal.head);
+    ret->timestamp_ms = timestamp_ms; /* another writer may have put it anywhere */
+    return 0;
 }

@@ -130,7 +130,7 @@ class WrittenTest(BackupTest):
         c.backups = folder
         c.scheduler.start()
         self.assert_ok(c.rpc("createJob", description=description(instances=300, data="x" * 2000)))
-        self.assert_ok(c.rpc("performBackup"))
+        self.assert_error(c.rpc("performBackup"), f"No backup was written to {folder}: No space left on device")
         self.assertEqual(c.scheduler.var("scheduler_backup_failed"), 1)
         self.assertEqual(self.names(c), [])
         self.assertIn("No space left on device", c.scheduler.log)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from cluster import Cluster, wait_until
 from releases import build_release
+from stored import encode, read_backup
 from tiers import extended
 from tree import ROOT
 
@@ -181,7 +182,7 @@ EXTRA_SCHEDULER_ARGS="-x -y"
 
         gpus, ips = (bytes([10, 0, field]) + (77).to_bytes(8, "big") for field in (5, 6))
         later, log = Path(self.c.dir, "later"), f"{self.c.dir}/imported"
-        later.write_bytes(backup.read_bytes().replace(gpus, ips))
+        later.write_bytes(encode(read_backup(backup)).replace(gpus, ips))  # without the checksum
         done = run(self.s.argv[0], "log", "import", f"--path={log}", "--quorum=1", f"--backup={later}")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.s.argv = [flag.replace(f"{self.c.dir}/log", log) for flag in self.s.argv]

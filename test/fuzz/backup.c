@@ -34,13 +34,13 @@ static void check_again(struct store *s, int64_t timestamp_ms)
 {
     struct buf out = { 0 };
     struct image *i = image_take(s, timestamp_ms);
-    assert(backup_encode(i, put, &out) == 0);
+    assert(backup_encode(i, 1, put, &out) == 0);
     image_unref(i);
     struct bytes again = { out.data, out.len, out.len };
     struct store *back = store_new();
-    int64_t t;
-    assert(backup_decode(get, &again, back, &t) == 0);
-    assert(t == timestamp_ms);
+    struct backup_head head;
+    assert(backup_decode(get, &again, back, &head) == 0);
+    assert(head.timestamp_ms == timestamp_ms);
     assert(store_hash(back) == store_hash(s));
     store_free(back);
     buf_release(&out);
@@ -51,8 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (n < 1) return 0;
     struct bytes in = { data + 1, n - 1, 1 + (size_t)data[0] * data[0] };
     struct store *s = store_new();
-    int64_t timestamp_ms;
-    if (backup_decode(get, &in, s, &timestamp_ms) == 0) check_again(s, timestamp_ms);
+    struct backup_head head;
+    if (backup_decode(get, &in, s, &head) == 0) check_again(s, head.timestamp_ms);
     store_free(s);
     return 0;
 }

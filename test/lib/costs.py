@@ -145,6 +145,8 @@ class MeteredCluster(Cluster):
             self.rpc("setSecret", **Requests(job_key).arguments("setSecret"))
         if method in NEEDS_UPDATE:
             known["update_id"] = self.prepare_update(method, job_key)
+        if method == "downloadBackup":
+            self.rpc("performBackup")
         if "Recovery" in method:
             if not self.backup:
                 self.rpc("performBackup")

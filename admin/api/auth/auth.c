@@ -275,6 +275,9 @@ static enum auth_verdict check_admin(struct auth *a, struct str user, const stru
 {
     struct str wanted[] = { STR("thrift.AuroraAdmin"), str_c(m->idl->name) };
     if (accounts_allow(a->accounts, user, wanted, 2)) return AUTH_ALLOWED;
+
+    wanted[1] = str_c(m->also_for);
+    if (m->also_for && accounts_allow(a->accounts, user, wanted, 2)) return AUTH_ALLOWED;
     buf_addf(why, "Subject %.*s lacks permission UnscopedRpcPermission{domain=thrift.AuroraAdmin, rpc=%s}",
              STR_ARG(user), m->idl->name);
     return deny(a);

@@ -49,9 +49,8 @@ static int read_answer(struct str body, struct arena *a, struct api_response **r
     return err;
 }
 
-static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api_response **ret)
+static enum outcome outcome_of(struct http_exchange *x, struct arena *a, struct api_response **ret)
 {
-    http_run(x);
     if (!x->cluster->url) return NOT_READY; /* nothing was sent */
     if (!x->status) return x->is_untrusted ? FORBIDDEN : AWAY;
     if (x->status == 401 || x->status == 403) {
@@ -75,6 +74,22 @@ static enum outcome attempt(struct http_exchange *x, struct arena *a, struct api
     }
     if ((*ret)->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
     buf_add_str(&x->error, rpc_messages(*ret, a));
+    return NOT_READY;
+}
+
+static enum outcome outcome_of_v1(struct http_exchange *x, struct arena *a, struct api_response **ret)
+{
+    /* Java Aurora, or a proxy that forwards only /api. */
+    if (x->status == 404 || x->status == 405) return NO_SUCH_METHOD;
+
+    /* Without a response or a login, all routes fail alike. */
+    struct api_response *r = ARENA_NEW(a, struct api_response);
+    int err = json_read(buf_cstr(&x->answer), x->answer.len, &api_response_desc, r, a, 0, NULL);
+    if (err || !r->has_response_code || x->status == 401) return outcome_of(x, a, ret);
+
+    *ret = r;
+    if (r->response_code != API_RESPONSE_CODE_ERROR_TRANSIENT) return ANSWERED;
+    buf_add_str(&x->error, rpc_messages(r, a));
     return NOT_READY;
 }
 
@@ -152,15 +167,19 @@ static void take_warnings(struct api_response *r)
     r->n_details = kept;
 }
 
+static enum status fail_without_address(const struct cluster *c)
+{
+    return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
+                c->name);
+}
+
 enum status rpc_call(struct cluster *c, enum api_method method, const void *args, enum rpc_repeat repeat,
                      struct arena *a, struct api_response **ret)
 {
     static struct api_response no_such_method = { .response_code = API_RESPONSE_CODE_OK };
     const struct tmethod *m = &api_methods[method];
     struct buf body = { 0 };
-    if (!cluster_has_address(c))
-        return fail(STATUS_UNKNOWN, "clusters.json has neither scheduler_uri nor zk and scheduler_zk_path for %s.",
-                    c->name);
+    if (!cluster_has_address(c)) return fail_without_address(c);
     buf_addf(&body, "[1,\"%s\",%d,0,", m->name, TMSG_CALL);
     if (tjson_write(&body, m->args, args) < 0) return fail(STATUS_PARAMETER, "%s: the request is too large", m->name);
     buf_addc(&body, ']');
@@ -173,7 +192,8 @@ enum status rpc_call(struct cluster *c, enum api_method method, const void *args
                                    .content_type = "application/vnd.apache.thrift.json",
                                    .has_secret = method == API_METHOD_SET_SECRET };
         note("%s: %s", c->name, m->name);
-        o = attempt(&x, a, ret);
+        http_run(&x);
+        o = outcome_of(&x, a, ret);
         if (o == NO_SUCH_METHOD && repeat == RPC_IF_KNOWN) {
             *ret = &no_such_method;
             o = ANSWERED;
@@ -220,6 +240,40 @@ enum status rpc_ask(struct cluster *c, enum api_method method, const void *args,
     if (!st) st = rpc_check(*ret);
     if (!st && !(*ret)->result) (*ret)->result = &nothing;
     return st;
+}
+
+enum status rpc_ask_v1(struct cluster *c, enum api_method method, const void *args, struct api_response **ret)
+{
+    struct arena *a = &client.arena;
+    const struct tmethod *m = &api_methods[method];
+    if (!cluster_has_address(c)) return fail_without_address(c);
+
+    struct buf json = { 0 };
+    json_write(&json, m->args, args, JSON_PLAIN);
+    const struct http_exchange request = { .cluster = c,
+                                           .path = arena_strf(a, "/api/v1/%s", m->name).p,
+                                           .body = arena_str(a, str_c(buf_cstr(&json))),
+                                           .content_type = "application/json" };
+    buf_release(&json);
+
+    for (struct wait w = retries; wait_round(&w);) {
+        struct http_exchange x = request;
+        note("%s: %s", c->name, m->name);
+        http_run(&x);
+        enum outcome o = outcome_of_v1(&x, a, ret);
+        struct str why = arena_str(a, str_c(buf_cstr(&x.error)));
+        http_release(&x);
+
+        if (o == NO_SUCH_METHOD) return rpc_ask(c, method, args, RPC_ONCE, a, ret);
+        if (o == ANSWERED) {
+            if (!(*ret)->result) (*ret)->result = ARENA_NEW(a, struct api_result);
+            return rpc_check(*ret);
+        }
+        enum status st = status_of(o, RPC_ONCE, why.p, w.rounds == 1);
+        cluster_forget_url(c);
+        if (st) return st;
+    }
+    return fail(STATUS_TIMEOUT, "The scheduler of %s has not responded for 10 minutes.", c->name);
 }
 
 enum status rpc_wait_ready(struct cluster *c)

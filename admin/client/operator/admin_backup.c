@@ -3,7 +3,10 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/json/write.h"
+#include "log/entry/backup.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -36,22 +39,45 @@ static enum status ask_backups(struct api_list_backups_result *ret)
     return st;
 }
 
-/* The answer is OK even if there is no new backup, so this shows which is the newest. */
+/* For the methods that name the file that they have written. */
+static enum status ask_v1(enum api_method method, const void *args, struct api_response **ret)
+{
+    struct cluster *c;
+    enum status st = admin_cluster(&c);
+    return st ? st : rpc_ask_v1(c, method, args, ret);
+}
+
+/* Aurora and releases before 0.6.0 respond with OK even if they have written nothing. */
+static enum status guess_newest(struct str *ret)
+{
+    struct api_list_backups_result all;
+    enum status st = ask_backups(&all);
+    if (st) return st;
+    *ret = (struct str){ 0 };
+    for (uint32_t i = 0; i < all.n_backups; i++) {
+        bool is_backup = fnmatch(BACKUP_PREFIX BACKUP_TIME_PATTERN, all.backups[i].p, 0) == 0;
+        if (is_backup && str_cmp(all.backups[i], *ret) > 0) *ret = all.backups[i];
+    }
+    if (!ret->n) return fail(STATUS_FAILED, "No backup was written. See the scheduler's process log for the reason.");
+    warn("This scheduler does not report whether a backup has failed. Check the time in the name.");
+    return STATUS_OK;
+}
+
 static enum status backup_now(void)
 {
     struct api_perform_backup_args args = { 0 };
-    struct api_list_backups_result all;
     struct api_response *r;
-    struct str newest = { 0 };
-    enum status st = admin_ask(API_METHOD_PERFORM_BACKUP, &args, RPC_ONCE, &r);
-    if (!st) st = ask_backups(&all);
+    enum status st = ask_v1(API_METHOD_PERFORM_BACKUP, &args, &r);
     if (st) return st;
-    for (uint32_t i = 0; i < all.n_backups; i++)
-        if (str_cmp(all.backups[i], newest) > 0) newest = all.backups[i];
-    if (!newest.n) return fail(STATUS_FAILED, "No backup was written. See the scheduler's process log for the reason.");
-    printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", newest.p);
+
+    struct str newest = { 0 };
+    if (r->result->written_backup)
+        newest = r->result->written_backup->backup_id;
+    else
+        st = guess_newest(&newest);
+    if (!st) printf(client.json ? "{\"newest\":\"%s\"}\n" : "The newest backup is %s.\n", one_line(newest));
     if (r->n_details) say("%s", rpc_messages(r, &client.arena).p);
-    return STATUS_OK;
+    return st;
 }
 
 const struct verb admin_backup_now = {
@@ -209,7 +235,7 @@ const struct verb admin_delete_recovery_tasks = {
 
 static const struct option commit_options[] = {
     GROUP(admin_options),
-    FLAG("dry-run", 0, &dry_run, "only list the tasks that would be killed or started"),
+    FLAG("dry-run", 0, &dry_run, "only list what would change"),
     OPTIONS_END,
 };
 
@@ -232,6 +258,20 @@ static struct api_query_recovery_result missing(const struct api_query_recovery_
     return only;
 }
 
+/* The loaded tasks that have another status now. `present` must be sorted. */
+static struct api_query_recovery_result with_other_status(const struct api_query_recovery_result *loaded,
+                                                          const struct api_query_recovery_result *present)
+{
+    struct api_query_recovery_result found = { .has_tasks = true };
+    found.tasks = ARENA_ARRAY(&client.arena, struct api_scheduled_task, loaded->n_tasks);
+    for (uint32_t i = 0; present->n_tasks && i < loaded->n_tasks; i++) {
+        const struct api_scheduled_task *task = &loaded->tasks[i];
+        const struct api_scheduled_task *now = bsearch(task, present->tasks, present->n_tasks, sizeof(*task), by_id);
+        if (now && now->status != task->status) found.tasks[found.n_tasks++] = *task;
+    }
+    return found;
+}
+
 static enum status ask_present(struct api_query_recovery_result *ret)
 {
     struct api_task_query q = active_tasks();
@@ -252,35 +292,98 @@ static void print_part(const char *what, const struct api_query_recovery_result 
     if (tasks->n_tasks) print_table(tasks);
 }
 
+static const char *effect_text(enum api_recovery_effect effect)
+{
+    if (effect == API_RECOVERY_EFFECT_REMOVED) return "not in the backup";
+    if (effect == API_RECOVERY_EFFECT_ADDED) return "only in the backup";
+    return "different in the backup";
+}
+
+static void print_differences(const struct api_recovery_plan *plan)
+{
+    printf("%s would change%s\n", plural(plan->n_differences, "other record"), plan->n_differences ? ":" : ".");
+    for (uint32_t i = 0; i < plan->n_differences; i++) {
+        const struct api_recovery_difference *d = &plan->differences[i];
+        printf("  %s %s: %s\n", one_line(d->kind), one_line(d->name), effect_text(d->effect));
+    }
+}
+
+/* Like the other parts of the result, it has `tasks`. plan may be NULL. */
+static void add_changed(struct buf *out, const struct api_query_recovery_result *tasks,
+                        const struct api_recovery_plan *plan)
+{
+    json_begin_object_field(out, "changed");
+    json_begin_array_field(out, "tasks");
+    for (uint32_t i = 0; i < tasks->n_tasks; i++) {
+        json_add_separator(out);
+        json_write(out, &api_scheduled_task_desc, &tasks->tasks[i], JSON_PLAIN);
+    }
+    json_end_array(out);
+    if (plan) {
+        json_add_name(out, STR("records"));
+        json_write(out, &api_recovery_plan_desc, plan, JSON_PLAIN);
+    }
+    json_end_object(out);
+}
+
 static enum status preview(void)
 {
     struct api_query_recovery_result loaded, present;
+    struct api_compare_recovery_args args = { 0 };
+    struct api_response *r;
     enum status st = ask_loaded(&loaded);
     if (!st) st = ask_present(&present);
+    if (!st) st = admin_ask(API_METHOD_COMPARE_RECOVERY, &args, RPC_IF_KNOWN, &r);
     if (st) return st;
+    const struct api_recovery_plan *plan = r->result->recovery_plan;
+    if (!plan)
+        warn("This scheduler compares only tasks. A restore also sets back cron jobs, quotas and all other records.");
+
     struct api_query_recovery_result killed = missing(&present, &loaded), started = missing(&loaded, &present);
+    struct api_query_recovery_result changed = with_other_status(&loaded, &present);
     if (client.json) {
         struct buf out = { 0 };
         buf_adds(&out, "{\"killed\":");
         json_write(&out, &api_query_recovery_result_desc, &killed, JSON_PLAIN);
         buf_adds(&out, ",\"started\":");
         json_write(&out, &api_query_recovery_result_desc, &started, JSON_PLAIN);
+        add_changed(&out, &changed, plan);
         buf_addc(&out, '}');
         print_buf(&out);
         return STATUS_OK;
     }
     print_part("killed (not in the backup)", &killed);
     print_part("started again (terminated since the backup)", &started);
+    if (changed.n_tasks) print_part("set back to an earlier status", &changed);
+    if (plan) print_differences(plan);
     return STATUS_OK;
+}
+
+static void print_way_back(const struct api_written_backup *copy)
+{
+    const char *cluster = admin.cluster ? arena_strf(&client.arena, " %s", admin.cluster).p : "";
+    printf("The replaced state is in %s on %s.\n", one_line(copy->path), one_line(copy->host));
+    printf("To go back, put that file into the leader's -backup_dir if it is not there, and run:\n");
+    printf("  aurora_admin scheduler_stage_recovery%s %s\n", cluster, one_line(copy->backup_id));
+    printf("  aurora_admin scheduler_commit_recovery%s\n", cluster);
 }
 
 static enum status commit(void)
 {
     if (dry_run) return preview();
     struct api_commit_recovery_args args = { 0 };
-    return simple(
-        API_METHOD_COMMIT_RECOVERY, &args,
-        "The backup has been restored. This scheduler exits, and the next leader starts from the restored state.");
+    struct api_response *r;
+    enum status st = ask_v1(API_METHOD_COMMIT_RECOVERY, &args, &r);
+    if (st) return st;
+
+    const struct api_written_backup *copy = r->result->written_backup;
+    if (client.json) {
+        print_json(&api_written_backup_desc, copy ? copy : &(struct api_written_backup){ 0 });
+        return STATUS_OK;
+    }
+    printf("The backup has been restored. This scheduler exits, and the next leader starts from the restored state.\n");
+    if (copy) print_way_back(copy);
+    return STATUS_OK;
 }
 
 const struct verb admin_commit_recovery = {
@@ -288,6 +391,7 @@ const struct verb admin_commit_recovery = {
     .summary = "Replace the scheduler's state with the loaded backup",
     .description =
         "Jobs and tasks that were created after the backup become unknown, and their tasks are killed later. "
+        "The replaced state is first saved in -backup_dir, and stays until you delete it. "
         "The leader exits, and the next leader starts from the restored state.",
     .options = commit_options,
     .run = commit,

@@ -12,16 +12,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
-#define TEMP_PREFIX "temp_"
-/* An unfinished file that has not changed for this long has no writer any more. */
-#define STALE_SECS 3600
 /* Written at once. */
 #define WRITE_BYTES (1u << 20)
 
-static int fail(int number, struct buf *err_text)
+int backup_fail(int number, struct buf *err_text)
 {
     char text[128];
     buf_adds(err_text, strerror_r(number, text, sizeof(text)));
@@ -29,11 +25,6 @@ static int fail(int number, struct buf *err_text)
 }
 
 /* ---------------- the folder ---------------- */
-
-static bool begins_with(const char *name, const char *prefix)
-{
-    return strncmp(name, prefix, strlen(prefix)) == 0;
-}
 
 static int make_folders(const char *dir)
 {
@@ -49,58 +40,18 @@ static int make_folders(const char *dir)
     return mkdir(path, 0755) != 0 && errno != EEXIST ? errno : 0;
 }
 
-static void remove_stale(int folder)
-{
-    DIR *d = fdopendir(folder);
-    if (!d) {
-        (void)close(folder);
-        return;
-    }
-    for (struct dirent *e; (e = readdir(d));) {
-        struct stat st;
-        if (begins_with(e->d_name, TEMP_PREFIX BACKUP_PREFIX) && fstatat(dirfd(d), e->d_name, &st, 0) == 0 &&
-            st.st_mtime < time(NULL) - STALE_SECS)
-            (void)unlinkat(dirfd(d), e->d_name, 0);
-    }
-    (void)closedir(d);
-}
-
 int backup_folder_open(const char *dir, struct buf *err_text)
 {
     int number = make_folders(dir);
     int folder = number ? -1 : open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) return fail(number ? number : errno, err_text), ERR_IO;
+    if (folder < 0) return backup_fail(number ? number : errno, err_text), ERR_IO;
     if (faccessat(folder, ".", R_OK | W_OK | X_OK, AT_EACCESS) != 0) {
-        fail(errno, err_text);
+        backup_fail(errno, err_text);
         (void)close(folder);
         return ERR_IO;
     }
-    remove_stale(folder);
+    (void)close(folder);
     return 0;
-}
-
-int64_t backup_newest_ms(const char *dir)
-{
-    int64_t newest = 0;
-    DIR *d = opendir(dir);
-    if (!d) return 0;
-    for (struct dirent *e; (e = readdir(d));) {
-        struct stat st;
-        if (!begins_with(e->d_name, BACKUP_PREFIX) || fstatat(dirfd(d), e->d_name, &st, 0) != 0) continue;
-        int64_t ms = st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
-        if (ms > newest) newest = ms;
-    }
-    (void)closedir(d);
-    return newest;
-}
-
-void backup_name(int64_t now_ms, char out[64])
-{
-    time_t secs = now_ms / 1000;
-    struct tm tm;
-    localtime_r(&secs, &tm);
-    size_t n = strftime(out, 64, BACKUP_PREFIX "%Y-%m-%d-%H-%M", &tm);
-    assert(n > 0);
 }
 
 bool backup_name_valid(struct str name)
@@ -145,45 +96,45 @@ static int put(const void *data, size_t n, void *arg)
 }
 
 /* Encodes into the open file and syncs it. */
-static int write_image(int fd, const struct image *image, const atomic_bool *cancel, struct buf *err_text)
+static int write_image(int fd, const struct image *image, int64_t rank, const atomic_bool *cancel, struct buf *err_text)
 {
     struct out o = { .fd = fd, .cancel = cancel };
-    int err = backup_encode(image, put, &o);
+    int err = backup_encode(image, rank, put, &o);
     if (!err) err = flush(&o);
     if (!err && fsync(fd) != 0) {
         o.number = errno;
         err = ERR_IO;
     }
     buf_release(&o.bytes);
-    if (o.number) return fail(o.number, err_text);
+    if (o.number) return backup_fail(o.number, err_text);
     if (err) buf_adds(err_text, err_str(err));
     return err;
 }
 
-static int write_file(int folder, const char *temp, const struct image *image, const atomic_bool *cancel,
+static int write_file(int folder, const char *temp, const struct image *image, int64_t rank, const atomic_bool *cancel,
                       struct buf *err_text)
 {
     int fd = openat(folder, temp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
-    if (fd < 0) return fail(errno, err_text);
-    int err = write_image(fd, image, cancel, err_text);
-    if (close(fd) != 0 && !err) err = fail(errno, err_text);
+    if (fd < 0) return backup_fail(errno, err_text);
+    int err = write_image(fd, image, rank, cancel, err_text);
+    if (close(fd) != 0 && !err) err = backup_fail(errno, err_text);
     return err;
 }
 
-int backup_write(const char *dir, const char *name, const struct image *image, const atomic_bool *cancel,
+int backup_write(const char *dir, const char *name, const struct image *image, int64_t rank, const atomic_bool *cancel,
                  struct buf *err_text)
 {
     char temp[NAME_MAX + 1];
-    int n = snprintf(temp, sizeof(temp), TEMP_PREFIX "%s", name);
+    int n = snprintf(temp, sizeof(temp), BACKUP_TEMP_PREFIX "%s", name);
     assert(n > 0 && n < (int)sizeof(temp));
     int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) return fail(errno, err_text);
-    int err = write_file(folder, temp, image, cancel, err_text);
-    if (!err && renameat(folder, temp, folder, name) != 0) err = fail(errno, err_text);
+    if (folder < 0) return backup_fail(errno, err_text);
+    int err = write_file(folder, temp, image, rank, cancel, err_text);
+    if (!err && renameat(folder, temp, folder, name) != 0) err = backup_fail(errno, err_text);
     if (err)
         (void)unlinkat(folder, temp, 0);
     else if (fsync(folder) != 0)
-        err = fail(errno, err_text);
+        err = backup_fail(errno, err_text);
     (void)close(folder);
     return err;
 }
@@ -195,13 +146,13 @@ static int by_name(const void *a, const void *b)
     return str_cmp(*(const struct str *)a, *(const struct str *)b);
 }
 
-static int read_names(DIR *d, const char *prefix, uint32_t max, struct str **ret, uint32_t *ret_n, struct arena *a)
+static int read_names(DIR *d, struct str **ret, uint32_t *ret_n, struct arena *a)
 {
     struct str *v = NULL;
     uint32_t n = 0, cap = 0;
     for (struct dirent *e; (e = readdir(d));) {
-        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0 || !begins_with(e->d_name, prefix)) continue;
-        if (n == max) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0) continue;
+        if (n == LIMIT_BACKUP_NAMES) {
             free(v);
             return ERR_TOO_BIG;
         }
@@ -216,37 +167,13 @@ static int read_names(DIR *d, const char *prefix, uint32_t max, struct str **ret
     return 0;
 }
 
-static int list(const char *dir, const char *prefix, uint32_t max, struct str **ret, uint32_t *ret_n, struct arena *a,
-                struct buf *err_text)
-{
-    DIR *d = opendir(dir);
-    if (!d) return fail(errno, err_text);
-    int err = read_names(d, prefix, max, ret, ret_n, a);
-    if (err) buf_addf(err_text, "more than %u files", max);
-    (void)closedir(d);
-    return err;
-}
-
 int backup_list(const char *dir, struct str **ret, uint32_t *ret_n, struct arena *a, struct buf *err_text)
 {
-    return list(dir, "", LIMIT_BACKUP_NAMES, ret, ret_n, a, err_text);
-}
-
-int backup_prune(const char *dir, uint32_t keep, uint32_t *ret_removed, struct buf *err_text)
-{
-    struct arena a = { 0 };
-    struct str *names;
-    uint32_t n = 0;
-    *ret_removed = 0;
-    int err = list(dir, BACKUP_PREFIX, UINT32_MAX, &names, &n, &a, err_text);
-    for (uint32_t i = 0; n > keep && i < n - keep; i++) {
-        struct str path = arena_strf(&a, "%s/%s", dir, names[i].p);
-        if (unlink(path.p) == 0)
-            (*ret_removed)++;
-        else if (!err)
-            err = fail(errno, err_text);
-    }
-    arena_release(&a);
+    DIR *d = opendir(dir);
+    if (!d) return backup_fail(errno, err_text);
+    int err = read_names(d, ret, ret_n, a);
+    if (err) buf_addf(err_text, "more than %d files", LIMIT_BACKUP_NAMES);
+    (void)closedir(d);
     return err;
 }
 
@@ -270,33 +197,43 @@ static int get(void *data, size_t n, size_t *ret_n, void *arg)
     return 0;
 }
 
-static int read_file(int fd, struct store **ret, int64_t *ret_timestamp_ms, struct buf *err_text)
+static int read_file(int fd, struct store **ret, struct backup_head *ret_head, struct buf *err_text)
 {
     struct file in = { .fd = fd };
     struct store *s = store_new();
-    int err = backup_decode(get, &in, s, ret_timestamp_ms);
+    int err = backup_decode(get, &in, s, ret_head);
     if (!err) {
         *ret = s;
         return 0;
     }
     store_free(s);
     if (in.number)
-        (void)fail(in.number, err_text);
+        (void)backup_fail(in.number, err_text);
+    else if (err == ERR_CORRUPT)
+        buf_adds(err_text, "its checksum is wrong, so the file is corrupt");
     else
         buf_adds(err_text, err_str(err));
     return err;
 }
 
-int backup_read(const char *path, struct store **ret, int64_t *ret_timestamp_ms, struct buf *err_text)
+int backup_read(const char *path, struct store **ret, struct backup_head *ret_head, struct buf *err_text)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a pipe is not waited for */
-    if (fd < 0) return fail(errno, err_text);
+    if (fd < 0) return backup_fail(errno, err_text);
     struct stat st;
     int err = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? 0 : ERR_IO;
     if (err)
         buf_adds(err_text, "not a file");
     else
-        err = read_file(fd, ret, ret_timestamp_ms, err_text);
+        err = read_file(fd, ret, ret_head, err_text);
     (void)close(fd);
     return err;
+}
+
+int backup_read_head(int fd, struct backup_head *ret)
+{
+    uint8_t bytes[BACKUP_HEAD_BYTES] = { 0 };
+    if (pread(fd, bytes, sizeof(bytes), 0) < 0) return ERR_IO;
+    *ret = backup_head_parse(bytes);
+    return 0;
 }

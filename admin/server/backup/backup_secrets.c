@@ -1,25 +1,28 @@
 #include "admin/server/backup/backup_secrets.h"
 
 #include "core/base/buf.h"
-#include "core/base/limits.h"
+
+uint32_t backup_secrets_keys(const struct store *backup, struct str ids[LIMIT_SECRET_KEYS])
+{
+    struct stored_secrets all = store_secrets(backup, (struct str){ 0 });
+    uint32_t n_ids = 0;
+    for (uint32_t k = 0; k < all.n && n_ids < LIMIT_SECRET_KEYS; k++) {
+        uint32_t i = 0;
+        while (i < n_ids && !str_eq(ids[i], all.v[k]->key_id)) i++;
+        if (i == n_ids) ids[n_ids++] = all.v[k]->key_id;
+    }
+    return n_ids;
+}
 
 struct str backup_secrets_text(const struct store *backup, struct arena *a)
 {
-    struct stored_secrets all = store_secrets(backup, (struct str){ 0 });
-    uint32_t n = all.n;
+    uint32_t n = store_secrets(backup, (struct str){ 0 }).n;
     if (!n) return (struct str){ 0 };
 
     struct str ids[LIMIT_SECRET_KEYS];
     struct buf list = { 0 };
-    uint32_t n_ids = 0;
-    for (uint32_t k = 0; k < n && n_ids < LIMIT_SECRET_KEYS; k++) {
-        const struct api_stored_secret *e = all.v[k];
-        uint32_t i = 0;
-        while (i < n_ids && !str_eq(ids[i], e->key_id)) i++;
-        if (i < n_ids) continue;
-        ids[n_ids++] = e->key_id;
-        buf_addf(&list, "%s%.*s", i ? ", " : "", STR_ARG(e->key_id));
-    }
+    uint32_t n_ids = backup_secrets_keys(backup, ids);
+    for (uint32_t i = 0; i < n_ids; i++) buf_addf(&list, "%s%.*s", i ? ", " : "", STR_ARG(ids[i]));
 
     struct str text =
         arena_strf(a,

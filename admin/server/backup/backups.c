@@ -1,6 +1,6 @@
 #include "admin/server/backup/backups.h"
 
-#include "admin/server/backup/backup_file.h"
+#include "admin/server/backup/backup_series.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -11,7 +11,8 @@
 struct save {
     struct save *next;
     struct image *image;
-    void (*cb)(int err, void *arg);
+    enum backup_purpose purpose;
+    backup_cb *cb;
     void *arg;
 };
 
@@ -22,6 +23,7 @@ struct backups {
     struct save *head, *tail;
     uint32_t n;
     struct stat *success, *failed;
+    char copy_name[BACKUP_NAME_BYTES]; /* of BACKUP_BEFORE_RESTORE; empty before the first. Only for the pool. */
 
     /* For backups_health(). */
     char *failure;
@@ -33,7 +35,8 @@ struct backups {
     atomic_bool cancel;
     uv_work_t work;
     uint64_t began_ns;
-    char name[64];
+    int64_t began_ms;
+    char name[BACKUP_NAME_BYTES];
     int err, prune_err;
     uint32_t pruned;
     struct buf why, prune_why;
@@ -54,8 +57,8 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     struct backups *b = xcalloc(1, sizeof(*b));
     b->c = *c;
     b->dir = xstrdup(c->dir);
-    int64_t newest_ms = backup_newest_ms(c->dir), now_ms = c->now_ms(c->arg);
-    b->last_ms = newest_ms < now_ms ? newest_ms : now_ms;
+    backup_series_remove_unfinished(c->dir);
+    b->last_ms = backup_series_newest_ms(c->dir, c->now_ms(c->arg));
     b->newest_ms = b->last_ms;
     b->success = stats_int(c->stats, "scheduler_backup_success");
     b->failed = stats_int(c->stats, "scheduler_backup_failed");
@@ -64,8 +67,11 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
     return 0;
 }
 
-bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_ms)
+bool backups_due(struct backups *b, int64_t snapshot_ms, int64_t created_ms)
 {
+    /* The clock was set back, so the age of the last backup is unknown. */
+    if (b->last_ms > b->c.now_ms(b->c.arg)) b->last_ms = 0;
+
     return snapshot_ms > b->last_ms &&
            b->c.now_ms(b->c.arg) >= (b->last_ms ? b->last_ms : created_ms) + b->c.interval_ms;
 }
@@ -86,12 +92,33 @@ struct backups_health backups_health(const struct backups *b)
 
 /* ---------------- writing ---------------- */
 
+static void write_to_series(struct backups *b)
+{
+    int64_t rank;
+    b->err = backup_series_next(b->dir, b->began_ms, b->name, &rank, &b->why);
+    if (b->err) return;
+    b->err = backup_write(b->dir, b->name, b->head->image, rank, &b->cancel, &b->why);
+
+    /* Also after a failure, so that a lower -max_saved_backups frees a full disk. */
+    b->prune_err = backup_series_prune(b->dir, b->c.max_saved, &b->pruned, &b->prune_why);
+}
+
+static void write_copy(struct backups *b)
+{
+    if (!b->copy_name[0]) backup_series_copy_name(b->dir, b->began_ms, b->copy_name);
+    memcpy(b->name, b->copy_name, sizeof(b->name));
+    b->err = backup_write(b->dir, b->name, b->head->image, b->began_ms, &b->cancel, &b->why);
+}
+
 static void in_pool(uv_work_t *w)
 {
     struct backups *b = w->data;
     image_list(b->head->image);
-    b->err = backup_write(b->dir, b->name, b->head->image, &b->cancel, &b->why);
-    b->prune_err = backup_prune(b->dir, b->c.max_saved, &b->pruned, &b->prune_why);
+    backup_series_remove_unfinished(b->dir);
+    if (b->head->purpose == BACKUP_BEFORE_RESTORE)
+        write_copy(b);
+    else
+        write_to_series(b);
 }
 
 static void write_next(struct backups *b);
@@ -117,11 +144,11 @@ static void report(struct backups *b)
 }
 
 /* The backup has left the queue already. */
-static void end(struct backups *b, struct save *s, int err)
+static void end(struct backups *b, struct save *s, struct backup_outcome outcome)
 {
     b->n--;
     image_unref(s->image);
-    if (s->cb) s->cb(err, s->arg);
+    if (s->cb) s->cb(outcome, s->arg);
     free(s);
 }
 
@@ -142,11 +169,11 @@ static void after_pool(uv_work_t *w, int status)
     struct backups *b = w->data;
     assert(status == 0);
     report(b);
-    b->writing = false;
     struct save *s = b->head;
     b->head = s->next;
     if (!b->head) b->tail = NULL;
-    end(b, s, b->err);
+    end(b, s, (struct backup_outcome){ .err = b->err, .name = b->name, .why = buf_cstr(&b->why) });
+    b->writing = false; /* only now, or a backup that the callback starts would change the outcome */
     if (b->closing)
         closed(b);
     else
@@ -159,19 +186,22 @@ static void write_next(struct backups *b)
     b->writing = true;
     b->began_ns = uv_hrtime();
     b->last_ms = b->c.now_ms(b->c.arg);
-    backup_name(b->last_ms, b->name);
+    b->began_ms = b->last_ms;
+    b->name[0] = 0;
+    b->pruned = 0;
+    b->prune_err = 0;
     buf_reset(&b->why);
     buf_reset(&b->prune_why);
     int rv = uv_queue_work(b->c.loop, &b->work, in_pool, after_pool);
     assert(rv == 0);
 }
 
-int backups_save(struct backups *b, struct image *image, void (*cb)(int err, void *arg), void *arg)
+int backups_save(struct backups *b, struct image *image, enum backup_purpose purpose, backup_cb *cb, void *arg)
 {
     assert(!b->closing);
     if (b->n == LIMIT_BACKUP_QUEUE) return ERR_FULL;
     struct save *s = xcalloc(1, sizeof(*s));
-    *s = (struct save){ .image = image_ref(image), .cb = cb, .arg = arg };
+    *s = (struct save){ .image = image_ref(image), .purpose = purpose, .cb = cb, .arg = arg };
     if (b->tail)
         b->tail->next = s;
     else
@@ -193,7 +223,7 @@ void backups_close(struct backups *b, void (*cb)(void *arg), void *arg)
     struct save **waiting = b->writing ? &b->head->next : &b->head;
     for (struct save *s; (s = *waiting);) {
         *waiting = s->next;
-        end(b, s, ERR_CLOSED);
+        end(b, s, (struct backup_outcome){ .err = ERR_CLOSED, .why = err_str(ERR_CLOSED) });
     }
     if (!b->writing) closed(b); /* otherwise when the write has ended */
 }

@@ -28,11 +28,26 @@ int backups_new(const struct backups_config *c, struct backups **ret, struct buf
 
 /* Whether a backup is due: the last one is older than the interval and than the snapshot. The last one is this
  * process's last attempt, even if that failed, or the newest file. If there is none, the interval counts from
- * created_ms. */
-bool backups_due(const struct backups *b, int64_t snapshot_ms, int64_t created_ms);
+ * created_ms. One from the future is forgotten. */
+bool backups_due(struct backups *b, int64_t snapshot_ms, int64_t created_ms);
+
+enum backup_purpose {
+    BACKUP_OF_SERIES,
+    /* Never pruned. A process restores at most once, so its second copy replaces that of the failed attempt. */
+    BACKUP_BEFORE_RESTORE,
+};
+
+/* Valid during the callback. */
+struct backup_outcome {
+    int err;          /* that of backup_write(), or ERR_CLOSED */
+    const char *name; /* after a success */
+    const char *why;  /* after a failure */
+};
+typedef void backup_cb(struct backup_outcome outcome, void *arg);
+
 /* Writes the image after those that wait already, and takes a reference to it. ERR_FULL if LIMIT_BACKUP_QUEUE are
- * waiting. Otherwise cb, which may be NULL, runs later, once; err is the result of backup_write(), or ERR_CLOSED. */
-int backups_save(struct backups *b, struct image *image, void (*cb)(int err, void *arg), void *arg);
+ * waiting. Otherwise cb, which may be NULL, runs later, once. */
+int backups_save(struct backups *b, struct image *image, enum backup_purpose purpose, backup_cb *cb, void *arg);
 
 struct backups_health {
     const char *failure; /* why the last attempt failed, or NULL. Valid until the loop runs again. */

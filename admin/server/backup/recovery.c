@@ -17,6 +17,7 @@ struct turn {
     struct rpc_call *call;
     struct api_response *response; /* in arena */
     struct answer_tasks tasks;     /* of the response, in the staged store */
+    bool has_begun_copy;           /* commitRecovery: of the state that it replaces */
     bool has_generation;           /* commitRecovery: the log has begun a new one */
     struct arena arena;
 };
@@ -67,6 +68,11 @@ bool recovery_is_restoring(const struct recovery *r)
     return r->state == RECOVERY_RESTORING;
 }
 
+bool recovery_bars_changes(const struct recovery *r)
+{
+    return r->head && r->head->has_begun_copy;
+}
+
 void recovery_stop(struct recovery *r)
 {
     r->state = RECOVERY_STOPPED;
@@ -77,23 +83,29 @@ void recovery_stop(struct recovery *r)
 
 static void begin(struct recovery *r);
 
-static void turn_free(struct turn *t)
+static void turn_free(void *turn)
 {
+    struct turn *t = turn;
     arena_release(&t->arena);
     free(t);
+}
+
+static struct turn *take_first(struct recovery *r)
+{
+    struct turn *t = r->head;
+    r->head = t->next;
+    if (!r->head) r->tail = NULL;
+    r->n--;
+    return t;
 }
 
 /* The response to the first turn no longer needs the staged store, so the next turn may change it. */
 static void done(void *recovery)
 {
     struct recovery *r = recovery;
-    struct turn *t = r->head;
-    r->head = t->next;
-    if (!r->head) r->tail = NULL;
-    r->n--;
     image_unref(r->image);
     r->image = NULL;
-    turn_free(t);
+    turn_free(take_first(r));
     begin(r);
 }
 
@@ -115,18 +127,45 @@ static void add_note(struct turn *t, struct str text)
 
 static void answer_failure(struct recovery *r, enum api_response_code code, const char *why)
 {
+    r->head->response->result = NULL;
     response_fail(r->head->response, &r->head->arena, code, why);
     answer(r);
 }
 
 /* ---------------- snapshots and backups of the present state ---------------- */
 
-/* Aurora answers OK to performBackup even if it fails, which shows in the statistics and the log. */
-static void on_backup(int err, void *arg)
+/* The other routes respond exactly as Aurora does. */
+static bool reports_files(const struct turn *t)
+{
+    return rpc_call_request(t->call)->form == RPC_V1;
+}
+
+static void report_file(struct recovery *r, const char *name)
+{
+    struct turn *t = r->head;
+    if (!reports_files(t)) return;
+    struct api_written_backup *file = ARENA_NEW(&t->arena, struct api_written_backup);
+    file->backup_id = arena_str(&t->arena, str_c(name));
+    file->host = r->c.hostname;
+    file->path = arena_strf(&t->arena, "%s/%s", r->c.dir, name);
+    t->response->result = ARENA_NEW(&t->arena, struct api_result);
+    t->response->result->written_backup = file;
+}
+
+static void on_backup(struct backup_outcome outcome, void *arg)
 {
     struct recovery *r = arg;
-    if (err == ERR_CLOSED) return;
-    if (!err) add_note(r->head, backup_secrets_text(sched_store(r->c.sched), &r->head->arena));
+    if (outcome.err == ERR_CLOSED) return;
+    struct turn *t = r->head;
+
+    /* Aurora responds with OK even after a failure. */
+    if (outcome.err) {
+        answer_failure(r, reports_files(t) ? API_RESPONSE_CODE_ERROR : API_RESPONSE_CODE_OK,
+                       arena_strf(&t->arena, "No backup was written to %s: %s", r->c.dir, outcome.why).p);
+        return;
+    }
+    report_file(r, outcome.name);
+    add_note(t, backup_secrets_text(sched_store(r->c.sched), &t->arena));
     answer(r);
 }
 
@@ -167,8 +206,30 @@ static void on_generation(int err, const char *why, void *arg)
     uv_timer_start(&r->retry, on_retry, 0, 0);
 }
 
+static void on_copied(struct backup_outcome outcome, void *arg)
+{
+    struct recovery *r = arg;
+    if (outcome.err == ERR_CLOSED || r->state == RECOVERY_STOPPED) return;
+    if (outcome.err) {
+        struct str why = arena_strf(&r->head->arena,
+                                    "The backup was not restored, since the present state could not be saved in %s: %s",
+                                    r->c.dir, outcome.why);
+        answer_failure(r, API_RESPONSE_CODE_ERROR, why.p);
+        return;
+    }
+    report_file(r, outcome.name);
+    uv_timer_start(&r->retry, on_retry, 0, 0);
+}
+
+/* Runs again after each step that it has started. */
 static int commit(struct recovery *r)
 {
+    if (!r->head->has_begun_copy) {
+        int err = backup_now(r->c.snapshots, BACKUP_BEFORE_RESTORE, on_copied, r);
+        r->head->has_begun_copy = !err;
+        return err;
+    }
+
     /* This log may have been begun only to take the backup, so the members of an earlier one must stay out. */
     if (!r->head->has_generation && standby_peers(r->c.standby))
         return standby_change_replicas(r->c.standby, (struct reconfigure_goal){ .restores = true }, on_generation, r);
@@ -194,13 +255,38 @@ static void in_pool(uv_work_t *w)
     if (!is_valid && q->form == RPC_V1) t->response->response_code = API_RESPONSE_CODE_INVALID_REQUEST;
 }
 
+static enum api_method method_of(const struct turn *t)
+{
+    return method_id(rpc_call_request(t->call)->method);
+}
+
+static void answer_download(struct recovery *r)
+{
+    /* A cron job would otherwise copy the same old file for months. */
+    struct backups_health health = snapshots_backups_health(r->c.snapshots);
+    if (health.failure)
+        add_note(r->head,
+                 arena_strf(&r->head->arena, "The latest attempt to write a backup failed: %s", health.failure));
+
+    /* The next turn does not wait for this client, which may read slowly. */
+    struct turn *t = take_first(r);
+    begin(r);
+    rpc_call_respond(t->call, &(struct rpc_result){ .response = t->response, .release = turn_free, .arg = t });
+}
+
 static void after_pool(uv_work_t *w, int status)
 {
     assert(status == 0);
     struct recovery *r = w->data;
     struct turn *t = r->head;
-    bool has_loaded = method_id(rpc_call_request(t->call)->method) == API_METHOD_STAGE_RECOVERY &&
-                      t->response->response_code == API_RESPONSE_CODE_OK;
+    image_unref(r->staged.present);
+    r->staged.present = NULL;
+    if (method_of(t) == API_METHOD_DOWNLOAD_BACKUP) {
+        answer_download(r);
+        return;
+    }
+
+    bool has_loaded = method_of(t) == API_METHOD_STAGE_RECOVERY && t->response->response_code == API_RESPONSE_CODE_OK;
     if (has_loaded) {
         add_note(t, backup_secrets_text(r->staged.store, &t->arena));
         add_note(t, backup_secrets_loss_text(r->staged.store, sched_store(r->c.sched), &t->arena));
@@ -210,6 +296,8 @@ static void after_pool(uv_work_t *w, int status)
 
 static void run_staged(struct recovery *r)
 {
+    if (method_of(r->head) == API_METHOD_COMPARE_RECOVERY)
+        r->staged.present = image_open_all(sched_store(r->c.sched), 0);
     int rv = uv_queue_work(r->c.loop, &r->work, in_pool, after_pool);
     assert(rv == 0);
 }
@@ -228,7 +316,7 @@ static const char *obstacle(const struct recovery *r, enum api_response_code *re
 static int run_now(struct recovery *r)
 {
     if (r->head->kind == KIND_SNAPSHOT) return snapshot_now(r->c.snapshots, on_snapshot, r);
-    if (r->head->kind == KIND_BACKUP) return backup_now(r->c.snapshots, on_backup, r);
+    if (r->head->kind == KIND_BACKUP) return backup_now(r->c.snapshots, BACKUP_OF_SERIES, on_backup, r);
     return commit(r);
 }
 

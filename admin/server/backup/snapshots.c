@@ -23,7 +23,7 @@ struct snapshots {
     struct stream *stream;
     uv_timer_t timer;
     bool writing;          /* a snapshot that was due is in progress */
-    int64_t started_ms;    /* when this process became the leader */
+    int64_t started_ms;    /* when this process became the leader, or the clock was set back before that */
     int64_t attempt_ms;    /* when it last began a snapshot that was due */
     uint64_t failed_bytes; /* the log's growth when that failed; 0 after a success */
     int last_err;          /* of the last snapshot that was due */
@@ -63,7 +63,7 @@ static void back_up_if_due(struct snapshots *s, int64_t snapshot_ms)
 {
     if (!s->backups || !backups_due(s->backups, snapshot_ms, plausible_ms(s, stream_growth(s->stream).created_ms)))
         return;
-    int err = backup_now(s, NULL, NULL);
+    int err = backup_now(s, BACKUP_OF_SERIES, NULL, NULL);
     if (err) logline(LOG_ERROR, "backup-failed", "reason=\"%s\"", err_str(err));
 }
 
@@ -74,11 +74,11 @@ int snapshot_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg)
     return err;
 }
 
-int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg)
+int backup_now(struct snapshots *s, enum backup_purpose purpose, backup_cb *cb, void *arg)
 {
     assert(s->backups);
     struct image *image = image_open_all(sched_store(s->sched), now_ms(s));
-    int err = backups_save(s->backups, image, cb, arg);
+    int err = backups_save(s->backups, image, purpose, cb, arg);
     image_unref(image);
     return err;
 }
@@ -137,6 +137,7 @@ static void on_written(int err, void *arg)
 static void on_check(uv_timer_t *t)
 {
     struct snapshots *s = t->data;
+    if (s->started_ms > now_ms(s)) s->started_ms = now_ms(s);
     bool repairs = stream_growth(s->stream).needs_snapshot && !s->failed_bytes;
     if (!s->writing && (is_due_by_size(s) || is_due_by_age(s) || repairs)) {
         s->writing = snapshot_now(s, on_written, s) == 0;

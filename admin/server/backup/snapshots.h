@@ -30,7 +30,7 @@ void snapshots_close(struct snapshots *s, void (*cb)(void *arg), void *arg);
  * snapshot is being written; try again in SNAPSHOT_RETRY_MS. Other errors are final. */
 #define SNAPSHOT_RETRY_MS 100
 int snapshot_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
-int backup_now(struct snapshots *s, void (*cb)(int err, void *arg), void *arg);
+int backup_now(struct snapshots *s, enum backup_purpose purpose, backup_cb *cb, void *arg);
 bool snapshots_has_backups(const struct snapshots *s);
 /* All zero without -backup_dir. Only a leader's backups fail or are overdue. */
 struct backups_health snapshots_backups_health(const struct snapshots *s);

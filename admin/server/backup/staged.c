@@ -1,6 +1,7 @@
 #include "admin/server/backup/staged.h"
 
-#include "admin/server/backup/backup_file.h"
+#include "admin/server/backup/backup_series.h"
+#include "admin/server/backup/inventory.h"
 #include "core/base/err.h"
 
 #include <assert.h>
@@ -78,10 +79,31 @@ static void list_backups(struct query *q)
     buf_release(&why);
 }
 
+static void download(struct query *q)
+{
+    const struct api_download_backup_args *args = q->args;
+    if (!has_folder(q)) return;
+    if (args->offset < 0) {
+        q->is_invalid = true;
+        fail(q, "offset must not be negative (got ", arena_strf(q->a, "%lld", (long long)args->offset), ")", "");
+        return;
+    }
+
+    struct buf why = { 0 };
+    struct api_backup_part *part = ARENA_NEW(q->a, struct api_backup_part);
+    if (backup_series_read_newest(q->dir, args->offset, part, q->a, &why) == 0)
+        result(q)->backup_part = part;
+    else
+        fail(q, "Failed to read the newest backup in ", str_c(q->dir), ": ", buf_cstr(&why));
+    buf_release(&why);
+}
+
 static void load(struct query *q, struct str path)
 {
     struct buf why = { 0 };
-    int err = backup_read(path.p, &q->g->store, &q->g->timestamp_ms, &why);
+    struct backup_head head;
+    int err = backup_read(path.p, &q->g->store, &head, &why);
+    if (!err) q->g->timestamp_ms = head.timestamp_ms;
     if (err == ERR_NOT_FOUND)
         fail_missing(q, path);
     else if (err)
@@ -136,6 +158,15 @@ static void query_tasks(struct query *q)
     result(q)->query_recovery_result = found;
 }
 
+static void compare(struct query *q)
+{
+    assert(q->g->present);
+    if (!is_loaded(q)) return;
+    struct image *backup = image_open_all(q->g->store, 0);
+    result(q)->recovery_plan = inventory_compare(q->g->present, backup, q->a);
+    image_unref(backup);
+}
+
 static void delete_tasks(struct query *q)
 {
     const struct api_delete_recovery_tasks_args *args = q->args;
@@ -157,7 +188,8 @@ static void unload(struct query *q)
 static void (*const handlers[API_METHODS])(struct query *q) = {
     [API_METHOD_LIST_BACKUPS] = list_backups,  [API_METHOD_STAGE_RECOVERY] = stage,
     [API_METHOD_QUERY_RECOVERY] = query_tasks, [API_METHOD_DELETE_RECOVERY_TASKS] = delete_tasks,
-    [API_METHOD_UNLOAD_RECOVERY] = unload,
+    [API_METHOD_UNLOAD_RECOVERY] = unload,     [API_METHOD_DOWNLOAD_BACKUP] = download,
+    [API_METHOD_COMPARE_RECOVERY] = compare,
 };
 
 bool staged_serves(const struct method *m)

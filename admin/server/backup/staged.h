@@ -1,17 +1,18 @@
 /* A backup that is loaded to be restored, separate from the scheduler's state, and the methods that show and change it:
- * listBackups, stageRecovery, queryRecovery, deleteRecoveryTasks, unloadRecovery. They block on files and on large
- * stores, so they run in libuv's pool, one at a time. */
+ * listBackups, downloadBackup, stageRecovery, queryRecovery, compareRecovery, deleteRecoveryTasks, unloadRecovery. They
+ * block on files and on large stores, so they run in libuv's pool, one at a time. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 #define AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 
 #include "core/methods.h"
 #include "core/store/answer_tasks.h"
-#include "core/store/store.h"
+#include "core/store/image.h"
 
 /* Zero-initialised: no backup is loaded. */
 struct staged {
     struct store *store; /* NULL: none */
     int64_t timestamp_ms;
+    struct image *present; /* the scheduler's state, which the caller lends for compareRecovery */
 };
 
 bool staged_serves(const struct method *m);

@@ -1320,6 +1320,44 @@ struct ListBackupsResult {
   1: set<string> backups
 }
 
+/** A backup that is on the leader's disk, whole. Not in Aurora. */
+struct WrittenBackup {
+  1: string backupId
+  /** The leader's host name. */
+  2: string host
+  3: string path
+}
+
+/** Consecutive bytes of a backup file. Not in Aurora. */
+struct BackupPart {
+  1: string backupId
+  /** When the backup was made. Parts of one file have the same value. */
+  2: i64 timestampMs
+  3: i64 fileBytes
+  4: binary data
+}
+
+enum RecoveryEffect {
+  /** Only the present state has it. */
+  REMOVED = 0,
+  /** Only the backup has it. */
+  ADDED = 1,
+  CHANGED = 2
+}
+
+/** What restoring the loaded backup would do to one record. Not in Aurora. */
+struct RecoveryDifference {
+  /** Such as "cron job" or "quota". */
+  1: string kind
+  2: string name
+  3: RecoveryEffect effect
+}
+
+/** Tasks are not in it: queryRecovery has them. Not in Aurora. */
+struct RecoveryPlan {
+  1: list<RecoveryDifference> differences
+}
+
 struct StartMaintenanceResult {
   1: set<HostStatus> statuses
 }
@@ -1456,6 +1494,9 @@ union Result {
   56: ReencryptSecretsResult reencryptSecretsResult
   57: JobRestart jobRestart
   60: ReplicaGroup replicaGroup
+  65: WrittenBackup writtenBackup
+  66: BackupPart backupPart
+  67: RecoveryPlan recoveryPlan
 }
 
 struct ResponseDetail {
@@ -1607,17 +1648,21 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response setQuota(1: string ownerRole, 2: ResourceAggregate quota)
   /** Sets the state of a task, regardless of its state in Mesos. */
   Response forceTaskState(1: string taskId, 2: ScheduleStatus status)
-  /** Writes a backup. */
+  /** Writes a backup. In /api/v1, the response names it, and a failure is an error. */
   Response performBackup()
+  /** Up to 1 MiB of the leader's newest backup file. */
+  Response downloadBackup(1: i64 offset)
   /** The names of the backups. */
   Response listBackups()
   /** Loads a backup, so that it can be inspected and edited before it is restored. */
   Response stageRecovery(1: string backupId)
   /** Tasks of the loaded backup. */
   Response queryRecovery(1: TaskQuery query)
+  /** How the loaded backup differs from the current state, apart from tasks. */
+  Response compareRecovery()
   /** Deletes tasks of the loaded backup. */
   Response deleteRecoveryTasks(1: TaskQuery query)
-  /** Replaces the current state with the loaded backup; the scheduler then exits. */
+  /** Saves the current state to a file and replaces it with the loaded backup; the scheduler then exits. */
   Response commitRecovery()
   /** Discards the loaded backup. */
   Response unloadRecovery()

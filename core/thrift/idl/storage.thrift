@@ -296,6 +296,7 @@ struct Snapshot {
   23: optional list<api.PersistentVolume> persistentVolumes
   /** Not in Aurora or 0.3.0, whose snapshots drop them. */
   24: optional list<StoredSecret> secrets
+  // 30 to 39 are reserved for backup files: log/entry/backup_seal.h.
 }
 
 /** Announces an entry that is cut into chunks, one log record each. */

@@ -1,7 +1,7 @@
 /* Backup files: they are complete or missing, named by local time, and the oldest are removed. */
 #include "admin/server/backup/backups.h"
 
-#include "admin/server/backup/backup_file.h"
+#include "admin/server/backup/backup_series.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 
@@ -44,9 +44,9 @@ static int setup(void **state)
     f->store = store_new();
     struct api_save_framework_id save = { .id = STR("framework-7") };
     assert_int_equal(store_apply(f->store, &(struct api_op){ .save_framework_id = &save }), 0);
-    f->image = image_take(f->store, 42);
     f->stats = stats_new();
-    f->now_ms = 1700000000000;
+    f->now_ms = 1700000000000; /* 22:13:20 UTC */
+    f->image = image_take(f->store, f->now_ms);
     f->last_err = 1;
     setenv("TZ", "UTC-5:30", 1); /* which is 5:30 hours east */
     tzset();
@@ -88,11 +88,11 @@ static void open_backups(struct fixture *f, uint32_t max_saved)
     assert_int_equal(backups_new(&c, &f->b, &f->why), 0);
 }
 
-static void on_saved(int err, void *arg)
+static void on_saved(struct backup_outcome outcome, void *arg)
 {
     struct fixture *f = arg;
     f->called++;
-    f->last_err = err;
+    f->last_err = outcome.err;
 }
 
 static const char *in(struct fixture *f, const char *name)
@@ -130,27 +130,19 @@ static int64_t stat_of(struct fixture *f, const char *name)
 
 /* ---------------- files ---------------- */
 
-static void test_name_is_local_time(void **state)
-{
-    (void)state;
-    char name[64];
-    backup_name(1700000000000, name); /* 22:13:20 UTC */
-    assert_string_equal(name, "scheduler-backup-2023-11-15-03-43");
-}
-
 static void test_written_file_is_read(void **state)
 {
     struct fixture *f = *state;
     struct store *back;
-    int64_t t = 0;
-    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, &go_on, &f->why), 0);
+    struct backup_head head;
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, 1, &go_on, &f->why), 0);
     assert_files(f, "scheduler-backup-x ");
-    assert_int_equal(backup_read(in(f, "scheduler-backup-x"), &back, &t, &f->why), 0);
-    assert_int_equal(t, 42);
+    assert_int_equal(backup_read(in(f, "scheduler-backup-x"), &back, &head, &f->why), 0);
+    assert_int_equal(head.timestamp_ms, f->now_ms);
     assert_true(store_hash(back) == store_hash(f->store));
     store_free(back);
     /* A backup of the same name is replaced. */
-    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, &go_on, &f->why), 0);
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, 1, &go_on, &f->why), 0);
     assert_files(f, "scheduler-backup-x ");
 }
 
@@ -158,7 +150,7 @@ static void test_cancelled_write_leaves_nothing(void **state)
 {
     struct fixture *f = *state;
     atomic_bool cancel = true;
-    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, &cancel, &f->why), ERR_CLOSED);
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, 1, &cancel, &f->why), ERR_CLOSED);
     assert_files(f, "");
 }
 
@@ -168,10 +160,10 @@ static void test_failed_write_leaves_nothing(void **state)
     /* The rename fails, since a folder that is not empty has the name. */
     assert_int_equal(mkdir(in(f, "scheduler-backup-x"), 0755), 0);
     touch(f, "scheduler-backup-x/inside");
-    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, &go_on, &f->why), ERR_IO);
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, 1, &go_on, &f->why), ERR_IO);
     assert_files(f, "scheduler-backup-x ");
     assert_true(f->why.len > 0);
-    assert_int_equal(backup_write("/nonexistent", "scheduler-backup-x", f->image, &go_on, &f->why), ERR_NOT_FOUND);
+    assert_int_equal(backup_write("/nonexistent", "scheduler-backup-x", f->image, 1, &go_on, &f->why), ERR_NOT_FOUND);
 }
 
 static void test_a_link_is_not_followed(void **state)
@@ -179,7 +171,7 @@ static void test_a_link_is_not_followed(void **state)
     struct fixture *f = *state;
     assert_int_equal(symlink("/dev/full", in(f, "temp_scheduler-backup-x")), 0);
     /* Links are not followed. */
-    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, &go_on, &f->why), ERR_IO);
+    assert_int_equal(backup_write(f->dir, "scheduler-backup-x", f->image, 1, &go_on, &f->why), ERR_IO);
     assert_files(f, "");
 }
 
@@ -187,13 +179,13 @@ static void test_what_cannot_be_read(void **state)
 {
     struct fixture *f = *state;
     struct store *s = NULL;
-    int64_t t = 0;
-    assert_int_equal(backup_read(in(f, "none"), &s, &t, &f->why), ERR_NOT_FOUND);
-    assert_int_equal(backup_read(f->dir, &s, &t, &f->why), ERR_IO);
+    struct backup_head head;
+    assert_int_equal(backup_read(in(f, "none"), &s, &head, &f->why), ERR_NOT_FOUND);
+    assert_int_equal(backup_read(f->dir, &s, &head, &f->why), ERR_IO);
     assert_int_equal(mkfifo(in(f, "pipe"), 0600), 0);
-    assert_int_equal(backup_read(in(f, "pipe"), &s, &t, &f->why), ERR_IO);
+    assert_int_equal(backup_read(in(f, "pipe"), &s, &head, &f->why), ERR_IO);
     touch(f, "empty");
-    assert_int_equal(backup_read(in(f, "empty"), &s, &t, &f->why), ERR_TRUNCATED);
+    assert_int_equal(backup_read(in(f, "empty"), &s, &head, &f->why), ERR_TRUNCATED);
     assert_null(s);
 }
 
@@ -213,25 +205,6 @@ static void test_names(void **state)
     assert_false(backup_name_valid(STR("a/b")));
     assert_false(backup_name_valid(STR("/etc/passwd")));
     assert_false(backup_name_valid(STR("a\0b")));
-}
-
-static void test_pruning(void **state)
-{
-    struct fixture *f = *state;
-    static const char *const names[] = { "scheduler-backup-2", "scheduler-backup-10", "scheduler-backup-3", "other",
-                                         "temp_scheduler-backup-1" };
-    uint32_t removed;
-    for (size_t i = 0; i < 5; i++) touch(f, names[i]);
-    assert_int_equal(backup_prune(f->dir, 3, &removed, &f->why), 0);
-    assert_int_equal(removed, 0);
-    assert_int_equal(backup_prune(f->dir, 2, &removed, &f->why), 0);
-    assert_int_equal(removed, 1);
-    assert_files(f, "other scheduler-backup-2 scheduler-backup-3 temp_scheduler-backup-1 ");
-    /* A file that cannot be removed is reported, and the others are removed all the same. */
-    assert_int_equal(mkdir(in(f, "scheduler-backup-0"), 0755), 0);
-    assert_int_equal(backup_prune(f->dir, 1, &removed, &f->why), ERR_IO);
-    assert_int_equal(removed, 1);
-    assert_files(f, "other scheduler-backup-0 scheduler-backup-3 temp_scheduler-backup-1 ");
 }
 
 static void test_list_has_a_limit(void **state)
@@ -272,14 +245,14 @@ static void test_folder(void **state)
 static void test_stale_files_are_removed(void **state)
 {
     struct fixture *f = *state;
-    touch(f, "temp_scheduler-backup-old");
-    touch(f, "temp_scheduler-backup-new");
+    touch(f, "temp_scheduler-backup-2020-01-01-00-00");
+    touch(f, "temp_scheduler-backup-2020-01-01-00-01");
     touch(f, "temp_other");
     static const struct timespec long_ago[2] = { { 1, 0 }, { 1, 0 } };
-    assert_int_equal(utimensat(AT_FDCWD, in(f, "temp_scheduler-backup-old"), long_ago, 0), 0);
+    assert_int_equal(utimensat(AT_FDCWD, in(f, "temp_scheduler-backup-2020-01-01-00-00"), long_ago, 0), 0);
     assert_int_equal(utimensat(AT_FDCWD, in(f, "temp_other"), long_ago, 0), 0);
-    assert_int_equal(backup_folder_open(f->dir, &f->why), 0);
-    assert_files(f, "temp_other temp_scheduler-backup-new ");
+    open_backups(f, 1);
+    assert_files(f, "temp_other temp_scheduler-backup-2020-01-01-00-01 ");
 }
 
 /* ---------------- in the scheduler ---------------- */
@@ -295,7 +268,7 @@ static void test_due_after_the_interval(void **state)
     f->now_ms += 1;
     assert_false(backups_due(f->b, 0, created_ms)); /* only after a snapshot */
     assert_true(backups_due(f->b, f->now_ms + 1, created_ms));
-    assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
+    assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), 0);
     assert_false(backups_due(f->b, f->now_ms + 1, created_ms)); /* the interval begins with the attempt */
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->called, 1);
@@ -309,14 +282,15 @@ static void test_one_after_the_other(void **state)
 {
     struct fixture *f = *state;
     open_backups(f, 2);
-    for (int i = 0; i < LIMIT_BACKUP_QUEUE; i++) assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
-    assert_int_equal(backups_save(f->b, f->image, on_saved, f), ERR_FULL);
+    for (int i = 0; i < LIMIT_BACKUP_QUEUE; i++)
+        assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), 0);
+    assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), ERR_FULL);
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->called, LIMIT_BACKUP_QUEUE);
     assert_files(f, "scheduler-backup-2023-11-15-03-43 ");
     for (int minutes = 1; minutes < 4; minutes++) {
         f->now_ms += 60000;
-        assert_int_equal(backups_save(f->b, f->image, NULL, NULL), 0);
+        assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, NULL, NULL), 0);
         uv_run(&f->loop, UV_RUN_DEFAULT);
     }
     assert_files(f, "scheduler-backup-2023-11-15-03-45 scheduler-backup-2023-11-15-03-46 ");
@@ -326,23 +300,101 @@ static void test_a_failure_is_counted(void **state)
 {
     struct fixture *f = *state;
     open_backups(f, 1);
-    assert_int_equal(mkdir(in(f, "temp_scheduler-backup-2023-11-15-03-43"), 0755), 0);
-    assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
+    assert_int_equal(rmdir(f->dir), 0);
+    assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), 0);
     uv_run(&f->loop, UV_RUN_DEFAULT);
-    assert_int_equal(f->last_err, ERR_IO);
+    assert_int_equal(f->last_err, ERR_NOT_FOUND);
+    assert_string_equal(backups_health(f->b).failure, "No such file or directory");
+    assert_int_equal(mkdir(f->dir, 0700), 0);
     assert_int_equal(stat_of(f, "scheduler_backup_failed"), 1);
     f->now_ms += 60000;
-    assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
+    assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), 0);
     uv_run(&f->loop, UV_RUN_DEFAULT);
     assert_int_equal(f->last_err, 0);
     assert_int_equal(stat_of(f, "scheduler_backup_success"), 1);
+    assert_null(backups_health(f->b).failure);
+}
+
+#define HOUR_MS ((int64_t)3600000)
+
+static void save_after(struct fixture *f, int64_t ms, enum backup_purpose purpose)
+{
+    f->now_ms += ms;
+    struct image *image = image_take(f->store, f->now_ms);
+    assert_int_equal(backups_save(f->b, image, purpose, on_saved, f), 0);
+    image_unref(image);
+    uv_run(&f->loop, UV_RUN_DEFAULT);
+    assert_int_equal(f->last_err, 0);
+}
+
+static void test_pruned_in_the_order_of_writing(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 2);
+    for (int i = 0; i < 4; i++) {
+        save_after(f, -24 * HOUR_MS, BACKUP_OF_SERIES);
+        backups_close(f->b, on_closed, f);
+        open_backups(f, 2);
+    }
+    assert_files(f, "scheduler-backup-2023-11-11-03-43 scheduler-backup-2023-11-12-03-43 ");
+}
+
+static void test_a_repeated_hour_replaces_nothing(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 2);
+    save_after(f, 0, BACKUP_OF_SERIES);
+    setenv("TZ", "UTC-4:30", 1);
+    tzset();
+    save_after(f, HOUR_MS, BACKUP_OF_SERIES);
+    assert_files(f, "scheduler-backup-2023-11-15-03-43 scheduler-backup-2023-11-15-03-44 ");
+}
+
+static void test_other_files_stay_and_stop_nothing(void **state)
+{
+    struct fixture *f = *state;
+    touch(f, "scheduler-backup-2020-01-01-00-00.md5");
+    touch(f, "scheduler-backup-2099-01-01-00-00"); /* an empty backup must not push out a good one */
+    assert_int_equal(mkdir(in(f, "scheduler-backup-2023-11-15-03-43"), 0755), 0);
+    assert_int_equal(mkfifo(in(f, "scheduler-backup-2023-11-15-03-44"), 0600), 0);
+    assert_int_equal(mkfifo(in(f, "temp_scheduler-backup-2023-11-15-03-45"), 0600), 0);
+    open_backups(f, 1);
+    assert_true(backups_due(f->b, f->now_ms, 1));
+    save_after(f, 0, BACKUP_OF_SERIES);
+    assert_files(f, "scheduler-backup-2020-01-01-00-00.md5 scheduler-backup-2023-11-15-03-43 "
+                    "scheduler-backup-2023-11-15-03-44 scheduler-backup-2023-11-15-03-46 "
+                    "temp_scheduler-backup-2023-11-15-03-45 ");
+}
+
+static void test_a_retried_restore_has_one_copy(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 1);
+    save_after(f, 0, BACKUP_BEFORE_RESTORE);
+    save_after(f, HOUR_MS, BACKUP_BEFORE_RESTORE);
+    save_after(f, HOUR_MS, BACKUP_OF_SERIES);
+    assert_files(f, "before-restore-2023-11-15-03-43 scheduler-backup-2023-11-15-05-43 ");
+}
+
+static void test_overdue(void **state)
+{
+    struct fixture *f = *state;
+    open_backups(f, 1);
+    assert_false(backups_health(f->b).is_overdue);
+    backups_expect_within(f->b, HOUR_MS);
+    f->now_ms += 2 * HOUR_MS;
+    assert_false(backups_health(f->b).is_overdue);
+    backups_expect_within(f->b, 1);
+    uv_sleep(20);
+    uv_update_time(&f->loop);
+    assert_true(backups_health(f->b).is_overdue);
 }
 
 static void test_closing_ends_what_waits(void **state)
 {
     struct fixture *f = *state;
     open_backups(f, 48);
-    for (int i = 0; i < 3; i++) assert_int_equal(backups_save(f->b, f->image, on_saved, f), 0);
+    for (int i = 0; i < 3; i++) assert_int_equal(backups_save(f->b, f->image, BACKUP_OF_SERIES, on_saved, f), 0);
     struct backups *b = f->b;
     f->b = NULL;
     backups_close(b, on_closed, f);
@@ -374,20 +426,23 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_name_is_local_time),
         TEST(test_written_file_is_read),
         TEST(test_cancelled_write_leaves_nothing),
         TEST(test_failed_write_leaves_nothing),
         TEST(test_a_link_is_not_followed),
         TEST(test_what_cannot_be_read),
         TEST(test_names),
-        TEST(test_pruning),
         TEST(test_list_has_a_limit),
         TEST(test_folder),
         TEST(test_stale_files_are_removed),
         TEST(test_due_after_the_interval),
         TEST(test_one_after_the_other),
         TEST(test_a_failure_is_counted),
+        TEST(test_pruned_in_the_order_of_writing),
+        TEST(test_a_repeated_hour_replaces_nothing),
+        TEST(test_other_files_stay_and_stop_nothing),
+        TEST(test_a_retried_restore_has_one_copy),
+        TEST(test_overdue),
         TEST(test_closing_ends_what_waits),
         TEST(test_a_folder_that_is_none),
     };

@@ -329,7 +329,7 @@ static uint64_t write_backup(const char *path)
     struct image *image = image_take(s, 77);
     FILE *f = fopen(path, "w");
     assert_non_null(f);
-    assert_int_equal(backup_encode(image, put_bytes, f), 0);
+    assert_int_equal(backup_encode(image, 1, put_bytes, f), 0);
     assert_int_equal(fclose(f), 0);
     image_unref(image);
     store_free(s);

@@ -101,7 +101,7 @@ static int setup(void **state)
     add_task(s, "t1", 1);
     add_task(s, "t2", 2);
     struct image *i = image_take(s, 42);
-    assert_int_equal(backup_write(f->dir, "good", i, &go_on, &why), 0);
+    assert_int_equal(backup_write(f->dir, "good", i, 1, &go_on, &why), 0);
     image_unref(i);
     store_free(s);
     return 0;

@@ -96,7 +96,7 @@ static int get(void *data, size_t n, size_t *ret_n, void *arg)
 static int encode(struct store *s, int64_t timestamp_ms, struct pipe *p)
 {
     struct image *i = image_take(s, timestamp_ms);
-    int err = backup_encode(i, put, p);
+    int err = backup_encode(i, timestamp_ms, put, p);
     image_unref(i);
     return err;
 }
@@ -105,7 +105,9 @@ static int decode(struct pipe *p, struct store **ret, int64_t *timestamp_ms)
 {
     struct store *s = store_new();
     p->at = 0;
-    int err = backup_decode(get, p, s, timestamp_ms);
+    struct backup_head head;
+    int err = backup_decode(get, p, s, &head);
+    if (!err) *timestamp_ms = head.timestamp_ms;
     if (err) {
         store_free(s);
         s = NULL;
@@ -165,11 +167,13 @@ static void test_is_a_bare_snapshot(void **state)
     assert_int_equal(snap.tasks[2].assigned_task->task->n_resources, 3);
     assert_int_equal(whole_snapshot_apply(back, &snap), 0);
     assert_true(store_hash(back) == store_hash(s));
-    /* Fields come in ascending order, as others write them. */
+    /* Between the rank and the checksum, fields come in ascending order, as others write them. */
+    enum { RANK_BYTES = 11 };
     struct buf again = { 0 };
     assert_int_equal(tbinary_write(&again, &api_snapshot_desc, &snap), 0);
-    assert_int_equal(again.len, p.bytes.len);
-    assert_memory_equal(again.data, p.bytes.data, again.len);
+    assert_int_equal(RANK_BYTES + again.len - 1 + BACKUP_TAIL_BYTES, p.bytes.len);
+    assert_memory_equal(again.data, p.bytes.data + RANK_BYTES, again.len - 1);
+    assert_int_equal(decode_bytes(again.data, again.len), 0);
     buf_release(&again);
     arena_release(&a);
     buf_release(&p.bytes);
@@ -239,7 +243,7 @@ static void test_more_tasks_than_elements(void **state)
     for (uint32_t i = 0; i < N; i++) tasks[i] = one->tasks[0];
     many.tasks = tasks;
     many.n = N;
-    assert_int_equal(backup_encode(&many, count, &bytes), 0);
+    assert_int_equal(backup_encode(&many, 1, count, &bytes), 0);
     assert_true(bytes > (size_t)N * 100);
     free(tasks);
     image_unref(one);
@@ -269,7 +273,7 @@ static void test_cut_short(void **state)
     store_free(s);
 }
 
-/* Every bit of a good file, turned: an error or another state, and no harm (sanitizers). */
+/* Every bit of a good file, turned: an error, and no harm (sanitizers). */
 static void test_damage(void **state)
 {
     (void)state;
@@ -278,8 +282,23 @@ static void test_damage(void **state)
     assert_int_equal(encode(s, 77, &p), 0);
     for (size_t bit = 0; bit < p.bytes.len * 8; bit++) {
         p.bytes.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        (void)decode_bytes(p.bytes.data, p.bytes.len);
+        assert_int_not_equal(decode_bytes(p.bytes.data, p.bytes.len), 0);
         p.bytes.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
+    }
+    buf_release(&p.bytes);
+    store_free(s);
+}
+
+/* A zero byte ends a struct, so a cut between two fields could look like an older backup, which has no checksum. */
+static void test_cut_and_closed(void **state)
+{
+    (void)state;
+    struct store *s = store_of(state_json);
+    struct pipe p = { 0 };
+    assert_int_equal(encode(s, 77, &p), 0);
+    for (size_t n = p.bytes.len - 1; n > 0; n--) {
+        p.bytes.data[n - 1] = TT_STOP;
+        assert_int_not_equal(decode_bytes(p.bytes.data, n), 0);
     }
     buf_release(&p.bytes);
     store_free(s);
@@ -375,6 +394,7 @@ int main(void)
         cmocka_unit_test(test_more_tasks_than_elements),
         cmocka_unit_test(test_a_full_disk_ends_it),
         cmocka_unit_test(test_cut_short),
+        cmocka_unit_test(test_cut_and_closed),
         cmocka_unit_test(test_damage),
         cmocka_unit_test(test_what_is_refused),
         cmocka_unit_test(test_huge_counts),
