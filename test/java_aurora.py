@@ -203,6 +203,10 @@ class MoveTest(unittest.TestCase):
         with self.update_in_progress():
             self.replace(last, kind)
 
+    def assert_has_checksum(self, backup):
+        report = subprocess.check_output([f"{OURS}/aurora-scheduler", "log", "verify-backup", f"--backup={backup}"])
+        self.assertEqual(json.loads(report)["checksum"], "correct")
+
     def restore_single(self, kind):
         (s,) = self.c.schedulers
         with self.writing:  # changes after the backup are lost
@@ -217,6 +221,7 @@ class MoveTest(unittest.TestCase):
             s.argv[0] = f"{OURS}/aurora-scheduler"
             log_tool(s, "import", "--quorum=1", f"--backup={backup}")
         else:
+            self.assert_has_checksum(backup)
             self.initialize(s)
             flags = [flag for flag in s.argv if flag.startswith(("-native_log_", "-zk_endpoints"))]
             self.java_tool("recovery-tool", "-from=BACKUP", "-to=LOG", f"-backup={backup}", *flags)
@@ -333,6 +338,21 @@ class MoveTest(unittest.TestCase):
         wait(lambda: "not offered" in self.aurora("volume", "list"), "the volume is inferred")
         self.aurora("job", "killall", "local/other/prod/large")
         wait(lambda: "unused" in self.aurora("volume", "list"), "the volume is offered")
+
+    def test_java_aurora_restores_a_backup_with_a_checksum(self):
+        self.begin(1, OURS)
+        self.deploy("job create", "www/prod/steady", executor=THERMOS)
+        self.keep_running("steady")
+        self.check()
+        self.restore_single(JAVA)
+        self.assertEqual(kind_of(self.leader()), JAVA)
+
+        # A running scheduler has a reader of its own.
+        backup = min(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*"))
+        self.assert_has_checksum(backup)
+        self.admin("scheduler_stage_recovery", backup.name)
+        (task,) = self.steady["steady"]
+        self.assertIn(task, self.admin("scheduler_print_recovery_tasks"))
 
     def test_one_scheduler(self):
         self.there_back_and_there_again(1, self.move_single)
