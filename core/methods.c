@@ -89,7 +89,7 @@ const struct method method_table[] = {
     WRITES(FORCE_TASK_STATE, .run = cmd_force_task_state),
     WRITES(PERFORM_BACKUP),
     /* It hands out the whole state, so it is audited and closed to other origins, as a change is. */
-    WRITES(DOWNLOAD_BACKUP, .optional = "offset"),
+    WRITES(DOWNLOAD_BACKUP),
     READS(LIST_BACKUPS),
     WRITES(STAGE_RECOVERY),
     READS(QUERY_RECOVERY, .query = "query"),

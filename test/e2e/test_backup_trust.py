@@ -224,8 +224,9 @@ class DownloadTest(TrustTest):
         require_logins(c, users=USERS)
         c.start()
         self.call("stageRecovery", backupId=self.call("performBackup")["writtenBackup"]["backupId"])
-        for method, expected in (("downloadBackup", [401, 200, 403]), ("compareRecovery", [401, 403, 200])):
-            statuses = [c.scheduler.request("POST", f"/api/v1/{method}", "{}", login(user))[0]
+        for method, body, expected in (("downloadBackup", '{"offset":0}', [401, 200, 403]),
+                                       ("compareRecovery", "{}", [401, 403, 200])):
+            statuses = [c.scheduler.request("POST", f"/api/v1/{method}", body, login(user))[0]
                         for user in (None, "cron", "operator")]
             self.assertEqual(statuses, expected, method)
 

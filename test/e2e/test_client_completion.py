@@ -121,7 +121,7 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(found - known, {"aurora update promote", "aurora cron list", "aurora_admin check", "aurora job import"} |
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
-                         {"aurora volume list", "aurora volume delete"} |
+                         {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
                          {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
                           "export endpoints plan run history revert scale stop start forget".split()} |

@@ -78,8 +78,9 @@ class PermissionsTest(unittest.TestCase):
             if m["name"] in listed:
                 self.assertEqual(m["permission"], f"thrift.{m['service']}:{m['name']}")
         self.use(users_file(listed))
+        wider = {"restartShards": RESTARTS, "queryRecovery": {"queryRecovery", "compareRecovery"}}
         for name in listed:
-            self.assertEqual(self.allowed_methods(name, job("other")), RESTARTS if name == "restartShards" else {name})
+            self.assertEqual(self.allowed_methods(name, job("other")), wider.get(name, {name}))
 
     def test_each_part_of_a_job_key_counts(self):
         self.use(users_file({"ann": f"{JOBS}:*:www:prod:web"}))
