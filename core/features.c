@@ -16,6 +16,7 @@
 #include "core/sched/sched_impl.h"
 #include "core/status/secret_watch.h"
 #include "core/status/notices.h"
+#include "core/status/problems.h"
 #include "core/status/status.h"
 #include "core/tasks/creation.h"
 #include "core/tasks/group_status.h"
@@ -60,6 +61,7 @@ const struct sched_feature *const sched_features[] = {
     &verdict_feature,
     &secret_watch_feature,
     &notices_feature,
+    &problems_feature,
     NULL,
 };
 /* clang-format on */

@@ -353,6 +353,9 @@
 /* Instances or jobs that a status response lists, and old tasks that it examines for one purpose. */
 #define LIMIT_STATUS_ROWS 1000
 #define LIMIT_STATUS_LOOKS 20000
+/* Problems of one kind that have a series of their own in the metrics, and that a status response lists. */
+#define LIMIT_PROBLEMS_NAMED 100
+#define LIMIT_PROBLEM_REASON_BYTES 600
 /* Tasks among which a new leader looks for time limits in one step. */
 #define LIMIT_STEP_TIME_LIMIT_LOOKS 1000
 /* Instances that an error message lists. */

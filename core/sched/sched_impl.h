@@ -162,6 +162,8 @@ struct sched {
     struct secret_watch *secret_watch;
     struct host_checks *host_checks;
     struct notices *notices;
+    struct problems *problems;
+    struct agent_problems *agent_problems;
     struct time_limits *time_limits;
     struct maintenance_calendar *maintenance_calendar;
 };

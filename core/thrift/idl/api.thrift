@@ -1201,6 +1201,33 @@ struct ClusterNotice {
   3: bool isWarning
 }
 
+/** What a problem means for the exit status of `aurora_admin check`. A NOTE does not change it. */
+enum ProblemLevel {
+  NOTE = 0,
+  WARNING = 1,
+  CRITICAL = 2
+}
+
+/** Something that needs a person. It is about a job, a host, or else the cluster. */
+struct Problem {
+  /** The same for as long as the problem lasts, also under another leader. */
+  1: string id
+  /** Such as job_crashing. Later releases may add kinds. */
+  2: string kind
+  /** The kind in words. */
+  3: string title
+  4: ProblemLevel level
+  5: optional JobKey job
+  /** The host of an agent. */
+  6: optional string host
+  /** HOST:PORT. */
+  7: optional string scheduler
+  8: i64 sinceMs
+  9: string reason
+  /** Of its page in the web interface. */
+  10: string path
+}
+
 struct ScheduledMaintenance {
   1: string host
   2: i64 startMs
@@ -1216,6 +1243,11 @@ struct ClusterStatusResult {
   4: list<ScheduledMaintenance> maintenance
   /** At most 1,000; unset if there are none. */
   5: optional list<ClusterNotice> notices
+  /** The most urgent kind first, and at most 100 of each. With a role, those of other roles' jobs are left out. Unset up to
+   * release 0.5.0. */
+  6: optional list<Problem> problems
+  /** Further problems. */
+  7: optional i32 omittedProblems
 }
 
 // ---------------------------------------------------------------- administration
