@@ -1,7 +1,6 @@
 #include "net/tls.h"
 
 #include "core/base/err.h"
-#include "core/base/logline.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -15,6 +14,7 @@ struct tls {
     struct tls_config cfg; /* with strings of our own */
     SSL_CTX *ctx;
     SSL_CTX *next; /* loaded, but not in force; NULL: none */
+    struct tls_validity validity, next_validity;
     struct sockaddr_in named_server;
     char *server_name; /* NULL: none */
 };
@@ -89,7 +89,7 @@ static int load_authorities(SSL_CTX *ctx, const struct tls_config *c, struct buf
     return 0;
 }
 
-static int load(const struct tls_config *c, SSL_CTX **ret, struct buf *err_text)
+static int load(const struct tls_config *c, SSL_CTX **ret, struct tls_validity *ret_validity, struct buf *err_text)
 {
     ERR_clear_error();
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -101,24 +101,19 @@ static int load(const struct tls_config *c, SSL_CTX **ret, struct buf *err_text)
     int err = load_own(ctx, c, err_text);
     if (!err) err = restrict_handshake(ctx, c, err_text);
     if (!err) err = load_authorities(ctx, c, err_text);
-    if (err)
+    if (err) {
         SSL_CTX_free(ctx);
-    else
-        *ret = ctx;
-    return err;
+        return err;
+    }
+    *ret = ctx;
+    *ret_validity = tls_validity_of_context(ctx, c->ca_file || c->ca_dir);
+    return 0;
 }
 
 static bool has_expired(const SSL_CTX *ctx)
 {
     const X509 *cert = SSL_CTX_get0_certificate(ctx);
     return cert && X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
-}
-
-/* No error, since peers that do not verify the certificate can still connect. */
-static void warn_if_expired(const struct tls *t)
-{
-    if (has_expired(t->ctx))
-        logline(LOG_WARN, "certificate-expired", "file=%s", log_value(str_c(t->cfg.cert_file)).text);
 }
 
 static const char *copy(const char *text)
@@ -129,8 +124,9 @@ static const char *copy(const char *text)
 int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
 {
     SSL_CTX *ctx;
+    struct tls_validity validity;
     assert(!c->cert_file == !c->key_file);
-    int err = load(c, &ctx, err_text);
+    int err = load(c, &ctx, &validity, err_text);
     if (err) return err;
     struct tls *t = xcalloc(1, sizeof(*t));
     t->ctx = ctx;
@@ -141,7 +137,7 @@ int tls_new(const struct tls_config *c, struct tls **ret, struct buf *err_text)
     t->cfg.ca_dir = copy(c->ca_dir);
     t->cfg.ciphers = copy(c->ciphers);
     t->cfg.curves = copy(c->curves);
-    warn_if_expired(t);
+    t->validity = validity;
     *ret = t;
     return 0;
 }
@@ -150,7 +146,7 @@ int tls_load(struct tls *t, struct buf *err_text)
 {
     SSL_CTX_free(t->next);
     t->next = NULL;
-    int err = load(&t->cfg, &t->next, err_text);
+    int err = load(&t->cfg, &t->next, &t->next_validity, err_text);
     if (err || !has_expired(t->next) || has_expired(t->ctx)) return err;
 
     SSL_CTX_free(t->next);
@@ -165,7 +161,7 @@ void tls_renew(struct tls *t)
     SSL_CTX_free(t->ctx);
     t->ctx = t->next;
     t->next = NULL;
-    warn_if_expired(t);
+    t->validity = t->next_validity;
 }
 
 void tls_free(struct tls *t)
@@ -210,6 +206,11 @@ bool tls_authenticates_clients(const struct tls *t)
 const char *tls_cert_file(const struct tls *t)
 {
     return t->cfg.cert_file;
+}
+
+const struct tls_validity *tls_own_validity(const struct tls *t)
+{
+    return &t->validity;
 }
 
 /* ---- what OpenSSL reads and writes instead of a socket ---- */

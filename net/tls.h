@@ -6,6 +6,7 @@
 #define AURORA_NET_TLS_H
 
 #include "core/base/buf.h"
+#include "net/tls_validity.h"
 
 #include <uv.h>
 
@@ -52,6 +53,8 @@ bool tls_allows_plain(const struct tls *t);
 /* Whether only peers with a valid certificate can connect. NULL is allowed. */
 bool tls_authenticates_clients(const struct tls *t);
 const char *tls_cert_file(const struct tls *t);
+/* Of the certificate in force. An expired one is used, since peers that do not verify it can still connect. */
+const struct tls_validity *tls_own_validity(const struct tls *t);
 
 enum tls_state {
     TLS_SHAKING, /* the handshake is not over */

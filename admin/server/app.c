@@ -1,5 +1,6 @@
 #include "admin/server/app.h"
 
+#include "admin/server/certificate_watch.h"
 #include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
 #include "admin/server/process/logsink.h"
@@ -436,6 +437,7 @@ static void on_tick(uv_timer_t *t)
     struct app *a = t->data;
     uint64_t begin = uv_hrtime();
     looplag_tick(&a->lag);
+    certificate_watch_update(a);
     count_tasks(a);
     procstats_tick(a->stats, app_now_ms(NULL));
     record_sampling(a, begin, stats_tick(a->stats, app_now_ms(NULL)));
@@ -540,6 +542,8 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     if (!err) err = dns_port_open(a, err_text);
     if (!err) err = open_snapshots(a, err_text);
     if (err) return err;
+    a->certificates.stats = a->stats;
+    certificate_watch_update(a);
     app_enter(a, PHASE_OPENING);
     err = open_storage(a, err_text);
     if (err) return err;

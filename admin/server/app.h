@@ -30,6 +30,7 @@
 #include "admin/api/http/site.h"
 #include "admin/server/dns_port.h"
 #include "admin/server/pipeline.h"
+#include "admin/server/process/certificates.h"
 #include "admin/server/process/looplag.h"
 #include "admin/server/process/slastats.h"
 #include "admin/server/config/secret_files.h"
@@ -96,6 +97,7 @@ struct app {
     struct tls *trusted;        /* the authorities of the system, for SLA coordinators and the webhook */
     struct http_poster *poster; /* to SLA coordinators */
     struct secret_files secrets;
+    struct certificates certificates;
     struct trial_advice *trial_advice; /* NULL before the site opens, and while closing */
     struct webhook *webhook;           /* NULL: none is configured */
     struct dns_port *dns;              /* NULL: no -dns_port */

@@ -2,6 +2,7 @@
  * content stays in force. */
 #include "admin/server/app.h"
 
+#include "admin/server/certificate_watch.h"
 #include "admin/server/config/tier_file.h"
 #include "admin/server/secret_calls.h"
 #include "core/base/err.h"
@@ -119,6 +120,7 @@ static void on_read(uv_work_t *req, int status)
         buf_release(&r->files[i].content);
     }
     for (int i = 0; i < 3; i++) take_certificate(&r->certificates[i]);
+    if (a->phase != PHASE_STOPPING) certificate_watch_update(a);
     free(r);
     a->reloading = false;
     if (a->reload_again && a->phase != PHASE_STOPPING) reload_files(a);
