@@ -14,6 +14,7 @@
 #include "core/record/record.h"
 #include "core/restart/restart.h"
 #include "core/sched/sched_impl.h"
+#include "core/status/agent_problems.h"
 #include "core/status/secret_watch.h"
 #include "core/status/notices.h"
 #include "core/status/problems.h"
@@ -62,6 +63,7 @@ const struct sched_feature *const sched_features[] = {
     &secret_watch_feature,
     &notices_feature,
     &problems_feature,
+    &agent_problems_feature,
     NULL,
 };
 /* clang-format on */

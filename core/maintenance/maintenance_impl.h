@@ -15,8 +15,6 @@ void maintenance_schedule(struct sched *s, struct str host);
 void maintenance_drain(struct sched *s, const struct api_host_maintenance_request *r);
 /* NONE or DRAINED: removes the request, if there is one. */
 void maintenance_end(struct sched *s, struct str host, enum api_maintenance_mode mode);
-/* Why the drain of the host cannot stop a task, in sentences; unset if nothing holds it back. */
-struct str maintenance_waiting_for(const struct sched *s, struct str host, struct arena *a);
 
 /* The request to move a task to another host, within its job's own limits. */
 struct gate_request maintenance_request(struct sched *s, const struct task *t);

@@ -12,6 +12,7 @@ struct roster_entry {
     char *agent_id; /* of the host's latest agent; NULL: another host has taken it */
     uint64_t heard; /* the registration after which it last made an offer; 0: none */
     bool is_lost;
+    int64_t lost_ms;                           /* see roster_lost_ms() */
     int64_t unavailable_from_ms, announced_ms; /* of the latest inverse offer; the second is monotonic, or 0 */
     char host[];
 };
@@ -63,12 +64,28 @@ void roster_watch(struct sched *s, const struct api_host_attributes *host)
         (void)enter_agent(s->roster, host->host, host->slave_id);
 }
 
+static bool is_heard(const struct roster *r, const struct roster_entry *e)
+{
+    return e && e->heard && e->heard == r->registrations;
+}
+
 enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host)
 {
     const struct roster_entry *e = (const struct roster_entry *)map_find(&s->roster->hosts, host->host);
     if (e && e->is_lost) return AGENT_GONE;
-    bool is_heard = e && e->heard && e->heard == s->roster->registrations;
-    return is_heard || store_host_active(s->store, host->host) ? AGENT_PRESENT : AGENT_UNHEARD;
+    return is_heard(s->roster, e) || store_host_active(s->store, host->host) ? AGENT_PRESENT : AGENT_UNHEARD;
+}
+
+bool roster_has_heard(const struct sched *s, struct str host)
+{
+    return is_heard(s->roster, (const struct roster_entry *)map_find(&s->roster->hosts, host));
+}
+
+int64_t roster_lost_ms(const struct sched *s, struct str host)
+{
+    const struct roster_entry *e = (const struct roster_entry *)map_find(&s->roster->hosts, host);
+    assert(e && e->is_lost);
+    return e->agent_id ? e->lost_ms : 0;
 }
 
 int64_t roster_unavailable_from(const struct sched *s, struct str host)
@@ -195,6 +212,10 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     struct roster_entry *e = ev->type == EV_AGENT_LOST ? entry_with_id(s->roster, ev->agent_lost.agent_id) : NULL;
     if (!e) return;
     e->is_lost = true;
+
+    int64_t maintenance_ms = roster_unavailable_from(s, e->by_host.key);
+    bool is_expected = maintenance_ms >= 0 && maintenance_ms <= s->wall_ms;
+    e->lost_ms = is_expected ? 0 : s->wall_ms;
     s->roster->changed(s, e->by_host.key);
 }
 

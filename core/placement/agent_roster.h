@@ -16,6 +16,11 @@ enum agent_presence {
     AGENT_GONE,
 };
 enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host);
+/* Whether the host has made an offer since the latest registration. */
+bool roster_has_heard(const struct sched *s, struct str host);
+/* When Mesos reported the loss of an agent that is gone, on the wall clock. 0: that was expected, because of announced
+ * maintenance, or the agent lives on under another host name. */
+int64_t roster_lost_ms(const struct sched *s, struct str host);
 /* When the maintenance begins that Mesos keeps announcing for the host; -1: none. A full agent has no offer to tell. */
 int64_t roster_unavailable_from(const struct sched *s, struct str host);
 /* Makes sure that the loss of the host's agent is noticed, although it may never make an offer. */

@@ -150,6 +150,11 @@ void record_check(struct sched *s, const struct api_job_key *key)
     check_record(s, key, true);
 }
 
+bool records_are_checked(const struct sched *s)
+{
+    return s->records->has_checked_all;
+}
+
 /* The run stays open: the change itself will tell how it ends. */
 void record_check_during_change(struct sched *s, const struct job *j)
 {

@@ -29,6 +29,8 @@ struct api_job_record *record_load(const struct sched *s, const struct api_job_k
 void record_save(struct sched *s, const struct api_job_record *r, struct str announcement);
 /* Checks the record of a job, unless this leader has done so. To be called before a command changes the job. */
 void record_check(struct sched *s, const struct api_job_key *key);
+/* Whether this leader has checked the records of all jobs. */
+bool records_are_checked(const struct sched *s);
 /* Removes the record and the versions. */
 void record_remove_job(struct sched *s, const struct api_job_key *key);
 

@@ -6,6 +6,8 @@
 #include "core/base/map.h"
 #include "core/base/stats.h"
 #include "core/record/record.h"
+#include "core/status/job_problems.h"
+#include "core/status/problems.h"
 #include "core/status/secret_watch.h"
 #include "core/thrift/job_key.h"
 
@@ -17,11 +19,12 @@ enum {
     MAX_JOB_COST = LIMIT_RECORD_LOOKS / 8, /* in tasks, beyond those that its verdict has examined */
 };
 
-/* A job that is due for a look, or has a metric. */
+/* A job that is due for a look, or has a metric or a problem. */
 struct watched_job {
     struct map_link by_text; /* first member */
     struct timer due;
     int shown_reason; /* in the job's metric, or NO_REASON */
+    bool has_problem;
     struct api_job_key key;
     char bytes[];
 };
@@ -36,6 +39,8 @@ struct verdicts {
     struct watched_job *found; /* the last one: most changes in a row are of one job. NULL: none */
     struct timers times;       /* on the monotonic clock */
     struct sched_timer tick;
+    struct sched_timer first_round; /* waits until a new leader has looked at every job */
+    int64_t first_round_due_ms;     /* when the last of those looks is due; 0: not known yet */
     struct stat *n_need_attention;
     struct state_gauge gauges[JOB_STATES];
     bool is_announcing;
@@ -136,6 +141,7 @@ static uint32_t announce_verdict(struct sched *s, struct watched_job *w, const s
     struct verdict v;
     job_verdict(s, j, r, &v);
     show_reason(s, w, verdict_needs_attention(&v) ? (int)v.reason : NO_REASON);
+    w->has_problem = job_problems_update(s, j, r, &v);
 
     /* Time alone may prove the version or change the verdict. The next look is at the earlier of these. */
     int64_t wait_ms = 0;
@@ -170,13 +176,33 @@ static void look_at_due_jobs(struct sched *s, struct sched_timer *t)
             looks += j->n_tasks < MAX_JOB_COST ? j->n_tasks : MAX_JOB_COST;
         } else {
             show_reason(s, w, NO_REASON);
+            job_problems_end(s, w->by_text.key);
+            w->has_problem = false;
         }
-        if (!timer_is_set(&w->due) && w->shown_reason == NO_REASON) unwatch_job(all, w);
+        if (!timer_is_set(&w->due) && w->shown_reason == NO_REASON && !w->has_problem) unwatch_job(all, w);
     }
     set_tick(s);
 }
 
 /* ---------------- the feature ---------------- */
+
+static void await_first_round(struct sched *s, struct sched_timer *t)
+{
+    /* The check of a job's record asks for a look at it. */
+    struct verdicts *all = s->verdicts;
+    if (!all->first_round_due_ms && records_are_checked(s)) all->first_round_due_ms = s->mono_ms + SETTLE_MS;
+
+    if (all->first_round_due_ms && timers_next(&all->times) > all->first_round_due_ms)
+        problems_note_examined(s, SUBJECT_JOB);
+    else
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, SETTLE_MS, await_first_round);
+}
+
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    if (ev->type == EV_LEADING)
+        sched_timer_set(s, &s->verdicts->first_round, TIMER_NEEDS_FRAMEWORK, SETTLE_MS, await_first_round);
+}
 
 static int64_t count_jobs_in_state(void *arg)
 {
@@ -201,12 +227,14 @@ static void release(struct sched *s)
     while (all->jobs.first) unwatch_job(all, (struct watched_job *)all->jobs.first);
     timers_release(&all->times);
     sched_timer_cancel(s, &all->tick);
+    sched_timer_cancel(s, &all->first_round);
     free(all);
 }
 
 const struct sched_feature verdict_feature = {
     .init = init,
     .release = release,
+    .on_event = on_event,
     .on_task_changed = on_task_changed,
     .on_job_changed = on_job_changed,
 };

@@ -192,8 +192,11 @@ static void free_entry(struct problems *all, struct entry *e)
     free(e);
 }
 
-static void end_problem(struct sched *s, struct entry *e)
+void problem_end(struct sched *s, enum problem_kind kind, struct str subject)
 {
+    struct entry *e = find_entry(s, kind, subject);
+    if (!e) return;
+
     logline(LOG_INFO, "problem-ended", "id=%s", log_value(e->problem.id).text);
     remove_from_metrics(s, e);
     free_entry(s->problems, e);
@@ -203,12 +206,12 @@ static void end_problem(struct sched *s, struct entry *e)
 void problem_set(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms, struct str reason)
 {
     assert(problem_kinds[kind].subject != SUBJECT_CLUSTER || !subject.n);
-    struct entry *e = find_entry(s, kind, subject);
     if (!reason.p) {
-        if (e) end_problem(s, e);
+        problem_end(s, kind, subject);
         return;
     }
 
+    struct entry *e = find_entry(s, kind, subject);
     if (!e) {
         e = begin_problem(s, kind, subject, since_ms);
         logline(LOG_INFO, "problem-began", "id=%s reason=%s", log_value(e->problem.id).text, log_value(reason).text);

@@ -69,6 +69,7 @@ const struct problem *problems_next(struct cursor *c);
 
 /* Begins the problem, or replaces its reason. An unset reason ends it, if there is one. Strings are copied. */
 void problem_set(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms, struct str reason);
+void problem_end(struct sched *s, enum problem_kind kind, struct str subject);
 /* This leader has examined every job, or every agent, once. */
 void problems_note_examined(struct sched *s, enum problem_subject subject);
 

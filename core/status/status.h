@@ -27,6 +27,13 @@ struct task_verdict task_verdict(const struct sched *s, const struct task *t);
 /* What keeps a job from its next state while its instances may all be available. Its reason is then PENDING. */
 enum holdup { HOLDUP_NONE, HOLDUP_EXTRA_CRASHES, HOLDUP_UPDATE, HOLDUP_GATE };
 
+/* The instances of a service that keep crashing, even if they have recovered for now. */
+struct crash_loops {
+    uint32_t n_instances;
+    int64_t since_ms;
+    const struct task *last_crash;
+};
+
 struct verdict {
     enum api_job_state state;
     enum api_job_reason reason;
@@ -39,6 +46,7 @@ struct verdict {
     int32_t n_crashes;
     int64_t since_ms;
     const struct task *culprit; /* the task that crashed last, or else an unhealthy one */
+    struct crash_loops loops;
     enum holdup holdup;
     const struct task *crashed_extra;          /* terminal; for HOLDUP_EXTRA_CRASHES */
     const struct api_task_exit *final_failure; /* if the reason is CRASHED because of run_final_failure() */
@@ -48,6 +56,9 @@ struct verdict {
 /* `j` is NULL if only versions of the job are stored. */
 void job_verdict(const struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *ret);
 bool verdict_needs_attention(const struct verdict *v);
+void verdict_expire_within(struct verdict *v, int64_t ms);
+/* Whether it is a command of `aurora run`. */
+bool job_is_one_off(const struct sched *s, const struct api_job_record *r);
 /* The exit of an instance without a retry left, which makes the run in progress fail. NULL if there is none. */
 const struct api_task_exit *run_final_failure(const struct api_job_record *r);
 struct str final_failure_text(const struct api_task_exit *e, struct arena *a);
@@ -71,7 +82,7 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
 
 /* ---- announce.c ---- */
 
-/* Stores each change of a verdict, which makes it an event, and keeps the metrics of jobs. */
+/* Stores each change of a verdict, which makes it an event, and keeps the metrics and the problems of jobs. */
 extern const struct sched_feature verdict_feature;
 
 #endif

@@ -23,6 +23,11 @@ enum {
     CRASH_COST = 10,             /* of examining a crashed instance, in tasks passed over */
 };
 
+enum {
+    LOOP_ENDS_MS = 30 * 1000,       /* a crash loop has not ended before the instance has run for this long */
+    SLOW_LOOP_MS = 8 * 3600 * 1000, /* three crashes that are no further apart are a loop too */
+};
+
 /* ---------------- instances ---------------- */
 
 static const struct task *crashed_ancestor(const struct sched *s, const struct task *t)
@@ -120,9 +125,41 @@ static void note_failing(struct verdict *v, const struct task *t, int64_t since_
 }
 
 /* The verdict may change after this time although no task does. */
-static void expire_within(struct verdict *v, int64_t ms)
+void verdict_expire_within(struct verdict *v, int64_t ms)
 {
     if (!v->expires_ms || ms < v->expires_ms) v->expires_ms = ms;
+}
+
+/* For how long the successor of this crash must run before its loop has ended; 0: there is no loop. It is stricter than
+ * examine_crashes(), for whose verdict clients wait. */
+static int64_t loop_ends_after_ms(const struct sched *s, const struct task *last)
+{
+    const struct task *previous = crashed_ancestor(s, last);
+    if (!previous) return 0;
+
+    int64_t last_ms = task_uptime_ms(s, last), previous_ms = task_uptime_ms(s, previous);
+    int64_t needed_ms = last_ms <= CRASH_LOOP_MS ? LOOP_ENDS_MS : 0;
+    if (!crashed_ancestor(s, previous) || last_ms > SLOW_LOOP_MS || previous_ms > SLOW_LOOP_MS) return needed_ms;
+
+    /* The shorter interval counts, so that an unrelated crash hours earlier does not prolong a brief loop. */
+    int64_t slow_ms = 3 * (last_ms < previous_ms ? last_ms : previous_ms);
+    return slow_ms > needed_ms ? slow_ms : needed_ms;
+}
+
+static void note_crash_loop(const struct sched *s, const struct task *t, const struct task_verdict *instance,
+                            struct verdict *v)
+{
+    const struct task *last = crashed_ancestor(s, t);
+    if (!last || instance->reason == API_JOB_REASON_STOPPING) return;
+
+    int64_t left_ms = loop_ends_after_ms(s, last) - task_uptime_ms(s, t);
+    if (left_ms <= 0 && instance->n_crashes < 2) return;
+    if (left_ms > 0 && t->status == API_SCHEDULE_STATUS_RUNNING) verdict_expire_within(v, left_ms);
+
+    int64_t since_ms = instance->last_crash ? instance->since_ms : task_last_event_ms(last);
+    if (!v->loops.n_instances) v->loops = (struct crash_loops){ .since_ms = since_ms, .last_crash = last };
+    if (since_ms < v->loops.since_ms) v->loops.since_ms = since_ms;
+    v->loops.n_instances++;
 }
 
 /* An instance that has not recovered is the successor of one of the job's latest terminal tasks. */
@@ -134,13 +171,14 @@ static void find_crashes(const struct sched *s, const struct job *j, struct verd
         if (!t || t->is_extra || !t->ancestor_id.p || !str_eq(t->ancestor_id, ended->id)) continue;
         v->cost += CRASH_COST;
         struct task_verdict instance = task_verdict(s, t);
+        note_crash_loop(s, t, &instance, v);
         if (!instance.last_crash) continue;
 
         if (instance.reason != API_JOB_REASON_THROTTLED) note_instances(v, instance.reason, 1); /* those are counted */
         note_failing(v, t, instance.since_ms);
         v->n_crashes += instance.n_crashes;
         if (!v->culprit) v->culprit = instance.last_crash;
-        if (instance.recovery_ms) expire_within(v, instance.recovery_ms);
+        if (instance.recovery_ms) verdict_expire_within(v, instance.recovery_ms);
     }
 }
 
@@ -162,7 +200,7 @@ static void find_unavailable(const struct sched *s, const struct job *j, bool is
         note_failing(v, t, task_last_event_ms(t));
         if (!v->culprit) v->culprit = t;
     }
-    if (brake.waiting) expire_within(v, RECOVERY_MS);
+    if (brake.waiting) verdict_expire_within(v, RECOVERY_MS);
 }
 
 static enum api_job_reason reason_of_update(const struct api_job_update_details *update)
@@ -191,7 +229,7 @@ static void find_holdup(const struct sched *s, const struct job *j, struct verdi
     if (!is_rolling && !j->n_extra && !gate_holdup(s, j->text)) return;
 
     /* A holdup begins and ends without a change of a task. */
-    expire_within(v, RECOVERY_MS);
+    verdict_expire_within(v, RECOVERY_MS);
 
     /* The trouble of a regular instance is the likely cause, and says more. */
     if (v->reason >= API_JOB_REASON_PENDING) return;
@@ -305,7 +343,7 @@ static void judge_idle_job(const struct api_job_record *r, struct verdict *v)
 }
 
 /* The user of `aurora run` has seen the failure, or has stopped waiting for it. */
-static bool is_one_off(const struct sched *s, const struct api_job_record *r)
+bool job_is_one_off(const struct sched *s, const struct api_job_record *r)
 {
     if (r->kind == API_JOB_KIND_CRON) return false;
     const struct api_stored_job_version *version = store_job_version(s->store, r->key, r->release);
@@ -330,7 +368,7 @@ static void judge_open_run(const struct sched *s, const struct api_job_record *r
     if (r->goal != API_JOB_GOAL_RUNNING) return;
 
     const struct api_task_exit *failure = run_final_failure(r);
-    if (!failure || is_one_off(s, r)) return;
+    if (!failure || job_is_one_off(s, r)) return;
     v->final_failure = failure;
     v->state = API_JOB_STATE_FAILING;
     v->reason = API_JOB_REASON_CRASHED;
@@ -346,7 +384,7 @@ void job_verdict(const struct sched *s, const struct job *j, const struct api_jo
         judge_idle_job(r, ret);
     }
 
-    ret->is_failed_one_off = ret->reason == API_JOB_REASON_RUN_FAILED && is_one_off(s, r);
+    ret->is_failed_one_off = ret->reason == API_JOB_REASON_RUN_FAILED && job_is_one_off(s, r);
     if (runs_are_overdue(r)) {
         ret->state = API_JOB_STATE_FAILING;
         ret->reason = API_JOB_REASON_RUN_OVERDUE;

@@ -146,6 +146,27 @@ bool launch_lost_its_container(const struct status_update *u, const struct task 
     return now_ms - assigned_ms(t) >= SHORTEST_REBOOT_MS;
 }
 
+bool launch_failed_by_agent(const struct status_update *u, const struct task *t)
+{
+    if (u->source == SOURCE_EXECUTOR || task_has_run(t)) return false;
+
+    /* Once the command has started, it can kill its executor. */
+    bool executor_failed = str_eq(u->reason_name, STR("REASON_EXECUTOR_TERMINATED")) ||
+                           str_eq(u->reason_name, STR("REASON_EXECUTOR_REGISTRATION_TIMEOUT"));
+    bool container_failed = str_eq(u->reason_name, STR("REASON_CONTAINER_LAUNCH_FAILED"));
+    if (!container_failed && (!executor_failed || had_executor(t))) return false;
+
+    /* An image, a download, a mount or a network may be wrong, or missing on an agent that runs other tasks well. */
+    const struct launch_plan *plan = config_plan(t->config);
+    const struct api_container *container = plan->task->container;
+    if (plan->kind != LAUNCH_HOST || command_task_maps_ports(launch_command(plan))) return false;
+    if (launch_fetches(plan) || plan->secrets.n || plan->has_data) return false;
+    if (container && container->mesos && container->mesos->n_volumes) return false;
+
+    /* So may the account of the job's role. */
+    return !contains(u->message, "No such user") && !contains(u->message, "unprivileged account");
+}
+
 bool launch_lost_its_leader(struct sched *s, const struct status_update *u, const struct task *t)
 {
     if (!task_is_extended(t->config->api) && !task_downloads_variables(t)) return false;

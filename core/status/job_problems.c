@@ -1,0 +1,276 @@
+#include "core/status/job_problems.h"
+
+#include "core/gate/gate.h"
+#include "core/per_agent/per_agent.h"
+#include "core/placement/placement.h"
+#include "core/record/record.h"
+#include "core/status/problems.h"
+#include "core/status/secret_watch.h"
+#include "core/store/update_status.h"
+#include "core/tasks/status.h"
+#include "core/thrift/task_messages.h"
+#include "core/update/engine.h"
+
+#include <assert.h>
+
+enum {
+    MINUTE_MS = 60 * 1000,
+    HOUR_MS = 60 * MINUTE_MS,
+    DAY_MS = 24 * HOUR_MS,
+    PENDING_MS = 10 * 1000,       /* Mesos offers what is free sooner than that */
+    STARTING_MS = 15 * MINUTE_MS, /* enough to pull an image and to pass a first health check */
+};
+
+struct inquiry {
+    struct sched *s;
+    const struct job *j;
+    const struct api_job_record *r;
+    struct verdict *v;
+    struct arena *a;
+};
+
+struct finding {
+    struct str reason; /* unset: the job has no such problem */
+    int64_t since_ms;
+};
+
+#define NO_PROBLEM ((struct finding){ 0 })
+
+/* If the age is still below the limit, the job is examined again when it gets there. */
+static bool has_reached(const struct inquiry *q, int64_t age_ms, int64_t limit_ms)
+{
+    if (age_ms < limit_ms) verdict_expire_within(q->v, limit_ms - age_ms);
+    return age_ms >= limit_ms;
+}
+
+/* Completes "instance N ...". The message itself may quote the task's output or the URL of a download. */
+static const char *exit_words(const struct api_task_exit *e, struct arena *a)
+{
+    static const struct {
+        const char *phrase, *words;
+    } causes[] = {
+        { MESSAGE_TIME_LIMIT, "exceeded its time limit" },
+        { "Memory limit exceeded", "ran out of memory" },
+        { "more memory than requested", "ran out of memory" },
+        { "Disk limit exceeded", "ran out of disk" },
+        { "Disk usage", "ran out of disk" },
+        { "more disk than requested", "ran out of disk" },
+        { "health checks failed", "failed its health checks" },
+        { "No such user", "found no account of its role on the agent" },
+        { "Failed to fetch", "could not download its files" },
+        { "Failed to launch", "could not be launched" },
+        { "terminated with signal", "was terminated by a signal" },
+    };
+    for (size_t i = 0; e->message.p && i < sizeof(causes) / sizeof(*causes); i++)
+        if (strstr(e->message.p, causes[i].phrase)) return causes[i].words;
+
+    /* A stored exit has 0 in the place of an unknown status. */
+    if (e->exit_status) return arena_strf(a, "exited with status %d", e->exit_status).p;
+    if (e->status == API_SCHEDULE_STATUS_FINISHED) return "exited with status 0";
+    return "failed";
+}
+
+/* ---------------- instances ---------------- */
+
+static struct finding find_crashing(const struct inquiry *q)
+{
+    const struct crash_loops *loops = &q->v->loops;
+    if (!loops->n_instances) return NO_PROBLEM;
+
+    const struct api_task_exit *e = task_exit(loops->last_crash, q->a);
+    const char *subject = loops->n_instances == 1 ? "instance keeps" : "instances keep";
+    return (struct finding){ arena_strf(q->a, "%u %s crashing. In the last crash, instance %d %s.", loops->n_instances,
+                                        subject, e->instance_id, exit_words(e, q->a)),
+                             loops->since_ms };
+}
+
+/* The task that has been in the state for longest, as far as tasks are examined; NULL: none. */
+static const struct task *oldest_task_in(const struct inquiry *q, enum api_schedule_status status)
+{
+    const struct task *oldest = NULL, *t = NULL;
+    uint32_t n_unseen = q->j->n_in[status], looks = 0;
+    for (; n_unseen && looks < LIMIT_RECORD_LOOKS && (t = store_job_previous(q->j, t)); looks++) {
+        if (t->status != status) continue;
+        oldest = t;
+        n_unseen--;
+    }
+    q->v->cost += looks;
+    return oldest;
+}
+
+/* For how long the instance has been starting, with the launches that were lost before this one. */
+static int64_t starting_ms(const struct sched *s, const struct task *t)
+{
+    enum { LAUNCHES_EXAMINED = 10 };
+    int64_t ms = task_age_ms(s, t);
+    for (int i = 0; i < LAUNCHES_EXAMINED && t->ancestor_id.p; i++) {
+        t = store_task(s->store, t->ancestor_id);
+        if (!t || t->status != API_SCHEDULE_STATUS_LOST || t->n_events < 2 || task_has_run(t)) break;
+        ms += task_last_event_ms(t) - t->events[t->n_events - 2].timestamp_ms;
+    }
+    return ms;
+}
+
+static struct finding find_unavailable(const struct inquiry *q)
+{
+    /* An instance that keeps crashing is often unhealthy in between. That is the same problem. */
+    if (q->v->loops.n_instances) return NO_PROBLEM;
+
+    if (q->v->reason == API_JOB_REASON_UNHEALTHY || q->v->reason == API_JOB_REASON_UNREACHABLE)
+        return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };
+
+    const struct task *t = oldest_task_in(q, API_SCHEDULE_STATUS_STARTING);
+    if (!t) t = oldest_task_in(q, API_SCHEDULE_STATUS_ASSIGNED);
+    if (!t || !has_reached(q, starting_ms(q->s, t), STARTING_MS)) return NO_PROBLEM;
+    return (struct finding){ arena_strf(q->a, "Instance %d has been starting for more than %d minutes.", t->instance_id,
+                                        STARTING_MS / MINUTE_MS),
+                             q->s->wall_ms - starting_ms(q->s, t) };
+}
+
+static struct finding find_pending(const struct inquiry *q)
+{
+    if (per_agent_falls_short(q->s, q->j))
+        return (struct finding){ per_agent_shortfall(q->s, q->j, q->a), q->s->wall_ms };
+
+    uint32_t n = q->j->n_in[API_SCHEDULE_STATUS_PENDING];
+    if (!n) return NO_PROBLEM;
+
+    /* While tasks of a large job are being launched, the others only wait for their turn. */
+    bool is_listed = problem_of(q->s, PROBLEM_JOB_PENDING, q->j->text) != NULL;
+    if (q->j->n_in[API_SCHEDULE_STATUS_ASSIGNED] && !is_listed) return NO_PROBLEM;
+
+    /* If it is not found, thousands of other tasks have changed since it became pending. */
+    const struct task *t = oldest_task_in(q, API_SCHEDULE_STATUS_PENDING);
+    if (!t) return (struct finding){ arena_strf(q->a, "Pending instances: %u.", n), q->s->wall_ms };
+    if (!has_reached(q, task_age_ms(q->s, t), PENDING_MS)) return NO_PROBLEM;
+
+    /* The obstacle changes without a change of the job, and a new leader does not know it yet. */
+    verdict_expire_within(q->v, MINUTE_MS);
+
+    struct buf why = { 0 };
+    placement_why_unavailable(q->s, t, &why);
+    if (n > 1) buf_addf(&why, ", like %u more", n - 1);
+    struct str reason = arena_strf(q->a, "Instance %d %s.", t->instance_id, buf_cstr(&why));
+    buf_release(&why);
+    return (struct finding){ reason, task_last_event_ms(t) };
+}
+
+static struct finding find_blocked_successor(const struct inquiry *q)
+{
+    const struct gate_wait *wait = gate_holdup(q->s, q->j->text);
+    if (wait) return (struct finding){ gate_holdup_text(q->s, wait, q->a), q->s->wall_ms };
+
+    if (q->v->lacks_secret) return (struct finding){ secret_watch_problem(q->s, q->j->text), q->s->wall_ms };
+    return NO_PROBLEM;
+}
+
+/* ---------------- runs ---------------- */
+
+/* It lasts while the next run is in progress, so a job that fails every night has one problem. */
+static struct finding find_failed_run(const struct inquiry *q)
+{
+    if (q->r->goal != API_JOB_GOAL_RUNNING) return NO_PROBLEM;
+
+    const struct api_stored_run *run = run_final_failure(q->r) ? run_in_progress(q->r) : run_last_completed(q->r);
+    if (!run || run->outcome != API_JOB_REASON_RUN_FAILED || job_is_one_off(q->s, q->r)) return NO_PROBLEM;
+
+    const struct api_task_exit *e = run->last_exit;
+    if (!e) return (struct finding){ STR("The last run failed."), run->finished_ms };
+    if (!e->task_id.n)
+        return (struct finding){ STR("The tasks of the last run could not be created."), e->timestamp_ms };
+
+    const char *outcome = run->is_open ? "The run will fail" : "The last run failed";
+    return (struct finding){ arena_strf(q->a, "%s: instance %d %s.", outcome, e->instance_id, exit_words(e, q->a)),
+                             e->timestamp_ms };
+}
+
+static struct finding find_overdue_run(const struct inquiry *q)
+{
+    if (q->v->reason != API_JOB_REASON_RUN_OVERDUE) return NO_PROBLEM;
+    return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };
+}
+
+/* ---------------- updates ---------------- */
+
+/* The event with which the scheduler gave the update up. NULL if it did not, as when a user has rolled it back. */
+static const struct api_job_update_event *failure_event(const struct api_job_update_details *d)
+{
+    for (const struct api_job_update_event *e = d->update_events; e < d->update_events + d->n_update_events; e++)
+        if (update_in(e->status, UPDATE_BIT(ROLLING_BACK) | UPDATE_BIT(FAILED) | UPDATE_BIT(ERROR)) && !e->user.n &&
+            e->message.n)
+            return e;
+    return NULL;
+}
+
+static struct finding find_failed_update(const struct inquiry *q)
+{
+    if (!q->j->n_ended_updates || q->j->active_update || job_is_stopped(q->j)) return NO_PROBLEM;
+
+    struct api_job_update_query query = { .job_key = q->r->key, .has_limit = true, .limit = 1 };
+    struct update_list latest = store_updates(q->s->store, &query, q->a);
+    q->v->cost += q->j->n_ended_updates;
+    const struct api_job_update_event *failure = latest.n ? failure_event(latest.v[0]) : NULL;
+    if (!failure) return NO_PROBLEM;
+
+    /* A kill, a start or a deployment of the job since then settles it. */
+    const struct api_job_update_state *end = latest.v[0]->update->summary->state;
+    if (q->r->changed_ms > end->last_modified_timestamp_ms) return NO_PROBLEM;
+    if (q->r->newest_release_ms > end->last_modified_timestamp_ms) return NO_PROBLEM;
+
+    /* Its users may be content with the old version, and never deploy again. */
+    if (has_reached(q, q->s->wall_ms - end->last_modified_timestamp_ms, DAY_MS)) return NO_PROBLEM;
+
+    const char *outcome = end->status == API_JOB_UPDATE_STATUS_ROLLED_BACK ? "was rolled back" : "has failed";
+    return (struct finding){ arena_strf(q->a, "The last update %s. %.*s", outcome, STR_ARG(failure->message)),
+                             failure->timestamp_ms };
+}
+
+static struct finding find_stuck_update(const struct inquiry *q)
+{
+    /* A blocked successor says more. */
+    const struct api_job_update_details *d = q->j->active_update;
+    if (!d || gate_holdup(q->s, q->j->text)) return NO_PROBLEM;
+
+    if (q->v->holdup == HOLDUP_UPDATE)
+        return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };
+
+    /* A pause or a canary is intended, until it has been forgotten. */
+    const struct api_job_update_state *state = d->update->summary->state;
+    int64_t limit_ms = DAY_MS;
+    if (!update_in(state->status, UPDATES_PAUSED))
+        limit_ms = (int64_t)HOUR_MS + d->update->instructions->settings->min_wait_in_instance_running_ms;
+    if (!has_reached(q, q->s->wall_ms - state->last_modified_timestamp_ms, limit_ms)) return NO_PROBLEM;
+
+    struct str waiting_for = update_waiting_for(q->s, d, q->a);
+    return (struct finding){ str_trim(arena_strf(q->a, "The update makes no progress. %.*s", STR_ARG(waiting_for))),
+                             state->last_modified_timestamp_ms };
+}
+
+/* ---------------- all kinds ---------------- */
+
+static struct finding (*const finders[PROBLEM_KINDS])(const struct inquiry *q) = {
+    [PROBLEM_JOB_CRASHING] = find_crashing,       [PROBLEM_JOB_UNAVAILABLE] = find_unavailable,
+    [PROBLEM_JOB_PENDING] = find_pending,         [PROBLEM_RUN_FAILED] = find_failed_run,
+    [PROBLEM_RUN_OVERDUE] = find_overdue_run,     [PROBLEM_SUCCESSOR_BLOCKED] = find_blocked_successor,
+    [PROBLEM_UPDATE_FAILED] = find_failed_update, [PROBLEM_UPDATE_STUCK] = find_stuck_update,
+};
+
+bool job_problems_update(struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *v)
+{
+    const struct inquiry q = { s, j, r, v, &s->step.scratch };
+    bool has_problem = false;
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
+        if (problem_kinds[kind].subject != SUBJECT_JOB) continue;
+        assert(finders[kind]);
+        struct finding found = finders[kind](&q);
+        problem_set(s, kind, j->text, found.since_ms, found.reason);
+        has_problem |= found.reason.p != NULL;
+    }
+    return has_problem;
+}
+
+void job_problems_end(struct sched *s, struct str job_text)
+{
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++)
+        if (problem_kinds[kind].subject == SUBJECT_JOB) problem_end(s, kind, job_text);
+}
