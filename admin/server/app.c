@@ -3,6 +3,7 @@
 #include "admin/server/certificate_watch.h"
 #include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
+#include "admin/server/problem_watch.h"
 #include "admin/server/process/logsink.h"
 #include "admin/server/process/memory.h"
 #include "admin/server/process/procstats.h"
@@ -552,6 +553,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     open_recovery(a);
     app_enter(a, PHASE_STANDBY);
     start_measuring(a);
+    a->problem_watch = problem_watch_start(a);
     (void)sd_notify(0, "READY=1");
     standby_start(a->standby);
     return 0;
@@ -688,6 +690,7 @@ void app_free(struct app *a)
     uv_run(a->loop, UV_RUN_DEFAULT);
     if (a->pipeline) pipeline_free(a->pipeline);
     recovery_free(a->recovery);
+    problem_watch_free(a->problem_watch);
     calls_free(a->calls);
     site_free(a->site);
     auth_free(a->auth);

@@ -53,6 +53,7 @@ enum app_timer {
     TIMER_SCHED,    /* sched_timeout() */
     TIMER_COMMIT,   /* the end of a commit delay */
     TIMER_TICK,     /* statistics */
+    TIMER_PROBLEMS, /* problem_watch.h */
     TIMER_WATCHDOG, /* systemd's */
     TIMER_STOP,     /* an orderly end that takes too long */
     TIMER_COUNT
@@ -78,6 +79,7 @@ struct app {
     struct snapshots *snapshots;
     struct recovery *recovery;
     struct slastats *slastats;
+    struct problem_watch *problem_watch;
     struct events *events;
     struct streams *streams;
     struct agents *agents;

@@ -5,6 +5,7 @@
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/rpc/exchange.h"
 #include "admin/server/job_warnings.h"
+#include "admin/server/problem_watch.h"
 #include "admin/server/replica_calls.h"
 #include "admin/server/secret_calls.h"
 #include "admin/server/trial_advice.h"
@@ -79,6 +80,8 @@ static void run_call(struct rpc_call *call, void *app)
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, why);
         return;
     }
+    if (method_id(q->method) == API_METHOD_GET_CLUSTER_STATUS) problem_watch_refresh(a->problem_watch);
+
     struct api_lag lag;
     struct sched_event ev = { .type = EV_COMMAND };
     ev.command.cookie = (uint64_t)(uintptr_t)call;

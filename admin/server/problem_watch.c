@@ -1,0 +1,243 @@
+#include "admin/server/problem_watch.h"
+
+#include "admin/server/app.h"
+#include "admin/server/cluster/heartbeats.h"
+#include "admin/server/secret_calls.h"
+#include "admin/server/standby_problems.h"
+#include "core/base/err.h"
+#include "core/tasks/brake.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    LOOK_MS = 1000,
+    LOOKS_PER_MEASUREMENT = 5, /* of the disk */
+    REGISTRATION_MS = 5000,    /* a new leader may take this long to register */
+    FULL_STATE_PERCENT = 80,
+    /* A disk is nearly full below both of these. */
+    LOW_DISK_PERCENT = 10,
+    LOW_DISK_MB = 2048,
+};
+
+#define NO_PROBLEM ((struct str){ 0 })
+
+struct problem_watch {
+    struct app *app;
+    struct buf name; /* HOST:PORT */
+    struct standby_problems *standbys;
+    unsigned looks;
+
+    /* The file system of the log. Both sizes are 0 while they are unknown. */
+    uv_fs_t measurement;
+    bool is_measuring;
+    uint64_t disk_mb, free_mb;
+};
+
+/* ---------------- the cluster ---------------- */
+
+static struct str find_no_master(const struct problem_watch *w, struct arena *a)
+{
+    const struct app *app = w->app;
+    if (driver_connected(app->driver)) return NO_PROBLEM;
+    if (app->phase == PHASE_LEADING && (uv_hrtime() - app->elected_ns) / 1000000 < REGISTRATION_MS) return NO_PROBLEM;
+    return arena_strf(a,
+                      "The leader is not connected to a Mesos master. Tasks keep running, but none can start or stop.");
+}
+
+static struct str find_mass_failure(const struct problem_watch *w, struct arena *a)
+{
+    struct brake_state brake;
+    brake_look(w->app->sched, &brake);
+    if (!brake.waiting) return NO_PROBLEM;
+    return arena_strf(a, "Many tasks failed at the same time, and the circuit breaker holds back %u. See /massfailure.",
+                      brake.waiting);
+}
+
+static struct str find_missing_scheduler(const struct problem_watch *w, struct arena *a)
+{
+    const struct membership *m = log_membership(w->app->log);
+    unsigned reachable = leadership_reachable(standby_leadership(w->app->standby), heartbeats_now_ms());
+    if (reachable >= m->size) return NO_PROBLEM;
+    return arena_strf(a, "Only %u of %u voters can be reached, and a write needs %u. See 'aurora_admin replica list'.",
+                      reachable, m->size, membership_quorum(m));
+}
+
+static struct str find_failing_backup(const struct problem_watch *w, struct arena *a)
+{
+    const char *failure = snapshots_backups_health(w->app->snapshots).failure;
+    if (!failure) return NO_PROBLEM;
+    return arena_strf(a, "The last backup failed: %s. 'aurora_admin scheduler_backup_now' tries again.", failure);
+}
+
+static struct str find_overdue_backup(const struct problem_watch *w, struct arena *a)
+{
+    /* A failure says more. */
+    struct backups_health health = snapshots_backups_health(w->app->snapshots);
+    if (!health.is_overdue || health.failure) return NO_PROBLEM;
+    return arena_strf(a, "No backup has been written to %s in time. Try 'aurora_admin scheduler_backup_now'.",
+                      flag_text(w->app->flags, FLAG_backup_dir));
+}
+
+static struct str find_failing_snapshot(const struct problem_watch *w, struct arena *a)
+{
+    int err = snapshots_last_error(w->app->snapshots);
+    if (!err) return NO_PROBLEM;
+    return arena_strf(a,
+                      "The last snapshot failed (%s), so the replicated log keeps growing. 'aurora_admin "
+                      "scheduler_snapshot' tries again.",
+                      err_str(err));
+}
+
+static struct str find_full_log(const struct problem_watch *w, struct arena *a)
+{
+    uint64_t percent = (uint64_t)store_bytes(sched_store(w->app->sched)) * 100 / LIMIT_STATE_BYTES;
+    if (percent >= FULL_STATE_PERCENT)
+        return arena_strf(a, "The stored state has %" PRIu64 "%% of its maximum size, at which new jobs are rejected.",
+                          percent);
+
+    /* A snapshot is due at a quarter, and needs space itself. */
+    struct stream_growth growth = stream_growth(w->app->stream);
+    if (!growth.capacity || growth.bytes <= growth.capacity / 2) return NO_PROBLEM;
+    return arena_strf(a,
+                      "Since its last snapshot, the replicated log has grown by %" PRIu64 " of the %" PRIu64
+                      " MB that it can have.",
+                      growth.bytes >> 20, growth.capacity >> 20);
+}
+
+/* ---------------- this scheduler ---------------- */
+
+static struct str find_unreadable_secrets(const struct problem_watch *w, struct arena *a)
+{
+    int64_t n = secret_calls_count_unreadable(w->app);
+    if (!n) return NO_PROBLEM;
+    return arena_strf(a,
+                      "Its -secrets_key_file lacks the key for %" PRId64 " of the stored secrets. While it leads, no "
+                      "task that uses them can start.",
+                      n);
+}
+
+/* `states` has a bit for each enum certificate_state. */
+static struct str describe_certificates(const struct problem_watch *w, unsigned states, struct arena *a)
+{
+    struct str text = NO_PROBLEM;
+    for (enum certificate_use use = 0; use < CERTIFICATE_USES; use++) {
+        const struct certificate_status *c = &w->app->certificates.of[use];
+        if (states & 1U << c->state)
+            text = str_trim(arena_strf(a, "%.*s %s. %s", STR_ARG(text), c->text, certificate_advice(use)));
+    }
+    return text;
+}
+
+static struct str find_expired_certificates(const struct problem_watch *w, struct arena *a)
+{
+    return describe_certificates(w, 1U << CERTIFICATE_EXPIRED | 1U << CERTIFICATE_NOT_YET_VALID, a);
+}
+
+static struct str find_expiring_certificates(const struct problem_watch *w, struct arena *a)
+{
+    return describe_certificates(w, 1U << CERTIFICATE_EXPIRING, a);
+}
+
+static const char *log_directory(const struct problem_watch *w)
+{
+    return flag_text(w->app->flags, FLAG_native_log_file_path);
+}
+
+static struct str find_full_disk(const struct problem_watch *w, struct arena *a)
+{
+    if (w->free_mb >= LOW_DISK_MB || w->free_mb * 100 >= w->disk_mb * LOW_DISK_PERCENT) return NO_PROBLEM;
+    return arena_strf(a, "The disk of its replicated log (%s) has %" PRIu64 " of %" PRIu64 " MB free.",
+                      log_directory(w), w->free_mb, w->disk_mb);
+}
+
+static void on_disk_measured(uv_fs_t *request)
+{
+    struct problem_watch *w = request->data;
+    if (request->result == 0) {
+        const uv_statfs_t *disk = request->ptr;
+        w->disk_mb = disk->f_blocks * disk->f_bsize >> 20;
+        w->free_mb = disk->f_bavail * disk->f_bsize >> 20;
+    }
+    uv_fs_req_cleanup(request);
+    w->is_measuring = false;
+}
+
+static void measure_disk(struct problem_watch *w)
+{
+    if (w->is_measuring) return;
+    w->measurement.data = w;
+    w->is_measuring = uv_fs_statfs(w->app->loop, &w->measurement, log_directory(w), on_disk_measured) == 0;
+}
+
+/* ---------------- all kinds ---------------- */
+
+/* Each returns the reason. Only those about this scheduler work on a standby. */
+static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w, struct arena *a) = {
+    [PROBLEM_NO_MASTER] = find_no_master,
+    [PROBLEM_MASS_FAILURE] = find_mass_failure,
+    [PROBLEM_SCHEDULER_MISSING] = find_missing_scheduler,
+    [PROBLEM_BACKUP_FAILING] = find_failing_backup,
+    [PROBLEM_BACKUP_OVERDUE] = find_overdue_backup,
+    [PROBLEM_SNAPSHOT_FAILING] = find_failing_snapshot,
+    [PROBLEM_LOG_NEARLY_FULL] = find_full_log,
+    [PROBLEM_SECRETS_UNREADABLE] = find_unreadable_secrets,
+    [PROBLEM_CERTIFICATE_EXPIRED] = find_expired_certificates,
+    [PROBLEM_CERTIFICATE_EXPIRING] = find_expiring_certificates,
+    [PROBLEM_DISK_NEARLY_FULL] = find_full_disk,
+};
+
+void problem_watch_refresh(struct problem_watch *w)
+{
+    if (!w || !steps_run(w->app)) return;
+    struct arena a = { 0 };
+    int64_t now_ms = app_now_ms(NULL);
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++) {
+        if (!finders[kind]) continue;
+        const char *subject = problem_kinds[kind].subject == SUBJECT_SCHEDULER ? buf_cstr(&w->name) : "";
+        problem_set(w->app->sched, kind, str_c(subject), now_ms, finders[kind](w, &a));
+    }
+    arena_release(&a);
+}
+
+static void tell_leader(struct problem_watch *w)
+{
+    struct arena a = { 0 };
+    struct str reasons[PROBLEM_KINDS] = { 0 };
+    for (enum problem_kind kind = 0; kind < PROBLEM_KINDS; kind++)
+        if (finders[kind] && problem_kinds[kind].subject == SUBJECT_SCHEDULER) reasons[kind] = finders[kind](w, &a);
+    standby_problems_send(w->standbys, str_c(buf_cstr(&w->name)), reasons);
+    arena_release(&a);
+}
+
+static void on_timer(uv_timer_t *t)
+{
+    const struct app *app = t->data;
+    struct problem_watch *w = app->problem_watch;
+    if (++w->looks % LOOKS_PER_MEASUREMENT == 0) measure_disk(w);
+    if (app->phase == PHASE_STANDBY) {
+        tell_leader(w);
+        return;
+    }
+    standby_problems_expire(w->standbys);
+    problem_watch_refresh(w);
+}
+
+struct problem_watch *problem_watch_start(struct app *a)
+{
+    struct problem_watch *w = xcalloc(1, sizeof(*w));
+    w->app = a;
+    buf_addf(&w->name, "%.*s:%u", STR_ARG(a->settings->hostname), a->http_port);
+    w->standbys = standby_problems_new(a);
+    measure_disk(w);
+    app_start_timer(a, TIMER_PROBLEMS, on_timer, LOOK_MS, LOOK_MS);
+    return w;
+}
+
+void problem_watch_free(struct problem_watch *w)
+{
+    if (!w) return;
+    standby_problems_free(w->standbys);
+    buf_release(&w->name);
+    free(w);
+}
