@@ -135,6 +135,11 @@ static void find_in_access(struct check *c)
     for (const struct check_scheduler *s = c->schedulers; s < c->schedulers + c->n_schedulers; s++)
         if (is_open(s->access))
             check_add_finding(c, LEVEL_NOTE, NULL, "access: scheduler %s can be read without a login.", s->address);
+    if (c->accepts_plain_logins)
+        check_add_finding(
+            c, LEVEL_NOTE, NULL,
+            "access: the schedulers accept passwords and secrets over plain HTTP. 'make-bundles --strict' "
+            "sets up HTTPS, and logins for ZooKeeper; see docs/credentials.md.");
     if (is_open(c->master_access))
         check_add_finding(c, LEVEL_NOTE, NULL, "access: master %s can be read without a login.", c->master_address);
     for (const struct check_agent *a = c->agents; a < c->agents + c->n_agents; a++) {
@@ -169,9 +174,13 @@ static enum status run(void)
         check_rollback(&c);
         return (enum status)statuses[check_level(&c)];
     }
-    if (check_read(&c, &hosts)) {
-        o.probes.has_chosen_hosts = hosts.n > 0;
-        if (o.probe) check_probe(&c, &o.probes);
+    bool has_agents = check_read(&c, &hosts);
+    o.probes.has_chosen_hosts = hosts.n > 0;
+    if (has_agents && o.probe) check_probe(&c, &o.probes);
+
+    /* A probe that has started ends the problem of an agent whose launches failed. */
+    if (c.n_schedulers) check_read_problems(&c, &hosts);
+    if (has_agents) {
         find_in_agents(&c);
         find_in_access(&c);
         if (!o.probe)
@@ -186,9 +195,10 @@ static enum status run(void)
 const struct verb admin_check = {
     .name = "check",
     .summary = "Show whether the cluster can run jobs, and how to fix what cannot",
-    .description = "It reads the versions and flags of the schedulers, the leading master and the agents. The exit "
-                   "status is 0 if all is well, 1 if a feature or an agent does not work, 2 if no job can run, and 3 "
-                   "if the check itself has failed. The jobs of probes are removed, also if this program is killed.",
+    .description = "It reads the leader's problems, and the versions and flags of the schedulers, the leading master "
+                   "and the agents. The exit status is 0 if all is well, 1 if a feature or a part of the cluster does "
+                   "not work, 2 if no job can run, and 3 if the check itself has failed. The jobs of probes are "
+                   "removed, also if this program is killed.",
     .options = options,
     .run = run,
     .is_monitor = true,

@@ -63,6 +63,8 @@ struct check {
 
     struct check_scheduler *schedulers; /* the leader first */
     uint32_t n_schedulers;
+    bool accepts_plain_logins; /* the leader requires a login, but not HTTPS */
+    const struct node *voters; /* of its report */
     const char *master_address, *master_version, *master_access;
     const char **features; /* their names; the first is that of any task */
     uint32_t n_features;
@@ -81,6 +83,8 @@ const char *check_string(const struct node *object, const char *field);
 /* Keeps only the agents on these hosts, if there are any. Returns false, after a finding, if the cluster cannot run
  * jobs or there is no report. */
 bool check_read(struct check *c, const struct hosts *only);
+/* Adds the leader's problems and notices. If there are hosts, only what concerns them or the voters. */
+void check_read_problems(struct check *c, const struct hosts *only);
 /* Only waits for the leader's report, and takes the agents that it has. Returns false after a finding. */
 bool check_finds_leader(struct check *c);
 

@@ -144,7 +144,7 @@ static void read_other_scheduler(struct check *c, const char *origin, const stru
 
 static void read_schedulers(struct check *c, const struct node *report)
 {
-    const struct node *leader = node_member(report, "leader"), *voters = node_member(report, "voters");
+    const struct node *leader = node_member(report, "leader");
     c->schedulers = ARENA_ARRAY(&client.arena, struct check_scheduler, node_count(node_member(report, "others")) + 1);
     c->schedulers[c->n_schedulers++] =
         (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
@@ -155,10 +155,10 @@ static void read_schedulers(struct check *c, const struct node *report)
     for (const struct node *other = first_of(report, "others"); other; other = other->next)
         if (str_has_prefix(other->string, scheme)) read_other_scheduler(c, other->string.p, leader);
 
-    if (number_of(voters, "reachable") < number_of(voters, "places"))
-        check_add_finding(c, LEVEL_WARNING, NULL,
-                          "Only %.0f of %.0f voters can be reached. See 'aurora_admin replica list'.",
-                          number_of(voters, "reachable"), number_of(voters, "places"));
+    const char *https = check_string(leader, "https");
+    c->accepts_plain_logins =
+        strcmp(c->schedulers[0].access, "closed") == 0 && *https && strcmp(https, "required") != 0;
+    c->voters = node_member(report, "voters");
 }
 
 /* ---- the master ---- */
@@ -244,20 +244,55 @@ static void read_agents(struct check *c, const struct node *report, const struct
     }
 }
 
-/* Older leaders have none. */
-static void read_notices(struct check *c)
+/* ---- problems ---- */
+
+/* The text of a problem or a notice, after the job or the scheduler that it is about. */
+static const char *with_subject(const struct node *n, const char *text)
+{
+    const struct node *job = node_member(n, "job");
+    struct str line = str_c(text);
+    if (job)
+        line = arena_strf(&client.arena, "%s/%s/%s: %s", check_string(job, "role"), check_string(job, "environment"),
+                          check_string(job, "name"), text);
+    if (node_member(n, "scheduler"))
+        line = arena_strf(&client.arena, "Scheduler %s: %s", check_string(n, "scheduler"), text);
+    return line.p;
+}
+
+static void read_problem(struct check *c, const struct node *problem, const struct hosts *only)
+{
+    /* A script may check one host while that is drained, or while others have problems. */
+    const char *host = check_string(problem, "host");
+    bool is_about_voters = strcmp(check_string(problem, "kind"), "scheduler_missing") == 0;
+    if (only->n && !is_about_voters && !hosts_have(only, str_c(host))) return;
+
+    enum finding_level level = LEVEL_NOTE;
+    if (strcmp(check_string(problem, "level"), "WARNING") == 0) level = LEVEL_WARNING;
+    if (strcmp(check_string(problem, "level"), "CRITICAL") == 0) level = LEVEL_CRITICAL;
+    check_add_finding(c, level, *host ? host : NULL, "%s", with_subject(problem, check_string(problem, "reason")));
+}
+
+void check_read_problems(struct check *c, const struct hosts *only)
 {
     struct page page = get_page(c->cluster, "/api/v1/getClusterStatus", REQUEST_MS);
     const struct node *status = node_member(node_member(page.root, "result"), "clusterStatusResult");
-    for (const struct node *n = first_of(status, "notices"); n; n = n->next) {
-        const struct node *job = node_member(n, "job");
-        const char *message = check_string(n, "message");
-        if (job)
-            message = arena_strf(&client.arena, "%s/%s/%s: %s", check_string(job, "role"),
-                                 check_string(job, "environment"), check_string(job, "name"), message)
-                          .p;
-        check_add_finding(c, number_of(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s", message);
-    }
+    if (!status)
+        check_add_finding(c, LEVEL_UNKNOWN, NULL, "The leader's problems cannot be read (HTTP status %ld).",
+                          page.status);
+    for (const struct node *n = first_of(status, "problems"); n; n = n->next) read_problem(c, n, only);
+
+    /* A leader up to 0.5.0 has no list. */
+    if (!node_member(status, "problems") && number_of(c->voters, "reachable") < number_of(c->voters, "places"))
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "Only %.0f of %.0f voters can be reached. See 'aurora_admin replica list'.",
+                          number_of(c->voters, "reachable"), number_of(c->voters, "places"));
+    if (only->n) return;
+
+    if (number_of(status, "omittedProblems") > 0)
+        check_add_finding(c, LEVEL_NOTE, NULL, "Further problems: %.0f.", number_of(status, "omittedProblems"));
+    for (const struct node *n = first_of(status, "notices"); n; n = n->next)
+        check_add_finding(c, number_of(n, "isWarning") > 0 ? LEVEL_WARNING : LEVEL_NOTE, NULL, "%s",
+                          with_subject(n, check_string(n, "message")));
 }
 
 bool check_finds_leader(struct check *c)
@@ -276,7 +311,6 @@ bool check_read(struct check *c, const struct hosts *only)
     if (!read_master(c, report)) return false;
 
     read_agents(c, report, only);
-    if (!only->n) read_notices(c);
     if (c->n_agents) return true;
 
     /* The cluster may well have others. */

@@ -76,7 +76,8 @@ static void print_replicas(const struct node *replicas)
     table_print(&table);
 }
 
-/* The table has only the replicas that are registered, so a voter that has been down for a while is not in it. */
+/* The table has only the replicas that are registered, so a voter that has been down for a while is not in it. A
+ * leader up to 0.5.0 does not list that as a problem. */
 static void print_missing_voters(const struct node *voters)
 {
     double places = number_of(voters, "places"), reachable = number_of(voters, "reachable");
@@ -84,6 +85,35 @@ static void print_missing_voters(const struct node *voters)
     if (reachable >= places) return;
     printf("\nOnly %.0f of %.0f voters can be reached, and a write needs %.0f. See 'aurora_admin replica list'.\n",
            reachable, places, quorum);
+}
+
+static const char *subject_text(const struct overview *o, const struct api_problem *p)
+{
+    if (p->job) return job_text(o->cluster->name, p->job);
+    if (p->host.p) return one_line(p->host);
+    if (p->scheduler.p) return one_line(p->scheduler);
+    return "cluster";
+}
+
+static void print_problems(const struct overview *o)
+{
+    if (!o->status->n_problems) return;
+    struct table_out table = { 0 };
+    printf("\nProblems:\n");
+    table_row(&table, "KIND", "OF", "AGE", "REASON", NULL);
+    for (uint32_t i = 0; i < o->status->n_problems; i++) {
+        const struct api_problem *p = &o->status->problems[i];
+        table_row(&table, one_line(p->kind), subject_text(o, p), age_text(p->since_ms), one_line(p->reason), NULL);
+    }
+    table_print(&table);
+    if (o->status->omitted_problems) printf("... and %d more.\n", o->status->omitted_problems);
+}
+
+static bool names_a_job(const struct api_cluster_status_result *status)
+{
+    for (uint32_t i = 0; i < status->n_problems; i++)
+        if (status->problems[i].job) return true;
+    return status->n_notices && status->notices[0].job;
 }
 
 /* Each explanation costs the scheduler a look at all agents. */
@@ -111,7 +141,7 @@ static void print_advice(const struct overview *o)
 static void print_attention(const struct overview *o)
 {
     if (!o->status->n_attention) {
-        if (!o->status->n_notices || !o->status->notices[0].job) printf("\nNo job needs attention.\n");
+        if (!names_a_job(o->status)) printf("\nNo job needs attention.\n");
         return;
     }
     struct table_out table = { 0 };
@@ -159,7 +189,8 @@ static enum status show_status(void)
     printf("Leader: %s\nMesos: %s, %s\n\n", leader, o.status->connected_to_mesos ? "connected" : "not connected",
            plural(node_count(o.agents), "agent"));
     print_replicas(o.replicas);
-    if (o.voters) print_missing_voters(o.voters);
+    if (o.voters && !o.status->has_problems) print_missing_voters(o.voters);
+    print_problems(&o);
     print_attention(&o);
     print_notices(&o);
     return STATUS_OK;
@@ -167,7 +198,7 @@ static enum status show_status(void)
 
 const struct verb cluster_status = {
     .name = "status",
-    .summary = "Show the leader, the replicas and the jobs that need attention",
+    .summary = "Show the leader, the replicas, the problems and the jobs that need attention",
     .options = options,
     .run = show_status,
 };
