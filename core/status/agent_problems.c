@@ -332,7 +332,8 @@ static void on_event(struct sched *s, const struct sched_event *ev)
         break;
     case EV_STATUS:
         for (uint32_t i = 0; i < s->step.update->statuses_taken; i++)
-            if (ev->status.v[i].state == MESOS_FAILED) note_failure(s, &ev->status.v[i]);
+            if (ev->status.v[i].reason_name.p && status_update_is_final(&ev->status.v[i]))
+                note_failure(s, &ev->status.v[i]);
         break;
     default:
         break;

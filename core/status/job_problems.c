@@ -111,6 +111,24 @@ static int64_t starting_ms(const struct sched *s, const struct task *t)
     return ms;
 }
 
+static bool is_rejected_launch(const struct task *t)
+{
+    return t && t->status == API_SCHEDULE_STATUS_LOST && task_has_failed(t) && !task_has_run(t);
+}
+
+/* A launch that Mesos rejects uses up no retry, so such a run neither starts nor fails. */
+static struct finding find_rejected_launches(const struct inquiry *q)
+{
+    const struct task *last = store_job_last_terminal(q->j);
+    if (!is_rejected_launch(last) || !is_rejected_launch(store_task(q->s->store, last->ancestor_id))) return NO_PROBLEM;
+
+    const struct task *next = store_job_instance(q->j, last->instance_id);
+    if (!next || !str_eq(next->ancestor_id, last->id) || task_has_run(next)) return NO_PROBLEM;
+    return (struct finding){ arena_strf(q->a, "Instance %d does not start. In the last attempt, it %s.",
+                                        last->instance_id, exit_words(task_exit(last, q->a), q->a)),
+                             task_last_event_ms(last) };
+}
+
 static struct finding find_unavailable(const struct inquiry *q)
 {
     /* An instance that keeps crashing is often unhealthy in between. That is the same problem. */
@@ -118,6 +136,9 @@ static struct finding find_unavailable(const struct inquiry *q)
 
     if (q->v->reason == API_JOB_REASON_UNHEALTHY || q->v->reason == API_JOB_REASON_UNREACHABLE)
         return (struct finding){ verdict_text(q->s, q->j, q->r, q->v, q->a), q->s->wall_ms };
+
+    struct finding rejected = find_rejected_launches(q);
+    if (rejected.reason.p) return rejected;
 
     const struct task *t = oldest_task_in(q, API_SCHEDULE_STATUS_STARTING);
     if (!t) t = oldest_task_in(q, API_SCHEDULE_STATUS_ASSIGNED);
