@@ -11,7 +11,9 @@ import { Choice, Feed, FeedItem, JobLink, Name, Panel, Quota, ReadError } from "
 import { TaskChart } from "../parts/chart.jsx";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
-import { FAR_BEHIND, mostFree } from "./cluster-troubles.jsx";
+import { mostFree } from "./cluster-troubles.jsx";
+
+const FAR_BEHIND = 1000; // entries of the log
 
 export function TasksPanel() {
     const [hours, setHours] = useState(6);

@@ -9,7 +9,6 @@ import { JobLink, Name } from "../parts/basics.jsx";
 import { useHeld } from "../parts/held.jsx";
 import { Icon } from "../parts/icons.jsx";
 
-export const FAR_BEHIND = 1000; // entries of the log
 const MOST_TROUBLES = 8;
 
 const waitText = (w) => {
@@ -56,18 +55,36 @@ function otherJobs(status, listed) {
         });
 }
 
-const NO_MESOS = {
-    key: "mesos",
-    icon: "lost",
-    host: "Mesos",
-    what: "The scheduler is not connected to the master",
-    why: "Tasks keep running, but none can start or stop",
-    open: ["See agents", "/scheduler?view=agents"],
-};
+const ICONS = { job_pending: "waiting", successor_blocked: "waiting", update_stuck: "paused", agent_lost: "lost" };
 
-export function findTroubles(c, status, updates, failures, onConfirm) {
+function actionFor({ kind, job, host, path }, onConfirm) {
+    if (kind === "mass_failure") return onConfirm && ["Start them…", onConfirm];
+    if (kind === "scheduler_missing") return ["See the log", "#log"];
+    if (kind === "no_usable_agent") return ["See agents", path];
+    if (host) return ["Open agent", agentUrl(host)];
+    return job && ["See why", jobUrl(job)];
+}
+
+/** A row for each entry of the scheduler's list of problems. */
+export const problemRows = (status, onConfirm) =>
+    (status?.problems ?? []).map((p) => ({
+        key: p.id,
+        kind: p.kind,
+        isUrgent: p.level !== "NOTE",
+        icon: ICONS[p.kind] ?? "failed",
+        job: p.job,
+        host: p.host ?? p.scheduler ?? "Cluster",
+        what: p.title,
+        why: p.reason,
+        since: p.sinceMs,
+        open: actionFor(p, onConfirm),
+    }));
+
+/** Rows that say more about a job than its problem of the kinds in `explains`. */
+function detailRows(c, updates) {
     const failing = c.failing.map((f) => ({
         key: "f" + jobName(f),
+        explains: ["job_crashing", "job_unavailable"],
         icon: f.last.status === "LOST" ? "lost" : "failed",
         job: f,
         what: `${count(f.instances.length, "instance")} ${failingWords(f)}`,
@@ -79,6 +96,7 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
         .filter((w) => explain(w))
         .map((w) => ({
             key: "w" + jobName(w) + w.reason,
+            explains: ["job_pending"],
             icon: "waiting",
             job: w,
             what: waitText(w),
@@ -86,18 +104,9 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
             since: w.since,
             open: ["See why", jobUrl(w)],
         }));
-    const agents = c.agents
-        .filter((a) => a.active === false)
-        .map((a) => ({
-            key: "a" + a.host,
-            icon: "lost",
-            host: a.host,
-            what: `The agent is unreachable${a.tasks ? `, ${count(a.tasks, "task")} ${a.tasks === 1 ? "is" : "are"} affected` : ""}`,
-            why: "Its tasks start elsewhere unless it returns",
-            open: ["Open agent", agentUrl(a.host)],
-        }));
     const paused = updates.map((u) => ({
         key: "u" + u.key.id,
+        explains: ["update_stuck"],
         icon: "paused",
         job: u.key.job,
         what: `An update is ${updateWord(u.state.status)}`,
@@ -105,35 +114,17 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
         since: u.state.lastModifiedTimestampMs,
         open: ["Review update", updateUrl(u.key.job, u.key.id)],
     }));
-    const replicas = c.replicas
-        .filter((r) => r.reachable === false || r.behind > FAR_BEHIND)
-        .map((r) => ({
-            key: "r" + r.address,
-            icon: "stopping",
-            host: r.address,
-            what:
-                r.reachable === false
-                    ? "The leader cannot reach this scheduler"
-                    : `Its copy of the log is ${number(r.behind)} entries behind`,
-            why: "Until it has caught up, all others are needed",
-            open: ["See the log", "#log"],
-        }));
-    const brake =
-        failures?.waitingTasks > 0
-            ? [
-                  {
-                      key: "brake",
-                      icon: "lost",
-                      host: "Mass failure",
-                      what: `The replacement of ${count(failures.waitingTasks, "task")} is delayed`,
-                      why: "Many tasks failed at the same time",
-                      since: failures.sinceMs,
-                      open: ["Start them…", onConfirm],
-                  },
-              ]
-            : [];
-    const mesos = status?.connectedToMesos === false ? [NO_MESOS] : [];
-    const others = otherJobs(status, [...failing, ...waiting, ...paused]);
+    return [...failing, ...waiting, ...paused];
+}
+
+/** The scheduler's problems and notices, and the other jobs that it says need attention. */
+export function listTroubles(c, status, updates, onConfirm) {
+    const problems = problemRows(status, onConfirm);
+    const ofJobs = problems.filter((p) => p.job);
+    const named = new Set([...ofJobs, ...(status?.attention ?? [])].map(({ job }) => jobName(job)));
+    const details = detailRows(c, updates).filter(({ job }) => named.has(jobName(job)));
+    const isExplained = (p) => details.some((d) => d.explains.includes(p.kind) && jobName(d.job) === jobName(p.job));
+    const jobs = [...details, ...ofJobs.filter((p) => !isExplained(p))];
     const notices = (status?.notices ?? [])
         .filter((n) => !n.job)
         .map(({ message }) => {
@@ -141,7 +132,9 @@ export function findTroubles(c, status, updates, failures, onConfirm) {
             const open = ["See the log", "#log"];
             return { key: "n" + what, icon: "failed", host: "Cluster", what, why: why.join(". "), open };
         });
-    return [...mesos, ...notices, ...brake, ...failing, ...others, ...waiting, ...agents, ...paused, ...replicas];
+    const urgent = problems.filter((p) => p.isUrgent);
+    const rest = problems.filter((p) => !p.isUrgent && !p.job);
+    return [...urgent, ...notices, ...jobs, ...otherJobs(status, jobs), ...rest];
 }
 
 const Trouble = ({ t, now }) => (
@@ -151,15 +144,16 @@ const Trouble = ({ t, now }) => (
         <p className="one-m" title={t.what}>
             {t.what}
         </p>
-        <p className="why one-m" title={t.why}>
+        <p className={t.job ? "why one-m" : "why"} title={t.why}>
             {t.why}
         </p>
         <span className="since">{t.since && duration(now - t.since, true)}</span>
-        {typeof t.open[1] === "string" ? (
+        {typeof t.open?.[1] === "string" && (
             <a className="btn s quiet" href={t.open[1]}>
                 {t.open[0]}
             </a>
-        ) : (
+        )}
+        {typeof t.open?.[1] === "function" && (
             <button className="btn s quiet" onClick={t.open[1]}>
                 {t.open[0]}
             </button>

@@ -12,7 +12,7 @@ import { ConfirmFailure, useDialog } from "../parts/actions.jsx";
 import { Icon } from "../parts/icons.jsx";
 import { EmptyPage } from "./empty.jsx";
 import { Changes, isNews, Quotas, Replicas, TasksPanel, WaitingPanel } from "./cluster-panels.jsx";
-import { findTroubles, Troubles } from "./cluster-troubles.jsx";
+import { listTroubles, problemRows, Troubles } from "./cluster-troubles.jsx";
 
 const TALLY = ["running", "starting", "waiting", "stopping", "failed", "lost"];
 const TALLY_WORD = { ...FAMILY_WORD, failed: "throttled" };
@@ -51,7 +51,7 @@ function answerFor(troubles, counts, now) {
     }
     const [worst] = troubles;
     const title = troubles.length === 1 ? "1 thing needs attention" : `${troubles.length} things need attention`;
-    const who = worst.job ? jobName(worst.job) : worst.host;
+    const who = worst.job ? jobName(worst.job) : `“${worst.what}”`;
     return [
         title,
         <>
@@ -104,12 +104,11 @@ export function ClusterPage() {
         );
     }
     if (!Object.keys(c.tasks).length && c.roles.every((r) => !r.jobs))
-        return <EmptyPage cluster={c} onSubmitted={cluster.reload} />;
+        return <EmptyPage cluster={c} troubles={problemRows(status)} now={now} onSubmitted={cluster.reload} />;
     const counts = countFamilies(c);
-    const troubles = findTroubles(c, status, updates, failures.data, () =>
-        open(ConfirmFailure, { failures: failures.data, onDone: failures.reload }),
-    );
-    const [title, answer] = answerFor(troubles, counts, now);
+    const confirm = () => open(ConfirmFailure, { failures: failures.data, onDone: failures.reload });
+    const troubles = listTroubles(c, status, updates, failures.data && confirm);
+    const [title, answer] = status ? answerFor(troubles, counts, now) : [name || "The cluster", "\u00a0"];
     return (
         <>
             <Head title={title} answer={answer}>

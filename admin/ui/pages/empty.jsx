@@ -5,6 +5,7 @@ import { Choice, Name, Panel, Quota } from "../parts/basics.jsx";
 import { Editor } from "../parts/editor.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Icon } from "../parts/icons.jsx";
+import { Troubles } from "./cluster-troubles.jsx";
 import { EXAMPLE, usePlan, Verdict } from "./submit.jsx";
 
 const EXAMPLES = {
@@ -134,12 +135,17 @@ function WhatYouHave({ cluster }) {
     );
 }
 
-export const EmptyPage = ({ cluster }) => (
+export const EmptyPage = ({ cluster, troubles, now }) => (
     <div className="narrow">
         <Head
             title="Run a first job"
-            answer="The cluster is ready, and nothing runs on it yet. This job says hello once a second."
+            answer={
+                troubles.length
+                    ? "Nothing runs on the cluster yet, and it needs attention."
+                    : "The cluster is ready, and nothing runs on it yet. This job says hello once a second."
+            }
         />
+        <Troubles troubles={troubles} now={now} />
         <div className="duo">
             <First />
             <WhatYouHave cluster={cluster} />
@@ -147,7 +153,7 @@ export const EmptyPage = ({ cluster }) => (
         <Panel title="Or from the command line">
             <div className="pb">
                 <pre className="log" tabIndex="0">
-                    {`curl -d '{"job": "www-data/prod/nap", "command": "sleep 600"}' ${cluster.scheduler}/api/v1/applyJob`}
+                    {`curl -d '{"job": "www-data/prod/nap", "command": "sleep 600"}' ${location.origin}/api/v1/applyJob`}
                 </pre>
             </div>
         </Panel>
