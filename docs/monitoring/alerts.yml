@@ -98,3 +98,65 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is close to its limit of open files."
+  # The leader's list of problems: docs/reference/problems.md. These alerts have no label "instance", and look three
+  # minutes back, so that a failover neither ends nor repeats them. "for" includes those minutes.
+  - name: aurora-problems
+    rules:
+      - alert: AuroraJobCrashing
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind="job_crashing"}[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} keeps crashing."
+      - alert: AuroraJobUnavailable
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"job_unavailable|job_pending"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} lacks instances ({{ $labels.kind }})."
+      - alert: AuroraJobBlocked
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"successor_blocked|update_stuck"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Instances of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} cannot be replaced ({{ $labels.kind }})."
+      - alert: AuroraRunFailed
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"run_failed|run_overdue"}[3m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A run of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed or is overdue ({{ $labels.kind }})."
+      - alert: AuroraUpdateFailed
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind="update_failed"}[3m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "An update of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed."
+      - alert: AuroraAgentProblem
+        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"launches_failing|agent_suspect|agent_lost|drain_stuck"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agent {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
+      - alert: AuroraSchedulerProblem
+        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"secrets_unreadable|certificate_expired|certificate_expiring|disk_nearly_full"}[3m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The scheduler {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
+      - alert: AuroraClusterProblem
+        expr: max without (instance) (max_over_time(aurora_problems{kind=~"scheduler_missing|backup_failing|backup_overdue|snapshot_failing|log_nearly_full|notify_failing"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has the problem {{ $labels.kind }}. See `aurora status`."
+      - alert: AuroraNoUsableAgent
+        expr: max without (instance) (max_over_time(aurora_problems{kind="no_usable_agent"}[3m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No agent can take a task. See `aurora status`."
+      - alert: AuroraManyProblems
+        expr: max without (instance) (max_over_time(aurora_problems[3m])) > 100
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "There are {{ $value }} problems of the kind {{ $labels.kind }}; only 100 have an alert of their own."

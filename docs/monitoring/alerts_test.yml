@@ -117,3 +117,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, kind: corrupt}
             exp_annotations: {summary: "a has found a fault of its log replica (corrupt); check its disk."}
+  - name: a crash loop is one alert through a failover, and a brief one is none
+    interval: 1m
+    input_series:
+      - series: 'aurora_job_problem{kind="job_crashing",role="shop",environment="prod",job_name="web",instance="a"}'
+        values: '1x9 stale'
+      - series: 'aurora_job_problem{kind="job_crashing",role="shop",environment="prod",job_name="web",instance="b"}'
+        values: '_x12 1x8 stale'
+      - series: 'aurora_job_problem{kind="job_crashing",role="shop",environment="prod",job_name="brief",instance="a"}'
+        values: '_x8 1 stale'
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: AuroraJobCrashing
+        exp_alerts: &crashing
+          - exp_labels: {severity: warning, kind: job_crashing, role: shop, environment: prod, job_name: web}
+            exp_annotations: {summary: shop/prod/web keeps crashing.}
+      - {eval_time: 13m, alertname: AuroraJobCrashing, exp_alerts: *crashing}
+      - {eval_time: 25m, alertname: AuroraJobCrashing}

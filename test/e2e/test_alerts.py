@@ -19,6 +19,8 @@ ALERTS = re.findall(r"- alert: (\w+)", RULES.read_text())
 USED = tuple(set(re.findall(r"\b(?:aurora|process)_\w+", RULES.read_text())))
 AGENTS = ["--allocation-interval=100ms", "--agent-hostname=host%d"]
 BEFORE_MIN, AFTER_MIN = 10, 40
+# The alert for each kind of problem, as the manual has it.
+KINDS = dict(re.findall(r"^\| `(\w+)` .* `(Aurora\w+)` \|$", (ROOT / "docs/reference/problems.md").read_text(), re.M))
 
 
 def scrape(scheduler):
@@ -96,6 +98,7 @@ class AlertsTest(unittest.TestCase):
             return c.scheduler.var("black_hole_agents_resting")
 
         wait_until(fail_tasks, DEADLINE_S, what="the quarantine")
+        wait_until(lambda: c.scheduler.var("host_problem_agent_suspect/host1"), DEADLINE_S)
 
     def record_faults_of_a_scheduler(self):
         with Cluster(simulate=True) as c:
@@ -143,11 +146,33 @@ class AlertsTest(unittest.TestCase):
             self.record("AuroraZooKeeperUnreachable", standby, 'state="CONNECTED"', c.zk.kill9)
             self.record("AuroraSchedulerCutOff", standby, "quorum_reachable", lambda: (leader.kill9(), other.kill9()))
 
+    def record_problems(self):
+        """One real problem of a job, a host and the cluster stands for the other kinds with that subject."""
+        table = (ROOT / "core/status/problem_kinds.def").read_text()
+        subjects = dict(re.findall(r'^PROBLEM\(\w+, "(\w+)", (\w+)', table, re.M))
+        self.assertEqual(KINDS.keys(), subjects.keys())
+        real = {"JOB": "run_failed", "AGENT": "agent_lost", "SCHEDULER": "agent_lost", "CLUSTER": "no_usable_agent"}
+
+        with Cluster(simulate=True) as c:
+            healthy = scrape(c.scheduler)
+            succeed(c, "createJob", description=job("report", command="sim:lifetime=1 outcome=failed"))
+            c.wait_statuses(["FAILED"])
+            c.master.post("/control/agents/lose", {"agent": "S0", "how": "unreachable"})
+            wait_until(lambda: all(c.scheduler.var(f"problems_{kind}") for kind in real.values()), DEADLINE_S)
+            broken = scrape(c.scheduler)
+
+        for kind in KINDS.keys() - {"no_master", "mass_failure"}:  # their alerts have cases above
+            model = real[subjects[kind]]
+            series = {name.replace(model, kind): value for name, value in broken.items() if model in name}
+            self.cases.append(promtool_case(KINDS[kind], healthy, healthy | series))
+        self.cases.append(promtool_case("AuroraManyProblems", healthy, changed(healthy, "run_failed", "101")))
+
     def test_every_alert_fires(self):
         self.cases = []
         self.record_faults_of_tasks()
         self.record_faults_of_a_scheduler()
         self.record_faults_of_a_group()
+        self.record_problems()
         self.assertEqual({case["name"] for case in self.cases}, set(ALERTS), "each alert needs a case")
 
         with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:

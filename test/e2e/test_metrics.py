@@ -10,7 +10,7 @@ from cluster import Cluster, wait_until
 MONITORING = os.path.join(os.path.dirname(__file__), "../../docs/monitoring")
 JOB = {"role": "www-data", "environment": "prod", "name": "web"}
 # They appear with their first value.
-LATER = {"aurora_task_status_reasons_total"}
+LATER = {"aurora_task_status_reasons_total", "aurora_job_problem", "aurora_host_problem"}
 
 
 def config(**more):
