@@ -19,7 +19,7 @@ enum {
     HOUR_MS = 3600 * 1000,
     LOST_LISTED_MS = 24 * HOUR_MS, /* after that, an agent counts as removed on purpose */
     FAILED_LAUNCHES = 2,           /* in a row make a problem */
-    HOST_COST = 100,               /* of examining a host, in tasks passed over */
+    HOST_COST = 250,               /* of examining a host, in tasks passed over */
 };
 
 /* The launches that have failed on a host through its own fault, since a task last started there. */
@@ -317,6 +317,11 @@ static void on_host_changed(struct sched *s, const struct host_changed *c)
     request_round(s, SETTLE_MS);
 }
 
+static void on_offer(struct sched *s, struct str host)
+{
+    if (problems_count(s, PROBLEM_NO_USABLE_AGENT) || problem_of(s, PROBLEM_AGENT_LOST, host)) examine_now(s, host);
+}
+
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
     switch (ev->type) {
@@ -328,7 +333,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
         break;
     case EV_OFFERS:
         if (!problems_count(s, PROBLEM_NO_USABLE_AGENT) && !problems_count(s, PROBLEM_AGENT_LOST)) break;
-        for (uint32_t i = 0; i < ev->offers.n; i++) examine_now(s, ev->offers.v[i].hostname);
+        for (uint32_t i = 0; i < ev->offers.n; i++) on_offer(s, ev->offers.v[i].hostname);
         break;
     case EV_STATUS:
         for (uint32_t i = 0; i < s->step.update->statuses_taken; i++)

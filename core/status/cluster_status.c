@@ -66,6 +66,9 @@ static bool survey_next_batch(struct sched *s, struct batched_read *r)
         if (r->cursor.at || attention_next_batch(&v->search, s)) return true;
         v->is_at_problems = true;
         problems_walk(s, &r->cursor);
+
+        /* This step may have done a whole batch already. */
+        if (r->cursor.left > LIMIT_PROBLEMS_NAMED) return true;
     }
     for (int i = 0; r->cursor.at && i < LIMIT_READ_ROWS; i++) gather_problem(v, problems_next(&r->cursor));
     return r->cursor.at != NULL;

@@ -19,6 +19,7 @@ enum {
     DAY_MS = 24 * HOUR_MS,
     PENDING_MS = 10 * 1000,       /* Mesos offers what is free sooner than that */
     STARTING_MS = 15 * MINUTE_MS, /* enough to pull an image and to pass a first health check */
+    TASKS_EXAMINED = 200,
 };
 
 struct inquiry {
@@ -84,18 +85,19 @@ static struct finding find_crashing(const struct inquiry *q)
                              loops->since_ms };
 }
 
-/* The task that has been in the state for longest, as far as tasks are examined; NULL: none. */
+/* The task that has been in the state for longest; NULL: none. In a large job it may be one in another state, which
+ * has changed later than all of those. */
 static const struct task *oldest_task_in(const struct inquiry *q, enum api_schedule_status status)
 {
     const struct task *oldest = NULL, *t = NULL;
     uint32_t n_unseen = q->j->n_in[status], looks = 0;
-    for (; n_unseen && looks < LIMIT_RECORD_LOOKS && (t = store_job_previous(q->j, t)); looks++) {
+    for (; n_unseen && looks < TASKS_EXAMINED && (t = store_job_previous(q->j, t)); looks++) {
         if (t->status != status) continue;
         oldest = t;
         n_unseen--;
     }
     q->v->cost += looks;
-    return oldest;
+    return oldest ? oldest : t;
 }
 
 /* For how long the instance has been starting, with the launches that were lost before this one. */
@@ -143,7 +145,7 @@ static struct finding find_unavailable(const struct inquiry *q)
     const struct task *t = oldest_task_in(q, API_SCHEDULE_STATUS_STARTING);
     if (!t) t = oldest_task_in(q, API_SCHEDULE_STATUS_ASSIGNED);
     if (!t || !has_reached(q, starting_ms(q->s, t), STARTING_MS)) return NO_PROBLEM;
-    return (struct finding){ arena_strf(q->a, "Instance %d has been starting for more than %d minutes.", t->instance_id,
+    return (struct finding){ arena_strf(q->a, "An instance has been starting for more than %d minutes.",
                                         STARTING_MS / MINUTE_MS),
                              q->s->wall_ms - starting_ms(q->s, t) };
 }
@@ -160,10 +162,10 @@ static struct finding find_pending(const struct inquiry *q)
     bool is_listed = problem_of(q->s, PROBLEM_JOB_PENDING, q->j->text) != NULL;
     if (q->j->n_in[API_SCHEDULE_STATUS_ASSIGNED] && !is_listed) return NO_PROBLEM;
 
-    /* If it is not found, thousands of other tasks have changed since it became pending. */
     const struct task *t = oldest_task_in(q, API_SCHEDULE_STATUS_PENDING);
-    if (!t) return (struct finding){ arena_strf(q->a, "Pending instances: %u.", n), q->s->wall_ms };
-    if (!has_reached(q, task_age_ms(q->s, t), PENDING_MS)) return NO_PROBLEM;
+    if (!t || !has_reached(q, task_age_ms(q->s, t), PENDING_MS)) return NO_PROBLEM;
+    if (t->status != API_SCHEDULE_STATUS_PENDING)
+        return (struct finding){ arena_strf(q->a, "Pending instances: %u.", n), task_last_event_ms(t) };
 
     /* The obstacle changes without a change of the job, and a new leader does not know it yet. */
     verdict_expire_within(q->v, MINUTE_MS);
