@@ -105,6 +105,14 @@ static struct str find_full_log(const struct problem_watch *w, struct arena *a)
                       growth.bytes >> 20, growth.capacity >> 20);
 }
 
+/* Only the leader sees it, and the problem must keep its id under the next one. */
+static struct str find_mesos_certificate(const struct problem_watch *w, struct arena *a)
+{
+    const struct certificate_status *c = &w->app->certificates.of[CERTIFICATE_PEER];
+    if (c->state == CERTIFICATE_FINE) return NO_PROBLEM;
+    return arena_strf(a, "%s. %s", c->text, certificate_advice(CERTIFICATE_PEER));
+}
+
 /* ---------------- this scheduler ---------------- */
 
 static struct str find_unreadable_secrets(const struct problem_watch *w, struct arena *a)
@@ -123,7 +131,7 @@ static struct str describe_certificates(const struct problem_watch *w, unsigned 
     struct str text = NO_PROBLEM;
     for (enum certificate_use use = 0; use < CERTIFICATE_USES; use++) {
         const struct certificate_status *c = &w->app->certificates.of[use];
-        if (states & 1U << c->state)
+        if (use != CERTIFICATE_PEER && (states & 1U << c->state))
             text = str_trim(arena_strf(a, "%.*s %s. %s", STR_ARG(text), c->text, certificate_advice(use)));
     }
     return text;
@@ -181,6 +189,7 @@ static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w,
     [PROBLEM_BACKUP_OVERDUE] = find_overdue_backup,
     [PROBLEM_SNAPSHOT_FAILING] = find_failing_snapshot,
     [PROBLEM_LOG_NEARLY_FULL] = find_full_log,
+    [PROBLEM_MESOS_CERTIFICATE] = find_mesos_certificate,
     [PROBLEM_SECRETS_UNREADABLE] = find_unreadable_secrets,
     [PROBLEM_CERTIFICATE_EXPIRED] = find_expired_certificates,
     [PROBLEM_CERTIFICATE_EXPIRING] = find_expiring_certificates,
