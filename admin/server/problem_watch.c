@@ -2,6 +2,7 @@
 
 #include "admin/server/app.h"
 #include "admin/server/cluster/heartbeats.h"
+#include "admin/server/machine_problems.h"
 #include "admin/server/secret_calls.h"
 #include "admin/server/standby_problems.h"
 #include "core/base/err.h"
@@ -26,6 +27,7 @@ struct problem_watch {
     struct app *app;
     struct buf name; /* HOST:PORT */
     struct standby_problems *standbys;
+    struct machine_problems machines;
     unsigned looks;
 
     /* The file system of the log. Both sizes are 0 while they are unknown. */
@@ -229,6 +231,7 @@ static void on_timer(uv_timer_t *t)
         return;
     }
     standby_problems_expire(w->standbys);
+    machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
     problem_watch_refresh(w);
 }
 
@@ -247,6 +250,7 @@ void problem_watch_free(struct problem_watch *w)
 {
     if (!w) return;
     standby_problems_free(w->standbys);
+    machine_problems_release(&w->machines);
     buf_release(&w->name);
     free(w);
 }

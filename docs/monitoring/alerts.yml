@@ -131,7 +131,7 @@ groups:
         annotations:
           summary: "An update of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} has failed."
       - alert: AuroraAgentProblem
-        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"launches_failing|agent_suspect|agent_lost|drain_stuck"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_host_problem{kind=~"launches_failing|agent_suspect|agent_lost|agent_disk_nearly_full|agent_notice|drain_stuck"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -247,6 +247,20 @@ class Check(OnRecordings):
         self.check("--hosts=n2")
         self.assertIn("No agent matches --hosts", json.dumps(self.check("--hosts=n9", status=2)))
 
+    def test_a_full_disk_and_a_notice_are_problems_until_the_agent_is_gone(self):
+        def problems():
+            return {name.removeprefix("host_problem_") for name in self.c.scheduler.vars() if "host_problem_" in name}
+
+        agents = [Agent(external_log_file="/var/lib/mesos/aurora-output.status") for _ in range(3)]
+        for agent, rest in zip(agents, ("89 89 Restart Docker.", "90 1", "1 90"), strict=True):
+            agent.responses[REPORT] = {"data": f"trimming {AGENT_TIME} {rest}\n", "offset": 0}
+        self.surveyed(*agents)
+        expected = {"agent_notice/n1", "agent_disk_nearly_full/n2", "agent_disk_nearly_full/n3"}
+        wait_until(lambda: problems() == expected, DEADLINE_S)
+        self.assert_finding(self.check(), "NOTE", "Restart Docker.", ["n1"])
+        self.surveyed(Agent())
+        wait_until(lambda: not problems(), DEADLINE_S)
+
     def test_no_flag_is_passed_on(self):
         secret = "zk://user:sword-fish@zk/mesos"
         report = self.surveyed(Agent(master=secret, isolation=secret, listed={"version": secret}), zk=secret)
