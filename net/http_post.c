@@ -40,41 +40,10 @@ struct http_poster {
 
 /* ---- the URL ---- */
 
-/* The port behind the host. Leaves the default if there is none. */
-static bool read_port(struct str text, uint16_t *ret)
+/* The Authorization header for the "user:password" of a URL; unset if that is. */
+static struct str authorization_of(struct str login, struct arena *a)
 {
-    uint32_t port = 0;
-    for (uint32_t i = 0; i < text.n; i++) {
-        if (text.p[i] < '0' || text.p[i] > '9' || port > UINT16_MAX) return false;
-        port = port * 10 + (uint32_t)(text.p[i] - '0');
-    }
-    if (port > UINT16_MAX || (text.n && !port)) return false;
-    if (text.n) *ret = (uint16_t)port;
-    return true;
-}
-
-/* "name:80", "1.2.3.4", "[::1]:80" */
-static bool read_authority(struct post *p, struct str text)
-{
-    const char *end = text.p + text.n, *host = text.p, *host_end = memchr(text.p, ':', text.n);
-    if (text.n && *host == '[') {
-        host_end = memchr(++host, ']', text.n - 1);
-        if (!host_end) return false;
-    }
-    if (!host_end) host_end = end;
-    p->host = arena_str(&p->arena, (struct str){ host, (uint32_t)(host_end - host) });
-    if (host_end < end && *host_end == ']') host_end++;
-    if (host_end < end && *host_end++ != ':') return false;
-    return p->host.n && read_port((struct str){ host_end, (uint32_t)(end - host_end) }, &p->port);
-}
-
-/* Removes "user:password@" from the authority. Returns the Authorization header for it, or unset. */
-static struct str cut_login(struct str *authority, struct arena *a)
-{
-    const char *at = memrchr(authority->p, '@', authority->n);
-    if (!at) return (struct str){ 0 };
-    struct str login = { authority->p, (uint32_t)(at - authority->p) };
-    *authority = (struct str){ at + 1, authority->n - login.n - 1 };
+    if (!login.p) return login;
 
     struct buf decoded = { 0 };
     if (url_decode(login, &decoded, false) == 0) login = str_c(buf_cstr(&decoded)); /* otherwise % is literal */
@@ -102,30 +71,17 @@ static void set_headers(struct post *p, struct str host, struct str login)
     p->call.n_headers = n;
 }
 
-/* Returns what follows the scheme, or NULL. */
-static const char *read_scheme(struct post *p, const char *url)
-{
-    if (strncasecmp(url, "http://", 7) == 0) {
-        p->port = 80;
-        return url + 7;
-    }
-    if (strncasecmp(url, "https://", 8) != 0 || !p->poster->tls) return NULL;
-    p->port = 443;
-    p->call.tls = p->poster->tls;
-    return url + 8;
-}
-
 static bool read_url(struct post *p)
 {
-    struct str url = arena_str(&p->arena, p->wanted.url); /* with a NUL at the end */
-    const char *host = read_scheme(p, url.p);
-    if (!host) return false;
-    const char *path = host + strcspn(host, "/?#");
-    struct str authority = { host, (uint32_t)(path - host) };
-    struct str login = cut_login(&authority, &p->arena);
-    set_headers(p, authority, login);
+    struct url_server url;
+    if (!url_read_server(arena_str(&p->arena, p->wanted.url), &url) || (url.is_https && !p->poster->tls)) return false;
+    if (url.is_https) p->call.tls = p->poster->tls;
+    p->host = arena_str(&p->arena, url.host);
+    p->port = url.port;
+    set_headers(p, url.authority, authorization_of(url.login, &p->arena));
+    const char *path = url.rest;
     p->call.target = arena_strf(&p->arena, "%s%.*s", *path == '/' ? "" : "/", (int)strcspn(path, "#"), path).p;
-    return read_authority(p, authority);
+    return true;
 }
 
 /* ---- the end ---- */

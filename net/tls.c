@@ -85,6 +85,7 @@ static int load_authorities(SSL_CTX *ctx, const struct tls_config *c, struct buf
     if (given && SSL_CTX_load_verify_locations(ctx, c->ca_file, c->ca_dir) != 1)
         return bad_file(err_text, "CA certificates in", c->ca_file ? c->ca_file : c->ca_dir);
     if (!given && (c->verify_server || c->require_client_cert)) SSL_CTX_set_default_verify_paths(ctx);
+    if (c->only_probes) SSL_CTX_set_default_verify_dir(ctx); /* the chain ends at the first CA of the system */
     if (c->require_client_cert && c->ca_file) SSL_CTX_set_client_CA_list(ctx, SSL_load_client_CA_file(c->ca_file));
     return 0;
 }
@@ -291,7 +292,7 @@ struct tls_session *tls_connect(struct tls *t, const struct sockaddr_storage *pe
     if (!host && t->cfg.reverse_name != TLS_REVERSE_LEGACY) host = s->server_name;
     bool by_ip = !host && t->cfg.verify_ip && t->cfg.reverse_name == TLS_REVERSE_OFF;
     SSL_set_connect_state(s->ssl);
-    if (t->cfg.verify_server || host) SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
+    if (t->cfg.verify_server || (host && !t->cfg.only_probes)) SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
     /* The host of a URL may be an IP address, which a certificate names differently, and SNI not at all. */
     if (host && X509_VERIFY_PARAM_set1_ip_asc(rules, host) != 1) {
         X509_VERIFY_PARAM_set1_host(rules, host, 0);

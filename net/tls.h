@@ -32,6 +32,7 @@ struct tls_config {
     /* Peers may do without encryption, for a transition: those that connect, and those that we connect to if they do
      * not speak TLS. An attacker on the way can then read everything. */
     bool allow_plain;
+    bool only_probes; /* for net/tls_probe.h, which sends nothing: even with a host name, any certificate passes */
     enum tls_reverse_name reverse_name;
     bool no_tls_1_2, no_tls_1_3;
     const char *ciphers, *curves; /* in OpenSSL's syntax; NULL: its defaults */

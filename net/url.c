@@ -71,3 +71,52 @@ struct str basic_authorization(struct str user, struct str password, struct aren
     buf_release(&value);
     return copy;
 }
+
+/* The port behind the host. Leaves the default if there is none. */
+static bool read_port(struct str text, uint16_t *ret)
+{
+    uint32_t port = 0;
+    for (uint32_t i = 0; i < text.n; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9' || port > UINT16_MAX) return false;
+        port = port * 10 + (uint32_t)(text.p[i] - '0');
+    }
+    if (port > UINT16_MAX || (text.n && !port)) return false;
+    if (text.n) *ret = (uint16_t)port;
+    return true;
+}
+
+/* "name:80", "1.2.3.4", "[::1]:80" */
+static bool read_authority(struct str text, struct url_server *ret)
+{
+    const char *end = text.p + text.n, *host = text.p, *host_end = memchr(text.p, ':', text.n);
+    if (text.n && *host == '[') {
+        host_end = memchr(++host, ']', text.n - 1);
+        if (!host_end) return false;
+    }
+    if (!host_end) host_end = end;
+    ret->host = (struct str){ host, (uint32_t)(host_end - host) };
+    if (host_end < end && *host_end == ']') host_end++;
+    if (host_end < end && *host_end++ != ':') return false;
+    return ret->host.n && read_port((struct str){ host_end, (uint32_t)(end - host_end) }, &ret->port);
+}
+
+bool url_read_server(struct str url, struct url_server *ret)
+{
+    if (!url.p) return false;
+    if (strncasecmp(url.p, "http://", 7) == 0)
+        *ret = (struct url_server){ .port = 80 };
+    else if (strncasecmp(url.p, "https://", 8) == 0)
+        *ret = (struct url_server){ .port = 443, .is_https = true };
+    else
+        return false;
+
+    const char *begin = strchr(url.p, '/') + 2;
+    ret->rest = begin + strcspn(begin, "/?#");
+    const char *at = memrchr(begin, '@', (size_t)(ret->rest - begin));
+    if (at) {
+        ret->login = (struct str){ begin, (uint32_t)(at - begin) };
+        begin = at + 1;
+    }
+    ret->authority = (struct str){ begin, (uint32_t)(ret->rest - begin) };
+    return read_authority(ret->authority, ret);
+}

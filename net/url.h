@@ -16,4 +16,16 @@ int query_param(struct str query, const char *name, struct buf *out);
 /* The value of an Authorization header for HTTP Basic, in the arena. */
 struct str basic_authorization(struct str user, struct str password, struct arena *a);
 
+/* The strings point into the URL. */
+struct url_server {
+    bool is_https;
+    struct str login;     /* "user:password", still encoded; unset: none */
+    struct str authority; /* as in the Host header */
+    struct str host;      /* without brackets */
+    uint16_t port;
+    const char *rest; /* path, query and fragment */
+};
+/* Returns whether it is an http:// or https:// URL with a host and a valid port. `url` is unset or ends with a NUL. */
+bool url_read_server(struct str url, struct url_server *ret);
+
 #endif

@@ -438,7 +438,6 @@ static void on_tick(uv_timer_t *t)
     struct app *a = t->data;
     uint64_t begin = uv_hrtime();
     looplag_tick(&a->lag);
-    certificate_watch_update(a);
     count_tasks(a);
     procstats_tick(a->stats, app_now_ms(NULL));
     record_sampling(a, begin, stats_tick(a->stats, app_now_ms(NULL)));
@@ -543,8 +542,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     if (!err) err = dns_port_open(a, err_text);
     if (!err) err = open_snapshots(a, err_text);
     if (err) return err;
-    a->certificates.stats = a->stats;
-    certificate_watch_update(a);
+    a->certificate_watch = certificate_watch_new(a);
     app_enter(a, PHASE_OPENING);
     err = open_storage(a, err_text);
     if (err) return err;
@@ -653,6 +651,7 @@ static void close_parts(uv_timer_t *t)
     if (a->https) http_server_close(a->https, part_closed, a);
     if (a->streams) ports_close_site(a, part_closed);
     dns_port_close(a->dns);
+    certificate_watch_close(a->certificate_watch);
     http_poster_close(a->poster, part_closed, a);
     if (a->webhook) webhook_close(a->webhook, part_closed, a);
     if (a->recovery) recovery_stop(a->recovery);

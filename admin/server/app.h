@@ -100,6 +100,7 @@ struct app {
     struct http_poster *poster; /* to SLA coordinators */
     struct secret_files secrets;
     struct certificates certificates;
+    struct certificate_watch *certificate_watch;
     struct trial_advice *trial_advice; /* NULL before the site opens, and while closing */
     struct webhook *webhook;           /* NULL: none is configured */
     struct dns_port *dns;              /* NULL: no -dns_port */

@@ -120,7 +120,7 @@ static void on_read(uv_work_t *req, int status)
         buf_release(&r->files[i].content);
     }
     for (int i = 0; i < 3; i++) take_certificate(&r->certificates[i]);
-    if (a->phase != PHASE_STOPPING) certificate_watch_update(a);
+    if (a->phase != PHASE_STOPPING) certificate_watch_refresh(a->certificate_watch);
     free(r);
     a->reloading = false;
     if (a->reload_again && a->phase != PHASE_STOPPING) reload_files(a);

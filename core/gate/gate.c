@@ -4,6 +4,7 @@
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/downloads.h"
 #include "core/tasks/tasks.h"
 
 #include <assert.h>
@@ -12,6 +13,7 @@ enum {
     RETRY_MS = 500,
     ANSWER_MS = 20,
     BLOCKED_MS = 2000,
+    HANDOVER_MS = 5 * 60 * 1000, /* allowed for a task to stop, and for its successor to fetch */
     RETRY_MS_PER_WAITER = 10, /* so that early retries stay below 100 a second */
 };
 
@@ -68,8 +70,13 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     if (q->even_if_blocked && q->cause != GATE_CRON) return GATE_ALLOWS;
 
     enum gate_verdict v = GATE_ALLOWS;
-    if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked)
+    if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked) {
+        /* A certificate that is valid now must still be so when the successor needs it. */
+        *ret_why = download_obstacle(s, q->successor, HANDOVER_MS, &s->step.scratch);
+        if (ret_why->p) return GATE_WAITS_FOR_LAUNCH;
+
         v = gate_check_launch(s, q->successor, &w->ticket, ret_why);
+    }
     if (v != GATE_ALLOWS || !needs_room(s, q)) return v;
 
     struct fit_question question = fit_question_for(s, q->successor, t->instance_id);

@@ -3,6 +3,7 @@
 
 #include "core/placement/fit/holds.h"
 #include "core/placement/secrets.h"
+#include "core/tasks/downloads.h"
 #include "core/tasks/launch_notices.h"
 
 #include <assert.h>
@@ -63,6 +64,7 @@ static struct secrets_check *check_of(struct sched *s, struct config *config)
 enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why)
 {
     struct str problem = str_c(config_launch_problem(s, config, &s->step.scratch));
+    if (!problem.n) problem = download_obstacle(s, config, 0, &s->step.scratch);
     if (problem.n) {
         problem.n -= problem.p[problem.n - 1] == '.'; /* callers end the sentence */
         *ret_why = arena_str(&s->step.scratch, problem);

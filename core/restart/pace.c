@@ -7,6 +7,7 @@
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/downloads.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/update/instance.h"
@@ -216,7 +217,11 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
                               .batch = r->settings->batch_size,
                               .max_unavailable = max_unavailable_of(t->config->api) };
     struct str why;
-    enum gate_verdict v = q.even_if_blocked ? GATE_ALLOWS : gate_check_launch(s, t->config, &p->ticket, &why);
+    enum gate_verdict v = GATE_ALLOWS;
+
+    /* The renewal of a certificate is awaited at the gate. */
+    if (!q.even_if_blocked && !download_obstacle(s, t->config, 0, a).p)
+        v = gate_check_launch(s, t->config, &p->ticket, &why);
     if (v == GATE_WAITS_FOR_LAUNCH) {
         r->state = API_RESTART_STATE_ABORTED;
         r->cause = arena_strf(a, "before instance %d, which could not start again: %s", t->instance_id, why.p);

@@ -25,6 +25,8 @@ struct cut_off_host {
 struct downloads {
     struct map open;
     struct map cut_off; /* the oldest first */
+    char *certificate; /* its description; NULL: downloads need none */
+    int64_t valid_from_ms, valid_until_ms;
 };
 
 bool download_of_secrets_is_open(const struct sched *s, struct str task_id)
@@ -102,6 +104,31 @@ struct str download_choose(const struct sched *s, const struct task *t, struct s
     return STR(MESSAGE_DOWNLOADS_VARIABLES);
 }
 
+void download_set_certificate(struct sched *s, int64_t from_ms, int64_t until_ms, const char *text)
+{
+    struct downloads *all = s->downloads;
+    free(all->certificate);
+    all->certificate = xstrdup(text);
+    all->valid_from_ms = from_ms;
+    all->valid_until_ms = until_ms;
+}
+
+static bool needs_download(const struct sched *s, const struct launch_plan *plan)
+{
+    if (plan->n_files || plan->has_secret_files) return true;
+
+    /* Where the flag allows it, secret variables have another way: download_fall_back(). */
+    return launch_could_show_secrets(plan) && !s->config.allow_secrets_on_command_lines;
+}
+
+struct str download_obstacle(const struct sched *s, const struct config *config, int64_t ahead_ms, struct arena *a)
+{
+    const struct downloads *all = s->downloads;
+    bool is_valid = s->wall_ms >= all->valid_from_ms && s->wall_ms + ahead_ms < all->valid_until_ms;
+    if (!all->certificate || is_valid || !needs_download(s, config_plan(config))) return (struct str){ 0 };
+    return arena_strf(a, "%s, and agents need it to download the job's files and secrets", all->certificate);
+}
+
 /* Only with the first launch that may need it, and before that launch leaves. */
 static void store_key(struct sched *s)
 {
@@ -136,6 +163,7 @@ static void release(struct sched *s)
 {
     while (s->downloads->open.first) (void)download_of_secrets_take(s, s->downloads->open.first->key);
     forget_hosts(s->downloads, INT64_MAX);
+    free(s->downloads->certificate);
     free(s->downloads);
 }
 

@@ -8,6 +8,8 @@
 
 #include "core/sched/sched.h"
 
+struct config;
+
 /* The states in which the fetcher may run. */
 #define TASKS_FETCHING (ST(ASSIGNED) | ST(STARTING))
 
@@ -22,5 +24,11 @@ struct str download_choose(const struct sched *s, const struct task *t, struct s
 /* Call it when the task's fetch has failed. Returns whether its agent has not reached us for its variables, and the
  * next task gets them through Mesos: earlier releases ran such a job without that connection. */
 bool download_fall_back(struct sched *s, const struct task *t);
+
+/* Agents can verify the server of the downloads only in this period of the wall clock. `text` says so without a final
+ * period, and is copied. Until the first call there is no certificate. */
+void download_set_certificate(struct sched *s, int64_t from_ms, int64_t until_ms, const char *text);
+/* Why a task of this config could not fetch what it needs, now or within ahead_ms; unset if it could. */
+struct str download_obstacle(const struct sched *s, const struct config *config, int64_t ahead_ms, struct arena *a);
 
 #endif

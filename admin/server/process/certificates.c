@@ -71,16 +71,10 @@ static void describe(struct certificate_status *c, enum certificate_use use, con
 void certificates_update(struct certificates *all, enum certificate_use use, const char *source,
                          const struct tls_validity *validity, int64_t now_ms)
 {
+    assert(validity->is_known);
     struct certificate_status *c = &all->of[use];
     char metric[64];
     (void)snprintf(metric, sizeof(metric), "certificate_expiry_%s_secs", uses[use].name);
-
-    /* Without a certificate there is no series, since any value would be a date. */
-    if (!validity->is_known) {
-        if (c->validity.is_known) stats_remove(all->stats, metric);
-        *c = (struct certificate_status){ 0 };
-        return;
-    }
 
     enum certificate_state state = state_at(validity, now_ms);
     bool has_changed = state != c->state || validity->until_ms != c->validity.until_ms;
