@@ -6,6 +6,7 @@
 #include "core/maintenance/calendar.h"
 #include "core/maintenance/maintenance.h"
 #include "core/per_agent/per_agent.h"
+#include "core/placement/absent_hosts.h"
 #include "core/placement/agent_roster.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
@@ -35,6 +36,7 @@ const struct sched_feature *const sched_features[] = {
     &volumes_feature,
     &placement_feature,
     &roster_feature,
+    &absent_hosts_feature,
     &preemption_feature,
     &black_holes_feature,
     &host_check_feature,

@@ -292,6 +292,7 @@ static void set_mode(struct sched *s, struct str host, enum api_maintenance_mode
         thrift_clone(&api_host_attributes_desc, store_host(s->store, host), &s->step.scratch);
     h->has_mode = true;
     h->mode = mode;
+    h->absence = NULL;
     host_save(s, h);
     struct draining_host *d = host_named(s->maintenance, host);
     if (!d || mode == API_MAINTENANCE_MODE_DRAINING) return;

@@ -69,6 +69,15 @@ static bool is_heard(const struct roster *r, const struct roster_entry *e)
     return e && e->heard && e->heard == r->registrations;
 }
 
+void roster_forget(struct sched *s, struct str host)
+{
+    struct roster_entry *e = (struct roster_entry *)map_find(&s->roster->hosts, host);
+    if (!e) return;
+    forget_id(s->roster, e);
+    map_remove(&s->roster->hosts, &e->by_host);
+    free(e);
+}
+
 enum agent_presence roster_presence(const struct sched *s, const struct api_host_attributes *host)
 {
     const struct roster_entry *e = (const struct roster_entry *)map_find(&s->roster->hosts, host->host);
@@ -227,12 +236,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     struct roster *r = s->roster;
-    while (r->hosts.first) {
-        struct roster_entry *e = (struct roster_entry *)r->hosts.first;
-        forget_id(r, e);
-        map_remove(&r->hosts, &e->by_host);
-        free(e);
-    }
+    while (r->hosts.first) roster_forget(s, r->hosts.first->key);
     free(r);
 }
 

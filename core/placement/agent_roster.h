@@ -1,4 +1,4 @@
-/* Which agents exist, for jobs with one instance per agent. The store keeps every host that it has ever seen, so it
+/* Which agents exist, for jobs with one instance per agent. The store keeps hosts long after they have left, so it
  * cannot tell. An agent that has made an offer exists until Mesos reports it lost, even if it makes no further one.
  *
  * The instance of such a job on a host has the host's number (HostAttributes.agentNumber). A host gets it when the
@@ -25,6 +25,8 @@ int64_t roster_lost_ms(const struct sched *s, struct str host);
 int64_t roster_unavailable_from(const struct sched *s, struct str host);
 /* Makes sure that the loss of the host's agent is noticed, although it may never make an offer. */
 void roster_watch(struct sched *s, const struct api_host_attributes *host);
+/* The host is no longer stored. */
+void roster_forget(struct sched *s, struct str host);
 /* The function is called when an agent has appeared or is lost. */
 void roster_set_listener(struct sched *s, void (*changed)(struct sched *s, struct str host));
 

@@ -151,6 +151,7 @@ struct sched {
     struct update_history *update_history;
     struct restarts *restarts;
     struct roster *roster;
+    struct absent_hosts *absent_hosts;
     struct per_agent *per_agent;
     struct maintenance *maintenance;
     struct preemption *preemption;

@@ -33,6 +33,12 @@ void store_index_agent_number(struct store *s, const struct api_host_attributes 
     if (n->number >= s->next_agent_number) s->next_agent_number = n->number + 1;
 }
 
+void store_remove_agent_number(struct store *s, const struct api_host_attributes *h)
+{
+    struct numbered_host *n = find(s, host_number(h));
+    if (n && str_eq(n->host, h->host)) remove_number(s, n);
+}
+
 void store_clear_agent_numbers(struct store *s)
 {
     while (s->agent_numbers.first) remove_number(s, (struct numbered_host *)s->agent_numbers.first);

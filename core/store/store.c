@@ -176,6 +176,14 @@ static int keep_answer(struct store *s, const struct api_kept_answer *a)
     return err;
 }
 
+static int forget_host(struct store *s, struct str name)
+{
+    const struct api_host_attributes *host = store_host(s, name);
+    if (host) store_remove_agent_number(s, host);
+    record_remove(s, &s->hosts, name);
+    return 0;
+}
+
 static int remove_tasks(struct store *s, const struct api_remove_tasks *op)
 {
     if (op->answer) return keep_answer(s, op->answer);
@@ -183,6 +191,7 @@ static int remove_tasks(struct store *s, const struct api_remove_tasks *op)
     if (op->job_record) return store_apply_job_record(s, op->job_record->record);
     if (op->volume) return store_apply_volume(s, op->volume);
     if (op->secret) return store_apply_secret(s, op->secret);
+    if (op->forgotten_host.p) return forget_host(s, op->forgotten_host);
     store_remove_tasks(s, op->task_ids, op->n_task_ids);
     return 0;
 }
@@ -324,7 +333,7 @@ uint32_t store_next_hosts(const struct store *s, struct str hostname, const stru
                           uint32_t max)
 {
     const struct map_link *known = map_find(&s->hosts, hostname);
-    struct map_link *l = known ? known->next : hostname.p ? NULL : s->hosts.first;
+    struct map_link *l = known ? known->next : s->hosts.first;
     uint32_t n = 0;
     for (; l && n < max; l = l->next) __builtin_prefetch(ret[n++] = record_of(l)->obj);
     return n;

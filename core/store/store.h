@@ -324,7 +324,8 @@ bool update_matches(const struct api_job_update_details *d, const struct api_job
 /* ---------------- hosts ---------------- */
 
 const struct api_host_attributes *store_host(const struct store *s, struct str hostname);
-/* The host after that one, or the first one if `hostname` is unset, so that a walk can take several steps. */
+/* The host after that one, or the first one if `hostname` is unset, so that a walk can take several steps. A walk
+ * whose last host has been forgotten begins again, so it misses none. */
 const struct api_host_attributes *store_next_host(const struct store *s, struct str hostname);
 /* Up to max of those hosts at once. Returns how many. */
 uint32_t store_next_hosts(const struct store *s, struct str hostname, const struct api_host_attributes **ret,

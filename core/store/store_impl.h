@@ -165,6 +165,7 @@ void store_clear_tasks(struct store *s);
 struct slot *store_slot(const struct store *s, struct str task_id);
 /* agent_numbers.c */
 void store_index_agent_number(struct store *s, const struct api_host_attributes *h);
+void store_remove_agent_number(struct store *s, const struct api_host_attributes *h);
 void store_clear_agent_numbers(struct store *s);
 /* Of its host, the list that has the task; NULL: it has no host. */
 struct index_list *host_list(const struct task *t);

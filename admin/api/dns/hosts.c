@@ -28,6 +28,7 @@ struct dns_hosts {
     struct host *resolving; /* NULL: no lookup is in progress */
     uv_getaddrinfo_t request;
     struct str cursor; /* the host with which the previous batch ended; unset: start with the first */
+    struct map_link *to_examine; /* by drop_forgotten(); NULL: the first */
     bool is_closing;
 };
 
@@ -169,6 +170,20 @@ const struct host_addresses *dns_hosts_find(struct dns_hosts *h, struct str name
     return is_known(&host->addresses) ? &host->addresses : NULL;
 }
 
+/* Examines the next cached host, and drops it if the store has forgotten it. */
+static void drop_forgotten(struct dns_hosts *h, const struct store *store)
+{
+    struct map_link *l = h->to_examine ? h->to_examine : h->hosts.first;
+    if (!l) return;
+    h->to_examine = l->next;
+
+    struct host *host = container_of(l, struct host, by_name);
+    if (store_host(store, l->key) || store_host_active(store, l->key)) return;
+    if (host->is_queued || host == h->resolving || h->cursor.p == host->name) return;
+    map_remove(&h->hosts, l);
+    free(host);
+}
+
 void dns_hosts_refresh(struct dns_hosts *h, const struct store *store)
 {
     const struct api_host_attributes *batch[LIMIT_DNS_HOST_BATCH];
@@ -179,6 +194,7 @@ void dns_hosts_refresh(struct dns_hosts *h, const struct store *store)
         h->cursor = host->by_name.key;
     }
     if (n < LIMIT_DNS_HOST_BATCH) h->cursor = (struct str){ 0 };
+    drop_forgotten(h, store);
 }
 
 struct dns_hosts *dns_hosts_new(uv_loop_t *loop, struct stats *stats)

@@ -248,5 +248,8 @@ void event_each(const struct api_op *op, int64_t now_ms, void (*add)(struct even
     if (job && job->announcement.p && job->record && job->record->key) add(of_job(job), arg);
     if (op->save_job_update_event) add(of_update(op->save_job_update_event), arg);
     if (op->save_job_instance_update_event) add(of_instance(op->save_job_instance_update_event), arg);
-    if (op->save_host_attributes) add(of_host(op->save_host_attributes, now_ms), arg);
+
+    /* Marking a host as absent changes nothing that its event shows. */
+    const struct api_save_host_attributes *host = op->save_host_attributes;
+    if (host && (host->has_trust || !host->host_attributes->absence)) add(of_host(host, now_ms), arg);
 }

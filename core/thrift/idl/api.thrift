@@ -109,6 +109,11 @@ struct AgentNumber {
   1: i32 value
 }
 
+/** A struct, because an unset number is stored as 0. */
+struct HostAbsence {
+  1: i64 sinceMs
+}
+
 /** The attributes and maintenance mode of an agent's host. */
 struct HostAttributes {
   1: string host
@@ -120,6 +125,8 @@ struct HostAttributes {
   /** The agent has made an offer since the records of volumes were last lost, so its idle volumes have records. Not in
    * Aurora. */
   21: optional bool volumesKnown
+  /** Set while the host has no agent, and nothing depends on it. Not in Aurora. */
+  22: optional HostAbsence absence
 }
 
 struct HostStatus {

@@ -161,6 +161,8 @@ struct RemoveTasks {
   4: optional SaveJobRecord jobRecord
   5: optional api.PersistentVolume volume
   6: optional StoredSecret secret
+  /** Its record is removed: core/placement/absent_hosts.h. */
+  7: optional string forgottenHost
 }
 
 struct SaveQuota {
