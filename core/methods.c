@@ -105,6 +105,7 @@ const struct method method_table[] = {
             .run = cmd_sla_drain_hosts),
     WRITES(SNAPSHOT),
     WRITES(REENCRYPT_SECRETS, .run = cmd_reencrypt_secrets),
+    WRITES(TEST_NOTIFICATIONS),
     READS(LIST_REPLICAS),
     WRITES(ADD_REPLICA),
     REMOVES(REMOVE_REPLICA),

@@ -3,6 +3,7 @@
 #include "core/base/alloc.h"
 #include "core/base/arena.h"
 #include "core/base/err.h"
+#include "core/base/text.h"
 #include "net/http_client.h"
 #include "net/http_parser.h"
 #include "net/url.h"
@@ -133,6 +134,9 @@ static void on_answer(struct http_call *c, int err)
     struct post *p = c->data;
     p->calling = false;
     if (p->ended) return;
+    if (!err)
+        (void)text_parse_i64(http_header_find(c->ret_headers, c->n_ret_headers, "Retry-After"),
+                             &p->wanted.retry_after_secs);
     p->at = p->at->ai_next;
     if (err == ERR_REFUSED && p->at)
         try_address(p);

@@ -30,6 +30,7 @@ const struct noun nouns[] = {
 };
 
 const struct noun admin_nouns[] = {
+    { "notify", "Notifications about problems", { &notify_test } },
     { "replica", "Replicas of the log", { &replica_list, &replica_add, &replica_remove, &replica_replace } },
     { "secret", "Keys of stored secrets", { &secret_reencrypt } },
     { NULL, NULL, { NULL } },

@@ -31,6 +31,7 @@ extern const struct verb job_forget, job_import, job_start, job_stop;
 extern const struct verb agent_activate, agent_drain, agent_list, cluster_status, completion_script;
 extern const struct verb volume_delete, volume_list;
 extern const struct verb secret_delete, secret_list, secret_reencrypt, secret_set;
+extern const struct verb notify_test;
 extern const struct verb replica_add, replica_list, replica_remove, replica_replace;
 extern const struct verb cron_deschedule, cron_list, cron_schedule, cron_show, cron_start;
 extern const struct verb config_list, events, quota_get, sla_get_job_uptime, sla_get_task_up_count;

@@ -38,7 +38,7 @@ The address to advertise to Mesos, if it differs.
 TLS with Mesos and between schedulers, as in Mesos.
 .TP
 .B SSL_CERT_FILE
-The trusted CAs for https:// URLs of the webhook and of SLA coordinators. Default: those of the system.
+The trusted CAs for https:// URLs of the webhook, of notifications and of SLA coordinators. Default: those of the system.
 .TP
 .B GLOG_v
 1: log each request.
@@ -48,7 +48,7 @@ The trusted CAs for https:// URLs of the webhook and of SLA coordinators. Defaul
 Shut down gracefully. Tasks continue to run.
 .TP
 .B SIGHUP
-Reload the tiers, webhook settings, keys of secrets, certificates, users and permissions, and reopen the audit log.
+Reload the tiers, webhook and notification settings, keys of secrets, certificates, users and permissions, and reopen the audit log.
 {flags}.SH SEE ALSO
 .BR mesos-local (1),
 .BR recovery-tool (8)

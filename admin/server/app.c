@@ -1,6 +1,7 @@
 #include "admin/server/app.h"
 
 #include "admin/server/certificate_watch.h"
+#include "admin/server/notifications.h"
 #include "admin/server/secret_calls.h"
 #include "admin/api/events/digest.h"
 #include "admin/server/problem_watch.h"
@@ -138,8 +139,7 @@ static struct str files_origin(const struct app *a, struct buf *out)
     struct str given = flag_str(a->flags, FLAG_task_files_url);
     while (given.n && given.p[given.n - 1] == '/') given.n--;
     if (given.n) return given;
-    origin_write(out, a->https_port ? "https" : "http", a->settings->hostname.p,
-                 a->https_port ? a->https_port : a->http_port);
+    ports_write_origin(a, out);
     return str_c(buf_cstr(out));
 }
 
@@ -549,6 +549,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     err = open_standby(a, err_text);
     if (err) return err;
     open_recovery(a);
+    notifications_open(a);
     app_enter(a, PHASE_STANDBY);
     start_measuring(a);
     a->problem_watch = problem_watch_start(a);
@@ -654,6 +655,7 @@ static void close_parts(uv_timer_t *t)
     certificate_watch_close(a->certificate_watch);
     http_poster_close(a->poster, part_closed, a);
     if (a->webhook) webhook_close(a->webhook, part_closed, a);
+    notifier_close(a->notifier);
     if (a->recovery) recovery_stop(a->recovery);
     if (a->snapshots) snapshots_close(a->snapshots, part_closed, a);
     slastats_close(a->slastats, part_closed, a);

@@ -25,6 +25,7 @@
 #include "admin/server/cluster/standby.h"
 #include "admin/server/commit_delay.h"
 #include "admin/server/config/settings.h"
+#include "admin/api/events/notifier.h"
 #include "admin/api/events/streams.h"
 #include "admin/api/events/webhook.h"
 #include "admin/api/http/site.h"
@@ -103,6 +104,7 @@ struct app {
     struct certificate_watch *certificate_watch;
     struct trial_advice *trial_advice; /* NULL before the site opens, and while closing */
     struct webhook *webhook;           /* NULL: none is configured */
+    struct notifier *notifier;         /* NULL: no -notify_config */
     struct dns_port *dns;              /* NULL: no -dns_port */
     struct looplag lag;
 
@@ -186,6 +188,8 @@ void reload_files(struct app *a);
 /* Each opens its ports, with one line in err_text on failure. */
 int ports_open_http(struct app *a, struct buf *err_text);
 int ports_open_libprocess(struct app *a, struct buf *err_text);
+/* Appends "https://host:port" of this scheduler, or its HTTP origin if it has no -https_port. */
+void ports_write_origin(const struct app *a, struct buf *out);
 /* After the HTTP servers. Calls cb(a) for each of six parts. */
 void ports_close_site(struct app *a, void (*cb)(void *app));
 /* See pipeline_config.charge. */

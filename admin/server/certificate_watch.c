@@ -28,9 +28,9 @@ struct server {
 /* Visits some servers, one at a time, to find the certificate that expires first. */
 struct round {
     enum certificate_use use;
-    struct tls *tls;                                                          /* NULL: there is nothing to visit */
+    struct tls *tls;                                                            /* NULL: there is nothing to visit */
     bool (*server_at)(const struct app *a, uint32_t index, struct server *ret); /* false: past the last one */
-    uint32_t next;                                                            /* 0: it pauses */
+    uint32_t next;                                                              /* 0: it pauses */
     struct tls_probe *probe;
     struct server probed, earliest;
     struct server result; /* of the last round that saw a certificate */
@@ -54,31 +54,21 @@ static bool task_files_server_at(const struct app *a, uint32_t index, struct ser
     return true;
 }
 
-static void set_process(struct server *server, const struct upid *pid)
-{
-    (void)uv_inet_ntop(AF_INET, &pid->ip, server->host, sizeof(server->host));
-    server->port = pid->port;
-}
-
-/* The master, then the other schedulers, then the agents. */
+/* The master, then the agents. Other schedulers report their certificates themselves. */
 static bool peer_at(const struct app *a, uint32_t index, struct server *ret)
 {
     if (index == 0) {
         const char *master = master_pid(a->master);
         struct upid pid;
-        if (master && upid_parse(str_c(master), &pid) == 0) set_process(ret, &pid);
-        return true;
-    }
-
-    uint32_t first_agent = a->peers ? peers_members(a->peers) : 1;
-    if (index < first_agent) {
-        set_process(ret, peers_member(a->peers, index - 1));
+        if (!master || upid_parse(str_c(master), &pid) != 0) return true;
+        (void)uv_inet_ntop(AF_INET, &pid.ip, ret->host, sizeof(ret->host));
+        ret->port = pid.port;
         return true;
     }
 
     const struct agent_list *agents = survey_results(a->survey)->list;
-    if (!agents || index - first_agent >= agents->n) return false;
-    const struct agent *agent = &agents->v[index - first_agent];
+    if (!agents || index > agents->n) return false;
+    const struct agent *agent = &agents->v[index - 1];
     if (agent->ip.p) (void)snprintf(ret->host, sizeof(ret->host), "%s", agent->ip.p);
     ret->port = agent->port;
     return true;

@@ -6,6 +6,7 @@
 #include "admin/api/rpc/exchange.h"
 #include "admin/server/job_warnings.h"
 #include "admin/server/problem_watch.h"
+#include "admin/server/notifications.h"
 #include "admin/server/replica_calls.h"
 #include "admin/server/secret_calls.h"
 #include "admin/server/trial_advice.h"
@@ -73,6 +74,10 @@ static void run_call(struct rpc_call *call, void *app)
     }
     if (q->method->writes && a->recovery && recovery_bars_changes(a->recovery)) {
         rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "A backup is being restored");
+        return;
+    }
+    if (method_id(q->method) == API_METHOD_TEST_NOTIFICATIONS) {
+        notifications_test(a, call);
         return;
     }
     /* A scheduler that does not lead answers what needs no storage. The commands refuse the rest. */
@@ -354,6 +359,14 @@ static int open_https(struct app *a, struct buf *err_text)
     if (!err) err = listen_one(a, FLAG_https_port, a->tls, &a->https, err_text);
     if (!err) a->https_port = http_server_port(a->https);
     return err;
+}
+
+void ports_write_origin(const struct app *a, struct buf *out)
+{
+    if (a->https_port)
+        origin_write(out, "https", a->settings->hostname.p, a->https_port);
+    else
+        origin_write(out, "http", a->settings->hostname.p, a->http_port);
 }
 
 static bool is_loopback(const char *ip)

@@ -33,6 +33,14 @@ static int take_webhook(struct app *a, struct json_file *file)
     return err;
 }
 
+static int take_notify(struct app *a, struct json_file *file)
+{
+    struct notify_settings new;
+    int err = notify_file_read(&new, file);
+    if (!err) notifier_configure(a->notifier, &new);
+    return err;
+}
+
 static int take_secret_keys(struct app *a, struct json_file *file)
 {
     int err = secret_keys_read(&a->settings->secret_keys, file->path, file->text, file->error);
@@ -48,6 +56,7 @@ static const struct reloadable {
 } reloadables[] = {
     { FLAG_tier_config, take_tiers },
     { FLAG_webhook_config, take_webhook },
+    { FLAG_notify_config, take_notify },
     { FLAG_secrets_key_file, take_secret_keys },
 };
 

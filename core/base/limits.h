@@ -208,6 +208,14 @@
 #define LIMIT_WEBHOOK_POSTS 16
 #define LIMIT_WEBHOOK_HEADERS 32
 
+/* Receivers in -notify_config, and the patterns in the `jobs` of one. */
+#define LIMIT_NOTIFY_RECEIVERS 16
+#define LIMIT_NOTIFY_PATTERNS 32
+/* Problems of one kind that are followed for a receiver. Those in the text of one message, and in its other fields. */
+#define LIMIT_NOTIFY_PROBLEMS 1000
+#define LIMIT_NOTIFY_LINES 10
+#define LIMIT_NOTIFY_FACTS 100
+
 /* What a scheduler remembers for the overview of a cluster: groups of changes, failed tasks, and minutes; and the jobs
  * that it shows as failing, as waiting, and by role. */
 #define LIMIT_DIGEST_CHANGES 50

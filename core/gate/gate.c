@@ -14,7 +14,7 @@ enum {
     ANSWER_MS = 20,
     BLOCKED_MS = 2000,
     HANDOVER_MS = 5 * 60 * 1000, /* allowed for a task to stop, and for its successor to fetch */
-    RETRY_MS_PER_WAITER = 10, /* so that early retries stay below 100 a second */
+    RETRY_MS_PER_WAITER = 10,    /* so that early retries stay below 100 a second */
 };
 
 enum {

@@ -10,7 +10,7 @@
 
 struct absent_hosts {
     struct sched_timer timer;
-    struct str last; /* the last host that the sweep has kept; unset: it is at the start */
+    struct str last;    /* the last host that the sweep has kept; unset: it is at the start */
     struct arena arena; /* of that name */
 };
 
@@ -78,7 +78,8 @@ static void on_sweep(struct sched *s, struct sched_timer *t)
 /* Silence tells something only while there is a master, and when its agents have had the time to make offers. */
 static void on_event(struct sched *s, const struct sched_event *ev)
 {
-    if (ev->type == EV_REGISTERED) sched_timer_set(s, &s->absent_hosts->timer, TIMER_NEEDS_FRAMEWORK, SWEEP_MS, on_sweep);
+    if (ev->type == EV_REGISTERED)
+        sched_timer_set(s, &s->absent_hosts->timer, TIMER_NEEDS_FRAMEWORK, SWEEP_MS, on_sweep);
     if (ev->type == EV_DISCONNECTED) sched_timer_cancel(s, &s->absent_hosts->timer);
 }
 

@@ -162,6 +162,12 @@ static void on_executor_lost(struct sched *s, const struct sched_event *ev)
             log_value(ev->executor_lost.executor_id).text, ev->executor_lost.status);
 }
 
+static void save_notified(struct sched *s, struct api_notified_problems *notified)
+{
+    struct api_remove_tasks carrier = { .has_task_ids = true, .notified = notified };
+    step_record(&s->step, &(struct api_op){ .remove_tasks = &carrier });
+}
+
 static void handle(struct sched *s, const struct sched_event *ev)
 {
     switch (ev->type) {
@@ -193,6 +199,9 @@ static void handle(struct sched *s, const struct sched_event *ev)
         return;
     case EV_EXECUTOR_LOST:
         on_executor_lost(s, ev);
+        return;
+    case EV_NOTIFIED:
+        save_notified(s, ev->notified);
         return;
     case EV_COMMAND:
         command_run(s, ev);

@@ -48,6 +48,7 @@ enum sched_event_type {
     EV_COORDINATOR,     /* the answer to an EFFECT_COORDINATOR */
     EV_SECRETS,         /* the response to an EFFECT_SECRETS */
     EV_TIERS,           /* sched_set_tiers() was called */
+    EV_NOTIFIED,        /* a notification was delivered: store_notified() changes */
 };
 
 struct secret_read {
@@ -157,6 +158,7 @@ struct sched_event {
             struct str body;
         } coordinator;
         const struct secret_read *secrets;
+        struct api_notified_problems *notified;
     };
 };
 

@@ -176,6 +176,7 @@ struct image *image_open_all(const struct store *s, int64_t timestamp_ms)
     i->rest.scheduler_metadata = ARENA_NEW(a, struct api_scheduler_metadata);
     i->rest.scheduler_metadata->framework_id = arena_str(a, s->framework_id);
     i->rest.scheduler_metadata->files_key = arena_str(a, s->files_key);
+    i->rest.scheduler_metadata->notified = s->notified;
     put_build(i->rest.scheduler_metadata, a);
     return i;
 }

@@ -45,6 +45,16 @@ static void remove_cron_job(struct store *s, const struct api_job_key *key)
     store_drop_job_if_empty(s, j);
 }
 
+static int save_notified(struct store *s, const struct api_notified_problems *notified)
+{
+    store_retire_arena(s, s->notified_arena);
+    s->notified_arena = (struct arena){ 0 };
+    s->notified = NULL;
+    if (notified->n_problems) s->notified = thrift_clone(&api_notified_problems_desc, notified, &s->notified_arena);
+    s->other_changes++;
+    return 0;
+}
+
 /* ---------------- the whole store ---------------- */
 
 void store_reset(struct store *s)
@@ -65,6 +75,7 @@ void store_reset(struct store *s)
     record_clear(s, &s->answers);
     record_clear(s, &s->job_versions);
     store_clear_secrets(s);
+    (void)save_notified(s, &(struct api_notified_problems){ 0 });
     assert(!s->jobs.first && !s->roles);
 }
 
@@ -191,6 +202,7 @@ static int remove_tasks(struct store *s, const struct api_remove_tasks *op)
     if (op->job_record) return store_apply_job_record(s, op->job_record->record);
     if (op->volume) return store_apply_volume(s, op->volume);
     if (op->secret) return store_apply_secret(s, op->secret);
+    if (op->notified) return save_notified(s, op->notified);
     if (op->forgotten_host.p) return forget_host(s, op->forgotten_host);
     store_remove_tasks(s, op->task_ids, op->n_task_ids);
     return 0;
@@ -279,6 +291,11 @@ int store_apply(struct store *s, const struct api_op *op)
 struct str store_files_key(const struct store *s)
 {
     return s->files_key;
+}
+
+const struct api_notified_problems *store_notified(const struct store *s)
+{
+    return s->notified;
 }
 
 struct str store_framework_id(const struct store *s)

@@ -352,6 +352,8 @@ const struct api_host_maintenance_request *store_maintenance(const struct store 
 struct str store_framework_id(const struct store *s);
 /* A secret: core/sched/files_key.c. May be unset. */
 struct str store_files_key(const struct store *s);
+/* The open problems that receivers of notifications know of; NULL: none. No part of store_hash(). */
+const struct api_notified_problems *store_notified(const struct store *s);
 
 enum store_table { STORE_HOSTS, STORE_CRON_JOBS, STORE_MAINTENANCE, STORE_QUOTAS, STORE_UPDATES, STORE_TABLES };
 uint32_t store_table_size(const struct store *s, enum store_table t);

@@ -146,6 +146,8 @@ struct store {
     struct rows cron_rows, maintenance_rows, answer_rows, job_version_rows, job_record_rows, volume_rows, secret_rows;
     struct job_entry *outdated_jobs[OUTDATED_JOBS];
     uint32_t n_outdated_jobs;
+    struct api_notified_problems *notified;
+    struct arena notified_arena;
     struct str framework_id, files_key;   /* malloc'ed */
     uint64_t host_changes, other_changes; /* so far */
     uint64_t host_versions;               /* the changes of hosts that were stored before */

@@ -25,7 +25,7 @@ struct cut_off_host {
 struct downloads {
     struct map open;
     struct map cut_off; /* the oldest first */
-    char *certificate; /* its description; NULL: downloads need none */
+    char *certificate;  /* its description; NULL: downloads need none */
     int64_t valid_from_ms, valid_until_ms;
 };
 

@@ -47,6 +47,9 @@ static int apply_cron_job(struct store *s, void *obj)
 static int apply_metadata(struct store *s, void *obj)
 {
     const struct api_scheduler_metadata *m = obj;
+    struct api_remove_tasks carrier = { .notified = m->notified };
+    if (m->notified) (void)store_apply(s, &(struct api_op){ .remove_tasks = &carrier });
+
     struct api_save_framework_id save = { .id = m->framework_id, .files_key = m->files_key };
     return m->framework_id.p ? store_apply(s, &(struct api_op){ .save_framework_id = &save }) : 0;
 }

@@ -106,14 +106,14 @@ class CompletionTest(unittest.TestCase):
         """Completion and the man pages have the same commands: all of Aurora's clients, and a few more."""
         found = {f"aurora {noun} {verb}" for noun in self.offered("aurora ") if noun not in ("status", "completion", "run")
                  for verb in self.offered(f"aurora {noun} ")}
-        nouns = ("replica", "secret")
+        nouns = ("notify", "replica", "secret")
         found |= {f"aurora_admin {command}" for command in self.offered("aurora_admin ") if command not in nouns}
         found |= {f"aurora_admin {noun} {verb}" for noun in nouns for verb in self.offered(f"aurora_admin {noun} ")}
         pages = f"{self.home}/pages"
         os.mkdir(pages)
         subprocess.run(["/usr/bin/python3", f"{ROOT}/admin/packaging/man.py", os.environ["BUILD"], pages, "2026-01-01"], check=True)
         text = (read(f"{pages}/aurora.1") + read(f"{pages}/aurora_admin.1")).replace("\\", "")
-        self.assertEqual(found, set(re.findall(r"^\.SS (aurora (?!completion)[a-z]+ [a-z-]+|aurora_admin (?:replica |secret )?\w+)", text, re.M)))
+        self.assertEqual(found, set(re.findall(r"^\.SS (aurora (?!completion)[a-z]+ [a-z-]+|aurora_admin (?:notify |replica |secret )?\w+)", text, re.M)))
         recorded = read(f"{ROOT}/test/data/client/01-help.jsonl") + read(f"{ROOT}/test/data/client/20-admin-help.jsonl")
         known = set(re.findall(r'"command":"(aurora [a-z]+ [a-z-]+) --help"', recorded))
         known |= {f"aurora_admin {name}" for name in re.findall(r'"command":"aurora_admin help (\w+)","exit":0', recorded) if name != "help"}
@@ -122,6 +122,7 @@ class CompletionTest(unittest.TestCase):
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
+                         {"aurora_admin notify test"} |
                          {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
                           "export endpoints plan run history revert scale stop start forget".split()} |

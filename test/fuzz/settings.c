@@ -32,6 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct settings s = { 0 };
     struct buf message = { 0 };
     struct json_file tiers = { "file", bytes, &s.arena, &message, NULL }, webhook = tiers, executors = tiers;
+    struct json_file notify = tiers;
+    check_outcome(notify_file_read(&s.notify, &notify), &message);
     check_outcome(tier_file_read(&s.sched, &tiers), &message);
     check_outcome(webhook_file_read(&s.webhook, &webhook), &message);
     check_outcome(credential_file_read(&s, "file", bytes, &message), &message);

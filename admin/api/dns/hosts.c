@@ -27,7 +27,7 @@ struct dns_hosts {
     struct host *queue;
     struct host *resolving; /* NULL: no lookup is in progress */
     uv_getaddrinfo_t request;
-    struct str cursor; /* the host with which the previous batch ended; unset: start with the first */
+    struct str cursor;           /* the host with which the previous batch ended; unset: start with the first */
     struct map_link *to_examine; /* by drop_forgotten(); NULL: the first */
     bool is_closing;
 };

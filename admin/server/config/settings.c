@@ -346,6 +346,22 @@ static int read_http_login(struct settings *s, const struct flags *f, enum flag_
     return err;
 }
 
+static int read_notify_config(struct settings *s, const struct flags *f, struct buf *err_text)
+{
+    const char *path = flag_text(f, FLAG_notify_config);
+    if (!path) return 0;
+
+    /* The error about a missing file would show the URL. */
+    if (strstr(path, "://")) {
+        buf_adds(err_text, "flag -notify_config must name a file, which contains {\"url\": \"...\"}");
+        return ERR_INVALID;
+    }
+
+    struct json_file file;
+    int err = read_flag_file(s, f, FLAG_notify_config, &file, err_text);
+    return err ? err : notify_file_read(&s->notify, &file);
+}
+
 bool settings_zookeeper(const struct flags *f)
 {
     const char *endpoints = flag_text(f, FLAG_zk_endpoints);
@@ -377,6 +393,7 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
         return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_webhook_config, &webhook, err_text) != 0) return ERR_INVALID;
     if (webhook.path && webhook_file_read(&s->webhook, &webhook) != 0) return ERR_INVALID;
+    if (read_notify_config(s, f, err_text) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_secrets_key_file, &keys, err_text) != 0) return ERR_INVALID;
     if (keys.path && secret_keys_read(&s->secret_keys, keys.path, keys.text, err_text) != 0) return ERR_INVALID;
     return 0;

@@ -4,6 +4,7 @@
 #define AURORA_ADMIN_SERVER_CONFIG_SETTINGS_H
 
 #include "admin/server/config/flags.h"
+#include "admin/server/config/notify_file.h"
 #include "admin/server/config/secret_keys.h"
 #include "admin/server/config/webhook_file.h"
 #include "core/sched/sched.h"
@@ -18,6 +19,7 @@ struct settings {
     struct str principal, secret;                         /* of framework_authentication_file; unset: none */
     struct str hostname;                                  /* advertised */
     struct webhook_settings webhook;
+    struct notify_settings notify;
     struct secret_keys secret_keys;
     struct environment_pattern *environment;
     struct arena arena;

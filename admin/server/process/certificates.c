@@ -19,7 +19,7 @@ static const struct {
     [CERTIFICATE_HTTPS] = { "https", "-tls_cert", RELOAD, true },
     [CERTIFICATE_LIBPROCESS] = { "libprocess", "LIBPROCESS_SSL_CERT_FILE", RELOAD, true },
     [CERTIFICATE_TASK_FILES] = { "task_files", "-task_files_url", RENEW, false },
-    [CERTIFICATE_PEER] = { "peer", "a master, agent or scheduler", RENEW, false },
+    [CERTIFICATE_PEER] = { "peer", "a master or agent", RENEW, false },
 };
 
 static const struct {

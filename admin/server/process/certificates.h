@@ -10,7 +10,7 @@ enum certificate_use {
     CERTIFICATE_HTTPS,      /* -tls_cert */
     CERTIFICATE_LIBPROCESS, /* LIBPROCESS_SSL_CERT_FILE */
     CERTIFICATE_TASK_FILES, /* of the server behind -task_files_url */
-    CERTIFICATE_PEER,       /* the first to expire of those that masters, agents and other schedulers present */
+    CERTIFICATE_PEER,       /* the first to expire of those that the leading master and the agents present */
     CERTIFICATE_USES
 };
 

@@ -1235,6 +1235,17 @@ struct Problem {
   10: string path
 }
 
+struct NotificationTest {
+  1: bool delivered
+  /** Such as "HTTP status 200". It never contains the URL. */
+  2: string outcome
+}
+
+struct NotificationTests {
+  /** In the order of -notify_config. */
+  1: list<NotificationTest> receivers
+}
+
 struct ScheduledMaintenance {
   1: string host
   2: i64 startMs
@@ -1532,6 +1543,7 @@ union Result {
   55: SecretsResult secretsResult
   56: ReencryptSecretsResult reencryptSecretsResult
   57: JobRestart jobRestart
+  58: NotificationTests notificationTests
   60: ReplicaGroup replicaGroup
   65: WrittenBackup writtenBackup
   66: BackupPart backupPart
@@ -1719,6 +1731,8 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response snapshot()
   /** Encrypts stored secrets with the first key of -secrets_key_file. Repeat it until none remains. */
   Response reencryptSecrets()
+  /** Sends a test message to each receiver of -notify_config, and waits for their responses. */
+  Response testNotifications()
   /** The replicas of the log. */
   Response listReplicas()
   /** Gives a running replica a vote. A replica is named by its HOST:PORT, its host or its id. */

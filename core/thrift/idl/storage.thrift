@@ -152,6 +152,18 @@ struct StoredSecret {
   6: optional binary ciphertext
 }
 
+/** A receiver of -notify_config has been told that this problem began, and not yet that it ended. */
+struct NotifiedProblem {
+  /** A hash of its settings. */
+  1: i32 receiver
+  2: string id
+  3: string path
+}
+
+struct NotifiedProblems {
+  1: list<NotifiedProblem> problems
+}
+
 struct RemoveTasks {
   1: set<string> taskIds
   /** Not in Aurora, which skips it. An operation that carries an answer removes no tasks. */
@@ -163,6 +175,8 @@ struct RemoveTasks {
   6: optional StoredSecret secret
   /** Its record is removed: core/placement/absent_hosts.h. */
   7: optional string forgottenHost
+  /** Replaces the stored list. */
+  8: optional NotifiedProblems notified
 }
 
 struct SaveQuota {
@@ -266,6 +280,8 @@ struct SchedulerMetadata {
   8: map<string, string> details
   /** As in SaveFrameworkId. */
   20: optional string filesKey
+  /** Not in Aurora or 0.5.0, whose snapshots drop it. */
+  25: optional NotifiedProblems notified
 }
 
 struct QuotaConfiguration {

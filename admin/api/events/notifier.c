@@ -1,0 +1,310 @@
+#include "admin/api/events/notifier.h"
+
+#include "core/base/err.h"
+#include "core/base/logline.h"
+#include "core/store/store.h"
+#include "net/http_post.h"
+
+#include <assert.h>
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    ROUND_MS = 500, /* each receiver is served once in this time, in an event-loop iteration of its own */
+    TIMEOUT_MS = 10 * 1000,
+    FIRST_RETRY_MS = 1000,
+    LONGEST_RETRY_MS = 60 * 1000,
+    LONGEST_RETRY_AFTER_SECS = 60 * 60,
+    RESPONSE_BYTES = 1 << 20,
+};
+
+struct outcome {
+    bool is_delivered;
+    char text[80];
+};
+
+struct receiver {
+    struct notify_receiver settings;
+    struct ledger ledger;
+    struct cursor walk; /* through the problems */
+    bool has_imported;  /* what earlier leaders have told it */
+    uint64_t post;      /* the id of the one in flight; 0: none */
+    int64_t backoff_ms; /* 0: it is not failing */
+    int64_t retry_ms;   /* when the next post may leave */
+    struct outcome last;
+};
+
+struct notifier {
+    struct notifier_config c;
+    struct http_poster *poster;
+    uv_timer_t timer;
+    struct receiver *receivers[LIMIT_NOTIFY_RECEIVERS];
+    uint32_t n_receivers;
+    uint64_t n_turns, n_posts;
+    bool has_unstored; /* deliveries */
+    struct stat *delivered, *failed;
+    struct {
+        notifier_test_cb cb; /* NULL: none is in progress */
+        void *arg;
+        struct outcome outcomes[LIMIT_NOTIFY_RECEIVERS];
+        uint32_t n, n_waiting;
+    } test;
+};
+
+/* ---------------- posts ---------------- */
+
+/* It leaves out the response's body, which may repeat the URL. */
+static struct outcome outcome_of(int err, int status)
+{
+    struct outcome o = { .is_delivered = !err && status / 100 == 2 };
+    const char *why = err_str(err);
+    if (err == ERR_NOT_FOUND) why = "its host name does not resolve";
+    if (err == ERR_REFUSED) why = "the connection was refused, or its certificate is not trusted";
+    if (err == ERR_UNSUPPORTED) why = "it does not speak TLS";
+    if (err)
+        (void)snprintf(o.text, sizeof(o.text), "%s", why);
+    else
+        (void)snprintf(o.text, sizeof(o.text), "HTTP status %d", status);
+    return o;
+}
+
+/* `post` has the callback and the id. */
+static void send_body(struct notifier *n, const struct receiver *r, struct buf *body, struct http_post post)
+{
+    post.url = r->settings.url;
+    post.body = str_c(buf_cstr(body));
+    post.timeout_ms = TIMEOUT_MS;
+    post.max_answer_bytes = RESPONSE_BYTES;
+    post.arg = n;
+    http_post(n->poster, &post);
+}
+
+static void plan_retry(struct receiver *r, int64_t retry_after_secs, int64_t now_ms)
+{
+    r->backoff_ms = r->backoff_ms ? 2 * r->backoff_ms : FIRST_RETRY_MS;
+    if (r->backoff_ms > LONGEST_RETRY_MS) r->backoff_ms = LONGEST_RETRY_MS;
+    r->retry_ms = now_ms + r->backoff_ms;
+
+    if (retry_after_secs > LONGEST_RETRY_AFTER_SECS) retry_after_secs = LONGEST_RETRY_AFTER_SECS;
+    if (retry_after_secs > r->backoff_ms / 1000) r->retry_ms = now_ms + retry_after_secs * 1000;
+}
+
+static void store_deliveries(struct notifier *n)
+{
+    if (!n->has_unstored || !n->c.leads(n->c.arg)) return;
+    n->has_unstored = false;
+
+    size_t capacity = 0;
+    for (uint32_t i = 0; i < n->n_receivers; i++) capacity += map_count(&n->receivers[i]->ledger.entries);
+    struct arena scratch = { 0 };
+    struct api_notified_problems all = { .has_problems = true,
+                                         .problems = ARENA_ARRAY(&scratch, struct api_notified_problem, capacity) };
+    for (uint32_t i = 0; i < n->n_receivers; i++)
+        ledger_export(&n->receivers[i]->ledger, n->receivers[i]->settings.id, &all);
+    n->c.store(&all, n->c.arg);
+    arena_release(&scratch);
+}
+
+static void on_response(const struct http_post *post, int err, int status, struct str body)
+{
+    (void)body;
+    struct notifier *n = post->arg;
+    uint32_t i = 0;
+    while (i < n->n_receivers && n->receivers[i]->post != post->id) i++;
+    if (i == n->n_receivers) return; /* a reload has removed it */
+
+    struct receiver *r = n->receivers[i];
+    r->post = 0;
+    r->last = outcome_of(err, status);
+    if (!r->last.is_delivered) {
+        stat_add(n->failed, 1);
+        logline(LOG_WARN, "notification-failed", "receiver=%u reason=\"%s\"", i + 1, r->last.text);
+        plan_retry(r, post->retry_after_secs, (int64_t)uv_now(n->c.loop));
+        return;
+    }
+
+    stat_add(n->delivered, 1);
+    logline(LOG_INFO, "notification-delivered", "receiver=%u", i + 1);
+    r->backoff_ms = 0;
+    ledger_note_delivery(&r->ledger);
+    n->has_unstored = true;
+    store_deliveries(n);
+}
+
+/* ---------------- problems ---------------- */
+
+/* One failure is usual, so only a failed retry is a problem. */
+static void report_failures(struct notifier *n)
+{
+    struct buf reason = { 0 };
+    for (uint32_t i = 0; i < n->n_receivers; i++) {
+        if (n->receivers[i]->backoff_ms <= FIRST_RETRY_MS) continue;
+        if (reason.len) buf_addc(&reason, ' ');
+        buf_addf(&reason, "Receiver %u of -notify_config gets no messages: %s.", i + 1, n->receivers[i]->last.text);
+    }
+    problem_set(n->c.sched, PROBLEM_NOTIFY_FAILING, STR(""), n->c.now_ms(n->c.arg),
+                str_c(reason.len ? buf_cstr(&reason) : NULL));
+    buf_release(&reason);
+}
+
+static bool is_wanted(const struct receiver *r, const struct problem *p)
+{
+    /* It would learn of its own failure only when that is over. */
+    if (p->kind == PROBLEM_NOTIFY_FAILING && r->backoff_ms) return false;
+
+    if (!r->settings.n_jobs) return true;
+    if (problem_kinds[p->kind].subject != SUBJECT_JOB) return false;
+
+    assert(p->subject.p[p->subject.n] == '\0');
+    for (uint32_t i = 0; i < r->settings.n_jobs; i++)
+        if (fnmatch(r->settings.jobs[i].p, p->subject.p, FNM_PATHNAME) == 0) return true;
+    return false;
+}
+
+static void serve_receiver(struct notifier *n, struct receiver *r, int64_t now_ms)
+{
+    if (r->post) return;
+
+    if (!r->walk.at) problems_walk(n->c.sched, &r->walk);
+    const struct problem *p;
+    for (int i = 0; i < LIMIT_READ_ROWS && (p = problems_next(&r->walk)); i++)
+        if (is_wanted(r, p)) ledger_watch(&r->ledger, p, now_ms);
+
+    /* Without news there is no retry that could end a failure. */
+    if (!ledger_review(&r->ledger, n->c.sched, now_ms)) r->backoff_ms = 0;
+    if (now_ms < r->retry_ms || !ledger_is_due(&r->ledger, now_ms)) return;
+
+    struct buf body = { 0 };
+    notify_write_news(&n->c.sender, &r->ledger, &body);
+    r->post = ++n->n_posts;
+    send_body(n, r, &body, (struct http_post){ .cb = on_response, .id = r->post });
+    buf_release(&body);
+}
+
+static void on_turn(uv_timer_t *t)
+{
+    struct notifier *n = t->data;
+    if (!n->c.leads(n->c.arg)) return;
+
+    int64_t now_ms = (int64_t)uv_now(n->c.loop);
+    for (uint32_t i = 0; i < n->n_receivers; i++) {
+        struct receiver *r = n->receivers[i];
+        if (!r->has_imported)
+            ledger_import(&r->ledger, r->settings.id, store_notified(sched_store(n->c.sched)), now_ms);
+        r->has_imported = true;
+    }
+    store_deliveries(n);
+    report_failures(n);
+    if (n->n_receivers) serve_receiver(n, n->receivers[n->n_turns++ % n->n_receivers], now_ms);
+}
+
+/* ---------------- the test message ---------------- */
+
+static void on_test_response(const struct http_post *post, int err, int status, struct str body)
+{
+    (void)body;
+    struct notifier *n = post->arg;
+    n->test.outcomes[post->id] = outcome_of(err, status);
+    if (--n->test.n_waiting) return;
+
+    struct api_notification_test each[LIMIT_NOTIFY_RECEIVERS] = { 0 };
+    for (uint32_t i = 0; i < n->test.n; i++) {
+        THRIFT_SET(&each[i], delivered, n->test.outcomes[i].is_delivered);
+        each[i].outcome = str_c(n->test.outcomes[i].text);
+    }
+    struct api_notification_tests results = { .has_receivers = true, .receivers = each, .n_receivers = n->test.n };
+    n->test.cb(&results, n->test.arg);
+    n->test.cb = NULL;
+}
+
+int notifier_test(struct notifier *n, struct str user, notifier_test_cb cb, void *arg)
+{
+    assert(n->n_receivers > 0);
+    if (n->test.cb) return ERR_BUSY;
+    n->test.cb = cb;
+    n->test.arg = arg;
+    n->test.n = n->test.n_waiting = n->n_receivers;
+
+    struct buf body = { 0 };
+    notify_write_test(&n->c.sender, user, &body);
+    for (uint32_t i = 0; i < n->n_receivers; i++)
+        send_body(n, n->receivers[i], &body, (struct http_post){ .cb = on_test_response, .id = i });
+    buf_release(&body);
+    return 0;
+}
+
+/* ---------------- start and end ---------------- */
+
+static void free_receivers(struct notifier *n)
+{
+    while (n->n_receivers) {
+        struct receiver *r = n->receivers[--n->n_receivers];
+        cursor_end(&r->walk);
+        ledger_release(&r->ledger);
+        free(r);
+    }
+}
+
+/* Takes the receiver with this id out of the notifier, or makes a new one. */
+static struct receiver *take_receiver(struct notifier *n, int32_t id)
+{
+    for (uint32_t i = 0; i < n->n_receivers; i++) {
+        struct receiver *r = n->receivers[i];
+        if (r->settings.id != id) continue;
+        n->receivers[i] = n->receivers[--n->n_receivers];
+        return r;
+    }
+    return xcalloc(1, sizeof(struct receiver));
+}
+
+void notifier_configure(struct notifier *n, const struct notify_settings *settings)
+{
+    assert(settings->n <= LIMIT_NOTIFY_RECEIVERS);
+    struct receiver *next[LIMIT_NOTIFY_RECEIVERS] = { 0 };
+    for (uint32_t i = 0; i < settings->n; i++) {
+        next[i] = take_receiver(n, settings->receivers[i].id);
+        next[i]->settings = settings->receivers[i];
+        next[i]->ledger.after_ms = settings->receivers[i].after_ms;
+    }
+    free_receivers(n);
+    for (; n->n_receivers < settings->n; n->n_receivers++) n->receivers[n->n_receivers] = next[n->n_receivers];
+    uv_timer_start(&n->timer, on_turn, 0, settings->n ? ROUND_MS / settings->n : ROUND_MS);
+}
+
+uint32_t notifier_receivers(const struct notifier *n)
+{
+    return n->n_receivers;
+}
+
+struct notifier *notifier_new(const struct notifier_config *c)
+{
+    struct notifier *n = xcalloc(1, sizeof(*n));
+    n->c = *c;
+    n->poster = http_poster_new(c->loop, c->tls);
+    n->delivered = stats_int(c->stats, "notifications_delivered");
+    n->failed = stats_int(c->stats, "notifications_failed");
+    uv_timer_init(c->loop, &n->timer);
+    n->timer.data = n;
+    return n;
+}
+
+static void on_timer_closed(uv_handle_t *h)
+{
+    free(h->data);
+}
+
+static void on_poster_closed(void *notifier)
+{
+    struct notifier *n = notifier;
+    uv_close((uv_handle_t *)&n->timer, on_timer_closed);
+}
+
+void notifier_close(struct notifier *n)
+{
+    if (!n) return;
+    if (n->test.cb) n->test.cb(NULL, n->test.arg);
+    uv_timer_stop(&n->timer);
+    free_receivers(n);
+    http_poster_close(n->poster, on_poster_closed, n);
+}

@@ -1,0 +1,184 @@
+#include "admin/api/events/notify_message.h"
+
+#include "core/base/limits.h"
+#include "core/json/write.h"
+
+#include <assert.h>
+
+/* The entries of one kind in one state. */
+struct news_of_kind {
+    bool has_unseen; /* by this leader */
+    uint32_t n;
+    const struct problem *first[LIMIT_NOTIFY_LINES];
+};
+
+struct news {
+    uint32_t n;
+    struct news_of_kind kinds[PROBLEM_KINDS];
+};
+
+static void collect_news(const struct ledger *l, enum ledger_state state, struct news *ret)
+{
+    *ret = (struct news){ 0 };
+    for (const struct map_link *link = l->entries.first; link; link = link->next) {
+        const struct ledger_entry *e = (const struct ledger_entry *)link;
+        if (e->state != state) continue;
+        struct news_of_kind *kind = &ret->kinds[e->problem.kind];
+        if (kind->n < LIMIT_NOTIFY_LINES) kind->first[kind->n] = &e->problem;
+        kind->n++;
+        kind->has_unseen |= !e->problem.reason.n;
+        ret->n++;
+    }
+}
+
+/* ---------------- the text ---------------- */
+
+/* Slack and Mattermost have no escapes in common, so their special characters become look-alikes. */
+static void add_inert(struct buf *out, struct str text)
+{
+    static const char *const stand_ins[UINT8_MAX + 1] = {
+        ['<'] = "\u2039", ['>'] = "\u203a", ['@'] = "\uff20", ['&'] = "\uff06", ['#'] = "\uff03",
+        ['~'] = "\u223c", ['['] = "(",      [']'] = ")",      ['`'] = "'",      ['*'] = "\u2217",
+    };
+    text = utf8_cut(text, LIMIT_PROBLEM_REASON_BYTES);
+    for (uint32_t i = 0; i < text.n; i++) {
+        unsigned char c = (unsigned char)text.p[i];
+        bool ends_scheme = c == ':' && i + 1 < text.n && text.p[i + 1] == '/';
+        if (stand_ins[c])
+            buf_adds(out, stand_ins[c]);
+        else if (ends_scheme)
+            buf_adds(out, ": ");
+        else if (c < ' ')
+            buf_addc(out, ' ');
+        else
+            buf_addc(out, (char)c);
+    }
+}
+
+/* "Problem in prod: " */
+static void begin_line(const struct notify_sender *from, const char *heading, struct buf *text)
+{
+    if (text->len) buf_addc(text, '\n');
+    buf_addf(text, "%s in ", heading);
+    add_inert(text, from->cluster);
+    buf_adds(text, ": ");
+}
+
+static void end_line(const struct notify_sender *from, struct str path, struct buf *text)
+{
+    buf_addf(text, " %.*s", STR_ARG(from->origin));
+    add_inert(text, path);
+}
+
+static const char *heading_of(const struct news_of_kind *news, enum ledger_state state)
+{
+    if (state == LEDGER_BEGAN) return "Problem";
+
+    /* These leave the list after a time even if nothing has improved, and a new leader cannot find every problem. */
+    enum problem_kind kind = news->first[0]->kind;
+    bool lapses = kind == PROBLEM_AGENT_LOST || kind == PROBLEM_UPDATE_FAILED || kind == PROBLEM_LAUNCHES_FAILING;
+    if (lapses || news->has_unseen) return "Resolved or no longer tracked";
+
+    return "Resolved";
+}
+
+/* One line for each kind, the most urgent first. Of several problems it has the first one's reason. */
+static void add_lines(const struct notify_sender *from, const struct news *news, enum ledger_state state,
+                      struct buf *text)
+{
+    for (int k = 0; k < PROBLEM_KINDS; k++) {
+        const struct news_of_kind *kind = &news->kinds[k];
+        if (!kind->n) continue;
+        const struct problem *first = kind->first[0];
+        begin_line(from, heading_of(kind, state), text);
+        buf_adds(text, problem_kinds[k].title);
+        if (kind->n > 1) buf_addf(text, " (%u)", kind->n);
+
+        for (uint32_t i = 0; i < kind->n && i < LIMIT_NOTIFY_LINES && first->subject.n; i++) {
+            buf_adds(text, i ? ", " : ": ");
+            add_inert(text, kind->first[i]->subject);
+        }
+        if (kind->n > LIMIT_NOTIFY_LINES) buf_addf(text, " and %u more", kind->n - LIMIT_NOTIFY_LINES);
+        buf_addc(text, '.');
+
+        if (state == LEDGER_BEGAN) {
+            buf_adds(text, kind->n > 1 ? " The first: " : " ");
+            add_inert(text, first->reason);
+        }
+        end_line(from, kind->n > 1 ? STR("/scheduler") : first->path, text);
+    }
+}
+
+/* ---------------- the body ---------------- */
+
+static void begin_body(const struct notify_sender *from, struct buf *text, struct buf *out)
+{
+    json_begin_object(out);
+    json_add_string_field(out, "text", str_c(buf_cstr(text)));
+    json_add_string_field(out, "cluster", from->cluster);
+}
+
+static void add_facts(const struct notify_sender *from, const struct ledger *l, enum ledger_state state,
+                      struct buf *out)
+{
+    struct arena scratch = { 0 };
+    uint32_t n = 0;
+    json_begin_array_field(out, state == LEDGER_BEGAN ? "began" : "ended");
+    for (const struct map_link *link = l->entries.first; link && n < LIMIT_NOTIFY_FACTS; link = link->next) {
+        const struct ledger_entry *e = (const struct ledger_entry *)link;
+        const struct problem *p = &e->problem;
+        if (e->state != state) continue;
+
+        n++;
+        json_begin_object_element(out);
+        json_add_string_field(out, "id", p->id);
+        json_add_string_field(out, "kind", str_c(problem_kinds[p->kind].name));
+        json_add_string_field(out, "subject", p->subject);
+        json_add_string_field(out, "link", arena_strf(&scratch, "%.*s%.*s", STR_ARG(from->origin), STR_ARG(p->path)));
+        if (state == LEDGER_BEGAN) {
+            json_add_string_field(out, "reason", p->reason);
+            json_add_int_field(out, "sinceMs", p->since_ms);
+        }
+        json_end_object(out);
+    }
+    json_end_array(out);
+    arena_release(&scratch);
+}
+
+void notify_write_news(const struct notify_sender *from, const struct ledger *l, struct buf *out)
+{
+    struct news began, ended;
+    collect_news(l, LEDGER_BEGAN, &began);
+    collect_news(l, LEDGER_ENDED, &ended);
+    assert(began.n || ended.n);
+
+    struct buf text = { 0 };
+    add_lines(from, &began, LEDGER_BEGAN, &text);
+    add_lines(from, &ended, LEDGER_ENDED, &text);
+    for (int k = 0; k < PROBLEM_KINDS; k++)
+        if (l->counts[k] == LIMIT_NOTIFY_PROBLEMS && began.kinds[k].n)
+            buf_addf(&text, "\n%s: further ones are reported when some of these are resolved.", problem_kinds[k].title);
+
+    begin_body(from, &text, out);
+    json_add_int_field(out, "beganCount", began.n);
+    json_add_int_field(out, "endedCount", ended.n);
+    add_facts(from, l, LEDGER_BEGAN, out);
+    add_facts(from, l, LEDGER_ENDED, out);
+    json_end_object(out);
+    buf_release(&text);
+}
+
+void notify_write_test(const struct notify_sender *from, struct str user, struct buf *out)
+{
+    struct buf text = { 0 };
+    begin_line(from, "Test", &text);
+    buf_adds(&text, "Problems will be reported here. Sent by ");
+    add_inert(&text, user);
+    buf_addc(&text, '.');
+    end_line(from, STR("/scheduler"), &text);
+
+    begin_body(from, &text, out);
+    json_add_bool_field(out, "test", true);
+    json_end_object(out);
+    buf_release(&text);
+}

@@ -1,0 +1,62 @@
+#include "admin/server/notifications.h"
+
+static bool leads(void *app)
+{
+    return steps_run(app) && steps_may_release(app);
+}
+
+static void store(struct api_notified_problems *notified, void *app)
+{
+    struct app *a = app;
+    pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_NOTIFIED, .notified = notified });
+}
+
+void notifications_open(struct app *a)
+{
+    if (!flag_text(a->flags, FLAG_notify_config)) return;
+
+    struct buf origin = { 0 };
+    ports_write_origin(a, &origin);
+    struct notifier_config c = { .loop = a->loop,
+                                 .stats = a->stats,
+                                 .sched = a->sched,
+                                 .tls = a->trusted,
+                                 .sender = { .cluster = a->settings->sched.cluster_name,
+                                             .origin = arena_str(&a->settings->arena, str_c(buf_cstr(&origin))) },
+                                 .leads = leads,
+                                 .store = store,
+                                 .now_ms = app_now_ms,
+                                 .arg = a };
+    a->notifier = notifier_new(&c);
+    notifier_configure(a->notifier, &a->settings->notify);
+    buf_release(&origin);
+}
+
+static void on_tested(struct api_notification_tests *results, void *call)
+{
+    if (!results) {
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "The scheduler is shutting down");
+        return;
+    }
+
+    struct arena arena = { 0 };
+    struct api_result result = { .notification_tests = results };
+    struct api_response *response = rpc_call_response(call, &arena);
+    response->result = &result;
+    rpc_call_answer(call, response);
+    arena_release(&arena);
+}
+
+void notifications_test(struct app *a, struct rpc_call *call)
+{
+    const char *why;
+    if (!steps_accept(a, false, &why))
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, why);
+    else if (!a->notifier || !notifier_receivers(a->notifier))
+        rpc_call_refuse(call, API_RESPONSE_CODE_INVALID_REQUEST,
+                        "The leading scheduler has no receiver: that needs -notify_config (docs/notifications.md).");
+    else if (rpc_call_options(call)->dry_run)
+        rpc_call_refuse(call, API_RESPONSE_CODE_OK, "Dry run: nothing has been done.");
+    else if (notifier_test(a->notifier, rpc_call_user(call), on_tested, call) != 0)
+        rpc_call_refuse(call, API_RESPONSE_CODE_ERROR_TRANSIENT, "Another test message is being sent");
+}
