@@ -74,6 +74,11 @@ bool ip_is_v4(struct ip a)
     return memcmp(a.bytes, v4_prefix, sizeof(v4_prefix)) == 0;
 }
 
+bool ip_is_loopback(struct ip a)
+{
+    return ip_is_v4(a) ? a.bytes[12] == 127 : ip_eq(a, (struct ip){ .bytes[15] = 1 });
+}
+
 struct ip ip_client(struct ip a)
 {
     if (!ip_is_v4(a)) memset(a.bytes + 8, 0, 8);

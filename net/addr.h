@@ -27,6 +27,7 @@ bool ip_eq(struct ip a, struct ip b);
 /* Whether the first bits of both are equal. Those of an IPv4 address begin at 96. */
 bool ip_has_prefix(struct ip a, struct ip prefix, unsigned bits);
 bool ip_is_v4(struct ip a);
+bool ip_is_loopback(struct ip a);
 /* What counts as one client: an IPv4 address, or the 64 bits that a provider gives to one customer. */
 struct ip ip_client(struct ip a);
 /* Writes "1.2.3.4" or "::1", or "?" for an address that is not known, and returns out. */

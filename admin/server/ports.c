@@ -132,6 +132,7 @@ static void look(struct view *v, void *app)
                         .state = app_state_name(a),
                         .has_storage = a->phase == PHASE_LEADING || a->phase == PHASE_ACTIVE,
                         .is_active = a->phase == PHASE_ACTIVE,
+                        .https_port = a->https_port,
                         .sched = a->sched,
                         .log = a->log,
                         .stream = a->stream,
@@ -189,7 +190,7 @@ static bool describe_leader(struct buf *out, void *app)
         add_url(out, "leader", "http", host, leader.port);
     if (who != LEAD_NOBODY && leader.https_port) add_url(out, "leaderHttps", "https", host, leader.https_port);
     json_add_name(out, STR("others"));
-    elsewhere_write_json(a->lead, out);
+    elsewhere_write_json(a->lead, flag_bool(a->flags, FLAG_require_https), out);
     return who == LEAD_US;
 }
 
@@ -296,6 +297,7 @@ static void open_site(struct app *a)
                               .arg = a };
     sc.allowed_hosts.names = flag_list(a->flags, FLAG_allowed_hosts, &sc.allowed_hosts.n);
     sc.allowed_hosts.own_name = a->settings->hostname;
+    sc.require_https = flag_bool(a->flags, FLAG_require_https);
     sc.secrets_dir = flag_text(a->flags, FLAG_secrets_dir);
     a->site = site_new(&sc);
 }

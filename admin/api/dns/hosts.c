@@ -37,11 +37,6 @@ static bool is_known(const struct host_addresses *a)
     return a->has[DNS_V4] || a->has[DNS_V6];
 }
 
-static bool is_loopback(struct ip ip)
-{
-    return ip_is_v4(ip) ? ip.bytes[12] == 127 : ip_eq(ip, (struct ip){ .bytes[15] = 1 });
-}
-
 static void add_address(struct host_addresses *a, struct ip ip)
 {
     enum dns_family family = ip_is_v4(ip) ? DNS_V4 : DNS_V6;
@@ -58,7 +53,7 @@ static struct host_addresses choose_addresses(const struct addrinfo *list, bool 
         struct sockaddr_storage a = { 0 };
         memcpy(&a, list->ai_addr, list->ai_addrlen);
         struct ip ip = addr_ip(&a);
-        if (is_loopback(ip) == loopback && !ip_has_prefix(ip, (struct ip){ { 0xfe, 0x80 } }, 10))
+        if (ip_is_loopback(ip) == loopback && !ip_has_prefix(ip, (struct ip){ { 0xfe, 0x80 } }, 10))
             add_address(&found, ip);
     }
     return found;

@@ -25,14 +25,18 @@ static const char *next_word(struct buf *words, char **rest)
 }
 
 /* The addresses have no characters that JSON escapes (see zk_service_read). */
-void elsewhere_write_json(const struct lead *lead, struct buf *out)
+void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *out)
 {
     struct buf origins = { 0 };
     elsewhere_write(lead, &origins);
     char *rest = NULL;
     const char *comma = "";
     buf_addc(out, '[');
-    for (const char *w; (w = next_word(&origins, &rest)); comma = ",") buf_addf(out, "%s\"%s\"", comma, w);
+    for (const char *w; (w = next_word(&origins, &rest));) {
+        if (only_https && !str_has_prefix(str_c(w), "https:")) continue;
+        buf_addf(out, "%s\"%s\"", comma, w);
+        comma = ",";
+    }
     buf_addc(out, ']');
     buf_release(&origins);
 }

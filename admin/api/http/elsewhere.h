@@ -9,8 +9,8 @@
 
 /* Appends " http://host:port" for each of the other schedulers, and " https://host:port" if it has -https_port. */
 void elsewhere_write(const struct lead *lead, struct buf *out);
-/* The same as a JSON array. */
-void elsewhere_write_json(const struct lead *lead, struct buf *out);
+/* The same as a JSON array. Clients send their password to these. */
+void elsewhere_write_json(const struct lead *lead, bool only_https, struct buf *out);
 /* Whether the origin is that of another scheduler, which may be gone. */
 bool elsewhere_is(const struct lead *lead, struct str origin);
 

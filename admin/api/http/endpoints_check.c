@@ -35,6 +35,12 @@ static uint32_t disabled_features(const struct page *p)
     return disabled;
 }
 
+static struct str https_state(const struct page *p)
+{
+    if (p->site->c.require_https) return str_c("required");
+    return str_c(p->view->https_port ? "offered" : "off");
+}
+
 void page_release(struct page *p)
 {
     uint32_t disabled = disabled_features(p);
@@ -43,6 +49,7 @@ void page_release(struct page *p)
     json_add_string_field(p->out, "release", STR(BUILD_VERSION));
     enum access access = auth_reads_are_private(p->site->c.auth) ? ACCESS_CLOSED : ACCESS_OPEN;
     json_add_string_field(p->out, "access", str_c(access_name(access)));
+    json_add_string_field(p->out, "https", https_state(p));
     json_add_name(p->out, STR("off"));
     buf_addc(p->out, '{');
     for (enum agent_feature_id id = 0; id < N_FEATURES; id++)
@@ -75,7 +82,7 @@ static void write_schedulers(struct page *p)
     json_add_name(p->out, STR("leader"));
     page_release(p);
     json_add_name(p->out, STR("others"));
-    elsewhere_write_json(v->lead, p->out);
+    elsewhere_write_json(v->lead, p->site->c.require_https, p->out);
     group_status_write_voters(v->log, v->leadership, p->out);
     json_add_name(p->out, STR("registered"));
     buf_adds(p->out, v->driver && driver_connected(v->driver) ? "true" : "false");

@@ -5,6 +5,9 @@
 #include "admin/api/rpc/exchange.h"
 #include "core/base/origin.h"
 #include "core/base/text.h"
+#include "net/addr.h"
+
+#include <assert.h>
 
 static void answer_no_leader(uv_loop_t *loop, struct http_request *r)
 {
@@ -47,20 +50,52 @@ static unsigned leader_https_port(const struct http_request *r, const struct zk_
     return has_port && port > 0 && port <= UINT16_MAX ? (unsigned)port : 443;
 }
 
-/* The path is passed on as it came, with its escapes. Who came with encryption keeps it, if the leader has it, too. */
-static void answer_redirect(struct http_request *r, const struct zk_endpoint *leader)
+/* The path is passed on as it came, with its escapes. */
+static struct http_header make_location(const struct http_request *r, const char *scheme, const char *host,
+                                        unsigned port, struct buf *space)
 {
+    origin_write(space, scheme, host, port);
+    buf_add_str(space, r->path);
+    if (r->query.p) buf_addf(space, "?%.*s", STR_ARG(r->query));
+    return (struct http_header){ STR("Location"), str_c(buf_cstr(space)) };
+}
+
+/* Who came with encryption keeps it, if the leader has it, too. */
+static void answer_redirect(struct http_request *r, const struct zk_endpoint *leader, bool require_https)
+{
+    unsigned https_port = require_https || redirect_needs_https(r) ? leader_https_port(r, leader) : 0;
+    if (require_https && !https_port) {
+        rejection_send(r, 503, NULL, "This scheduler has -require_https, and the leader has no -https_port.\n");
+        return;
+    }
+
     struct buf location = { 0 };
-    unsigned https_port = redirect_needs_https(r) ? leader_https_port(r, leader) : 0;
-    origin_write(&location, https_port ? "https" : "http", leader->host, https_port ? https_port : leader->port);
-    buf_add_str(&location, r->path);
-    if (r->query.p) buf_addf(&location, "?%.*s", STR_ARG(r->query));
-    struct http_header header = { STR("Location"), str_c(buf_cstr(&location)) };
+    struct http_header header = make_location(r, https_port ? "https" : "http", leader->host,
+                                              https_port ? https_port : leader->port, &location);
     http_respond(r, 307, NULL, &header, 1, "", 0);
     buf_release(&location);
 }
 
-bool redirect_request(const struct lead *lead, uv_loop_t *loop, struct http_request *r)
+bool redirect_is_exposed(const struct http_request *r)
+{
+    return !redirect_needs_https(r) && !ip_is_loopback(addr_ip(&r->peer));
+}
+
+void redirect_to_https(struct http_request *r, const char *host, unsigned https_port)
+{
+    assert(https_port);
+    struct buf location = { 0 };
+    struct http_header header = make_location(r, "https", host, https_port, &location);
+
+    /* After a redirect the client would succeed, and go on sending each secret in the clear first. */
+    if (r->body.n || http_request_header(r, "Authorization").p)
+        rejection_send(r, 403, &header, "This scheduler accepts only HTTPS from other machines (-require_https).\n");
+    else
+        http_respond(r, 307, NULL, &header, 1, "", 0);
+    buf_release(&location);
+}
+
+bool redirect_request(const struct lead *lead, uv_loop_t *loop, struct http_request *r, bool require_https)
 {
     if (http_request_header(r, "Bypass-Leader-Redirect").p) return false;
     struct zk_endpoint leader;
@@ -68,7 +103,7 @@ bool redirect_request(const struct lead *lead, uv_loop_t *loop, struct http_requ
     case LEAD_US:
         return false;
     case LEAD_OTHER:
-        answer_redirect(r, &leader);
+        answer_redirect(r, &leader, require_https);
         return true;
     default:
         answer_no_leader(loop, r);

@@ -335,7 +335,7 @@ static void serve(struct site *s, struct http_request *r, struct str path, struc
     s->c.look(&view, s->c.arg);
     v.route = endpoint_find(path, &v.rest); /* some are below /api/v1, where calls are, too */
     if (view.lead && endpoint_redirects(v.route, path) && !calls_accept_stale(r, path) &&
-        redirect_request(view.lead, s->c.loop, r))
+        redirect_request(view.lead, s->c.loop, r, s->c.require_https))
         return;
     if (v.route) allow_other_origin(s, &v);
     if (v.route && (site_is_health_check(r) || is_change(r, v.route)))
@@ -400,6 +400,17 @@ static bool reject_foreign_host(const struct site *s, struct http_request *r)
     return true;
 }
 
+/* True: -require_https forbids the request, and the client has been told where to go. */
+static bool reject_plain_http(const struct site *s, struct http_request *r)
+{
+    if (!s->c.require_https || !redirect_is_exposed(r) || site_is_health_check(r)) return false;
+
+    struct view view;
+    s->c.look(&view, s->c.arg);
+    redirect_to_https(r, s->c.allowed_hosts.own_name.p, view.https_port);
+    return true;
+}
+
 void site_on_request(struct http_request *r, void *site)
 {
     struct site *s = site;
@@ -409,7 +420,7 @@ void site_on_request(struct http_request *r, void *site)
     struct str shown = memmem(r->path.p, r->path.n, "setSecret", strlen("setSecret")) ? r->path : r->target;
     logline(LOG_DEBUG, "http", "method=%s target=%s body=%u", log_value(r->method).text, log_value(shown).text,
             r->body.n);
-    if (!reject_foreign_host(s, r) && decode_path(r, &decoded)) {
+    if (!reject_foreign_host(s, r) && !reject_plain_http(s, r) && decode_path(r, &decoded)) {
         struct str path = { buf_cstr(&decoded), (uint32_t)decoded.len };
         if (is_guarded(s, r, path))
             gate_enter(s->gate, r);

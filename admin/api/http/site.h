@@ -15,9 +15,10 @@ struct site;
 /* The parts of the scheduler that pages show. */
 struct view {
     const struct settings *settings;
-    const char *state; /* of the process's life: IDLE to DEAD */
-    bool has_storage;  /* storage is replayed and this process leads */
-    bool is_active;    /* and Mesos has registered it */
+    const char *state;   /* of the process's life: IDLE to DEAD */
+    bool has_storage;    /* storage is replayed and this process leads */
+    bool is_active;      /* and Mesos has registered it */
+    uint16_t https_port; /* 0: none */
     struct sched *sched;
     struct log *log;
     struct stream *stream;
@@ -42,6 +43,7 @@ struct site_config {
     bool enable_exec;         /* -enable_task_exec */
     struct str executor_user; /* -executor_user */
     struct allowed_hosts allowed_hosts;
+    bool require_https;
     const char *secrets_dir;      /* NULL: none */
     int64_t max_job_series;       /* in /metrics */
     int64_t (*now_ms)(void *arg); /* wall clock */

@@ -145,7 +145,7 @@ static enum status publish_once(struct watcher *w)
 /* Never falls back from HTTPS to HTTP. */
 static void learn_schedulers(struct watcher *w, const struct node *others)
 {
-    const char *scheme = strncmp(w->cluster->url, "https:", strlen("https:")) == 0 ? "https:" : "http:";
+    const char *scheme = cluster_scheme_of_others(w->cluster, others);
     if (!node_count(others)) return;
     w->n_others = 0;
     for (const struct node *n = others->first; n && w->n_others < MAX_SCHEDULERS - 1; n = n->next) {

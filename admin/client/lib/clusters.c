@@ -6,6 +6,7 @@
 #include "core/base/alloc.h"
 #include "core/base/mask.h"
 #include "core/base/str.h"
+#include "core/json/tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 #include <unistd.h>
 
 #define DEFAULT_URL "http://127.0.0.1:8081"
+#define BUNDLE_CA_FILE "/etc/aurora-bundles/ca.pem"
 
 static struct {
     struct cluster **v;
@@ -70,6 +72,9 @@ enum status clusters_load(void)
     if (!clusters.n || url) {
         struct cluster *c = cluster_named(DEFAULT_CLUSTER);
         *c = (struct cluster){ .name = c->name, .scheduler_uri = url ? url : DEFAULT_URL };
+
+        /* This machine's scheduler may redirect to its leader's HTTPS. Its CA says nothing about other clusters. */
+        if (!url && access(BUNDLE_CA_FILE, R_OK) == 0) c->bundle_ca_file = BUNDLE_CA_FILE;
     }
     return st;
 }
@@ -166,6 +171,17 @@ const char *cluster_url(struct cluster *c, struct buf *why)
     if (url.len) c->url = arena_str(&client.arena, str_c(buf_cstr(&url))).p;
     buf_release(&url);
     return c->url;
+}
+
+const char *cluster_scheme_of_others(const struct cluster *c, const struct node *others)
+{
+    /* A password that was meant for HTTPS must not go out in the clear. */
+    if (!others || str_has_prefix(str_c(c->url), "https:")) return "https:";
+
+    /* With -require_https, none is listed with HTTP. */
+    for (const struct node *n = others->first; n; n = n->next)
+        if (n->kind == NODE_STRING && str_has_prefix(n->string, "http:")) return "http:";
+    return "https:";
 }
 
 void cluster_forget_url(struct cluster *c)

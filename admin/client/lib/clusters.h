@@ -23,6 +23,7 @@ struct cluster {
     const char *scheduler_zk_path;
     const char *auth_mechanism; /* "KERBEROS", or NULL for a password from ~/.netrc */
     const char *ca_file;        /* the CAs to trust for HTTPS; NULL: those of the environment or the system */
+    const char *bundle_ca_file; /* trusted besides the system's CAs; NULL: none */
     const char *slave_root;     /* for `task ssh`: the work_dir of agents */
     const char *slave_run_directory;
     const char *docker_registry; /* resolves {{docker.image[..][..]}}; NULL: Docker Hub */
@@ -54,6 +55,9 @@ bool cluster_has_address(const struct cluster *c);
 /* Finds the address of the scheduler. With ZooKeeper, that of the leader, for which it waits 10 seconds at most. NULL:
  * there is none; the reason is in why. */
 const char *cluster_url(struct cluster *c, struct buf *why);
+/* A scheduler may list each of its `others` with both schemes. Returns the one to use: "http:" or "https:". */
+struct node;
+const char *cluster_scheme_of_others(const struct cluster *c, const struct node *others);
 /* Forgets the address, after a failure. */
 void cluster_forget_url(struct cluster *c);
 /* The address of a page for people: proxy_url or the scheduler, then /scheduler/role/environment/name, as far as given.

@@ -132,6 +132,7 @@ static void set_trusted_cas(CURL *h, const struct cluster *c)
 {
     struct stat info;
     const char *setting, *path = trusted_cas(c, &setting);
+    if (!path && c->bundle_ca_file) curl_easy_setopt(h, CURLOPT_CAINFO, c->bundle_ca_file);
     if (!path) return;
 
     /* libcurl has a default for each of the two, and trusts both. */
@@ -226,6 +227,21 @@ static void warn_of_plain_http(const struct transfer *t, const char *base)
     warned = true;
 }
 
+/* A scheduler with -require_https denies a plain request, and names its HTTPS URL. The login is not at fault. */
+static void explain_required_https(const struct transfer *t, struct http_exchange *x, const char *base)
+{
+    struct curl_header *location;
+    if (x->status != 403 || !is_exposed(base)) return;
+    if (curl_easy_header(t->handle, "Location", 0, CURLH_HEADER, -1, &location) != CURLHE_OK) return;
+    if (!str_has_prefix(str_c(location->value), "https://")) return;
+
+    const char *host = location->value + strlen("https://");
+    buf_addf(&x->error, "%s accepts only HTTPS from other machines. Use https://%.*s", base, (int)strcspn(host, "/"),
+             host);
+    x->status = 0;
+    x->is_untrusted = true;
+}
+
 void http_run(struct http_exchange *x)
 {
     static bool warned;
@@ -257,6 +273,7 @@ void http_run(struct http_exchange *x)
         buf_addf(&x->error, "%s: %s", base, *t.error ? t.error : curl_easy_strerror(code));
     x->is_untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
     if (x->is_untrusted) add_ca_hint(x, code, t.error);
+    explain_required_https(&t, x, base);
 }
 
 void http_release(struct http_exchange *x)

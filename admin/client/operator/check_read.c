@@ -150,8 +150,7 @@ static void read_schedulers(struct check *c, const struct node *report)
         (struct check_scheduler){ check_string(leader, "host"), check_string(leader, "release"),
                                   check_string(leader, "access") };
 
-    /* Each may be listed with both schemes. A password that was meant for HTTPS must not go out in the clear. */
-    const char *scheme = str_has_prefix(str_c(c->cluster->url), "https:") ? "https:" : "http:";
+    const char *scheme = cluster_scheme_of_others(c->cluster, node_member(report, "others"));
     for (const struct node *other = first_of(report, "others"); other; other = other->next)
         if (str_has_prefix(other->string, scheme)) read_other_scheduler(c, other->string.p, leader);
 

@@ -318,6 +318,11 @@ static int check_zookeeper(const struct flags *f, struct buf *err_text)
 
 static int check_tls(const struct flags *f, struct buf *err_text)
 {
+    if (flag_bool(f, FLAG_require_https) && !flag_text(f, FLAG_https_port)) {
+        buf_adds(err_text, "flag -require_https needs -https_port");
+        return ERR_INVALID;
+    }
+
     bool complete = flag_text(f, FLAG_tls_cert) && flag_text(f, FLAG_tls_key);
     if (!flag_text(f, FLAG_https_port) || complete) return 0;
     buf_adds(err_text, "flag -https_port needs -tls_cert and -tls_key");
