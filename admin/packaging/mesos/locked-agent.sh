@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # the variables are those of `start`
+# shellcheck shell=bash disable=SC2153,SC2154 # the variables are those of `start`
 # What keeps the tasks of an agent with a bundle from each other, from root and from ZooKeeper.
 
 # Changes `command`. The operator's own flags can neither replace these settings nor leave them out.
@@ -54,6 +54,34 @@ check_executor() {
   fi
 }
 
+# Prints the commands that let the fetcher trust the schedulers' HTTPS. It has no setting for that, so its own mounts get
+# a longer list of CAs. The rest of the machine must not trust a CA whose key every agent has.
+trust_schedulers() {
+  local system own=$CREDENTIALS/fetcher
+  for system in /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/ca-bundle.pem ''; do
+    [[ ! -f $system ]] || break
+  done
+  [[ $system ]] || fail "the bundle $BUNDLES/agent needs the system's list of CAs; install ca-certificates"
+  install -d "$own"
+  cat <<END
+mount -t tmpfs tmpfs $own
+cat $CREDENTIALS/trusted.pem $system >$own/cas
+chmod 644 $own/cas
+mount --bind $own/cas $system
+END
+}
+
+# A job could fetch /proc/PID/environ of an executor that is still starting.
+wrap_fetcher() {
+  local setup=''
+  if is_strict "$STRICT_ACCEPTED"; then setup=$(trust_schedulers); fi
+  write_helper mesos-fetcher 755 <<END
+#!/bin/sh
+exec unshare --pid --fork --kill-child --mount-proc sh -ec '$setup
+exec "\$0"' ${HELPERS@Q}/mesos-fetcher
+END
+}
+
 prepare_helpers() {
   local name
   check_executor
@@ -65,11 +93,7 @@ prepare_helpers() {
   # cannot read.
   for name in mesos-executor mesos-default-executor; do write_helper $name 711 <"$HELPERS/$name"; done
 
-  # A job could fetch /proc/PID/environ of an executor that is still starting.
-  write_helper mesos-fetcher 755 <<END
-#!/bin/sh
-exec unshare --pid --fork --kill-child --mount-proc ${HELPERS@Q}/mesos-fetcher
-END
+  wrap_fetcher
 
   # This executor is root, and obeys every message that reaches its port.
   write_helper mesos-docker-executor 755 <<END
@@ -89,6 +113,10 @@ close_directories() {
   install -d -m 700 "$WORK_DIR"/agent/{meta,volumes,provisioner} "$WORK_DIR/images" /run/mesos
 }
 
+is_server() {
+  [[ -e $BUNDLES/master || -e $BUNDLES/scheduler ]]
+}
+
 # Prints the rules that decide which processes of this machine may connect to ZooKeeper.
 zookeeper_clients() {
   # Root in a Docker container differs from the agent only in its cgroup.
@@ -100,15 +128,42 @@ zookeeper_clients() {
   fi
 
   # The machine may be a server too. The range is that of systemd's dynamic users, such as the master's.
-  [[ -e $BUNDLES/master || -e $BUNDLES/scheduler ]] || return 0
+  is_server || return 0
   local user
   for user in 61184-65519 $(id -u aurora zookeeper 2>/dev/null); do echo "-m owner --uid-owner $user"; done
 }
 
-# ZooKeeper's digests protect neither reads nor the ports between its servers, and Mesos speaks no TLS to it. The rules
-# name no address, since a server has several. They are in the table mangle, where Docker puts none before them.
+# Prints the addresses at which tasks must not reach the ports of ZooKeeper.
+zookeeper_addresses() {
+  # Without logins these rules are the only protection, and a server may have addresses that its name does not show.
+  if ! is_strict "$STRICT_ENFORCED"; then
+    echo 0.0.0.0/0 ::/0
+    return
+  fi
+
+  # A failure of DNS must not cut jobs off from a ZooKeeper of their own. aurora-mesos-upkeep tries again.
+  local host
+  for host in $(hosts_of "$MASTER") $(hosts_of "$SCHEDULERS") $(hosts_of "$ZOOKEEPER_HOSTS"); do
+    timeout 5 getent ahosts "$host" | grep -o '^[^% ]*' ||
+      echo "aurora-mesos: cannot resolve $host, so tasks can read a ZooKeeper there" >&2
+  done
+}
+
+# Prints a match for each of the addresses $1 that $IPTABLES handles.
+destinations() {
+  local address program
+  for address in $1; do
+    if [[ $address == *:* ]]; then program=ip6tables; else program=iptables; fi
+    [[ $program != "$IPTABLES" ]] || echo "-d $address"
+  done
+  if is_server && is_strict "$STRICT_ENFORCED"; then echo '-m addrtype --dst-type LOCAL'; fi
+}
+
+# Even with logins, a task could read ZooKeeper, disturb its sessions, or use up the connections that this machine may
+# have. The rules are in the table mangle, where Docker puts none before them.
 close_zookeeper() {
-  local ports=$ZOOKEEPER_PORTS programs=iptables hosts=${MASTER#zk://} port hook
+  local ports=$ZOOKEEPER_PORTS programs=iptables hosts=${MASTER#zk://} port hook addresses
+  addresses=$(zookeeper_addresses | sort -u)
   hosts=${hosts##*@}
   [[ $MASTER != zk://* ]] || ports+=$(grep -oE ':[0-9]+' <<<"${hosts%%/*}" | tr ':' ',' | tr -d '\n')
   [[ ! -e /proc/net/if_inet6 ]] || programs+=' ip6tables'
@@ -116,7 +171,9 @@ close_zookeeper() {
   for IPTABLES in $programs; do
     {
       printf '%s\n' '*mangle' ':AURORA-ZOOKEEPER -' ':AURORA-LOCAL -'
-      for port in ${ports//,/ }; do echo "-A AURORA-ZOOKEEPER -p tcp --dport $port -j DROP"; done
+      for port in ${ports//,/ }; do
+        destinations "$addresses" | sed "s|.*|-A AURORA-ZOOKEEPER & -p tcp --dport $port -j DROP|"
+      done
       zookeeper_clients | sed 's/.*/-A AURORA-LOCAL & -j RETURN/'
       printf '%s\n' '-A AURORA-LOCAL -j AURORA-ZOOKEEPER' COMMIT
     } | "$IPTABLES-restore" --wait --noflush || fail "$IPTABLES cannot close the ports $ports of ZooKeeper to tasks"
@@ -126,13 +183,28 @@ close_zookeeper() {
   done
 }
 
+# The default PORTS leave out those of ZooKeeper, which only servers need. An agent does not start with fewer ports than
+# before, so it keeps the choice of its first start.
+offer_zookeeper_ports() {
+  local record=$WORK_DIR/offers-zookeeper-ports resources
+  if [[ ! -L $WORK_DIR/agent/meta/slaves/latest ]]; then
+    if is_strict "$STRICT_ENFORCED" && ! is_server; then touch "$record"; else rm -f "$record"; fi
+    sync "$WORK_DIR"
+  fi
+
+  resources=$(flag_value resources '')
+  [[ -e $record && $resources == *"[$DEFAULT_PORTS]"* ]] || return 0
+  set_flag resources "${resources/"$DEFAULT_PORTS"/$DEFAULT_PORTS,2181-2181,2888-2888,3888-3888}"
+}
+
 lock_agent() {
-  unpack_bundle agent "$WORK_DIR"
+  unpack_bundle agent "$WORK_DIR" "$MASTER"
   require_tls
   use_certificate "$IP" "$NAME"
-  join_cluster agent "$WORK_DIR" "$MASTER"
+  join_cluster "$WORK_DIR"
   prepare_helpers
   close_directories
   close_zookeeper
+  offer_zookeeper_ports
   pass_socket
 }

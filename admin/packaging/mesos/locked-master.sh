@@ -9,9 +9,19 @@ require_tls() {
     fail "the bundle $BUNDLES/$part needs Mesos 1.10 or later with SSL support; ${command[0]%/*}/mesos-agent lacks it"
 }
 
+# Mesos shows only the name of such a file in its log and in /flags. A login of the operator's own stays.
+log_in_to_zookeeper() {
+  local url
+  url=$(flag_value zk '')
+  [[ $url == zk://* && $url != *@* ]] || return 0
+  printf %s "zk://$(<"$CREDENTIALS/zookeeper-login")@${url#zk://}" >"$CREDENTIALS/zookeeper-url"
+  set_flag zk "file://$CREDENTIALS/zookeeper-url"
+}
+
 lock_master() {
-  unpack_bundle master "$MASTER_WORK_DIR"
+  unpack_bundle master "$MASTER_WORK_DIR" "$ZK"
   require_tls
   if [[ $ZK ]]; then use_certificate "$IP" "$NAME"; else use_certificate "$IP" "${MASTER%:*}"; fi
-  join_cluster master "$MASTER_WORK_DIR"
+  join_cluster "$MASTER_WORK_DIR"
+  if is_strict "$STRICT_USED"; then log_in_to_zookeeper; fi
 }
