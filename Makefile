@@ -274,7 +274,7 @@ test-mesos: releases ## run the tests of jobs, updates, drains and logs on an in
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
 	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS)$(if $(filter v2,$(CGROUPS)),,$(GUEST_TESTS)))"
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2.
-GUEST_TESTS := ,test_agent_year,test_first_cluster,test_locked_cluster
+GUEST_TESTS := ,test_agent_year,test_first_cluster,test_locked_cluster,test_rotation
 test-aurora: deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
 	+@$(SUBMAKE) all

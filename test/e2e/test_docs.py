@@ -1,6 +1,6 @@
 """Runs the commands that README.md and the pages in docs/ show, as a reader would type them, on three machines (machines.py).
 
-The machines are set up by following docs/first-cluster.md. The other pages are tried on this cluster, where the job of that page runs.
+The machines are set up by following docs/first-cluster.md. The other pages are tried on this locked cluster, where the job of that page runs.
 
 Commands are all fenced blocks of sh, console or no language, and all indented lines, except for blocks that begin like flags, data or log
 lines. The words before a block say where it is typed: "on each machine" or "on `aurora2`"; otherwise on the leader.
@@ -16,12 +16,15 @@ import tempfile
 import time
 import unittest
 
+import strict_cluster
 from cluster import wait_until
 from machines import Machines, installed
 from tree import ROOT
 
 FIRST = "docs/first-cluster.md"
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
+CREDENTIALS = "docs/credentials.md"
+ROUNDS = ("trust", "switch", "drop")
 NAMES = ("aurora1", "aurora2", "aurora3")
 PATIENCE_S = 40
 ID = "(?:[0-9a-f]{8}-[0-9a-f-]{27}|[0-9a-f]{16})"
@@ -41,15 +44,23 @@ NOT_RUN = {
     r"make (deb|dist)|sudo apt install|sudo unzip|sudo /usr/local/aurora-scheduler/": "test_package, and test/package.py in a new Debian",
 }
 # Here mesos-local stands in for the masters and agents. test_first_cluster types these too, on a real Mesos.
-LOCKS = r".*/etc/aurora-bundles"
-NEED_MESOS = (LOCKS, r".*(aurora-mesos-agent|IP=10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
-MESOS_LOCAL = "systemd-run --unit=mesos mesos-local --ip=10.0.0.1 --port=5050 --agents=2 --agent-hostname=node%d"
-NO_MASTER = r"printf '#!/bin/sh\nexec sleep infinity\n' >/usr/local/sbin/mesos-master && chmod +x /usr/local/sbin/mesos-master"
+NEED_MESOS = (r".*(aurora-mesos-agent|aurora-bundles/agent|10\.0\.0\.4|:5050/slaves)", r"echo (MESOS_)?MASTER=zk:", r"aurora_admin check --probe")
+# It has the master's certificate, and its fetcher trusts the schedulers.
+MESOS_LOCAL = """until test -e /etc/aurora-bundles; do sleep 0.1; done
+    . /usr/share/aurora-mesos/bundle.sh
+    CREDENTIALS=$(mktemp -d)
+    extract_bundle $BUNDLES/master master $CREDENTIALS
+    use_certificate 10.0.0.1
+    chmod 644 $CREDENTIALS/trusted.pem
+    mount --bind $CREDENTIALS/trusted.pem /etc/ssl/certs/ca-certificates.crt
+    exec mesos-local --ip=10.0.0.1 --port=5050 --agents=2 --agent-hostname=node%d"""
+NO_MASTER = r"""cd /usr/local/sbin
+    printf '#!/bin/sh\nexec sleep infinity\n' >mesos-master
+    printf '#!/bin/sh\necho --jwt_secret_key= http_executor_domain_sockets\n' >mesos-agent
+    chmod +x mesos-master mesos-agent"""
 # What the text takes for granted. The reader does it before each attempt.
 BEFORE = {
     r".*>/var/lib/aurora/secrets\.key": "rm -f /var/lib/aurora/secrets.key",
-    r"(?s).*SECRETS_KEY_FILE=": """key=/var/lib/aurora/secrets.key
-        test $(hostname) = aurora1 || curl aurora1:9000$key | install -o aurora -m 600 /dev/stdin $key""",
     r"curl .*/explain": """echo '{"cpus": 8, "command": "true"}' >web.json; aurora job create www-data/prod/web web.json""",
     r"aurora job status www-data/test/big": """echo '{"cpus": 64, "command": "true"}' >big.json; aurora job create www-data/test/big big.json""",
     r"curl .*key.id=ID": """echo '{"command": "date", "update": {"watch": "1s"}}' >new.json; aurora update start www-data/test/new new.json""",
@@ -66,7 +77,9 @@ PLACEHOLDERS = {
     "key.job=www-data/prod/hello&key.id=ID": "echo key.job=www-data/test/new\\&key.id=$(aurora update list www-data/test/new --json | jq -r '.[0].id')",
     "scheduler-backup-2026-01-31-12-00": "cd /var/lib/aurora/scheduler/backups; ls | tail -1",
     "TASK": "aurora job status www-data/test/said --json | jq -r '.[0].active[0].assignedTask.taskId'",
-    "127.0.0.1:8082": "echo aurora1:8081 aurora2:8081 aurora3:8081 | sed \"s/$(hostname):8081 *//; s/ .*//\"",  # a follower, as in make run-ha
+    # A follower, as in make run-ha.
+    "'http://127.0.0.1:8082": r"echo --cacert /etc/aurora-bundles/ca.pem \'https://$(hostname | tr 123 231):8443",
+    "http://aurora3:8083": "echo -K /run/aurora-scheduler/curlrc https://aurora3:8083",  # as the page says for a locked scheduler
 }
 # What goes on until somebody presses Ctrl-C. Programs get a network of their own, since their ports are in use here.
 PROGRAM = r"(build/)?(aurora-scheduler|mesos-local) [-@]"
@@ -82,7 +95,12 @@ cat >/usr/local/bin/sudo <<'END'
 [ "$1" != -u ] || exec runuser -u "$2" -- "${@:3}"
 exec "$@"
 END
-chmod +x /usr/local/bin/sudo
+cat >/usr/local/bin/ssh <<'END'
+#!/bin/sh
+# Stands in for `ssh HOST sudo cat FILE`.
+exec curl -q -sf "$1:9000$4"
+END
+chmod +x /usr/local/bin/sudo /usr/local/bin/ssh
 systemd-run -q python3 -m http.server -d / 9000
 mkdir -p /srv/reader/docs /srv/reader/build
 cd /srv/reader
@@ -163,6 +181,20 @@ def steps(page):
         else:
             place = re.search(r"\bon (each machine|`node1`|`aurora\d`(?:(?:,| and) `aurora\d`)*)", before, re.I)
             yield place[1] if place else "the leader", commands(lines)
+
+
+def credential_steps():
+    """The blocks of that page for clients, and those of a round of a rotation."""
+    found = list(steps(CREDENTIALS))
+    n = next(i for i, (_, block) in enumerate(found) if block[0].matches(".*--rotate"))
+    return found[:n], found[n:]
+
+
+def round_steps(name):
+    found = credential_steps()[1]
+    first = found[0][1][0]
+    first.text = first.text.replace(ROUNDS[0], name)
+    return [(where, block) for where, block in found if name == "switch" or not block[0].matches("aurora agent")]
 
 
 def anchors(text):
@@ -309,7 +341,7 @@ class CommandsTest(Reader):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.machines["aurora1"].run(MESOS_LOCAL)
+        cls.machines["aurora1"].run(f"echo {shlex.quote(MESOS_LOCAL)} >/srv/mesos; systemd-run --unit=mesos unshare -m bash -e /srv/mesos")
         for m in cls.machines.values():
             m.run(NO_MASTER)
         cls.follow(FIRST)
@@ -319,7 +351,24 @@ class CommandsTest(Reader):
         for m in self.machines.values():
             m.run("systemctl start aurora-scheduler; rm -f /srv/reader/*.json")
         for m in self.machines.values():
-            wait_until(lambda m=m: '"votes":true' in self.type(m, "curl -s http://127.0.0.1:8081/replica")[1], PATIENCE_S, what="votes")
+            wait_until(lambda m=m: '"votes":true' in self.type(m, "curl -sn http://127.0.0.1:8081/replica")[1], PATIENCE_S, what="votes")
+
+    def test_credentials(self):
+        self.follow(CREDENTIALS, credential_steps()[0])
+        strict_cluster.check_monitoring(self)
+
+    def test_the_cluster_is_strict(self):
+        strict_cluster.check_https(self)
+        strict_cluster.check_zookeeper(self)
+        strict_cluster.check_no_password_is_shown(self)
+
+    def test_z_the_credentials_are_replaced(self):
+        """It comes last, since mesos-local forgets its tasks in a restart."""
+        with strict_cluster.replacing_credentials(self):
+            for name in ROUNDS:
+                self.follow(CREDENTIALS, round_steps(name))
+                self.machines["aurora1"].run("systemctl restart mesos")
+                self.assertIn("prod/hello", self.type(self.machines["aurora2"], "aurora job list")[1])
 
 
 def page_test(page):
@@ -327,7 +376,7 @@ def page_test(page):
 
 
 for name in pages():
-    if name not in (FIRST, TUTORIAL) and any(place for place, _ in steps(name)):
+    if name not in (FIRST, TUTORIAL, CREDENTIALS) and any(place for place, _ in steps(name)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", os.path.basename(name)[:-3]), page_test(name))
 
 

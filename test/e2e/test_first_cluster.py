@@ -4,11 +4,13 @@ The agent's machine, node1, has cgroups v2 and Docker. The tests run in the orde
 """
 import json
 import os
+import re
 import shlex
 import subprocess
 import unittest
 from pathlib import Path
 
+import strict_cluster
 import test_docs
 from cluster import wait_until
 from engines import PROGRAM, root_file_system
@@ -20,8 +22,6 @@ DEADLINE_S = 360
 # The resolver of the machines' network, which knows one name.
 SITE_RESOLVER = ("systemd-run -q --unit=site-resolver dnsmasq -k --conf-file=/dev/null --no-resolv --bind-interfaces "
                  "--listen-address=10.0.0.1 --host-record=wiki.example.org,10.0.0.3 --local=/#/")
-# Stands in for `ssh HOST sudo cat FILE`.
-SSH = '#!/bin/sh\nexec curl -q -sf "$1:9000$4"'
 # A server that answers with its job's key, in each kind of network.
 SERVE = "cd $(mktemp -d); echo $AURORA_JOB_KEY >index.html; busybox httpd -f -p "
 MAPPED = {"command": SERVE + "8000", "ports": {"http": {"container": 8000}}}
@@ -31,6 +31,19 @@ SERVERS = {
     "bridged": MAPPED | {"docker": {"image": "shell"}},
     "hosted": {"command": SERVE + "$PORT_http", "ports": ["http"], "docker": {"image": "shell"}},
 }
+
+
+def has_container_exec():
+    """clusterd has this subsystem, and `task exec` in Docker containers, only after 0.9.0."""
+    agent = Path(os.environ["TEST_MESOS_BIN"], "mesos-agent")
+    return "container_exec" in subprocess.getoutput(f"{shlex.quote(str(agent))} --help")
+
+
+def without_limits():
+    """The setting of an agent that is no guest, whose cgroups have no controllers."""
+    subsystems = "container_exec" if has_container_exec() else ""
+    return ("AGENT_FLAGS=(--isolation=filesystem/linux,volume/secret --containerizers=mesos --image_providers= "
+            f"--agent_subsystems={subsystems})")
 
 
 def blocks_of_the_page():
@@ -54,17 +67,20 @@ class OnRealMesos(test_docs.Reader):
     def setUpClass(cls):
         super().setUpClass()
         cls.first = cls.machines["aurora1"]
-        cls.node = cls.machines["node1"] = add_guest(cls.cluster, "node1", AGENT)
+        cls.node = cls.machines["node1"] = cls.add_agent()
         cls.node.run(f"{cls.install}\n{test_docs.READER}")
         programs = shlex.quote(str(Path(os.environ["TEST_MESOS_BIN"]).resolve()))
         for m in cls.machines.values():
             m.run(f"ln -sf {programs}/mesos-master {programs}/mesos-agent /usr/local/sbin")
             m.run(r"printf 'nameserver 10.0.0.1\nsearch example.net example.org\n' >/etc/resolv.conf")
-            m.run(f"install /dev/stdin /usr/local/bin/ssh <<<{shlex.quote(SSH)}")
             # On a busy machine, the guest's agent needs longer for a restart than a master waits by default.
             m.run("echo MASTER_FLAGS=--max_agent_ping_timeouts=40 >>/etc/default/aurora-mesos")
         cls.first.run(SITE_RESOLVER)
         cls.follow(FIRST, blocks_of_the_page()[0])
+
+    @classmethod
+    def add_agent(cls):
+        return add_guest(cls.cluster, "node1", AGENT)
 
     @classmethod
     def prepare(cls, machine, command, data):
@@ -100,6 +116,12 @@ class OnRealMesos(test_docs.Reader):
         self.run_job("later", command="true", service=False)
         self.assertEqual(self.running(), before)
         self.assert_servers_answer(before)
+
+    def assert_only_the_ensemble_is_closed(self):
+        script = (f"busybox httpd -p 2181; for host in aurora1 aurora3 {AGENT}; do "
+                  "busybox nc -w 3 $host 2181 -e true && echo reached $host; done")
+        output = self.run_job("own-2181", command=script, ports={"zk": {"host": 2181}}, service=False)
+        self.assertEqual(re.findall(r"\| reached (\S+)", output), [AGENT])
 
     def assert_memory_is_limited(self):
         cgroup = self.node.run("cat /proc/$(pgrep -ou www-data -f 'while true')/cgroup").stdout.strip()
@@ -138,12 +160,18 @@ class FirstClusterTest(OnRealMesos):
                 output = self.run_job(f"from-{name}", **job | {"command": script, "service": False})
                 self.assertRegex(output, r"(?s)\| www-data/prod/cni\n.*\| aurora3\n")
 
-    def test_4_data_secrets_and_exec(self):
+    def test_4_data_and_secrets(self):
         self.aurora("secret set www-data/db <<<swordfish")
         job = {"command": "echo ${#PASSWORD} >>data/runs; xargs <data/runs", "secrets": {"PASSWORD": "db"},
                "data": {"size": "10 MB"}, "service": False}
         self.assertIn("| 9\n", self.run_job("keeper", **job))
         self.assertIn("| 9 9\n", self.run_job("keeper", **job))
+        in_docker = job | {"command": "echo ${#PASSWORD}", "docker": {"image": "shell"}}
+        self.assertIn("| 9\n", self.run_job("boxed", **in_docker))
+
+    def test_4_exec(self):
+        if not has_container_exec():
+            self.skipTest("this Mesos runs no command in a Docker container")
         self.wait_for_output(self.first, "aurora task exec www-data/prod/bridged/0 cat /etc/passwd", "app:x:1234")
         self.assertEqual(self.node.run("cat /stdout /stderr").stdout, "")
 
@@ -164,6 +192,11 @@ class FirstClusterTest(OnRealMesos):
         before = self.running()
         self.follow(FIRST, blocks_of_the_page()[1])
         self.assert_same_tasks(before)
+
+        strict_cluster.check_https(self)
+        strict_cluster.check_zookeeper(self)
+        strict_cluster.check_no_password_is_shown(self)
+        self.assert_only_the_ensemble_is_closed()
 
         # The first machine is no longer special.
         self.first.run("systemctl stop aurora-scheduler aurora-mesos-master")

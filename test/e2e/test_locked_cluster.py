@@ -13,15 +13,16 @@ from pathlib import Path
 import test_docs
 import test_first_cluster
 from cluster import wait_until
-from test_first_cluster import AGENT, DEADLINE_S
+from test_first_cluster import AGENT, DEADLINE_S, without_limits
 from tree import ROOT
 
 SERVER = "10.0.0.1"
-# The second agent is no guest, so its cgroups have no controllers.
-NO_LIMITS = "--isolation=filesystem/linux,volume/secret --agent_subsystems=container_exec --containerizers=mesos"
 ATTEMPTS = Path(ROOT, "test/data/access-attempts.sh").read_text()
 DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE=true"
 SETTINGS = "/etc/default/aurora-mesos /etc/default/aurora-scheduler"
+MAKE_BUNDLES = "/usr/share/aurora-mesos/make-bundles"
+LOG_IN = f"{MAKE_BUNDLES} /etc/aurora-bundles aurora1 >/srv/reader/.netrc"
+COPY_BUNDLE = "ssh aurora1 sudo cat /etc/aurora-bundles/agent | install -Dm600 /dev/stdin /etc/aurora-bundles/agent"
 SMALL = {"cpus": 0.05, "ram": 64, "disk": 32, "stop": "1s"}
 MAPPED = {"ports": {"http": {"container": 8000}}}
 VICTIMS = {
@@ -53,7 +54,7 @@ class AttemptsTest(unittest.TestCase):
 
 
 class LockedClusterTest(test_first_cluster.OnRealMesos):
-    not_run = (*test_docs.NOT_RUN, test_docs.LOCKS, "aurora_admin check")
+    not_run = (*test_docs.NOT_RUN, ".*/etc/aurora-bundles", "aurora_admin check")
 
     def submit(self, key, **fields):
         job = SMALL | {"where": {"host": AGENT}, "update": {"watch": "0s"}} | fields
@@ -92,7 +93,7 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
         self.first.run(f"{change} && systemctl restart aurora-scheduler && systemctl restart aurora-mesos-master")
         for agent in self.agents:
             self.restart_agent(agent, change)
-            self.wait_for_output(self.first, "curl -n aurora1:8081/offers", agent.address)
+            self.wait_for_output(self.first, "curl -n 127.0.0.1:8081/offers", agent.address)
 
     def change_drained_agents(self, change):
         # These cannot move.
@@ -107,12 +108,11 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
         wait_until(lambda: VICTIMS.keys() <= self.running().keys(), DEADLINE_S, pause=2)
 
     def lock(self):
-        self.first.run("/usr/share/aurora-mesos/make-bundles /etc/aurora-bundles aurora1 >/srv/reader/.netrc")
+        self.first.run(LOG_IN)
         self.restart_all(f"test ! -e /etc/aurora-bundles || echo {DOWNGRADE} | tee -a {SETTINGS}")
         self.assertIn("open", self.access())
 
-        self.change_drained_agents("rm -f /var/lib/aurora*/locked; ssh aurora1 sudo cat /etc/aurora-bundles/agent | "
-                                   "install -Dm600 /dev/stdin /etc/aurora-bundles/agent")
+        self.change_drained_agents(COPY_BUNDLE)
 
         before = self.running()
         self.restart_all(f"sed -i /{DOWNGRADE}/d {SETTINGS}")
@@ -146,7 +146,7 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
     def test_2_it_is_locked_while_a_service_stays_up(self):
         second = self.agents[0]
         self.restart_agent(second, f"echo 'MASTER={SERVER}:5050 IP={second.address} "
-                                   f"AGENT_FLAGS=({NO_LIMITS} --image_providers=)' >>/etc/default/aurora-mesos")
+                                   f"{without_limits()}' >>/etc/default/aurora-mesos")
         self.run_job("pair", command="sleep 9999", instances=2, **SMALL)
         self.lock()
 
@@ -158,9 +158,16 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
                 self.assertEqual(self.attempt(name), set())
 
     def test_4_the_credentials_are_replaced(self):
-        self.restart_all(f"echo {DOWNGRADE} | tee -a {SETTINGS}")
-        self.first.run("cp -r /run/aurora-scheduler /srv/old; rm -r /etc/aurora-bundles /var/lib/aurora*/locked")
-        self.lock()
+        self.first.run("cp -r /run/aurora-scheduler /srv/old")
+        for name in test_docs.ROUNDS:
+            before = self.running()
+            self.first.run(f"{MAKE_BUNDLES} --rotate {name} /etc/aurora-bundles && {LOG_IN}")
+            self.restart_all("true" if name == "switch" else f"(test $(hostname) = aurora1 || {COPY_BUNDLE})")
+            self.assertEqual(self.access(), {"closed"})
+            self.assertEqual(self.running(), before)
+            if name == "switch":
+                self.change_drained_agents(COPY_BUNDLE)
+        self.assert_pair_stayed_up()
         old = f"curl -k --cert /srv/old/own.pem --key /srv/old/host.key https://{AGENT}:5051/state"
         self.assertIn("unknown ca", self.type(self.first, old)[1])
 
