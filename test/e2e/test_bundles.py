@@ -124,11 +124,11 @@ class BundlesTest(unittest.TestCase):
         self.assertEqual(self.sh("env -i /var/lib/aurora-mesos/helpers/mesos-fetcher"), "OK\n")
         self.sh("mesos-fetcher", 60)
 
-    def test_a_name_that_does_not_resolve_closes_all_hosts(self):
+    def test_a_name_that_does_not_resolve_is_closed_later(self):
         self.sh("echo nameserver 127.0.0.1 >/etc/resolv.conf; echo ZOOKEEPER_HOSTS=zk9 >>/etc/default/aurora-mesos")
         self.assertIn("cannot resolve zk9", self.sh("start agent"))
-        self.assertIn("", self.closed_addresses())
-        self.sh("echo 10.0.0.9 zk9 >>/etc/hosts; start agent")
+        self.assertEqual(self.closed_addresses(), ["10.0.0.1", "10.0.0.2"])
+        self.sh("echo 10.0.0.9 zk9 >>/etc/hosts; start rules")
         self.assertEqual(self.closed_addresses(), ["10.0.0.1", "10.0.0.2", "10.0.0.9"])
 
     def test_an_agent_keeps_the_ports_of_its_first_start(self):
@@ -141,9 +141,10 @@ class BundlesTest(unittest.TestCase):
 
     def test_the_znodes_of_other_programs_are_not_taken(self):
         self.addCleanup(self.sh, "systemctl stop zookeeper")
-        self.sh("zookeeper configure; zookeeper configure; systemctl start zookeeper")
+        self.sh("start agent; zookeeper configure; zookeeper configure; systemctl start zookeeper")
         self.assertEqual(self.sh("grep -c superDigest /etc/zookeeper/conf/zoo.cfg"), "1\n")
-        wait_until(lambda: "Mode" in self.m.run("echo srvr | busybox nc 127.0.0.1 2181", False).stdout, 120, 0.5)
+        ask = "echo srvr | runuser -u zookeeper busybox nc 127.0.0.1 2181"
+        wait_until(lambda: "Mode" in self.m.run(ask, False).stdout, 120, 0.5)
         self.assertIn("/kafka may be another", self.sh("zookeeper run create /kafka x world:anyone:r; zookeeper protect", 1))
         self.assertIn("'digest,'aurora:", self.sh("zookeeper protect kafka; zookeeper run getAcl /kafka"))
 

@@ -171,7 +171,7 @@ close_zookeeper() {
   for IPTABLES in $programs; do
     {
       printf '%s\n' '*mangle' ':AURORA-ZOOKEEPER -' ':AURORA-LOCAL -'
-      for port in ${ports//,/ }; do
+      for port in $(tr , '\n' <<<"$ports" | sort -u); do
         destinations "$addresses" | sed "s|.*|-A AURORA-ZOOKEEPER & -p tcp --dport $port -j DROP|"
       done
       zookeeper_clients | sed 's/.*/-A AURORA-LOCAL & -j RETURN/'
