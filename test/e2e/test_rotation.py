@@ -49,6 +49,7 @@ class RotationTest(test_first_cluster.OnRealMesos):
         self.follow(test_docs.FIRST, test_first_cluster.blocks_of_the_page()[1])
         self.aurora("secret set www-data/db <<<swordfish")
         self.assertIn("/mesos", strict_cluster.writable_znodes(self.first))
+        self.assertTrue(strict_cluster.joins_without_tls(self.first))
         self.rotate()
         strict_cluster.check_https(self)
         strict_cluster.check_zookeeper(self)

@@ -48,6 +48,12 @@ def joins_the_ensemble(machine, credentials):
     return machine.run(f"openssl s_client -tls1_2 -connect aurora1:3888 {own}", check=False).returncode == 0
 
 
+def joins_without_tls(machine):
+    """Whether the election port keeps the connection of a server that only states its number, 9."""
+    greet = r"exec 3<>/dev/tcp/aurora1/3888 && printf '\0\0\0\0\0\0\0\x09' >&3 && timeout 20 cat <&3"
+    return machine.run(greet, check=False).returncode == 124
+
+
 def check_https(test):
     leader = test.leader()
     standby = next(test.machines[name] for name in SERVERS if name != leader.name)
@@ -78,8 +84,7 @@ def check_zookeeper(test):
     test.assertEqual(writable_znodes(machine), set())
     test.assertTrue(joins_the_ensemble(machine, "/run/aurora-scheduler"))
     test.assertFalse(joins_the_ensemble(machine, None))
-    # A port that also took plain connections would not respond to this with a TLS alert.
-    test.assertIn("15 03", machine.run("(echo plain text; sleep 2) | busybox nc aurora1 3888 | od -tx1").stdout)
+    test.assertFalse(joins_without_tls(machine))
 
 
 def check_no_password_is_shown(test):
@@ -111,7 +116,8 @@ def check_monitoring(test):
     job = json.loads(test.type(machine, "aurora job status www-data/test/watched --json")[1])[0]
     task = job["active"][0]["assignedTask"]["taskId"]
     monitor = f"{CA} -u monitor:$(cat /etc/prometheus/aurora-password) https://{test.leader().name}:8443"
-    for request in (f"/api/v1/output?task={task}", "/state", "/massfailure -X POST", "/api/v1/snapshot -d {}"):
+    for request in (f"'/api/v1/output?task={task}&file=stdout'", "/state", "/massfailure -X POST",
+                    "/api/v1/snapshot -d {}"):
         test.assertEqual(status(test, machine, monitor + request), "403", request)
 
 
