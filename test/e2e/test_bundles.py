@@ -110,7 +110,7 @@ class BundlesTest(unittest.TestCase):
         self.start_scheduler("EXTRA_SCHEDULER_ARGS='@/srv/flags -allowed_hosts b.example,c.example -https_port=9443'")
         for name, status in (("a.example", 0), ("c.example", 0), ("aurora1", 0), ("10.0.0.1", 0), ("no", 60)):
             self.sh(f"curl -f --cacert {BUNDLES}/ca.pem --connect-to ::10.0.0.1: https://{name}:9443/health", status)
-        self.sh("c=/run/aurora-scheduler/https.pem; cp $c /srv; systemctl restart aurora-scheduler; cmp $c /srv/https.pem")
+        self.sh("c=/run/aurora-scheduler/https.pem; cp $c /srv/c; systemctl restart aurora-scheduler; cmp $c /srv/c")
 
     def test_own_settings_replace_those_of_the_bundle(self):
         self.start_scheduler("EXTRA_SCHEDULER_ARGS='-require_https=false -zk_digest_credentials=a:b'")
@@ -145,7 +145,8 @@ class BundlesTest(unittest.TestCase):
         self.assertEqual(self.sh("grep -c superDigest /etc/zookeeper/conf/zoo.cfg"), "1\n")
         ask = "echo srvr | runuser -u zookeeper busybox nc 127.0.0.1 2181"
         wait_until(lambda: "Mode" in self.m.run(ask, False).stdout, 120, 0.5)
-        self.assertIn("/kafka may be another", self.sh("zookeeper run create /kafka x world:anyone:r; zookeeper protect", 1))
+        self.sh("zookeeper run create /kafka x world:anyone:r")
+        self.assertIn("/kafka may be another", self.sh("zookeeper protect", 1))
         self.assertIn("'digest,'aurora:", self.sh("zookeeper protect kafka; zookeeper run getAcl /kafka"))
 
 

@@ -92,7 +92,8 @@ def check_no_password_is_shown(test):
     passwords = re.findall("[0-9a-f]{48}", files)
     test.assertEqual(len(passwords), 4)
     for machine in test.machines.values():
-        shown = test.type(machine, "(journalctl; ps axeww; cat /etc/zookeeper/conf/zoo.cfg; curl -n 127.0.0.1:8081/vars; "
+        shown = test.type(machine, "(journalctl; ps axeww; cat /etc/zookeeper/conf/zoo.cfg; "
+                          "curl -n 127.0.0.1:8081/vars; "
                           f"curl -K /run/aurora-mesos-master/curlrc https://{machine.address}:5050/flags) | cat -v")[1]
         test.assertEqual([line for line in shown.splitlines() if any(p in line for p in passwords)], [])
 
@@ -129,7 +130,7 @@ def replacing_credentials(test):
 
     def accepted():
         return [status(test, machine, "--netrc-file /srv/old/.netrc 127.0.0.1:8081/vars") == "200",
-                status(test, machine, "-k --cert /srv/old/own.pem --key /srv/old/host.key https://aurora1:8083") != "000",
+                status(test, machine, "-k -E /srv/old/own.pem --key /srv/old/host.key https://aurora1:8083") != "000",
                 bool(writable_znodes(machine, "/srv/old/zookeeper-login")), joins_the_ensemble(machine, "/srv/old")]
     test.assertEqual(accepted(), [True] * 4)
     yield
