@@ -10,6 +10,13 @@ import test_docs
 import test_first_cluster
 from test_first_cluster import AGENT, without_limits
 
+# Only this cgroup reaches ZooKeeper. An agent with controllers enters it by itself.
+ENTER_CGROUP = """mkdir -p /sys/fs/cgroup/mesos/agent
+install -Dm644 /dev/stdin /etc/systemd/system/aurora-mesos-agent.service.d/cgroup.conf <<'END'
+[Service]
+ExecStartPost=sh -c 'echo $MAINPID >/sys/fs/cgroup/mesos/agent/cgroup.procs'
+END"""
+
 
 class RotationTest(test_first_cluster.OnRealMesos):
     not_run = (*test_docs.NOT_RUN, "aurora_admin check")
@@ -17,7 +24,7 @@ class RotationTest(test_first_cluster.OnRealMesos):
     @classmethod
     def add_agent(cls):
         node = cls.cluster.add("node1", AGENT)
-        node.run("systemctl mask docker")
+        node.run(f"systemctl mask docker; {ENTER_CGROUP}")
         return node
 
     @classmethod
