@@ -145,6 +145,7 @@ class LockedClusterTest(test_first_cluster.OnRealMesos):
 
     def test_2_it_is_locked_while_a_service_stays_up(self):
         second = self.agents[0]
+        second.run("mkdir -p /sys/fs/cgroup/mesos")  # an agent without subsystems expects it
         self.restart_agent(second, f"echo 'MASTER={SERVER}:5050 IP={second.address} "
                                    f"{without_limits()}' >>/etc/default/aurora-mesos")
         self.run_job("pair", command="sleep 9999", instances=2, **SMALL)
