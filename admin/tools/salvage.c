@@ -6,7 +6,12 @@
 #include "log/paxos/replica.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <uv.h>
 
 enum { BATCH_POSITIONS = 256 };
 
@@ -177,6 +182,58 @@ static int write_no_ops(struct storage *s, const struct salvage *plan, uint64_t 
 }
 
 /* The no-ops come first: once the run is learned, another survey would take what follows it for a new run. */
+static const char *const LOG_FILES[] = { "data.mdb", "journal", "witness", "membership" };
+enum { N_LOG_FILES = sizeof(LOG_FILES) / sizeof(*LOG_FILES) };
+
+/* This and the next function return an errno value. */
+static int sync_path(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return errno;
+    int rc = fsync(fd) == 0 ? 0 : errno;
+    close(fd);
+    return rc;
+}
+
+static int copy_files(const char *from, const char *to, struct arena *a)
+{
+    for (unsigned i = 0; i < N_LOG_FILES; i++) {
+        uv_fs_t request;
+        const char *target = arena_strf(a, "%s/%s", to, LOG_FILES[i]).p;
+        int rc = -uv_fs_copyfile(NULL, &request, arena_strf(a, "%s/%s", from, LOG_FILES[i]).p, target, 0, NULL);
+        uv_fs_req_cleanup(&request);
+        if (rc == ENOENT) continue; /* older releases write fewer files */
+        if (!rc) rc = sync_path(target);
+        if (rc) return rc;
+    }
+    return sync_path(to);
+}
+
+int salvage_keep_copy(const char *path, const struct salvage *plan, struct buf *ret_copy, struct buf *why)
+{
+    if (!plan->dropped_records) return 0;
+
+    struct arena a = { 0 };
+    char *copy = (char *)arena_strf(&a, "%s/before-new-group.XXXXXX", path).p;
+    if (!mkdtemp(copy)) {
+        buf_addf(why, "log directory %s: cannot create a subdirectory for a copy: %s", path, strerror(errno));
+        arena_release(&a);
+        return ERR_IO;
+    }
+
+    int rc = copy_files(path, copy, &a);
+    if (!rc) rc = sync_path(path);
+    if (rc) {
+        buf_addf(why, "log directory %s: cannot keep a copy: %s", path, strerror(rc));
+        for (unsigned i = 0; i < N_LOG_FILES; i++) (void)unlink(arena_strf(&a, "%s/%s", copy, LOG_FILES[i]).p);
+        (void)rmdir(copy);
+    } else {
+        buf_adds(ret_copy, copy);
+    }
+    arena_release(&a);
+    return rc ? ERR_IO : 0;
+}
+
 int salvage_apply(struct storage *s, const struct salvage *plan, uint64_t ballot)
 {
     uint64_t positions[BATCH_POSITIONS];

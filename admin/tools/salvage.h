@@ -23,6 +23,9 @@ struct salvage {
 /* Reads the whole log. *ret must be released even after a failure, which `why` explains. ERR_INVALID: no state can be
  * built from what is kept. ERR_IO. */
 int salvage_survey(struct storage *s, struct salvage *ret, struct buf *why);
+/* If the plan drops records, copies the log at `path`, which must not have been written since it was opened, to a new
+ * subdirectory, and appends its path to ret_copy. ERR_IO, which `why` explains; no copy is left then. */
+int salvage_keep_copy(const char *path, const struct salvage *plan, struct buf *ret_copy, struct buf *why);
 /* Turns the positions from keep_below on into learned no-ops with this ballot, and makes the accepted run learned. If
  * it is interrupted, another survey keeps the same entries. Errors are those of storage_write(). */
 int salvage_apply(struct storage *s, const struct salvage *plan, uint64_t ballot);

@@ -212,12 +212,30 @@ static void test_a_hole_of_several_batches(void **state)
     finish(&f);
 }
 
+static void dropped_records_stay_in_a_copy(void **state)
+{
+    (void)state;
+    struct fixture f;
+    struct buf copy = { 0 };
+    char picture[POSITIONS_MAX + 1] = "";
+    assert_int_equal(survey(&f, "LLpL"), 0);
+    assert_int_equal(salvage_keep_copy("/nonexistent", &f.plan, &copy, &f.why), ERR_IO);
+    assert_int_equal(salvage_keep_copy(f.directory, &f.plan, &copy, &f.why), 0);
+    assert_int_equal(salvage_apply(f.storage, &f.plan, BALLOT), 0);
+
+    storage_close(f.storage);
+    assert_int_equal(storage_open_read_only(buf_cstr(&copy), &f.storage, NULL), 0);
+    assert_int_equal(storage_each(f.storage, 0, UINT64_MAX, draw_record, picture), 0);
+    assert_string_equal(picture, "AA?A");
+    buf_release(&copy);
+    finish(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_is_kept),
-        cmocka_unit_test(test_no_state_can_be_built),
-        cmocka_unit_test(test_the_report),
+        cmocka_unit_test(dropped_records_stay_in_a_copy), cmocka_unit_test(test_what_is_kept),
+        cmocka_unit_test(test_no_state_can_be_built),     cmocka_unit_test(test_the_report),
         cmocka_unit_test(test_a_hole_of_several_batches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
