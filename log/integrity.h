@@ -46,6 +46,10 @@ void log_mark_diverged(struct log *l);
 /* Makes log_close() mark the directory as one of a log that a restore has replaced. */
 void log_mark_superseded(struct log *l);
 bool log_is_superseded(const struct log *l);
+/* See storage_mark_rejected(). */
+void log_mark_rejected(struct log *l);
+bool log_is_rejected(const struct log *l);
+void log_unmark_rejected(struct log *l);
 
 /* The bytes that the log's records can take on its volume, as of the last write to LMDB. */
 uint64_t log_capacity(const struct log *l);

@@ -120,13 +120,14 @@ static void adopt(struct log *l, const struct membership *m, const struct action
 bool log_may_join(const struct log *l, const struct membership *m)
 {
     const struct membership *own = &l->group.membership;
-    if (!m->log || m->log == own->log || m->changes < own->changes) return false;
+    if (!m->log || m->log == own->log) return false;
 
     /* A replica joins one log, once. But an empty one may have met a former member before the restored group. */
     if (own->log)
         return l->replica.status == REPLICA_EMPTY && l->replica.end == 0 &&
-               generation_replaces(m->changes, own->changes, own->origin.founded);
+               (is_generation(m->changes) || is_generation(own->changes));
 
+    if (m->changes < own->changes) return false;
     if (l->group.is_blank) return true;
 
     /* A directory with entries has no proof that they are of this log, unless the membership names it or nobody. */

@@ -87,6 +87,22 @@ void log_mark_superseded(struct log *l)
     storage_mark_superseded(l->storage);
 }
 
+void log_mark_rejected(struct log *l)
+{
+    storage_mark_rejected(l->storage);
+}
+
+bool log_is_rejected(const struct log *l)
+{
+    return storage_is_rejected(l->storage);
+}
+
+void log_unmark_rejected(struct log *l)
+{
+    if (storage_unmark_rejected(l->storage) != 0)
+        logline(LOG_WARN, "log-mark-stays", "action=\"remove the file REJECTED from the log directory\"");
+}
+
 bool log_is_superseded(const struct log *l)
 {
     return storage_is_superseded(l->storage);

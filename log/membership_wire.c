@@ -42,6 +42,8 @@ static Aurora__Log__Membership *membership_to_message(const struct membership *m
     p->message.founded = m->origin.founded;
     p->message.has_cluster = m->origin.cluster != 0;
     p->message.cluster = m->origin.cluster;
+    p->message.has_parent = m->origin.parent != 0;
+    p->message.parent = m->origin.parent;
     p->message.n_voters = m->n;
     p->message.voters = p->pointers;
     for (unsigned i = 0; i < m->n; i++) p->pointers[i] = voter_to_message(&m->voters[i], &p->voters[i]);
@@ -68,7 +70,7 @@ static int membership_from_message(const Aurora__Log__Membership *p, struct memb
     struct membership m = {
         .log = p->log, .epoch = p->epoch, .open = p->open, .size = p->size, .changes = p->changes, .quorums = p->quorums
     };
-    m.origin = (struct log_origin){ p->founded, p->cluster };
+    m.origin = (struct log_origin){ p->founded, p->cluster, p->parent };
     if (p->n_voters > MEMBERSHIP_PLACES_MAX) return ERR_MALFORMED;
     for (; m.n < p->n_voters; m.n++)
         if (voter_from_message(p->voters[m.n], &m.voters[m.n])) return ERR_MALFORMED;

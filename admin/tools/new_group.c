@@ -46,6 +46,9 @@ static int check_group(const struct founding *f, unsigned members, struct buf *w
     else if (storage_is_superseded(f->c->storage) && !f->c->force)
         buf_adds(why, "a restore has replaced this log, or another replica has begun a new group already, whose "
                       "changes would be lost; use a directory of that group, or add --force");
+    else if (storage_is_rejected(f->c->storage) && !f->c->force)
+        buf_adds(why, "another log has kept this directory out; if a restore has replaced this log, the changes since "
+                      "would be lost; use a directory of that group, or add --force");
     else if (f->record.size && !quorum_has_seen(&f->record, f->metadata.id) && !f->c->force)
         buf_adds(why, "the group's record does not list this replica: it had no vote, or another replica has begun a "
                       "new group already, whose changes would be lost; use a voter's directory, or add --force");
@@ -110,29 +113,50 @@ static void report_marks(const struct founding *f)
                   last_kept);
 }
 
+static int keep_copy(const struct founding *f, struct buf *why)
+{
+    struct buf copy = { 0 };
+    int err = salvage_keep_copy(f->path, &f->salvage, &copy, why);
+    if (copy.len) (void)fprintf(f->c->out, "copy with the dropped records: %s\n", buf_cstr(&copy));
+    buf_release(&copy);
+    if (!err) return 0;
+
+    /* The last replica may be on a full or failing disk. */
+    if (f->c->force) {
+        (void)fprintf(f->c->out, "%s\n", buf_cstr(why));
+        buf_reset(why);
+        return 0;
+    }
+    buf_adds(why, "; nothing was changed; correct that, or add --force to go on without a copy");
+    return err;
+}
+
 /* ---- the new identity ---- */
 
-/* A former member is rejected because its count of changes is behind the record's. */
-static uint32_t next_changes(const struct founding *f, int64_t now_ms)
+/* All zero if the directory has none. */
+static struct membership stored_membership(const struct founding *f)
 {
     struct buf bytes = { 0 };
     struct membership stored = { 0 };
-    uint32_t changes = f->metadata.changes;
     struct replica_role role;
     enum membership_fit fit;
     if (membership_file_read(f->path, &f->metadata, &bytes, &fit) == 0 && bytes.len)
         (void)membership_stored_decode(bytes.data, bytes.len, &stored, &role);
     buf_release(&bytes);
-
-    if (stored.changes > changes) changes = stored.changes;
-    if (f->record.changes > changes) changes = f->record.changes;
-    return generation_after(changes, generation_at(now_ms));
+    return stored;
 }
 
 static struct membership first_membership(const struct founding *f, int64_t now_ms)
 {
+    /* Whatever the clock says, the count of a former member must be behind the record's. */
+    struct membership parent = stored_membership(f);
+    uint32_t changes = f->metadata.changes;
+    if (parent.changes > changes) changes = parent.changes;
+    if (f->record.changes > changes) changes = f->record.changes;
+
     struct membership m;
-    membership_init(&m, 1, next_changes(f, now_ms));
+    membership_init(&m, 1, generation_after(changes, generation_at(now_ms)));
+    m.origin.parent = parent.log;
     int rv = uv_random(NULL, NULL, &m.log, sizeof(m.log), 0, NULL);
     assert(rv == 0);
     m.log |= 1;
@@ -180,6 +204,11 @@ static int found_group(const struct founding *f, struct buf *why)
                  storage_error(f->c->storage));
         return err;
     }
+    if (storage_unmark_rejected(f->c->storage) != 0) {
+        buf_addf(why, "log directory %s: cannot remove the file REJECTED; correct that, and run this command again",
+                 f->path);
+        return ERR_IO;
+    }
     (void)fprintf(f->c->out,
                   "log directory %s: is the only voter of the new log %016" PRIx64 "\n"
                   "start this scheduler with -native_log_quorum_size=1; start the others with that flag and empty "
@@ -218,6 +247,7 @@ int new_group(const struct new_group_config *c, struct buf *why)
         if (c->dry_run) (void)fprintf(c->out, "dry run: nothing changed\n");
         (void)fflush(c->out);
     }
+    if (!err && !c->dry_run) err = keep_copy(&f, why);
     if (!err && !c->dry_run) err = found_group(&f, why);
     group_session_close(f.session);
     salvage_release(&f.salvage);

@@ -16,7 +16,7 @@ struct new_group_config {
     const struct flags *flags;
     struct storage *storage; /* the directory of -native_log_file_path, with metadata and a replica id */
     bool dry_run;            /* only report what would be kept and lost */
-    bool force;              /* accept a replica that the group's record does not list, or that is superseded */
+    bool force;              /* accept a replica that is unlisted or was kept out, and a failure to copy it */
     FILE *out;
 };
 

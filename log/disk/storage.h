@@ -63,6 +63,12 @@ bool storage_is_superseded(const struct storage *s);
 /* Removes that mark from the directory. */
 int storage_unmark_superseded(struct storage *s);
 
+/* The same for the file REJECTED: another log has kept this one out, and their order is unknown. */
+void storage_mark_rejected(struct storage *s);
+bool storage_is_rejected(const struct storage *s);
+/* Blocks if there is such a file. ERR_IO, without storage_error(), since another thread may be writing. */
+int storage_unmark_rejected(struct storage *s);
+
 /* False: none have been stored yet. */
 bool storage_metadata(const struct storage *s, struct storage_metadata *ret);
 /* Before the first write: whether the last batch was left out because it is incomplete. It was never acknowledged,

@@ -45,6 +45,7 @@ struct storage {
     bool replaces;   /* the files are corrupt and not open; the first write moves them aside */
     bool diverged;   /* see storage_mark_diverged() */
     bool superseded; /* see storage_mark_superseded() */
+    bool rejected;   /* see storage_mark_rejected() */
     int64_t created_ms;
     _Atomic uint64_t capacity;
     uint64_t corrupt_position; /* of the record at which the last read failed; UINT64_MAX: it had another cause */

@@ -508,6 +508,7 @@ static int open_folder(struct storage *s, struct buf *err_text)
     err = check_folder(s->path, err_text);
     if (!err) err = take_lock(s, err_text);
     s->superseded = !err && has_file(s, "SUPERSEDED");
+    s->rejected = !err && has_file(s, "REJECTED");
     if (!err && has_file(s, "DIVERGED"))
         err = storage_corrupt(err_text, s->path, "the file DIVERGED says that its entries differ from a quorum's");
     if (!err && look(s->path) == FOLDER_EMPTY) err = check_new(s, err_text) ? ERR_CORRUPT : create(s, err_text);
@@ -614,6 +615,25 @@ int storage_unmark_superseded(struct storage *s)
     return 0;
 }
 
+void storage_mark_rejected(struct storage *s)
+{
+    s->rejected = true;
+}
+
+bool storage_is_rejected(const struct storage *s)
+{
+    return s->rejected;
+}
+
+int storage_unmark_rejected(struct storage *s)
+{
+    char name[PATH_BYTES + 32];
+    if (!s->rejected) return 0;
+    s->rejected = false;
+    if (unlink(storage_file(s, "REJECTED", name)) < 0 || storage_sync_directory(s->path) < 0) return ERR_IO;
+    return 0;
+}
+
 /* If this fails, the next process finds the reason again. */
 static void create_mark(const struct storage *s, const char *file)
 {
@@ -630,6 +650,7 @@ void storage_close(struct storage *s)
     if (s->witness >= 0) close(s->witness);
     if (s->diverged) create_mark(s, "DIVERGED");
     if (s->superseded) create_mark(s, "SUPERSEDED");
+    if (s->rejected) create_mark(s, "REJECTED");
     unload_files(s);
     buf_release(&s->encoded);
     buf_release(&s->membership);

@@ -31,19 +31,3 @@ bool is_generation(uint32_t changes)
 {
     return changes >= UNDATED;
 }
-
-static bool is_undated(uint32_t generation)
-{
-    return is_generation(generation) && generation < DATED_MIN;
-}
-
-bool generation_replaces(uint32_t later, uint32_t changes, uint32_t founded)
-{
-    /* Other counts say only how often a group was resized. */
-    if (!is_generation(later) || later <= changes) return false;
-
-    if (is_undated(changes) || is_undated(founded)) return false;
-
-    /* An empty log that was begun after the restore may be a mistake, or a new start. */
-    return later >= founded;
-}

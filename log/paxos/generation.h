@@ -1,8 +1,8 @@
-/* Which of two logs of a cluster has replaced the other (pure). README.md has the rules.
+/* The count of changes (struct quorum_record) of a restored log (pure).
  *
- * Every release keeps a replica out if its count of changes (struct quorum_record) is behind the group's. A restore
- * cannot know the count of the log that it replaces, since the replicas and ZooKeeper's data may all be gone. It
- * therefore raises the count to the time in seconds, by ZooKeeper's clock. Such a count is a *generation*. */
+ * Releases up to 0.5.0 keep a replica out only if its count is behind the group's. For their sake, a restore raises the
+ * count to the time in seconds, by ZooKeeper's clock. Such a count is a *generation*. It shows that a log was restored,
+ * but not which of two logs is the later one: see standing.h. */
 #ifndef AURORA_LOG_PAXOS_GENERATION_H
 #define AURORA_LOG_PAXOS_GENERATION_H
 
@@ -11,8 +11,9 @@
 
 /* Where a log comes from. Releases up to 0.4.0 neither write nor keep this. 0: unknown. */
 struct log_origin {
-    uint32_t founded; /* generation_at() its beginning, unless that was a restore */
+    uint32_t founded; /* generation_at() its beginning, unless that was a restore; only release 0.5.0 reads it */
     uint32_t cluster; /* hash of -cluster_name and -native_log_zk_group_path */
+    uint64_t parent;  /* the log from which `log new-group` has made it; release 0.5.0 drops it too */
 };
 
 /* ms: since the epoch. */
@@ -21,7 +22,5 @@ uint32_t generation_at(int64_t ms);
 uint32_t generation_after(uint32_t known, uint32_t now);
 /* Whether a log with this count of changes comes from a restore. */
 bool is_generation(uint32_t changes);
-/* Whether a log with the count `later` is known to have been restored after the other one began. */
-bool generation_replaces(uint32_t later, uint32_t changes, uint32_t founded);
 
 #endif

@@ -57,6 +57,11 @@ bool membership_had_quorum(const struct membership *m, unsigned quorum)
     return quorum <= LIMIT_LOG_QUORUM && m->quorums >> quorum & 1;
 }
 
+bool membership_has_grown(const struct membership *m)
+{
+    return membership_had_quorum(m, 1) && membership_quorum(m) > 1;
+}
+
 const struct voter *membership_find(const struct membership *m, uint64_t id)
 {
     for (const struct voter *v = m->voters; v < m->voters + m->n; v++)

@@ -81,6 +81,8 @@ bool membership_is_valid(const struct membership *m);
 
 unsigned membership_quorum(const struct membership *m);
 bool membership_had_quorum(const struct membership *m, unsigned quorum);
+/* Whether the quorum size was 1 once, and is larger now. */
+bool membership_has_grown(const struct membership *m);
 /* NULL: it is no voter. */
 const struct voter *membership_find(const struct membership *m, uint64_t id);
 /* Whether the responses of this replica count. id is 0 if a response has none. */

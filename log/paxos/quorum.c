@@ -1,6 +1,7 @@
 #include "log/paxos/quorum.h"
 
 #include "core/base/err.h"
+#include "log/paxos/standing.h"
 #include "log/paxos/tally.h"
 
 #include <assert.h>
@@ -21,92 +22,25 @@ static bool is_in(uint64_t replica, const uint64_t *v, unsigned n)
 
 /* ---- restores ---- */
 
-#define THE_RECORD "the group in ZooKeeper"
-
-static struct log_origin own_origin(const struct quorum_view *v)
+/* Applies log/paxos/standing.h. False: this replica must stop. Otherwise *ret is the view without the members and the
+ * record of rivals, so that no other rule compares their counts of changes. It borrows `members`. */
+static bool set_rivals_aside(const struct quorum_view *v, struct quorum_member members[TALLY_MEMBERS_MAX],
+                             struct quorum_view *ret, struct buf *why)
 {
-    if (!v->membership) return (struct log_origin){ 0 };
-    return v->membership->origin;
-}
+    struct buf reason = { 0 };
+    enum standing standing = standing_judge(v, &reason);
+    bool stops = standing == STANDING_REJECTED || standing == STANDING_REPLACED;
+    if (stops) buf_adds(why, buf_cstr(&reason));
+    buf_release(&reason);
+    if (stops) return false;
 
-/* A directory that was started with the flags of another cluster neither replaces that log nor is replaced by it. */
-static bool is_of_cluster(const struct quorum_view *v, struct log_origin origin)
-{
-    return !origin.cluster || origin.cluster == v->cluster;
-}
-
-/* Whether a member is left over from a log that this replica's has replaced. */
-static bool is_former_member(const struct quorum_view *v, const struct quorum_member *m)
-{
-    if (!m->foreign || !is_of_cluster(v, own_origin(v)) || !is_of_cluster(v, m->origin)) return false;
-    return generation_replaces(v->own.changes, m->record.changes, m->origin.founded);
-}
-
-static bool is_restored_without_us(const struct quorum_view *v, const struct quorum_record *r)
-{
-    if (!r->n_seen || quorum_has_seen(r, v->own.replica) || !is_of_cluster(v, own_origin(v))) return false;
-    if (v->membership && r->changes <= v->membership->changes) return false; /* a peer has explained the count */
-    return generation_replaces(r->changes, v->own.changes, own_origin(v).founded);
-}
-
-/* The name of what shows that a restore has replaced this replica's log. NULL: nothing does. */
-static const char *find_replacement(const struct quorum_view *v)
-{
-    if (v->is_import || (!v->own.n_seen && !v->directory)) return NULL;
-
-    /* An import has no identity until it has led, so it replaces nothing before then. */
-    for (const struct quorum_member *m = v->members; m < v->members + v->n; m++)
-        if (m->foreign && is_of_cluster(v, m->origin) && is_restored_without_us(v, &m->record)) return m->name;
-
-    /* A record with one of our voters may only show a resize, unless `log new-group` has written it. */
-    const struct quorum_record *z = &v->znode;
-    bool is_other_log = !quorum_is_related(&v->own, z) || (z->size == 1 && !z->replica);
-    if (v->own.n_seen && is_other_log && is_restored_without_us(v, z)) return THE_RECORD;
-    return NULL;
-}
-
-bool quorum_is_replaced(const struct quorum_view *v, struct buf *why)
-{
-    const char *witness = find_replacement(v);
-    if (witness)
-        buf_addf(why, "%s holds a later log than this directory, which is from before a restore or `log new-group`",
-                 witness);
-    else if (v->marked)
-        buf_adds(why, "the file SUPERSEDED says that this directory is from before a restore or `log new-group`");
-    else
-        return false;
-    buf_adds(why,
-             ", so its data is outdated; move it away to join the restored group, and keep it, since `log dump` may "
-             "find lost writes in it (docs/backups.md)");
-    return true;
-}
-
-static void explain_unordered(const char *other, struct buf *why)
-{
-    buf_addf(why,
-             "%s holds another log than this directory, and it is not known which is the later one; keep the "
-             "directories of both, check -native_log_file_path and -native_log_zk_group_path, and see 'Two logs' in "
-             "docs/backups.md",
-             other);
-}
-
-static void advise_deleting_record(const struct quorum_view *v, struct buf *why)
-{
-    buf_addf(why, "; to abandon that log, stop all schedulers and run `zkCli.sh delete %s`", v->group_path);
-}
-
-/* Deleting the record is the operator's consent: an import alone must not replace a group that is only down. */
-static bool record_bars_import(const struct quorum_view *v, struct buf *why)
-{
-    if (!v->is_import || !v->znode.size || quorum_has_seen(&v->znode, v->own.replica)) return false;
-
-    /* The other imports of this restore have just elected a leader. */
-    if (is_generation(v->own.changes) && v->own.changes == v->znode.changes) return false;
-
-    buf_addf(why, "this directory was imported from a backup, but the znode %s has the record of another log",
-             v->group_path);
-    advise_deleting_record(v, why);
-    buf_adds(why, "; if that log is the restored one already, a further scheduler joins it without an import");
+    assert(v->n <= TALLY_MEMBERS_MAX);
+    *ret = *v;
+    if (standing != STANDING_CLEAR) ret->znode = (struct quorum_record){ 0 };
+    ret->members = members;
+    ret->n = 0;
+    for (unsigned i = 0; i < v->n; i++)
+        if (!standing_is_outsider(v, &v->members[i])) members[ret->n++] = v->members[i];
     return true;
 }
 
@@ -147,7 +81,7 @@ static void explain_change(const struct quorum_view *v, struct buf *why)
 {
     const struct quorum_record *z = &v->znode;
     if (!quorum_is_related(&v->own, z))
-        explain_unordered(THE_RECORD, why);
+        standing_explain_unordered(THE_RECORD, why);
     else if (z->size == 1 && v->own.size > 1 && !z->replica && z->n_seen && z->seen[0] == v->own.replica)
         buf_adds(why, "`aurora-scheduler log new-group` or `log set-quorum` was interrupted on this directory; run it "
                       "again, unless this is a copy from before it, and set -native_log_quorum_size=1");
@@ -179,7 +113,7 @@ static bool changes_agree(const struct quorum_view *v, struct buf *why)
         if (m->blank && is_generation(v->own.changes)) continue;
 
         if (!quorum_is_related(&v->own, &m->record)) {
-            explain_unordered(m->name, why);
+            standing_explain_unordered(m->name, why);
             return false;
         }
         buf_addf(why, "the quorum size was changed %u times here and %u times at %s; move the outdated directory away",
@@ -231,7 +165,7 @@ static unsigned count_heard(const struct quorum_view *v)
     return n;
 }
 
-static unsigned count_silent(const struct quorum_view *v)
+unsigned quorum_count_silent(const struct quorum_view *v)
 {
     unsigned n = 0;
     for (unsigned i = 0; i < v->n; i++) n += !v->members[i].heard;
@@ -285,7 +219,7 @@ static bool is_current(const struct quorum_view *v, struct buf *why)
              "this replica was replaced while it was down, or was initialised separately: the znode %s has the record "
              "of another log; keep this directory until a scheduler of that log runs",
              v->group_path);
-    advise_deleting_record(v, why);
+    standing_advise_deleting_record(v, why);
     return false;
 }
 
@@ -348,7 +282,7 @@ static bool is_only_log(const struct quorum_view *v, struct buf *why)
 {
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
         if (!m->foreign || !v->own.n_seen || prevails_over(v, m)) continue;
-        explain_unordered(m->name, why);
+        standing_explain_unordered(m->name, why);
         return false;
     }
     return true;
@@ -359,7 +293,7 @@ void quorum_explain_lag(const struct quorum_record *znode, struct buf *why)
     buf_addf(why,
              "the group's record says that the quorum size was changed to %u, or that a backup was restored, and no "
              "replica that knows of that is "
-             "running; start one, or see 'Two logs' in docs/backups.md",
+             "running; start one, or see docs/two-logs.md",
              znode->size);
 }
 
@@ -391,15 +325,15 @@ static bool holds_second_log(const struct quorum_view *v, struct buf *why)
 {
     for (const struct quorum_member *m = v->members; m < v->members + v->n; m++) {
         if (!m->foreign || !v->membership || !is_second_log(v->membership->log, &v->own, &m->record)) continue;
+        if (!standing_outweighs_single(v, m)) continue;
         explain_later_log(m, why);
         return true;
     }
     return false;
 }
 
-bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
+static bool has_missed_offline_change(const struct quorum_view *v, struct buf *why)
 {
-    if (quorum_is_replaced(v, why) || record_bars_import(v, why) || holds_second_log(v, why)) return true;
     if (v->znode.changes <= v->own.changes) return false;
 
     /* Only an offline command writes a record without a leader. */
@@ -414,16 +348,23 @@ bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
         if (quorum_is_related(&v->own, &m->record))
             explain_later_log(m, why);
         else
-            explain_unordered(m->name, why);
+            standing_explain_unordered(m->name, why);
         return true;
     }
     return false;
 }
 
+bool quorum_is_superseded(const struct quorum_view *v, struct buf *why)
+{
+    struct quorum_member members[TALLY_MEMBERS_MAX];
+    struct quorum_view own_log;
+    if (!set_rivals_aside(v, members, &own_log, why)) return true;
+    return holds_second_log(v, why) || has_missed_offline_change(&own_log, why);
+}
+
 static enum quorum_verdict judge_closed(const struct quorum_view *v, struct buf *why)
 {
     unsigned quorum = membership_quorum(v->membership), flag = v->flag;
-    if (holds_second_log(v, why)) return QUORUM_REFUSED;
     if (v->znode.changes > v->membership->changes) return judge_missed_change(v, why);
     if (v->removed) {
         quorum_explain_removal(v->membership, why);
@@ -447,7 +388,7 @@ static enum quorum_verdict judge_open(const struct quorum_view *v, struct buf *w
 {
     if (!changes_agree(v, why) || !sizes_agree(v, why)) return QUORUM_REFUSED;
     if (!is_unique(v, why) || !is_current(v, why) || !is_only_log(v, why)) return QUORUM_REFUSED;
-    unsigned heard = count_heard(v), silent = count_silent(v);
+    unsigned heard = count_heard(v), silent = quorum_count_silent(v);
     if (heard + silent <= cluster(v->flag)) return QUORUM_SAFE;
     explain_number(v, heard, silent, why);
     return heard > cluster(v->flag) ? QUORUM_REFUSED : QUORUM_WAITS;
@@ -463,18 +404,14 @@ enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why)
         current.own.size = membership_quorum(m);
         current.own.changes = m->changes;
     }
-    if (quorum_is_replaced(&current, why) || record_bars_import(&current, why)) return QUORUM_REFUSED;
 
-    /* Former members contradict nothing. They stop when they hear of this log. */
     struct quorum_member members[TALLY_MEMBERS_MAX];
-    assert(v->n <= TALLY_MEMBERS_MAX);
-    current.members = members;
-    current.n = 0;
-    for (unsigned i = 0; i < v->n; i++)
-        if (!is_former_member(&current, &v->members[i])) members[current.n++] = v->members[i];
+    struct quorum_view own_log;
+    if (!set_rivals_aside(&current, members, &own_log, why)) return QUORUM_REFUSED;
+    if (holds_second_log(&current, why) || standing_rival_is_first(&current, why)) return QUORUM_REFUSED;
 
-    if (!m || m->open) return judge_open(&current, why);
-    return judge_closed(&current, why);
+    if (!m || m->open) return judge_open(&own_log, why);
+    return judge_closed(&own_log, why);
 }
 
 bool quorum_may_initialize(const struct quorum_view *v)

@@ -14,6 +14,7 @@
 
 #include "core/base/buf.h"
 #include "log/paxos/membership.h"
+#include "log/paxos/succession.h"
 
 #define QUORUM_SEEN_MAX (2 * LIMIT_LOG_QUORUM - 1)
 
@@ -33,6 +34,7 @@ struct quorum_member {
     bool blank;   /* it has reported that it has no entries */
     uint64_t log; /* its log's identity; 0: none, or unknown */
     struct log_origin origin;
+    bool has_grown; /* see membership_has_grown() */
 };
 
 struct quorum_view {
@@ -46,7 +48,12 @@ struct quorum_view {
     const char *group_path;              /* for messages */
     uint32_t cluster;                    /* by the flags; see struct log_origin */
     bool is_import;                      /* see log_is_import() */
-    bool marked;                         /* an earlier process has found quorum_is_replaced() */
+
+    /* For log/paxos/standing.h. */
+    struct succession succession;
+    bool was_replaced, was_rejected; /* the directory has the mark of that standing */
+    bool group_runs;        /* its group has held the record, and still has a quorum; at a start: a peer takes part */
+    bool holder_ran_lately; /* standing_holder_runs() was true a few seconds ago */
 };
 
 enum quorum_verdict {
@@ -60,9 +67,6 @@ enum quorum_verdict quorum_judge(const struct quorum_view *v, struct buf *why);
 /* For a replica that takes part already: whether another log has taken the place of its own. If so, why gets a
  * sentence. */
 bool quorum_is_superseded(const struct quorum_view *v, struct buf *why);
-/* Whether a restore is known to have replaced this replica's log, so that the directory must never take part again. If
- * so, why gets a sentence. Both functions above include this. */
-bool quorum_is_replaced(const struct quorum_view *v, struct buf *why);
 /* The count of changes for log_join_group(). unrecorded: generation_at() when the group's znode became empty. */
 uint32_t quorum_changes_to_join(const struct quorum_view *v, uint32_t unrecorded);
 /* Whether a voter of `own` must change to `other`, which has another identity. That happens if it was down while its
@@ -93,6 +97,8 @@ void quorum_explain_fetch(unsigned quorum, unsigned holders, struct buf *why);
  * as it is, since it names the replica that has everything (log/paxos/quorum_change.h). */
 bool quorum_claim(struct quorum_record *z, const uint64_t *voters, unsigned n);
 
+/* The members that have not announced a record. */
+unsigned quorum_count_silent(const struct quorum_view *v);
 bool quorum_has_seen(const struct quorum_record *r, uint64_t replica);
 /* Whether `other` lists the replica of `own`, or one that it has seen: both then have a common history. */
 bool quorum_is_related(const struct quorum_record *own, const struct quorum_record *other);

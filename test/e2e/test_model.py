@@ -40,6 +40,7 @@ UNSAFE = [
     "lease NO_LEASE_FOR_CHANGE",
     "restore NO_GENERATION",
     "restore NO_MARK",
+    "restore NO_SUCCESSION",
     "restore NO_REGISTRATION_TIME",
 ]
 REACHABLE = [

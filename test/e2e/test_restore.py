@@ -1,9 +1,7 @@
-"""Each way to restore is final. test/sim/log_cluster.c has the orders in which former members can return."""
+"""No restore is undone without an operator. test/sim/log_cluster.c has the orders in which former members can return."""
 import glob
 import os
-import re
 import shutil
-import time
 import unittest
 
 from cluster import Scheduler, wait_until
@@ -15,8 +13,9 @@ from test_replicas import BUILD, GroupTest, servers
 from tiers import extended
 
 RELEASE_0_4_0 = "2f11a93a"
-ZERO_SECONDS = 1700000000  # of a generation (log/paxos/generation.c)
-OUTDATED = "is from before a restore"
+RELEASE_0_5_0 = "a42172af"
+OUTDATED = "its data is outdated"
+UNORDERED = "run `aurora-scheduler log new-group --force`"
 
 
 class RestoreTest(GroupTest):
@@ -50,10 +49,6 @@ class RestoreTest(GroupTest):
         return first, second
 
     def erase_zookeeper(self):
-        """Afterwards only the clock orders logs, so it must have passed the generation of the last one."""
-        record, _ = self.zk.get(f"{self.g.path}/log")
-        generation = int(re.search(rb"changes=(\d+)", record)[1])
-        wait_until(lambda: int(time.time()) - ZERO_SECONDS > generation, DEADLINE_S, what="a later generation")
         self.zk.delete(self.g.path, recursive=True)
 
     def machine(self, *command):
@@ -85,7 +80,9 @@ class RestoreTest(GroupTest):
         before = fingerprint(first[0])
         self.assert_rejected(first, f"`zkCli.sh delete {self.g.path}/log`")
         self.assertNotIn(" away", first[0].said())
-        self.assertEqual(fingerprint(first[0]), before)
+        after = fingerprint(first[0])
+        del after[directory(first[0]) / "REJECTED"]
+        self.assertEqual(after, before)
 
         self.zk.delete(f"{self.g.path}/log")
         self.run_group(first)
@@ -98,7 +95,7 @@ class RestoreTest(GroupTest):
 
         self.roles, second = backed_up, [self.imported(1)]
         self.run_group(second)
-        self.assert_rejected(first, OUTDATED)
+        self.assert_rejected(first, UNORDERED)
         self.assertEqual(written(second[0]), self.roles)
         self.stop_all()
 
@@ -108,7 +105,7 @@ class RestoreTest(GroupTest):
         self.tool("new-group", old[0], 1, "--force")
         self.roles = backed_up | {"lost0"}
         self.run_group(old[:1])
-        self.assert_rejected(second, OUTDATED)
+        self.assert_rejected(second, UNORDERED)
 
     def test_an_import_beside_an_initialized_directory(self):
         self.lose_group()
@@ -129,14 +126,66 @@ class RestoreTest(GroupTest):
         self.run_group([s])
         self.stop_all()
 
-        # Nothing tells the former members of the restore, until the restored scheduler is back.
+        # Nothing tells the former members of the restore, so they go on until the operator decides.
         self.erase_zookeeper()
         self.g.wait_voters([self.g.start(former, 2) for former in old])
-        for former in old:
-            former.popen.allow_exit()
+        self.assert_rejected([s], UNORDERED)
+        write(self.g.leader(), "meanwhile", 1)
+        self.stop_all()
+        self.assertIn("another log has kept this directory out", self.tool("new-group", s, 1, status=3))
+        self.tool("new-group", s, 1, "--force")
         self.run_group([s])
-        for former in old:
-            self.assert_exits(former, OUTDATED)
+        self.assert_rejected(old, OUTDATED)
+
+    def test_a_rejected_import_and_an_empty_zookeeper(self):
+        self.lose_group()
+        spare = [self.imported(1)]
+        self.assert_rejected(spare, "has the record of another log")
+        self.erase_zookeeper()
+        self.assert_rejected(spare, "remove the file REJECTED")
+        (directory(spare[0]) / "REJECTED").unlink()
+        self.run_group(spare)
+
+    @extended
+    def test_a_new_group_replaces_its_parent_without_zookeeper(self):
+        g = self.g
+        g.found(3)
+        survivor, others = g.leader(), g.followers()
+        self.roles = write(survivor, "before", 1)
+        self.stop_all()
+        self.tool("new-group", survivor, 1)
+        self.erase_zookeeper()
+        for s in others:
+            g.start(s, 2).popen.allow_exit()
+        g.leader()
+        g.start(survivor, 1)
+        for s in others:
+            self.assert_exits(s, OUTDATED)
+        self.assert_kept(self.roles)
+
+    @extended
+    def test_restores_across_an_upgrade_from_0_5_0_and_a_rollback(self):
+        g, release = self.g, build_release(RELEASE_0_5_0)
+        old = self.lose_group(release)
+        voters = [self.imported(2), self.imported(2)]
+        self.assert_rejected(voters, "has the record of another log")
+        self.zk.delete(f"{g.path}/log")
+        for build in (BUILD, release, BUILD):
+            self.run_group(voters, build)
+            self.assert_exits(g.start(old[0], 2, release), OUTDATED)
+            self.assert_exits(g.start(old[1], 2), UNORDERED)
+            last_leader = g.leader()
+            self.stop_all()
+
+        # That release reports the membership of a new group without its parent.
+        self.tool("new-group", last_leader, 1)
+        self.run_group([last_leader])
+        for quorum in (1, 2):
+            g.admin("add", g.new(quorum, release))
+        last_leader.stop()
+        self.assert_kept(self.roles)
+        g.start(last_leader, 2)
+        g.wait_voters(g.running())
 
     @extended
     def test_a_commit_beside_a_voter_that_is_down_and_one_of_0_4_0(self):
@@ -168,7 +217,7 @@ class RestoreTest(GroupTest):
         for build in (BUILD, release, BUILD):
             self.run_group(restored, build)
             self.assert_exits(self.g.start(old[0], 2, release), "its data is outdated")
-            self.assert_exits(self.g.start(old[1], 2), OUTDATED)
+            self.assert_exits(self.g.start(old[1], 2), UNORDERED)
             self.stop_all()
 
     @extended

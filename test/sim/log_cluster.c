@@ -32,6 +32,8 @@
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -69,11 +71,13 @@ static struct {
     unsigned champion, appends_wanted;                                   /* after healing: the only writer */
     unsigned largest_values; /* the next values that have the largest size */
     bool calm;
+    bool only_restores; /* RESTORES=1: each run is short, and ends with them */
 
     /* After a restore. Nodes are bits. */
-    unsigned restored, former; /* the members of the latest log, and of the one before it */
+    unsigned restored, former; /* the members of the right log, and of an earlier one or a forgotten import */
     unsigned imports;          /* their next start begins with `log import` */
     bool former_may_write;     /* nothing can have told them of the restore */
+    bool undecided;            /* nothing says which log is right, so its members may have to stop too */
     uint64_t restored_end;     /* the last position that the latest log has acknowledged */
 } run;
 
@@ -105,7 +109,8 @@ static void stop_member(const char *why, void *arg)
     struct process *m = arg;
     if (m->stopping) return;
     logline(LOG_ERROR, "stopping", "reason=\"%s\"", why);
-    if (run.restored >> m->node->id & 1) checker_fail(&run.c.check, "restored node %u stops: %s", m->node->id, why);
+    if (run.restored >> m->node->id & 1 && !run.undecided)
+        checker_fail(&run.c.check, "restored node %u stops: %s", m->node->id, why);
     m->stopping = true;
     uv_timer_start(&m->tick, on_stop_timer, 0, 0);
 }
@@ -661,6 +666,52 @@ static unsigned pick_nodes(unsigned nodes, unsigned n)
     return nodes;
 }
 
+static const char *file_of(const struct sim_node *n, const char *name)
+{
+    static char path[300];
+    snprintf(path, sizeof(path), "%s/%s", n->directory, name);
+    return path;
+}
+
+static void expect_not_superseded(unsigned nodes)
+{
+    for (const struct sim_node *n = run.c.nodes; n < run.c.nodes + run.c.n; n++)
+        if (nodes >> n->id & 1 && access(file_of(n, "SUPERSEDED"), F_OK) == 0)
+            checker_fail(&run.c.check, "node %u is superseded, but no operator has replaced its log", n->id);
+}
+
+static void cut_from_zookeeper(unsigned nodes)
+{
+    memset(run.c.cut, 0, sizeof(run.c.cut));
+    for (unsigned i = 0; i < run.c.n; i++)
+        if (nodes >> i & 1) cut_both_ways(i, NODE_ZOOKEEPER);
+}
+
+/* The clock is right, an hour or a year off, or outside the range of generations. */
+static void set_some_clock(void)
+{
+    static const int64_t hours[] = { 0, -1, 1, -8760, 8760, -400000, 400000 };
+    zookeeper_set_clock(hours[rng_below(&run.c.w.rng, sizeof(hours) / sizeof(*hours))] * 3600000);
+}
+
+static void lose_zookeeper(void)
+{
+    set_some_clock();
+    zookeeper_erase();
+}
+
+/* Empties the machines, and plans imports on a quorum of them. */
+static void prepare_imports(unsigned nodes, unsigned quorum)
+{
+    run.imports = pick_nodes(nodes, quorum);
+    for (struct sim_node *n = run.c.nodes; n < run.c.nodes + run.c.n; n++) {
+        if (!(nodes >> n->id & 1)) continue;
+        disk_erase(n);
+        n->quorum_flag = quorum;
+        n->replaced = n->corrupt = false;
+    }
+}
+
 /* Lets exactly these machines run for a while. Each log tries to write. */
 static void run_machines(unsigned nodes)
 {
@@ -673,6 +724,7 @@ static void run_machines(unsigned nodes)
     }
     run.appends_wanted = CALM_APPENDS;
     (void)cluster_run(c, 12 * SECOND_US);
+    expect_not_superseded(run.restored);
 }
 
 static void expect_restored_log_alone(unsigned former)
@@ -682,46 +734,111 @@ static void expect_restored_log_alone(unsigned former)
     for (unsigned i = 0; i < run.c.n; i++) {
         const struct process *m = run.members[i];
         if (!(run.restored >> i & 1) || checker_failed(&run.c.check)) continue;
-        if (!peers_votes(m->peers)) checker_fail(&run.c.check, "restored node %u has no vote", i);
+        if (!m || !peers_votes(m->peers)) checker_fail(&run.c.check, "restored node %u has no vote", i);
     }
 }
 
-/* A group is lost, and a backup is restored on other machines. A quorum of the former voters returns, while the
- * restored group runs or is down, and with or without ZooKeeper's data. Returns the new quorum size. */
+/* The operator chooses the right log, with all its voters (docs/two-logs.md). */
+static void choose_restored_log(void)
+{
+    run_machines(0);
+    zookeeper_clear(LOG_GROUP_PATH);
+    for (unsigned i = 0; i < run.c.n; i++)
+        if (run.restored >> i & 1) (void)unlink(file_of(&run.c.nodes[i], "REJECTED"));
+}
+
+/* ZooKeeper loses its data while the right log runs or is down, and the other log often reaches it first. If that one
+ * was rejected before, it must stay out. Otherwise it may lead until it is switched off. */
+static void race_to_empty_zookeeper(bool was_rejected)
+{
+    struct world *w = &run.c.w;
+    unsigned running = world_chance(w, 600) ? run.restored : 0;
+    run_machines(running);
+    run.undecided = run.former_may_write = !was_rejected;
+    lose_zookeeper();
+    if (world_chance(w, 700)) {
+        cut_from_zookeeper(run.restored);
+        run_machines(running | run.former);
+        cut_from_zookeeper(0);
+    }
+    run_machines(run.restored | run.former);
+
+    /* A group needs no operator if it has kept its quorum, even without its writer. */
+    bool goes_on = __builtin_popcount(running) == 3;
+    if (run.undecided) {
+        expect_not_superseded(run.former);
+        if (!goes_on) choose_restored_log();
+        run_machines(run.restored);
+        run_machines(run.restored);
+    }
+    run.undecided = run.former_may_write = false;
+    expect_restored_log_alone(run.former);
+    if (goes_on && !was_rejected) expect_not_superseded(run.former);
+}
+
+/* The members of the other log start, while the right one runs or is down, and with or without ZooKeeper's data. */
+static void meet_other_log(bool was_rejected)
+{
+    for (unsigned round = 0; round < 2; round++, was_rejected = true) {
+        if (world_chance(&run.c.w, 600)) {
+            race_to_empty_zookeeper(was_rejected);
+            continue;
+        }
+        if (world_chance(&run.c.w, 500)) run_machines(run.former);
+        expect_restored_log_alone(run.former);
+    }
+}
+
+/* A backup is tried on spare machines, with the flags of the cluster. */
+static void forget_an_import(void)
+{
+    struct cluster *c = &run.c;
+    unsigned quorum = (unsigned)world_between(&c->w, 1, 2);
+    c->counts->forgotten_imports++;
+    run_machines(run.restored);
+    run.former = pick_nodes(((1U << c->n) - 1) & ~run.restored, quorum);
+    prepare_imports(run.former, quorum);
+    meet_other_log(false);
+}
+
+/* A group is lost, and a backup is restored on other machines. A quorum of the former voters returns. Returns the new
+ * quorum size. */
 static unsigned restore_backup(unsigned voters, unsigned former_quorum)
 {
     struct cluster *c = &run.c;
     unsigned quorum = former_quorum <= 2 && world_chance(&c->w, 700) ? 2 : 1;
     c->counts->restores++;
-    run_machines(0);
-    c->restored = c->dissolved = true;
-    zookeeper_erase();
-
     run.former = pick_nodes(voters, former_quorum);
+    run.restored = 0;
+
+    /* If ZooKeeper survives, they may only be cut off from it, and keep their quorum. */
+    bool zookeeper_survives = world_chance(&c->w, 400);
+    unsigned cut_off = zookeeper_survives && world_chance(&c->w, 500) ? run.former : 0;
+    run.former_may_write = cut_off != 0;
+    cut_from_zookeeper(cut_off);
+    run_machines(cut_off);
+    set_some_clock();
+    if (zookeeper_survives)
+        zookeeper_clear(LOG_GROUP_PATH);
+    else
+        zookeeper_erase();
+
     run.restored = pick_nodes(((1U << c->n) - 1) & ~run.former, 2 * quorum - 1);
-    run.imports = pick_nodes(run.restored, quorum);
+    prepare_imports(run.restored, quorum);
     run.champion = pick_node(run.imports)->id;
     run.restored_end = 0;
-    for (struct sim_node *n = c->nodes; n < c->nodes + c->n; n++) {
-        if (!(run.restored >> n->id & 1)) continue;
-        disk_erase(n);
-        n->quorum_flag = quorum;
-        n->replaced = n->corrupt = false;
-    }
 
     /* One of them, which cannot lead alone, may be there first. */
     unsigned early = former_quorum > 1 && world_chance(&c->w, 300) ? pick_nodes(run.former, 1) : 0;
-    run_machines(early);
-    expect_restored_log_alone(early);
+    run_machines(early | cut_off);
+    expect_restored_log_alone(early | cut_off);
 
-    for (unsigned round = 0; round < 2; round++) {
-        bool power_cut = world_chance(&c->w, 500), zookeeper_loss = world_chance(&c->w, 500);
-        if (power_cut) run_machines(0);
-        if (zookeeper_loss) zookeeper_erase();
-        run.former_may_write = zookeeper_loss && round == 0;
-        if (power_cut) run_machines(run.former);
-        expect_restored_log_alone(run.former);
+    if (cut_off) {
+        cut_from_zookeeper(0);
+        expect_restored_log_alone(cut_off);
+        run.former_may_write = false;
     }
+    meet_other_log(early || cut_off);
     return quorum;
 }
 
@@ -739,8 +856,17 @@ static void restore_backups(void)
     run.calm = false;
     run.tick_ms = 200;
     run.truncate_chance = run.large_chance = 0;
-    unsigned quorum = restore_backup(voters, c->check.quorum);
+    c->restored = c->dissolved = true;
+    unsigned quorum = c->check.quorum;
+
+    /* The first import may also meet a log that was never restored. */
+    if (quorum == 2 && __builtin_popcount(voters) == 3 && world_chance(&c->w, 500)) {
+        run.restored = voters;
+        forget_an_import();
+    }
+    if (!checker_failed(&c->check)) quorum = restore_backup(voters, quorum);
     if (!checker_failed(&c->check) && world_chance(&c->w, 500)) (void)restore_backup(run.restored, quorum);
+    if (!checker_failed(&c->check) && world_chance(&c->w, 400)) forget_an_import();
 }
 
 static void disturb_calm_group(void)
@@ -751,7 +877,7 @@ static void disturb_calm_group(void)
     bool is_dispensable = c->check.quorum > 1 && (unsigned)__builtin_popcount(standbys()) >= c->check.quorum;
 
     uint64_t draw = rng_below(&c->w.rng, 130);
-    if (draw >= 115)
+    if (draw >= 115 || run.only_restores)
         restore_backups();
     else if (draw >= 100)
         restart_after_zookeeper_loss(victim);
@@ -769,9 +895,11 @@ static void run_seed(uint64_t seed, char why[256], void *totals)
 {
     struct totals *t = totals;
     struct cluster *c = &run.c;
+    run.only_restores = getenv("RESTORES") != NULL;
     begin_run(seed, t);
 
-    if (cluster_run(c, world_chance(&c->w, 100) ? world_between(&c->w, 1, YOUNG_US) : CHAOS_US)) {
+    bool is_young = world_chance(&c->w, 100) || run.only_restores;
+    if (cluster_run(c, is_young ? world_between(&c->w, 1, YOUNG_US) : CHAOS_US)) {
         uint64_t healed_us = c->w.now_us;
         trouble_heal(&run.trouble);
         run.champion = (unsigned)rng_below(&c->w.rng, c->n);

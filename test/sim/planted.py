@@ -22,6 +22,7 @@ REPORTS, CHANGES = "admin/server/cluster/peers_reports.c", "admin/server/cluster
 MEMBERS = "admin/server/cluster/members.c"
 
 # name: (file, {text: replacement})
+STANDING = "log/paxos/standing.c"
 LOG_BUGS = {
     "votes-counted-by-slot": (TALLY, {"replica != 0 &&": "false &&", "t->members_changed = true;": "return;"}),
     "rejected-start-stores-its-replay": (
@@ -72,12 +73,17 @@ LOG_BUGS = {
     "members-outlive-new-group": (PEERS, {"if (p->role != OBSERVER) leave_if_superseded(p);": ""}),
     # These are what release 0.4.0 does.
     "import-without-generation": ("log/paxos/quorum.c", {"return unrecorded;": "return 0;"}),
-    "former-member-forgets": (PEERS, {"    mark_if_replaced(p);": ""}),
+    "former-member-forgets": (PEERS, {"peers_mark_directory(p);": ";"}),
     "copies-ordered-by-sequence": (MEMBERS, {"a->registered_ms && ": "false && "}),
     "restart-taken-for-a-copy": (
         MEMBERS,
         {"a->registered_ms && ": "false && ", "heard_ms > of->first_heard_ms + MEMBERS_REPORT_MS": "true"},
     ),
+    # These are what release 0.5.0 does.
+    "missing-record-admits-import": (STANDING, {"v->was_rejected && !v->succession.had_record": "false"}),
+    "clock-orders-logs": (STANDING, {"!succession_has_passed(&v->succession, v->membership->log)":
+                                     "z->changes <= own_changes(v)"}),
+    "live-group-gives-up": (STANDING, {"!v->group_runs ||": "true ||"}),
 }
 PIPELINE, LEASE = "admin/server/pipeline.c", "admin/server/cluster/lease.c"
 SCHEDULER_BUGS = {

@@ -119,6 +119,7 @@ bool member_take_report(struct member *m, const struct replica_report *r, const 
     if (r->stamp.process != last->stamp.process || !last->participates) m->first_heard_ms = now_ms;
     m->report = *r;
     m->origin = reported->origin;
+    m->has_grown = membership_has_grown(reported);
     m->present_ms = now_ms + MEMBERS_PRESENT_MS;
     m->record = (struct quorum_record){ .replica = r->self.id,
                                         .size = membership_quorum(reported),
@@ -203,7 +204,8 @@ unsigned members_view(const struct members *m, struct quorum_member v[MEMBERS_MA
                                              .foreign = member->foreign,
                                              .blank = member->report.stamp.process && !member->report.known,
                                              .log = member->report.stamp.log,
-                                             .origin = member->origin };
+                                             .origin = member->origin,
+                                             .has_grown = member->has_grown };
     return n;
 }
 

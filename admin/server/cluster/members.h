@@ -33,6 +33,7 @@ struct member {
     uint64_t present_ms;          /* it is present until then */
     uint64_t first_heard_ms;      /* when its current process first reported that it takes part */
     struct log_origin origin;     /* of its log */
+    bool has_grown;               /* see membership_has_grown() */
     struct replica_report report; /* its latest; stamp.process 0: none */
     struct quorum_record record;  /* as announced, or derived from its report; size 0: nothing yet */
 };

@@ -19,12 +19,17 @@ void peers_fail(struct peers *p, const char *why)
 
 /* ---- the verdict ---- */
 
+bool peers_may_join_as_new(const struct peers *p, const struct membership *m)
+{
+    return log_may_join(p->c.log, m) && standing_may_join(&p->group, log_membership(p->c.log), m);
+}
+
 /* Whether this replica would change to `m`, if that has another identity than its own membership. */
 static bool may_join(const struct peers *p, const struct membership *m)
 {
     /* An empty replica does not join a log that an offline change of the quorum size has left behind. */
     if (m->changes < p->group.changes) return false;
-    if (log_may_join(p->c.log, m)) return true;
+    if (peers_may_join_as_new(p, m)) return true;
     return quorum_prefers(&p->group, m, log_membership(p->c.log), log_quorum_record(p->c.log)->replica);
 }
 
@@ -34,7 +39,7 @@ const struct membership *peers_latest_membership(const struct peers *p)
     return may_join(p, offered) || membership_supersedes(offered, own) ? offered : own;
 }
 
-static struct quorum_view view_of(const struct peers *p, struct quorum_member members[MEMBERS_MAX])
+struct quorum_view peers_view(const struct peers *p, struct quorum_member members[MEMBERS_MAX])
 {
     const struct membership *m = peers_latest_membership(p);
     return (struct quorum_view){ .flag = p->c.quorum,
@@ -48,13 +53,17 @@ static struct quorum_view view_of(const struct peers *p, struct quorum_member me
                                  .group_path = p->c.group_path,
                                  .cluster = p->cluster,
                                  .is_import = log_is_import(p->c.log),
-                                 .marked = log_is_superseded(p->c.log) };
+                                 .succession = p->succession,
+                                 .was_replaced = log_is_superseded(p->c.log),
+                                 .was_rejected = log_is_rejected(p->c.log),
+                                 .group_runs = peers_group_runs(p),
+                                 .holder_ran_lately = uv_now(p->c.loop) < p->holder_grace_ms };
 }
 
 static enum quorum_verdict judge(const struct peers *p, struct buf *why)
 {
     struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
+    struct quorum_view view = peers_view(p, members);
     return quorum_judge(&view, why);
 }
 
@@ -70,7 +79,7 @@ void peers_stop_waiting(struct peers *p, const struct upid *pid)
 /* When everything that can be known of the others is known; UINT64_MAX: ZooKeeper has not responded yet. */
 static uint64_t settled_ms(const struct peers *p)
 {
-    if (p->unread) return UINT64_MAX;
+    if (p->unread || peers_must_note_record(p)) return UINT64_MAX;
     uint64_t at = members_settled_ms(&p->members);
 
     /* If ZooKeeper has lost its data, only the reports of peers that are not registered again yet show their log. */
@@ -86,14 +95,25 @@ static bool is_settled(const struct peers *p)
 
 bool peers_votes(const struct peers *p)
 {
-    return p->role != OBSERVER && log_votes(p->c.log) && !peers_is_behind_record(p) &&
+    return p->role != OBSERVER && log_votes(p->c.log) && !peers_is_behind_record(p) && p->standing != STANDING_WAITS &&
            membership_counts(log_membership(p->c.log), log_quorum_record(p->c.log)->replica);
+}
+
+static void explain_standing(const struct peers *p, struct buf *why)
+{
+    struct quorum_member members[MEMBERS_MAX];
+    struct quorum_view view = peers_view(p, members);
+    (void)standing_judge(&view, why);
 }
 
 /* The flags and the directory were judged before this replica took part. What others bring later keeps them out. */
 static enum quorum_verdict judge_in_closed_group(const struct peers *p, struct buf *why)
 {
     struct roll_call roll;
+    if (p->standing == STANDING_WAITS) {
+        explain_standing(p, why);
+        return QUORUM_WAITS;
+    }
     if (peers_is_behind_record(p)) {
         quorum_explain_lag(&p->group, why);
         return QUORUM_WAITS;
@@ -108,7 +128,7 @@ static enum quorum_verdict judge_in_closed_group(const struct peers *p, struct b
 static enum quorum_verdict judge_in_open_group(const struct peers *p, struct buf *why)
 {
     struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
+    struct quorum_view view = peers_view(p, members);
 
     /* Only founders may stand for election before they hold the log. This one will fetch it, and then has no vote. */
     if (p->was_voter_elsewhere && !log_votes(p->c.log)) return QUORUM_WAITS;
@@ -162,7 +182,7 @@ static bool disk_is_checked(struct peers *p)
 static void look_for_existing_log(struct peers *p)
 {
     struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
+    struct quorum_view view = peers_view(p, members);
     bool exists = p->was_voter_elsewhere || !quorum_may_initialize(&view);
     log_exists_elsewhere(p->c.log, exists);
     if (p->logged_uninitialized || !log_is_uninitialized(p->c.log)) return;
@@ -182,24 +202,15 @@ static void join_generation(struct peers *p)
 {
     if (!p->c.zk || p->unread & UNREAD_RECORD) return;
     struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
+    struct quorum_view view = peers_view(p, members);
     log_join_group(p->c.log, quorum_changes_to_join(&view, generation_at(datanode_modified_ms(p->node))));
-}
-
-/* The mark keeps the directory out even when ZooKeeper has lost its data and the restored group is down. */
-static void mark_if_replaced(struct peers *p)
-{
-    struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
-    struct buf why = { 0 };
-    bool is_judged = p->role != OBSERVER || is_settled(p);
-    if (is_judged && log_votes(p->c.log) && quorum_is_replaced(&view, &why)) log_mark_superseded(p->c.log);
-    buf_release(&why);
 }
 
 static void participate(struct peers *p)
 {
     if (!disk_is_checked(p)) return;
+    log_unmark_rejected(p->c.log);
+    p->has_held_record = p->group.size != 0;
     p->role = PARTICIPANT;
     p->participates_ms = uv_now(p->c.loop);
     adopt_offered_membership(p);
@@ -261,12 +272,14 @@ static void warn_of_slow_fetch(struct peers *p)
 static void leave_if_superseded(struct peers *p)
 {
     struct quorum_member members[MEMBERS_MAX];
-    struct quorum_view view = view_of(p, members);
+    struct quorum_view view = peers_view(p, members);
     struct buf why = { 0 };
     if (quorum_is_superseded(&view, &why))
         peers_fail(p, buf_cstr(&why));
     else if (log_is_writer(p->c.log) && peers_is_behind_record(p))
         peers_fail(p, "the group's record is of a later membership or log, so this scheduler has been replaced");
+    else if (log_is_writer(p->c.log) && standing_judge(&view, &why) == STANDING_WAITS)
+        peers_fail(p, buf_cstr(&why)); /* a leader steps down by exiting */
     buf_release(&why);
 }
 
@@ -324,6 +337,7 @@ void peers_reconsider(struct peers *p)
     if (p->registration == ENDED) return;
     join_generation(p);
     peers_mark_foreign(p);
+    peers_update_standing(p);
     look_for_existing_log(p);
     advance(p);
     adopt_offered_membership(p);
@@ -361,6 +375,7 @@ static int watch_group(struct peers *p)
                                  .arg = p };
     p->registration = OBSERVING;
     p->unread = UNREAD_RECORD | UNREAD_MEMBERS;
+    if (!p->succession_denied) p->unread |= UNREAD_SUCCESSION;
     return zk_group_new(&c, &p->zk_group);
 }
 
@@ -389,7 +404,9 @@ static int open_group(struct peers *p)
     p->crosscheck = crosscheck_new(&check);
     p->listener = zk_listen(p->c.zk, on_session, p);
     int err = watch_group(p);
-    return err ? err : datanode_new(&c, &p->node);
+    if (!err) err = datanode_new(&c, &p->node);
+    if (!err) err = peers_open_succession(p);
+    return err;
 }
 
 static void stats_init(struct peers *p)
@@ -424,7 +441,7 @@ static void on_timer_closed(uv_handle_t *h)
 void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
 {
     assert(!p->open_parts);
-    mark_if_replaced(p);
+    if (p->role != OBSERVER || is_settled(p)) peers_mark_directory(p);
     p->registration = ENDED;
     p->close_cb = cb;
     p->close_arg = arg;
@@ -432,6 +449,7 @@ void peers_close(struct peers *p, void (*cb)(void *arg), void *arg)
     crosscheck_free(p->crosscheck);
     highwater_free(p->highwater);
     datanode_free(p->node);
+    datanode_free(p->succession_node);
     zk_group_free(p->zk_group);
     zk_unlisten(p->listener);
     p->open_parts = 2;

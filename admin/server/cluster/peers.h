@@ -70,6 +70,9 @@ enum quorum_verdict peers_judge(const struct peers *p, struct buf *why);
 void peers_call_roll(const struct peers *p, struct roll_call *ret);
 /* Asks all members to report now. probes_disks: they and this replica also write to their disks. */
 void peers_ask_for_reports(struct peers *p, bool probes_disks);
+/* The name of a scheduler that runs in this group's path with another log, so that an operator must choose one. NULL:
+ * there is none. Valid until the loop runs again. */
+const char *peers_other_log(const struct peers *p);
 /* The level of core/base/group_features.h that every scheduler which could lead supports. */
 unsigned peers_features(const struct peers *p);
 

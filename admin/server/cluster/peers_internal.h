@@ -2,12 +2,14 @@
  *
  *   peers.c          registration, the verdict, and taking part
  *   peers_reports.c  the members, and the reports exchanged with them
- *   peers_record.c   the group's record in ZooKeeper */
+ *   peers_record.c   the group's record in ZooKeeper
+ *   peers_standing.c other logs of the cluster */
 #ifndef AURORA_ADMIN_SERVER_CLUSTER_PEERS_INTERNAL_H
 #define AURORA_ADMIN_SERVER_CLUSTER_PEERS_INTERNAL_H
 
 #include "admin/server/cluster/messenger.h"
 #include "admin/server/cluster/peers.h"
+#include "log/paxos/standing.h"
 #include "zk/group.h"
 
 enum registration {
@@ -25,7 +27,7 @@ enum role {
 };
 
 /* What has not been read yet in this session. */
-enum { UNREAD_RECORD = 1, UNREAD_MEMBERS = 2 };
+enum { UNREAD_RECORD = 1, UNREAD_MEMBERS = 2, UNREAD_SUCCESSION = 4 };
 
 struct peers {
     struct peers_config c;
@@ -59,6 +61,14 @@ struct peers {
     void (*close_cb)(void *arg);
     void *close_arg;
     struct stat *member_count, *malformed, *epoch, *voters, *vacancies, *flag_outdated;
+
+    enum standing standing; /* as of the last peers_reconsider() */
+    struct succession succession;
+    struct datanode *succession_node;
+    bool succession_denied;   /* by ZooKeeper's ACLs */
+    bool has_held_record;     /* its group has, while this process or the peer that let it in took part */
+    uint64_t holder_grace_ms; /* a rival that holds the record counts as running until then */
+    bool logged_other_log;
 };
 
 /* ---- peers.c ---- */
@@ -70,6 +80,10 @@ void peers_reconsider_soon(struct peers *p);
 void peers_fail(struct peers *p, const char *why);
 /* The latest membership that applies to this replica, adopted or offered. */
 const struct membership *peers_latest_membership(const struct peers *p);
+/* All that this replica knows of its group. The result borrows `members`. */
+struct quorum_view peers_view(const struct peers *p, struct quorum_member members[MEMBERS_MAX]);
+/* Whether this replica, which has no identity or no entries, may become one of the log of `m`. */
+bool peers_may_join_as_new(const struct peers *p, const struct membership *m);
 
 /* ---- peers_reports.c ---- */
 
@@ -94,5 +108,19 @@ bool peers_has_place(const struct peers *p);
 bool peers_is_behind_record(const struct peers *p);
 /* Writes the record if this replica's role requires that. */
 void peers_update_record(struct peers *p);
+
+/* ---- peers_standing.c ---- */
+
+int peers_open_succession(struct peers *p);
+/* Brings p->standing and the succession up to date. */
+void peers_update_standing(struct peers *p);
+/* See quorum_view.group_runs. */
+bool peers_group_runs(const struct peers *p);
+/* This import must not exit yet: its next start could not tell a deleted record from a lost one. */
+bool peers_must_note_record(const struct peers *p);
+/* Whether the rival's record may be overwritten now. If not, peers_reconsider() follows when that may have changed. */
+bool peers_prepare_reclaim(struct peers *p);
+/* If the standing keeps this replica out, has the directory say so, since ZooKeeper may forget. */
+void peers_mark_directory(struct peers *p);
 
 #endif

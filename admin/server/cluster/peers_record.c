@@ -16,6 +16,8 @@ bool peers_has_place(const struct peers *p)
 
 bool peers_is_behind_record(const struct peers *p)
 {
+    /* A rival's count says nothing about this log. */
+    if (p->standing == STANDING_WAITS || p->standing == STANDING_RECLAIMS) return false;
     return p->group.changes > log_membership(p->c.log)->changes;
 }
 
@@ -23,7 +25,11 @@ bool peers_is_behind_record(const struct peers *p)
 static void write_record(struct peers *p, const struct quorum_record *r, void (*cb)(int err, void *arg))
 {
     struct buf data = { 0 };
-    assert(r->changes >= p->group.changes); /* that number keeps the members of an earlier log out */
+    if (p->standing == STANDING_CLEAR)
+        assert(r->changes >= p->group.changes); /* that number keeps out the members that have missed a change */
+    else if (p->standing != STANDING_RECLAIMS || !peers_prepare_reclaim(p))
+        return;
+
     quorum_encode(r, &data);
     (void)datanode_write(p->node, str_c(buf_cstr(&data)), cb, p);
     buf_release(&data);

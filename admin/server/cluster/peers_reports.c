@@ -196,7 +196,7 @@ static bool consider_membership(struct peers *p, const struct membership *m)
     bool is_better = best == log_membership(p->c.log) || m->changes > best->changes;
 
     /* Whether a voter changes to another log depends on the group's record, which may be read later. */
-    bool may_join = log_may_join(p->c.log, m) || membership_find(m, log_quorum_record(p->c.log)->replica);
+    bool may_join = peers_may_join_as_new(p, m) || membership_find(m, log_quorum_record(p->c.log)->replica);
     bool other_log = m->log != best->log && may_join && is_better && !membership_supersedes(&p->offered, m);
     if (!other_log && !membership_supersedes(m, best)) return false;
     p->offered = *m;

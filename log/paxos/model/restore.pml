@@ -1,97 +1,108 @@
 /* Restores, former members that return, and a ZooKeeper that loses its data. ../README.md has the rules.
  *
- * A log stands for a quorum of its replicas, which start and stop together. Log 0 was begun empty, and each further one
- * is a restore. Apart from that, one replica has several processes: restarts, or copies of its directory. ZooKeeper's
- * clock advances with each restore and registration, and is never set back. */
+ * A log stands for a quorum of its replicas, which start and stop together. Log 0 was begun empty. The others are
+ * imports, which may start at any time, wanted or not. No log has a date. `log new-group` is left out, and a leader
+ * writes the record and the succession in one step.
+ *
+ * Apart from that, one replica has several processes: restarts, or copies of its directory. For them, ZooKeeper's clock
+ * advances with each registration. */
 #define LOGS 3
-#define RESIZES 2
+#define NONE LOGS
 #define PROCESSES 2
 
 typedef Log {
-    byte changes;
     bool runs, has_led;
-    bool rejected; /* it has been told that its data is outdated */
+    bool has_held; /* the record, since it started */
+    bool rejected; /* it has been kept out */
 }
 Log logs[LOGS];
-byte n_logs = 1, resizes;
 
 byte rank[PROCESSES];
 byte n_processes;
 
-/* ZooKeeper. */
+/* ZooKeeper. Sets of logs have a bit for each. */
 byte clock, sequence;
-bool has_record;
-byte record; /* its count of changes */
+byte holder = NONE;
+byte succession; /* the holder, if there is one, is its last */
 
-/* What an observer knows. */
-byte newest; /* the last log that has led */
-bool lost;   /* ZooKeeper has lost its data since that log last wrote the record */
+/* What an observer knows of the time since ZooKeeper last lost its data. */
+byte abandoned; /* the logs whose record the operator has deleted, and which have not led since */
 
 bool latest_stays = true, unreached = true; /* asserted; spin reports the name */
 
 #define me logs[_pid]
+#define my_bit (1 << _pid)
 #define is_import (_pid > 0 && !me.has_led)
-#define is_later(i) (logs[i].runs && logs[i].has_led && logs[i].changes > me.changes)
-#ifdef NO_MARK
-#define is_marked false
+#ifdef NO_GENERATION
+#define rival_holds (holder != NONE && is_import)
 #else
-#define is_marked me.rejected
+#define rival_holds (holder != NONE && holder != _pid)
+#endif
+#ifdef NO_SUCCESSION
+#define is_passed false
+#else
+#define is_passed (succession & my_bit)
+#endif
+#ifdef NO_MARK
+#define is_barred false
+#else
+#define is_barred (me.rejected && !(is_import && succession))
 #endif
 
-inline reject() {
-    latest_stays = _pid < newest;
-    assert(latest_stays);
-#ifdef REACH_DISPLACED /* it has led again, since nothing told it of two restores */
-    unreached = !(_pid == 0 && newest == 2 && has_record && record == me.changes);
-    assert(unreached);
-#endif
-    me.rejected = true;
-    me.runs = false
+inline require(condition) {
+    latest_stays = condition;
+    assert(latest_stays)
 }
 
-/* An earlier log may lead only if neither ZooKeeper nor its own directories know better. */
+inline stop() {
+    me.runs = false;
+    me.has_held = false
+}
+
 inline lead() {
-    latest_stays = _pid >= newest || lost && !me.rejected;
-    assert(latest_stays);
-    if
-    :: _pid >= newest -> newest = _pid; lost = false
-    :: else
-    fi;
+    /* A log that was kept out returns only as an import for which the operator has deleted the record. */
+    require(!me.rejected || is_import && abandoned);
+
+    /* Only a group that has run throughout, and was not given up, takes the record from another log. */
+    require(holder == NONE || holder == _pid || me.has_held && !(abandoned & my_bit));
+
     me.has_led = true;
-    has_record = true;
-    record = me.changes
+    me.has_held = true;
+    me.rejected = false;
+    holder = _pid;
+    succession = succession | my_bit;
+    abandoned = abandoned & ~my_bit
+}
+
+/* The succession starts again, so it no longer proves the operator's decisions. */
+inline reclaim() {
+#ifdef REACH_DISPLACED
+    unreached = false;
+    assert(unreached);
+#endif
+    succession = 0;
+    lead();
+    abandoned = 0
 }
 
 active [LOGS] proctype log() {
 end:
     do
-    :: atomic { _pid < n_logs && !me.runs && !is_marked -> me.runs = true }
-    :: atomic { me.runs -> me.runs = false }
-    :: atomic { me.runs && !is_import && (record > me.changes || is_later(0) || is_later(1) || is_later(2)) -> reject() }
-    :: atomic { me.runs && !is_import && record <= me.changes -> lead() }
-    :: atomic {
-        me.runs && is_import && !has_record -> clock++;
-#ifndef NO_GENERATION
-        me.changes = clock;
-#endif
-        lead()
-    }
-
-    /* Even an earlier log may be resized, but not as often as seconds have passed until the next restore. */
-    :: atomic { me.runs && me.has_led && resizes < RESIZES -> resizes++; me.changes++ }
+    :: atomic { !me.runs -> me.runs = true }
+    :: atomic { me.runs -> stop() }
+    :: atomic { me.runs && !rival_holds && !is_barred -> lead() }
+    :: atomic { me.runs && rival_holds && is_passed -> require((abandoned & my_bit) != 0); me.rejected = true; stop() }
+    :: atomic { me.runs && rival_holds && !is_passed && !me.has_held -> me.rejected = true; stop() }
+    :: atomic { me.runs && rival_holds && !is_passed && me.has_held && !logs[holder].runs -> reclaim() }
     od
 }
 
 active proctype surroundings() {
     do
-    :: atomic { has_record = false; record = 0; sequence = 0; lost = true }
+    :: atomic { holder = NONE; succession = 0; abandoned = 0; sequence = 0 }
 
-    /* The operator deletes the record and imports a backup. */
-    :: atomic {
-        n_logs < LOGS && logs[n_logs - 1].has_led -> n_logs++;
-        clock = clock + RESIZES;
-        has_record = false; record = 0; lost = true
-    }
+    /* The operator deletes the record. */
+    :: atomic { holder != NONE -> abandoned = abandoned | 1 << holder; holder = NONE }
 
     /* Another process of the replica registers. It must outrank the one before it. */
     :: atomic {

@@ -292,8 +292,9 @@ void fault_counts_print(const struct fault_counts *t)
            t->crashes, t->power_losses, t->early_crashes, t->exits, t->new_ports, t->voter_restarts, t->torn_writes,
            t->corruptions, t->rejected_starts, t->lost_disks);
     printf("%u records corrupted in running replicas, %u repaired\n", t->rotten_records, t->repaired_records);
-    printf("%u lost files, %u copies, %u hung disks, %u full queues, %u new groups, %u restores\n", t->lost_files,
-           t->copies, t->hung_disks, t->full_queues, t->new_groups, t->restores);
+    printf(
+        "%u lost files, %u copies, %u hung disks, %u full queues, %u new groups, %u restores, %u forgotten imports\n",
+        t->lost_files, t->copies, t->hung_disks, t->full_queues, t->new_groups, t->restores, t->forgotten_imports);
     printf("%u old images, %u guests, %u restores of ZooKeeper; %u commands, %u epochs, %u resizes; "
            "%u runs lost their majority\n",
            t->old_images, t->guests, t->zookeeper_restores, t->commands, t->epochs, t->resizes, t->majorities_lost);

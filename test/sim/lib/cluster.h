@@ -90,7 +90,7 @@ struct fault_counts {
     unsigned crashes, power_losses, early_crashes, exits, new_ports, voter_restarts;
     unsigned torn_writes, corruptions, rejected_starts, lost_disks;
     unsigned rotten_records, repaired_records;
-    unsigned lost_files, copies, hung_disks, full_queues, new_groups, restores;
+    unsigned lost_files, copies, hung_disks, full_queues, new_groups, restores, forgotten_imports;
     unsigned old_images, guests, zookeeper_restores, commands, epochs, resizes, majorities_lost;
 };
 

@@ -46,7 +46,7 @@ static struct {
     struct session *sessions;
     struct connection *connections;
     struct znode *empty; /* the first backup */
-    int64_t zxid;
+    int64_t zxid, clock_ahead_ms;
     uint64_t down_until_us;
 } server;
 
@@ -95,7 +95,7 @@ static void put_stat(struct buf *out, const struct znode *z)
 /* Years ahead of the nodes' clocks, which nothing may compare it with. */
 static int64_t clock_ms(void)
 {
-    return INT64_C(1800000000000) + (int64_t)(server.node->c->w.now_us / 1000);
+    return INT64_C(1800000000000) + server.clock_ahead_ms + (int64_t)(server.node->c->w.now_us / 1000);
 }
 
 /* Releases the record. */
@@ -439,6 +439,21 @@ void zookeeper_erase(void)
 {
     server.backup = server.empty;
     zookeeper_restore();
+}
+
+void zookeeper_clear(const char *path)
+{
+    node_trace(server.node, "sim: %s is deleted", path);
+    struct znode *z = find_znode(str_c(path));
+    assert(z);
+    z->data = STR("");
+    z->stat.mtime = clock_ms();
+}
+
+void zookeeper_set_clock(int64_t ahead_ms)
+{
+    node_trace(server.node, "sim: ZooKeeper's clock is %lld ms ahead", (long long)ahead_ms);
+    server.clock_ahead_ms = ahead_ms;
 }
 
 unsigned zookeeper_count(const char *prefix)

@@ -16,6 +16,10 @@ void zookeeper_back_up(void);
 void zookeeper_restore(void);
 /* The same with an empty copy. */
 void zookeeper_erase(void);
+/* Leaves a znode as it is after an operator has deleted it and a scheduler has created it again. Fires no watch. */
+void zookeeper_clear(const char *path);
+/* From now on, the times of znodes are this far from the true time. */
+void zookeeper_set_clock(int64_t ahead_ms);
 /* The number of znodes whose path starts with `prefix`. */
 unsigned zookeeper_count(const char *prefix);
 /* "" if there is no such znode. */

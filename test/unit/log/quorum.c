@@ -492,48 +492,6 @@ static void a_second_log_stays_out(void **state)
 
 #define SOME_DAY_MS INT64_C(1800000000000)
 
-static void only_a_known_order_replaces_a_log(void **state)
-{
-    (void)state;
-    const uint32_t day = generation_at(SOME_DAY_MS), undated = generation_at(0);
-    const struct {
-        uint32_t changes;
-        struct log_origin origin;
-        uint32_t other;
-        bool is_replaced;
-    } cases[] = {
-        { 1, { 0 }, day, true },
-        { 1, { 0 }, undated, true },
-        { 1, { .founded = day, .cluster = 1 }, day, true },
-        { day, { 0 }, day + 1, true },
-        { day, { 0 }, day, false },
-        { 1, { 0 }, 3, false }, /* restored by 0.4.0, or only resized less often */
-        { 1, { .founded = day + 1 }, day, false },
-        { 1, { .cluster = 2 }, day, false },
-        { day + 1, { .cluster = 2 }, day, false },
-        { undated, { 0 }, day, false },
-    };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        struct membership m;
-        struct buf why = { 0 };
-        struct quorum_view v = closed_view(&m, 3);
-        v.cluster = 1;
-        v.own.changes = m.changes = cases[i].changes;
-        m.origin = cases[i].origin;
-        v.znode =
-            (struct quorum_record){ .replica = 9, .size = 1, .changes = cases[i].other, .seen = { 9 }, .n_seen = 1 };
-        assert_int_equal(quorum_is_replaced(&v, &why), cases[i].is_replaced);
-        buf_release(&why);
-
-        v.members = &(struct quorum_member){ .name = names[1], .heard = true, .record = v.znode, .foreign = true };
-        v.n = 1;
-        const char *says = cases[i].is_replaced ? "move it away" : "keep the directories of both";
-        assert_verdict(&v, QUORUM_REFUSED, says);
-        v.znode = (struct quorum_record){ 0 };
-        assert_verdict(&v, QUORUM_REFUSED, says);
-    }
-}
-
 static void a_generation_grows_whatever_the_clock_says(void **state)
 {
     (void)state;
@@ -630,7 +588,6 @@ int main(void)
         cmocka_unit_test(a_flag_may_predate_a_change),
         cmocka_unit_test(a_record_that_is_ahead_keeps_a_replica_out),
         cmocka_unit_test(a_second_log_stays_out),
-        cmocka_unit_test(only_a_known_order_replaces_a_log),
         cmocka_unit_test(a_generation_grows_whatever_the_clock_says),
         cmocka_unit_test(records_as_text),
         cmocka_unit_test(damaged_records),
