@@ -4,6 +4,7 @@
 enum {
     ZERO_SECONDS = 1700000000,
     UNDATED = 1000000, /* the clock was outside those years */
+    UNDATED_SPREAD = 500000,
     DATED_MIN = 2000000,
     DATED_MAX = 990000000,
     UNSEEN_CHANGES_MAX = 99, /* by members that are cut off */
@@ -12,8 +13,10 @@ enum {
 uint32_t generation_at(int64_t ms)
 {
     int64_t seconds = ms / 1000 - ZERO_SECONDS;
-    if (seconds < DATED_MIN || seconds > DATED_MAX) return UNDATED;
-    return (uint32_t)seconds;
+    if (seconds >= DATED_MIN && seconds <= DATED_MAX) return (uint32_t)seconds;
+
+    /* Imports recognize each other by their generation, so restores must differ under such a clock too. */
+    return UNDATED + (uint32_t)((uint64_t)ms % UNDATED_SPREAD);
 }
 
 uint32_t generation_after(uint32_t known, uint32_t now)

@@ -50,7 +50,11 @@ static bool is_of_parent(const struct quorum_view *v, const struct quorum_member
 
 static bool is_of_rival(const struct quorum_view *v, const struct quorum_member *m)
 {
-    return m->foreign && !is_of_parent(v, m) && would_be_rival(v, &m->record);
+    if (!m->foreign || is_of_parent(v, m)) return false;
+
+    /* Two restores may have one generation. Ours would have written the record before it got an identity. */
+    if (!v->membership && is_generation(m->record.changes) && !quorum_is_related(&m->record, &v->znode)) return true;
+    return would_be_rival(v, &m->record);
 }
 
 static bool rival_holds_record(const struct quorum_view *v)

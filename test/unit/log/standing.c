@@ -118,6 +118,9 @@ static void check_import(struct scene *s)
     assert_standing(s, STANDING_REJECTED, "zkCli.sh delete /log");
     s->v.znode = (struct quorum_record){ 0 };
     assert_standing(s, STANDING_CLEAR, "");
+    s->v.own.changes = DAY;
+    s->v.n = 1;
+    assert_standing(s, STANDING_CLEAR, "");
     s->v.was_rejected = true;
     assert_standing(s, STANDING_REJECTED, "remove the file REJECTED");
     s->v.succession.had_record = true;
