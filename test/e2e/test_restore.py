@@ -1,4 +1,4 @@
-"""No restore is undone without an operator. test/sim/log_cluster.c has the orders in which former members can return."""
+"""Restores, and two logs. test/sim/log_cluster.c has the orders in which former members can return."""
 import glob
 import os
 import shutil
@@ -6,6 +6,7 @@ import unittest
 
 from cluster import Scheduler, wait_until
 from kazoo.client import KazooClient
+from kazoo.security import make_acl
 from releases import build_release
 from replicas import directory, fingerprint, log_tool, write, written
 from resizing import DEADLINE_S, Group
@@ -136,6 +137,16 @@ class RestoreTest(GroupTest):
         self.tool("new-group", s, 1, "--force")
         self.run_group([s])
         self.assert_rejected(old, OUTDATED)
+
+    def test_an_import_where_zookeeper_denies_the_succession(self):
+        self.zk.ensure_path(self.g.path)
+        self.zk.create(f"{self.g.path}/log-succession", acl=[make_acl("world", "anyone", read=True)])
+        self.assertIn("log-succession-disabled", self.lose_group()[0].said())
+        spare = [self.imported(1)]
+        self.assert_rejected(spare, "has the record of another log")
+        self.zk.delete(f"{self.g.path}/log")
+        self.assert_rejected(spare, "remove the file REJECTED")
+        self.run_group([self.imported(1)])
 
     def test_a_rejected_import_and_an_empty_zookeeper(self):
         self.lose_group()
