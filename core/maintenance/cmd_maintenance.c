@@ -188,6 +188,18 @@ static bool drain_is_complete(struct command *c, const struct api_sla_drain_host
     return args->has_timeout_secs || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A timeout is required.");
 }
 
+/* Whether the drain stops an instance that fits nowhere else. The caller gets a warning in either case. */
+static bool drain_goes_ahead(const struct command *c, const struct api_sla_drain_hosts_args *args)
+{
+    const struct call_options *call = &c->ev->command.options;
+    if (args->has_even_if_blocked) return args->even_if_blocked;
+
+    /* An older client has no option for going ahead, and no release has made it wait. */
+    if (call->is_older_client) return true;
+
+    return call->expects_aurora_drain && !c->s->config.sla_drain_waits_if_blocked;
+}
+
 void cmd_sla_drain_hosts(struct command *c)
 {
     static const struct host_method m = { sla_drain_host, answer_drain_hosts_result };
@@ -196,9 +208,7 @@ void cmd_sla_drain_hosts(struct command *c)
                                                     .has_timeout_secs = true,
                                                     .timeout_secs = args->timeout_secs };
 
-    /* An older client has no option for going ahead, and its scripts rely on that. It gets the warnings. */
-    if (args->even_if_blocked || c->ev->command.options.is_older_client)
-        THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
+    if (drain_goes_ahead(c, args)) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
     run(c, &m, args->hosts, &request);
 }

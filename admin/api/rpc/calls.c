@@ -378,6 +378,18 @@ bool calls_accept_stale(const struct http_request *r, struct str path)
            accepts_stale(r, method_find((struct str){ path.p + n, path.n - n }));
 }
 
+/* Behavior follows from the route and the arguments of a call. These clients are the exceptions, because they were
+ * released without an argument for what they expect. A new client must send one. */
+static void recognize_released_client(struct rpc_call *call, struct str user_agent)
+{
+    enum rpc_form form = call->request.form;
+    bool is_before_0_5 = str_eq(user_agent, STR("aurora")) || str_eq(user_agent, STR("aurora_admin"));
+    bool is_0_5 = str_eq(user_agent, STR("aurora/0.5.0")) || str_eq(user_agent, STR("aurora_admin/0.5.0"));
+
+    call->options.is_older_client = (form == RPC_TJSON && is_before_0_5) || str_has_prefix(user_agent, "Aurora Admin");
+    call->options.expects_aurora_drain = form != RPC_V1 && !is_0_5;
+}
+
 /* The request may be gone before the call runs, so everything is copied. */
 static void read_options(struct rpc_call *call, struct http_request *r)
 {
@@ -388,12 +400,7 @@ static void read_options(struct rpc_call *call, struct http_request *r)
                                            .explains_arguments = call->request.form == RPC_V1,
                                            .wants_revision = call->request.form == RPC_V1 };
     call->accepts_stale = call->request.form == RPC_V1 && accepts_stale(r, call->request.method);
-
-    /* Later clients add their version. */
-    struct str client = http_request_header(r, "User-Agent");
-    bool lacks_version = str_eq(client, STR("aurora")) || str_eq(client, STR("aurora_admin"));
-    call->options.is_older_client =
-        (call->request.form == RPC_TJSON && lacks_version) || str_has_prefix(client, "Aurora Admin");
+    recognize_released_client(call, http_request_header(r, "User-Agent"));
 }
 
 static void set_state(struct rpc_call *call, enum call_state state)

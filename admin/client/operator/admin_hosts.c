@@ -51,7 +51,7 @@ static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, st
     struct api_sla_policy policy = { .percentage_sla_policy = &percentage };
     struct api_sla_drain_hosts_args args = { .hosts = &h, .default_sla_policy = &policy };
     THRIFT_SET(&args, timeout_secs, timeout_secs);
-    if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
+    THRIFT_SET(&args, even_if_blocked, goes_ahead_if_blocked()); /* without it, a Thrift call goes ahead */
     return thrift_clone(&api_sla_drain_hosts_args_desc, &args, &client.arena);
 }
 
