@@ -67,8 +67,12 @@ static void record_stop_cause(struct sched *s, const struct status_update *u, co
                               struct task_order *o)
 {
     enum stop_cause cause = status_stop_cause(u);
-    if (launch_lost_its_leader(s, u, t) || launch_lost_its_container(u, t, s->wall_ms)) cause = STOP_PLATFORM;
+    bool missed_our_files = launch_lost_its_leader(s, u, t);
+    if (missed_our_files || launch_lost_its_container(u, t, s->wall_ms)) cause = STOP_PLATFORM;
     if (cause == STOP_NONE && u->state == MESOS_ERROR) cause = STOP_OWN_FAILURE;
+
+    /* An agent fetches before it starts the executor, so even a one-off command may be launched again. */
+    if (missed_our_files && u->source == SOURCE_SLAVE && !task_has_run(t)) o->never_launched = true;
 
     if (o->to == API_SCHEDULE_STATUS_FAILED && cause == STOP_PLATFORM) o->to = API_SCHEDULE_STATUS_LOST;
     if (o->to == API_SCHEDULE_STATUS_LOST && cause == STOP_OWN_FAILURE) {
@@ -104,9 +108,9 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     }
     if (sidecar.p)
         o.message = arena_strf(&s->step.scratch, MESSAGE_SIDECAR "%.*s: %.*s", STR_ARG(sidecar), STR_ARG(o.message));
+    o.never_launched = was_never_launched(u, t);
     if (status_in(o.to, ST(FAILED) | ST(LOST))) record_stop_cause(s, u, t, &o);
     o.is_in_time = status_in(o.to, ST(FINISHED) | ST(FAILED)) && time_limit_was_kept(t, u, o.to);
-    o.never_launched = was_never_launched(u, t);
     if (is_health_event(o.to, o.message)) o.message = (struct str){ 0 }; /* reserved for task_set_health() */
     return o;
 }

@@ -13,7 +13,7 @@ struct task_order {
     struct str agent_id; /* where to kill a task that is not in the store; may be unset */
     const char *cause;   /* for the log line: "status-update", "kill-tasks", "timeout", ... */
     bool is_in_time;     /* the task exited by itself within its time limit: core/tasks/time_limit.h */
-    bool never_launched; /* it is certain that no agent has seen the task */
+    bool never_launched; /* it is certain that no agent has started the task's command */
 };
 
 enum task_result {
