@@ -10,6 +10,7 @@
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
+#include "core/jobspec/jobspec.h"
 #include "core/store/task_status.h"
 #include "core/thrift/task_messages.h"
 
@@ -284,11 +285,27 @@ static int not_negative(int n)
     return n > 0 ? n : 0;
 }
 
+/* Whether --timeout leaves each batch this watch, and as much again to stop and start. */
+static bool timeout_has_room(int32_t watch_ms, uint32_t n_instances)
+{
+    int64_t batches = ((int64_t)n_instances + o.batch_size - 1) / o.batch_size;
+    return timeout_left_us() / 1000 >= 2 * batches * client_real_time(watch_ms);
+}
+
 /* Java Aurora knows no watch of a job. */
-static void adopt_watch_of_job(struct cluster *c)
+static void adopt_watch_of_job(struct cluster *c, uint32_t n_instances)
 {
     const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
-    if (status && status->has_watch_ms) o.watch_secs = (int)(((int64_t)status->watch_ms + 999) / 1000);
+    if (!status || !status->has_watch_ms) return;
+
+    /* A script may have a timeout that is made for the shorter default of Aurora and 0.4.0. */
+    bool is_default = status->watch_ms == jobspec_default_settings(&client.arena)->min_wait_in_instance_running_ms;
+    if (is_default && !timeout_has_room(status->watch_ms, n_instances)) {
+        warn("--timeout is short, so each instance is watched for %d s instead of %d s; --watch-secs sets the time",
+             o.watch_secs, status->watch_ms / 1000);
+        return;
+    }
+    o.watch_secs = (int)(((int64_t)status->watch_ms + 999) / 1000);
 }
 
 static struct api_restart_settings chosen_settings(void)
@@ -304,7 +321,7 @@ static struct api_restart_settings chosen_settings(void)
 
 static enum status restart_all(struct cluster *c, struct queue *q)
 {
-    if (!o.has_watch) adopt_watch_of_job(c);
+    if (!o.has_watch) adopt_watch_of_job(c, q->n);
     struct api_restart_settings settings = chosen_settings();
     struct restart_outcome outcome;
     enum status st = rolling_restart_run(c, &o.key, &settings, (int64_t)o.interval_secs * 1000, &outcome);

@@ -4,6 +4,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/thrift/job_options.h"
 
 #include <stdio.h>
 
@@ -12,7 +13,7 @@
 static struct {
     struct job_key key;
     const char *file;
-    bool raw, settings;
+    bool raw, settings, no_settings;
 } o;
 
 static const struct option inspect_options[] = {
@@ -64,6 +65,7 @@ static const struct option export_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
              "the job, or the instance whose configuration to export"),
     FLAG("settings", 0, &o.settings, "in the long format, print {\"description\": ..., \"settings\": ...}"),
+    FLAG("no-settings", 0, &o.no_settings, "leave out the update settings, such as a canary"),
     OPTIONS_END,
 };
 
@@ -97,12 +99,28 @@ static enum status export_version(struct cluster *c, struct jobspec *ret)
     return STATUS_OK;
 }
 
+/* When an update from the exported file waits for a person or a program; NULL: never. */
+static const char *pause_of_update(const struct jobspec *spec, enum jobspec_format format)
+{
+    struct str canaries = metadata_value(spec->update_metadata, spec->n_update_metadata, STR(OPTION_CANARY));
+    if (format == JOBSPEC_SHORT && option_positive(canaries)) return "after its canaries";
+    if (spec->settings->block_if_no_pulses_after_ms > 0) return "without pulses";
+
+    const struct api_job_update_strategy *s = spec->settings->update_strategy;
+    if (s && s->batch_strategy && s->batch_strategy->autopause_after_batch) return "after each batch";
+    if (s && s->var_batch_strategy && s->var_batch_strategy->autopause_after_batch) return "after each batch";
+    return NULL;
+}
+
 static void write_export(struct buf *out, struct jobspec *spec)
 {
     enum jobspec_format format = client.json ? JOBSPEC_LONG : jobspec_best_format(spec->job);
+    if (o.no_settings) *spec = (struct jobspec){ .job = spec->job };
     if (!spec->settings) spec->settings = jobspec_default_settings(&client.arena);
     if (format == JOBSPEC_SHORT || o.settings) {
         jobspec_write_with_update(out, spec, format);
+        const char *when = pause_of_update(spec, format);
+        if (when) warn("an update from this file pauses %s; --no-settings leaves that out", when);
         if (format == JOBSPEC_LONG && spec->n_update_metadata)
             warn("this format has no canary, surge or progress_deadline; export without --json to keep them");
         return;
@@ -118,6 +136,7 @@ static enum status run_export(void)
     struct cluster *c;
     struct jobspec spec = { 0 };
     struct buf out = { 0 };
+    if (o.settings && o.no_settings) return usage_error(&job_export, "--settings excludes --no-settings");
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = export_version(c, &spec);
     if (!st && !spec.job) st = job_description(c, &o.key, &spec.job);
