@@ -109,11 +109,11 @@ static void add_sandbox(struct buf *out, const struct launch_plan *plan, const s
 
 /* ---------------- variables ---------------- */
 
-/* `function` is one of scripts/secrets.sh. */
+/* `function` is a script, followed by the name of its function that takes the file. */
 static void add_secrets_file(struct buf *out, const struct launch_plan *plan, const char *function)
 {
     if (!launch_could_show_secrets(plan)) return;
-    buf_addf(out, "%s%s \"$MESOS_SANDBOX/" SCRIPT_SECRETS_FILE "\"\n", SCRIPT_SECRETS, function);
+    buf_addf(out, "%s \"$MESOS_SANDBOX/" SCRIPT_SECRETS_FILE "\"\n", function);
 }
 
 struct str script_of_secrets(struct variable_list secrets, struct arena *a)
@@ -231,7 +231,7 @@ struct str script_of_process(const struct launch_plan *plan, const struct launch
     assert(launch_runs_command(plan));
     assert(process->command.command.p);
     struct buf script = begin_script(plan), run = { 0 };
-    add_secrets_file(&script, plan, "aurora_take_secrets");
+    add_secrets_file(&script, plan, SCRIPT_SECRETS "aurora_take_secrets");
     add_sandbox(&script, plan, process, policy, a);
     if (plan->variables != VARIABLES_FROM_SCRIPT) {
         add_run(&script, plan, &process->command);
@@ -250,7 +250,7 @@ struct str script_of_check(const struct launch_plan *plan, const struct launch_p
     struct buf script = begin_script(plan), run = { 0 };
 
     /* The task can write that file, so root must not run it. */
-    if (!plan->check_is_root) add_secrets_file(&script, plan, "aurora_read_secrets");
+    if (!plan->check_is_root) add_secrets_file(&script, plan, SCRIPT_READ_SECRETS "aurora_read_secrets");
     add_exec_of_shell(&run, check->command);
     return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
 }
@@ -259,7 +259,7 @@ struct str script_of_session(const struct launch_plan *plan, const struct launch
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a)
 {
     struct buf script = begin_script(plan), run = { 0 };
-    add_secrets_file(&script, plan, "aurora_read_secrets");
+    add_secrets_file(&script, plan, SCRIPT_READ_SECRETS "aurora_read_secrets");
     if (terminal_type.n) {
         add_shell_word(&run, "export TERM=", terminal_type);
         buf_addc(&run, '\n');
