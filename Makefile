@@ -127,7 +127,9 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 $(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*.sh) mesos/local/agent/fetch.sh
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
-	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; done > $@
+	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
+	    printf '#define SHORT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; \
+	    sed -e '/# BEGIN optional/,/# END optional/d' -f $< $$script; echo; done > $@
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)

@@ -6,7 +6,7 @@
 #include "mesos/task_files.h"
 
 #include "core/base/logline.h"
-#include "core/launch/script.h"
+#include "core/launch/size.h"
 #include "core/launch/variables.h"
 #include "core/store/task.h"
 
@@ -53,7 +53,7 @@ static struct str check_script(const struct process *p, struct arena *a)
 {
     const struct api_health_check *check = p->planned->command.health_check;
     if (!check || !check->command.p) return (struct str){ 0 };
-    if (!p->plan->check_is_root || p->policy->allow_root) return script_of_check(p->plan, p->planned, a);
+    if (!p->plan->check_is_root || p->policy->allow_root) return fitting_check_script(p->plan, p->planned, a);
 
     /* The job was stored while the flag admitted it. Without any check, it would never become healthy. */
     logline(LOG_WARN, "health-check-disabled", "task=%s reason=command-check-with-image", log_value(p->task->id).text);
@@ -73,7 +73,7 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
     m->has_shell = true;
     m->shell = c->command.p != NULL;
     if (m->shell) {
-        m->value = (char *)script_of_process(p->plan, p->planned, p->policy, a).p;
+        m->value = (char *)fitting_process_script(p->plan, p->planned, p->policy, a).p;
     } else {
         set_arguments(m, p, a);
         if (c->has_entrypoint) replace_entrypoint(info, p, a);

@@ -17,6 +17,16 @@ enum { USUAL_BYTES = 4000 }; /* of a script */
 /* After `/bin/sh -c COMMAND`: that shell gets the script's $0, unless it has that anyway. */
 #define OWN_NAME " ${0#/bin/sh}"
 
+static const struct {
+    const char *account, *extract, *fetched, *outlast, *forward, *read_secrets;
+} parts[] = {
+    [FORM_WHOLE_SCRIPT] = { SCRIPT_ACCOUNT, SCRIPT_READ_ZIP SCRIPT_EXTRACT, SCRIPT_FETCHED,
+                            SCRIPT_ENDING SCRIPT_OUTLAST, SCRIPT_ENDING SCRIPT_FORWARD,
+                            SCRIPT_READ_SECRETS "aurora_read_secrets" },
+    [FORM_SHORT_SCRIPT] = { SHORT_ACCOUNT, SHORT_EXTRACT, SHORT_FETCHED, SHORT_ENDING SHORT_OUTLAST,
+                            SHORT_ENDING SHORT_FORWARD, SHORT_READ_SECRETS "aurora_read_secrets" },
+};
+
 void add_shell_word(struct buf *out, const char *before, struct str word)
 {
     buf_adds(out, before);
@@ -31,11 +41,12 @@ void add_shell_word(struct buf *out, const char *before, struct str word)
     buf_addc(out, '\'');
 }
 
-static struct buf begin_script(const struct launch_plan *plan)
+static struct buf begin_script(const struct launch_plan *plan, enum script_form form)
 {
     struct buf script = { 0 };
     (void)buf_reserve(&script, USUAL_BYTES);
-    add_shell_word(&script, SCRIPT_ACCOUNT "aurora_account ", plan->task->job->role);
+    buf_adds(&script, parts[form].account);
+    add_shell_word(&script, "aurora_account ", plan->task->job->role);
     buf_addc(&script, '\n');
     return script;
 }
@@ -72,7 +83,7 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
 
 /* Each file is verified just before it is unpacked, since an earlier archive could replace it. */
 static void add_fetches(struct buf *out, const struct launch_plan *plan, const struct launch_policy *policy,
-                        struct arena *a)
+                        enum script_form form, struct arena *a)
 {
     bool has_functions = false;
     for (uint32_t i = 0; i < plan->task->n_mesos_fetcher_uris; i++) {
@@ -80,8 +91,9 @@ static void add_fetches(struct buf *out, const struct launch_plan *plan, const s
         if (!fetch.sha256.p && fetch.unpacker != UNPACK_BY_SCRIPT) continue;
 
         if (!has_functions) {
-            buf_adds(out, SCRIPT_READ_ZIP SCRIPT_EXTRACT);
-            add_shell_word(out, SCRIPT_FETCHED "aurora_kept=", kept_paths(plan, a));
+            buf_adds(out, parts[form].extract);
+            buf_adds(out, parts[form].fetched);
+            add_shell_word(out, "aurora_kept=", kept_paths(plan, a));
             buf_addc(out, '\n');
             has_functions = true;
         }
@@ -98,13 +110,13 @@ static void add_fetches(struct buf *out, const struct launch_plan *plan, const s
 }
 
 static void add_sandbox(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
-                        const struct launch_policy *policy, struct arena *a)
+                        const struct launch_policy *policy, enum script_form form, struct arena *a)
 {
     if (launch_has_sidecars(plan)) buf_adds(out, SCRIPT_LINK_SHARED);
     if (process->sidecar.p) return;
 
     if (plan->kind == LAUNCH_GROUP && plan->has_data && !process->has_image) buf_adds(out, SCRIPT_LINK_DATA);
-    add_fetches(out, plan, policy, a);
+    add_fetches(out, plan, policy, form, a);
 }
 
 /* ---------------- variables ---------------- */
@@ -209,8 +221,11 @@ static void add_exec_of_shell(struct buf *out, struct str command)
     buf_adds(out, OWN_NAME);
 }
 
-static void add_run(struct buf *out, const struct launch_plan *plan, const struct api_command_task *c)
+static void add_run(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
+                    enum script_form form)
 {
+    const struct api_command_task *c = &process->command;
+
     /* Some programs must be process 1 of their container. */
     if (plan->in_docker && command_ends_in_exec(c->command)) {
         add_exec_of_shell(out, c->command);
@@ -218,39 +233,40 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
     }
 
     if (plan->stop == STOP_SIGNALS_ALL)
-        buf_add_str(out, STR(SCRIPT_ENDING SCRIPT_OUTLAST));
+        buf_adds(out, parts[form].outlast);
     else
-        buf_add_str(out, STR(SCRIPT_ENDING SCRIPT_FORWARD));
+        buf_adds(out, parts[form].forward);
     buf_addf(out, "aurora_run %d", linger_ticks(c));
     add_command(out, c->command);
 }
 
 struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,
-                             const struct launch_policy *policy, struct arena *a)
+                             const struct launch_policy *policy, enum script_form form, struct arena *a)
 {
     assert(launch_runs_command(plan));
     assert(process->command.command.p);
-    struct buf script = begin_script(plan), run = { 0 };
+    struct buf script = begin_script(plan, form), run = { 0 };
     add_secrets_file(&script, plan, SCRIPT_SECRETS "aurora_take_secrets");
-    add_sandbox(&script, plan, process, policy, a);
+    add_sandbox(&script, plan, process, policy, form, a);
     if (plan->variables != VARIABLES_FROM_SCRIPT) {
-        add_run(&script, plan, &process->command);
+        add_run(&script, plan, process, form);
         return finish_script(&script, a);
     }
 
     (void)buf_reserve(&run, USUAL_BYTES);
-    add_run(&run, plan, &process->command);
+    add_run(&run, plan, process, form);
     return finish_with(&script, &run, plan, process, true, a);
 }
 
-struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a)
+struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, enum script_form form,
+                           struct arena *a)
 {
     const struct api_health_check *check = process->command.health_check;
     assert(check && check->command.p);
-    struct buf script = begin_script(plan), run = { 0 };
+    struct buf script = begin_script(plan, form), run = { 0 };
 
     /* The task can write that file, so root must not run it. */
-    if (!plan->check_is_root) add_secrets_file(&script, plan, SCRIPT_READ_SECRETS "aurora_read_secrets");
+    if (!plan->check_is_root) add_secrets_file(&script, plan, parts[form].read_secrets);
     add_exec_of_shell(&run, check->command);
     return finish_with(&script, &run, plan, process, plan->variables == VARIABLES_FROM_SCRIPT, a);
 }
@@ -258,8 +274,8 @@ struct str script_of_check(const struct launch_plan *plan, const struct launch_p
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,
                              const struct str *words, uint32_t n_words, struct str terminal_type, struct arena *a)
 {
-    struct buf script = begin_script(plan), run = { 0 };
-    add_secrets_file(&script, plan, SCRIPT_READ_SECRETS "aurora_read_secrets");
+    struct buf script = begin_script(plan, FORM_WHOLE_SCRIPT), run = { 0 };
+    add_secrets_file(&script, plan, parts[FORM_WHOLE_SCRIPT].read_secrets);
     if (terminal_type.n) {
         add_shell_word(&run, "export TERM=", terminal_type);
         buf_addc(&run, '\n');

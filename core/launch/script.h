@@ -18,13 +18,18 @@
 /* Appends `before` as it is, and the word in quotes, so that a shell reads it literally. */
 void add_shell_word(struct buf *out, const char *before, struct str word);
 
+/* The short form is for a command that leaves no room for the whole one. It lacks the lines that scripts/ marks as
+ * optional, and must not be longer than the script of 0.4.0. */
+enum script_form { FORM_WHOLE_SCRIPT, FORM_SHORT_SCRIPT };
+
 /* Prepares the sandbox, runs the command of the process in a shell of its own, and gives it its grace period. */
 struct str script_of_process(const struct launch_plan *plan, const struct launch_process *process,
-                             const struct launch_policy *policy, struct arena *a);
+                             const struct launch_policy *policy, enum script_form form, struct arena *a);
 /* The content of SCRIPT_SECRETS_FILE. */
 struct str script_of_secrets(struct variable_list secrets, struct arena *a);
 /* Runs the command check of the process, with the same variables. */
-struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, struct arena *a);
+struct str script_of_check(const struct launch_plan *plan, const struct launch_process *process, enum script_form form,
+                           struct arena *a);
 /* Runs the words literally beside the process, with its variables; without words, a shell. terminal_type may be
  * unset. */
 struct str script_of_session(const struct launch_plan *plan, const struct launch_process *process,

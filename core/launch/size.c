@@ -7,10 +7,11 @@
 #include <assert.h>
 
 enum {
-    AGENT_BYTES = 2944,      /* what the agent and the scheduler add: MESOS_* and AURORA_* variables, paths, flags */
-    JOB_KEY_COPIES = 6,      /* in those variables and paths */
-    PLACEHOLDER_BYTES = 255, /* what %host% and %job% may become */
-    PORT_BYTES = 100,        /* a port is two variables and a part of a third */
+    AGENT_BYTES = 2944,       /* what the agent and the scheduler add: MESOS_* and AURORA_* variables, paths, flags */
+    JOB_KEY_COPIES = 6,       /* in those variables and paths */
+    PLACEHOLDER_BYTES = 255,  /* what %host% and %job% may become */
+    PORT_BYTES = 100,         /* a port is two variables and a part of a third */
+    LONGEST_ESCAPE_BYTES = 7, /* a control character in JSON within JSON */
 };
 
 /* The JSON around the strings of a variable and of a URI. */
@@ -107,6 +108,33 @@ static struct str joined_arguments(const struct api_command_task *command, struc
     return text;
 }
 
+static uint64_t argument_bytes(const struct launch_plan *plan, const struct api_command_task *command,
+                               struct str script)
+{
+    if (plan->in_docker) return docker_argument_bytes(command, script);
+    return mesos_argument_bytes(plan, command, script);
+}
+
+struct str fitting_process_script(const struct launch_plan *plan, const struct launch_process *process,
+                                  const struct launch_policy *policy, struct arena *a)
+{
+    struct str whole = script_of_process(plan, process, policy, FORM_WHOLE_SCRIPT, a);
+
+    /* This runs at each launch, and most scripts fit without being scanned. */
+    uint64_t at_most = argument_bytes(plan, &process->command, STR("")) + (uint64_t)whole.n * LONGEST_ESCAPE_BYTES;
+    if (at_most <= LIMIT_LAUNCH_BYTES) return whole;
+
+    if (argument_bytes(plan, &process->command, whole) <= LIMIT_LAUNCH_BYTES) return whole;
+    return script_of_process(plan, process, policy, FORM_SHORT_SCRIPT, a);
+}
+
+struct str fitting_check_script(const struct launch_plan *plan, const struct launch_process *process, struct arena *a)
+{
+    struct str whole = script_of_check(plan, process, FORM_WHOLE_SCRIPT, a);
+    if (whole.n < LIMIT_LAUNCH_BYTES) return whole;
+    return script_of_check(plan, process, FORM_SHORT_SCRIPT, a);
+}
+
 static uint64_t launch_bytes(const struct launch_plan *plan, const struct launch_process *process,
                              const struct launch_policy *policy, struct arena *a)
 {
@@ -114,9 +142,8 @@ static uint64_t launch_bytes(const struct launch_plan *plan, const struct launch
     const struct api_command_task *command = &process->command;
     if (command->command.n > 2 * LIMIT_LAUNCH_BYTES) return command->command.n;
 
-    struct str script = command->command.p ? script_of_process(plan, process, policy, a) : joined_arguments(command, a);
-    if (plan->in_docker) return docker_argument_bytes(command, script);
-    return mesos_argument_bytes(plan, command, script);
+    if (!command->command.p) return argument_bytes(plan, command, joined_arguments(command, a));
+    return argument_bytes(plan, command, fitting_process_script(plan, process, policy, a));
 }
 
 static const char *process_size_error(const struct launch_plan *plan, const struct launch_process *process,
@@ -131,7 +158,7 @@ static const char *process_size_error(const struct launch_plan *plan, const stru
             .p;
 
     const struct api_health_check *check = process->command.health_check;
-    bytes = check && check->command.p ? script_of_check(plan, process, a).n + 1 : 0;
+    bytes = check && check->command.p ? fitting_check_script(plan, process, a).n + 1 : 0;
     if (bytes > LIMIT_LAUNCH_BYTES)
         return arena_strf(a, "healthCheck.command must have at most %u bytes at launch (got %llu)", LIMIT_LAUNCH_BYTES,
                           (unsigned long long)bytes)

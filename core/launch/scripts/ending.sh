@@ -12,6 +12,7 @@ aurora_become() {
 }
 for aurora_setsid in /usr/bin/setsid /bin/setsid ''; do [ -x "$aurora_setsid" ] && break; done
 
+# BEGIN optional
 # Sets state, group and session to those of the process $1.
 aurora_stat() {
     read -r line <"/proc/$1/stat" || return
@@ -54,15 +55,18 @@ aurora_has() {
     pid=${1%/*}
     [ "$pid" != $$ ] && [ "$pid" != $PPID ] && aurora_stat "$pid" && [ "$session" = "$its" ]
 }
+# END optional
 
 # Tells whether the command has a process left. Its group also shows newer ones, but counts zombies too.
 aurora_left() {
     zombie=
+    # BEGIN optional
     for pid in $pids; do
         aurora_has "$pid" || continue
         [ "$state" = Z ] || return 0
         zombie=1
     done
+    # END optional
     [ -z "$zombie" ] && kill -0 "-$shell"
 }
 
@@ -80,11 +84,13 @@ aurora_linger() {
 # shell prints a message about a child that a signal has killed, and that message precedes the status.
 aurora_exit() {
     status=${1##*[!0-9]}
+    # BEGIN optional
     if [ "$status" != "$1" ] && [ "$status" -gt 128 ]; then
         # shellcheck disable=SC3045 # dash, ash and bash have it; our core file must not replace the command's
         ulimit -c 0
         trap - $((status - 128))
         kill -$((status - 128)) $$
     fi
+    # END optional
     exit "${status:-137}"
 }

@@ -5,11 +5,13 @@
 aurora_unzip() {
     said=$(unzip -oq "$1" 2>&1)
     status=$?
+    # BEGIN optional
     case $status in 126 | 127)
         aurora_read_zip "$1"
         return
         ;;
     esac
+    # END optional
 
     # Info-ZIP fails on an entry that is named "/", so retry without it.
     case $status:$said in 2:*mapname:*)
@@ -37,9 +39,11 @@ aurora_extract() {
 
     # Not every BusyBox detects the compression by itself.
     case $(od -An -tx1 -N4 "$1" 2>/dev/null):$1 in
+    # BEGIN optional
     ' 1f 8b'*) tar -xzof "$1" ;;
     ' 42 5a 68'*) tar -xjof "$1" ;;
     ' fd 37 7a 58'*) tar -xJof "$1" ;;
+    # END optional
     ' 50 4b 03 04'* | *.zip) aurora_unzip "$1" ;;
     *) tar -xof "$1" ;;
     esac

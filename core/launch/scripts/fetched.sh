@@ -29,7 +29,9 @@ aurora_move() (
         [ -e "$from" ] || [ -L "$from" ] || continue
         to=${from#*/}
         case $to$2 in .aurora-* | *"//$to//"*)
+            # BEGIN optional
             printf 'Not unpacked, because the task has its own: %s\n' "$to" >&2
+            # END optional
             continue
             ;;
         esac
@@ -39,12 +41,15 @@ aurora_move() (
         elif [ -d "$from" ] && [ ! -L "$from" ]; then
             aurora_move "$from" "$2" || exit
         else
+            # BEGIN optional
             printf 'An archive cannot replace the directory %s\n' "$to" >&2
+            # END optional
             exit 1
         fi
     done
 )
 
+# BEGIN optional
 # Tells whether the archive $1 lacks its program, and the agent's own fetcher can stand in. That is beside the executable
 # of our parent, so a task with an image cannot reach it.
 aurora_needs_fetcher() {
@@ -73,6 +78,7 @@ aurora_run_fetcher() {
         MESOS_FETCHER_INFO="{\"sandbox_directory\":\"$PWD\",\"items\":[{$item}]}" "$fetcher" &&
         rm .aurora-archive.tar ../.aurora-archive
 }
+# END optional
 
 # $1: an archive in the sandbox, in one of the formats that Mesos's fetcher knows.
 # $2: the paths that it must not write, such as volumes, each between two pairs of slashes.
@@ -80,7 +86,11 @@ aurora_unpack() (
     # shellcheck disable=SC2030,SC2031 # the command must not get it
     PATH=$PATH:/usr/bin:/bin
     cd "$MESOS_SANDBOX" && mkdir .aurora-unpacked && cd .aurora-unpacked || exit
-    if aurora_needs_fetcher "$1"; then aurora_run_fetcher "../$1"; else aurora_extract "../$1"; fi || exit
+    unpack=aurora_extract
+    # BEGIN optional
+    ! aurora_needs_fetcher "$1" || unpack=aurora_run_fetcher
+    # END optional
+    $unpack "../$1" || exit
     cd .. && aurora_move .aurora-unpacked "$2" || exit
 
     # What was left out may have read-only directories.

@@ -57,12 +57,16 @@ aurora_signal_rest() {
         kill -"$1" "-$shell"
     else
         kill -"$1" 0
+        # BEGIN optional
         aurora_stat $$ && main=$group
+        # END optional
     fi
+    # BEGIN optional
     aurora_search
     for pid in $pids; do
         if aurora_has "$pid" && [ "$group" != "$main" ]; then kill -"$1" "$pid"; fi
     done
+    # END optional
 }
 
 # $1: the grace period in tenths of a second. $2: the command.

@@ -23,7 +23,9 @@ E
     { read -r _; read -r shell; read -r message; } <&5
 
     if [ -n "$aurora_stopping" ]; then
+        # BEGIN optional
         aurora_search
+        # END optional
         aurora_linger "$1"
     fi
     aurora_exit "${message:+$message }$status"

@@ -26,7 +26,8 @@ static int run_in_docker(const char *shell, const char *command, bool stop, char
         .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, str_c(command) }
     };
     const struct launch_plan *plan = launch_plan_make(&task, &a);
-    struct str script = script_of_process(plan, &plan->processes[0], &(struct launch_policy){ 0 }, &a);
+    struct str script =
+        script_of_process(plan, &plan->processes[0], &(struct launch_policy){ 0 }, FORM_WHOLE_SCRIPT, &a);
 
     int ends[2], status;
     assert_int_equal(pipe(ends), 0);
