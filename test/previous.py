@@ -1,10 +1,13 @@
 """Runs the end-to-end tests of the last release, unchanged, against today's programs (`make test-previous`).
 
 A test that fails is a break, unless data/previous.toml lists it. A listed test that does not fail is an error too.
+
+--quick, for CI, runs the release's quick tier, in the modules that have changed since. `make test` runs the others.
 """
 import argparse
 import os
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -12,7 +15,7 @@ from pathlib import Path
 
 import tomllib
 from releases import RELEASES, build_release
-from run import COUNTING_E2E, Job, count_unittest, run_jobs
+from run import COUNTING_E2E, Job, count_unittest, run_jobs, tests_of_tier
 from tree import ROOT
 
 EXPECTED = Path(ROOT, "test/data/previous.toml")
@@ -58,6 +61,24 @@ def make_build(release, build, pairing, directory):
     return directory
 
 
+def is_unchanged(module):
+    today = Path(ROOT, "test/e2e", module.name)
+    return today.exists() and today.read_bytes() == module.read_bytes()
+
+
+def quick_jobs(jobs, tree):
+    """The jobs of the changed modules, each with only the tests of the release's `make test`."""
+    quick_cases = runpy.run_path(str(tree / "test/lib/quick_cases.py"))["QUICK_CASES"]
+    for job in jobs:
+        module = tree / f"test/e2e/{job.name.split()[0]}.py"
+        if is_unchanged(module):
+            continue
+        if module.stem in quick_cases:
+            yield job._replace(command=[*job.command, quick_cases[module.stem]])
+        elif module.stem not in COUNTING_E2E and tests_of_tier(module, "quick") is not None:
+            yield job._replace(env=job.env | {"TEST_TIER": "quick"})
+
+
 def jobs_of(pairing, tree, build, wanted):
     for path in sorted(tree.glob("test/e2e/test_*.py")):
         if wanted and path.stem not in wanted:
@@ -79,6 +100,12 @@ def failures(result):
     module, pairing = result.name.split()
     tests = re.findall(r"^(?:FAIL|ERROR): \w+ \(\w+\.([\w.]+)\)", result.output, re.M)
     return {f"{module}.{test} {pairing}" for test in tests or [WHOLE_MODULE]}
+
+
+def started(result):
+    """All tests that a program has run, in the same form."""
+    module, pairing = result.name.split()
+    return {f"{module}.{test} {pairing}" for test in re.findall(r"^\w+ \(\w+\.([\w.]+)\)", result.output, re.M)}
 
 
 def read_expected(release):
@@ -121,6 +148,7 @@ def parse_options():
     parser.add_argument("--release", choices=RELEASES, default=RELEASES[-1])
     parser.add_argument("--only", type=words, default=[], help="modules, with commas between")
     parser.add_argument("--pairings", type=words, default=list(PAIRINGS), help="some of " + ",".join(PAIRINGS))
+    parser.add_argument("--quick", action="store_true", help="only the quick tier of the modules that have changed")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() + 2, help="programs that run side by side")
     options = parser.parse_args()
     if not set(options.pairings) <= set(PAIRINGS):
@@ -144,9 +172,15 @@ def main():
     for pairing in options.pairings:
         build = make_build(options.release, options.build, pairing, home / pairing)
         jobs += jobs_of(pairing, home / "tree", build, options.only)
+    if options.quick:
+        jobs = list(quick_jobs(jobs, home / "tree"))
 
     results = run_jobs(jobs, options.jobs)
     failed = set().union(*map(failures, results))
+    if options.quick:
+        # There is no time to repeat a test that fails only now and then.
+        ran = set().union(*map(started, results))
+        expected = {test for test in expected if test in failed or (test in ran and runs[test] == 1)}
     for test in sorted(expected - failed):
         failed |= further_failures(test, jobs, runs[test] - 1)
     for test in sorted(failed - expected):
@@ -157,7 +191,7 @@ def main():
     passed, wrong = sum(r.passed for r in results), len(failed ^ expected)
     print(f"{len(failed & expected)} failed as {EXPECTED.name} says")
     print(f"{passed} passed, {wrong} failed, {sum(r.skipped for r in results)} skipped")
-    sys.exit(1 if wrong or not passed else 0)
+    sys.exit(1 if wrong or (not passed and not options.quick) else 0)
 
 
 if __name__ == "__main__":
