@@ -48,6 +48,13 @@ static void give_variables_to_docker(Mesos__ContainerInfo *container, const stru
     if (p->plan->has_secrets_file) container_add_parameter(container, STR("env-file"), STR(DOCKER_SECRETS_FILE), a);
 }
 
+/* For `docker.init`. A command has our script as its init; an entrypoint gets Docker's. */
+static void choose_docker_init(Mesos__ContainerInfo *container, const struct api_command_task *c, struct arena *a)
+{
+    bool needs_dockers = c->docker_init && !c->command.p;
+    container_add_parameter(container, STR("init"), str_c(needs_dockers ? "true" : "false"), a);
+}
+
 /* Unset unless the process has a command check. */
 static struct str check_script(const struct process *p, struct arena *a)
 {
@@ -69,6 +76,7 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
      * fetches and owns the sandbox. */
     if (!p->policy->as_executor_user && p->plan->owner == OWNER_ROLE) m->user = proto_str(p->plan->task->job->role, a);
     if (p->plan->always_pulls && info->container) container_pull_always(info->container);
+    if (p->plan->in_docker && c->has_docker_init) choose_docker_init(info->container, c, a);
 
     m->has_shell = true;
     m->shell = c->command.p != NULL;

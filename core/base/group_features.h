@@ -8,7 +8,8 @@ enum group_features {
     GROUP_FEATURES_NONE = 0, /* Java Aurora, and releases up to 0.2.0 */
     GROUP_FEATURES_0_3 = 1,  /* membership in the replicated log, job records */
     GROUP_FEATURES_0_4 = 2,  /* stored secrets, and the job fields with .needs_0_4 */
-    GROUP_FEATURES_OWN = GROUP_FEATURES_0_4,
+    GROUP_FEATURES_0_6 = 3,  /* the job fields with .needs_0_6 */
+    GROUP_FEATURES_OWN = GROUP_FEATURES_0_6,
 };
 
 #endif

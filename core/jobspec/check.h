@@ -44,6 +44,10 @@ bool check_docker_owner(const struct api_task_config *task, struct jobspec_repor
 bool check_pull(const struct checked_task *t);
 bool check_data_mounts(const struct checked_task *t);
 
+/* check_shell_place.c: `docker.init` and `process_group`, for any task. */
+bool check_shell_place(const struct api_task_config *task, const struct api_command_task *command,
+                       struct jobspec_report *report);
+
 /* check_files.c */
 /* `at` may be NULL. */
 bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count);

@@ -46,6 +46,18 @@ static const char *command_field_after(const struct api_command_task *command, i
     return NULL;
 }
 
+const char *jobspec_field_of_0_6(const struct api_task_config *task, struct arena *a)
+{
+    struct api_task_config copy = *task;
+    struct api_command_task command;
+    (void)read_command(task, &command, a);
+
+    struct draft d = { .task = &copy, .command = &command, .arena = a };
+    for (const struct field *f = job_fields; f->name; f++)
+        if (f->needs_0_6 && f->needs_0_6(&d, f)) return quoted_row(f, a);
+    return NULL;
+}
+
 const char *jobspec_field_of_0_4(const struct api_task_config *task, struct arena *a)
 {
     struct api_task_config copy = *task;

@@ -108,7 +108,9 @@ static struct str encode_command(const struct draft *d)
 
 static void check_combinations(struct draft *d, const struct node *object)
 {
-    static const char *const exclusive[][2] = { { "executor", "command" }, { "docker", "image" } };
+    static const char *const exclusive[][2] = { { "executor", "command" },
+                                                { "executor", "process_group" },
+                                                { "docker", "image" } };
     for (size_t i = 0; i < sizeof(exclusive) / sizeof(*exclusive); i++) {
         const struct node *first = given_field(object, exclusive[i][0]), *second = given_field(object, exclusive[i][1]);
         if (first && second)
@@ -124,6 +126,9 @@ static void check_combinations(struct draft *d, const struct node *object)
         report_error(d->report, object, "field \"command\" is required");
     if (!has_executor) return;
 
+    if (d->command->has_docker_init)
+        report_error(d->report, given_field(object, "docker"),
+                     "fields \"executor\" and \"docker.init\" cannot be combined");
     if (d->command->n_data_mounts)
         report_error(d->report, given_field(object, "data"),
                      "field \"data.mounts\" requires \"command\" or an image, without \"executor\"");

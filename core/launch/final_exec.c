@@ -10,15 +10,34 @@
 #define BRIEF_COMMANDS ": true false echo printf exit return break continue sleep"
 /* These keep a container idle. They need not be process 1, and would ignore the stop signal there. */
 #define IDLE_PROGRAMS "sleep tail"
+/* No branch waits in these for the stop signal. */
+#define BUILTINS "[ [[ test cd export unset set shift trap umask ulimit case for"
+
+enum { MAX_DEPTH = 16 }; /* deeper choices share the last entry */
+
+/* An `if` or a `case` that is being read. */
+struct choice {
+    bool waits;              /* so far, the current branch ends with a program that the shell waits for */
+    bool has_waiting_branch; /* an earlier branch does */
+    bool has_exec;           /* in any branch */
+};
 
 struct scanner {
     const char *at, *end;
     struct str delimiter; /* of the last here-document of this line */
+
+    struct choice choices[MAX_DEPTH]; /* the first stands for the whole command */
+    uint32_t depth;
+    bool exits_after_program; /* in some branch, which therefore reaches no later `exec` */
 };
 
 /* The words of a simple command that matter, and the operator after it. */
 struct simple_command {
     struct str name, argument, joint;
+    struct str text;   /* from its name to that operator */
+    struct str before; /* the operator before it */
+    bool is_exec;      /* it replaces the shell */
+    bool is_awaited;   /* it is a program, and the shell remains */
 };
 
 static bool is_among(struct str word, const char *words)
@@ -109,6 +128,48 @@ static void skip_documents(struct scanner *s)
     }
 }
 
+/* ---------------- branches ---------------- */
+
+static struct choice *current_choice(struct scanner *s)
+{
+    return &s->choices[s->depth < MAX_DEPTH ? s->depth : MAX_DEPTH - 1];
+}
+
+static void end_branch(struct scanner *s)
+{
+    struct choice *choice = current_choice(s);
+    choice->has_waiting_branch |= choice->waits;
+    choice->waits = false;
+}
+
+/* To the branch around it, a choice counts as one command. */
+static void end_choice(struct scanner *s)
+{
+    if (!s->depth) return;
+    end_branch(s);
+    struct choice ended = *current_choice(s);
+    s->depth--;
+
+    struct choice *around = current_choice(s);
+    around->has_exec |= ended.has_exec;
+    if (ended.has_waiting_branch || ended.has_exec) around->waits = ended.has_waiting_branch;
+}
+
+/* For each word up to the name of a command. */
+static void follow_keyword(struct scanner *s, struct str word)
+{
+    if (is_among(word, "if case")) {
+        s->depth++;
+        *current_choice(s) = (struct choice){ 0 };
+    } else if (str_eq(word, STR("then"))) {
+        current_choice(s)->waits = false; /* that was the condition */
+    } else if (is_among(word, "elif else")) {
+        end_branch(s);
+    } else if (is_among(word, "fi esac")) {
+        end_choice(s);
+    }
+}
+
 /* ---------------- commands ---------------- */
 
 static bool precedes_name(struct str word)
@@ -132,6 +193,7 @@ static struct simple_command read_command(struct scanner *s, struct str *functio
         bool is_descriptor = word.n == 1 && isdigit((unsigned char)word.p[0]) && next_is(s, "<>");
         if (is_descriptor || c.argument.n) continue;
 
+        if (!c.name.n) follow_keyword(s, word);
         if (c.name.n)
             c.argument = word;
         else if (word.n > 2 && memcmp(word.p + word.n - 2, "()", 2) == 0)
@@ -139,6 +201,8 @@ static struct simple_command read_command(struct scanner *s, struct str *functio
         else if (!precedes_name(word))
             c.name = word;
     }
+
+    if (c.name.n) c.text = text_since(s, c.name.p);
 
     const char *start = s->at;
     if (s->at < s->end) s->at++;
@@ -148,33 +212,86 @@ static struct simple_command read_command(struct scanner *s, struct str *functio
     return c;
 }
 
-bool command_ends_in_exec(struct str command)
+/* Notes what the command `c` means for the end of its branch. */
+static void follow_command(struct scanner *s, const struct simple_command *c, const struct simple_command *previous)
+{
+    struct choice *choice = current_choice(s);
+    if (c->is_awaited) choice->waits = true;
+
+    /* `TEST && PROGRAM || exec OTHER` has two branches, too. */
+    if (c->is_exec) {
+        choice->has_exec = true;
+        choice->waits = previous->is_awaited && str_eq(previous->before, STR("&&")) && str_eq(c->before, STR("||"));
+    }
+
+    bool leaves_branch = s->depth && str_eq(c->name, STR("exit")) && !is_among(c->before, "|| &&");
+    if (!leaves_branch) return;
+
+    /* A fixed status other than 0 follows the report of an error, not a server. */
+    if (c->argument.n && c->argument.p[0] >= '1' && c->argument.p[0] <= '9')
+        choice->waits = false;
+    else if (choice->waits)
+        s->exits_after_program = true;
+}
+
+/* A program without `exec` replaces the shell only if it is the last. */
+static void note_program(struct command_ending *ending, const struct simple_command *c, bool is_forked)
+{
+    if (ending->n_replacements && !ending->replacements[ending->n_replacements - 1].has_exec) ending->n_replacements--;
+    if (is_forked) return;
+
+    if (ending->n_replacements == MAX_REPLACEMENTS) ending->n_replacements--;
+    ending->replacements[ending->n_replacements++] = (struct replacement){ c->text, c->is_exec };
+}
+
+struct command_ending command_ending_of(struct str command)
 {
     command = str_trim(command);
     struct scanner s = { .at = command.p, .end = command.p + command.n };
-    struct str function = { 0 }, before = { 0 };
-    bool ends_in_exec = false, follows_exec = false;
+    struct command_ending ending = { .exec = FINAL_EXEC_NONE };
+    struct simple_command last = { 0 };
+    struct str function = { 0 };
+    bool ends_in_exec = false;
     while (s.at < s.end) {
-        struct simple_command c = read_command(&s, &function);
+        /* The second semicolon at the end of a branch of `case`. */
+        if (str_eq(last.joint, STR(";")) && next_is(&s, ";")) end_branch(&s);
+        struct simple_command c = read_command(&s, &function), previous = last;
 
         /* A line may end after an operator. */
         if (!c.name.n && str_eq(c.joint, STR("\n"))) continue;
 
-        bool is_forked = is_among(c.joint, "| &") || str_eq(before, STR("|"));
-        bool is_exec = !is_forked && str_eq(c.name, STR("exec")) && c.argument.n;
-        bool is_unreachable = follows_exec && is_among(before, "|| &&");
-        before = c.joint;
-        follows_exec = is_exec;
+        c.before = previous.joint;
+        bool is_forked = is_among(c.joint, "| &") || str_eq(c.before, STR("|"));
+        bool is_program = c.name.n && !is_among(c.name, BRIEF_COMMANDS) && !str_eq(c.name, function);
+        c.is_exec = !is_forked && str_eq(c.name, STR("exec")) && c.argument.n;
+        c.is_awaited = is_program && !c.is_exec && !is_among(c.name, BUILTINS);
+        last = c;
 
         /* Nothing after it can run. */
-        if (is_exec && c.name.p == command.p) return true;
+        if (c.is_exec && c.name.p == command.p) {
+            note_program(&ending, &c, false);
+            ends_in_exec = true;
+            break;
+        }
+
+        bool is_unreachable = previous.is_exec && is_among(c.before, "|| &&");
+        if (is_unreachable) continue;
 
         /* A parenthesis ends a pattern of `case`. */
-        if (is_unreachable || str_eq(c.joint, STR(")"))) continue;
+        if (str_eq(c.joint, STR(")"))) {
+            current_choice(&s)->waits = false;
+            continue;
+        }
+
+        follow_command(&s, &c, &previous);
+        if (!is_program && !is_forked) continue;
 
         /* If a program follows an `exec`, the shell may remain, and as process 1 it would pass on no signal. */
-        bool is_program = c.name.n && !is_among(c.name, BRIEF_COMMANDS) && !str_eq(c.name, function);
-        if (is_program || is_forked) ends_in_exec = is_exec && !is_among(c.argument, IDLE_PROGRAMS);
+        ends_in_exec = c.is_exec && !is_among(c.argument, IDLE_PROGRAMS);
+        note_program(&ending, &c, is_forked);
     }
-    return ends_in_exec;
+
+    bool may_remain = s.choices[0].waits || s.exits_after_program;
+    if (ends_in_exec) ending.exec = may_remain ? FINAL_EXEC_SOMETIMES : FINAL_EXEC_ALWAYS;
+    return ending;
 }

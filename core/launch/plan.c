@@ -115,6 +115,9 @@ static void plan_processes(struct launch_plan *plan, const struct api_command_ta
                                                                     .has_image = plan->has_image };
     for (uint32_t i = 0; i < command->n_sidecars; i++)
         plan->processes[plan->n_processes++] = sidecar_process(&command->sidecars[i], a);
+
+    for (uint32_t i = 0; i < plan->n_processes && i <= LIMIT_TASK_SIDECARS; i++)
+        plan->processes[i].place = shell_choose_place(plan->task, &plan->processes[i].command).place;
 }
 
 const struct launch_process *launch_process_named(const struct launch_plan *plan, struct str sidecar)

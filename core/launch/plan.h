@@ -5,6 +5,7 @@
 #ifndef AURORA_CORE_LAUNCH_PLAN_H
 #define AURORA_CORE_LAUNCH_PLAN_H
 
+#include "core/launch/shell_place.h"
 #include "core/launch/task_secrets.h"
 #include "core/thrift/command_task.h"
 
@@ -53,6 +54,7 @@ struct launch_process {
     struct str sidecar;              /* its name; unset for the main process */
     struct api_command_task command; /* what it runs; only the main process has ports, files and the like */
     struct secret_list secrets;      /* the variables of its field `secrets`, without values */
+    enum shell_place place;          /* only with a shell command */
     bool has_image;
 };
 

@@ -1,7 +1,6 @@
 #include "core/launch/script.h"
 
 #include "core/base/text.h"
-#include "core/launch/final_exec.h"
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
 #include "core/thrift/task_data.h"
@@ -227,7 +226,7 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
     const struct api_command_task *c = &process->command;
 
     /* Some programs must be process 1 of their container. */
-    if (plan->in_docker && command_ends_in_exec(c->command)) {
+    if (process->place == SHELL_IS_PROCESS_1) {
         add_exec_of_shell(out, c->command);
         return;
     }
@@ -236,6 +235,7 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
         buf_adds(out, parts[form].outlast);
     else
         buf_adds(out, parts[form].forward);
+    if (process->place == SHELL_IN_OUR_GROUP) buf_adds(out, "aurora_setsid=\n");
     buf_addf(out, "aurora_run %d", linger_ticks(c));
     add_command(out, c->command);
 }

@@ -14,6 +14,8 @@
 #define OPTION_TIME_ZONE "aurora.time_zone"
 /* In TaskConfig.metadata: 1 if a failed run does not need attention. */
 #define OPTION_ONE_OFF "aurora.one_off"
+/* In TaskConfig.metadata: 1 if each command leads a process group and a session, 0 if none does. */
+#define OPTION_PROCESS_GROUP "aurora.process_group"
 /* In TaskConfig.metadata: who owns the sandbox and the volume of a Docker task. Without it, the role does. */
 #define OPTION_DOCKER_OWNER "aurora.docker.owner"
 #define DOCKER_OWNER_EXECUTOR_USER "EXECUTOR_USER"

@@ -201,10 +201,10 @@ def older_leaders_page(fields: list[Field]) -> str:
         for option, release in (("older", "0.2"), ("before_0_3", "0.3"), ("before_0_4", "0.4")):
             if option in field.options:
                 text += f"| `{field.name}` | {release} | {field.options[option]} |\n"
-        for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4")):
+        for option, release in (("needs_0_3", "0.3"), ("needs_0_4", "0.4"), ("needs_0_6", "0.6")):
             part = f" with {field.options['partly']}" if "partly" in field.options else ""
             if option in field.options:
-                text += f"| `{field.name}`{part} | {release} | Rejected. |\n"
+                text += f"| `{field.name}`{part} | {release} | {field.options.get('before_0_6', 'Rejected.')} |\n"
     return text
 
 

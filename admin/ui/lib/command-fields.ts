@@ -43,6 +43,7 @@ export interface CommandTask extends Process {
     checksums?: { url: string; sha256: string }[];
     volumes?: object[];
     pull?: string;
+    dockerInit?: boolean;
     registry?: { secret?: string };
     dataMounts?: Record<string, string>;
 }
@@ -131,6 +132,7 @@ export const commandRows = (task: CommandTask): Row[] => [
     ...processRows(task),
     ["Time to stop", task.killGraceSecs !== undefined ? seconds(task.killGraceSecs) : null, true],
     ["Pull", task.pull],
+    ["Docker init", task.dockerInit?.toString()],
     ["Registry login", task.registry?.secret && `secret "${task.registry.secret}"`],
     ...Object.entries(task.dataMounts ?? {}).map(([name, path]): Row => [`Data ${name} mounted at`, path]),
     ...(task.files ?? []).flatMap(fileRows),

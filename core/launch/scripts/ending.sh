@@ -47,13 +47,14 @@ aurora_search() {
     done </proc/self/cgroup
 
     # Under Docker these are only the container's. A shell reads a byte at a time, so grep selects them if it can.
-    pids=$(cd /proc && { command -p grep -l " $its " [0-9]*/stat || [ $? != 127 ] || echo [0-9]*; })
+    pids=$(cd /proc && { command -p grep -lE " ($its|$shell) " [0-9]*/stat || [ $? != 127 ] || echo [0-9]*; })
 }
 
 # Tells whether $1 of pids belongs to the command, and sets pid. In a task group, our parent may be in its session.
+# A command that got no session from us may have started one.
 aurora_has() {
     pid=${1%/*}
-    [ "$pid" != $$ ] && [ "$pid" != $PPID ] && aurora_stat "$pid" && [ "$session" = "$its" ]
+    [ "$pid" != $$ ] && [ "$pid" != $PPID ] && aurora_stat "$pid" && [ $((session == its || session == shell)) = 1 ]
 }
 # END optional
 

@@ -677,6 +677,8 @@ struct CommandTask {
   17: optional map<string, string> templates
   /** Later entries win, and all other variables win over them. */
   18: optional list<EnvFile> envFiles
+  /** With Docker: whether process 1 is an init, and not the task's own program. Unset: the command's text decides. */
+  19: optional bool dockerInit
 }
 
 // ---------------------------------------------------------------- persistent volumes (not in Aurora)

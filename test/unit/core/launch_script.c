@@ -135,7 +135,7 @@ static void no_short_text_is_taken_for_an_exec(void **state)
     for (uint32_t code = 0; code < 1U << (4 * LENGTH); code++) {
         char text[LENGTH];
         for (int i = 0; i < LENGTH; i++) text[i] = alphabet[(code >> (4 * i)) & 15];
-        assert_false(command_ends_in_exec((struct str){ text, LENGTH }));
+        assert_int_equal(command_ending_of((struct str){ text, LENGTH }).exec, FINAL_EXEC_NONE);
     }
 }
 

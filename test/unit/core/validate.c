@@ -202,6 +202,26 @@ static void a_command_check_under_docker_waits_for_0_4(void **state)
     assert_true(validate_job(&v, job(task)));
 }
 
+static void fields_of_0_6_wait_for_all_schedulers(void **state)
+{
+    (void)state;
+    struct executor_setting command = { .name = STR("CommandExecutor"), .runs_as_role = true };
+    sc.executors = &command;
+    sc.allow_docker = true;
+    const char *tasks[] = {
+        ("{\"job\":" KEY "," RESOURCES ",\"container\":{\"docker\":{\"image\":\"a\"}},"
+         "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"{\\\"dockerInit\\\":false}\"}}"),
+        ("{\"job\":" KEY "," RESOURCES ",\"metadata\":[{\"key\":\"aurora.process_group\",\"value\":\"0\"}],"
+         "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"a\"}}"),
+    };
+    for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
+        expect_task(tasks[i], "");
+        struct validation v = { .config = &sc, .arena = &arena, .has_members_before_0_6 = true };
+        assert_false(validate_job(&v, job(tasks[i])));
+        assert_non_null(strstr(v.message.p, "requires release 0.6"));
+    }
+}
+
 static void dedicated_constraints(void **state)
 {
     (void)state;
@@ -280,6 +300,7 @@ int main(void)
         T(task_level_checks),
         T(root_needs_leave_to_run_commands),
         T(a_command_check_under_docker_waits_for_0_4),
+        T(fields_of_0_6_wait_for_all_schedulers),
         T(dedicated_constraints),
         T(docker),
         T(sla_policies),
