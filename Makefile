@@ -124,12 +124,12 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@protoc-c -I. --c_out=$(GEN) $<
 
 # Each script NAME.sh becomes the string SCRIPT_NAME.
-$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*.sh) mesos/local/agent/fetch.sh
+$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) mesos/local/agent/fetch.sh
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
 	    printf '#define SHORT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; \
-	    sed -e '/# BEGIN optional/,/# END optional/d' -f $< $$script; echo; done > $@
+	    sed -f $(<D)/shorten.sed -f $< $$script; echo; done > $@
 
 # The web interface: admin/ui becomes a folder of files for the browser, and that a table in the program.
 $(GEN)/ui/index.html: $(call files_below,admin/ui,*)
@@ -268,7 +268,7 @@ test-previous: releases ## run the last release's end-to-end tests on today's pr
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_trimmed_reads,test_updates,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_trimmed_reads,test_updates,test_volumes
 test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)
@@ -358,7 +358,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     libfaketime libclang-rt-dev nginx-light haproxy wrk zookeeper default-jre-headless bsh libcurator-recipes-java \
     chromium chromium-driver python3-selenium fonts-inter prometheus python3-jsonschema python3-venv openapi-specification \
     zsh fish unzip jq spin systemd iproute2 nftables mandoc monit supervisor zookeeperd krb5-kdc krb5-admin-server krb5-user \
-    podman containernetworking-plugins iptables busybox-static strace \
+    podman catatonit containernetworking-plugins iptables busybox-static strace \
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap

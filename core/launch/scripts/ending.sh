@@ -60,15 +60,16 @@ aurora_has() {
 
 # Tells whether the command has a process left. Its group also shows newer ones, but counts zombies too.
 aurora_left() {
-    zombie=
     # BEGIN optional
+    zombie=
     for pid in $pids; do
         aurora_has "$pid" || continue
         [ "$state" = Z ] || return 0
         zombie=1
     done
+    [ -z "$zombie" ] || return
     # END optional
-    [ -z "$zombie" ] && kill -0 "-$shell"
+    kill -0 "-$shell"
 }
 
 # Waits for those processes, for at most $1 tenths of a second: no SIGKILL follows a signal that the command has sent.
@@ -76,7 +77,9 @@ aurora_left() {
 # kills them when the writer has ended.
 aurora_linger() {
     ticks=$1
+    # BEGIN optional
     aurora_left || return
+    # END optional
     while command -p sleep 0.1 && aurora_left && [ $((ticks -= 1)) -gt 0 ]; do :; done |
         ($aurora_setsid /bin/sh -c "read _; kill -KILL -$shell" <&5 &) 5<&0
 }

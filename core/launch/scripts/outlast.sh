@@ -19,7 +19,9 @@ E
     (aurora_become "$2" >&2)
     status=$?
     exec 2>/dev/null
+    # BEGIN optional
     shell='' message=''
+    # END optional
     { read -r _; read -r shell; read -r message; } <&5
 
     if [ -n "$aurora_stopping" ]; then
