@@ -56,7 +56,8 @@ static const struct option options[] = {
     VALUE("batch-size", 0, "N", parse_batch_size, &o.batch_size,
           "restart N instances at a time, even beyond max_unavailable (default: 1)"),
     VALUE("watch-secs", 0, "SECONDS", parse_watch, &o.watch_secs,
-          "an instance must run this long before the next ones are restarted (default: the job's watch)"),
+          "an instance must run this long before the next ones are restarted (default: the job's watch; 30 instead of "
+          "45 if --timeout is less than 90 s for each batch)"),
     VALUE("max-total-failures", 0, "N", parse_int, &o.max_total_failures,
           "stop after more than N failures (default: 0)"),
     VALUE("max-per-instance-failures", 0, "N", parse_int, &o.max_per_instance_failures,
