@@ -49,7 +49,11 @@ class ExportVersionTest(unittest.TestCase):
             self.deploy(f"job{i}", update=update)
             self.assertEqual(self.export(f"job{i}").get("update"), update)
             for name in f"job{i}", f"job{i}/0":
-                self.assertEqual(self.client_export(name), (self.export(f"job{i}"), ""))
+                file, warnings = self.client_export(name)
+                self.assertEqual(file, self.export(f"job{i}"))
+                self.assertRegex(warnings, r"^.*an update from this file pauses .*\n$" if update else "^$")
+            file.pop("update", None)
+            self.assertEqual(self.client_export(f"job{i}", "--no-settings"), (file, ""))
             self.assertEqual("--settings" in self.client_export(f"job{i}", "--json")[1], bool(update))
             self.assertNotIn("update", json.loads(self.result("exportJob", job=key(f"job{i}"))["file"]))
 

@@ -7,7 +7,7 @@ import subprocess
 import unittest
 
 from cluster import Cluster, free_port, wait_until
-from command_line import run_aurora
+from command_line import client_env, run_aurora
 from schedules import NOT_DUE
 
 VALUE = "correct-horse 'battery' $staple\né"
@@ -115,6 +115,13 @@ class SecretsTest(unittest.TestCase):
         self.c.rpc("restartShards", job={"role": "www-data", "environment": "prod", "name": "web"}, shardIds=[0])
         self.wait_value("web", VALUE)
         self.assertEqual(self.named("ps shows"), [False, False])
+
+    def test_a_one_off_command_runs_once_on_an_agent_that_cannot_download_them(self):
+        (self.dir / "www-data/db").write_text("value")
+        self.restart(f"-task_files_url=http://127.0.0.1:{free_port()}")
+        done = run_aurora("run", "--secret", "TOKEN=db", "www-data/prod", "--", "sh", "-c", "echo $TOKEN; exit 3",
+                          env=client_env(self.c.scheduler.http_port), status=3)
+        self.assertEqual(done.stdout, "value\n")
 
     def test_a_stored_job_that_cannot_be_launched_is_named(self):
         self.apply("web", image="old:1", where={"host": "absent"})

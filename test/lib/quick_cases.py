@@ -14,6 +14,7 @@ QUICK_CASES = {
     "test_ui_failover": "FailOver.test_scheduler_returns",
     # Container engines, and each kind of launch.
     "test_check_probes": "Probes.test_a_rejected_job_is_not_the_fault_of_the_agent",
+    "test_command_contract": "Choices.test_a_task_ends_with_the_program_of_setsid",
     "test_compose": "Example.test_the_printed_command_sets_the_password",
     "test_containers": "Containers.test_files",
     "test_launch_commands": "Commands.test_on_the_host",
