@@ -40,6 +40,7 @@ def make_tree(release, tree):
     archive = subprocess.check_output(["git", "archive", release, *paths], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
     for program in Path(ROOT, "docs/examples").glob("*.py"):
+        (tree / "docs/examples" / program.name).unlink(missing_ok=True)  # it may be a link into the sources
         shutil.copy(program, tree / "docs/examples")
     link_entries(Path(ROOT, "docs/examples"), tree / "docs/examples")  # `make install` needs today's
 
