@@ -209,7 +209,8 @@ class Choices(Probing):
         jobs = [(f"{SERVER}; :", fields) for fields in ({}, SECRET, IMAGE | SECRET, SECRET | FILES, DOCKER)]
         jobs += [(f"cat file && {SERVER}; :", fetch | IMAGE | SECRET), (f"exec {SERVER}", DOCKER),
                  (f"exec {SERVER}", fetch | DOCKER)]
-        flags = ["-allowed_container_types=MESOS,DOCKER", "-enable_mesos_fetcher=true", f"-secrets_dir={self.secrets}/.."]
+        flags = ["-allowed_container_types=MESOS,DOCKER", "-enable_mesos_fetcher=true",
+                 f"-secrets_dir={self.secrets}/.."]
         sizes = []
         for release in (RELEASE_0_4, RELEASES[-1]):
             with Cluster(build=build_release(release), simulate=True, flags=flags) as c:
