@@ -7,8 +7,8 @@
 
 static void expect(const char *command, enum shell_place place, bool warns)
 {
-    struct api_task_config task = { .container =
-                                        &(struct api_container){ .docker = &(struct api_docker_container){ .image = STR("a") } } };
+    struct api_task_config task = { .container = &(struct api_container){
+                                        .docker = &(struct api_docker_container){ .image = STR("a") } } };
     struct shell_choice got = shell_choose_place(&task, &(struct api_command_task){ .command = str_c(command) });
     if (got.place != place || (got.doubts_init || got.doubts_group) != warns)
         fail_msg("%s: place %d, doubts %d and %d", command, got.place, got.doubts_init, got.doubts_group);
