@@ -51,6 +51,15 @@ class GoingBackTest(SecretsTest):
         self.start().stop()
         self.assertRegex(self.admin("check", "--rollback-to=0.4.0", status=2), "No scheduler responds")
 
+    def test_the_check_names_the_fields_of_0_6(self):
+        self.start()
+        self.restart(allowed_container_types="MESOS,DOCKER")
+        self.assert_warnings("0.5.0")
+        self.deploy("web", "sleep 999", "RUNNING", process_group=False)
+        self.c.rpc("applyJob", job="www-data/prod/db", docker={"image": "a", "init": True})
+        for release in ("0.4.0", "0.5.0"):
+            self.assert_warnings(release, "process_group", "docker.init")
+
     def test_the_check_names_what_each_release_lacks(self):
         self.start()
         self.assertRegex(self.admin("check", "--rollback-to=java"), "^OK: ")

@@ -6,18 +6,19 @@
 #include "core/jobspec/jobspec.h"
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
+#include "core/thrift/job_options.h"
 
 #include <assert.h>
 #include <stdio.h>
 
 /* Each lacks all that the next one lacks. */
-enum target { TARGET_JAVA, TARGET_0_1, TARGET_0_2, TARGET_0_3, TARGET_0_4, N_TARGETS };
-static const char *const target_names[N_TARGETS] = { "java", "0.1.0", "0.2.0", "0.3.0", "0.4.0" };
+enum target { TARGET_JAVA, TARGET_0_1, TARGET_0_2, TARGET_0_3, TARGET_0_4, TARGET_0_5, N_TARGETS };
+static const char *const target_names[N_TARGETS] = { "java", "0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0" };
 
 static const char *chosen;
 
 const struct option rollback_options[] = {
-    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0", &chosen,
+    CHOICE("rollback-to", 0, "java,0.1.0,0.2.0,0.3.0,0.4.0,0.5.0", &chosen,
            "instead, show what would be lost or no longer start under that release, or under Java Aurora"),
     OPTIONS_END,
 };
@@ -84,6 +85,8 @@ static void find_in_volumes(struct check *c, enum target target)
 /* What keeps the target from launching this config; NULL: nothing. */
 static const char *unsupported_part(enum target target, const struct api_task_config *task)
 {
+    if (launch_command(launch_plan_make(task, &client.arena))->has_docker_init) return "Field \"docker.init\"";
+    if (target >= TARGET_0_4) return NULL;
     if (target == TARGET_0_3) return jobspec_field_of_0_4(task, &client.arena);
     if (target == TARGET_JAVA && executor_runs_command(task->executor_config)) return "A job without \"executor\"";
     if (task_is_extended(task)) return jobspec_newer_field(task, &client.arena);
@@ -98,6 +101,8 @@ static void find_in_config(struct check *c, enum target target, const struct api
         check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start. %s is not supported there.", job, part);
     else if (target < TARGET_0_2 && launch_plan_make(task, &client.arena)->secrets.n)
         check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its secrets.", job);
+    else if (task_option(task, OPTION_PROCESS_GROUP).p)
+        check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its \"process_group\".", job);
 }
 
 /* The instances of a job may have several configs. */
@@ -164,13 +169,9 @@ static void find_in_access(struct check *c)
 
 static void find_losses(struct check *c, enum target target)
 {
-    find_in_access(c);
-
-    /* It has all records and job fields of this release. */
-    if (target == TARGET_0_4) return;
-
+    if (target < TARGET_0_5) find_in_access(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
-    find_in_secrets(c, target);
+    if (target < TARGET_0_4) find_in_secrets(c, target);
     find_in_jobs(c, target);
     find_in_updates(c, target);
     if (target < TARGET_0_3) check_add_finding(c, LEVEL_NOTE, NULL, "The outcomes of pruned runs would be lost.");
