@@ -179,8 +179,10 @@ $(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
-$(B)/aurora-output: $(OBJ)/mesos/output/main.o $(call lib,mesos) $(LIBS_core)
-	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(call pkg_config,--libs libprotobuf-c) -lpthread -lm -o $@
+OUTPUT_PARTS := $(OBJ)/mesos/output/main.o $(call lib,mesos) $(LIBS_core)
+LDLIBS_output = $(call pkg_config,--libs libprotobuf-c) -lpthread -lm
+$(B)/aurora-output: $(OUTPUT_PARTS)
+	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_output) -o $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_client) -o $@
 # The evaluator of .aurora files. Debian does not package pystachio, so pip fetches it; everything else builds without it.
@@ -405,6 +407,7 @@ dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid ou
 	@$(DIST_LINK) $(OBJ)/admin/server/main.o $(LIBS_admin) $(LDLIBS) -o $(B)/dist/usr/bin/aurora-scheduler
 	@$(DIST_LINK) $(OBJ)/mesos/local/main.o $(LIBS_local) $(LDLIBS) -o $(B)/dist/usr/bin/mesos-local
 	@$(DIST_LINK) $(OBJ)/admin/client/main.o $(LIBS_client) $(LDLIBS_client) -o $(B)/dist/usr/bin/aurora
+	@$(DIST_LINK) $(OUTPUT_PARTS) $(LDLIBS_output) -o $(B)/dist/usr/bin/aurora-output
 	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
