@@ -37,7 +37,7 @@ from isolation import can_isolate, isolated
 from quick_cases import QUICK_CASES
 
 KINDS = ["unit", "e2e", "sim"]
-TIMEOUT_S = 1200
+TIMEOUT_S = 3600 if "TEST_MESOS_BIN" in os.environ else 1200  # a real agent may run in a slow guest
 SLOWEST = 10
 OUTPUT_LINES = 200  # of a program that failed
 LAST_LINES = 30  # of these, shown again at the end, where nobody has to search for them

@@ -61,7 +61,7 @@ class AgentYearTest(test_first_cluster.OnRealMesos):
 
     def test_2_a_kill_for_disk_names_the_file(self):
         self.run_job("hoarder", command="sleep 5; head -c 20M /dev/zero >cache.bin; sleep 9999", disk="16 MB")
-        self.wait_for_output(self.first, "aurora job status www-data/prod/hoarder", "cache.bin")
+        self.wait_for_output(self.first, "aurora task logs --previous www-data/prod/hoarder/0", "cache.bin")
         self.aurora("job killall www-data/prod/hoarder")
 
     def test_3_after_a_reload_of_the_firewall_the_advice_works(self):
