@@ -24,8 +24,13 @@ static bool is_needed(const struct sched *s, const struct api_host_attributes *h
 
     if (store_first_volume(s->store, VOLUMES_OF_HOST, host->host) || holds_on(s, host->host)) return true;
 
+    if (host_number(host) < 0) return false;
+
+    /* Jobs may rely on a host's number never changing. */
+    if (!s->config.forget_numbered_hosts) return true;
+
     /* The next number follows from the highest one, and must not be given twice. */
-    return host_number(host) >= 0 && host_number(host) == store_next_agent_number(s->store) - 1;
+    return host_number(host) == store_next_agent_number(s->store) - 1;
 }
 
 static void set_absent(struct sched *s, const struct api_host_attributes *host, bool is_absent)

@@ -33,6 +33,7 @@ static void pass(struct rig *r, int64_t ms)
 static void test_hosts_go_after_30_days_across_leaders(void **state)
 {
     struct rig *r = *state;
+    r->config.forget_numbered_hosts = true;
     rig_fail_over(r, 0);
     for (int i = 0; i < 120; i++) {
         char name[16];
@@ -54,11 +55,13 @@ static void test_hosts_go_after_30_days_across_leaders(void **state)
     assert_int_equal(store_next_agent_number(sched_store(r->s)), 120);
 }
 
-static void test_drains_volumes_and_agents_stay(void **state)
+static void test_numbers_drains_volumes_and_agents_stay(void **state)
 {
     struct rig *r = *state;
     rig_fail_over(r, 0);
     replay_host(r, "gone", API_MAINTENANCE_MODE_NONE, -1);
+    replay_host(r, "first", API_MAINTENANCE_MODE_NONE, 0);
+    replay_host(r, "second", API_MAINTENANCE_MODE_NONE, 1);
     replay_host(r, "drained", API_MAINTENANCE_MODE_DRAINED, -1);
     replay_host(r, "scheduled", API_MAINTENANCE_MODE_SCHEDULED, -1);
     replay_host(r, "data", API_MAINTENANCE_MODE_NONE, -1);
@@ -72,7 +75,7 @@ static void test_drains_volumes_and_agents_stay(void **state)
     pass(r, HOUR_MS);
     pass(r, 365 * DAY_MS);
     assert_null(store_host(sched_store(r->s), STR("gone")));
-    assert_int_equal(count_hosts(r), 4);
+    assert_int_equal(count_hosts(r), 6);
 }
 
 static void visit(struct rig *r)
@@ -112,7 +115,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(test_hosts_go_after_30_days_across_leaders),
-        RIG_TEST(test_drains_volumes_and_agents_stay),
+        RIG_TEST(test_numbers_drains_volumes_and_agents_stay),
         RIG_TEST(test_a_host_returns),
         RIG_TEST(test_nothing_goes_without_a_master),
     };
