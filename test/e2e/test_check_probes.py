@@ -14,6 +14,7 @@ from agent_flags import REQUIRED, CheckTest, without
 from cluster import free_port, wait_until
 from container_agents import HAS_CGROUPS_V2, container_agents
 from engines import BUSYBOX, Engine
+from real_mesos import has_container_exec
 from task_client import new_cluster
 from tiers import extended
 
@@ -139,6 +140,8 @@ class RequiredFlags(OnCluster):
 
         for removal, feature, fix in REQUIRED[CGROUPS]:
             with self.subTest(removal):
+                if removal.endswith("container_exec") and not has_container_exec():
+                    self.skipTest("this Mesos has no such subsystem")
                 self.restart_agent(without(ready, removal))
                 self.assert_names(self.check(status=None), host, feature, fix)
                 old, new = recording["agent"]["/flags"]["flags"], self.agent_responses()["/flags"]["flags"]

@@ -12,6 +12,7 @@ import tomllib
 from cluster import Cluster
 from command_line import client_env, run_aurora
 from container_agents import HAS_CGROUPS_V2
+from real_mesos import has_container_exec
 from releases import RELEASES, build_release
 from shell_commands import SERVER
 from test_containers import ENGINE, IS_REAL, SHELL, archive
@@ -101,7 +102,8 @@ class Probing(test_launch_table.OnAgents):
         for way, name in names.items():
             task = self.wait_task(name, "RUNNING")
             self.wait_output(task, "ready: yes", sidecars.get(way))
-            if HAS_SESSIONS and "secrets" in ways[way][1]:
+            lacks_exec = IS_REAL and "docker" in ways[way][1] and not has_container_exec()
+            if HAS_SESSIONS and not lacks_exec and "secrets" in ways[way][1]:
                 sessions[way] = self.session(name, SHOW_SECRET.format("session"))
 
         # A sidecar has only 3 seconds to stop, so it must not compete with the others.

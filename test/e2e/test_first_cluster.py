@@ -15,6 +15,7 @@ import test_docs
 from cluster import wait_until
 from engines import PROGRAM, root_file_system
 from guest_machine import add_guest
+from real_mesos import has_container_exec
 
 FIRST = test_docs.FIRST
 AGENT, RESOLVER = "10.0.0.4", "10.77.0.1"
@@ -31,12 +32,6 @@ SERVERS = {
     "bridged": MAPPED | {"docker": {"image": "shell"}},
     "hosted": {"command": SERVE + "$PORT_http", "ports": ["http"], "docker": {"image": "shell"}},
 }
-
-
-def has_container_exec():
-    """clusterd has this subsystem, and `task exec` in Docker containers, only after 0.9.0."""
-    agent = Path(os.environ["TEST_MESOS_BIN"], "mesos-agent")
-    return "container_exec" in subprocess.getoutput(f"{shlex.quote(str(agent))} --help")
 
 
 def without_limits():

@@ -22,6 +22,7 @@ import test_containers
 from cluster import wait_until
 from command_line import run_aurora
 from container_agents import HAS_CGROUPS_V2
+from real_mesos import has_container_exec
 from registry import Registry
 from test_containers import DEADLINE_S, ENDED, ENGINE, IS_REAL, SECRET, SHELL, archive
 from tiers import extended
@@ -152,6 +153,11 @@ class Table(OnAgents):
         return done.stdout + done.stderr
 
     def check_cell(self, row, column, name, expected):
+        if IS_REAL and row.startswith("docker") and column == "exec" and not has_container_exec():
+            self.wait_task(name, "RUNNING")
+            self.assertIn("Nested containers are not supported", self.execute(name))
+            return "not in this Mesos"
+
         if IS_REAL and HAS_CGROUPS_V2 and (row, column) in BROKEN_ON_V2:
             if column == "exec":
                 self.wait_task(name, "RUNNING")

@@ -17,6 +17,8 @@ mount -t tmpfs tmpfs /dev/shm
 printf '127.0.0.1 %s\\n' localhost "$(uname -n)" >/dev/shm/hosts
 chmod 644 /dev/shm/hosts
 mount --bind /dev/shm/hosts /etc/hosts
+# A real agent aborts beside this mount.
+if [ "${TEST_MESOS_BIN-}" ] && mountpoint -q /sys/fs/cgroup/unified; then umount /sys/fs/cgroup/unified; fi
 "$@"
 exit
 """

@@ -33,6 +33,12 @@ def ready_command(part, home, master, flags):
     return subprocess.check_output([START, "--print", part, f"{home}/settings"], text=True).splitlines()
 
 
+def has_container_exec():
+    """clusterd has this subsystem, and `task exec` in Docker containers, only after 0.9.0."""
+    agent = Path(os.environ["TEST_MESOS_BIN"], "mesos-agent")
+    return "container_exec" in subprocess.getoutput(f"{shlex.quote(str(agent))} --help")
+
+
 def flag_name(flag):
     return flag.partition("=")[0]
 
