@@ -130,6 +130,8 @@ class BundlesTest(unittest.TestCase):
         self.assertEqual(self.closed_addresses(), ["10.0.0.1", "10.0.0.2"])
         self.sh("echo 10.0.0.9 zk9 >>/etc/hosts; start rules")
         self.assertEqual(self.closed_addresses(), ["10.0.0.1", "10.0.0.2", "10.0.0.9"])
+        self.sh("sed -i /zk9/d /etc/hosts; start rules")
+        self.assertIn("10.0.0.9", self.closed_addresses())
 
     def test_an_agent_keeps_the_ports_of_its_first_start(self):
         register = "cd /var/lib/aurora-mesos/agent/meta; mkdir -p slaves; ln -s id slaves/latest"

@@ -142,10 +142,14 @@ zookeeper_addresses() {
   fi
 
   # A failure of DNS must not cut jobs off from a ZooKeeper of their own. aurora-mesos-upkeep tries again.
-  local host
+  local host addresses
   for host in $(hosts_of "$MASTER") $(hosts_of "$SCHEDULERS") $(hosts_of "$ZOOKEEPER_HOSTS"); do
-    timeout 5 getent ahosts "$host" | grep -o '^[^% ]*' ||
+    # Nor must it open an address that was closed, so the last result is kept.
+    if addresses=$(timeout 5 getent ahosts "$host" | grep -o '^[^% ]*'); then
+      tee "$CREDENTIALS/addresses-of-$host" <<<"$addresses"
+    elif ! cat "$CREDENTIALS/addresses-of-$host" 2>/dev/null; then
       echo "aurora-mesos: cannot resolve $host, so tasks can read a ZooKeeper there" >&2
+    fi
   done
 }
 
