@@ -26,7 +26,7 @@ struct outcome {
 
 struct receiver {
     struct notify_receiver settings;
-    struct ledger ledger;
+    struct notify_ledger ledger;
     struct cursor walk; /* through the problems */
     bool has_imported;  /* what earlier leaders have told it */
     uint64_t post;      /* the id of the one in flight; 0: none */
@@ -101,7 +101,7 @@ static void store_deliveries(struct notifier *n)
     struct api_notified_problems all = { .has_problems = true,
                                          .problems = ARENA_ARRAY(&scratch, struct api_notified_problem, capacity) };
     for (uint32_t i = 0; i < n->n_receivers; i++)
-        ledger_export(&n->receivers[i]->ledger, n->receivers[i]->settings.id, &all);
+        notify_ledger_export(&n->receivers[i]->ledger, n->receivers[i]->settings.id, &all);
     n->c.store(&all, n->c.arg);
     arena_release(&scratch);
 }
@@ -127,7 +127,7 @@ static void on_response(const struct http_post *post, int err, int status, struc
     stat_add(n->delivered, 1);
     logline(LOG_INFO, "notification-delivered", "receiver=%u", i + 1);
     r->backoff_ms = 0;
-    ledger_note_delivery(&r->ledger);
+    notify_ledger_note_delivery(&r->ledger);
     n->has_unstored = true;
     store_deliveries(n);
 }
@@ -169,11 +169,11 @@ static void serve_receiver(struct notifier *n, struct receiver *r, int64_t now_m
     if (!r->walk.at) problems_walk(n->c.sched, &r->walk);
     const struct problem *p;
     for (int i = 0; i < LIMIT_READ_ROWS && (p = problems_next(&r->walk)); i++)
-        if (is_wanted(r, p)) ledger_watch(&r->ledger, p, now_ms);
+        if (is_wanted(r, p)) notify_ledger_watch(&r->ledger, p, now_ms);
 
     /* Without news there is no retry that could end a failure. */
-    if (!ledger_review(&r->ledger, n->c.sched, now_ms)) r->backoff_ms = 0;
-    if (now_ms < r->retry_ms || !ledger_is_due(&r->ledger, now_ms)) return;
+    if (!notify_ledger_review(&r->ledger, n->c.sched, now_ms)) r->backoff_ms = 0;
+    if (now_ms < r->retry_ms || !notify_ledger_is_due(&r->ledger, now_ms)) return;
 
     struct buf body = { 0 };
     notify_write_news(&n->c.sender, &r->ledger, &body);
@@ -191,7 +191,7 @@ static void on_turn(uv_timer_t *t)
     for (uint32_t i = 0; i < n->n_receivers; i++) {
         struct receiver *r = n->receivers[i];
         if (!r->has_imported)
-            ledger_import(&r->ledger, r->settings.id, store_notified(sched_store(n->c.sched)), now_ms);
+            notify_ledger_import(&r->ledger, r->settings.id, store_notified(sched_store(n->c.sched)), now_ms);
         r->has_imported = true;
     }
     store_deliveries(n);
@@ -241,7 +241,7 @@ static void free_receivers(struct notifier *n)
     while (n->n_receivers) {
         struct receiver *r = n->receivers[--n->n_receivers];
         cursor_end(&r->walk);
-        ledger_release(&r->ledger);
+        notify_ledger_release(&r->ledger);
         free(r);
     }
 }

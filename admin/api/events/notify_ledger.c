@@ -36,7 +36,7 @@ static void copy_problem(struct ledger_entry *e, const struct problem *p)
     e->by_id.key = e->problem.id;
 }
 
-static void add_entry(struct ledger *l, const struct problem *p, enum ledger_state state, int64_t now_ms)
+static void add_entry(struct notify_ledger *l, const struct problem *p, enum ledger_state state, int64_t now_ms)
 {
     if (l->counts[p->kind] == LIMIT_NOTIFY_PROBLEMS || map_find(&l->entries, p->id)) return;
     struct ledger_entry *e = xcalloc(1, sizeof(*e));
@@ -47,7 +47,7 @@ static void add_entry(struct ledger *l, const struct problem *p, enum ledger_sta
     l->counts[p->kind]++;
 }
 
-static void remove_entry(struct ledger *l, struct ledger_entry *e)
+static void remove_entry(struct notify_ledger *l, struct ledger_entry *e)
 {
     l->counts[e->problem.kind]--;
     map_remove(&l->entries, &e->by_id);
@@ -55,12 +55,12 @@ static void remove_entry(struct ledger *l, struct ledger_entry *e)
     free(e);
 }
 
-void ledger_watch(struct ledger *l, const struct problem *p, int64_t now_ms)
+void notify_ledger_watch(struct notify_ledger *l, const struct problem *p, int64_t now_ms)
 {
     add_entry(l, p, LEDGER_WATCHED, now_ms);
 }
 
-void ledger_release(struct ledger *l)
+void notify_ledger_release(struct notify_ledger *l)
 {
     while (l->entries.first) remove_entry(l, (struct ledger_entry *)l->entries.first);
 }
@@ -72,7 +72,7 @@ static bool is_news(const struct ledger_entry *e)
     return e->state == LEDGER_BEGAN || e->state == LEDGER_ENDED;
 }
 
-static bool has_lasted(const struct ledger *l, const struct ledger_entry *e)
+static bool has_lasted(const struct notify_ledger *l, const struct ledger_entry *e)
 {
     /* A leader without a master exits after -max_registration_delay, so none might ever see `after` pass. */
     if (e->problem.kind == PROBLEM_NO_MASTER && e->lasted_ms >= NO_MASTER_MS) return true;
@@ -81,7 +81,7 @@ static bool has_lasted(const struct ledger *l, const struct ledger_entry *e)
 }
 
 /* Returns false if the entry is no longer needed. */
-static bool review_entry(const struct ledger *l, struct ledger_entry *e, const struct sched *s, int64_t now_ms)
+static bool review_entry(const struct notify_ledger *l, struct ledger_entry *e, const struct sched *s, int64_t now_ms)
 {
     const struct problem *p = problem_find(s, e->problem.id);
     int64_t elapsed_ms = now_ms - e->reviewed_ms;
@@ -108,7 +108,7 @@ static bool review_entry(const struct ledger *l, struct ledger_entry *e, const s
     return e->state != LEDGER_WATCHED;
 }
 
-bool ledger_review(struct ledger *l, const struct sched *s, int64_t now_ms)
+bool notify_ledger_review(struct notify_ledger *l, const struct sched *s, int64_t now_ms)
 {
     if (!l->has_news) l->news_ms = now_ms;
     l->has_news = false;
@@ -123,12 +123,12 @@ bool ledger_review(struct ledger *l, const struct sched *s, int64_t now_ms)
     return l->has_news;
 }
 
-bool ledger_is_due(const struct ledger *l, int64_t now_ms)
+bool notify_ledger_is_due(const struct notify_ledger *l, int64_t now_ms)
 {
     return l->has_news && now_ms - l->news_ms >= clamp(l->after_ms / 2, SHORTEST_GATHERING_MS, LONGEST_GATHERING_MS);
 }
 
-void ledger_note_delivery(struct ledger *l)
+void notify_ledger_note_delivery(struct notify_ledger *l)
 {
     assert(l->has_news);
     l->has_news = false;
@@ -142,7 +142,7 @@ void ledger_note_delivery(struct ledger *l)
 
 /* ---------------- for the next leader ---------------- */
 
-void ledger_export(const struct ledger *l, int32_t receiver, struct api_notified_problems *out)
+void notify_ledger_export(const struct notify_ledger *l, int32_t receiver, struct api_notified_problems *out)
 {
     for (const struct map_link *link = l->entries.first; link; link = link->next) {
         const struct ledger_entry *e = (const struct ledger_entry *)link;
@@ -153,7 +153,8 @@ void ledger_export(const struct ledger *l, int32_t receiver, struct api_notified
     }
 }
 
-void ledger_import(struct ledger *l, int32_t receiver, const struct api_notified_problems *stored, int64_t now_ms)
+void notify_ledger_import(struct notify_ledger *l, int32_t receiver, const struct api_notified_problems *stored,
+                          int64_t now_ms)
 {
     for (uint32_t i = 0; stored && i < stored->n_problems; i++) {
         const struct api_notified_problem *told = &stored->problems[i];

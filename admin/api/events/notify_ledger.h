@@ -23,7 +23,7 @@ struct ledger_entry {
 };
 
 /* Zeroed at first, except after_ms. */
-struct ledger {
+struct notify_ledger {
     int64_t after_ms;
     struct map entries;
     uint32_t counts[PROBLEM_KINDS]; /* at most LIMIT_NOTIFY_PROBLEMS each */
@@ -33,18 +33,19 @@ struct ledger {
 };
 
 /* Follows the problem, unless the ledger has it already, or is full of its kind. */
-void ledger_watch(struct ledger *l, const struct problem *p, int64_t now_ms);
+void notify_ledger_watch(struct notify_ledger *l, const struct problem *p, int64_t now_ms);
 /* Compares the entries with the list of problems. Returns whether any began or ended, and was not told yet. */
-bool ledger_review(struct ledger *l, const struct sched *s, int64_t now_ms);
+bool notify_ledger_review(struct notify_ledger *l, const struct sched *s, int64_t now_ms);
 /* Whether there is news, and related problems have had the time to join it. */
-bool ledger_is_due(const struct ledger *l, int64_t now_ms);
+bool notify_ledger_is_due(const struct notify_ledger *l, int64_t now_ms);
 /* The news has been delivered. There must have been no review since its message was written. */
-void ledger_note_delivery(struct ledger *l);
+void notify_ledger_note_delivery(struct notify_ledger *l);
 
 /* Appends what the receiver takes for open problems. `out` has the capacity for all entries, and points into them. */
-void ledger_export(const struct ledger *l, int32_t receiver, struct api_notified_problems *out);
+void notify_ledger_export(const struct notify_ledger *l, int32_t receiver, struct api_notified_problems *out);
 /* Takes over what an earlier leader has exported for the receiver. `stored` may be NULL. */
-void ledger_import(struct ledger *l, int32_t receiver, const struct api_notified_problems *stored, int64_t now_ms);
-void ledger_release(struct ledger *l);
+void notify_ledger_import(struct notify_ledger *l, int32_t receiver, const struct api_notified_problems *stored,
+                          int64_t now_ms);
+void notify_ledger_release(struct notify_ledger *l);
 
 #endif

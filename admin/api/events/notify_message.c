@@ -17,7 +17,7 @@ struct news {
     struct news_of_kind kinds[PROBLEM_KINDS];
 };
 
-static void collect_news(const struct ledger *l, enum ledger_state state, struct news *ret)
+static void collect_news(const struct notify_ledger *l, enum ledger_state state, struct news *ret)
 {
     *ret = (struct news){ 0 };
     for (const struct map_link *link = l->entries.first; link; link = link->next) {
@@ -118,7 +118,7 @@ static void begin_body(const struct notify_sender *from, struct buf *text, struc
     json_add_string_field(out, "cluster", from->cluster);
 }
 
-static void add_facts(const struct notify_sender *from, const struct ledger *l, enum ledger_state state,
+static void add_facts(const struct notify_sender *from, const struct notify_ledger *l, enum ledger_state state,
                       struct buf *out)
 {
     struct arena scratch = { 0 };
@@ -145,7 +145,7 @@ static void add_facts(const struct notify_sender *from, const struct ledger *l, 
     arena_release(&scratch);
 }
 
-void notify_write_news(const struct notify_sender *from, const struct ledger *l, struct buf *out)
+void notify_write_news(const struct notify_sender *from, const struct notify_ledger *l, struct buf *out)
 {
     struct news began, ended;
     collect_news(l, LEDGER_BEGAN, &began);

@@ -11,7 +11,7 @@ struct notify_sender {
 };
 
 /* About the entries that are BEGAN or ENDED. There must be one. */
-void notify_write_news(const struct notify_sender *from, const struct ledger *l, struct buf *out);
+void notify_write_news(const struct notify_sender *from, const struct notify_ledger *l, struct buf *out);
 void notify_write_test(const struct notify_sender *from, struct str user, struct buf *out);
 
 #endif

@@ -11,7 +11,7 @@
 
 static struct {
     struct rig rig;
-    struct ledger ledger;
+    struct notify_ledger ledger;
     struct arena arena;
     int64_t now_ms;
     bool is_down;     /* the receiver */
@@ -33,7 +33,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    ledger_release(&f.ledger);
+    notify_ledger_release(&f.ledger);
     arena_release(&f.arena);
     rig_release(&f.rig);
     return 0;
@@ -48,7 +48,7 @@ static void deliver(void)
     assert_non_null(root);
     assert_in_range(node_count(node_member(root, "began")), 0, LIMIT_NOTIFY_FACTS);
     f.text = node_member(root, "text")->string.p;
-    ledger_note_delivery(&f.ledger);
+    notify_ledger_note_delivery(&f.ledger);
     buf_release(&body);
 }
 
@@ -59,9 +59,9 @@ static int pass(int secs)
     for (int i = 0; i < secs; i++, f.now_ms += 1000) {
         struct cursor walk = { 0 };
         problems_walk(f.rig.s, &walk);
-        for (const struct problem *p; (p = problems_next(&walk));) ledger_watch(&f.ledger, p, f.now_ms);
-        (void)ledger_review(&f.ledger, f.rig.s, f.now_ms);
-        if (f.is_down || !ledger_is_due(&f.ledger, f.now_ms)) continue;
+        for (const struct problem *p; (p = problems_next(&walk));) notify_ledger_watch(&f.ledger, p, f.now_ms);
+        (void)notify_ledger_review(&f.ledger, f.rig.s, f.now_ms);
+        if (f.is_down || !notify_ledger_is_due(&f.ledger, f.now_ms)) continue;
         deliver();
         n++;
     }
@@ -123,7 +123,7 @@ static void test_nothing_ends_while_the_list_is_incomplete(void **state)
     struct api_notified_problem told[] = { { .receiver = 1, .id = STR("job_crashing/a/b/c") },
                                            { .receiver = 1, .id = STR("of_a_later_release") },
                                            { .receiver = 2, .id = STR("job_crashing/a/b/d") } };
-    ledger_import(&f.ledger, 1, &(struct api_notified_problems){ .problems = told, .n_problems = 3 }, f.now_ms);
+    notify_ledger_import(&f.ledger, 1, &(struct api_notified_problems){ .problems = told, .n_problems = 3 }, f.now_ms);
     rig_disconnect(&f.rig);
     problem_set(f.rig.s, PROBLEM_NO_MASTER, STR(""), 0, STR("Why."));
     assert_int_equal(pass(45), 1); /* before -max_registration_delay */
