@@ -100,6 +100,12 @@ class TrustTest(unittest.TestCase):
 
 
 class WritingTest(TrustTest):
+    def test_a_new_directory_is_private_and_an_old_one_keeps_its_mode(self):
+        self.cluster()
+        self.assertEqual(self.back_up().parent.stat().st_mode & 0o007, 0)
+        self.backups.chmod(0o755)
+        self.assertEqual(self.back_up().parent.stat().st_mode & 0o777, 0o755)
+
     def test_a_failure_is_reported_and_prevents_a_restore(self):
         s = self.cluster().scheduler
         self.admin("scheduler_stage_recovery", self.back_up().name)

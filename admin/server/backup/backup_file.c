@@ -37,7 +37,9 @@ static int make_folders(const char *dir)
         if (mkdir(path, 0755) != 0 && errno != EEXIST) return errno;
         *p = '/';
     }
-    return mkdir(path, 0755) != 0 && errno != EEXIST ? errno : 0;
+
+    /* A backup has the key with which tasks fetch their secrets. A directory that exists keeps its mode. */
+    return mkdir(path, 0750) != 0 && errno != EEXIST ? errno : 0;
 }
 
 int backup_folder_open(const char *dir, struct buf *err_text)
