@@ -26,6 +26,7 @@ LAUNCHES = {
     "docker": {"docker": {"image": "shell"}},
 }
 STREAMS = len(LAUNCHES) + 1
+PRINTING_S = 1800  # in the guest, Docker copies only a few MB each second
 # Mesos measures one sandbox in each interval, by default of 15 s. With fewer measurements a peak could go unseen.
 MEASURE_OFTEN = """echo 'AGENT_FLAGS+=" --container_disk_watch_interval=1secs"' >>/etc/default/aurora-mesos"""
 
@@ -46,7 +47,7 @@ class AgentYearTest(test_first_cluster.OnRealMesos):
         self.wait_for_output(self.node, "pgrep -cfx 'sleep 7777'", f"{STREAMS}\n")
         self.node.run(f"{MEASURE_OFTEN}; pkill -fx 'sleep 7777'; systemctl restart aurora-mesos-agent")
         finished = "pgrep -cfx 'sleep 9999' || true"
-        wait_until(lambda: int(self.node.run(finished).stdout) == STREAMS, 2 * DEADLINE_S, 5, "all have printed")
+        wait_until(lambda: int(self.node.run(finished).stdout) == STREAMS, PRINTING_S, 5, "all have printed")
 
         for words in (*(f"{name}/0" for name in LAUNCHES), "group/0 --sidecar second"):
             self.wait_for_output(self.first, f"aurora task logs --tail 1 www-data/prod/{words}", "the last line")
