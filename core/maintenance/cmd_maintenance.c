@@ -12,6 +12,7 @@ struct host_command;
 struct host_method {
     void (*change)(struct sched *s, struct str host, const struct host_command *h); /* NULL: the method only reads */
     void (*answer)(struct api_result *r, struct api_host_status *v, uint32_t n, struct arena *a);
+    bool warns; /* of blocked successors, although the drain has a timeout */
 };
 
 struct host_command {
@@ -110,8 +111,7 @@ static void finish(struct command *c, struct long_command *l)
     h->method->answer(command_result(c), v, h->n_statuses, c->a);
     command_workload(c, "thrift_workload", h->hosts->n_host_names);
 
-    /* Any other drain waits instead, and says why. */
-    if (h->request && (h->request->timeout_secs <= 0 || h->request->has_when_blocked)) warn_of_successors(c, h->hosts);
+    if (h->request && (h->request->timeout_secs <= 0 || h->method->warns)) warn_of_successors(c, h->hosts);
 }
 
 static void release(struct sched *s, struct long_command *l)
@@ -150,26 +150,26 @@ static void run(struct command *c, const struct host_method *m, const struct api
 
 void cmd_start_maintenance(struct command *c)
 {
-    static const struct host_method m = { schedule_host, answer_start_maintenance_result };
+    static const struct host_method m = { .change = schedule_host, .answer = answer_start_maintenance_result };
     run(c, &m, ((const struct api_start_maintenance_args *)c->args)->hosts, NULL);
 }
 
 void cmd_maintenance_status(struct command *c)
 {
-    static const struct host_method m = { NULL, answer_maintenance_status_result };
+    static const struct host_method m = { .answer = answer_maintenance_status_result };
     run(c, &m, ((const struct api_maintenance_status_args *)c->args)->hosts, NULL);
 }
 
 void cmd_end_maintenance(struct command *c)
 {
-    static const struct host_method m = { end_host, answer_end_maintenance_result };
+    static const struct host_method m = { .change = end_host, .answer = answer_end_maintenance_result };
     run(c, &m, ((const struct api_end_maintenance_args *)c->args)->hosts, NULL);
 }
 
 /* Nothing has to keep running, and the deadline passes at once. */
 void cmd_drain_hosts(struct command *c)
 {
-    static const struct host_method m = { drain_host, answer_drain_hosts_result };
+    static const struct host_method m = { .change = drain_host, .answer = answer_drain_hosts_result };
     struct api_percentage_sla_policy none = { .has_percentage = true, .has_duration_secs = true };
     struct api_sla_policy policy = { .percentage_sla_policy = &none };
     struct api_host_maintenance_request request = { .default_sla_policy = &policy, .has_timeout_secs = true };
@@ -188,7 +188,7 @@ static bool drain_is_complete(struct command *c, const struct api_sla_drain_host
     return args->has_timeout_secs || command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "A timeout is required.");
 }
 
-/* Whether the drain stops an instance that fits nowhere else. The caller gets a warning in either case. */
+/* Whether the drain stops an instance that fits nowhere else. */
 static bool drain_goes_ahead(const struct command *c, const struct api_sla_drain_hosts_args *args)
 {
     const struct call_options *call = &c->ev->command.options;
@@ -202,7 +202,10 @@ static bool drain_goes_ahead(const struct command *c, const struct api_sla_drain
 
 void cmd_sla_drain_hosts(struct command *c)
 {
-    static const struct host_method m = { sla_drain_host, answer_drain_hosts_result };
+    static const struct host_method plain = { .change = sla_drain_host, .answer = answer_drain_hosts_result };
+    static const struct host_method warning = { .change = sla_drain_host,
+                                                .answer = answer_drain_hosts_result,
+                                                .warns = true };
     const struct api_sla_drain_hosts_args *args = c->args;
     struct api_host_maintenance_request request = { .default_sla_policy = args->default_sla_policy,
                                                     .has_timeout_secs = true,
@@ -210,5 +213,8 @@ void cmd_sla_drain_hosts(struct command *c)
 
     if (drain_goes_ahead(c, args)) THRIFT_SET(&request, when_blocked, API_WHEN_BLOCKED_PROCEED);
     if (args->hosts && !drain_is_complete(c, args)) return;
-    run(c, &m, args->hosts, &request);
+
+    /* A drain that waits says why in its status. One that goes ahead by Aurora's default gets Aurora's response. */
+    bool warns = request.has_when_blocked && (args->even_if_blocked || c->ev->command.options.is_older_client);
+    run(c, warns ? &warning : &plain, args->hosts, &request);
 }
