@@ -8,7 +8,6 @@ import unittest
 
 from cluster import wait_until
 from machines import Machines, installed
-from tiers import extended
 
 SETTINGS = "/etc/default/aurora-mesos"
 WORK_DIR = "/var/lib/aurora-mesos"
@@ -24,7 +23,6 @@ STUBS = {
 LIMIT = "--log-opt=max-size=1m --log-opt=max-file=2"
 
 
-@extended
 class UpkeepTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

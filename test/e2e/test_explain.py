@@ -20,7 +20,7 @@ def job(name, cpus=0.1, command="sleep 1000"):
 class ExplainTest(unittest.TestCase):
     def test_the_example_of_the_manual(self):
         with open(f"{ROOT}/docs/rpc.md") as f:
-            request, answer = re.search(r"curl -d '([^']*)' \S+/explain\n.*?```json\n(.*?)```", f.read(), re.S).groups()
+            request, answer = re.search(r"curl \S+ -d '([^']*)' \S+/explain\n.*?```json\n(.*?)```", f.read(), re.S).groups()
         with Cluster(simulate=True, agents=2, master_flags=["--agent-hostname=agent-%d"]) as c:
             wait_until(lambda: c.scheduler.var("outstanding_offers") == 2, 30, what="offers")
             new = c.rpc("explain", description=job("web", cpus=8))["result"]["explainResult"]

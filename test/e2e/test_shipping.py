@@ -31,6 +31,19 @@ class Syslog(Process):
         super().__init__(example, argv, directory, {"LD_LIBRARY_PATH": str(libraries)})
 
 
+def defaults(example):
+    text = pathlib.Path(ROOT, f"docs/examples/{example}.conf").read_text()
+    return dict(re.findall(r'@define aurora_(\w+) "(.*)"', text))
+
+
+class DefaultsTest(unittest.TestCase):
+    """The values that the other tests replace."""
+
+    def test_the_examples_fit_each_other_and_an_agent(self):
+        self.assertEqual(defaults("ship-output")["store_port"], defaults("store-output")["listen_port"])
+        self.assertEqual(defaults("ship-output")["links"], "/var/lib/aurora-mesos/output")
+
+
 @extended
 class ShippingTest(TaskClientTest):
     def setUp(self):

@@ -41,6 +41,7 @@ QUICK_CASES = {
     "test_zookeeper": "RivalTest.test_a_rival_in_curators_form",
     "test_zookeeper_addresses": "AddressTest.test_every_address_is_tried",
     # Installing, upgrading, and the operator's manual.
+    "test_agent_upkeep": "UpkeepTest.test_other_choices_for_dockers_log_win",
     "test_bundles": "BundlesTest.test_a_further_scheduler_gets_the_login_and_the_ca",
     "test_docs": "TextTest.test_links",
     "test_mesos_settings": "FlagsTest.test_an_agent_needs_only_the_master_and_its_address",
