@@ -386,7 +386,8 @@ build/axe-core/installed:
 	@touch $@
 # Only unpacked, because installing it would replace the machine's own syslog daemon.
 build/syslog-ng/installed: | deps-test
-	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && apt-get download -qq syslog-ng-core && dpkg-deb -x *.deb .
+	@mkdir -p $(@D) && cd $(@D) && rm -f *.deb && { apt-get download -qq syslog-ng-core || \
+	    { apt-get update -qq && apt-get download -qq syslog-ng-core; }; } && dpkg-deb -x *.deb .
 	@$(call install_missing,$$(dpkg-deb -f $(@D)/*.deb Depends | grep -o '\blib[-a-z0-9.+]*'))
 	@touch $@
 deps-deb: ## install missing Debian packages (deb)
