@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/statvfs.h>
 
 enum {
     LOOK_MS = 1000,
@@ -31,7 +32,8 @@ struct problem_watch {
     unsigned looks;
 
     /* The file system of the log. Both sizes are 0 while they are unknown. */
-    uv_fs_t measurement;
+    uv_work_t measurement;
+    struct statvfs measured; /* belongs to the pool while is_measuring */
     bool is_measuring;
     uint64_t disk_mb, free_mb;
 };
@@ -161,15 +163,19 @@ static struct str find_full_disk(const struct problem_watch *w, struct arena *a)
                       log_directory(w), w->free_mb, w->disk_mb);
 }
 
-static void on_disk_measured(uv_fs_t *request)
+static void measure_in_pool(uv_work_t *work)
 {
-    struct problem_watch *w = request->data;
-    if (request->result == 0) {
-        const uv_statfs_t *disk = request->ptr;
-        w->disk_mb = disk->f_blocks * disk->f_bsize >> 20;
-        w->free_mb = disk->f_bavail * disk->f_bsize >> 20;
+    struct problem_watch *w = work->data;
+    if (statvfs(log_directory(w), &w->measured) != 0) w->measured.f_blocks = 0;
+}
+
+static void on_disk_measured(uv_work_t *work, int status)
+{
+    struct problem_watch *w = work->data;
+    if (status == 0 && w->measured.f_blocks) {
+        w->disk_mb = (uint64_t)w->measured.f_blocks * w->measured.f_frsize >> 20;
+        w->free_mb = (uint64_t)w->measured.f_bavail * w->measured.f_frsize >> 20;
     }
-    uv_fs_req_cleanup(request);
     w->is_measuring = false;
 }
 
@@ -177,7 +183,7 @@ static void measure_disk(struct problem_watch *w)
 {
     if (w->is_measuring) return;
     w->measurement.data = w;
-    w->is_measuring = uv_fs_statfs(w->app->loop, &w->measurement, log_directory(w), on_disk_measured) == 0;
+    w->is_measuring = uv_queue_work(w->app->loop, &w->measurement, measure_in_pool, on_disk_measured) == 0;
 }
 
 /* ---------------- all kinds ---------------- */
