@@ -1,4 +1,5 @@
-/* Keeps app.certificates current, and tells the core which certificate agents meet when they download the files of tasks.
+/* Keeps app.certificates current, and tells the core which certificate agents meet when they download the files of
+ * tasks.
  *
  * The certificates of other servers are read in rounds of new connections, because an old connection does not show a
  * renewal. Only the leader reads those of the leading master and the agents. */

@@ -1,5 +1,6 @@
 /* Removes the record of a host that has had no agent for 30 days, so that replaced machines do not pile up. A host that
- * returns later is a new one. A record stays while anything depends on it: a maintenance mode, a volume, a task, a hold.
+ * returns later is a new one. A record stays while anything depends on it: a maintenance mode, a volume, a task, a
+ * hold.
  *
  * The start of the absence is stored (HostAttributes.absence), since no leader may last that long. Older releases
  * skip the mark and the removal, and so keep the host. */

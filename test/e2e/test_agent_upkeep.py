@@ -95,7 +95,8 @@ class UpkeepTest(unittest.TestCase):
     def test_what_needs_a_restart_is_reported_until_it_had_one(self):
         docker = "iptables -t nat -N DOCKER; iptables -t nat -A OUTPUT -j DOCKER"
         lease = "/run/aurora-mesos/leases/aurora/10.77.0.2"
-        self.m.run(f"ip link add docker0 type bridge; {docker}; printf 'c-1\\r\\neth0' | install -D /dev/stdin {lease}\n"
+        self.m.run(f"ip link add docker0 type bridge; {docker}\n"
+                   f"printf 'c-1\\r\\neth0' | install -D /dev/stdin {lease}\n"
                    f"mkdir -p {WORK_DIR}/agent/meta/slaves/latest/frameworks/f/executors/www-prod-web-0/runs/c-1\n"
                    "iptables -t nat -A OUTPUT -m comment --comment 'container_id: c-1'")
         self.start_agent()
@@ -115,7 +116,8 @@ class UpkeepTest(unittest.TestCase):
             self.m.run(f"systemctl stop aurora-mesos-upkeep; head -c {percent}M /dev/zero >/mnt/images")
             self.start_agent(settings)
             wait_until(lambda: self.output("pgrep -fx 'sleep 600'"), 60, what="the first round has ended")
-            return self.output("journalctl --sync; journalctl -o cat -t aurora-mesos-upkeep | grep ^docker").splitlines()
+            self.m.run("journalctl --sync")
+            return self.output("journalctl -o cat -t aurora-mesos-upkeep | grep ^docker").splitlines()
 
         self.m.run("mount -t tmpfs -o size=100M tmpfs /mnt; touch /run/docker.pid")
         self.assertEqual(pruned(79), [])

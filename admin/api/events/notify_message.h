@@ -1,5 +1,5 @@
-/* The body of a notification: JSON with the message in "text", which Slack and Mattermost show, and the facts in further
- * fields. In "text", names and reasons cannot mention anyone, hide the target of a link, or begin a line. */
+/* The body of a notification: JSON with the message in "text", which Slack and Mattermost show, and the facts in
+ * further fields. In "text", names and reasons cannot mention anyone, hide the target of a link, or begin a line. */
 #ifndef AURORA_ADMIN_API_EVENTS_NOTIFY_MESSAGE_H
 #define AURORA_ADMIN_API_EVENTS_NOTIFY_MESSAGE_H
 

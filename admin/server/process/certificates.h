@@ -1,5 +1,5 @@
-/* The expiry of the certificates that this scheduler depends on. Each use has a metric, and a warning in the process log
- * once a day from 30 days before. A certificate expires with the first of its issuers. */
+/* The expiry of the certificates that this scheduler depends on. Each use has a metric, and a warning in the process
+ * log once a day from 30 days before. A certificate expires with the first of its issuers. */
 #ifndef AURORA_ADMIN_SERVER_PROCESS_CERTIFICATES_H
 #define AURORA_ADMIN_SERVER_PROCESS_CERTIFICATES_H
 

@@ -1,4 +1,5 @@
-/* The file, the ledger and the text of notifications, on virtual time. Their delivery: test/e2e/test_notifications.py. */
+/* The file, the ledger and the text of notifications, on virtual time. Their delivery:
+ * test/e2e/test_notifications.py. */
 #include "admin/api/events/notify_message.h"
 #include "admin/server/config/notify_file.h"
 #include "core/base/err.h"
