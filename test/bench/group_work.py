@@ -9,6 +9,7 @@ from tree import ROOT
 
 BOUND = 1.03  # of a count over the baseline's; a commit that raises it must say why
 SOURCE = "test/bench/work/main.c"
+OTHER_SCENARIO = {"a42172af"}  # releases whose own copy of the benchmark counts other work than today's
 COUNTS = {
     "launch": "launch a task",
     "update": "update an instance",
@@ -32,11 +33,11 @@ def baseline_commit() -> str:
 
 
 def build_baseline() -> str:
-    """A release runs its own copy of the benchmark. Any other commit runs today's."""
+    """A release runs its own copy of the benchmark, if that does the same work. Any other commit runs today's."""
     commit = baseline_commit()
     sources = [path.relative_to(ROOT) for path in Path(ROOT, SOURCE).parent.glob("*.[ch]")]
     directory: str = build_release(commit, optimized=True, targets=["build/test/bench_work"],
-                                   replaced=[] if commit in RELEASES else sources)
+                                   replaced=[] if commit in set(RELEASES) - OTHER_SCENARIO else sources)
     return directory
 
 

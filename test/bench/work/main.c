@@ -242,7 +242,11 @@ int main(int argc, char **argv)
     /* These would fit an empty agent, and none is empty. */
     for (unsigned i = 0; i < WAITING_JOBS; i++) apply_job(JOBS + i, 1, 1, SCRIPT_SLOTS * SLOT_CPUS);
     count("offer", take_offers);
-    count("write", write_snapshot);
+    write_snapshot();
     count("load", load_snapshot);
+
+    /* A start empties the journal. Otherwise the snapshot might fill it, and pay for moving earlier records to LMDB. */
+    pass_time(5 * SECOND_US, "offers");
+    count("write", write_snapshot);
     return 0;
 }
