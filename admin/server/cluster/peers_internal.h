@@ -62,12 +62,12 @@ struct peers {
     void *close_arg;
     struct stat *member_count, *malformed, *epoch, *voters, *vacancies, *flag_outdated;
 
-    enum standing standing; /* as of the last peers_reconsider() */
     struct succession succession;
     struct datanode *succession_node;
+    uint64_t holder_grace_ms; /* a rival that holds the record counts as running until then */
+    enum standing standing;   /* as of the last peers_reconsider() */
     bool succession_denied;   /* by ZooKeeper's ACLs */
     bool has_held_record;     /* its group has, while this process or the peer that let it in took part */
-    uint64_t holder_grace_ms; /* a rival that holds the record counts as running until then */
     bool logged_other_log;
 };
 
