@@ -9,6 +9,7 @@
 #include "test/bench/work/script.h"
 #include "test/sim/lib/isolation.h"
 #include "test/sim/lib/network.h"
+#include "test/sim/lib/thread.h"
 
 #include <err.h>
 #include <lmdb.h>
@@ -19,7 +20,7 @@
 
 enum { JOBS = 10, INSTANCES = 500, TASKS = JOBS * INSTANCES, UPDATED_JOBS = 2, WAITING_JOBS = 20 };
 enum { OFFER_ROUNDS = 10, APPENDS = 500 };
-enum { SEED = 1, HTTP_PORT = 8081, POLL_US = 1000, RUN_MAX_SECONDS = 600 };
+enum { SEED = 1, HTTP_PORT = 8081, POLL_US = 1000, SHORT_DELAY_US = 100, RUN_MAX_SECONDS = 600 };
 
 static struct cluster cluster;
 static struct app *apps[SIM_NODES_MAX];
@@ -36,6 +37,14 @@ int __wrap_mdb_env_set_mapsize(MDB_env *env, size_t size)
 {
     const size_t most = (size_t)4 << 30;
     return __real_mdb_env_set_mapsize(env, size < most ? size : most);
+}
+
+/* A busy iteration of the loop takes a random time, which decides what shares a batch of the log. So that one more
+ * random number drawn elsewhere does not change the counts, all short delays are equal. */
+WRAP(thread_sleep);
+void __wrap_thread_sleep(uint64_t us)
+{
+    __real_thread_sleep(us <= SHORT_DELAY_US ? SHORT_DELAY_US / 2 : us);
 }
 
 /* ---- the cluster ---- */
