@@ -202,9 +202,12 @@ static struct finding find_failed_run(const struct inquiry *q)
     if (!e->task_id.n)
         return (struct finding){ STR("The tasks of the last run could not be created."), e->timestamp_ms };
 
-    const char *outcome = run->is_open ? "The run will fail" : "The last run failed";
-    return (struct finding){ arena_strf(q->a, "%s: instance %d %s.", outcome, e->instance_id, exit_words(e, q->a)),
-                             e->timestamp_ms };
+    const char *ending = exit_words(e, q->a);
+    struct str reason = run->is_open
+                            ? arena_strf(q->a, "The run will fail, because instance %d has no retry left: it %s.",
+                                         e->instance_id, ending)
+                            : arena_strf(q->a, "The last run failed: instance %d %s.", e->instance_id, ending);
+    return (struct finding){ reason, e->timestamp_ms };
 }
 
 static struct finding find_overdue_run(const struct inquiry *q)
