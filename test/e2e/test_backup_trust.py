@@ -100,6 +100,12 @@ class TrustTest(unittest.TestCase):
 
 
 class WritingTest(TrustTest):
+    def test_a_new_directory_is_private_with_trailing_slashes(self):
+        c = self.cluster(start=False)
+        c.scheduler.argv[:] = [f"{word}//" if word.startswith("-backup_dir=") else word for word in c.scheduler.argv]
+        c.start()
+        self.assertEqual(self.back_up().parent.stat().st_mode & 0o007, 0)
+
     def test_a_new_directory_is_private_and_an_old_one_keeps_its_mode(self):
         self.cluster()
         self.assertEqual(self.back_up().parent.stat().st_mode & 0o007, 0)

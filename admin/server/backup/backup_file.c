@@ -33,6 +33,10 @@ static int make_folders(const char *dir)
     if (snprintf(path, sizeof(path), "%s", dir) >= (int)sizeof(path)) return ENAMETOOLONG;
     for (char *p = path + 1; *p; p++) {
         if (*p != '/') continue;
+
+        /* Only slashes follow, so this is not a parent. */
+        if (!p[strspn(p, "/")]) break;
+
         *p = 0;
         if (mkdir(path, 0755) != 0 && errno != EEXIST) return errno;
         *p = '/';
