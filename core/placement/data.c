@@ -120,7 +120,7 @@ static bool may_retry_creation(const struct sched *s, const struct group *g, con
 {
     milli size = v->size_mb * MILLI;
     if (v->state != API_VOLUME_STATE_CREATING || volume_has_other_role(s, v)) return false;
-    return s->mono_ms >= g->data.retry_ms && o == data_agent(s, v) && disk_for_volume(&o->bag, size) &&
+    return s->mono_ms >= g->data.retry_ms && disk_for_volume(&o->bag, size) && o == data_agent(s, v) &&
            bag_available(&o->bag, RES_DISK_MB, g->request.revocable, &s->config) >=
                size + g->request.total[RES_DISK_MB];
 }
