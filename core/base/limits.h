@@ -343,6 +343,9 @@
 #define LIMIT_TASK_EVENTS 100
 /* Stored versions of one job. */
 #define LIMIT_JOB_VERSIONS 20
+/* The jobs and the file name in the JobSource of a version. */
+#define LIMIT_SOURCE_JOBS 64
+#define LIMIT_SOURCE_NAME_BYTES 255
 /* Extra instances of one job: update.surge. */
 #define LIMIT_SURGE 100
 /* Stored runs of one batch or cron job. */

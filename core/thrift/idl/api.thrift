@@ -779,6 +779,14 @@ struct PinnedInstancesResult {
 
 // ---------------------------------------------------------------- job files (not in Aurora)
 
+/** A file of several jobs. The command line finds by it the jobs that a later edition lacks. */
+struct JobSource {
+  /** Its name, without the directory. */
+  1: string file
+  /** Its jobs, and those that have left it but still run; at most 64. */
+  2: list<JobKey> jobs
+}
+
 /** A job as it should be: a file, or else a description with optional settings and metadata. */
 struct DeployRequest {
   /** The text of a job file with one job, in the short or the long format. */
@@ -792,6 +800,12 @@ struct DeployRequest {
   5: optional string message
   /** An update stops instances even if their successors cannot start. */
   6: optional bool evenIfBlocked
+  /** If the job's active update was started by an equal request, return that update instead of an error. */
+  7: optional bool followsUpdate
+  /** Kept with the version, also if nothing else changes. */
+  8: optional JobSource source
+  /** Kept with a new version. Jobs that are deployed together have the same; 0: none. */
+  9: optional i32 fileDigest
 }
 
 enum DeployAction {
@@ -846,6 +860,8 @@ struct PlacementPlan {
   3: list<Obstacle> obstacles
   /** What this job would take from the agents for good. Set if the call has `taken`. */
   4: optional AgentClaims claims
+  /** Set if a secret cannot be read, which makes `placeable` 0: what that would be otherwise. */
+  54: optional i32 placeableWithSecrets
 }
 
 /** How much more of its quota a role uses after the earlier jobs of a file. An amount may be negative. */
@@ -895,7 +911,7 @@ struct PlanJobResult {
 struct ApplyJobResult {
   1: DeployAction action
   2: JobKey key
-  /** The update that was started. */
+  /** The update that was started, or that followsUpdate has found. */
   3: optional JobUpdateKey update
 }
 
@@ -923,6 +939,9 @@ struct JobVersion {
   7: optional list<FieldDiff> changes
   /** Whether most of its instances have ever stayed available, or one of its runs has succeeded. */
   8: optional bool available
+  /** Those of the DeployRequest. */
+  58: optional JobSource source
+  59: optional i32 fileDigest
 }
 
 struct JobHistoryResult {
