@@ -191,7 +191,6 @@ static enum slice fill_next_agents(struct sched *s, struct long_command *l)
         secrets_request(s, &x->secrets);
         return SLICE_WAITS;
     }
-    if (x->secret_error.p) return SLICE_LAST; /* no agent can start a task without its secrets */
 
     uint32_t extra_cost = filter_cost(x->config->api) - 1;
     for (uint32_t work = 0; work < LIMIT_STEP_EXPLAIN_LOOKS;) {
@@ -210,10 +209,16 @@ static void finish_capacity(struct command *c, struct long_command *l)
     struct capacity *x = container_of(l, struct capacity, command);
     if (x->result.placeable == x->result.needed) x->result.n_obstacles = 0;
     x->result.needed += x->pinned.needed;
-    x->result.placeable += x->secret_error.p ? 0 : x->pinned.placeable;
+    x->result.placeable += x->pinned.placeable;
     for (int32_t i = x->pinned.placeable; i < x->pinned.needed; i++)
         count_obstacle(x, "Has the volume of an instance, but cannot start it");
-    if (x->secret_error.p) command_warn(c, x->secret_error);
+
+    /* No agent can start a task without its secrets. */
+    if (x->secret_error.p) {
+        command_warn(c, x->secret_error);
+        THRIFT_SET(&x->result, placeable_with_secrets, x->result.placeable);
+        x->result.placeable = 0;
+    }
     x->claims.has_agents = true;
     if (x->chain.taken) x->result.claims = &x->claims;
     x->done(c, thrift_clone(&api_placement_plan_desc, &x->result, c->a));
