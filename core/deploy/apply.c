@@ -148,6 +148,27 @@ static void warn_of_names(const struct deployment *d, struct command *c)
     warn_of_namesake(d, c);
 }
 
+static bool source_ok(struct command *c, const struct api_job_source *source)
+{
+    if (!source) return true;
+    if (source->file.n > LIMIT_SOURCE_NAME_BYTES || source->n_jobs > LIMIT_SOURCE_JOBS)
+        return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
+                            "source may have a name of %d bytes and %d jobs (got %u and %u).", LIMIT_SOURCE_NAME_BYTES,
+                            LIMIT_SOURCE_JOBS, source->file.n, source->n_jobs);
+    for (uint32_t i = 0; i < source->n_jobs; i++)
+        if (!job_key_valid(&source->jobs[i]))
+            return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "source.jobs[%u] is not a job key.", i);
+    return true;
+}
+
+/* Aurora's message has only the pattern. */
+static void explain_environment(struct command *c, const struct api_job_key *key)
+{
+    const struct sched_config *config = &c->s->config;
+    if (key && job_key_valid(key) && !config->environment_ok(key->environment, config->environment_arg))
+        command_note(c, "The scheduler's flag -allowed_job_environments can allow other environments.");
+}
+
 bool deployment_init(struct deployment *d, struct command *c, const struct api_deploy_request *request)
 {
     request = in_stored_form(c, request);
@@ -156,7 +177,9 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
         command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "The request has no job file.");
         return false;
     }
+    if (!source_ok(c, request->source)) return false;
     d->job = job_accept(c, request->description, "");
+    if (!d->job) explain_environment(c, request->description->key);
     if (!d->job || !command_ready(c) || !job_size_ok(c, d->job->instance_count)) return false;
     if (d->job->cron_schedule.n) d->job->cron_schedule = schedule_portable(d->job->cron_schedule, c->a);
 
@@ -170,6 +193,11 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
     d->config = config_accept(c, d->job->task_config);
     if (!d->config) return false;
     d->action = choose_action(d, c);
+    if (request->follows_update) d->under_way = deployment_find_own_update(d, c);
+    if (d->under_way) {
+        d->action = API_DEPLOY_ACTION_UPDATE;
+        command_warn(c, STR("the same update is already under way, so no other is started"));
+    }
     int32_t end = c->kept ? instance_set_end(c->kept) : d->job->instance_count;
     d->pinned = stranded_check(c, d->config, end, d->diff.unchanged);
     if (!d->diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->diff))
@@ -228,7 +256,7 @@ void deployment_delegate(struct command *c, const struct api_deploy_request *req
 
 void deployment_execute(const struct deployment *d, struct command *c)
 {
-    if (!deployment_is_possible(d, c)) return;
+    if (d->under_way || !deployment_is_possible(d, c)) return;
 
     struct api_job_configuration *sent = d->request->description;
     struct api_job_update_request update = { .task_config = sent->task_config,
@@ -264,6 +292,9 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
     const struct api_result *of_handler = c->response->result;
     c->response->result = NULL;
     if (c->response->response_code != API_RESPONSE_CODE_OK) return;
+    if (d.action == API_DEPLOY_ACTION_NONE && request->source && !c->ev->command.options.dry_run)
+        version_set_source(c->s, d.job->key, request->source);
+    if (d.under_way) result->update = d.under_way;
     if (of_handler->start_job_update_result) result->update = of_handler->start_job_update_result->key;
     command_result(c)->apply_job_result = result;
 }

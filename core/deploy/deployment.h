@@ -18,6 +18,7 @@ struct deployment {
     struct str new_surge; /* set if the request changes nothing but the version's update.surge */
     struct diff diff;     /* empty for a cron job */
     struct pinned_starts pinned;
+    struct api_job_update_key *under_way; /* the active update, if the request only follows it; otherwise NULL */
 };
 
 /* Validates the request and decides on the action. Returns false with an error in the response; otherwise the caller
@@ -33,6 +34,9 @@ bool deployment_may_begin(struct command *c, const struct api_job_key *key);
 /* Runs the handler of another method. The version that it records gets the message and settings of the request. */
 void deployment_delegate(struct command *c, const struct api_deploy_request *request,
                          void (*handler)(struct command *c), const void *args);
+
+/* repeat.c: the job's active update, in c->a, if an equal request has started it. Otherwise NULL. */
+struct api_job_update_key *deployment_find_own_update(const struct deployment *d, struct command *c);
 
 /* history.c: deploys `job` as applyJob would, at the pace and with the deadline of a stored version, which may be NULL.
  * `keeps_version`: the job only changes its size or starts again, which makes no new version. If `like` is set, the job

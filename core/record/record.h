@@ -86,6 +86,9 @@ int32_t version_ensure(struct sched *s, const struct api_job_key *key);
 /* Changes an option of the update in the job's version, for a deployment that restarts nothing. */
 void version_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option);
 
+/* Notes in the job's version, if it has one, which file has the job now. */
+void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source);
+
 /* Whether two jobs are the same, apart from their number of instances. */
 bool version_matches(const struct api_stored_job_version *v, const struct api_job_configuration *job);
 /* Release 0.2.0 stored each scaling as a version, with the update settings of whichever version came before. Returns

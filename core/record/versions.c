@@ -222,6 +222,8 @@ struct api_stored_job_version *version_draft(struct command *c, struct api_job_c
     if (!c->deployment) return v;
 
     v->info->message = c->deployment->message;
+    v->info->source = c->deployment->source;
+    if (c->deployment->has_file_digest) THRIFT_SET(v->info, file_digest, c->deployment->file_digest);
     v->n_metadata = c->deployment->n_metadata;
     THRIFT_SET(v, metadata, c->deployment->metadata);
 
@@ -280,6 +282,21 @@ void version_set_option(struct sched *s, const struct api_job_key *key, struct a
     for (uint32_t i = 0; i < stored->n_metadata; i++)
         if (!str_eq(stored->metadata[i].key, option.key)) v.metadata[v.n_metadata++] = stored->metadata[i];
     v.metadata[v.n_metadata++] = option;
+    s->step.bytes += store_job_version_bytes(s->store, stored);
+    version_store(s, &v);
+}
+
+void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source)
+{
+    int32_t number = record_load(s, key, &s->step.scratch)->release;
+    const struct api_stored_job_version *stored = store_job_version(s->store, key, number);
+    if (!stored || !state_has_room(s, thrift_estimate_size(&api_job_source_desc, source, LIMIT_STEP_BYTES))) return;
+    if (stored->info->source && thrift_compare(&api_job_source_desc, stored->info->source, source) == 0) return;
+
+    struct api_stored_job_version v = *stored;
+    struct api_job_version info = *stored->info;
+    info.source = source;
+    v.info = &info;
     s->step.bytes += store_job_version_bytes(s->store, stored);
     version_store(s, &v);
 }

@@ -46,12 +46,11 @@ static struct str expand_file(struct api_deploy_request *request, struct str clu
         return arena_strf(report->arena, "field \"job\" names the cluster %s, but this is %.*s", spec.cluster.p,
                           STR_ARG(cluster));
 
-    *request = (struct api_deploy_request){ .description = spec.job,
-                                            .settings = spec.settings,
-                                            .has_metadata = true,
-                                            .n_metadata = spec.n_update_metadata,
-                                            .metadata = spec.update_metadata,
-                                            .message = request->message };
+    request->file = (struct str){ 0 };
+    request->description = spec.job;
+    request->settings = spec.settings;
+    request->n_metadata = spec.n_update_metadata;
+    THRIFT_SET(request, metadata, spec.update_metadata);
     return (struct str){ 0 };
 }
 
