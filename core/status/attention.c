@@ -3,7 +3,9 @@
 
 #include "core/gate/gate.h"
 #include "core/record/record.h"
+#include "core/status/older_secrets.h"
 #include "core/status/secret_watch.h"
+#include "core/store/secret_records.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/launch_notices.h"
 
@@ -90,6 +92,14 @@ static uint32_t examine_job(struct attention_search *search, const struct sched 
     return (is_on_record ? JUDGING_COST : DERIVING_COST) + looks / TASKS_PER_ROW;
 }
 
+static void add_notice(struct attention_search *search, struct api_cluster_notice notice)
+{
+    struct api_cluster_status_result *result = search->result;
+    if (!result->notices)
+        THRIFT_SET(result, notices, ARENA_ARRAY(search->arena, struct api_cluster_notice, LIMIT_STATUS_ROWS));
+    result->notices[result->n_notices++] = notice;
+}
+
 /* Returns the cost. */
 static uint32_t examine_launch(struct attention_search *search, const struct sched *s, const struct job_row *row)
 {
@@ -101,11 +111,21 @@ static uint32_t examine_launch(struct attention_search *search, const struct sch
     const struct job *j = store_job(s->store, &row->job.key);
     struct api_cluster_notice notice;
     uint32_t looks = 0;
-    if (j && launch_notice_of(s, j, search->arena, &looks, &notice)) {
-        if (!result->notices)
-            THRIFT_SET(result, notices, ARENA_ARRAY(search->arena, struct api_cluster_notice, LIMIT_STATUS_ROWS));
-        result->notices[result->n_notices++] = notice;
-    }
+    if (j && launch_notice_of(s, j, search->arena, &looks, &notice)) add_notice(search, notice);
+    return JUDGING_COST + looks / TASKS_PER_ROW;
+}
+
+/* Returns the cost. These notices leave half of the list to those about launches, which matter more. */
+static uint32_t examine_secrets(struct attention_search *search, const struct sched *s, const struct job_row *row)
+{
+    if (search->result->n_notices >= LIMIT_STATUS_ROWS / 2) return 0;
+    if (!row->latest || !row->latest->config->api->is_service) return 0;
+    if (!store_secrets(s->store, row->job.key.role).n) return 0;
+
+    const struct job *j = store_job(s->store, &row->job.key);
+    struct api_cluster_notice notice;
+    uint32_t looks = 0;
+    if (j && older_secret_notice_of(s, j, search->arena, &looks, &notice)) add_notice(search, notice);
     return JUDGING_COST + looks / TASKS_PER_ROW;
 }
 
@@ -118,6 +138,7 @@ bool attention_next_batch(struct attention_search *search, const struct sched *s
         if (!row) return false;
         if (!job_rows_has(&search->jobs, row)) continue;
         if (search->with_notices) cost += examine_launch(search, s, row);
+        if (search->with_notices) cost += examine_secrets(search, s, row);
         if (is_plainly_running(s, row) && !brake.waiting) continue;
         const struct job *j = store_job(s->store, &row->job.key);
         if (j) cost += examine_job(search, s, j);

@@ -10,6 +10,7 @@
 #include "core/restart/restart.h"
 #include "core/sched/read.h"
 #include "core/status/deadline.h"
+#include "core/status/older_secrets.h"
 #include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
@@ -101,16 +102,11 @@ static int32_t count_restarts(struct inquiry *q, const struct task *t)
     return n > t->failure_count ? n : t->failure_count;
 }
 
-/* A task gets the values that are stored when it is assigned: see secrets_are_outdated(). */
 static void list_older_secrets(struct inquiry *q, const struct task *t, const struct config_facts *facts,
                                struct api_instance_status *out)
 {
-    int64_t assigned_ms = INT64_MAX;
-    for (uint32_t i = 0; i < t->n_events && assigned_ms == INT64_MAX; i++)
-        if (t->events[i].status == API_SCHEDULE_STATUS_ASSIGNED) assigned_ms = t->events[i].timestamp_ms;
-
     for (uint32_t i = 0; i < facts->n_secrets; i++) {
-        if (facts->secrets[i]->changed_ms <= assigned_ms) continue;
+        if (!task_has_older_secret(t, facts->secrets[i])) continue;
         if (!out->has_older_secrets) THRIFT_SET(out, older_secrets, ARENA_ARRAY(q->a, struct str, facts->n_secrets));
         out->older_secrets[out->n_older_secrets++] = arena_str(q->a, facts->secrets[i]->name);
     }
