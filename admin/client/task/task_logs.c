@@ -5,8 +5,10 @@
 #include "admin/client/lib/outputs.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/terminal.h"
+#include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
 #include "admin/client/task/agent_proxy.h"
+#include "admin/client/task/dated_lines.h"
 #include "admin/client/verbs.h"
 #include "core/base/alloc.h"
 #include "core/json/write.h"
@@ -14,6 +16,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define LOOK_MS 1000
 /* While a task writes much, to stay ahead of trimming. */
@@ -25,8 +28,20 @@ static struct {
     struct texts jobs;
     const char *file, *sidecar;
     int tail; /* -1: not given */
-    bool follow, all, previous;
+    bool follow, all, previous, by_time;
 } o = { .tail = -1 };
+
+/* With --by-time, the lines that are there at the start. */
+static struct dated_lines held;
+
+static bool parse_since(const char *text, void *to, struct buf *why)
+{
+    double seconds;
+    if (!timeout_read(text, 0, 3650 * 86400, "of at most ten years", &seconds, why)) return false;
+    *(int64_t *)to = (int64_t)(((double)time(NULL) - seconds) * 1e6);
+    o.by_time = true;
+    return true;
+}
 
 static bool parse_lines(const char *text, void *to, struct buf *why)
 {
@@ -41,6 +56,9 @@ static const struct option options[] = {
     FLAG("follow", 'f', &o.follow, "follow new output, also across restarts"),
     FLAG("all", 'a', &o.all, "print the whole output (default: about the last 64 KiB)"),
     VALUE("tail", 'n', "N", parse_lines, &o.tail, "begin with the last N lines of each file"),
+    FLAG("by-time", 0, &o.by_time, "merge the files by the times that their lines begin with"),
+    VALUE("since", 0, "TIME", parse_since, &held.since_us,
+          "the same, without the lines that are older than this, such as 10m"),
     VALUE("sidecar", 0, "NAME", parse_text, &o.sidecar, "the output of this sidecar"),
     FLAG("previous", 'p', &o.previous, "the run before the current one, for example after a crash"),
     VALUE("file", 0, "NAME", parse_text, &o.file, "a file in the sandbox, unfiltered: stderr has the executor's log"),
@@ -101,7 +119,10 @@ static void print_line(const struct output *f, struct str line, void *arg)
         buf_add_str(&out, line);
     }
     buf_addc(&out, '\n');
-    fwrite(out.data, 1, out.len, to);
+    if (o.by_time && !files->is_following)
+        dated_lines_add(&held, line, (struct str){ buf_cstr(&out), (uint32_t)out.len }, to == stderr);
+    else
+        fwrite(out.data, 1, out.len, to);
     buf_release(&out);
 }
 
@@ -270,10 +291,15 @@ static enum status read_files(struct job_files *files)
     uint32_t n = 0;
     for (uint32_t i = 0; i < files->n; i++) {
         if (!st) st = read_file(files, &files->v[i]);
-        if (files->v[i].ending)
+
+        /* An unfinished last line is sorted too. */
+        if (files->v[i].ending || (o.by_time && !o.follow))
             close_file(files, &files->v[i]);
         else
             files->v[n++] = files->v[i];
+        if (o.by_time && !files->is_following && !dated_lines_end_file(&held))
+            warn("%sinstance %d, %s: its lines have no times, so all are shown, before the others", files->subject,
+                 files->v[i].instance, files->v[i].file);
     }
     files->n = n;
     fflush(stdout);
@@ -399,10 +425,12 @@ static enum status run(void)
     terminal_allow_raw_pipes();
     if (o.previous && o.follow) return usage_error(&task_logs, "--previous cannot be combined with --follow");
     if (o.all && o.tail >= 0) return usage_error(&task_logs, "--all cannot be combined with --tail");
+    if (held.since_us && o.tail < 0) o.all = true;
 
     enum status st = STATUS_OK;
     for (uint32_t i = 0; !st && i < o.jobs.n; i++) st = select_jobs(o.jobs.v[i]);
     for (uint32_t i = 0; !st && i < jobs.n; i++) st = read_first(&jobs.v[i]);
+    if (!st && o.by_time) st = dated_lines_print(&held);
     if (!st && o.follow) st = follow();
     for (uint32_t i = 0; i < jobs.n; i++) st = close_job(&jobs.v[i], st);
     free(jobs.v);
