@@ -80,6 +80,9 @@ static enum status list_verbs(const struct noun *n, enum status st)
 /* "; did you mean 'aurora task logs'?" if other commands have a subcommand of this name; otherwise "". */
 static const char *suggest_commands(const char *verb)
 {
+    if (!client.is_admin && (strcmp(verb, "rollback") == 0 || strcmp(verb, "undo") == 0))
+        return "; did you mean 'aurora job revert', or during an update 'aurora update rollback'?";
+
     const char *found = "";
     for (const struct noun *n = nouns; n->name && !client.is_admin; n++)
         if (!noun_verb(n) && find_verb(n->verbs, verb))

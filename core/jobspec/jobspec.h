@@ -44,6 +44,8 @@ struct jobspec_report {
 
 /* For yaml_reader.keeps_text: `DEBUG:` in `env` is an empty string, and `~` in `args` is that character. */
 bool jobspec_yaml_keeps_text(const struct yaml_path *at);
+/* Finds the next {{name}}, with its braces, and advances the text past it. */
+bool jobspec_next_unbound(struct str *text, struct str *ret);
 /* A file has one job, a list of jobs, or {"jobs": [...]}. Returns the job or the list, or NULL after an error. */
 const struct node *jobspec_jobs_of_file(const struct node *root, const struct json_text *text,
                                         struct jobspec_report *report);

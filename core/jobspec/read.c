@@ -82,21 +82,28 @@ static void check_repeated_keys(const struct node *object, struct jobspec_report
     while (seen.first) map_remove(&seen, seen.first);
 }
 
+bool jobspec_next_unbound(struct str *text, struct str *ret)
+{
+    if (!text->n) return false;
+    const char *end = text->p + text->n, *brace = memchr(text->p, '{', text->n); /* much faster than memmem() */
+    const char *from = brace ? memmem(brace, (size_t)(end - brace), "{{", 2) : NULL;
+    const char *to = from ? memmem(from, (size_t)(end - from), "}}", 2) : NULL;
+    if (!to) return false;
+
+    *ret = (struct str){ from, (uint32_t)(to + 2 - from) };
+    *text = (struct str){ to + 2, (uint32_t)(end - to - 2) };
+    return true;
+}
+
 /* Only a warning, since commands contain other programs' templates: docker inspect -f '{{.State}}'. Thermos binds its
  * own names on the agent. */
 static void check_unbound_names(const struct node *n, struct str text, bool runs_thermos, struct jobspec_report *report)
 {
-    while (text.n) {
-        const char *end = text.p + text.n, *brace = memchr(text.p, '{', text.n); /* much faster than memmem() */
-        const char *from = brace ? memmem(brace, (size_t)(end - brace), "{{", 2) : NULL;
-        const char *to = from ? memmem(from, (size_t)(end - from), "}}", 2) : NULL;
-        if (!to) return;
-
-        struct str whole = { from, (uint32_t)(to + 2 - from) }, name = whole;
+    for (struct str whole; jobspec_next_unbound(&text, &whole);) {
+        struct str name = whole;
         if (!runs_thermos || !(strip_prefix(&name, "{{thermos.") || strip_prefix(&name, "{{mesos.")))
             report_warning(report, n, "%s is not bound, and is kept as it is; --bind NAME=VALUE replaces {{NAME}}",
                            report_quote(report, whole));
-        text = (struct str){ to + 2, (uint32_t)(end - to - 2) };
     }
 }
 

@@ -119,10 +119,10 @@ class Plans(Case):
                              "sidecar": {"sidecars": {"s": {"command": "y", "secrets": {"A": "sidecar"}}}}}.items():
             shown = self.aurora("job", "plan", job=JOB | fields)
             self.assertIn(f"Secret www/{name} is missing", shown)
-            self.assertIn("capacity for 0 of 1", shown)
+            self.assertIn("capacity for 1 of 1 instance, but none can start without its secrets", shown)
             (self.directory / "www" / name).write_text("hunter2")
             shown = self.aurora("job", "plan", job=JOB | fields)
-            self.assertIn("capacity for 1 of 1", shown)
+            self.assertIn("capacity for 1 of 1 instance.", shown)
             self.assertNotIn("hunter2", shown)
 
     def test_a_secret_that_docker_cannot_take_counts_as_missing(self):

@@ -1,4 +1,5 @@
 /* aurora job diff */
+#include "admin/client/job/each_job.h"
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/verbs.h"
@@ -8,6 +9,7 @@
 
 static struct {
     struct job_key key, from;
+    struct job job;
     const char *file;
 } o;
 
@@ -37,12 +39,11 @@ static enum status compare_cron(struct cluster *c, const struct job *job)
     return print_diff(st ? &none : now, job->description);
 }
 
-static enum status run(void)
+static enum status compare(void)
 {
     struct cluster *c, *from;
-    struct job job;
-    enum status st = jobfile_find(o.file, &o.key, &job);
-    if (!st) st = cluster_find(o.key.cluster, &c);
+    struct job job = o.job;
+    enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = aurora_job_prepare(c, &job);
     if (!st && job_populate(c, job.description)) st = STATUS_CONFIG;
     if (st) return st;
@@ -51,6 +52,11 @@ static enum status run(void)
         return st ? st : compare_with(from, &o.from, &job);
     }
     return job.description->cron_schedule.n ? compare_cron(c, &job) : print_changes(c, &job, &o.key);
+}
+
+static enum status run(void)
+{
+    return for_each_job_in(o.file, &o.key, &o.job, (struct each_job){ .act = compare, .heading = "Comparing" });
 }
 
 const struct verb job_diff = {

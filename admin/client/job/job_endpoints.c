@@ -3,6 +3,7 @@
  * With --watch, events only say when to read the list again: the scheduler alone decides what is available. The list is
  * also read periodically, which detects a leader that has frozen, and retries a reload that has failed. */
 #include "admin/client/job/backends.h"
+#include "admin/client/job/each_job.h"
 #include "admin/client/lib/event_stream.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/keys.h"
@@ -40,7 +41,8 @@ static const struct option options[] = {
     VALUE("output", 'o', "FILE", parse_text, &o.output, "replace this file instead of printing"),
     VALUE("reload", 0, "COMMAND", parse_text, &o.reload, "run this shell command after the file has been replaced"),
     FLAG("watch", 0, &o.watch, "repeat on every change, until interrupted"),
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &o.key, "the job; or a job file, for its services with ports"),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
@@ -225,9 +227,10 @@ static enum status watch(struct watcher *w)
     return w->fatal;
 }
 
-static enum status run(void)
+static enum status list_endpoints(void)
 {
     static struct watcher w = { .events = { .on_event = on_event, .arg = &w } };
+    w.has_published = false;
     if (o.reload && !o.output) return usage_error(&job_endpoints, "--reload requires --output");
     if (client.json && strcmp(o.style.format, "text") != 0)
         return usage_error(&job_endpoints, "--json and --format exclude each other");
@@ -244,6 +247,25 @@ static enum status run(void)
     enum status st = cluster_find(o.key.cluster, &w.cluster);
     if (!st) st = publish_once(&w);
     return st || !o.watch ? st : watch(&w);
+}
+
+static bool serves_a_port(const struct api_job_configuration *job)
+{
+    const struct api_task_config *task = job->task_config;
+    for (uint32_t i = 0; i < task->n_resources; i++)
+        if (task->resources[i].named_port.p) return task->is_service;
+    return false;
+}
+
+static enum status run(void)
+{
+    /* A load balancer's list is that of one job. */
+    if (o.watch || o.output || strcmp(o.style.format, "text") != 0) {
+        enum status st = only_key_of_file(serves_a_port, &o.key);
+        return st ? st : list_endpoints();
+    }
+    struct each_job how = { .act = list_endpoints, .heading = "Endpoints of", .wants = serves_a_port };
+    return for_key_or_file(&o.key, how);
 }
 
 const struct verb job_endpoints = {

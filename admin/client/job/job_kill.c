@@ -1,10 +1,12 @@
 /* aurora job kill, aurora job killall */
+#include "admin/client/job/each_job.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/lib/timeout.h"
+#include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
 #include "core/thrift/job_options.h"
 
@@ -42,7 +44,7 @@ static const struct option kill_options[] = {
 };
 
 static const struct option killall_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &o.key, JOB_OR_FILE),
     GROUP(shared),
     OPTIONS_END,
 };
@@ -137,6 +139,7 @@ static enum status kill_selected(struct cluster *c)
     }
     if (!k.n_instances) {
         fail(STATUS_OK, "No tasks to kill found for job %s", o.key.text);
+        warn_if_job_is_unknown(c, &o.key.job);
         return STATUS_OK;
     }
     /* Single instances of a job with one per agent would only be started again. A dry run rejects their kill. */
@@ -150,6 +153,14 @@ static enum status kill_selected(struct cluster *c)
     return o.no_batching || is_indivisible ? kill_at_once(c) : kill_in_batches(c, &k);
 }
 
+static void warn_of_schedule(struct cluster *c)
+{
+    const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
+    if (status && status->cron_schedule.p)
+        warn("%s stays scheduled. 'aurora cron deschedule' removes its schedule, and 'aurora job stop' suspends it.",
+             o.key.text);
+}
+
 static enum status run(const char *verb)
 {
     struct cluster *c;
@@ -157,6 +168,7 @@ static enum status run(const char *verb)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
     if (!st) st = o.no_batching && !o.key.has_instances && !o.dry_run ? kill_at_once(c) : kill_selected(c);
+    if (!st && !o.key.has_instances) warn_of_schedule(c);
     if (st || o.dry_run) return st;
     if (client.json)
         printf("{\"job\":\"%s\"}\n", o.key.text);
@@ -179,6 +191,12 @@ static enum status run_killall(void)
     return run("killall");
 }
 
+static enum status killall_each(void)
+{
+    return for_key_or_file(
+        &o.key, (struct each_job){ .act = run_killall, .heading = o.dry_run ? NULL : "Killing", .backwards = true });
+}
+
 const struct verb job_kill = {
     .name = "kill",
     .summary = "Kill instances of a job",
@@ -191,5 +209,5 @@ const struct verb job_killall = {
     .name = "killall",
     .summary = "Kill all instances of a job",
     .options = killall_options,
-    .run = run_killall,
+    .run = killall_each,
 };

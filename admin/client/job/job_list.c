@@ -1,13 +1,17 @@
 /* aurora job list and aurora cron list */
+#include "admin/client/job/each_job.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
 
 static struct job_pattern pattern;
 static bool is_long;
 
 static const struct option pattern_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the jobs; '*' is a wildcard"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_pattern_or_file, &pattern,
+                      "the jobs, or a job file; '*' is a wildcard"),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
@@ -16,6 +20,16 @@ static const struct option options[] = {
     FLAG("long", 'l', &is_long, "also show each job's kind, state and instances"),
     OPTIONS_END,
 };
+
+static enum status find_jobs(const struct verb *v, struct job_list *ret)
+{
+    enum status st = jobs_of_pattern_or_file(v, &pattern, ret);
+
+    /* As in Aurora, a complete key is listed whether or not the job exists. */
+    if (!st && (pattern.single || file_argument()))
+        for (uint32_t i = 0; i < ret->n; i++) warn_if_job_is_unknown(ret->v[i].cluster, &ret->v[i].key);
+    return st;
+}
 
 /* ---- with states ---- */
 
@@ -73,8 +87,7 @@ static enum status list_with_states(const struct verb *v, bool only_cron)
         table_row(&l.table, "JOB", "KIND", "STATE", "AVAILABLE", "REASON", NULL);
     buf_addc(&l.json, '[');
 
-    enum status st = pattern_complete(v, &pattern);
-    if (!st) st = jobs_that_fit(&pattern, &jobs);
+    enum status st = find_jobs(v, &jobs);
     for (uint32_t i = 0; !st && i < jobs.n; i++)
         if (!only_cron || jobs.v[i].may_be_cron) st = add_job(&l, &jobs.v[i]);
 
@@ -108,8 +121,7 @@ static enum status run(void)
     if (is_long) return list_with_states(&job_list, false);
 
     struct job_list jobs;
-    enum status st = pattern_complete(&job_list, &pattern);
-    if (!st) st = jobs_that_fit(&pattern, &jobs);
+    enum status st = find_jobs(&job_list, &jobs);
     if (st) return st;
     struct buf out = { 0 };
     if (client.json) buf_addc(&out, '[');

@@ -1,11 +1,14 @@
 /* aurora job restart. The scheduler paces the restart, unless it is Java Aurora or a release up to 0.3.0. */
+#include "admin/client/job/each_job.h"
 #include "admin/client/job/rolling_restart.h"
+#include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/typos.h"
 #include "admin/client/lib/uptimes.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/lib/wait.h"
@@ -18,14 +21,16 @@
 
 /* An instance that does not run by then has failed. */
 #define PATIENCE_MS (10 * 60 * 1000)
+#define DEFAULT_WATCH_SECS 30
 
 static struct {
     struct job_key key;
+    struct job_pattern pattern; /* its cluster is NULL unless the argument has a wildcard */
     int batch_size, max_total_failures, max_per_instance_failures, watch_secs, interval_secs;
     const char *config;
-    bool strict, fail_on_give_up, force, open_browser, dry_run, abort;
+    bool strict, fail_on_give_up, force, open_browser, dry_run, abort, if_outdated;
     bool has_batch_size, has_watch;
-} o = { .batch_size = 1, .watch_secs = 30, .interval_secs = 3 };
+} o = { .batch_size = 1, .watch_secs = DEFAULT_WATCH_SECS, .interval_secs = 3 };
 
 /* "90" or "1m30s" */
 static const char *as_seconds(const char *text)
@@ -51,8 +56,19 @@ static bool parse_interval(const char *text, void *to, struct buf *why)
     return parse_count(as_seconds(text), to, why);
 }
 
+/* Without a wildcard, a key that lacks its name must not restart a whole environment. */
+static bool parse_jobs(const char *text, void *to, struct buf *why)
+{
+    if (parse_instances_or_file(text, to, why)) return true;
+    if (!strpbrk(text, "*?")) return false;
+    buf_reset(why);
+    return parse_job_pattern(text, &o.pattern, why);
+}
+
 static const struct option options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the job, or some of its instances"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_jobs, &o.key,
+             "the job, or some of its instances; or a job file or a pattern with '*', for its services"),
+    FLAG("if-outdated", 0, &o.if_outdated, "restart only the instances that have an older value of a secret"),
     VALUE("batch-size", 0, "N", parse_batch_size, &o.batch_size,
           "restart N instances at a time, even beyond max_unavailable (default: 1)"),
     VALUE("watch-secs", 0, "SECONDS", parse_watch, &o.watch_secs,
@@ -296,6 +312,7 @@ static bool timeout_has_room(int32_t watch_ms, uint32_t n_instances)
 /* Java Aurora knows no watch of a job. */
 static void adopt_watch_of_job(struct cluster *c, uint32_t n_instances)
 {
+    o.watch_secs = DEFAULT_WATCH_SECS;
     const struct api_job_status_result *status = diagnosis_fetch(c, &o.key, &client.arena);
     if (!status || !status->has_watch_ms) return;
 
@@ -369,20 +386,56 @@ static enum status print_plan(struct cluster *c, const struct queue *q)
     return STATUS_OK;
 }
 
-static enum status run(void)
+/* Narrows the key to the instances with an older value of a secret, which may be none. */
+static enum status select_outdated(struct cluster *c)
 {
+    struct api_response *r;
+    struct api_get_job_status_args args = { &o.key.job, o.key.has_instances, o.key.n_instances, o.key.instances, NULL };
+    enum status st = rpc_ask(c, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return status_of_rejection(c, &o.key, st);
+    const struct api_job_status_result *status = r->result->job_status_result;
+    if (!status) return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    if ((int32_t)status->n_instances < status->active)
+        warn("only the first %u instances are examined; name the others after the key", status->n_instances);
+
+    o.key.has_instances = true;
+    o.key.n_instances = 0;
+    o.key.instances = ARENA_ARRAY(&client.arena, int32_t, status->n_instances);
+    for (uint32_t i = 0; i < status->n_instances; i++) {
+        const struct api_instance_status *instance = &status->instances[i];
+        if (instance->n_older_secrets && !instance->extra && instance->status != API_SCHEDULE_STATUS_KILLING)
+            o.key.instances[o.key.n_instances++] = instance->instance_id;
+    }
+    return STATUS_OK;
+}
+
+static bool has_given_up;
+
+static enum status restart_job(void)
+{
+    /* What has broken one job, such as a wrong secret, would break the next. */
+    if (has_given_up) {
+        warn("%s was not restarted.", o.key.text);
+        return STATUS_OK;
+    }
+
     struct cluster *c;
     struct job job;
     struct tasks active = { 0 };
-    if (o.max_total_failures < 0) return fail(STATUS_PARAMETER, "--max-total-failures must not be negative");
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st && o.abort) return rolling_restart_abort(c, &o.key, o.dry_run);
     if (!st && o.config) st = jobfile_find(o.config, &o.key, &job);
+    if (!st && o.if_outdated) st = select_outdated(c);
+    if (!st && o.if_outdated && !o.key.n_instances) {
+        printf(client.json ? "{\"job\":\"%s\",\"failures\":0}\n" : "No instance of %s is outdated\n", o.key.text);
+        return STATUS_OK;
+    }
     if (!st) st = tasks_of_job(c, &o.key, true, false, &client.arena, &active);
     if (!st && o.strict) st = check_instances(&o.key, &active);
     if (st) return st;
     struct queue q = instances_to_restart(&active);
     if (!q.n) warn("%s has no active instances.", o.key.text);
+    if (!active.n) warn_if_job_is_unknown(c, &o.key.job);
     if (o.dry_run && q.n) return print_plan(c, &q);
     if (q.n) st = restart_all(c, &q);
     if (st) return st;
@@ -400,8 +453,43 @@ static enum status run(void)
     if (o.open_browser) open_job_page(c, &o.key.job);
 
     /* Aurora's client exits with 0 in any case. */
-    if (o.fail_on_give_up && q.gave_up && !q.job_has_stopped) return STATUS_FAILED;
+    has_given_up = q.gave_up && !q.job_has_stopped;
+    if (o.fail_on_give_up && has_given_up) return STATUS_FAILED;
     return STATUS_OK;
+}
+
+static bool is_service(const struct api_job_configuration *job)
+{
+    return job->task_config->is_service;
+}
+
+static enum status services_of_pattern(struct key_list *ret)
+{
+    struct job_list found;
+    enum status st = jobs_that_fit(&o.pattern, &found);
+    if (st) return st;
+    *ret = (struct key_list){ ARENA_ARRAY(&client.arena, struct job_key, found.n), 0 };
+    for (uint32_t i = 0; i < found.n; i++) {
+        const struct found_job *j = &found.v[i];
+        struct job_key key = { .cluster = j->cluster->name, .job = j->key, .text = j->text };
+        struct tasks active;
+        st = tasks_of_job(j->cluster, &key, true, false, &client.arena, &active);
+        if (st) return st;
+        if (active.n && active.v->assigned_task->task->is_service) ret->v[ret->n++] = key;
+    }
+    return ret->n ? STATUS_OK : fail(STATUS_PARAMETER, "No active service matches the pattern.");
+}
+
+/* Of several jobs only services are restarted: a migration or a backup would begin again. */
+static enum status run(void)
+{
+    if (o.max_total_failures < 0) return fail(STATUS_PARAMETER, "--max-total-failures must not be negative");
+    struct each_job how = { .act = restart_job, .wants = is_service };
+    if (!o.pattern.cluster) return for_key_or_file(&o.key, how);
+
+    struct key_list keys;
+    enum status st = services_of_pattern(&keys);
+    return st ? st : for_each_key(keys, &o.key, how);
 }
 
 const struct verb job_restart = {

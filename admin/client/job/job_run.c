@@ -1,24 +1,28 @@
 /* aurora job plan and run */
+#include "admin/client/job/file_history.h"
 #include "admin/client/job/job_set.h"
 #include "admin/client/job/last_look.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/blocked.h"
+#include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
 #include "core/thrift/availability_options.h"
+#include "core/thrift/job_options.h"
 
 #include <stdio.h>
 
 static struct {
     struct job_key key;
     const char *file, *message;
-    bool exit_code;
+    bool exit_code, keep_instances;
 } o;
 
 static const struct option file_options[] = {
     OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "one job of the file; by default, all"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
+    FLAG("keep-instances", 0, &o.keep_instances, "services and cron jobs that exist keep their number of instances"),
     GROUP(jobfile_options),
     OPTIONS_END,
 };
@@ -33,11 +37,70 @@ static const struct option run_options[] = {
     GROUP(file_options),
     VALUE("message", 'm', "TEXT", parse_text, &o.message, "the reason; 'aurora job history' shows it"),
     GROUP(blocked_options),
+    GROUP(full_watch_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
 
+/* ---- the file ---- */
+
+/* The number of instances that `job scale` or the last deployment has left; 0 if the file alone decides. */
+static int32_t present_size(const struct set_job *j, const struct api_job_status_result *status)
+{
+    if (!status || status->per_agent || task_is_per_agent(j->request.description->task_config)) return 0;
+    if (!job_is_lasting(j->request.description)) return 0;
+
+    bool exists = status->active || status->cron_schedule.p || status->update_id.p ||
+                  status->reason_code == API_JOB_REASON_STOPPED;
+    return exists ? status->wanted : 0;
+}
+
+static enum status keep_size(struct set_job *j)
+{
+    struct api_response *r;
+    struct api_get_job_status_args args = { .job = &j->key.job };
+    enum status st = rpc_call(j->cluster, API_METHOD_GET_JOB_STATUS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st || r->response_code == API_RESPONSE_CODE_INVALID_REQUEST) return st; /* the job is new */
+
+    int32_t size = present_size(j, r->result ? r->result->job_status_result : NULL);
+    if (size) j->request.description->instance_count = size;
+    return rpc_check(r);
+}
+
+static void warn_of_new_size(const struct set_job *j)
+{
+    int32_t size = present_size(j, diagnosis_fetch(j->cluster, &j->key, &client.arena));
+    int32_t wanted = j->request.description->instance_count;
+    if (size && wanted > 0 && size != wanted)
+        warn("%s: %d -> %s; --keep-instances keeps %d", j->key.text, size, plural((uint64_t)wanted, "instance"), size);
+}
+
+static enum status read_jobs(struct job_set *set)
+{
+    enum status st = job_set_read(o.file, &o.key, o.message, set);
+    if (st) return st;
+    file_set_digest(set);
+    if (!o.key.cluster) file_track_jobs(o.file, set);
+
+    for (uint32_t i = 0; i < set->n && !st; i++)
+        if (o.keep_instances)
+            st = keep_size(&set->v[i]);
+        else
+            warn_of_new_size(&set->v[i]);
+    return st;
+}
+
 /* ---- plan ---- */
+
+static const char *capacity_text(const struct api_placement_plan *place)
+{
+    const char *needed = plural((uint64_t)place->needed, "instance");
+    if (!place->has_placeable_with_secrets)
+        return arena_strf(&client.arena, "capacity for %d of %s", place->placeable, needed).p;
+    return arena_strf(&client.arena, "capacity for %d of %s, but none can start without its secrets",
+                      place->placeable_with_secrets, needed)
+        .p;
+}
 
 static void print_amount(const char *label, const struct api_resource_aggregate *amount)
 {
@@ -76,7 +139,7 @@ static void print_plan(const struct set_job *j)
 
     const struct api_placement_plan *place = p->placement;
     if (place && place->needed) {
-        printf("Placement: capacity for %d of %s.\n", place->placeable, plural((uint64_t)place->needed, "instance"));
+        printf("Placement: %s.\n", capacity_text(place));
         for (uint32_t i = 0; i < place->n_obstacles; i++)
             printf("  %s (%s)\n", one_line(place->obstacles[i].reason),
                    plural((uint64_t)place->obstacles[i].agents, "agent"));
@@ -132,7 +195,7 @@ static enum status status_of_plans(const struct job_set *set)
 static enum status plan(void)
 {
     struct job_set set;
-    enum status st = job_set_read(o.file, &o.key, NULL, &set);
+    enum status st = read_jobs(&set);
     if (st) return st;
 
     /* Above the plans, the warnings would scroll away. */
@@ -164,7 +227,10 @@ static enum status deploy(struct set_job *j, struct deployed_job *ret)
     struct api_response *r;
     struct api_apply_job_args args = { &j->request };
     if (goes_ahead_if_blocked()) THRIFT_SET(&j->request, even_if_blocked, true);
-    enum status st = rpc_ask(j->cluster, API_METHOD_APPLY_JOB, &args, RPC_ONCE, &client.arena, &r);
+
+    /* The job may have been scaled while those before it were deployed. */
+    enum status st = o.keep_instances ? keep_size(j) : STATUS_OK;
+    if (!st) st = rpc_ask(j->cluster, API_METHOD_APPLY_JOB, &args, RPC_ONCE, &client.arena, &r);
     if (st) return st;
 
     /* Without a change to follow, a remark of the scheduler may be all that has happened. */
@@ -282,8 +348,7 @@ static void warn_of_shortages(const struct job_set *set)
     for (const struct set_job *j = set->v; j < set->v + set->n; j++) {
         const struct api_placement_plan *place = j->plan->placement;
         if (place && place->placeable < place->needed)
-            warn("%s: there is capacity for %d of %s%s%s", j->key.text, place->placeable,
-                 plural((uint64_t)place->needed, "instance"), place->n_obstacles ? ". " : "",
+            warn("%s: there is %s%s%s", j->key.text, capacity_text(place), place->n_obstacles ? ". " : "",
                  place->n_obstacles ? one_line(place->obstacles[0].reason) : "");
     }
 }
@@ -291,7 +356,7 @@ static void warn_of_shortages(const struct job_set *set)
 static enum status run(void)
 {
     struct job_set set;
-    enum status st = job_set_read(o.file, &o.key, o.message, &set);
+    enum status st = read_jobs(&set);
     if (st) return st;
     if (set.n == 1) return deploy_alone(set.v);
 
@@ -299,6 +364,7 @@ static enum status run(void)
     if (!st) st = job_set_report_rejections(&set);
     if (st) return fail(st, "No job was deployed.");
     warn_of_shortages(&set);
+    rollout_warn_of_lost_order(set.n);
 
     struct buf json = { 0 };
     buf_addc(&json, '[');
@@ -315,7 +381,8 @@ const struct verb job_run = {
     .description = "Waits until a service is available, its canaries are running, or a batch job has completed. If the "
                    "job or its update fails, prints the reason and the tail of the output, and exits with status 4. "
                    "Several jobs are all checked first, and then deployed in the order of the file, up to the first "
-                   "that fails or awaits promotion. At the end, all services are checked again.",
+                   "that fails or awaits promotion. At the end, all services are checked again. If the same update is "
+                   "already under way, it is followed.",
     .options = run_options,
     .run = run,
 };

@@ -1,5 +1,6 @@
 #include "admin/client/job/job_set.h"
 
+#include "admin/client/job/each_job.h"
 #include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/aurora/deploy.h"
 #include "admin/client/jobfile/jobfile.h"
@@ -34,6 +35,7 @@ static enum status prepare_request(struct set_job *j, struct job *job, const cha
                                               .n_metadata = job->n_update_metadata,
                                               .metadata = job->update_metadata,
                                               .message = str_c(message) };
+    THRIFT_SET(&j->request, follows_update, true);
     return st;
 }
 
@@ -115,8 +117,7 @@ static void warn_of_namesakes(const struct job_set *set)
 
 static bool ends_before_the_next(const struct set_job *j, bool waits)
 {
-    const struct api_job_configuration *job = j->request.description;
-    return waits && !job->task_config->is_service && !job->cron_schedule.p;
+    return waits && !job_is_lasting(j->request.description);
 }
 
 /* What the scheduler has returned for the last lasting job of the same role. */

@@ -1,4 +1,5 @@
 /* aurora job inspect, export and open */
+#include "admin/client/job/each_job.h"
 #include "admin/client/lib/browser.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/output.h"
@@ -12,12 +13,13 @@
 
 static struct {
     struct job_key key;
+    struct job job;
     const char *file;
     bool raw, settings, no_settings;
 } o;
 
 static const struct option inspect_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job; required if the file has several"),
+    OPTIONAL_ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "one job of the file; by default, all"),
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
     FLAG("raw", 0, &o.raw, "print the full configuration that the scheduler would receive"),
     GROUP(jobfile_options),
@@ -38,11 +40,10 @@ static enum status check_task(const struct api_task_config *written)
 
 static enum status run_inspect(void)
 {
-    struct job job;
+    struct job job = o.job;
     struct cluster *c;
     struct buf out = { 0 };
-    enum status st = jobfile_find(o.file, &o.key, &job);
-    if (!st) st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
+    enum status st = cluster_find(o.key.cluster, &c); /* a key with a typing error is no valid one */
     if (!st) st = check_task(job.description->task_config);
     if (st) return st;
     jobfile_warn_of_rejections(o.file, &job); /* no errors: released clients exit with status 0 */
@@ -51,19 +52,25 @@ static enum status run_inspect(void)
     return STATUS_OK;
 }
 
+static enum status inspect_each(void)
+{
+    return for_each_job_in(o.file, &o.key, &o.job, (struct each_job){ .act = run_inspect, .prints_json = true });
+}
+
 const struct verb job_inspect = {
     .name = "inspect",
     .summary = "Validate a job file, and print the job",
     .description = "Does not contact the scheduler; 'aurora job create --dry-run' does.",
     .options = inspect_options,
-    .run = run_inspect,
+    .run = inspect_each,
 };
 
 /* ---- export ---- */
 
 static const struct option export_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key,
-             "the job, or the instance whose configuration to export"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_or_file, &o.key,
+             "the job, or the instance whose configuration to export; or a job file, for all its jobs"),
+    GROUP(jobfile_options),
     FLAG("settings", 0, &o.settings, "in the long format, print {\"description\": ..., \"settings\": ...}"),
     FLAG("no-settings", 0, &o.no_settings, "leave out the update settings, such as a canary"),
     OPTIONS_END,
@@ -147,13 +154,18 @@ static enum status run_export(void)
     return STATUS_OK;
 }
 
+static enum status export_each(void)
+{
+    return for_key_or_file(&o.key, (struct each_job){ .act = run_export, .prints_json = true });
+}
+
 const struct verb job_export = {
     .name = "export",
     .summary = "Export an existing job as a job file",
     .description = "You can edit the file and pass it to 'aurora update start' or 'aurora job create'. It includes the "
                    "Thermos configuration, so a job from a .aurora file can be changed without Python.",
     .options = export_options,
-    .run = run_export,
+    .run = export_each,
 };
 
 /* ---- open ---- */
@@ -161,7 +173,9 @@ const struct verb job_export = {
 static struct job_pattern pattern;
 
 static const struct option open_options[] = {
-    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &pattern, "the page to open"),
+    OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_pattern_or_file, &pattern,
+                      "the page to open, or a job file"),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
@@ -170,10 +184,26 @@ static const char *part(const char *text)
     return strcmp(text, "*") == 0 ? NULL : text;
 }
 
+/* The narrowest page that has all jobs of the file. */
+static enum status pattern_of_file(void)
+{
+    struct key_list keys;
+    enum status st = keys_of_file(NULL, &keys);
+    if (st) return st;
+    const struct api_job_key *first = &keys.v->job;
+    pattern = (struct job_pattern){ keys.v->cluster, first->role.p, first->environment.p, first->name.p, false };
+    for (uint32_t i = 1; i < keys.n; i++) {
+        pattern.name = "*";
+        if (!str_eq(keys.v[i].job.environment, first->environment)) pattern.environment = "*";
+        if (!str_eq(keys.v[i].job.role, first->role)) pattern.role = pattern.environment = "*";
+    }
+    return STATUS_OK;
+}
+
 static enum status run_open(void)
 {
     struct cluster *c;
-    enum status st = pattern_complete(&job_open, &pattern);
+    enum status st = file_argument() ? pattern_of_file() : pattern_complete(&job_open, &pattern);
     if (!st) st = cluster_find(pattern.cluster, &c);
     if (st) return st;
     const char *page = cluster_page(c, part(pattern.role), part(pattern.environment), part(pattern.name));

@@ -1,7 +1,9 @@
 /* aurora job status */
+#include "admin/client/job/each_job.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
+#include "admin/client/lib/typos.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
 
@@ -14,6 +16,7 @@
 
 static struct job_pattern pattern;
 static struct job_key selection; /* only its instances are used */
+static bool accepts_no_tasks;
 
 static bool parse_jobs_or_instances(const char *text, void *to, struct buf *why)
 {
@@ -21,7 +24,7 @@ static bool parse_jobs_or_instances(const char *text, void *to, struct buf *why)
     struct buf ignored = { 0 };
     bool names_instances = parse_instances_key(text, &key, &ignored) && key.has_instances;
     buf_release(&ignored);
-    if (!names_instances) return parse_job_pattern(text, to, why);
+    if (!names_instances) return parse_pattern_or_file(text, to, why);
 
     selection = key;
     *(struct job_pattern *)to =
@@ -47,7 +50,10 @@ static const struct api_task_exit *relevant_failure(const struct api_job_status_
 
 static const struct option options[] = {
     OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_jobs_or_instances, &pattern,
-                      "the jobs; '*' is a wildcard, and /0-2 after a name selects instances"),
+                      "the jobs, or a job file; '*' is a wildcard, and /0-2 after a name selects instances"),
+    FLAG("allow-no-tasks", 0, &accepts_no_tasks,
+         "also show jobs without tasks, such as a new cron job, and exit with 0"),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
@@ -296,7 +302,8 @@ static enum status only_runs_found(struct cluster *c, const struct api_job_statu
     if (!client.json) {
         print_details(c, status, &client.arena);
         print_verdict(c, status);
-        return fail(STATUS_PARAMETER, "Found no tasks of %s", pattern_text());
+        return fail(STATUS_PARAMETER, "Found no tasks of %s\nThe job exists; with --allow-no-tasks this is no error.",
+                    pattern_text());
     }
     print_no_match_as_json(c, status);
     return STATUS_OK;
@@ -306,8 +313,8 @@ static enum status run(void)
 {
     struct job_list jobs;
     struct buf json = { 0 };
-    enum status st = pattern_complete(&job_status, &pattern);
-    if (!st) st = jobs_that_fit(&pattern, &jobs);
+    enum status st = jobs_of_pattern_or_file(&job_status, &pattern, &jobs);
+    if (file_argument()) accepts_no_tasks = true;
     uint32_t found = 0;
     const struct api_job_status_result *pruned = NULL;
     buf_addc(&json, '[');
@@ -319,24 +326,29 @@ static enum status run(void)
         st = tasks_of_job(jobs.v[i].cluster, &key, false, false, &a, &tasks);
         const struct api_job_status_result *status = st ? NULL : diagnosis_fetch(jobs.v[i].cluster, &key, &a);
         bool is_whole = status && !key.has_instances;
-        if (!st && !tasks.n && is_whole && (status->n_runs || status->cron_schedule.p) &&
-            status->reason_code != API_JOB_REASON_STOPPED && pattern.single)
-            pruned = thrift_clone(&api_job_status_result_desc, status, &client.arena);
-        if (!st && (tasks.n || (is_whole && status->reason_code == API_JOB_REASON_STOPPED))) {
+        bool is_stopped = is_whole && status->reason_code == API_JOB_REASON_STOPPED;
+        bool has_runs = is_whole && (status->n_runs || status->cron_schedule.p);
+        if (!st && (tasks.n || is_stopped || (has_runs && accepts_no_tasks))) {
             found++;
             if (client.json)
                 add_job(&json, &jobs.v[i], &tasks, status);
             else
                 print_tasks(&jobs.v[i], &tasks, status, &a);
+        } else if (has_runs && pattern.single) {
+            pruned = thrift_clone(&api_job_status_result_desc, status, &client.arena);
+        } else if (!st && (file_argument() || (pattern.single && !client.json))) {
+            warn_if_job_is_unknown(jobs.v[i].cluster, &key.job);
         }
         arena_release(&a);
     }
     buf_addc(&json, ']');
-    if (!st && !found)
+    if (!st && !found && !file_argument())
         st = pruned ? only_runs_found(jobs.v[0].cluster, pruned) : nothing_found();
     else if (!st && client.json)
         print_buf(&json);
     buf_release(&json);
+    if (!st && file_argument() && found < jobs.n)
+        return fail(STATUS_PARAMETER, "Found %u of the file's %s.", found, plural(jobs.n, "job"));
     return st;
 }
 

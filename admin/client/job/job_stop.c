@@ -1,4 +1,5 @@
 /* aurora job stop, start and forget */
+#include "admin/client/job/each_job.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/diagnosis.h"
@@ -13,32 +14,25 @@
 static struct job_key key;
 
 static const struct option job_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &key, "the job"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &key, JOB_OR_FILE),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
 static const struct option waiting_options[] = {
     GROUP(job_options),
+    GROUP(full_watch_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
 
 /* ---- stop ---- */
 
-static const char *file;
 static bool aborts_update;
 
-static bool parse_key_or_file(const char *text, void *to, struct buf *why)
-{
-    bool is_key = parse_job_key(text, to, why);
-    if (jobfile_is_meant(text, is_key)) file = text;
-    return is_key || file;
-}
-
 static const struct option stop_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &key, "the job; or a job file, for all its jobs"),
+    GROUP(job_options),
     FLAG("abort-update", 0, &aborts_update, "first abort an update that is in progress; a terminal asks"),
-    GROUP(jobfile_options),
     GROUP(rollout_options),
     OPTIONS_END,
 };
@@ -63,46 +57,17 @@ static enum status abort_update(const struct job_key *job)
     return rpc_ask(c, API_METHOD_ABORT_JOB_UPDATE, &args, RPC_ONCE, &client.arena, &r);
 }
 
-static enum status stop_job(struct job_key *job, struct rollout_result *result)
-{
-    enum status st = abort_update(job);
-    if (st) return st;
-    struct rollout rollout = { .key = job, .stops_job = true, .action = "STOP", .result = result };
-    return rollout_call(&rollout, API_METHOD_STOP_JOB, &(struct api_stop_job_args){ &job->job });
-}
-
-/* The last job goes first, since it may need those before it. */
-static enum status stop_jobs_of_file(void)
-{
-    struct jobs jobs;
-    struct job_key *keys;
-    enum status st = jobfile_select(file, &(struct job_key){ 0 }, &jobs, &keys);
-    if (st) return st;
-
-    struct buf outcomes = { 0 };
-    bool lacks_job = false;
-    for (uint32_t i = jobs.n; i > 0 && !st; i--) {
-        struct rollout_result result = { 0 };
-        if (!client.json) printf("Stopping %s.\n", keys[i - 1].text);
-        fflush(stdout);
-        st = stop_job(&keys[i - 1], &result);
-        if (result.json.len) buf_addf(&outcomes, "%s%s", outcomes.len ? "," : "", buf_cstr(&result.json));
-        buf_release(&result.json);
-
-        /* `job run` may have ended before it came to this job. */
-        lacks_job |= st == STATUS_PARAMETER;
-        if (st == STATUS_PARAMETER) st = STATUS_OK;
-    }
-
-    if (client.json) printf("[%s]\n", buf_cstr(&outcomes));
-    buf_release(&outcomes);
-    if (!st && lacks_job) return STATUS_PARAMETER;
-    return st;
-}
-
 static enum status stop(void)
 {
-    return file ? stop_jobs_of_file() : stop_job(&key, NULL);
+    enum status st = abort_update(&key);
+    if (st) return st;
+    struct rollout rollout = { .key = &key, .stops_job = true, .action = "STOP" };
+    return rollout_call(&rollout, API_METHOD_STOP_JOB, &(struct api_stop_job_args){ &key.job });
+}
+
+static enum status stop_each(void)
+{
+    return for_key_or_file(&key, (struct each_job){ .act = stop, .heading = "Stopping", .backwards = true });
 }
 
 const struct verb job_stop = {
@@ -113,7 +78,7 @@ const struct verb job_stop = {
         "stopped from the last to the first. If one does not exist, the others are still stopped, and the "
         "exit status is 6.",
     .options = stop_options,
-    .run = stop,
+    .run = stop_each,
 };
 
 /* ---- start and forget ---- */
@@ -138,12 +103,22 @@ static enum status start(void)
     return st ? st : rollout_call(&rollout, API_METHOD_START_JOB, &(struct api_start_job_args){ &key.job });
 }
 
+static enum status start_each(void)
+{
+    if (!file_argument()) return start();
+    struct key_list keys;
+    enum status st = keys_of_file(NULL, &keys);
+    if (st) return st;
+    rollout_warn_of_lost_order(keys.n);
+    return for_each_key(keys, &key, (struct each_job){ .act = start });
+}
+
 const struct verb job_start = {
     .name = "start",
     .summary = "Start a stopped job as it was",
     .description = "It also starts a job that was killed, and runs a batch job again. It waits like 'aurora job run'.",
     .options = waiting_options,
-    .run = start,
+    .run = start_each,
 };
 
 static const struct option forget_options[] = {
@@ -164,10 +139,15 @@ static enum status forget(void)
     return STATUS_OK;
 }
 
+static enum status forget_each(void)
+{
+    return for_key_or_file(&key, (struct each_job){ .act = forget });
+}
+
 const struct verb job_forget = {
     .name = "forget",
     .summary = "Remove all that is left of a stopped or ended job",
     .description = "That is its versions, runs, updates and terminal tasks. Sandboxes and volumes stay on the agents.",
     .options = forget_options,
-    .run = forget,
+    .run = forget_each,
 };

@@ -1,4 +1,5 @@
-/* aurora job history, revert and scale: the subcommands that work on stored versions and need no job file. */
+/* aurora job history, revert and scale: the subcommands that work on stored versions. */
+#include "admin/client/job/file_history.h"
 #include "admin/client/job/rollout.h"
 #include "admin/client/lib/blocked.h"
 #include "admin/client/lib/output.h"
@@ -14,7 +15,8 @@ static struct {
 } o;
 
 static const struct option job_options[] = {
-    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_job_key, &o.key, "the job"),
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &o.key, "the job, or a job file"),
+    GROUP(jobfile_options),
     OPTIONS_END,
 };
 
@@ -51,11 +53,16 @@ static enum status history(void)
     return STATUS_OK;
 }
 
+static enum status history_of_each(void)
+{
+    return for_key_or_file(&o.key, (struct each_job){ .act = history, .heading = "History of" });
+}
+
 const struct verb job_history = {
     .name = "history",
     .summary = "List the last versions of a job, with their changes",
     .options = job_options,
-    .run = history,
+    .run = history_of_each,
 };
 
 static const struct option revert_options[] = {
@@ -76,13 +83,33 @@ static enum status revert(void)
     return rollout_call(&(struct rollout){ .key = &o.key }, API_METHOD_REVERT_JOB, &args);
 }
 
+/* A batch job is left out, since its revert would run an old migration again. */
+static enum status revert_each(void)
+{
+    if (!file_argument()) return revert();
+
+    /* Each job has numbers of its own. */
+    if (o.version) {
+        enum status st = only_key_of_file(job_is_lasting, &o.key);
+        return st ? st : revert();
+    }
+
+    struct key_list keys;
+    enum status st = keys_of_file(job_is_lasting, &keys);
+    if (!st && keys.n != 1) st = file_keep_last_changed(&keys);
+    if (st) return st;
+    rollout_warn_of_lost_order(keys.n);
+    return for_each_key(keys, &o.key, (struct each_job){ .act = revert, .backwards = true });
+}
+
 const struct verb job_revert = {
     .name = "revert",
     .summary = "Deploy an earlier version of a job again",
     .description = "Without VERSION the job keeps its number of instances; with it, that is restored too. To undo an "
-                   "update that is still in progress, use 'aurora update rollback'.",
+                   "update that is still in progress, use 'aurora update rollback'. Of a file, it reverts the services "
+                   "and cron jobs that changed in its last deployment, from the last to the first.",
     .options = revert_options,
-    .run = revert,
+    .run = revert_each,
 };
 
 static const struct option scale_options[] = {
@@ -94,6 +121,8 @@ static const struct option scale_options[] = {
 
 static enum status scale(void)
 {
+    enum status st = only_key_of_file(job_is_lasting, &o.key);
+    if (st) return st;
     struct api_scale_job_args args = { &o.key.job, true, o.instances };
     struct rollout rollout = { .key = &o.key, .stops_job = o.instances == 0, .action = "SCALE" };
     return rollout_call(&rollout, API_METHOD_SCALE_JOB, &args);

@@ -17,7 +17,7 @@ enum {
     MAX_WATCH_MS = 5000, /* long enough to notice a service that crashes at startup */
 };
 
-static bool detach;
+static bool detach, full_watch;
 
 const struct option rollout_options[] = {
     FLAG("detach", 'd', &detach, "exit as soon as the scheduler has accepted the change"),
@@ -25,9 +25,20 @@ const struct option rollout_options[] = {
     OPTIONS_END,
 };
 
+const struct option full_watch_options[] = {
+    FLAG("full-watch", 0, &full_watch, "a new service must stay up for its whole update.watch, as in an update"),
+    OPTIONS_END,
+};
+
 bool rollout_waits(void)
 {
     return !detach;
+}
+
+void rollout_warn_of_lost_order(uint32_t n_jobs)
+{
+    if (detach && n_jobs > 1)
+        warn("--detach drops the order of the jobs: none waits for the one before it, or is held back if that fails");
 }
 
 struct outcome {
@@ -159,7 +170,9 @@ static void judge_job(const struct rollout *r, struct arena *a, struct outcome *
 
     /* Instances that have stayed up for the watch are available, even if they have crashed before. */
     int64_t watch_ms = s->has_watch_ms && s->watch_ms < MAX_WATCH_MS ? s->watch_ms : MAX_WATCH_MS;
-    bool has_stayed_up = s->is_service && s->active && s->available == s->active && s->steady_ms >= MAX_WATCH_MS;
+    if (full_watch && s->has_watch_ms) watch_ms = s->watch_ms;
+    bool has_stayed_up = s->is_service && s->active && s->available == s->active && s->steady_ms >= MAX_WATCH_MS &&
+                         s->steady_ms >= watch_ms;
     if (s->state == API_JOB_STATE_RUNNING && (!s->is_service || s->steady_ms < watch_ms)) return;
 
     o->message = s->summary.p;

@@ -7,6 +7,8 @@
 
 /* --detach and --timeout */
 extern const struct option rollout_options[];
+/* --full-watch */
+extern const struct option full_watch_options[];
 
 /* For a caller that follows several rollouts. */
 struct rollout_result {
@@ -18,6 +20,8 @@ struct rollout_result {
 
 /* Whether rollout_follow() waits. */
 bool rollout_waits(void);
+/* Warns if it does not, and there are several jobs. */
+void rollout_warn_of_lost_order(uint32_t n_jobs);
 
 struct rollout {
     struct cluster *cluster;

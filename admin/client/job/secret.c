@@ -72,7 +72,7 @@ const struct verb secret_set = {
     .summary = "Store a secret of a role, or give it a new value",
     .description = "It asks for the value without echo, or reads standard input or --file. A byte order mark and one "
                    "final line ending are removed. No command shows the value again. Running tasks keep the old one "
-                   "until they restart.",
+                   "until they restart; \"aurora job restart --if-outdated 'ROLE/*'\" restarts them.",
     .options = set_options,
     .run = set,
     .hint_for_unknown = "The value is no argument: type it at the prompt, or use standard input or --file.",

@@ -15,7 +15,7 @@
 #define LIMIT_JOB_FILE_BYTES (16u << 20)
 
 static struct texts binds;
-static bool read_json;
+static bool read_json, skips_warnings;
 
 static bool parse_bind(const char *text, void *to, struct buf *why)
 {
@@ -41,6 +41,11 @@ const char *jobfile_binding(const char *name)
     return NULL;
 }
 
+void jobfile_skip_warnings(void)
+{
+    skips_warnings = true;
+}
+
 static struct json_text source_json(const struct source *s)
 {
     return s->yaml.places ? s->yaml : (struct json_text){ .json = s->text };
@@ -49,7 +54,7 @@ static struct json_text source_json(const struct source *s)
 __attribute__((format(printf, 4, 0))) static void report(const struct source *s, bool is_warning, const char *at,
                                                          const char *fmt, va_list ap)
 {
-    if (s->status || s->is_quiet) return;
+    if (s->status || s->is_quiet || (is_warning && skips_warnings)) return;
     struct buf text = { 0 };
     buf_adds(&text, s->path);
     if (!s->is_generated) {
@@ -141,6 +146,17 @@ static struct str replace_binds(struct str text, bool in_json_strings)
     text = arena_str(&client.arena, (struct str){ buf_cstr(&out), (uint32_t)out.len });
     buf_release(&out);
     return text;
+}
+
+/* Their names, in client.arena. */
+static struct texts find_unused_binds(struct str text)
+{
+    struct texts unused = { .v = ARENA_ARRAY(&client.arena, const char *, binds.n) };
+    for (uint32_t i = 0; i < binds.n; i++) {
+        struct str rest = str_c(binds.v[i]), name = arena_str(&client.arena, str_cut(&rest, '='));
+        if (!strstr(text.p, arena_strf(&client.arena, "{{%s}}", name.p).p)) unused.v[unused.n++] = name.p;
+    }
+    return unused;
 }
 
 /* ---- jobs ---- */
@@ -242,6 +258,12 @@ static const struct node *parse_json(struct source *s)
     return root;
 }
 
+static bool fits(const struct job *j, const struct job_key *key)
+{
+    return j->description->key && job_key_eq(j->description->key, &key->job) &&
+           (!j->cluster || strcmp(j->cluster, key->cluster) == 0);
+}
+
 static enum status read_file(struct source *s, struct jobs *ret)
 {
     struct buf content = { 0 };
@@ -252,6 +274,7 @@ static enum status read_file(struct source *s, struct jobs *ret)
     if (!is_yaml(s) && is_python(s)) return aurora_file_read(s, &binds, ret);
 
     s->is_strict = read_json;
+    struct texts unused = find_unused_binds(s->text);
     const struct node *root = is_yaml(s) ? parse_yaml(s) : parse_json(s);
     if (!root) return STATUS_CONFIG;
 
@@ -274,6 +297,10 @@ static enum status read_file(struct source *s, struct jobs *ret)
         read_job(s, n, &ret->v[i]);
         ret->v[i].node = n;
         ret->v[i].file_text = source_json(s);
+
+        /* A job that is not wanted may need other names. Aurora's format rejects every unbound one. */
+        if (s->status || is_aurora_job(n)) continue;
+        if (!s->wanted || ret->n == 1 || fits(&ret->v[i], s->wanted)) reject_mistyped_binds(s, n, &unused);
     }
     return s->status;
 }
@@ -281,12 +308,6 @@ static enum status read_file(struct source *s, struct jobs *ret)
 enum status jobfile_read(const char *path, struct jobs *ret)
 {
     return read_file(&(struct source){ .path = path, .is_listing = true }, ret);
-}
-
-static bool fits(const struct job *j, const struct job_key *key)
-{
-    return j->description->key && job_key_eq(j->description->key, &key->job) &&
-           (!j->cluster || strcmp(j->cluster, key->cluster) == 0);
 }
 
 static const char *describe(const struct job *j, const char *cluster)
@@ -369,11 +390,13 @@ static bool is_named_like_job_file(const char *text)
 
 bool jobfile_is_meant(const char *text, bool is_valid_key)
 {
+    if (strcmp(text, "-") == 0) return true;
+
     /* A path with slashes can also be a key, and remains one unless its name says otherwise. */
     if (is_valid_key && !is_named_like_job_file(text)) return false;
 
     struct stat st;
-    return strcmp(text, "-") == 0 || (stat(text, &st) == 0 && !S_ISDIR(st.st_mode));
+    return stat(text, &st) == 0 && !S_ISDIR(st.st_mode);
 }
 
 enum status jobfile_select(const char *path, const struct job_key *key, struct jobs *ret, struct job_key **ret_keys)

@@ -41,6 +41,8 @@ enum status jobfile_read(const char *path, struct jobs *ret);
 /* The job with this key. A file whose only job has no key gets this one. If no key was given (key->cluster is NULL),
  * the file must have exactly one job, and *key becomes that job's. STATUS_CONFIG. */
 enum status jobfile_find(const char *path, struct job_key *key, struct job *ret);
+/* For a subcommand that needs only the keys of a file. */
+void jobfile_skip_warnings(void);
 /* Whether an argument that may also be a key names a job file. */
 bool jobfile_is_meant(const char *text, bool is_valid_key);
 /* As jobfile_find(), but without a key it returns all jobs of the file. ret_keys has the key of each. */

@@ -24,6 +24,8 @@ void source_error(struct source *s, const char *at, const char *fmt, ...) __attr
 void source_warning(const struct source *s, const char *at, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* The value of the last --bind for this name, or NULL. */
 const char *jobfile_binding(const char *name);
+/* Reports an error if the job has an unbound name near one of `unused`, the names of --bind that the file lacks. */
+void reject_mistyped_binds(struct source *s, const struct node *job, const struct texts *unused);
 
 /* Read a member, or return the default if there is none (n is NULL). They complain about other types. */
 double read_number(struct source *s, const struct node *n, double otherwise);

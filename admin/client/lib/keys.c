@@ -177,6 +177,13 @@ bool parse_secret_path(const char *text, void *to, struct buf *why)
         buf_adds(why, "a secret is named like www-data/db, with letters, digits and '_.-', and no leading dot");
         return false;
     }
+    if (!cluster_exists(p.v[0]))
+        cluster_explain_unknown(p.v[0],
+                                arena_strf(&client.arena,
+                                           "There is no cluster %s. A secret is ROLE/NAME, for all environments of the "
+                                           "role; put the environment into the name, as in www-data/staging-db.",
+                                           p.v[0])
+                                    .p);
     *(struct secret_path *)to = (struct secret_path){ p.v[0], p.v[1], p.v[2] };
     return true;
 }

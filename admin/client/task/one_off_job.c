@@ -164,6 +164,11 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     enum status st = job->like.cluster ? read_like(c, job, &like, &is_owned_by_role) : STATUS_OK;
     if (st) return st;
 
+    if (node_member(like, "data"))
+        warn("the command does not get the volume of %s. To read or replace its files, use 'aurora volume export' and "
+             "'aurora volume import'. docs/client.md shows how to run a command on it.",
+             job->like.text);
+
     struct buf out = { 0 }, command = { 0 };
     json_begin_object(&out);
     json_add_string_field(&out, "job", job_key_text(&job->key.job, &client.arena));

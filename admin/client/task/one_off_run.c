@@ -15,6 +15,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 enum { POLL_MS = 250, QUIET_WAIT_MS = 3000, MAX_TIMEOUT_SECS = 2000000, LAST_CALL_SECS = 10 };
@@ -76,6 +77,16 @@ static const struct option options[] = {
     FLAG("keep", 0, &o.keep, "keep the ended job, for 'aurora task logs' and 'aurora task download'"),
     OPTIONS_END,
 };
+
+/* Reads nothing, since the input may be the rest of a script. Returns whether it has warned. */
+static bool warn_of_input(void)
+{
+    int bytes = 0;
+    if (isatty(STDIN_FILENO) || ioctl(STDIN_FILENO, FIONREAD, &bytes) != 0 || !bytes) return false;
+    warn("standard input is not passed to the command. 'aurora task exec' passes it on; </dev/null avoids this "
+         "warning.");
+    return true;
+}
 
 /* ---- output ---- */
 
@@ -276,6 +287,7 @@ static enum status run(void)
     struct cluster *c;
     struct str file;
     if (!o.command.n) return usage_error(&one_off_run, "a command is required");
+    bool has_warned = warn_of_input();
     timeout_start((double)o.timeout_secs, LAST_CALL_SECS, "The command is killed in the background.");
     enum status st = proxy_check_words(&one_off_run, &o.command);
     if (!st) st = cluster_find(o.key.cluster, &c);
@@ -291,6 +303,7 @@ static enum status run(void)
     if (!st && o.keep) say("Created %s.", o.key.text);
     if (!st) st = wait_for_command(c);
     if (st != STATUS_TIMEOUT) timeout_cancel(); /* the command's own status stands, however long the removal takes */
+    if (!has_warned) (void)warn_of_input();     /* the writer of a pipe may be slow to begin */
     proxy_hint_at_shell(st, &o.command);
     one_off_remove();
     return st;

@@ -60,6 +60,10 @@ static enum status change(enum api_method method, const char *text)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = update_find_active(c, &o.key.job, &key);
     if (st) return st;
+    if (!key && (method == API_METHOD_ROLLBACK_JOB_UPDATE || method == API_METHOD_ABORT_JOB_UPDATE))
+        return fail(STATUS_PARAMETER,
+                    "No active update found for this job.\nTo undo one that has completed, use 'aurora job revert %s'.",
+                    o.key.text);
     if (!key) return fail(STATUS_PARAMETER, "No active update found for this job.");
     struct api_resume_job_update_args args = { .key = key, .message = str_c(o.message) };
     if (goes_ahead_if_blocked()) THRIFT_SET(&args, even_if_blocked, true);
