@@ -72,8 +72,11 @@ static enum status list_verbs(const struct noun *n, enum status st)
     struct buf out = { 0 };
     buf_addf(&out, "usage: %s %s SUBCOMMAND [options] [arguments]\n\n%s:\n\n", client.program, n->name, n->summary);
     add_verbs(&out, n->verbs);
-    if (st) return fail(st, "%s", buf_cstr(&out));
-    print_buf(&out);
+    if (st)
+        say("%s", buf_cstr(&out));
+    else
+        print_buf(&out);
+    buf_release(&out);
     return st;
 }
 
@@ -123,11 +126,9 @@ static enum status aurora(int argc, char **argv)
     }
     if (strcmp(argv[1], "--version") == 0) return print_version();
     const struct noun *n = noun_find(nouns, argv[1]);
-    if (!n)
-        return fail(STATUS_USAGE, "%s\naurora: error: unknown command '%s'%s", buf_cstr(&help), argv[1],
-                    suggest_commands(argv[1]));
+    if (!n) say("%s\naurora: error: unknown command '%s'%s", buf_cstr(&help), argv[1], suggest_commands(argv[1]));
     buf_release(&help);
-    return run_noun(n, argc - 2, argv + 2);
+    return n ? run_noun(n, argc - 2, argv + 2) : STATUS_USAGE;
 }
 
 /* ---- aurora_admin: other statuses, and options only after the command ---- */
