@@ -110,7 +110,7 @@ static int64_t last_other_change_ms(const struct api_job_history_result *histori
     return last_ms;
 }
 
-/* NULL if the job is to be reverted. */
+/* NULL if the job will be reverted. */
 static const char *reason_to_leave(const struct api_job_history_result *h, int32_t digest, int64_t since_ms)
 {
     if (!h->n_versions) return "has no versions";

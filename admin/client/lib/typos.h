@@ -4,7 +4,7 @@
 
 #include "admin/client/lib/rpc.h"
 
-/* Whether they are equal but for case, two swapped letters, or one wrong letter; two in a long name. */
+/* Whether they are equal except for case, two swapped letters, or one wrong letter; two in a long name. */
 bool names_are_near(struct str a, struct str b);
 
 /* Warns if the scheduler has no such job, and names a similar one. It is silent if the scheduler does not respond. */

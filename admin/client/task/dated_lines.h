@@ -5,7 +5,7 @@
 
 #include "admin/client/lib/client.h"
 
-/* Zeroed but for since_us. */
+/* Zeroed except for since_us. */
 struct dated_lines {
     int64_t since_us; /* older lines are dropped */
     struct dated_line *v;
