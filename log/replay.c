@@ -33,6 +33,7 @@ struct batch {
     struct log_tail tail;       /* the replay's, brought up to date while decoding */
     uint32_t at;                /* the next record */
     bool decoding;              /* in the middle of an entry */
+    size_t entry_bytes;         /* its size as stored */
     struct entry_decoder decoder;
 
     /* The part that has been decoded and is being applied. */
@@ -122,6 +123,7 @@ static void add_item(struct batch *b, const struct api_op *op, struct store *sta
 static int begin_entry(struct batch *b, struct str entry)
 {
     b->decoding = true;
+    b->entry_bytes = entry.n;
     int err = entry_decoder_init(&b->decoder, entry, &b->why);
     if (!err) b->reader.deflated += b->decoder.deflated;
     return err;
@@ -129,6 +131,8 @@ static int begin_entry(struct batch *b, struct str entry)
 
 static void end_entry(struct batch *b)
 {
+    if (b->decoder.kind == ENTRY_TRANSACTION)
+        b->tail.saved_bytes += log_tail_saved_bytes(b->decoder.z.total_out, b->entry_bytes);
     entry_decoder_release(&b->decoder);
     b->decoding = false;
     b->n_entries++;

@@ -22,10 +22,16 @@
 /* The part of the log after its last snapshot. */
 struct log_tail {
     uint64_t bytes;
-    int64_t snapshot_ms; /* the snapshot's timestamp; 0: the log has none */
+    uint64_t saved_bytes; /* by compression */
+    int64_t snapshot_ms;  /* the snapshot's timestamp; 0: the log has none */
 };
 /* About what a record takes on disk besides its bytes. */
 #define LOG_TAIL_RECORD_BYTES 64
+
+static inline size_t log_tail_saved_bytes(size_t plain, size_t stored)
+{
+    return plain > stored ? plain - stored : 0;
+}
 
 struct replay;
 

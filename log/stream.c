@@ -55,6 +55,7 @@ struct snapshot {
 };
 
 static void kick(struct stream *s);
+static void on_deflated(struct buf *deflated, void *arg);
 
 static void add_stat(struct stat *st, int64_t n)
 {
@@ -116,6 +117,7 @@ int stream_new(const struct stream_config *c, struct stream **ret)
     uv_idle_init(c->loop, &s->idle);
     uv_timer_init(c->loop, &s->follow);
     s->check.data = s->idle.data = s->follow.data = s;
+    s->deflation = deflation_new(c->loop, on_deflated, s);
     stats_init(s);
     stream_replay_init(s);
     *ret = s;
@@ -188,7 +190,7 @@ static void pop(struct stream *s)
     s->head = p->next;
     if (!s->head) s->tail = NULL;
     count_queued(s, p->t.bytes.len, 0);
-    buf_release(&p->t.bytes);
+    deflation_release_entry(s->deflation, &p->t.bytes);
     free(p);
 }
 
@@ -270,8 +272,28 @@ static void seal(struct stream *s, struct pending *p)
 {
     size_t before = p->t.bytes.len;
     entry_transaction_end(&p->t);
-    p->sealed = true;
+    p->sealed = p->may_deflate = true;
     count_queued(s, before, p->t.bytes.len);
+}
+
+static void on_deflated(struct buf *deflated, void *arg)
+{
+    struct stream *s = arg;
+    struct pending *p = s->head;
+    stream_kick_later(s);
+    if (!deflated) return;
+
+    p->saved_bytes = log_tail_saved_bytes(p->t.bytes.len, deflated->len);
+    count_queued(s, p->t.bytes.len, deflated->len);
+    deflation_release_entry(s->deflation, &p->t.bytes);
+    p->t.bytes = *deflated;
+}
+
+static bool waits_for_deflation(struct stream *s, struct pending *p)
+{
+    if (!p->may_deflate) return deflation_is_awaited(s->deflation);
+    p->may_deflate = false;
+    return deflation_start(s->deflation, &p->t.bytes);
 }
 
 static void on_reconfigured(struct log_req *r, int err)
@@ -321,6 +343,7 @@ static void kick(struct stream *s)
     bool is_open = p->kind == KIND_TRANSACTION && !p->sealed;
     if (is_open && s->delayed && !p->next) return;
     if (is_open) seal(s, p);
+    if (waits_for_deflation(s, p)) return;
     s->record = 0;
     s->entry_started_ns = uv_hrtime();
     if (p->kind == KIND_SNAPSHOT)
@@ -369,6 +392,7 @@ static void snapshot_written(struct stream *s)
 static void transaction_written(struct stream *s)
 {
     add_stat(s->st.unsnapshotted, 1);
+    s->unsnapshotted.saved_bytes += s->head->saved_bytes;
     if (s->on_growth) s->on_growth(s->growth_arg);
     pop(s);
     stream_kick_later(s);
@@ -522,6 +546,7 @@ uint64_t stream_commit(struct stream *s)
     struct pending *p = push(s, KIND_TRANSACTION);
     p->sealed = true;
     p->t.bytes = l->entry;
+    p->saved_bytes = log_tail_saved_bytes(l->t.ops.plain_n + ENTRY_TRANSACTION_FRAME, l->entry.len);
     p->frames = l->frames;
     p->last = ++s->index;
     l->entry = (struct buf){ 0 };
@@ -551,6 +576,7 @@ size_t stream_queued_bytes(const struct stream *s)
 struct stream_growth stream_growth(const struct stream *s)
 {
     return (struct stream_growth){ .bytes = s->unsnapshotted.bytes,
+                                   .plain_bytes = s->unsnapshotted.bytes + s->unsnapshotted.saved_bytes,
                                    .snapshot_ms = s->unsnapshotted.snapshot_ms,
                                    .created_ms = log_created_ms(s->c.log),
                                    .capacity = log_capacity(s->c.log),
@@ -699,7 +725,8 @@ void stream_close(struct stream *s, void (*cb)(void *arg), void *arg)
     if (s->listens) log_unfollow(s->c.log);
     log_keep_from(s->c.log, UINT64_MAX);
     drop_queue(s, ERR_CLOSED);
-    s->handles = 4;
+    s->handles = 5;
+    deflation_close(s->deflation, on_part_closed);
     replay_close(s->replay, on_part_closed, s);
     uv_close((uv_handle_t *)&s->follow, on_closed);
     uv_close((uv_handle_t *)&s->check, on_closed);

@@ -92,11 +92,12 @@ bool stream_has_skipped(const struct stream *s);
 size_t stream_queued_bytes(const struct stream *s);
 /* What decides when a snapshot is due. Valid after on_ready, and includes what earlier writers have written. */
 struct stream_growth {
-    uint64_t bytes;      /* in the log after its last snapshot */
-    int64_t snapshot_ms; /* the time of that snapshot; 0: there is none */
-    int64_t created_ms;  /* see log_created_ms() */
-    uint64_t capacity;   /* see log_capacity() */
-    bool needs_snapshot; /* only a snapshot can replace a corrupt record (log/scrub.h) */
+    uint64_t bytes;       /* in the log after its last snapshot */
+    uint64_t plain_bytes; /* the same before compression: what a replay must decode */
+    int64_t snapshot_ms;  /* the time of that snapshot; 0: there is none */
+    int64_t created_ms;   /* see log_created_ms() */
+    uint64_t capacity;    /* see log_capacity() */
+    bool needs_snapshot;  /* only a snapshot can replace a corrupt record (log/scrub.h) */
 };
 struct stream_growth stream_growth(const struct stream *s);
 /* Calls cb whenever a transaction has been written; NULL ends that. cb must not change the stream. */

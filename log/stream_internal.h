@@ -5,6 +5,7 @@
 #ifndef AURORA_LOG_STREAM_INTERNAL_H
 #define AURORA_LOG_STREAM_INTERNAL_H
 
+#include "log/deflation.h"
 #include "log/entry/entry.h"
 #include "log/group.h"
 #include "log/integrity.h"
@@ -21,7 +22,9 @@ struct snapshot;
 struct pending {
     struct pending *next;
     enum kind kind;
-    bool sealed; /* no more ops may be added */
+    bool sealed;        /* no more ops may be added */
+    bool may_deflate;   /* a sealed transaction for which that has not been considered yet */
+    size_t saved_bytes; /* by compression */
     struct entry_transaction t;
     struct entry_frames frames; /* of a large transaction; others are framed when they are written */
     uint64_t last;              /* the last index that becomes durable with this entry */
@@ -46,6 +49,7 @@ struct stream {
     bool delayed; /* see stream_delay() */
 
     /* The entry that is being written, which is the head of the queue. */
+    struct deflation *deflation;
     struct entry_frames frames;
     struct entry_checksum checksum; /* while `frames` is being computed */
     size_t record;

@@ -35,7 +35,8 @@ void part_append(struct part *p, const struct part *next)
 
 void deflater_init(struct deflater *d)
 {
-    *d = (struct deflater){ .z = xmalloc(sizeof(*d->z)), .piece = xmalloc(PIECE_BYTES + PIECE_GROWTH_BYTES) };
+    /* ISA-L 2.30 does not initialize hist_bits, the size of the window. */
+    *d = (struct deflater){ .z = xcalloc(1, sizeof(*d->z)), .piece = xmalloc(PIECE_BYTES + PIECE_GROWTH_BYTES) };
 }
 
 void deflater_release(struct deflater *d)
@@ -65,7 +66,7 @@ static void deflate_piece(struct deflater *d, struct buf *out, uint8_t *data, si
     buf_add(out, d->piece, z->total_out);
 }
 
-void deflater_make(struct deflater *d, struct buf *plain, struct part *p, bool last)
+static void make_part(struct deflater *d, const struct buf *plain, struct part *p, bool last)
 {
     size_t at = 0, n = plain->len;
     part_release(p);
@@ -74,6 +75,11 @@ void deflater_make(struct deflater *d, struct buf *plain, struct part *p, bool l
     for (; n - at > PIECE_BYTES; at += PIECE_BYTES)
         deflate_piece(d, &p->deflated, plain->data + at, PIECE_BYTES, false);
     deflate_piece(d, &p->deflated, plain->data + at, n - at, last);
+}
+
+void deflater_make(struct deflater *d, struct buf *plain, struct part *p, bool last)
+{
+    make_part(d, plain, p, last);
     buf_reset(plain);
 }
 
@@ -111,4 +117,19 @@ int deflated_entry_end(struct deflated_entry *e)
     }
     set_be32(e->out->data + e->start + 3, n);
     return 0;
+}
+
+int deflated_entry_make(const struct buf *plain, struct buf *out)
+{
+    struct deflater d;
+    struct part whole = { 0 };
+    deflater_init(&d);
+    make_part(&d, plain, &whole, true);
+    deflater_release(&d);
+
+    struct deflated_entry e;
+    deflated_entry_begin(&e, out);
+    deflated_entry_add(&e, &whole);
+    part_release(&whole);
+    return deflated_entry_end(&e);
 }

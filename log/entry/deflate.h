@@ -39,5 +39,7 @@ void deflated_entry_begin(struct deflated_entry *e, struct buf *out);
 void deflated_entry_add(struct deflated_entry *e, const struct part *p);
 /* Returns ERR_TOO_BIG if the entry is larger than LIMIT_LOG_ENTRY_BYTES, and removes it from out. */
 int deflated_entry_end(struct deflated_entry *e);
+/* All three steps, for a complete plain entry. */
+int deflated_entry_make(const struct buf *plain, struct buf *out);
 
 #endif

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import baseline  # noqa: E402
 import failover_faults  # noqa: E402
 import group_aurora  # noqa: E402
+import group_configs  # noqa: E402
 import group_core  # noqa: E402
 import group_dns  # noqa: E402
 import group_everyday  # noqa: E402
@@ -34,12 +35,13 @@ GROUPS = {"core": group_core.run, "log": group_log.run, "http": group_http.run, 
           "failover": group_failover.run, "aurora": group_aurora.run, "placement": group_placement.run,
           "policies": group_placement.run_policies, "jobs": group_placement.run_jobs, "start": group_start.run,
           "spread": group_placement.run_spread, "launch": group_placement.run_launch, "submit": group_submit.run,
+          "configs": group_configs.run,
           "sizes": group_sizes.run, "resize": group_resize.run, "dns": group_dns.run, "release": group_release.run,
           "next": group_everyday.run_next, "many": group_everyday.run_many, "update": group_everyday.run_update,
           "limits": group_limits.run, "collections": group_limits.run_collections, "reads": group_limits.run_reads,
           "output": group_output.run, "work": group_work.run}
 PARTS = {"lagging": failover_faults.lagging_rows}  # rows of a group that can also be measured alone
-WITH_BASELINE = {"spread", "launch", "start", "release", "next", "many", "update"}
+WITH_BASELINE = {"configs", "spread", "launch", "start", "release", "next", "many", "update"}
 GROUP_S = 3600 if {"AURORA_JMH", "MESOS_BIN"} & set(os.environ) else 720  # no group takes longer, whatever hangs
 
 

@@ -111,7 +111,7 @@ static bool is_due_by_size(const struct snapshots *s)
     uint64_t limit = (uint64_t)store_bytes(sched_store(s->sched)) * LOG_PER_STATE_PERCENT / 100;
     if (limit < s->c.min_bytes) limit = s->c.min_bytes;
     if (limit > g.capacity / CAPACITY_SHARES) limit = g.capacity / CAPACITY_SHARES;
-    return g.bytes > s->failed_bytes + limit;
+    return g.plain_bytes > s->failed_bytes + limit;
 }
 
 static bool is_due_by_age(const struct snapshots *s)
@@ -129,7 +129,7 @@ static void on_written(int err, void *arg)
     s->writing = false;
     s->last_err = err;
     s->newest_ms = stream_growth(s->stream).snapshot_ms;
-    s->failed_bytes = err ? stream_growth(s->stream).bytes : 0;
+    s->failed_bytes = err ? stream_growth(s->stream).plain_bytes : 0;
     if (err) logline(LOG_WARN, "snapshot-failed", "reason=\"%s\"", err_str(err));
 }
 

@@ -4,6 +4,7 @@
 #include "log/stream.h"
 
 #include "core/base/err.h"
+#include "log/deflation.h"
 #include "log/entry/entry.h"
 #include "log/log.h"
 #include "test/lib/random_value.h"
@@ -222,12 +223,30 @@ static struct api_op task_op(struct arena *a, int job, int instance, size_t padd
 }
 
 /* Applies and appends, as the scheduler does. */
+static uint64_t apply(struct process *p, const struct api_op *op)
+{
+    assert_int_equal(store_apply(p->store, op), 0);
+    return stream_append(p->stream, op, 1);
+}
+
+/* Like save(), with a padding that cannot be compressed. */
+static uint64_t save_noise(struct process *p, int instance, size_t padding)
+{
+    struct arena a = { 0 };
+    struct api_op op = task_op(&a, 1, instance, padding);
+    char *text = (char *)(uintptr_t)op.save_tasks->tasks->task_events->message.p;
+    unsigned seed = 1;
+    for (size_t i = 0; i < padding; i++) text[i] = (char)('!' + rand_r(&seed) % 90);
+    uint64_t index = apply(p, &op);
+    arena_release(&a);
+    return index;
+}
+
 static uint64_t save(struct process *p, int job, int instance, size_t padding)
 {
     struct arena a = { 0 };
     struct api_op op = task_op(&a, job, instance, padding);
-    assert_int_equal(store_apply(p->store, &op), 0);
-    uint64_t index = stream_append(p->stream, &op, 1);
+    uint64_t index = apply(p, &op);
     arena_release(&a);
     return index;
 }
@@ -310,21 +329,84 @@ static void only_the_last_entry_is_delayed(void **state)
     end(&p);
 }
 
+static void skip_next_deflation(struct process *p)
+{
+    wait_durable(p, save_noise(p, 99, DEFLATION_MIN_BYTES));
+}
+
 static void a_large_checksum_takes_several_iterations(void **state)
 {
     (void)state;
     struct process p = { 0 };
     must_begin(&p);
+    skip_next_deflation(&p);
+    int64_t before = stat_of(&p, "scheduler_log_bytes_written");
     save(&p, 1, 0, 3 * ENTRY_CHECKSUM_STEP);
     uv_run(&p.loop, UV_RUN_NOWAIT);
-    assert_int_equal(stat_of(&p, "scheduler_log_bytes_written"), 0);
+    assert_int_equal(stat_of(&p, "scheduler_log_bytes_written"), before);
     wait_durable(&p, save(&p, 1, 1, 0));
+    assert_true(stat_of(&p, "scheduler_log_bytes_written") > (int64_t)(3 * ENTRY_CHECKSUM_STEP));
     restart(&p);
-    assert_int_equal(p.ops_replayed, 2);
+    assert_int_equal(p.ops_replayed, 3);
 
+    skip_next_deflation(&p);
     save(&p, 1, 2, 3 * ENTRY_CHECKSUM_STEP);
     uv_run(&p.loop, UV_RUN_NOWAIT);
     end(&p); /* in the middle of it */
+}
+
+static void repetition_is_deflated_and_counts_in_full(void **state)
+{
+    (void)state;
+    struct process p = { 0 };
+    must_begin(&p);
+    skip_next_deflation(&p);
+    struct stream_growth g = stream_growth(p.stream);
+    assert_int_equal(g.plain_bytes, g.bytes);
+
+    /* On a busy machine, the pool may be too late for some. The small change must not overtake the large one. */
+    for (int i = 0; i < 100 && g.plain_bytes == g.bytes; i++) {
+        save(&p, 2, i, DEFLATION_MIN_BYTES);
+        wait_durable(&p, save(&p, 2, i, 0));
+        g = stream_growth(p.stream);
+    }
+    assert_true(g.plain_bytes - g.bytes > DEFLATION_MIN_BYTES * 9 / 10);
+    assert_int_equal(stream_queued_bytes(p.stream), 0);
+
+    restart(&p);
+    assert_int_equal(stat_of(&p, "scheduler_log_deflated_entries_read"), 1);
+    assert_int_equal(stream_growth(p.stream).plain_bytes, g.plain_bytes);
+
+    save(&p, 3, 0, DEFLATION_MIN_BYTES);
+    uv_run(&p.loop, UV_RUN_NOWAIT);
+    end(&p); /* while the pool has the entry */
+}
+
+static void occupy_thread(uv_work_t *work)
+{
+    uv_sem_wait(work->data);
+}
+
+static void writes_go_on_while_the_pool_is_occupied(void **state)
+{
+    (void)state;
+    enum { MORE_THAN_THREADS = 64 };
+    uv_work_t work[MORE_THAN_THREADS];
+    uv_sem_t released;
+    struct process p = { 0 };
+    must_begin(&p);
+    uv_sem_init(&released, 0);
+    for (int i = 0; i < MORE_THAN_THREADS; i++) {
+        work[i].data = &released;
+        uv_queue_work(&p.loop, &work[i], occupy_thread, NULL);
+    }
+
+    for (int i = 0; i < 3; i++) wait_durable(&p, save(&p, 1, i, DEFLATION_MIN_BYTES));
+    for (int i = 0; i < MORE_THAN_THREADS; i++) uv_sem_post(&released);
+    restart(&p);
+    assert_int_equal(p.ops_replayed, 3);
+    end(&p);
+    uv_sem_destroy(&released);
 }
 
 static void a_group_is_never_split(void **state)
@@ -747,6 +829,8 @@ int main(void)
         WITH_FOLDER(what_queues_meanwhile_is_one_entry),
         WITH_FOLDER(only_the_last_entry_is_delayed),
         WITH_FOLDER(a_large_checksum_takes_several_iterations),
+        WITH_FOLDER(repetition_is_deflated_and_counts_in_full),
+        WITH_FOLDER(writes_go_on_while_the_pool_is_occupied),
         WITH_FOLDER(a_group_is_never_split),
         WITH_FOLDER(a_large_transaction_is_one_entry_or_nothing),
         WITH_FOLDER(a_large_transaction_may_be_refused),

@@ -1,0 +1,74 @@
+"""Jobs with configs of a realistic size on three schedulers, in turns with the last release."""
+import random
+import time
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import baseline
+from cluster import Cluster, wait_until
+from group_job import running
+from group_placement import cpu_s
+from tree import ROOT
+
+JOBS, INSTANCES, AGENTS = 200, 100, 200
+SETTLE_S = 2  # a snapshot that the launch has made due belongs to its cost
+NO_MORE = "at most 1"
+AIMS = {4: ("at most 0.6", "at most 0.1"), 40: (NO_MORE, NO_MORE)}  # for CPU time and bytes, by the config's KB
+
+
+class Run(NamedTuple):
+    cpu_s: float
+    log_mb: float
+    start_s: float
+
+
+def job(number: int, size: int, text: str) -> dict[str, object]:
+    """Half of the size is a script, a quarter is a file, and a quarter is variables with random values."""
+    rng = random.Random(number)
+
+    def passage(n: int) -> str:
+        start = rng.randrange(len(text) - n)
+        return text[start:start + n]
+
+    return {"job": f"www-data/prod/j{number}", "instances": INSTANCES, "cpus": 0.1, "ram": 16, "disk": 10,
+            "command": f"exec serve <<'END'\n{passage(size // 2)}\nEND",
+            "files": {"app.conf": {"text": passage(size // 4)}},
+            "env": {f"SETTING_{i}": rng.randbytes(45).hex() for i in range(size // 400)}}
+
+
+def start_after_crash_s(c: Cluster) -> float:
+    """Until a standby that was killed has the whole state again."""
+    standby = c.followers()[0]
+    standby.kill9()
+    began = time.perf_counter()
+    standby.start(active=False)
+    c.wait_caught_up([standby])
+    return time.perf_counter() - began
+
+
+def measure(build: str, jobs: list[dict[str, object]], side: str) -> Run:
+    with baseline.cluster(build, side, schedulers=3, agents=AGENTS, simulate=True,
+                          agent_resources="cpus:64;mem:65536;disk:1000000") as c:
+        leader = c.leader()
+        before = sum(cpu_s(s.pid) for s in c.schedulers)
+        for fields in jobs:
+            response = c.rpc("applyJob", **fields)
+            assert response["responseCode"] == "OK", response
+        wait_until(lambda: running(leader.http_port) >= JOBS * INSTANCES, 300, pause=0.2)
+        time.sleep(SETTLE_S)
+        c.wait_caught_up(c.followers())
+        used = sum(cpu_s(s.pid) for s in c.schedulers) - before
+        return Run(used, leader.var("scheduler_log_bytes_written") / 1e6, start_after_crash_s(c))
+
+
+def run(build: str, rounds: int) -> None:
+    sources = "".join(path.read_text() for path in sorted(Path(ROOT, "log").glob("*.c")))
+    text = sources.replace("%", "").replace("{{", "")  # these would begin placeholders
+    for kb, (cpu_aim, bytes_aim) in AIMS.items():
+        jobs = [job(number, kb * 1000, text) for number in range(JOBS)]
+        runs = baseline.in_turns(baseline.sides(build), min(rounds, 2), partial(measure, build, jobs))
+        baseline.compare(f"{JOBS * INSTANCES:,} tasks with a config of {kb} KB: CPU time of three schedulers", runs,
+                         lambda r: r.cpu_s, "{:.1f} s", cpu_aim)
+        baseline.compare("bytes written to the log", runs, lambda r: r.log_mb, "{:,.0f} MB", bytes_aim)
+        baseline.compare("start of a standby after kill -9", runs, lambda r: r.start_s, "{:.2f} s", NO_MORE)
