@@ -138,7 +138,9 @@ static struct cron_job *put(struct sched *s, const struct job *job)
 
 void cron_job_put(struct sched *s, const struct api_job_key *key)
 {
-    set_next(s, put(s, store_job(s->store, key)), s->wall_ms);
+    struct cron_job *j = put(s, store_job(s->store, key));
+    cron_ask_gate_again(s, j);
+    set_next(s, j, s->wall_ms);
     set_tick(s);
 }
 

@@ -96,6 +96,18 @@ static bool is_of_run(const struct task *t, void *unused)
     return true;
 }
 
+static void on_gate_retry(struct sched *s, struct sched_timer *t);
+
+void cron_ask_gate_again(struct sched *s, struct cron_job *j)
+{
+    if (j && j->is_at_gate) sched_timer_set(s, &j->waiting, TIMER_NEEDS_NOTHING, FIRST_CHECK_MS, on_gate_retry);
+}
+
+static void ask_again(struct sched *s, const struct task *t)
+{
+    cron_ask_gate_again(s, cron_job_find(s, job_key_text(task_job(t), &s->step.scratch)));
+}
+
 /* If one task of the next run can start, the others can follow it. So the first task decides, and the rest pass the
  * gate only for their holds. */
 static enum gate_verdict stop_through_gate(struct sched *s, const struct job *job, bool even_if_blocked)
@@ -105,7 +117,8 @@ static enum gate_verdict stop_through_gate(struct sched *s, const struct job *jo
                               .message = KILL_MESSAGE,
                               .successor = config,
                               .even_if_blocked = even_if_blocked,
-                              .leaves = is_of_run };
+                              .leaves = is_of_run,
+                              .ask_again = ask_again };
     enum gate_verdict v = GATE_ALLOWS;
     struct task_list l = job_active_tasks(s, &job->key, NULL, 0);
     for (uint32_t i = 0; i < l.n && v == GATE_ALLOWS; i++) {
@@ -119,8 +132,6 @@ static enum gate_verdict stop_through_gate(struct sched *s, const struct job *jo
     config_unref(config);
     return v;
 }
-
-static void on_gate_retry(struct sched *s, struct sched_timer *t);
 
 static void replace_run(struct sched *s, struct cron_job *j, bool even_if_blocked)
 {

@@ -218,7 +218,7 @@ static bool batch_is_taken(struct sched *s, const struct job *j, const struct ga
         /* A catch-up or an earlier update may have stopped it, or a rollback that does not wait for it. */
         if (!q->successor || q->cause == GATE_AURORA_UPDATE) continue;
         const struct hold *h = hold_of(s, &j->key, t->instance_id);
-        if (h && h->reason == HOLD_SUCCESSOR && ++replaced >= q->batch) return true;
+        if (h && h->state == HOLD_COMMITTED && ++replaced >= q->batch) return true;
     }
     return false;
 }

@@ -1,6 +1,5 @@
 #include "core/gate/gate_impl.h"
 
-#include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/tasks/availability.h"
@@ -12,7 +11,7 @@
 enum {
     RETRY_MS = 500,
     ANSWER_MS = 20,
-    BLOCKED_MS = 2000,
+    RENEWAL_MS = GATE_IDLE_MS / 2,
     HANDOVER_MS = 5 * 60 * 1000, /* allowed for a task to stop, and for its successor to fetch */
     RETRY_MS_PER_WAITER = 10,    /* so that early retries stay below 100 a second */
 };
@@ -42,49 +41,105 @@ static bool needs_room(const struct sched *s, const struct gate_request *q)
     struct fit_agent home;
     if (!fit_home(s, q->successor, q->task->instance_id, &home)) return gate_checks(q, CHECK_ROOM);
 
-    /* It returns when the maintenance ends, which a wait would only delay. */
+    /* The instance is bound to the draining agent, so do not wait for room elsewhere. */
     if (gate_causes[q->cause].to == API_SCHEDULE_STATUS_DRAINING) return false;
 
     return gate_checks(q, CHECK_ROOM) || gate_checks(q, CHECK_HOME);
 }
 
 /* A fit_leaves_fn. An extra gives way to a regular instance: surge.h. */
-static bool makes_room(const struct task *t, void *request)
+static bool is_spare_extra(const struct task *t, void *unused)
 {
-    const struct gate_request *q = request;
-    if (q->leaves && q->leaves(t, q->arg)) return true;
+    (void)unused;
 
     /* An instance that is pending already may need that very place. */
     return t->is_extra && !store_job_of(t)->n_in[API_SCHEDULE_STATUS_PENDING];
 }
 
+/* The same, and the tasks that the caller would remove. */
+static bool makes_room(const struct task *t, void *wait)
+{
+    const struct gate_wait *w = wait;
+    return w->leaves(t, w->arg) || is_spare_extra(t, NULL);
+}
+
+static struct room_request request_room(const struct gate_request *q, struct gate_wait *w)
+{
+    w->leaves = q->leaves;
+    w->arg = q->arg;
+    w->ask_again = q->ask_again;
+    struct room_request r = { .config = q->successor,
+                              .instance = q->task->instance_id,
+                              .is_drain = gate_causes[q->cause].to == API_SCHEDULE_STATUS_DRAINING,
+                              .arg = w,
+                              .on_turn = wait_on_turn };
+    if (store_job_of(q->task)->n_extra) r.leaves = is_spare_extra;
+    if (q->leaves) r.leaves = makes_room;
+    return r;
+}
+
+static enum gate_verdict check_room(struct sched *s, const struct gate_request *q, struct gate_wait *w)
+{
+    static const enum gate_verdict verdicts[] = {
+        [ROOM_UNTRIED] = GATE_WAITS_FOR_ANSWER,
+        [ROOM_UNKNOWN] = GATE_WAITS_FOR_OFFERS,
+        [ROOM_MISSING] = GATE_WAITS_FOR_ROOM,
+        [ROOM_COMING] = GATE_WAITS_FOR_CLEARING,
+        [ROOM_READY] = GATE_ALLOWS,
+    };
+    struct room_request r = request_room(q, w);
+    return verdicts[room_wait_ask(s, &w->room, &r)];
+}
+
+static enum gate_verdict check_launch(struct sched *s, const struct gate_request *q, struct gate_wait *w,
+                                      struct str *ret_why)
+{
+    if (!gate_checks(q, CHECK_LAUNCH)) return GATE_ALLOWS;
+
+    /* A certificate that is valid now must still be so when the successor needs it. */
+    *ret_why = download_obstacle(s, q->successor, HANDOVER_MS, &s->step.scratch);
+    if (ret_why->p) return GATE_WAITS_FOR_LAUNCH;
+
+    return gate_check_launch(s, q->successor, &w->ticket, ret_why);
+}
+
+/* With GATE_ALLOWS, w->room is ready or has not begun. */
 static enum gate_verdict check_successor(struct sched *s, const struct gate_request *q, struct gate_wait *w,
-                                         struct fit_answer *ret_room, struct str *ret_why)
+                                         struct str *ret_why)
 {
     const struct task *t = q->task;
-    const struct job *j = store_job(s->store, task_job(t));
-    if (gate_checks(q, CHECK_QUOTA) && !quota_allows_step(s, j, t, q->successor)) return GATE_WAITS_FOR_QUOTA;
-    if (!q->successor || !gate_protects(s, t, q->successor)) return GATE_ALLOWS;
-
-    /* An instance holds its own place without a search. The tasks of a cron run do not. */
-    if (q->even_if_blocked && q->cause != GATE_CRON) return GATE_ALLOWS;
-
     enum gate_verdict v = GATE_ALLOWS;
-    if (gate_checks(q, CHECK_LAUNCH) && !q->even_if_blocked) {
-        /* A certificate that is valid now must still be so when the successor needs it. */
-        *ret_why = download_obstacle(s, q->successor, HANDOVER_MS, &s->step.scratch);
-        if (ret_why->p) return GATE_WAITS_FOR_LAUNCH;
-
-        v = gate_check_launch(s, q->successor, &w->ticket, ret_why);
+    if (gate_checks(q, CHECK_QUOTA) && !quota_allows_step(s, store_job_of(t), t, q->successor)) {
+        v = GATE_WAITS_FOR_QUOTA;
+    } else if (q->successor && !q->even_if_blocked && gate_protects(s, t, q->successor)) {
+        v = check_launch(s, q, w, ret_why);
+        if (v == GATE_WAITS_FOR_ANSWER) return v;
+        if (v == GATE_ALLOWS && needs_room(s, q)) return check_room(s, q, w);
     }
-    if (v != GATE_ALLOWS || !needs_room(s, q)) return v;
 
-    struct fit_question question = fit_question_for(s, q->successor, t->instance_id);
-    if (q->leaves || j->n_extra) question.leaves = makes_room;
-    question.arg = (void *)q;
-    v = successor_find_room(s, &question, &w->search, ret_room, ret_why);
-    if (v != GATE_ALLOWS) ret_room->verdict = FIT_UNKNOWN;
-    return q->even_if_blocked ? GATE_ALLOWS : v;
+    /* The successor could not use the room, or the stop does not wait for it. */
+    room_wait_end(s, &w->room);
+    return v;
+}
+
+static void commit_room(struct sched *s, const struct gate_request *q, struct gate_wait *w)
+{
+    if (w->room.hold) {
+        room_wait_commit(s, &w->room);
+    } else if (q->cause == GATE_CRON && q->successor) {
+        /* An instance that is stopped without waiting holds its own place. The tasks of a cron run do not. */
+        struct room_request r = request_room(q, w);
+        room_take_if_any(s, &r);
+    }
+}
+
+void gate_defer(struct sched *s, const struct gate_request *q)
+{
+    assert(q->successor && q->ask_again);
+    struct gate_wait *w = wait_open(s, q);
+    w->is_deferred = true;
+    sched_timer_cancel(s, &w->idle);
+    (void)check_room(s, q, w);
 }
 
 /* It comes last, because a coordinator may act on its consent, as by handing over a primary. */
@@ -105,18 +160,18 @@ enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q)
     struct gate_wait *w = wait_open(s, q);
     w->owes_question |= !q->spares_coordinator;
 
-    struct fit_answer room = { .verdict = FIT_UNKNOWN };
+    w->is_deferred = false;
     struct str why = { 0 };
     enum gate_verdict v = budget_check(s, q);
-    if (v == GATE_ALLOWS) v = check_successor(s, q, w, &room, &why);
+    if (v == GATE_ALLOWS) v = check_successor(s, q, w, &why);
     if (v == GATE_ALLOWS) v = check_coordinator(s, q, w);
     if (v != GATE_ALLOWS) {
-        /* A consent and a read last only while the successor is being checked. */
+        /* Unless a check is still running, discard the coordinator's approval and the secrets ticket. */
         if (v != GATE_WAITS_FOR_ANSWER) {
             w->has_consent = false;
             w->ticket = 0;
         }
-        wait_note(s, w, q, v, why);
+        wait_note(s, w, v, why);
         return v;
     }
 
@@ -126,8 +181,8 @@ enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q)
 
     const struct gate_cause_row *row = &gate_causes[q->cause];
     step_pin(&s->step, t);
+    commit_room(s, q, w);
     gate_withdraw(s, t, q->cause);
-    if (room.verdict == FIT_YES) hold_take(s, q->successor, t->instance_id, &room);
     task_change(s, t->id,
                 &(struct task_order){ .to = row->to, .only_from = -1, .message = q->message, .cause = row->log_name });
     return GATE_ALLOWS;
@@ -138,18 +193,13 @@ int64_t gate_retry_ms(enum gate_verdict v, int64_t n_waiting)
     if (v == GATE_ALLOWS || v == GATE_WAITS_FOR_POLICY || v == GATE_WAITS_FOR_COORDINATOR) return -1;
     int64_t ms = n_waiting * RETRY_MS_PER_WAITER, least_ms = RETRY_MS;
     if (v == GATE_WAITS_FOR_ANSWER) least_ms = ANSWER_MS;
-    if (v == GATE_WAITS_FOR_ROOM) least_ms = BLOCKED_MS;
-    if (ms > GATE_IDLE_MS / 2) return GATE_IDLE_MS / 2;
+    if (gate_waits_in_queue(v) || ms > RENEWAL_MS) return RENEWAL_MS;
     return ms > least_ms ? ms : least_ms;
 }
 
 static void init(struct sched *s)
 {
-    struct gate *g = s->gate = xcalloc(1, sizeof(*g));
-    g->blocked_tasks = stats_int(s->stats, "blocked_successors");
-    g->blocked_cpus = stats_double(s->stats, "blocked_successors_cpu_cores");
-    g->blocked_ram = stats_int(s->stats, "blocked_successors_ram_mb");
-    g->blocked_disk = stats_int(s->stats, "blocked_successors_disk_mb");
+    s->gate = xcalloc(1, sizeof(*s->gate));
     coordinators_init(s);
     preemption_set_budget(s, budget_left);
 }
@@ -168,17 +218,9 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_COORDINATOR) coordinator_answered(s, ev);
 }
 
-static void on_task_changed(struct sched *s, const struct task_changed *c)
-{
-    if (!c->deleted && !status_in(c->task->status, TASKS_STOPPING | TASKS_TERMINAL)) return;
-    gate_withdraw(s, c->task, GATE_UPDATE);
-    gate_withdraw(s, c->task, GATE_RESTART);
-    gate_withdraw(s, c->task, GATE_DRAIN);
-}
-
 const struct sched_feature gate_feature = {
     .init = init,
     .release = release,
     .on_event = on_event,
-    .on_task_changed = on_task_changed,
+    .on_task_changed = waits_on_task_changed,
 };

@@ -2,7 +2,7 @@
 #ifndef AURORA_CORE_GATE_GATE_H
 #define AURORA_CORE_GATE_GATE_H
 
-#include "core/placement/fit/fit.h"
+#include "core/placement/fit/room_wait.h"
 #include "core/sched/command.h"
 #include "core/thrift/availability_options.h"
 
@@ -32,18 +32,18 @@ typedef void (*gate_ask_fn)(struct sched *s, const struct task *t);
 struct gate_request {
     enum gate_cause cause;
     const struct task *task;
-    struct str message;       /* of the task's event */
-    struct config *successor; /* of the instance's next task; NULL: it gets none */
-    bool even_if_blocked;     /* the user accepts a successor that cannot start */
-    fit_leaves_fn leaves;     /* tasks of the job that will make room for the successor; may be NULL */
-    void *arg;
+    struct str message;                     /* of the task's event */
+    struct config *successor;               /* of the instance's next task; NULL: it gets none */
+    bool even_if_blocked;                   /* the user accepts a successor that cannot start */
+    fit_leaves_fn leaves;                   /* tasks of the job that will make room for the successor; may be NULL */
+    void *arg;                              /* must last until the request has passed or is withdrawn */
     int32_t batch;                          /* how many instances the caller replaces at a time */
     const struct api_sla_policy *policy;    /* may be NULL */
     struct max_unavailable max_unavailable; /* holds in addition to the policy */
     struct surge_terms surge;
     int64_t countdown_ms;    /* for coordinators: until the task is stopped anyway; -1: never */
     bool spares_coordinator; /* an early retry: a coordinator is not asked again */
-    gate_ask_fn ask_again;   /* called when a coordinator has agreed */
+    gate_ask_fn ask_again;   /* called when a coordinator has agreed, or there is news about room; may be NULL */
 };
 
 enum gate_verdict {
@@ -58,8 +58,9 @@ enum gate_verdict {
     GATE_WAITS_FOR_WATCH,
     GATE_WAITS_FOR_BATCH,
     /* From here on they concern the successor. */
-    GATE_WAITS_FOR_ANSWER, /* secrets are being read, or agents are being searched */
+    GATE_WAITS_FOR_ANSWER, /* secrets are being read, or its turn in the queue has yet to come */
     GATE_WAITS_FOR_OFFERS,
+    GATE_WAITS_FOR_CLEARING, /* tasks that are stopping, or will be preempted, have its room */
     /* From here on they need attention. */
     GATE_WAITS_FOR_QUOTA,
     GATE_WAITS_FOR_LAUNCH,
@@ -69,6 +70,14 @@ enum gate_verdict {
 /* Stops the task and holds room for its successor, if the checks of the cause pass. Otherwise the task waits, and the
  * caller asks again or withdraws. */
 enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q);
+/* Whether the gate will call ask_again when the room is there. Asking earlier only renews the request. */
+static inline bool gate_waits_in_queue(enum gate_verdict v)
+{
+    return v == GATE_WAITS_FOR_CLEARING || v == GATE_WAITS_FOR_ROOM;
+}
+/* Lets the successor collect its room while the caller turns to other instances. The request needs no renewal, and must
+ * be withdrawn. ask_again is also called when the task stops for another cause. */
+void gate_defer(struct sched *s, const struct gate_request *q);
 /* When to ask again, if `n_waiting` callers do the same; -1: at the interval that the flags set for SLA policies. */
 int64_t gate_retry_ms(enum gate_verdict v, int64_t n_waiting);
 /* Whether anything is lost by stopping the task for this successor, should that not start. */
@@ -77,6 +86,8 @@ bool gate_protects(struct sched *s, const struct task *t, const struct config *s
 /* ---- waits.c. `t` may be NULL. ---- */
 
 void gate_withdraw(struct sched *s, const struct task *t, enum gate_cause cause);
+/* The successor's entry in the queue; NULL: it has none. */
+const struct room_wait *gate_room(const struct sched *s, const struct task *t, enum gate_cause cause);
 /* Completes "Instance N ..."; NULL if the task is not waiting. */
 const char *gate_why(const struct sched *s, const struct task *t, enum gate_cause cause);
 /* The same in sentences, with the instance that is awaited. */
@@ -91,14 +102,8 @@ struct config *gate_holdup_successor(const struct gate_wait *w);
 
 /* The check LAUNCH. Sets *ret_why with GATE_WAITS_FOR_LAUNCH. *ticket starts as 0, and must be kept between calls. */
 enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint64_t *ticket, struct str *ret_why);
-/* "does not fit on HOST (OBSTACLE)" */
-struct str gate_describe_misfit(struct sched *s, const struct fit_answer *a);
 /* Whether the task is pending for lack of room or of a secret. */
 bool gate_task_is_blocked(struct sched *s, const struct task *t);
-/* For a pending task that fits only in the place of tasks of its job for which `leaves` holds. Holds that place, and
- * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is not
- * known yet. */
-const struct task *gate_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
 /* ---- warnings.c ---- */
 

@@ -32,8 +32,6 @@ struct gate {
     struct map surging;            /* jobs with extra instances: surge.c */
     struct coordinators *coordinators;
     sla_goal_fn goal_of;
-    struct usage unplaced; /* the sum over all waits */
-    struct stat *blocked_tasks, *blocked_cpus, *blocked_ram, *blocked_disk;
     uint64_t n_reads; /* of secrets */
     bool is_closing;
 };
@@ -44,7 +42,6 @@ struct gated_job {
     int64_t reconciled_ms;   /* when Mesos was asked about its tasks */
     int64_t waiting_ms;      /* since when it has been waiting for a replacement */
     struct gate_wait *stuck;
-    struct fit_search search; /* of gate_make_room() */
     struct sched_timer idle;
     char text[];
 };
@@ -55,11 +52,15 @@ struct gate_wait {
     enum gate_cause cause;
     enum gate_verdict verdict;
     struct buf why;
-    struct config *unplaced; /* the successor, with GATE_WAITS_FOR_ROOM; a counted reference */
-    struct fit_search search;
-    uint64_t ticket;    /* of gate_check_launch() */
-    bool has_consent;   /* of the coordinator */
-    bool owes_question; /* the coordinator is asked once the other checks pass */
+    struct room_wait room;
+    fit_leaves_fn leaves; /* these three are those of the last request for room */
+    void *arg;
+    gate_ask_fn ask_again;
+    struct sched_timer news; /* calls ask_again */
+    bool is_deferred;        /* gate_defer() */
+    uint64_t ticket;         /* of gate_check_launch() */
+    bool has_consent;        /* of the coordinator */
+    bool owes_question;      /* the coordinator is asked once the other checks pass */
     struct sched_timer idle;
     struct gated_job *stuck_in; /* NULL: it needs no attention */
     struct gate_wait *prev, *next;
@@ -70,14 +71,16 @@ struct gated_job *gated_job_of(struct sched *s, const struct job *j);
 struct gate_wait *wait_find(const struct sched *s, const struct task *t, enum gate_cause cause);
 /* Finds or adds one. wait_note() or gate_withdraw() must follow. */
 struct gate_wait *wait_open(struct sched *s, const struct gate_request *q);
-void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *q, enum gate_verdict v, struct str why);
+void wait_note(struct sched *s, struct gate_wait *w, enum gate_verdict v, struct str why);
 void wait_set_stuck(struct sched *s, struct gate_wait *w, bool is_stuck);
+/* A room_request.on_turn. */
+void wait_on_turn(struct sched *s, struct room_wait *room, bool has_new_status);
+void waits_on_task_changed(struct sched *s, const struct task_changed *c);
 void waits_release(struct sched *s);
 
 /* successor.c */
-/* Sets *ret with GATE_ALLOWS, and *ret_why with GATE_WAITS_FOR_ROOM. */
-enum gate_verdict successor_find_room(struct sched *s, const struct fit_question *q, struct fit_search *search,
-                                      struct fit_answer *ret, struct str *ret_why);
+/* "With 2 CPUs, ..., it MISFIT or elsewhere" */
+struct str successor_describe(struct sched *s, const struct config *config, const char *misfit);
 void successor_release(struct sched *s);
 
 /* budget.c */

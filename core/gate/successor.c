@@ -1,12 +1,9 @@
-/* Whether the next task of an instance could start: its launch, its secrets, and room on an agent. */
+/* Whether the next task of an instance could start: its launch and its secrets. Room is placement's matter. */
 #include "core/gate/gate_impl.h"
 
-#include "core/placement/fit/holds.h"
 #include "core/placement/secrets.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/launch_notices.h"
-
-#include <assert.h>
 
 enum { FRESH_MS = 50 }; /* the stops of a batch share one read */
 
@@ -89,31 +86,12 @@ enum gate_verdict gate_check_launch(struct sched *s, struct config *config, uint
     return GATE_WAITS_FOR_LAUNCH;
 }
 
-struct str gate_describe_misfit(struct sched *s, const struct fit_answer *a)
+struct str successor_describe(struct sched *s, const struct config *config, const char *misfit)
 {
-    struct buf obstacle = { 0 };
-    fit_write_obstacle(s, a, &obstacle);
-    struct str host = a->agent.host ? a->agent.host->host : STR("any agent");
-    struct str text = arena_strf(&s->step.scratch, "does not fit on %.*s (%s)", STR_ARG(host), buf_cstr(&obstacle));
-    buf_release(&obstacle);
-    return text;
-}
-
-enum gate_verdict successor_find_room(struct sched *s, const struct fit_question *q, struct fit_search *search,
-                                      struct fit_answer *ret, struct str *ret_why)
-{
-    /* Room that costs no further task comes first. */
-    struct fit_question alone = *q;
-    alone.leaves = NULL;
-    if (!fit_search(s, &alone, search, ret)) return GATE_WAITS_FOR_ANSWER;
-    if (ret->verdict == FIT_YES) return GATE_ALLOWS;
-    if (ret->verdict == FIT_UNKNOWN) return GATE_WAITS_FOR_OFFERS;
-
-    struct usage size = q->config->usage;
-    *ret_why = arena_strf(&s->step.scratch, "With %g CPU%s, %lld MB of RAM and %lld MB of disk, it %s or elsewhere",
-                          (double)size.cpus / 1000, size.cpus == 1000 ? "" : "s", (long long)size.ram_mb,
-                          (long long)size.disk_mb, gate_describe_misfit(s, ret).p);
-    return q->leaves && fit_find_blocker(s, q, ret) ? GATE_ALLOWS : GATE_WAITS_FOR_ROOM;
+    struct usage size = config->usage;
+    return arena_strf(&s->step.scratch, "With %g CPU%s, %lld MB of RAM and %lld MB of disk, it %s or elsewhere",
+                      (double)size.cpus / 1000, size.cpus == 1000 ? "" : "s", (long long)size.ram_mb,
+                      (long long)size.disk_mb, misfit);
 }
 
 bool gate_task_is_blocked(struct sched *s, const struct task *t)
@@ -121,27 +99,8 @@ bool gate_task_is_blocked(struct sched *s, const struct task *t)
     if (t->status != API_SCHEDULE_STATUS_PENDING) return false;
     if (fit_is_crowded_out(s, t)) return true;
 
-    /* During a read, the result of the last one stands. */
+    /* While the secrets are being read again, use the previous result. */
     struct str why;
     enum gate_verdict v = gate_check_launch(s, t->config, &(uint64_t){ 0 }, &why);
     return v == GATE_WAITS_FOR_LAUNCH || (v == GATE_WAITS_FOR_ANSWER && check_of(s, t->config)->error.len);
-}
-
-const struct task *gate_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg)
-{
-    if (!fit_is_crowded_out(s, pending)) return NULL;
-
-    /* It may be waiting for a preemption. */
-    struct fit_question q = fit_question_for(s, pending->config, pending->instance_id);
-    struct fit_answer room;
-    (void)fit_search(s, &q, &gated_job_of(s, store_job_of(pending))->search, &room);
-    if (room.verdict != FIT_NOT_NOW) return NULL;
-
-    q.leaves = leaves;
-    q.arg = arg;
-    const struct task *blocker = fit_find_blocker(s, &q, &room);
-    if (!blocker) return NULL;
-    assert(room.verdict == FIT_YES);
-    hold_take(s, pending->config, pending->instance_id, &room);
-    return blocker;
 }

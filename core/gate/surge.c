@@ -4,6 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/map.h"
 #include "core/gate/gate_impl.h"
+#include "core/placement/fit/holds.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -301,7 +302,7 @@ static void give_way_to_instance(struct sched *s, const struct job *j)
 
     for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++) {
         if (t->is_extra || !fit_is_crowded_out(s, t)) continue;
-        const struct task *extra = gate_make_room(s, t, is_extra, NULL);
+        const struct task *extra = hold_make_room(s, t, is_extra, NULL);
         if (extra) surge_remove(s, extra);
         return;
     }

@@ -7,6 +7,11 @@
 #include <assert.h>
 #include <utlist.h>
 
+enum {
+    NEWS_MS = 1000, /* for which news that may not matter are gathered */
+    BUSY_MS = 5,
+};
+
 /* Each completes "Instance N cannot be stopped ...". */
 static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_MESOS] = "until Mesos has confirmed which tasks are running",
@@ -20,6 +25,7 @@ static const char *const verdict_texts[] = {
     [GATE_WAITS_FOR_BATCH] = "until another instance has returned from a restart or a drain",
     [GATE_WAITS_FOR_ANSWER] = "until it is known whether its next task can start",
     [GATE_WAITS_FOR_OFFERS] = "until Mesos has offered the free resources",
+    [GATE_WAITS_FOR_CLEARING] = "until other tasks have made room for its next task, by shutdown or preemption",
     [GATE_WAITS_FOR_QUOTA] = "until the role has the quota for its next task",
     [GATE_WAITS_FOR_LAUNCH] = "while its next task cannot start",
     [GATE_WAITS_FOR_ROOM] = "while no agent can take its next task",
@@ -33,7 +39,6 @@ static void forget_job(struct sched *s, struct sched_timer *t)
 
     sched_timer_cancel(s, t);
     map_remove(&s->gate->jobs, &g->by_text);
-    fit_search_release(&g->search);
     free(g);
 }
 
@@ -63,30 +68,14 @@ void wait_set_stuck(struct sched *s, struct gate_wait *w, bool is_stuck)
     if (!s->gate->is_closing) job_changed(s, task_job(w->task));
 }
 
-/* An autoscaler sees no pending task for a successor without room, so metrics show its size. */
-static void set_unplaced(struct sched *s, struct gate_wait *w, struct config *successor)
-{
-    struct gate *g = s->gate;
-    if (w->unplaced == successor) return;
-    if (w->unplaced) usage_add(&g->unplaced, w->unplaced->usage, -1);
-    if (successor) usage_add(&g->unplaced, successor->usage, 1);
-    stat_add(g->blocked_tasks, (successor != NULL) - (w->unplaced != NULL));
-    stat_set_double(g->blocked_cpus, (double)g->unplaced.cpus / 1000);
-    stat_set(g->blocked_ram, g->unplaced.ram_mb);
-    stat_set(g->blocked_disk, g->unplaced.disk_mb);
-
-    config_unref(w->unplaced);
-    w->unplaced = successor ? config_ref(successor) : NULL;
-}
-
 static void forget_wait(struct sched *s, struct sched_timer *t)
 {
     struct gate_wait *w = container_of(t, struct gate_wait, idle);
     sched_timer_cancel(s, t);
     wait_set_stuck(s, w, false);
-    set_unplaced(s, w, NULL);
+    sched_timer_cancel(s, &w->news);
     map_remove(&s->gate->waits[gate_causes[w->cause].to], &w->by_task);
-    fit_search_release(&w->search);
+    room_wait_end(s, &w->room);
     buf_release(&w->why);
     task_unref(w->task);
     free(w);
@@ -124,7 +113,16 @@ static bool is_stuck(struct sched *s, const struct gate_wait *w, enum gate_verdi
     return v == GATE_WAITS_FOR_SURGE_QUOTA || v >= GATE_WAITS_FOR_QUOTA;
 }
 
-void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *q, enum gate_verdict v, struct str why)
+static void set_verdict(struct sched *s, struct gate_wait *w, enum gate_verdict v, struct str why)
+{
+    if (v == GATE_WAITS_FOR_ROOM) why = successor_describe(s, w->room.request.config, buf_cstr(&w->room.misfit));
+    w->verdict = v;
+    buf_reset(&w->why);
+    buf_addf(&w->why, "cannot be stopped %s", verdict_texts[v]);
+    if (v >= GATE_WAITS_FOR_LAUNCH) buf_addf(&w->why, ". %.*s", STR_ARG(why));
+}
+
+void wait_note(struct sched *s, struct gate_wait *w, enum gate_verdict v, struct str why)
 {
     assert(v != GATE_ALLOWS);
     int64_t idle_ms = GATE_IDLE_MS;
@@ -136,11 +134,7 @@ void wait_note(struct sched *s, struct gate_wait *w, const struct gate_request *
     if ((v == GATE_WAITS_FOR_ANSWER || v == GATE_WAITS_FOR_OFFERS) && w->stuck_in) return;
 
     wait_set_stuck(s, w, is_stuck(s, w, v));
-    set_unplaced(s, w, v == GATE_WAITS_FOR_ROOM ? q->successor : NULL);
-    w->verdict = v;
-    buf_reset(&w->why);
-    buf_addf(&w->why, "cannot be stopped %s", verdict_texts[v]);
-    if (v >= GATE_WAITS_FOR_LAUNCH) buf_addf(&w->why, ". %.*s", STR_ARG(why));
+    set_verdict(s, w, v, why);
 }
 
 void gate_withdraw(struct sched *s, const struct task *t, enum gate_cause cause)
@@ -160,12 +154,71 @@ void waits_release(struct sched *s)
     while (s->gate->jobs.first) forget_job(s, &((struct gated_job *)s->gate->jobs.first)->idle);
 }
 
+/* ---------------- news ---------------- */
+
+static void on_news(struct sched *s, struct sched_timer *t)
+{
+    struct gate_wait *w = container_of(t, struct gate_wait, news);
+    const struct task *task = store_task(s->store, w->task->id);
+    if (!step_has_capacity(&s->step))
+        sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, BUSY_MS, on_news);
+    else if (task && w->ask_again)
+        w->ask_again(s, task);
+}
+
+static void tell_later(struct sched *s, struct gate_wait *w)
+{
+    if (w->room.hold && w->room.status != ROOM_READY && !sched_timer_is_set(&w->news))
+        sched_timer_set(s, &w->news, TIMER_NEEDS_FRAMEWORK, NEWS_MS, on_news);
+}
+
+void wait_on_turn(struct sched *s, struct room_wait *room, bool has_new_status)
+{
+    struct gate_wait *w = container_of(room, struct gate_wait, room);
+    if (has_new_status) sched_timer_set(s, &w->news, TIMER_NEEDS_FRAMEWORK, 0, on_news);
+    if (w->verdict != GATE_WAITS_FOR_ROOM) return;
+    if (room->status != ROOM_MISSING) {
+        wait_set_stuck(s, w, false);
+        return;
+    }
+    set_verdict(s, w, GATE_WAITS_FOR_ROOM, (struct str){ 0 });
+
+    /* The cluster has changed, so another instance of the update may fit now. One wait of the job tells it. */
+    if (w->cause == GATE_UPDATE && w->stuck_in && w == w->stuck_in->stuck->prev) tell_later(s, w);
+}
+
+void waits_on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    static const enum gate_cause one_per_state[] = { GATE_UPDATE, GATE_RESTART, GATE_DRAIN };
+    for (size_t k = 0; k < sizeof(one_per_state) / sizeof(*one_per_state); k++) {
+        struct gate_wait *w = wait_find(s, c->task, one_per_state[k]);
+        if (!w) continue;
+
+        /* The task may have lost its protection. */
+        if (!c->deleted && !status_in(c->task->status, TASKS_STOPPING | TASKS_TERMINAL)) {
+            tell_later(s, w);
+            continue;
+        }
+
+        /* These callers do not watch the task themselves. */
+        gate_ask_fn ask_again = w->is_deferred || w->cause == GATE_CRON ? w->ask_again : NULL;
+        forget_wait(s, &w->idle);
+        if (ask_again) ask_again(s, c->task);
+    }
+}
+
+const struct room_wait *gate_room(const struct sched *s, const struct task *t, enum gate_cause cause)
+{
+    const struct gate_wait *w = wait_find(s, t, cause);
+    return w && w->room.hold ? &w->room : NULL;
+}
+
 /* ---------------- words ---------------- */
 
 const char *gate_why(const struct sched *s, const struct task *t, enum gate_cause cause)
 {
     struct gate_wait *w = wait_find(s, t, cause);
-    return w ? buf_cstr(&w->why) : NULL;
+    return w && w->why.len ? buf_cstr(&w->why) : NULL;
 }
 
 struct str gate_explain(const struct sched *s, const struct task *t, enum gate_cause cause, struct arena *a)
@@ -213,5 +266,5 @@ struct str gate_holdup_text(const struct sched *s, const struct gate_wait *w, st
 
 struct config *gate_holdup_successor(const struct gate_wait *w)
 {
-    return w->unplaced;
+    return w->verdict == GATE_WAITS_FOR_ROOM ? w->room.request.config : NULL;
 }

@@ -47,14 +47,15 @@ static enum slice check_next(struct sched *s, struct long_command *l)
     /* Volumes and per-agent jobs have warnings of their own. The response does not wait for offers. */
     struct fit_answer room;
     if (v == GATE_ALLOWS && !fit_home(s, sample->config, sample->instance, &room.agent)) {
-        struct fit_question q = fit_question_for(s, sample->config, sample->instance);
-        q.leaves = is_surplus;
-        q.arg = x;
-        v = successor_find_room(s, &q, &x->search, &room, &why);
-        if (v == GATE_WAITS_FOR_ROOM)
+        struct room_request r = {
+            .config = sample->config, .instance = sample->instance, .leaves = is_surplus, .arg = x
+        };
+        enum room_status status = room_preview(s, &r, &x->search, &room);
+        if (status == ROOM_UNTRIED) return SLICE_MORE;
+        if (status == ROOM_MISSING)
             sample->warning = arena_strf(&x->arena, "no agent can take the next task of %s/%d. %s",
-                                         job_key_text(q.config->api->job, &x->arena).p, q.instance, why.p);
-        if (v == GATE_WAITS_FOR_ANSWER) return SLICE_MORE;
+                                         job_key_text(r.config->api->job, &x->arena).p, r.instance,
+                                         successor_describe(s, r.config, fit_describe_misfit(s, &room).p).p);
     }
     return ++x->at < x->n ? SLICE_MORE : SLICE_LAST;
 }

@@ -4,10 +4,20 @@
 #include "core/base/limits.h"
 #include "core/gate/gate.h"
 #include "core/maintenance/maintenance_impl.h"
+#include "core/placement/agent_roster.h"
 
 static void ask_again(struct sched *s, const struct task *t)
 {
+    /* Mesos does not say that it has called a maintenance off. It only stops announcing it. */
+    int64_t from_ms = roster_unavailable_from(s, t->slave_host);
+    if (from_ms < 0) {
+        gate_withdraw(s, t, GATE_DRAIN);
+        return;
+    }
+
     struct gate_request q = maintenance_request(s, t);
+    q.countdown_ms = from_ms > s->wall_ms ? from_ms - s->wall_ms : 0;
+    q.ask_again = ask_again;
     (void)gate_stop(s, &q);
 }
 

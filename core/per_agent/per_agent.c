@@ -206,16 +206,17 @@ static bool is_in_update(const struct job *j, const struct task *t)
 
 static void visit_again(struct sched *s, const struct task *t)
 {
-    visit_soon(s, t->slave_host);
+    if (t->slave_host.p) visit_soon(s, t->slave_host);
 }
 
 static void catch_up(struct sched *s, struct follower *f, const struct task *t, const struct api_host_attributes *host)
 {
-    visit_later(s, host->host);
-
     /* Between its kill and its next task an instance does not count, so the gate would let others go. */
     bool has_agent = t->slave_id.p != NULL;
-    if (has_agent && f->replacing >= 0) return;
+    if (has_agent && f->replacing >= 0) {
+        visit_later(s, host->host);
+        return;
+    }
 
     const struct api_task_config *config = f->config->api;
     struct gate_request q = { .cause = GATE_CATCH_UP,
@@ -226,7 +227,11 @@ static void catch_up(struct sched *s, struct follower *f, const struct task *t, 
                               .max_unavailable = max_unavailable_of(config),
                               .countdown_ms = -1,
                               .ask_again = visit_again };
-    if (gate_stop(s, &q) == GATE_ALLOWS && has_agent) f->replacing = t->instance_id;
+    enum gate_verdict v = gate_stop(s, &q);
+    if (v == GATE_ALLOWS && has_agent) f->replacing = t->instance_id;
+
+    /* The regular scan renews a request that waits for room. */
+    if (!has_agent || !gate_waits_in_queue(v)) visit_later(s, host->host);
 }
 
 static void visit(struct sched *s, struct follower *f, const struct api_host_attributes *host)

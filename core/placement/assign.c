@@ -215,7 +215,7 @@ static bool books_without_match(const struct assignment *as)
 static bool grows_in_place(const struct sched *s, const struct hold *h)
 {
     const struct task *before = h->predecessor;
-    if (h->reason != HOLD_SUCCESSOR || !before || !s->placement->pending.lists[GROUP_WAITING]) return false;
+    if (h->state != HOLD_COMMITTED || !before || !s->placement->pending.lists[GROUP_WAITING]) return false;
     if (!str_eq(before->slave_id, h->agent_id) || hold_is_covered(s, h, h->agent_id)) return false;
     return placement_same_preferences(before->config->api, h->config->api);
 }
@@ -249,7 +249,7 @@ static void put_holder_first(struct sched *s, struct group *g, struct held_offer
     struct fit_agent agent = offer_agent(s, o);
     struct fit_question q = { .config = g->config, .group = g };
     const struct hold *own = holds_own(holds_on(s, o->offer.hostname), &q, &agent);
-    if (own) chosen = own->task;
+    if (own && own->task) chosen = own->task;
 
     /* The agent was chosen for a task that may book it, or for one that may not. */
     bool has_waited = chosen->has_waited;

@@ -160,6 +160,7 @@ static void make_usable(struct sched *s, struct held_offer *o)
     offer_traits_init(&o->traits, offer_host(s, o));
     outlook_measure(s, o);
     bookings_wake(s, o);
+    wakeups_on_offer(s, o);
     if ((!o->room && !sched_timer_is_set(&o->due)) || trust == AGENT_RESTS) return;
     if (host_check_withholds(s, &o->offer)) return;
     holds_wake(s, o->offer.hostname, HOST_CHANGED);
@@ -356,6 +357,7 @@ static void on_hold_end(struct sched *s, struct sched_timer *t)
     if (o->n_launches) return; /* it is about to be used */
     decline(s, &o->offer.id, 1, s->config.offer_filter_duration);
     revive_on_declined(s, o);
+    wakeups_on_declined(s, o);
     offer_remove(s, o);
 }
 

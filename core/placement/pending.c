@@ -38,14 +38,14 @@ static struct group **list_of(struct sched *s, const struct group *g)
 static void set_state(struct sched *s, struct group *g, enum group_state state)
 {
     DL_DELETE(*list_of(s, g), g);
-    if (g->state == GROUP_READY) turns_end(s, g);
+    if (g->state == GROUP_READY) turns_end(s, &g->turn);
     g->state = state;
     g->is_parked = state == GROUP_WAITING && g->holds && (g->data.is_pinned || g->pinned_host.p);
     DL_APPEND(*list_of(s, g), g);
-    if (state == GROUP_READY) turns_begin(s, g);
+    if (state == GROUP_READY) turns_begin(s, &g->turn);
 }
 
-static void start_round(struct sched *s, int64_t delay_ms)
+void pending_start_round(struct sched *s, int64_t delay_ms)
 {
     struct pending *p = &s->placement->pending;
     if (!sched_timer_is_set(&p->round)) sched_timer_set(s, &p->round, TIMER_NEEDS_FRAMEWORK, delay_ms, on_round);
@@ -57,7 +57,7 @@ static void on_due(struct sched *s, struct sched_timer *t)
     if (g->has_met_lack) g->known_upto = g->vetoed_upto = 0;
     g->has_met_lack = false;
     if (g->state != GROUP_READY) set_state(s, g, GROUP_READY);
-    start_round(s, 0);
+    pending_start_round(s, 0);
 }
 
 void pending_try_after(struct sched *s, struct group *g, int64_t delay_ms)
@@ -69,7 +69,7 @@ void pending_wake_group(struct sched *s, struct group *g)
 {
     if (g->state != GROUP_WAITING) return;
     set_state(s, g, GROUP_READY);
-    start_round(s, 0);
+    pending_start_round(s, 0);
 }
 
 void group_look_again(struct sched *s, struct group *g)
@@ -89,7 +89,7 @@ void pending_wake(struct sched *s)
         if (!g->nearest.vetoes.n || traits_may_fit(fresh, &g->need)) set_state(s, g, GROUP_READY);
     }
     *fresh = (struct offer_traits){ 0 };
-    if (p->lists[GROUP_READY]) start_round(s, s->config.first_schedule_delay);
+    if (p->lists[GROUP_READY]) pending_start_round(s, s->config.first_schedule_delay);
 }
 
 /* ---------------- groups ---------------- */
@@ -97,6 +97,11 @@ void pending_wake(struct sched *s)
 static struct group *group_find(const struct sched *s, const void *key)
 {
     return group_of(map_find(&s->placement->pending.groups, (struct str){ (const char *)&key, sizeof(key) }));
+}
+
+static void go_last(struct sched *s, struct group *g)
+{
+    turns_go_last(s, &g->turn, g->config->api->priority, g->request.preemptible);
 }
 
 static struct group *group_new(struct sched *s, const struct task *t, int64_t delay_ms)
@@ -115,7 +120,8 @@ static struct group *group_new(struct sched *s, const struct task *t, int64_t de
     g->counts_hosts = config_has_limit_constraint(config->api) || policy_counts(&g->policy);
     g->secrets.list = secret_list_copy(config_plan(config)->secrets, &g->secrets.arena);
     g->penalty_ms = delay_ms;
-    turns_join(s, g);
+    turns_join(s, &g->turn, config->api->job->role);
+    go_last(s, g);
     if (config->is_per_agent) pinned_init(s, g, t);
     DL_APPEND(*list_of(s, g), g);
     map_add(&s->placement->pending.groups, &g->by_key, (struct str){ (const char *)&g->key, sizeof(g->key) });
@@ -127,7 +133,7 @@ void pending_new_tiers(struct sched *s)
 {
     for (struct group *g = group_of(s->placement->pending.groups.first); g; g = group_of(g->by_key.next)) {
         group_request_init(s, g);
-        turns_served(g);
+        go_last(s, g);
         g->known_upto = 0;
         group_look_again(s, g);
     }
@@ -140,11 +146,12 @@ static void group_free(struct sched *s, struct group *g)
     preemption_forget_group(s, g);
     job_hosts_forget_group(s, g);
     secrets_forget_group(s, g);
-    turns_leave(s, g);
+    turns_leave(s, &g->turn);
     DL_DELETE(*list_of(s, g), g);
     cursors_skip(s->placement->pending.cursors, g, group_of(g->by_key.next));
     map_remove(&s->placement->pending.groups, &g->by_key);
     config_unref(g->config);
+    fit_search_release(&g->room_search);
     buf_release(&g->data.obstacle);
     arena_release(&g->arena);
     free(g);
@@ -160,7 +167,12 @@ struct pending_task *pending_find(const struct sched *s, struct str id)
 
 void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
 {
-    if (pending_find(s, t->id)) return;
+    const struct pending_task *known = pending_find(s, t->id);
+    if (known && known->group->config == t->config) return;
+
+    /* Its config has been changed in place. */
+    if (known) pending_remove(s, t->id);
+
     struct group *g = group_find(s, t->config);
     if (!g) g = group_new(s, t, delay_ms);
     struct pending_task *p = xcalloc(1, sizeof(*p) + t->id.n + 1);
@@ -177,7 +189,7 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
     if (h) hold_set_task(h, p);
     if (h) hold_changed(s, h);
     g->n_tasks++;
-    usage_add(&g->role->pending, g->config->usage, 1);
+    usage_add(&g->turn.role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));
 }
 
@@ -191,7 +203,7 @@ void pending_remove(struct sched *s, struct str task_id)
     if (g->unbooked == p) g->unbooked = p->next;
     DL_DELETE(g->head, p);
     g->n_tasks--;
-    usage_add(&g->role->pending, g->config->usage, -1);
+    usage_add(&g->turn.role->pending, g->config->usage, -1);
     table_remove(&s->placement->pending.by_id, &p->by_id);
     free(p);
     g->nearest = (struct nearest_fit){ 0 };
@@ -372,7 +384,7 @@ static void evaluate(struct sched *s, struct group *g)
     g->evaluating = false;
     p->looks_in_step += e.looks;
     if (e.placed)
-        turns_served(g);
+        go_last(s, g);
     else if (!e.has_match && !g->pinned_host.p && !g->data.is_pinned)
         p->limiter.tokens -= e.looks;
     if (!g->n_tasks)
@@ -387,19 +399,30 @@ static void evaluate(struct sched *s, struct group *g)
     }
 }
 
-/* Evaluates one group per call, so that the engine can end the step in between. */
+/* A turn may take the rest of the step. */
+static bool has_time_for_wait(const struct sched *s)
+{
+    return step_has_capacity(&s->step) && s->step.sla_looks < LIMIT_STEP_SLA_LOOKS / 4;
+}
+
+/* Evaluates one entry of the queue per call, so that the engine can end the step in between. */
 static void on_round(struct sched *s, struct sched_timer *t)
 {
     (void)t;
     struct pending *p = &s->placement->pending;
-    struct group *g = turns_next(s);
-    if (!g) return;
-    int64_t wait = limiter_wait(s);
+    if (s->placement->wakeups.has_news) wakeups_flush(s);
+    struct turn *next = turns_next(s);
+    if (!next) return;
+
+    /* Waits have a budget of their own: fit/wakeups.c. */
+    int64_t wait = next->is_wait ? 0 : limiter_wait(s);
     if (wait)
         stat_add(s->placement->count.attempts_blocked, 1);
-    else if (p->looks_in_step >= LIMIT_STEP_OFFER_LOOKS)
+    else if (p->looks_in_step >= LIMIT_STEP_OFFER_LOOKS || (next->is_wait && !has_time_for_wait(s)))
         wait = 1;
+    else if (next->is_wait)
+        room_wait_take_turn(s, container_of(next, struct room_wait, turn));
     else
-        evaluate(s, g);
-    if (p->lists[GROUP_READY]) start_round(s, wait);
+        evaluate(s, container_of(next, struct group, turn));
+    if (s->placement->turns.by_share.n) pending_start_round(s, wait);
 }

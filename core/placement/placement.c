@@ -4,6 +4,7 @@
 #include "core/base/buf.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
+#include "core/placement/fit/retained.h"
 
 #include <assert.h>
 
@@ -40,6 +41,10 @@ static void init(struct sched *s)
     count_init(&p->count, s->stats);
     cache_stats_init(&p->holds.preemptions, s->stats, "reservation");
     cache_stats_init(&p->holds.affinities, s->stats, "update_affinity");
+    p->blocked.tasks = stats_int(s->stats, "blocked_successors");
+    p->blocked.cpus = stats_double(s->stats, "blocked_successors_cpu_cores");
+    p->blocked.ram = stats_int(s->stats, "blocked_successors_ram_mb");
+    p->blocked.disk = stats_int(s->stats, "blocked_successors_disk_mb");
     slots_init(s);
     stats_gauge(s->stats, "outstanding_offers", offer_count, p);
 }
@@ -49,6 +54,7 @@ static void release(struct sched *s)
     launches_drop(s);
     pending_clear(s);
     offers_clear(s);
+    retained_release(s);
     holds_release(s);
     sibling_volumes_forget(s);
     turns_release(s);
@@ -80,6 +86,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     if (ev->type == EV_AGENT_LOST) on_agent_lost(s, ev->agent_lost.agent_id);
     if (ev->type == EV_SECRETS) secrets_on_read(s, ev->secrets);
     for (uint32_t i = 0; ev->type == EV_STATUS && i < ev->status.n; i++) data_on_status(s, &ev->status.v[i]);
+    if (ev->type == EV_TIERS || ev->type == EV_REGISTERED || ev->type == EV_AGENT_LOST) wakeups_on_change(s);
     if (ev->type == EV_TIERS) {
         holds_on_new_tiers(s);
         pending_new_tiers(s);
@@ -118,11 +125,14 @@ static bool has_left_agent(const struct task_changed *c)
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     holds_on_task_changed(s, c);
+    retained_on_task_changed(s, c);
+    if (c->from == API_SCHEDULE_STATUS_PARTITIONED) wakeups_on_change(s);
     if (has_left_agent(c)) {
         job_hosts_on_gone(s, c->task);
         outlook_on_task_gone(s, c->task);
         holds_wake(s, c->task->slave_host, c->task->status == API_SCHEDULE_STATUS_LOST ? HOST_CHANGED : HOST_FREED);
         turns_on_gone(s, c->task);
+        wakeups_on_change(s);
     }
     if (has_started(c)) offers_on_started(s, c->task->slave_id);
     if (!c->deleted && c->task->status == API_SCHEDULE_STATUS_PENDING)
@@ -134,6 +144,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 static void on_host_changed(struct sched *s, const struct host_changed *c)
 {
     if (!c->is_new) job_hosts_on_host_changed(s, c->host);
+    wakeups_on_host(s, c->host);
     if (!c->mode_changed) return;
     offers_reorder(s, c->host);
     holds_wake(s, c->host, HOST_CHANGED);

@@ -7,6 +7,7 @@
 #include "core/placement/data.h"
 #include "core/placement/filter.h"
 #include "core/placement/fit/holds.h"
+#include "core/placement/fit/wakeups.h"
 #include "core/placement/offer_index.h"
 #include "core/placement/placement.h"
 #include "core/placement/policy.h"
@@ -115,9 +116,8 @@ enum { ROOM_LOOKS = 4 };
 struct holds {
     struct map by_instance, hosts;
     struct hold *adrift; /* of the successors that this leader has inherited, while their agents are not known */
-    uint64_t seq;
-    struct buf key;     /* of the last look-up */
-    struct hold *found; /* by it, since a step asks about one instance several times; may be NULL */
+    struct buf key;      /* of the last look-up */
+    struct hold *found;  /* by it, since a step asks about one instance several times; may be NULL */
     struct cache_stats preemptions, affinities;
 };
 
@@ -164,13 +164,19 @@ struct preemption_cost victim_cost(const struct task *t, const struct request *r
 /* Whether a task with the first config may preempt one with the second. */
 bool is_more_important(const struct api_task_config *config, const struct request *r,
                        const struct api_task_config *other, const struct request *other_request);
+/* The same for the asking task and a running one, which uses these resources. A job never preempts itself. */
+bool may_displace(const struct fit_question *q, const struct task *t, const struct request *used);
 bool can_be_preempted(const struct sched *s, const struct task *t);
 /* Chooses those that must go so that a task of the group fits. False: it does not fit even then, or it fits anyway. */
 bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all);
+bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent agent, struct victims *all);
 
 /* preemption.c */
 /* No offer fits the group: uses an agent that the last search has found, or joins the next search. */
 void preemption_try(struct sched *s, struct group *g);
+/* Preempts the cheapest victims on the agent for q->wait, and returns 0. Otherwise it returns the time until the wait
+ * may do so, or -1 if that is not possible there now. */
+int64_t preemption_for_wait(struct sched *s, const struct fit_question *q, struct fit_agent agent);
 void preemption_forget_group(struct sched *s, struct group *g);
 /* Whether no other group preempts on the agent, or is about to. */
 bool preemption_may_use(const struct sched *s, struct fit_agent agent);
@@ -261,9 +267,7 @@ struct group {
     struct spread spread;
     enum group_state state;
     struct group *prev, *next; /* in the list of its state */
-    struct waiting_role *role;
-    struct timer turn;        /* among the ready groups of the role */
-    int64_t order;            /* the least is first */
+    struct turn turn;
     struct sched_timer timer; /* the first attempt, or the next one without new offers */
     int64_t penalty_ms;
     bool has_waited; /* for offers */
@@ -283,6 +287,7 @@ struct group {
     bool is_parked;          /* in pending.parked */
     struct last_resort last_resort;
     struct group_search search;
+    struct fit_search room_search; /* of hold_make_room() */
     struct group_secrets secrets;
     struct group_data data;
     struct arena arena;
@@ -315,11 +320,11 @@ struct pending {
 
 /* ---------------- turns ---------------- */
 
-/* A role with pending tasks. */
+/* A role with pending tasks or waits. */
 struct waiting_role {
     struct usage pending; /* of these tasks */
-    uint32_t n_groups, served;
-    struct timers ready; /* its ready groups, by their order */
+    uint32_t n_entries, n_ready_waits, served;
+    struct timers ready; /* its ready entries, by their order */
     struct timer turn;   /* among the roles that have any */
     UT_hash_handle hh;   /* by name */
     uint32_t name_n;
@@ -328,9 +333,10 @@ struct waiting_role {
 
 struct turns {
     struct waiting_role *roles;
-    struct timers by_share; /* roles with ready groups */
+    struct timers by_share; /* roles with ready entries */
     struct usage capacity;  /* of the cluster, at capacity_ms */
     int64_t capacity_ms;
+    uint32_t n_ready_waits;
 };
 
 /* ---------------- revive.c ---------------- */
@@ -356,6 +362,8 @@ void revive_on_declined(struct sched *s, const struct held_offer *o);
 void revive_on_booked(struct sched *s, const struct held_offer *o);
 void revive_on_waiting(struct sched *s, const struct group *g);
 void revive_on_first_wait(struct sched *s, const struct group *g);
+/* Whether an offer that has been declined, and will return soon, may have enough. */
+bool revive_has_declined(const struct sched *s, const struct offer_need *need);
 void revive_on_step_end(struct sched *s);
 
 /* ---------------- the feature's state ---------------- */
@@ -367,11 +375,21 @@ struct placement_counters {
     struct stat *veto_evaluated, *veto_static, *veto_dynamic, *veto_mixed, *veto_type[VETO_TYPES];
 };
 
+/* The waits with ROOM_MISSING. */
+struct blocked_successors {
+    struct usage sum;
+    struct stat *tasks, *cpus, *ram, *disk;
+};
+
 struct placement {
     struct offers offers;
     struct pending pending;
     struct holds holds;
     struct turns turns;
+    uint64_t seq; /* the last hold.seq or turn.arrival */
+    struct wakeups wakeups;
+    struct blocked_successors blocked;
+    struct map retentions; /* by job: fit/retained.c */
     struct revive revive;
     struct map job_hosts;
     int32_t jobs_by_attribute; /* job_hosts that are not stale */
@@ -473,6 +491,8 @@ struct pending_task *pending_find(const struct sched *s, struct str id);
 /* Offers have become usable: makes those groups ready that one of them may suit. */
 void pending_wake(struct sched *s);
 void pending_wake_group(struct sched *s, struct group *g);
+/* An entry of the queue is ready. */
+void pending_start_round(struct sched *s, int64_t delay_ms);
 /* The tiers have other settings: all groups look at all offers again. */
 void pending_new_tiers(struct sched *s);
 /* Hosts with the values in g->revived may suit now. */
@@ -487,21 +507,6 @@ const struct group *pending_group_of(const struct sched *s, struct str task_id);
 
 /* pinned.c */
 void pinned_init(struct sched *s, struct group *g, const struct task *t);
-
-/* turns.c */
-/* The group is pending. */
-void turns_join(struct sched *s, struct group *g);
-void turns_leave(struct sched *s, struct group *g);
-/* The group has placed a task: others of its priority are next. */
-void turns_served(struct group *g);
-/* The group is ready. */
-void turns_begin(struct sched *s, struct group *g);
-void turns_end(struct sched *s, struct group *g);
-/* The one to be evaluated next; NULL: none is ready. */
-struct group *turns_next(struct sched *s);
-/* The task is no longer on its agent. */
-void turns_on_gone(struct sched *s, const struct task *t);
-void turns_release(struct sched *s);
 
 /* job_hosts.c */
 /* The tasks that the group's job has on agents; none if the group does not count them. Valid, and up to date, as

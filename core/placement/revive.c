@@ -64,6 +64,12 @@ void revive_on_first_wait(struct sched *s, const struct group *g)
     if (may_use(s, g, &r->declined)) r->is_wanted = true;
 }
 
+bool revive_has_declined(const struct sched *s, const struct offer_need *need)
+{
+    const struct unoffered *u = &s->placement->revive.declined;
+    return s->mono_ms < u->until_ms && traits_may_fit_soon(&u->traits, need);
+}
+
 /* The step that the timer causes ends with revive_on_step_end(). */
 static void on_allowed(struct sched *s, struct sched_timer *t)
 {

@@ -1,7 +1,10 @@
 /* Whose turn it is among the groups that may be evaluated. Groups that are not preemptible come before all others. In
  * each of the two classes they are served by role: the one with the smallest dominant share first, which is the largest
  * share that its tasks on agents have of any resource of the cluster. Within a role it is by priority, and then the one
- * that has waited longest since it placed a task. */
+ * that has waited longest since it placed a task.
+ *
+ * Waits are ordered like groups, except that a role with a ready wait goes by age and before the other roles of its
+ * class. Otherwise the later tasks of smaller roles would take its room for ever. */
 #include "core/placement/placement_impl.h"
 
 #include <assert.h>
@@ -9,6 +12,8 @@
 enum { CAPACITY_MS = 1000, SHARES = 1000000000 };
 /* Added to the order of a preemptible group, and to the share of a role that has no other ready group. */
 #define AFTER_PRODUCTION (INT64_C(1) << 62)
+/* Added to the share of a role without a ready wait. It is above every turn.arrival. */
+#define AFTER_WAITS (INT64_C(1) << 60)
 
 /* ---------------- shares ---------------- */
 
@@ -62,9 +67,8 @@ static struct waiting_role *find(const struct sched *s, struct str name)
     return r;
 }
 
-void turns_join(struct sched *s, struct group *g)
+void turns_join(struct sched *s, struct turn *t, struct str name)
 {
-    struct str name = g->config->api->job->role;
     struct waiting_role *r = find(s, name);
     if (!r) {
         r = xcalloc(1, sizeof(*r) + name.n + 1);
@@ -72,23 +76,24 @@ void turns_join(struct sched *s, struct group *g)
         r->name_n = name.n;
         HASH_ADD_KEYPTR(hh, s->placement->turns.roles, r->name, r->name_n, r);
     }
-    r->n_groups++;
-    g->role = r;
-    turns_served(g);
+    r->n_entries++;
+    t->role = r;
 }
 
 /* The count fits into 30 bits: a role has far fewer evaluations while it has pending tasks all the time. */
-void turns_served(struct group *g)
+void turns_go_last(struct sched *s, struct turn *t, int32_t priority, bool is_preemptible)
 {
-    g->order = -(int64_t)g->config->api->priority * (INT64_C(1) << 30) + ++g->role->served;
-    if (g->request.preemptible) g->order += AFTER_PRODUCTION;
+    t->order = -(int64_t)priority * (INT64_C(1) << 30) + ++t->role->served;
+    if (is_preemptible) t->order += AFTER_PRODUCTION;
+    t->is_preemptible = is_preemptible;
+    t->arrival = ++s->placement->seq;
 }
 
-void turns_leave(struct sched *s, struct group *g)
+void turns_leave(struct sched *s, struct turn *t)
 {
-    struct waiting_role *r = g->role;
-    turns_end(s, g);
-    if (--r->n_groups) return;
+    struct waiting_role *r = t->role;
+    turns_end(s, t);
+    if (--r->n_entries) return;
     assert(!r->ready.n);
     HASH_DEL(s->placement->turns.roles, r);
     timers_release(&r->ready);
@@ -103,18 +108,28 @@ void turns_release(struct sched *s)
 
 /* ---------------- turns ---------------- */
 
-void turns_begin(struct sched *s, struct group *g)
+static void count_ready(struct sched *s, const struct turn *t, int sign)
 {
-    struct waiting_role *r = g->role;
-    timers_set(&r->ready, &g->turn, g->order);
-    bool moves_up = !g->request.preemptible && r->turn.due_ms >= AFTER_PRODUCTION / 2;
+    if (!t->is_wait) return;
+    t->role->n_ready_waits += (uint32_t)sign;
+    s->placement->turns.n_ready_waits += (uint32_t)sign;
+}
+
+void turns_begin(struct sched *s, struct turn *t)
+{
+    struct waiting_role *r = t->role;
+    assert(!timer_is_set(&t->ready));
+    timers_set(&r->ready, &t->ready, t->order);
+    count_ready(s, t, 1);
+    bool moves_up = r->n_ready_waits || (!t->is_preemptible && r->turn.due_ms >= AFTER_PRODUCTION / 2);
     if (!timer_is_set(&r->turn) || moves_up) timers_set(&s->placement->turns.by_share, &r->turn, 0);
 }
 
-void turns_end(struct sched *s, struct group *g)
+void turns_end(struct sched *s, struct turn *t)
 {
-    timers_cancel(&g->role->ready, &g->turn);
-    if (!g->role->ready.n) timers_cancel(&s->placement->turns.by_share, &g->role->turn);
+    if (timer_is_set(&t->ready)) count_ready(s, t, -1);
+    timers_cancel(&t->role->ready, &t->ready);
+    if (!t->role->ready.n) timers_cancel(&s->placement->turns.by_share, &t->role->turn);
 }
 
 void turns_on_gone(struct sched *s, const struct task *t)
@@ -126,14 +141,15 @@ void turns_on_gone(struct sched *s, const struct task *t)
 
 /* The queue has the shares as they were when last looked at, or 0. The real ones are not smaller, except that all of
  * them shrink when the cluster grows. */
-struct group *turns_next(struct sched *s)
+struct turn *turns_next(struct sched *s)
 {
     struct timers *by_share = &s->placement->turns.by_share;
     for (struct timer *t; (t = timers_first(by_share));) {
         struct waiting_role *r = container_of(t, struct waiting_role, turn);
-        struct group *first = container_of(timers_first(&r->ready), struct group, turn);
+        struct turn *first = container_of(timers_first(&r->ready), struct turn, ready);
         if (by_share->n == 1) return first;
-        int64_t share = dominant_share(s, r) + (first->request.preemptible ? AFTER_PRODUCTION : 0);
+        int64_t share = r->n_ready_waits ? (int64_t)first->arrival : AFTER_WAITS + dominant_share(s, r);
+        if (first->is_preemptible) share += AFTER_PRODUCTION;
         if (share <= t->due_ms) return first;
         timers_set(by_share, t, share);
     }

@@ -175,9 +175,19 @@ enum instance_verdict instance_needs(struct sched *s, struct instance *i, const 
     return v;
 }
 
+void instance_queue(struct sched *s, struct instance *i, const struct task *t)
+{
+    struct gate_request q = request_for(s, i, t);
+    room_count_on_surplus(s, i->updater, &q);
+    gate_defer(s, &q);
+    i->is_queued = true;
+}
+
 static void kill_instance(struct sched *s, struct instance *i, const struct task *t)
 {
+    i->is_queued = false;
     if (extras_delay_stop(s, i, t)) {
+        gate_withdraw(s, t, i->updater->cause);
         sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, DOUBT_MS, on_timer);
         return;
     }
@@ -248,7 +258,7 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
     set_gate(i, GATE_ALLOWS);
     progress_end_wait(s, i);
     bool is_deferred = deferral_postpones(s, i, t, v);
-    if (is_deferred || v != INSTANCE_KILL) gate_withdraw(s, t, i->updater->cause);
+    if ((is_deferred && !i->is_queued) || v != INSTANCE_KILL) gate_withdraw(s, t, i->updater->cause);
     if (is_deferred) return;
 
     switch (v) {
@@ -268,6 +278,10 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
     case INSTANCE_DONE:
     case INSTANCE_FAILED:
         instance_end(s, i, v == INSTANCE_FAILED);
+
+        /* It may count on early removals now: room_count_on_surplus(). */
+        if (i->updater->working && i->updater->working->gate == GATE_WAITS_FOR_ROOM)
+            instance_changed(s, i->updater->working);
         return;
     }
     assert(!"no such verdict");
@@ -276,6 +290,7 @@ void instance_act(struct sched *s, struct instance *i, const struct task *t, enu
 void updater_ask_again(struct sched *s, struct updater *u, const struct task *t)
 {
     struct instance *i = instance_find(u, t->instance_id);
+    if (i && i->is_deferred) deferral_wake(s, i);
     if (!i || !i->working) return;
     i->has_consent = true;
     instance_act(s, i, t, instance_needs(s, i, t));

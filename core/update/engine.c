@@ -7,6 +7,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/gate/gate.h"
+#include "core/placement/fit/retained.h"
 #include "core/store/task.h"
 #include "core/store/update_status.h"
 #include "core/thrift/job_key.h"
@@ -156,6 +157,9 @@ static void follow(struct sched *s, const struct api_job_update_details *d, int6
     a->when_blocked = update_when_blocked(d);
     a->planned_size = -1;
     HASH_ADD_KEYPTR(hh, s->updates->active, a->job, job.n, a);
+
+    /* Aurora's own updates keep nothing from other jobs. */
+    if (a->when_blocked) retained_begin(s, store_job(s->store, d->update->summary->key->job));
     if (update_in(status_of(d), UPDATES_ROLLING)) begin_to_roll(s, a);
 }
 
@@ -178,7 +182,9 @@ void update_apply_event(struct sched *s, const struct api_job_update_details *d,
     a->planned_size = -1;
     stop_rolling(s, a);
     if (update_in(status, UPDATES_ROLLING)) begin_to_roll(s, a);
-    if (!update_in(status, UPDATES_ACTIVE)) forget(s, a);
+    if (update_in(status, UPDATES_ACTIVE)) return;
+    retained_end(s, job_key_text(d->update->summary->key->job, &s->step.scratch));
+    forget(s, a);
 }
 
 void update_begin(struct sched *s, const struct api_job_update *update, struct api_job_update_event first)

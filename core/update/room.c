@@ -2,10 +2,12 @@
  *
  * An instance that can run on only one agent, and lacks room there, keeps its task and is deferred (deferral.c). One
  * with a volume stays so until there is room or the update fails. One of a job with one instance per agent is skipped
- * as soon as the version is known to work, and core/per_agent catches up later.
+ * as soon as the version is known to work, and core/per_agent catches up later. An instance that can move is deferred
+ * only if another one could go in its place. Either keeps its place in the queue for room.
  *
  * From 2 x 4 CPUs to 4 x 2, the additions are deferred until the others have shrunk. In the other direction, instances
  * that the update removes go early, since a changed one needs their room. No other instance stops out of turn. */
+#include "core/placement/fit/holds.h"
 #include "core/tasks/availability.h"
 #include "core/update/updater_impl.h"
 
@@ -66,7 +68,7 @@ bool room_remove_early(struct sched *s, struct updater *u)
         pending = instance_task(s, i);
         if (!pending || !fit_is_crowded_out(s, pending)) return false;
     }
-    const struct task *t = pending ? gate_make_room(s, pending, is_surplus, u) : NULL;
+    const struct task *t = pending ? hold_make_room(s, pending, is_surplus, u) : NULL;
     if (!t) return false;
 
     struct instance *i = instance_in_range(s, u, plan_range_of(&u->plan, t->instance_id), t->instance_id);
@@ -75,26 +77,59 @@ bool room_remove_early(struct sched *s, struct updater *u)
     return true;
 }
 
-/* Whether its next task is known to fit nowhere. Only for an instance with a home is the search complete. */
+static void note_obstacle(const struct instance *i, struct str misfit)
+{
+    buf_reset(&i->updater->room_obstacle);
+    buf_addf(&i->updater->room_obstacle, "The next task of instance %d %.*s.", i->id, STR_ARG(misfit));
+}
+
+/* Whether its next task is known to fit nowhere. Only for an instance with a home is a preview complete. */
 static bool lacks_room(struct sched *s, const struct instance *i)
 {
     struct updater *u = i->updater;
-    struct fit_question q = fit_question_for(s, i->target, i->id);
-    if (may_remove_early(u)) q.leaves = is_surplus;
-    q.arg = u;
+    const struct task *t = instance_task(s, i);
+    const struct room_wait *queued = gate_room(s, t, u->cause);
+    if (queued && queued->status > ROOM_MISSING) return false;
+    if (queued && queued->status == ROOM_MISSING) {
+        note_obstacle(i, (struct str){ (const char *)queued->misfit.data, (uint32_t)queued->misfit.len });
+        return true;
+    }
 
+    struct room_request request = { .config = i->target, .instance = i->id, .arg = u };
+    if (may_remove_early(u)) request.leaves = is_surplus;
     struct fit_search search = { 0 };
     struct fit_answer answer;
-    (void)fit_search(s, &q, &search, &answer);
+    enum room_status status = room_preview(s, &request, &search, &answer);
     fit_search_release(&search);
-    if (answer.verdict == FIT_YES) return false;
+    if (status > ROOM_MISSING) return false;
 
     /* In doubt the gate keeps a present task, but no gate holds back the addition on an agent that may be full. */
-    if (answer.verdict == FIT_UNKNOWN && (q.present || !i->target->is_per_agent)) return false;
+    if (status != ROOM_MISSING && (t || !i->target->is_per_agent)) return false;
 
-    buf_reset(&u->room_obstacle);
-    buf_addf(&u->room_obstacle, "The next task of instance %d %s.", i->id, gate_describe_misfit(s, &answer).p);
+    note_obstacle(i, fit_describe_misfit(s, &answer));
     return true;
+}
+
+/* A fit_leaves_fn: whether the task's turn has yet to come. */
+static bool is_next_in_line(const struct task *t, void *updater)
+{
+    const struct instance *i = instance_find(updater, t->instance_id);
+    return will_change(t, updater) && !(i && i->working);
+}
+
+/* Whether an instance that can move has found no room, and should leave its place in the batch to a sibling. */
+static bool lets_siblings_pass(struct sched *s, const struct instance *i, const struct task *t)
+{
+    struct updater *u = i->updater;
+    const struct room_wait *queued = gate_room(s, t, u->cause);
+    if (!queued || queued->status != ROOM_MISSING || !gate_protects(s, t, i->target)) return false;
+    if (i->is_deferred) return true;
+
+    /* Those that have got their room are the first of the list. */
+    const struct room_wait *next = u->deferred ? gate_room(s, instance_task(s, u->deferred), u->cause) : NULL;
+    if (next && next->status > ROOM_MISSING) return true;
+
+    return u->at < u->plan.total && fit_has_sibling_with_room(s, queued, is_next_in_line, u);
 }
 
 /* Whether an instance that had no place before the update may get one when others have been changed. */
@@ -118,7 +153,10 @@ bool room_is_missing(struct sched *s, const struct instance *i, const struct tas
 {
     struct fit_agent home;
     if (!i->target) return false;
-    if (!fit_home(s, i->target, i->id, &home)) return awaits_others(s, i, t, v);
+    if (!fit_home(s, i->target, i->id, &home)) {
+        if (v == INSTANCE_KILL) return lets_siblings_pass(s, i, t) && lacks_room(s, i);
+        return awaits_others(s, i, t, v);
+    }
     if (i->updater->even_if_blocked && v == INSTANCE_KILL) return false;
 
     /* Nothing is lost by replacing an instance that stays down. */

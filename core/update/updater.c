@@ -46,7 +46,7 @@ static void instance_drop(struct sched *s, struct instance *i)
 {
     struct updater *u = i->updater;
     sched_timer_cancel(s, &i->timer);
-    if (i->gate != GATE_ALLOWS) gate_withdraw(s, instance_task(s, i), u->cause);
+    if (i->gate != GATE_ALLOWS || i->is_queued) gate_withdraw(s, instance_task(s, i), u->cause);
     if (i->changed) DL_DELETE(u->changed, i);
     if (i->target) config_unref(i->target);
     HASH_DEL(u->instances, i);

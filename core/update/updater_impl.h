@@ -33,6 +33,7 @@ struct instance {
     int64_t began_ms;                            /* the first of this direction; 0: none */
     bool was_unavailable, met_gate, passed_gate; /* on the way forward, according to the events */
     bool working, is_deferred, is_deferred_addition, is_deferred_for_room;
+    bool is_queued;         /* it has been deferred with gate_defer(), and has not acted since */
     bool has_consent;       /* during updater_ask_again(), which is no further attempt */
     bool lacks_room;        /* room_is_missing(), as of the last instance_needs() */
     enum gate_verdict gate; /* what keeps its task from being stopped */
@@ -97,7 +98,7 @@ struct updater {
     } extras;
     struct instance *instances, *changed, *working;
     struct instance *deferred; /* waiting for quota, or for room on their agents */
-    int64_t n_deferred, n_deferred_additions, n_deferred_for_room, n_retried;
+    int64_t n_deferred, n_deferred_additions, n_deferred_for_room, n_deferred_in_queue, n_retried;
     int64_t deferred_slots; /* left in the batch of deferred instances that is being started */
     struct sched_timer poll;
     const struct api_instance_task_config *target_of; /* the configuration that was interned last, and its result */
@@ -144,6 +145,8 @@ enum instance_verdict instance_needs(struct sched *s, struct instance *i, const 
 bool instance_has_no_agent(const struct sched *s, const struct instance *i, const struct task *t);
 /* Lets a throttled task start now: the user has asked for another attempt. */
 void instance_end_penalty(struct sched *s, const struct instance *i);
+/* Its successor waits for room in the queue, while the instance is deferred. */
+void instance_queue(struct sched *s, struct instance *i, const struct task *t);
 /* Does what the instance needs. */
 void instance_act(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
 /* Whether the instance has failed more often than the update allows. t is its present task, or NULL. */
@@ -155,6 +158,8 @@ int64_t update_counted_failures(const struct sched *s, const struct updater *u, 
 /* ---- deferral.c ---- */
 /* Defers the instance, and returns true, if acting on the verdict would exceed the quota or lacks room. */
 bool deferral_postpones(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
+/* The deferred instance may have its room now, and is the next one to be tried. */
+void deferral_wake(struct sched *s, struct instance *i);
 /* Tries one deferred instance. UPDATER_WAITS: none can begin now. */
 enum updater_progress deferral_resume(struct sched *s, struct updater *u);
 

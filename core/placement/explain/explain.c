@@ -144,6 +144,7 @@ static uint32_t compare_sizes(struct sched *s, struct explanation *e, struct fit
 
     bool fits = true;
     for (int k = 0; k < RES_KINDS; k++) {
+        if (fit_is_hidden(c, k)) later.size[k] += e->request.total[k];
         fits &= later.size[k] >= e->request.total[k];
         if (later.size[k] > e->largest[k]) e->largest[k] = later.size[k];
     }

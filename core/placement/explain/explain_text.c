@@ -67,7 +67,7 @@ struct str explain_missing(const struct explanation *e, const struct fit_answer 
 
 /* ---------------- obstacles ---------------- */
 
-/* The reason, and the rest of a sentence about one agent and about several. */
+/* The reason, unless fit_hold_reason() has it, and the rest of a sentence about one agent and about several. */
 static const struct {
     const char *reason, *one, *many;
 } texts[] = {
@@ -76,12 +76,14 @@ static const struct {
     [OBSTACLE_FULL] = { "No free resources", "has no free resources", "have no free resources" },
     [OBSTACLE_RESTS] = { "Agent is quarantined: tasks fail at startup", "is quarantined because tasks fail at startup",
                          "are quarantined because tasks fail at startup" },
-    [OBSTACLE_RESERVED] = { "Reserved for another task", "is reserved for another task",
-                            "are reserved for other tasks" },
+    [OBSTACLE_RESERVED] = { NULL, "is reserved for another task", "are reserved for other tasks" },
     [OBSTACLE_STARTING] = { "Agent is at its launch limit (-max_starting_tasks_per_agent)", "is at its launch limit",
                             "are at their launch limit" },
-    [OBSTACLE_CLAIMED] = { "Claimed by an instance that belongs there", "is claimed by an instance that belongs there",
+    [OBSTACLE_CLAIMED] = { NULL, "is claimed by an instance that belongs there",
                            "are claimed by instances that belong there" },
+    [OBSTACLE_AWAITED] = { NULL, "is held for the next task of a running instance",
+                           "are held for the next tasks of running instances" },
+    [OBSTACLE_RETAINED] = { NULL, "is held for the rollback of an update", "are held for the rollbacks of updates" },
     [OBSTACLE_NO_VOLUME_DISK] = { "Insufficient: unreserved disk for a volume",
                                   "has too little unreserved disk for the volume",
                                   "have too little unreserved disk for the volume" },
@@ -253,6 +255,11 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     if (o->type == OBSTACLE_LACKS) remedy(r, STR("Give the agents the flags that 'aurora_admin check' names."));
     if (o->type == OBSTACLE_CLAIMED)
         remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
+    if (o->type == OBSTACLE_AWAITED)
+        remedy(r, arena_strf(a, "Add agents, or wait for the replacement of %s.", list_values(o, a)));
+    if (o->type == OBSTACLE_RETAINED)
+        remedy(r, arena_strf(a, "Wait until the update completes, or abort it. It keeps room for the rollback of %s.",
+                             list_values(o, a)));
     if (o->type == OBSTACLE_NO_VOLUME_DISK)
         remedy(r,
                STR("Leave disk unreserved in the agents' --resources: a volume cannot use statically reserved disk."));
@@ -340,7 +347,7 @@ static struct api_obstacle api_obstacle(const struct obstacle *o, struct arena *
     if (o->type == OBSTACLE_VETO)
         veto_text(&o->veto, &b);
     else
-        buf_adds(&b, texts[o->type].reason);
+        buf_adds(&b, texts[o->type].reason ? texts[o->type].reason : fit_hold_reason(o->type));
     struct str reason = arena_str(a, (struct str){ buf_cstr(&b), (uint32_t)b.len });
     buf_release(&b);
     return (struct api_obstacle){ .reason = reason, .has_agents = true, .agents = (int32_t)o->agents };

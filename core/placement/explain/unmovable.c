@@ -1,8 +1,9 @@
 /* First the tasks on the given hosts are gathered by config. Then the tasks of each config are moved, in thought, to
- * the other hosts. Both happen in batches. */
+ * the other hosts, where they leave less for the next config. Both happen in batches. */
 #include "core/placement/explain/unmovable.h"
 
 #include "core/base/limits.h"
+#include "core/placement/explain/earlier_plans.h"
 #include "core/placement/placement_impl.h"
 #include "core/sched/long_command.h"
 #include "core/tasks/tasks.h"
@@ -22,16 +23,23 @@ struct leaving_group {
     int32_t n_tasks;
 };
 
+/* What the tasks that have been moved so far take from a host. */
+struct target_host {
+    struct map_link by_name; /* first member */
+    struct api_agent_claim taken;
+};
+
 struct unmovable {
     struct long_command command; /* first member */
     struct arena arena;
     struct api_get_pinned_instances_args *args; /* in storage form, so the hosts are sorted */
     uint32_t n_gathered;                        /* hosts */
     struct map groups;                          /* the first one is being moved */
-    struct aggregate aggregate;                 /* of its job, without the given hosts */
-    struct buf last_host;                       /* that it has tried; empty: none */
-    bool is_limited;                            /* a limit constraint has kept it from a host */
-    bool lacks_room;                            /* a shortage has */
+    struct map targets;
+    struct aggregate aggregate; /* of its job, without the given hosts */
+    struct buf last_host;       /* that it has tried; empty: none */
+    bool is_limited;            /* a limit constraint has kept it from a host */
+    bool lacks_room;            /* a shortage has */
     struct api_pinned_instance *found;
     uint32_t n_found, cap_found;
 };
@@ -74,20 +82,40 @@ static bool is_on_given_host(const struct task *t, void *unmovable)
     return t->slave_host.p && is_given(unmovable, t->slave_host);
 }
 
+static struct target_host *add_target(struct unmovable *x, struct str host)
+{
+    struct target_host *target = ARENA_NEW(&x->arena, struct target_host);
+    map_add(&x->targets, &target->by_name, arena_str(&x->arena, host));
+    return target;
+}
+
 static uint32_t move_to_host(struct sched *s, struct unmovable *x, struct leaving_group *g,
                              const struct api_host_attributes *host, bool is_first)
 {
     struct fit_question q = fit_question_for(s, g->config, -1);
     q.is_plan = true;
+    q.is_drain = true;
     q.leaves = is_on_given_host;
     q.arg = x;
     uint32_t looks = is_first ? fit_count_siblings(s, &q, &x->aggregate) : 0;
     struct fit_agent agent = fit_agent_of(s, host, host->slave_id);
     if (is_given(x, host->host)) return looks;
 
+    struct target_host *target = (struct target_host *)map_find(&x->targets, host->host);
+    const struct api_agent_claim *taken = target ? &target->taken : NULL;
+    if (claim_taken_port(taken, g->config)) {
+        x->lacks_room = true;
+        return looks;
+    }
+    milli planned[RES_KINDS];
+    claim_amounts(s, taken, q.request, planned);
+    q.planned = planned;
+
     struct fit_answer next;
-    for (int32_t n = fit_fill(s, q, agent, g->n_tasks, &x->aggregate, &next); n && g->tasks; n--, g->n_tasks--)
-        g->tasks = g->tasks->next;
+    int32_t n = fit_fill(s, q, agent, g->n_tasks, &x->aggregate, &next);
+    if (n && !target) target = add_target(x, host->host);
+    if (n) claim_add(s, &target->taken, g->config, q.request, n, &x->arena);
+    for (; n && g->tasks; n--, g->n_tasks--) g->tasks = g->tasks->next;
     x->is_limited |= next.vetoes.n && next.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED;
     x->lacks_room |= fit_is_shortage(&next);
     return looks + next.looks + 2 * filter_cost(g->config->api);
@@ -162,6 +190,7 @@ static void release_unmovable(struct sched *s, struct long_command *l)
     (void)s;
     struct unmovable *x = container_of(l, struct unmovable, command);
     while (x->groups.first) forget_group(x, (struct leaving_group *)x->groups.first);
+    table_release(&x->targets.table);
     buf_release(&x->last_host);
     arena_release(&x->arena);
     free(x->found);

@@ -21,7 +21,7 @@ void booking_add(struct sched *s, struct group *g, struct held_offer *o)
 {
     job_hosts_on_placed(s, g, o);
     struct hold *b = xmalloc(sizeof(*b));
-    *b = (struct hold){ .reason = HOLD_BOOKING,
+    *b = (struct hold){ .state = HOLD_BOOKED,
                         .task = g->unbooked,
                         .offer = o,
                         .request = g->request,

@@ -98,6 +98,8 @@ struct room {
     struct held held;
     milli own[RES_KINDS];     /* of the tasks that are stopped for this one */
     milli victims[RES_KINDS]; /* of those that it may preempt */
+    milli stopping[RES_KINDS];
+    milli batch[RES_KINDS]; /* of those that stay for now, but terminate by themselves */
 };
 
 /* What becomes of a task on the agent. */
@@ -107,14 +109,11 @@ static enum fate fate_of(const struct room *r, const struct task *t, struct requ
 {
     const struct fit_question *q = r->q;
     request_init(ret_used, t->config->api, &r->s->config);
-    bool may_leave = q->leaves && (q->group || job_key_eq(task_job(t), q->config->api->job));
+    bool may_leave = q->leaves && (q->has_victims || job_key_eq(task_job(t), q->config->api->job));
     if (t == q->present || (may_leave && q->leaves(t, q->arg))) return GIVES_WAY;
     if (q->horizon == FIT_SETTLED && status_in(t->status, TASKS_STOPPING)) return STOPS_ANYWAY;
     if (!q->may_preempt || !can_be_preempted(r->s, t)) return STAYS;
-
-    /* An update that raises the priority must not get around the job's budget by preempting the old version. */
-    if (q->present && q->present->slave_id.p && job_key_eq(task_job(t), task_job(q->present))) return STAYS;
-    return is_more_important(q->config->api, q->request, t->config->api, ret_used) ? CAN_BE_PREEMPTED : STAYS;
+    return may_displace(q, t, ret_used) ? CAN_BE_PREEMPTED : STAYS;
 }
 
 static bool frees_its_ports(const struct task *t, void *room)
@@ -123,7 +122,25 @@ static bool frees_its_ports(const struct task *t, void *room)
     struct request used;
     enum fate fate = fate_of(r, t, &used);
     r->answer->needs_preemption |= fate == CAN_BE_PREEMPTED;
+    r->answer->needs_stops |= fate == STOPS_ANYWAY;
     return fate != STAYS || (r->q->frees_ports && r->q->frees_ports(t, r->q->arg));
+}
+
+/* Whether a wait can count on getting the room of a running task some day. A service is assumed to stay. */
+static bool will_leave(const struct fit_question *q, const struct task *t)
+{
+    if (!q->wait) return false;
+    if (!t->config->api->is_service) return true;
+    const struct room_request *asked = &q->wait->request;
+    return asked->leaves && job_key_eq(task_job(t), q->config->api->job) && asked->leaves(t, asked->arg);
+}
+
+/* Whether the agent is a new one for a wait, and may have a place for only one instance of its job. */
+static bool moves_under_limit(const struct room *r)
+{
+    const struct fit_question *q = r->q;
+    if (!q->wait || (q->present && str_eq(q->present->slave_id, r->answer->agent.id))) return false;
+    return config_has_limit_constraint(q->config->api);
 }
 
 static void count_task(struct room *r, const struct task *t)
@@ -135,10 +152,14 @@ static void count_task(struct room *r, const struct task *t)
         if (!used.total[k]) continue;
         milli amount = victim_frees(r->s, &used, k, r->q->request->revocable);
         r->answer->size[k] += amount;
-        if (fate == GIVES_WAY || fate == STOPS_ANYWAY) r->answer->free[k] += amount;
+        if (fate == STAYS && will_leave(r->q, t)) r->batch[k] += amount;
+        if (fate == STOPS_ANYWAY) r->stopping[k] += amount;
+        if (fate == GIVES_WAY) r->answer->free[k] += amount;
         if (fate == GIVES_WAY) r->own[k] += amount;
         if (fate == CAN_BE_PREEMPTED) r->victims[k] += amount;
     }
+    if (fate == STOPS_ANYWAY && job_key_eq(task_job(t), r->q->config->api->job))
+        r->answer->needs_stops |= moves_under_limit(r);
 }
 
 /* Deducts the holds of others from what is free. Returns whether the rest is enough for the task. */
@@ -173,20 +194,58 @@ static bool measure_room(struct room *r)
     if (q->present && !may_be_unsent(r->s, q->present)) count_task(r, q->present);
     bool is_enough = compute_spare(r);
     if (q->horizon != FIT_SETTLED && !q->leaves) return is_enough;
-    if (is_enough && !config_fixed_ports(q->config)) return true;
+    a->fits_in_place = is_enough;
+    for (int k = 0; k < RES_KINDS; k++) a->fits_in_place &= r->own[k] >= q->request->total[k];
+    if (is_enough && !config_fixed_ports(q->config) && !moves_under_limit(r)) return true;
 
     struct task_list tasks =
         store_host_current_tasks(r->s->store, a->agent.host->host, LIMIT_HOST_VICTIMS, &r->s->step.scratch);
     a->looks += tasks.n;
     for (uint32_t i = 0; i < tasks.n; i++)
         if (tasks.v[i] != q->present) count_task(r, tasks.v[i]);
-    for (int k = 0; q->horizon == FIT_SETTLED && k < RES_KINDS; k++) r->held.promised[k] += r->held.occupied[k];
+    for (int k = 0; q->horizon == FIT_SETTLED && k < RES_KINDS; k++) {
+        a->free[k] += r->stopping[k];
+        r->held.promised[k] += r->held.occupied[k];
+    }
+    a->needs_stops |= !is_enough;
     if (compute_spare(r)) return true;
     if (a->port.is_unseen) return false;
 
     for (int k = 0; k < RES_KINDS; k++) a->free[k] += r->victims[k];
     a->needs_preemption = true;
     return compute_spare(r);
+}
+
+/* Decides whether a wait that does not fit should keep what becomes free on the agent. It must fit there together with
+ * all waits that collect already, so that no two of them block each other. */
+static void judge_collecting(const struct room *r)
+{
+    const struct fit_question *q = r->q;
+    struct fit_answer *a = r->answer;
+    const struct hold *own = q->wait->hold;
+    if (own->state == HOLD_EXPIRED && str_eq(own->agent_id, a->agent.id)) return;
+    if (r->held.port || (a->port.port && !(a->port.holder && will_leave(q, a->port.holder)))) return;
+
+    a->collected = 1000;
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli needed = q->request->total[k];
+        if (needed <= r->own[k] || fit_is_hidden(a, k)) continue;
+        milli left = a->free[k] - r->held.promised[k] - r->held.awaited[k] - r->held.overtaken[k];
+        if (left + r->batch[k] < needed) return;
+
+        int64_t share = left > r->own[k] ? 1000 * (left - r->own[k]) / (needed - r->own[k]) : 0;
+        if (share < a->collected) a->collected = (int32_t)share;
+    }
+    a->can_collect = a->port.port || r->batch[RES_RAM_MB];
+}
+
+/* Blames a hidden resource only if nothing else is short. */
+static void add_shortages(const struct fit_question *q, const milli available[RES_KINDS], struct fit_answer *a)
+{
+    milli known[RES_KINDS];
+    for (int k = 0; k < RES_KINDS; k++) known[k] = fit_is_hidden(a, k) ? q->request->total[k] : available[k];
+    filter_resources(known, q->request, &a->vetoes);
+    if (!a->vetoes.n) filter_resources(available, q->request, &a->vetoes);
 }
 
 static enum obstacle_type check_room(struct sched *s, const struct fit_question *q, struct fit_answer *a)
@@ -215,8 +274,19 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     }
 
     bool is_enough = measure_room(&r);
-    if (q->group && (!is_enough || r.held.port || a->port.port)) holds_note_rejection(s, a);
-    if (!is_enough) filter_resources(a->hold ? a->free : a->spare, q->request, &a->vetoes);
+    bool is_rejected = !is_enough || r.held.port || a->port.port;
+    bool must_wait = q->wait && (is_rejected || a->needs_stops || a->needs_preemption);
+    if (must_wait || (q->group && is_rejected)) holds_note_rejection(s, a);
+
+    /* The sibling would get there first, so this wait would collect or preempt in vain. */
+    if (must_wait && r.held.sibling && moves_under_limit(&r) && !str_eq(q->wait->hold->agent_id, a->agent.id)) {
+        a->hold = r.held.sibling;
+        if (!is_rejected) return OBSTACLE_AWAITED;
+    } else if (must_wait && is_rejected) {
+        judge_collecting(&r);
+    }
+
+    if (!is_enough) add_shortages(q, a->hold ? a->free : a->spare, a);
     if (a->port.port) vetoes_add_port(&a->vetoes, a->port.port->label);
     if (a->vetoes.n) return OBSTACLE_VETO;
     if (q->new_volume && !data_volume_capacity(o, q->new_volume)) return OBSTACLE_NO_VOLUME_DISK;
@@ -227,7 +297,9 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     filter_resources(a->spare, q->request, &a->vetoes);
     if (r.held.port) vetoes_add_port(&a->vetoes, r.held.port->label);
     a->force_would_help = r.held.yields_to_force;
-    return a->hold->reason == HOLD_PREEMPTION ? OBSTACLE_RESERVED : OBSTACLE_CLAIMED;
+    if (a->hold->wait) return OBSTACLE_AWAITED;
+    if (a->hold->state == HOLD_RETAINED) return OBSTACLE_RETAINED;
+    return a->hold->state == HOLD_PREEMPTING ? OBSTACLE_RESERVED : OBSTACLE_CLAIMED;
 }
 
 /* ---------------- the verdict ---------------- */
@@ -254,6 +326,15 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
     return FIT_NOT_NOW;
 }
 
+/* Nothing tells when an agent gets a setting, or when a full one leaves a quarantine or an announced maintenance. */
+static bool is_silent_obstacle(const struct fit_answer *a)
+{
+    if (a->obstacle == OBSTACLE_LACKS) return true;
+    if (a->agent.offer) return false;
+    if (a->obstacle == OBSTACLE_RESTS) return true;
+    return a->vetoes.n && a->vetoes.v[0].type == VETO_MAINTENANCE && host_is_in_service(a->agent.host);
+}
+
 enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent,
                               struct fit_answer *ret)
 {
@@ -262,6 +343,7 @@ enum fit_verdict fit_on_agent(struct sched *s, const struct fit_question *q, str
     ret->obstacle = check_agent(s, q, ret);
     if (!ret->obstacle) ret->obstacle = check_room(s, q, ret);
     if (ret->obstacle) ret->verdict = judge_obstacle(s, q, ret);
+    if (ret->obstacle && q->wait) ret->has_silent_obstacle = is_silent_obstacle(ret);
     return ret->verdict;
 }
 
@@ -294,8 +376,21 @@ int32_t fit_fill(struct sched *s, struct fit_question q, struct fit_agent agent,
     return placed;
 }
 
+const char *fit_hold_reason(enum obstacle_type obstacle)
+{
+    if (obstacle == OBSTACLE_RESERVED) return "Reserved for another task";
+    if (obstacle == OBSTACLE_AWAITED) return "Held for the next task of a running instance";
+    if (obstacle == OBSTACLE_RETAINED) return "Held for the rollback of an update";
+    assert(obstacle == OBSTACLE_CLAIMED);
+    return "Claimed by an instance that belongs there";
+}
+
 void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf *out)
 {
+    if (fit_is_withheld(a)) {
+        buf_adds(out, fit_hold_reason(a->obstacle));
+        return;
+    }
     if (a->obstacle == OBSTACLE_LACKS) {
         buf_addf(out, "Agent lacks the %.*s", STR_ARG(a->vetoes.v[0].what));
         return;
@@ -305,11 +400,27 @@ void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf 
     if (a->obstacle == OBSTACLE_NO_VOLUME_DISK) buf_adds(out, "Insufficient: unreserved disk for a volume");
     for (uint32_t i = 0; i < a->vetoes.n; i++) {
         if (i) buf_adds(out, ", ");
-        if (!veto_is_port(&a->vetoes.v[i]))
-            veto_text(&a->vetoes.v[i], out);
-        else if (a->port.port)
+        if (veto_is_port(&a->vetoes.v[i]))
             buf_add_str(out, port_obstacle_text(&a->port, &s->step.scratch));
         else
-            buf_adds(out, "Claimed by an instance that belongs there");
+            veto_text(&a->vetoes.v[i], out);
     }
+}
+
+struct str fit_describe_misfit(struct sched *s, const struct fit_answer *a)
+{
+    struct arena *scratch = &s->step.scratch;
+    struct buf obstacle = { 0 };
+    if (a->obstacle == OBSTACLE_VETO && fit_is_shortage(a) && !a->port.port &&
+        fit_is_hidden(a, veto_resource(&a->vetoes.v[0])))
+        buf_adds(&obstacle, "its CPUs and memory are in use, so Mesos offers nothing else of it");
+    else
+        fit_write_obstacle(s, a, &obstacle);
+    if (fit_is_withheld(a))
+        buf_addf(&obstacle, ": %s/%d", job_key_text(a->hold->config->api->job, scratch).p, a->hold->instance);
+
+    struct str host = a->agent.host ? a->agent.host->host : STR("any agent");
+    struct str text = arena_strf(scratch, "does not fit on %.*s (%s)", STR_ARG(host), buf_cstr(&obstacle));
+    buf_release(&obstacle);
+    return text;
 }

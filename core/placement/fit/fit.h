@@ -5,6 +5,7 @@
 #define AURORA_CORE_PLACEMENT_FIT_FIT_H
 
 #include "core/placement/fixed_ports.h"
+#include "core/placement/preemption/cost.h"
 #include "core/sched/sched_impl.h"
 
 /* The best comes first. */
@@ -39,9 +40,11 @@ struct fit_question {
     enum fit_force force;
     bool may_preempt;           /* the tasks that it may preempt are assumed gone, if that is needed */
     bool is_plan;               /* which replaces the holds of its job */
+    bool is_drain;              /* which may take what updates retain for their rollbacks */
+    bool has_victims;           /* `leaves` is also asked about the tasks of other jobs */
     bool ignores_doubts;        /* tasks that may have terminated unnoticed hold no place */
     const struct task *present; /* the instance's task, which is assumed gone; may be NULL */
-    fit_leaves_fn leaves;       /* further tasks that are: of the job, or with `group` of any; may be NULL */
+    fit_leaves_fn leaves;       /* further tasks of the job that are; may be NULL */
     fit_leaves_fn frees_ports;  /* tasks of which only the ports are; may be NULL */
     void *arg;
     const struct request *request;    /* with the disk of a new volume */
@@ -49,6 +52,7 @@ struct fit_question {
     const milli *planned;             /* by resource: what is assumed taken from the agent; may be NULL */
     const struct aggregate *siblings; /* for limit constraints; NULL: the job has no other tasks */
     const struct group *group;        /* which may use the holds of all its tasks; may be NULL */
+    const struct room_wait *wait;     /* that asks; may be NULL */
 };
 
 struct fit_agent {
@@ -67,6 +71,8 @@ enum obstacle_type {
     OBSTACLE_NO_VOLUME_DISK, /* the free disk is reserved, or in pieces that are too small */
     OBSTACLE_CLAIMED,        /* holds.h */
     OBSTACLE_RESERVED,       /* the same, by a task that has preempted others */
+    OBSTACLE_AWAITED,        /* by a successor whose predecessor still runs */
+    OBSTACLE_RETAINED,       /* for the rollback of an update */
     /* Only `explain` tells these apart. */
     OBSTACLE_FULL,        /* nothing is free */
     OBSTACLE_STARTING,    /* as many tasks as may start at a time */
@@ -82,11 +88,17 @@ struct fit_answer {
     struct port_obstacle port;
     const struct hold *hold; /* one that is in the way */
     bool force_would_help;
-    bool needs_preemption;  /* with FIT_YES */
-    milli free[RES_KINDS];  /* for a task like this one */
-    milli spare[RES_KINDS]; /* what the holds of others leave of the kinds that it needs; may be negative */
-    milli size[RES_KINDS];  /* free or used by our tasks; known only after a shortage with FIT_SETTLED */
-    uint32_t looks;         /* at tasks and holds */
+    bool fits_in_place;          /* it needs no more than its present task has there */
+    bool needs_stops;            /* with FIT_YES: tasks that are stopping must terminate first */
+    bool needs_preemption;       /* with FIT_YES */
+    bool can_collect;            /* for a wait that does not fit: it will when the batch tasks there have terminated */
+    bool has_silent_obstacle;    /* one that ends without an event; after a search, on any agent */
+    int32_t collected;           /* with can_collect: the thousandths that are free of what it needs in addition */
+    struct preemption_cost cost; /* after the search of a wait, with needs_preemption */
+    milli free[RES_KINDS];       /* for a task like this one */
+    milli spare[RES_KINDS];      /* what the holds of others leave of the kinds that it needs; may be negative */
+    milli size[RES_KINDS];       /* free or used by our tasks; known only after a shortage with FIT_SETTLED */
+    uint32_t looks;              /* at tasks and holds */
 };
 
 /* ---- one agent: fit.c ---- */
@@ -106,11 +118,30 @@ static inline bool fit_is_shortage(const struct fit_answer *a)
 {
     return a->vetoes.n && a->vetoes.v[0].type == VETO_INSUFFICIENT_RESOURCES;
 }
+/* Whether the task fits without waiting for any other task than those that the question assumes gone. */
+static inline bool fit_is_immediate(const struct fit_answer *a)
+{
+    return a->verdict == FIT_YES && !a->needs_stops && !a->needs_preemption;
+}
+/* Mesos offers nothing of an agent that has run out of CPUs and memory, so its other resources may well be free. */
+static inline bool fit_is_hidden(const struct fit_answer *a, int kind)
+{
+    return !a->agent.offer && kind != RES_CPUS && kind != RES_RAM_MB;
+}
+/* Whether the task would fit if there were no holds. */
+static inline bool fit_is_withheld(const struct fit_answer *a)
+{
+    return a->obstacle >= OBSTACLE_CLAIMED && a->obstacle <= OBSTACLE_RETAINED;
+}
 /* Returns how many of `most` instances fit together, and adds them to `siblings`. *ret is the answer for one more. */
 int32_t fit_fill(struct sched *s, struct fit_question q, struct fit_agent agent, int32_t most,
                  struct aggregate *siblings, struct fit_answer *ret);
 /* Appends the obstacle: "Insufficient: CPU, Insufficient: RAM". */
 void fit_write_obstacle(struct sched *s, const struct fit_answer *a, struct buf *out);
+/* The reason for an obstacle from OBSTACLE_CLAIMED to OBSTACLE_RETAINED. */
+const char *fit_hold_reason(enum obstacle_type obstacle);
+/* "does not fit on HOST (OBSTACLE)", in the step's scratch memory. */
+struct str fit_describe_misfit(struct sched *s, const struct fit_answer *a);
 /* Whether every agent with free resources has had the time to offer them to this leader. */
 bool fit_offers_are_in(const struct sched *s);
 
@@ -128,9 +159,10 @@ uint32_t fit_count_siblings(struct sched *s, struct fit_question *q, struct aggr
 struct fit_search {
     struct buf last_host, best_host;
 };
-/* Finds an agent that fits, without preemption if possible, or else the one that comes nearest. The instance's own
- * agent is tried first, which usually takes constant time. Returns false, with FIT_UNKNOWN, if it must be called again
- * in a later step; that never happens for an instance with a home. Otherwise it has released the search. */
+/* Finds the agent on which the task fits soonest, or else the one that comes nearest. The instance's own agent is tried
+ * first, which usually takes constant time. Returns false, with the best so far, if it must be called again in a later
+ * step; that never happens for an instance with a home. Otherwise it has released the search. If `search` is NULL, it
+ * tries only the instance's own agents and those with enough free. */
 bool fit_search(struct sched *s, const struct fit_question *q, struct fit_search *search, struct fit_answer *ret);
 void fit_search_release(struct fit_search *search);
 
@@ -140,5 +172,8 @@ bool fit_is_crowded_out(struct sched *s, const struct task *t);
 /* Suppose that the tasks of the job for which q->leaves holds were gone. Returns one of them that is not stopping yet,
  * and on whose agent the instance fits only then; NULL: none. In a large job it tries a random sample. */
 const struct task *fit_find_blocker(struct sched *s, const struct fit_question *q, struct fit_answer *ret);
+/* Whether a task of the job for which `is_candidate` holds could be replaced on its own agent by a successor like that
+ * of the wait, now or by collecting. In a large job it tries a random sample. */
+bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_leaves_fn is_candidate, void *arg);
 
 #endif

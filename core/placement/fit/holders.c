@@ -1,4 +1,4 @@
-/* Which instances have a hold, where, and for what reason. */
+/* Which instances have a hold, where, and in which state. */
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/stats.h"
@@ -20,20 +20,20 @@ enum {
 
 static void on_timer(struct sched *s, struct sched_timer *t);
 
-/* Ranks the hold behind all others with this reason. If it was a preemption or had update affinity, that ends here and
+/* Ranks the hold behind all others in this state. If it was a preemption or had update affinity, that ends here and
  * is counted in the statistics. */
-static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
+static void set_state(struct sched *s, struct hold *h, enum hold_state state)
 {
     struct holds *all = &s->placement->holds;
     bool has_expired = s->mono_ms >= h->deadline_ms;
     if (h->has_affinity) cache_stats_removed(&all->affinities, has_expired);
-    if (h->reason == HOLD_PREEMPTION) {
+    if (h->state == HOLD_PREEMPTING) {
         cache_stats_removed(&all->preemptions, has_expired);
         victim_index_touch(s, h->agent_id, (struct str){ 0 });
     }
     h->has_affinity = false;
-    h->reason = reason;
-    h->seq = ++all->seq;
+    hold_enter(h, state);
+    h->seq = ++s->placement->seq;
     h->inherited_ms = 0;
     if (h->task && h->task->group->preemption == h) h->task->group->preemption = NULL;
     if (h->host) hold_changed(s, h);
@@ -41,23 +41,19 @@ static void set_reason(struct sched *s, struct hold *h, enum hold_reason reason)
 
 void hold_lapse(struct sched *s, struct hold *h)
 {
-    h->has_lapsed = true;
-    set_reason(s, h, HOLD_PLACE);
+    set_state(s, h, HOLD_LAPSED);
 }
 
 void hold_end(struct sched *s, struct hold *h)
 {
-    set_reason(s, h, HOLD_PLACE);
+    set_state(s, h, HOLD_PLACE);
     hold_free(s, h);
 }
 
 /* Sizes the hold for a task with this config. `present` is the instance's task if that is on an agent, or NULL. */
 static void set_size(struct sched *s, struct hold *h, const struct config *config, const struct task *present)
 {
-    if (h->config != config) {
-        config_unref(h->config);
-        h->config = config_ref((struct config *)config);
-    }
+    hold_set_config(h, config);
     (void)data_request_init(s, &h->request, config, h->instance);
     h->occupied = (struct request){ 0 };
     if (present && str_eq(present->slave_id, h->agent_id)) request_init(&h->occupied, present->config->api, &s->config);
@@ -71,6 +67,14 @@ static bool has_been_in(const struct task *t, uint32_t states)
     for (uint32_t i = 0; i < t->n_events; i++)
         if (status_in(t->events[i].status, states)) return true;
     return false;
+}
+
+bool pending_serves_drain(const struct sched *s, const struct pending_task *p)
+{
+    if (!p) return false;
+    if (p->hold && p->hold->predecessor) return has_been_in(p->hold->predecessor, ST(DRAINING));
+    const struct task *t = store_task(s->store, p->id);
+    return t && t->is_extra && !store_job_of(t)->active_update && store_table_size(s->store, STORE_MAINTENANCE);
 }
 
 /* For how long a cron job may be between the end of a killed run and the tasks of the next. */
@@ -138,7 +142,7 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
 {
     if (x->volume && volume_has_other_role(s, x->volume)) return false;
     if (is_on_its_agent(x)) return status_in(x->task->status, PLANNED_STOPS);
-    if (x->is_claim || (h && h->reason != HOLD_PLACE)) return true;
+    if (x->is_claim || (h && hold_is_promise(h))) return true;
     if (!x->predecessor || has_been_in(x->predecessor, ST(PREEMPTING))) return false;
 
     /* The retries of preemptible batch tasks wait for their turn, or jobs that keep failing would fill the cluster. */
@@ -146,6 +150,18 @@ static bool deserves_hold(const struct sched *s, const struct standing *x, const
     struct request request;
     request_init(&request, x->config->api, &s->config);
     return !request.preemptible;
+}
+
+/* An instance that keeps crashing may sit out its penalty for minutes. */
+static void follow_penalty(struct hold *h, const struct task *t)
+{
+    if (hold_is_promise(h)) return;
+    if (t->status == API_SCHEDULE_STATUS_THROTTLED)
+        hold_enter(h, h->is_claim ? HOLD_THROTTLED : HOLD_LENT);
+    else if (h->state == HOLD_THROTTLED)
+        hold_enter(h, HOLD_PLACE);
+    else if (h->state == HOLD_LENT)
+        hold_enter(h, HOLD_LAPSED);
 }
 
 static void update_hold(struct sched *s, struct hold *h, const struct standing *x)
@@ -159,12 +175,12 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     assert(h->host);
 
     /* A planned stop promises the room. Once hold_check() has withdrawn the promise, it is not renewed. */
-    if (before && h->reason == HOLD_PLACE && (is_new || before == t) && has_been_in(before, PLANNED_STOPS))
-        set_reason(s, h, HOLD_SUCCESSOR);
+    if (before && !hold_is_promise(h) && (is_new || before == t) && has_been_in(before, PLANNED_STOPS))
+        set_state(s, h, HOLD_COMMITTED);
 
     /* A launch that may never have been sent was given this room, in spite of all other holds. */
-    if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && h->reason == HOLD_PLACE) {
-        set_reason(s, h, HOLD_SUCCESSOR);
+    if (x->is_doubted && t->status == API_SCHEDULE_STATUS_ASSIGNED && !hold_is_promise(h)) {
+        set_state(s, h, HOLD_COMMITTED);
         h->inherited_ms = task_last_event_ms(t);
     }
 
@@ -179,14 +195,13 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
     set_size(s, h, x->config, is_on_its_agent(x) ? t : NULL);
     if (x->volume && x->volume->state == API_VOLUME_STATE_CREATING && !x->volume_is_offered)
         h->request.total[RES_DISK_MB] += x->volume->size_mb * MILLI;
-    h->is_lent = t->status == API_SCHEDULE_STATUS_THROTTLED && !x->is_claim && !h->request.preemptible &&
-                 s->config.enable_preemptor;
+    follow_penalty(h, t);
     hold_set_task(h, t->slave_id.p ? NULL : pending_find(s, t->id));
 
     if (!t->slave_id.p) h->doubt_until_ms = 0;
     if (h->doubt_until_ms > s->mono_ms)
         sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, h->doubt_until_ms - s->mono_ms, on_timer);
-    else if (h->has_affinity || h->reason == HOLD_PREEMPTION)
+    else if (h->has_affinity || h->state == HOLD_PREEMPTING)
         sched_timer_set(s, &h->timer, TIMER_NEEDS_FRAMEWORK, h->deadline_ms - s->mono_ms, on_timer);
     else
         sched_timer_cancel(s, &h->timer);
@@ -196,7 +211,7 @@ static void update_hold(struct sched *s, struct hold *h, const struct standing *
 static bool outlasts_task(const struct sched *s, const struct hold *h, const struct job *j)
 {
     if (j && j->cron) return s->mono_ms - h->unwanted_ms < cron_gap_ms(s);
-    return j && h->config->is_per_agent && h->reason == HOLD_SUCCESSOR &&
+    return j && h->config->is_per_agent && h->state == HOLD_COMMITTED &&
            s->mono_ms - h->unwanted_ms < 2 * (int64_t)EXTENSION_MS;
 }
 
@@ -226,7 +241,7 @@ static bool review(struct sched *s, const struct api_job_key *job, int32_t insta
     x.is_doubted = doubt_ms || (h && h->doubt_until_ms > s->mono_ms);
 
     if (deserves_hold(s, &x, h)) {
-        if (!h) h = hold_new(s, x.config, instance);
+        if (!h) h = hold_new(s, x.config, instance, HOLD_PLACE);
         if (doubt_ms) h->doubt_until_ms = s->mono_ms + doubt_ms;
         update_hold(s, h, &x);
     } else if (h) {
@@ -266,12 +281,12 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 {
     struct hold *h = container_of(t, struct hold, timer);
     struct fit_answer a;
-    if (h->has_affinity && s->mono_ms >= h->deadline_ms) set_reason(s, h, h->reason);
+    if (h->has_affinity && s->mono_ms >= h->deadline_ms) set_state(s, h, h->state);
 
     /* While its victims are stopping, the task must not preempt a second time. */
-    if (h->reason == HOLD_PREEMPTION && s->mono_ms >= h->deadline_ms) {
+    if (h->state == HOLD_PREEMPTING && s->mono_ms >= h->deadline_ms) {
         if (!(h->task && h->task->booking) && hold_fits(s, h, hold_agent(s, h), &a) != FIT_YES)
-            set_reason(s, h, HOLD_PLACE);
+            set_state(s, h, HOLD_PLACE);
         h->deadline_ms = s->mono_ms + EXTENSION_MS;
     }
 
@@ -285,11 +300,11 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 /* ---------------- holds that are taken ---------------- */
 
 static struct hold *take(struct sched *s, const struct config *config, int32_t instance, struct fit_agent agent,
-                         enum hold_reason reason)
+                         enum hold_state state)
 {
     struct hold *h = hold_of(s, config->api->job, instance);
-    if (!h) h = hold_new(s, config, instance);
-    set_reason(s, h, reason);
+    if (!h) h = hold_new(s, config, instance, HOLD_PLACE);
+    set_state(s, h, state);
     hold_move(s, h, agent.host->host, agent.id);
     const struct job *j = store_job(s->store, config->api->job);
     set_size(s, h, config, j ? store_job_instance(j, instance) : NULL);
@@ -299,17 +314,34 @@ static struct hold *take(struct sched *s, const struct config *config, int32_t i
 void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found)
 {
     assert(found->verdict == FIT_YES);
-    struct hold *h = take(s, config, instance, found->agent, HOLD_SUCCESSOR);
+    struct hold *h = take(s, config, instance, found->agent, HOLD_COMMITTED);
     h->has_seen_ports = !found->port.is_unseen;
 
     /* The stop of a task on this agent causes a review anyway. */
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
 }
 
+const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg)
+{
+    if (!fit_is_crowded_out(s, pending)) return NULL;
+
+    /* It may be waiting for a preemption. */
+    struct fit_question q = fit_question_for(s, pending->config, pending->instance_id);
+    struct fit_search *search = &pending_find(s, pending->id)->group->room_search;
+    struct fit_answer room;
+    if (!fit_search(s, &q, search, &room) || room.verdict != FIT_NOT_NOW) return NULL;
+
+    q.leaves = leaves;
+    q.arg = arg;
+    const struct task *blocker = fit_find_blocker(s, &q, &room);
+    if (blocker) hold_take(s, pending->config, pending->instance_id, &room);
+    return blocker;
+}
+
 void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_agent agent)
 {
     assert(pending->status == API_SCHEDULE_STATUS_PENDING);
-    struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTION);
+    struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTING);
     h->deadline_ms = s->mono_ms + s->config.offer_reservation_duration;
     stat_add(s->placement->holds.preemptions.size, 1);
     hold_review(s, task_job(pending), pending->instance_id);
@@ -332,7 +364,7 @@ void placement_keep_agent(struct sched *s, const struct api_job_key *job, int32_
 /* An earlier leader may have promised the room of preemptible tasks on another agent. No offer shows that room. */
 static void find_victims_again(struct sched *s, struct hold *h)
 {
-    if (h->request.preemptible || h->reason == HOLD_PREEMPTION) return;
+    if (h->request.preemptible || h->state == HOLD_PREEMPTING) return;
 
     /* Its own agent may yet turn out to have the room. */
     struct fit_answer a;
@@ -363,12 +395,12 @@ void hold_check(struct sched *s, struct hold *h)
         h->prospect = PROSPECT_NONE;
     }
     s->step.sla_looks += ROOM_LOOKS * looks;
-    if (h->reason == HOLD_PLACE || hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
+    if (!hold_is_promise(h) || hold_fits(s, h, agent, &a) <= FIT_UNKNOWN) return;
 
     /* A late offer is no reason to preempt a second time. */
     bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
-    if (h->reason == HOLD_PREEMPTION && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
-    set_reason(s, h, HOLD_PLACE);
+    if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
+    set_state(s, h, HOLD_PLACE);
     hold_review(s, h->task->group->config->api->job, h->instance);
 }
 
@@ -379,8 +411,7 @@ void hold_check(struct sched *s, struct hold *h)
 static void demote_newcomers(struct sched *s, struct str host)
 {
     for (struct hold *h = holds_on(s, host); h; h = h->next)
-        if (h->reason == HOLD_SUCCESSOR && h->predecessor && !str_eq(h->predecessor->slave_host, host))
-            hold_lapse(s, h);
+        if (h->state == HOLD_COMMITTED && h->predecessor && !str_eq(h->predecessor->slave_host, host)) hold_lapse(s, h);
 }
 
 void holds_on_task_changed(struct sched *s, const struct task_changed *c)
@@ -398,7 +429,7 @@ void holds_on_task_changed(struct sched *s, const struct task_changed *c)
     if (may_begin || hold_of(s, task_job(t), t->instance_id)) hold_review(s, task_job(t), t->instance_id);
 
     struct hold *h = c->from < 0 ? hold_of(s, task_job(t), t->instance_id) : NULL;
-    if (!h || h->reason != HOLD_SUCCESSOR) return;
+    if (!h || h->state != HOLD_COMMITTED) return;
     if (h->predecessor) h->inherited_ms = task_last_event_ms(h->predecessor);
     if (!h->prev_adrift && !config_is_pinned(h->config))
         DL_APPEND2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
@@ -437,7 +468,7 @@ void holds_look_for_departures(struct sched *s, const struct offer *offer)
 static bool find_agent_again(struct sched *s, struct hold *h, struct held_offer *o)
 {
     struct fit_answer a;
-    if (h->reason == HOLD_PREEMPTION || hold_fits(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
+    if (h->state == HOLD_PREEMPTING || hold_fits(s, h, hold_agent(s, h), &a) == FIT_YES) return true;
     if (a.verdict == FIT_UNKNOWN && hold_is_covered(s, h, h->agent_id)) return false;
     if (hold_fits(s, h, offer_agent(s, o), &a) != FIT_YES) {
         /* The agent's ports are known only as long as this offer is held. */

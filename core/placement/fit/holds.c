@@ -43,6 +43,7 @@ static void on_release(struct sched *s, struct sched_timer *t)
 {
     struct held_host *host = container_of(t, struct held_host, release);
     host->is_releasing = true;
+    if (host->withheld.first) wakeups_on_host(s, host->by_name.key);
     while (host->withheld.first) {
         struct map_link *agent = host->withheld.first;
         map_remove(&host->withheld, agent);
@@ -95,6 +96,7 @@ void holds_wake(struct sched *s, struct str name, enum host_news news)
         bool may_have_changed = news != HOST_CHANGED || (h->prospect == PROSPECT_NONE && !host->is_releasing);
         if (may_have_changed) h->prospect = PROSPECT_UNKNOWN;
         if (h->task && !h->task->booking) pending_wake_group(s, h->task->group);
+        if (h->wait && news == HOST_FREED) room_wait_on_freed(s, h->wait);
     }
 }
 
@@ -132,15 +134,43 @@ struct config *hold_intern_config(struct sched *s, const struct hold *h, const s
     return store_intern_config(s->store, api);
 }
 
-struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance)
+struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance, enum hold_state state)
 {
+    assert(state == HOLD_PLACE || state == HOLD_QUEUED || state == HOLD_RETAINED);
     struct holds *all = &s->placement->holds;
-    struct hold *h = add_entry(&all->by_instance, instance_key(s, config->api->job, instance), sizeof(*h));
+    struct hold *h;
+    if (state == HOLD_PLACE)
+        h = add_entry(&all->by_instance, instance_key(s, config->api->job, instance), sizeof(*h));
+    else
+        h = xcalloc(1, sizeof(*h));
     h->config = config_ref((struct config *)config);
     h->instance = instance;
-    h->reason = HOLD_PLACE;
-    h->seq = ++all->seq;
+    h->state = state;
+    h->seq = ++s->placement->seq;
     return h;
+}
+
+/* Whether hold_of() finds it. */
+static bool is_of_instance(const struct hold *h)
+{
+    return !h->wait && h->state != HOLD_RETAINED;
+}
+
+void hold_set_config(struct hold *h, const struct config *config)
+{
+    if (h->config == config) return;
+    config_unref(h->config);
+    h->config = config_ref((struct config *)config);
+}
+
+void hold_deduct(const struct sched *s, struct hold *h, struct request *used)
+{
+    for (int k = 0; k < RES_KINDS; k++) {
+        milli common = victim_frees(s, used, k, h->request.revocable);
+        if (common > h->request.total[k]) common = h->request.total[k];
+        h->request.total[k] -= common;
+        used->total[k] -= common;
+    }
 }
 
 void hold_changed(struct sched *s, struct hold *h)
@@ -181,7 +211,7 @@ void hold_set_task(struct hold *h, struct pending_task *task)
     assert(!task->hold && task->instance == h->instance);
     task->hold = h;
     DL_APPEND2(task->group->holds, h, prev_of_group, next_of_group);
-    if (h->reason == HOLD_PREEMPTION) task->group->preemption = h;
+    if (h->state == HOLD_PREEMPTING) task->group->preemption = h;
 }
 
 void hold_free(struct sched *s, struct hold *h)
@@ -189,7 +219,7 @@ void hold_free(struct sched *s, struct hold *h)
     leave_host(s, h);
     hold_set_task(h, NULL);
     sched_timer_cancel(s, &h->timer);
-    map_remove(&s->placement->holds.by_instance, &h->by_instance);
+    if (is_of_instance(h)) map_remove(&s->placement->holds.by_instance, &h->by_instance);
     if (h->prev_adrift) DL_DELETE2(s->placement->holds.adrift, h, prev_adrift, next_adrift);
     if (h->predecessor) task_unref(h->predecessor);
     s->placement->holds.found = NULL;
@@ -200,9 +230,16 @@ void hold_free(struct sched *s, struct hold *h)
 void holds_release(struct sched *s)
 {
     struct holds *all = &s->placement->holds;
-    for (struct map_link *l = all->by_instance.first, *next; l; l = next) {
-        next = l->next;
-        hold_free(s, (struct hold *)l);
+    for (struct map_link *l = all->hosts.first; l; l = l->next) {
+        struct held_host *host = (struct held_host *)l;
+        host->is_awaited = true; /* so that it outlives its last hold */
+        for (struct hold *h = host->holds, *next; h; h = next) {
+            next = h->next;
+            if (h->wait)
+                room_wait_end(s, h->wait);
+            else
+                hold_free(s, h);
+        }
     }
     for (struct map_link *l = all->hosts.first, *next; l; l = next) {
         next = l->next;
@@ -244,7 +281,7 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     if (h->task && !h->task->booking) q.siblings = group_aggregate(s, h->task->group);
 
     /* An instance that can move keeps a place only while the room is there, or can be taken back. */
-    bool needs_room = h->reason == HOLD_PLACE && !h->is_claim;
+    bool needs_room = !hold_is_promise(h) && !h->is_claim;
     q.may_preempt = s->config.enable_preemptor && !h->request.preemptible;
 
     /* The resources and ports of the predecessor may still be on their way back. */
@@ -268,16 +305,17 @@ static bool has_grown(const struct hold *h)
 /* A total order, so that holds which do not fit together never wait for each other. */
 static bool comes_before(const struct hold *a, const struct hold *b)
 {
-    if (a->reason != b->reason) return a->reason < b->reason;
+    int rank = hold_states[a->state].rank;
+    if (rank != hold_states[b->state].rank) return rank < hold_states[b->state].rank;
 
     /* A promise respects those before it. If two inherited ones conflict, the earlier one had been withdrawn. */
     if (a->inherited_ms != b->inherited_ms) return a->inherited_ms > b->inherited_ms;
-    if (a->reason != HOLD_PLACE) return a->seq < b->seq;
+    if (rank != hold_states[HOLD_PLACE].rank) return a->seq < b->seq;
     if (a->request.preemptible != b->request.preemptible) return b->request.preemptible;
 
     /* Instances that have run there keep their places: first those that cannot go elsewhere, then the latest. */
     if (!a->predecessor != !b->predecessor) return !b->predecessor;
-    if (a->has_lapsed != b->has_lapsed) return b->has_lapsed;
+    if ((a->state == HOLD_LAPSED) != (b->state == HOLD_LAPSED)) return b->state == HOLD_LAPSED;
     if (a->is_claim != b->is_claim) return a->is_claim;
     if (has_grown(a) != has_grown(b)) return has_grown(b);
     if (a->predecessor && task_last_event_ms(a->predecessor) != task_last_event_ms(b->predecessor))
@@ -285,44 +323,81 @@ static bool comes_before(const struct hold *a, const struct hold *b)
     return a->seq < b->seq;
 }
 
+static bool is_of_job(const struct hold *h, const struct fit_question *q)
+{
+    return job_key_eq(h->config->api->job, q->config->api->job);
+}
+
 static bool is_own(const struct hold *h, const struct fit_question *q)
 {
+    if (h->state == HOLD_RETAINED) return is_of_job(h, q);
     if (q->group) return h->task && h->task->group == q->group;
-    return (q->is_plan || h->instance == q->instance) && job_key_eq(h->config->api->job, q->config->api->job);
+    return (q->is_plan || h->instance == q->instance) && is_of_job(h, q);
+}
+
+static bool is_for_drain(const struct sched *s, const struct fit_question *q)
+{
+    if (q->is_drain) return true;
+    if (q->group) return pending_serves_drain(s, q->group->unbooked);
+    return q->present && pending_serves_drain(s, pending_find(s, q->present->id));
 }
 
 /* What the task needs in order to take the room. */
-static enum fit_force force_against(const struct hold *h, const struct fit_question *q)
+static enum fit_force force_against(const struct sched *s, const struct hold *h, const struct fit_question *q)
 {
-    if (h->reason == HOLD_PREEMPTION || !is_more_important(q->config->api, q->request, h->config->api, &h->request))
-        return TAKES_ALL;
-    if (h->reason == HOLD_SUCCESSOR) return TAKES_HOLDS;
-    return h->is_claim ? TAKES_CLAIMS : TAKES_VACATED;
+    /* A rollback may never come, so it delays no drain. */
+    if (h->state == HOLD_RETAINED && is_for_drain(s, q)) return TAKES_CLAIMS;
+
+    if (!is_more_important(q->config->api, q->request, h->config->api, &h->request)) return TAKES_ALL;
+    if (h->is_claim && !hold_is_promise(h)) return TAKES_CLAIMS;
+    return hold_states[h->state].yields_to;
+}
+
+/* Whether the task comes before the wait that has this hold. */
+static bool precedes_wait(const struct hold *h, const struct fit_question *q)
+{
+    /* An instance that is down comes before a sibling that still runs. */
+    if (!q->wait && is_of_job(h, q)) return true;
+
+    /* The preview of a drain places these successors itself. */
+    if (q->is_plan && q->is_drain && h->wait->request.is_drain && h->state == HOLD_COLLECTING) return true;
+
+    if (h->state != HOLD_COLLECTING || is_more_important(h->config->api, &h->request, q->config->api, q->request))
+        return false;
+    if (q->wait) return q->wait->hold->seq < h->seq;
+    return q->group && q->group->turn.arrival < h->seq;
 }
 
 /* `own` is the task's best hold on the agent, or NULL. */
-static bool binds(const struct hold *h, const struct fit_question *q, const struct fit_agent *agent,
-                  const struct hold *own)
+static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
+                  const struct fit_agent *agent, const struct hold *own)
 {
-    if (is_own(h, q) || !hold_is_on(h, agent)) return false;
     if (h->task && h->task->group->secrets.error.p) return false;
-    if (q->ignores_doubts && h->reason == HOLD_PLACE && h->doubt_until_ms) return false;
-    if (h->is_lent && q->request->preemptible) return false;
+    if (q->ignores_doubts && !hold_is_promise(h) && h->doubt_until_ms) return false;
+    if (h->wait && precedes_wait(h, q)) return false;
+
+    /* Another version of the job may be the repair. */
+    if (h->state == HOLD_THROTTLED && h->config != q->config && is_of_job(h, q)) return false;
+
+    /* A rollback has no right to the place of a neighbor that has crashed. */
+    if (h->state == HOLD_RETAINED && own && own->state == HOLD_PLACE && hold_is_covered(s, own, agent->id))
+        return false;
 
     /* The outlook has deducted its booking. */
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;
 
     /* A task that has a hold here yields neither to later ones nor to less important claims. */
-    if (own && (comes_before(own, h) || force_against(h, q) <= TAKES_CLAIMS)) return false;
-    return q->force < force_against(h, q);
+    if (own && (comes_before(own, h) || force_against(s, h, q) <= TAKES_CLAIMS)) return false;
+    return q->force < force_against(s, h, q);
 }
 
 static void add_hold(const struct sched *s, const struct hold *h, const struct fit_question *q, struct fit_answer *a,
                      struct held *sum)
 {
+    bool is_in_the_way = !a->hold;
     bool mixes_revocable = q->request->revocable || h->request.revocable || h->occupied.revocable;
-    milli *kept = h->reason == HOLD_PLACE ? sum->awaited : sum->promised;
+    milli *kept = hold_is_promise(h) ? sum->promised : sum->awaited;
     for (int k = 0; k < RES_KINDS; k++) {
         if (!q->request->total[k]) continue;
         milli amount = h->request.total[k], occupied = h->occupied.total[k];
@@ -333,15 +408,18 @@ static void add_hold(const struct sched *s, const struct hold *h, const struct f
         if (occupied > amount) occupied = amount;
         kept[k] += amount - occupied;
         sum->occupied[k] += occupied;
+        is_in_the_way |= amount > 0;
     }
-    if (!sum->port) a->hold = h;
-    sum->yields_to_force |= force_against(h, q) != TAKES_ALL;
+    if (!sum->port && is_in_the_way) a->hold = h;
+    sum->yields_to_force |= force_against(s, h, q) != TAKES_ALL;
 
     if (!q->config->ports) return;
 
     /* A port goes from a task to its successor, whoever waits for it. */
     if (task_has_fixed_port(q->present, q->config) && str_eq(q->present->slave_id, a->agent.id)) return;
-    if (!sum->port) sum->port = fixed_port_shared(q->config, h->config);
+    if (sum->port) return;
+    sum->port = fixed_port_shared(q->config, h->config);
+    if (sum->port) a->hold = h;
 }
 
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent)
@@ -368,7 +446,16 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
     const struct hold *own = holds_own(host->holds, q, &a->agent);
     sum->has_seen_ports = own && (own->has_seen_ports || has_run_on_host(own));
     for (struct hold *h = host->holds; h; h = h->next, a->looks++) {
-        if (!binds(h, q, &a->agent, own)) continue;
+        if (hold_states[h->state].keeps == KEEPS_NOTHING || is_own(h, q) || !hold_is_on(h, &a->agent)) continue;
+        if (q->wait && h->wait && is_of_job(h, q)) sum->sibling = h;
+        if (!binds(s, h, q, &a->agent, own)) {
+            for (int k = 0; q->wait && h->wait && k < RES_KINDS; k++)
+                sum->overtaken[k] += victim_frees(s, &h->request, k, q->request->revocable);
+            continue;
+        }
+
+        /* The owners of the other holds judge their prospects themselves. */
+        if (!is_of_instance(h)) h->prospect = PROSPECT_CAN_START;
         if (h->prospect == PROSPECT_UNKNOWN)
             h->prospect = hold_could_start(s, h, a->agent, &a->looks) ? PROSPECT_CAN_START : PROSPECT_NONE;
         if (h->prospect == PROSPECT_CAN_START) add_hold(s, h, q, a, sum);
@@ -381,6 +468,6 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
 void holds_note_rejection(struct sched *s, const struct fit_answer *a)
 {
     struct held_host *host = find_host(s, a->agent.host->host);
-    if (host && (a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))
+    if (host && a->agent.id.p && (a->hold || host->is_awaited) && !map_find(&host->withheld, a->agent.id))
         (void)add_entry(&host->withheld, a->agent.id, sizeof(struct map_link));
 }

@@ -5,32 +5,26 @@
  * or while the agent could not run the task even if it were empty.
  *
  * Holds are not stored. They follow from the tasks, so an instance that is restarted, updated or lost holds its place
- * without any call, also under a new leader. */
+ * without any call, also under a new leader. Beside that hold, an instance may have one for each wait (room_wait.h)
+ * and one for a rollback (retained.h). */
 #ifndef AURORA_CORE_PLACEMENT_FIT_HOLDS_H
 #define AURORA_CORE_PLACEMENT_FIT_HOLDS_H
 
 #include "core/base/map.h"
-#include "core/placement/fit/fit.h"
-
-/* If the holds of an agent do not fit together, they are served in this order. */
-enum hold_reason {
-    HOLD_BOOKING,    /* the task waits for the agent's next offer. It may have one of the others too: bookings.c. */
-    HOLD_PREEMPTION, /* it has preempted tasks there */
-    HOLD_SUCCESSOR,  /* a task was stopped on purpose, and the room is promised to this one */
-    HOLD_PLACE,      /* the instance ran there or belongs there, but the room may be missing */
-};
+#include "core/placement/fit/hold_states.h"
 
 enum hold_prospect { PROSPECT_UNKNOWN, PROSPECT_CAN_START, PROSPECT_NONE };
 
 struct hold {
     struct map_link by_instance; /* first member */
-    enum hold_reason reason;
-    uint64_t seq;          /* grows with each hold that gets a reason */
+    enum hold_state state;
+    uint64_t seq;          /* grows with each hold that gets a state; of a wait, its arrival */
     int64_t inherited_ms;  /* when an earlier leader promised the room, on the wall clock; 0: none did */
     struct config *config; /* of the task that will start; a counted reference */
     int32_t instance;
     struct pending_task *task;      /* NULL: the instance has none yet */
     const struct task *predecessor; /* a counted reference; NULL: none */
+    struct room_wait *wait;         /* that owns it; NULL: none */
     struct request request;
     struct request occupied; /* by the predecessor while it stops; the hold keeps only the rest */
 
@@ -41,8 +35,6 @@ struct hold {
     enum hold_prospect prospect; /* hold_could_start(), until the next offer */
     bool follows_host;           /* to the agent that it has after a reboot */
     bool is_claim;               /* the instance belongs there: it is pinned, or had a fixed port there */
-    bool is_lent;                /* to preemptible tasks, by a throttled one that can preempt them */
-    bool has_lapsed;             /* it has kept nothing for a while, so others may have moved in */
     bool has_seen_ports;         /* an offer of the agent has shown the ports that the task needs */
     bool has_affinity;           /* the task prefers this agent */
 
@@ -53,7 +45,12 @@ struct hold {
     struct hold *prev_of_group, *next_of_group, *prev_adrift, *next_adrift;
 };
 
-/* NULL: the instance has none. */
+static inline bool hold_is_promise(const struct hold *h)
+{
+    return hold_states[h->state].keeps == KEEPS_PROMISED;
+}
+
+/* The hold of an instance that is between two tasks; NULL: it has none. */
 struct hold *hold_of(struct sched *s, const struct api_job_key *job, int32_t instance);
 struct fit_agent hold_agent(const struct sched *s, const struct hold *h);
 /* store_intern_config(), but much cheaper if the hold, which may be NULL, is for that config. */
@@ -63,6 +60,10 @@ struct config *hold_intern_config(struct sched *s, const struct hold *h, const s
  * the caller then stops the instance's task or one that is in its way, or creates its task. Later questions see the
  * hold at once. In cron and per-agent jobs it also lasts while the instance is between two tasks. */
 void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found);
+
+/* For a pending task that fits only in the place of tasks of its job for which `leaves` holds. Holds that place, and
+ * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is not known yet. */
+const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
 void hold_in_doubt(struct sched *s, const struct task *t, int64_t for_ms);
@@ -76,18 +77,20 @@ void holds_settle(struct sched *s, struct str host);
 
 /* What the holds of others keep from a task. */
 struct held {
-    milli promised[RES_KINDS], awaited[RES_KINDS]; /* the second is that of HOLD_PLACE */
+    milli promised[RES_KINDS], awaited[RES_KINDS]; /* enum hold_keeps */
+    milli overtaken[RES_KINDS];                    /* what other waits are collecting, although this one may take it */
     milli occupied[RES_KINDS];                     /* promised too, but stopping tasks still use it */
     const struct fixed_port *port;                 /* one of the task's; NULL: none */
     bool yields_to_force;
-    bool has_seen_ports; /* of the task's own hold */
+    bool has_seen_ports;        /* of the task's own hold */
+    const struct hold *sibling; /* for a wait: that of another wait of its job; NULL: none */
 };
 void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer *a, struct held *sum);
 /* The first one of the host; NULL: none. */
 struct hold *holds_on(const struct sched *s, struct str name);
 /* The best one on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
-/* A group has been rejected, and caches that. The agent is shown to it again when a hold there ends or shrinks. */
+/* A group or a wait has been rejected, and caches that. The agent is shown to it again when a hold there ends or shrinks. */
 void holds_note_rejection(struct sched *s, const struct fit_answer *a);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
@@ -99,8 +102,11 @@ void holds_wake(struct sched *s, struct str name, enum host_news news);
 /* When a task terminated on a host with holds, if no offer has come since; otherwise 0. */
 int64_t holds_unoffered_since(const struct sched *s, struct str name);
 
-/* hold_move() must follow. */
-struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance);
+/* hold_move() must follow. hold_of() finds those that begin as HOLD_PLACE. */
+struct hold *hold_new(struct sched *s, const struct config *config, int32_t instance, enum hold_state state);
+void hold_set_config(struct hold *h, const struct config *config);
+/* Takes what they have in common from both the hold and `used`. */
+void hold_deduct(const struct sched *s, struct hold *h, struct request *used);
 void hold_move(struct sched *s, struct hold *h, struct str host, struct str agent_id);
 /* The hold becomes the last one of the task's group. `task` may be NULL. */
 void hold_set_task(struct hold *h, struct pending_task *task);
@@ -119,6 +125,8 @@ void hold_check(struct sched *s, struct hold *h);
 /* It yields to the other places on its agent from now on, as when a secret of its task is missing. */
 void hold_lapse(struct sched *s, struct hold *h);
 void hold_end(struct sched *s, struct hold *h);
+/* Whether the pending task replaces one that a drain has stopped, or is an extra that a drain may be waiting for. */
+bool pending_serves_drain(const struct sched *s, const struct pending_task *p);
 void holds_on_task_changed(struct sched *s, const struct task_changed *c);
 /* The offer has just arrived. If it has more than the outlook expects, some task may have terminated unnoticed. */
 void holds_look_for_departures(struct sched *s, const struct offer *offer);

@@ -48,7 +48,7 @@ uint32_t fit_count_siblings(struct sched *s, struct fit_question *q, struct aggr
         const struct api_host_attributes *host = NULL;
         if (q->horizon == FIT_SETTLED && (!t->slave_id.p || status_in(t->status, TASKS_STOPPING))) {
             const struct hold *h = hold_of(s, task_job(t), t->instance_id);
-            if (h && h->reason != HOLD_PLACE) host = hold_agent(s, h).host;
+            if (h && hold_is_promise(h)) host = hold_agent(s, h).host;
         } else if (t->slave_id.p) {
             host = store_host(s->store, t->slave_host);
         }
@@ -68,11 +68,26 @@ static enum fit_verdict ask(struct sched *s, const struct fit_question *q, struc
 
 /* ---------------- the best agent ---------------- */
 
+/* Of two agents that fit. */
+static bool fits_sooner(const struct fit_answer *a, const struct fit_answer *b)
+{
+    if (a->needs_preemption != b->needs_preemption) return b->needs_preemption;
+    if (a->needs_preemption) return cost_cmp(&a->cost, &b->cost) < 0;
+    return b->needs_stops && !a->needs_stops;
+}
+
 static bool is_better(const struct fit_answer *a, const struct fit_answer *b)
 {
     if (!b->agent.host) return true;
+    if (a->verdict == FIT_YES) return b->verdict != FIT_YES || fits_sooner(a, b);
+    if (b->verdict == FIT_YES) return false;
+
+    /* A wait moves its hold only to an agent on which it is closer to complete. */
+    if (a->can_collect != b->can_collect) return a->can_collect;
+    if (a->can_collect) return a->collected > b->collected;
+
     if (a->verdict != b->verdict) return a->verdict < b->verdict;
-    if (a->verdict == FIT_YES) return b->needs_preemption && !a->needs_preemption;
+    if (fit_is_withheld(a) != fit_is_withheld(b)) return fit_is_withheld(a);
     return vetoes_score(&a->vetoes) < vetoes_score(&b->vetoes);
 }
 
@@ -80,8 +95,15 @@ static bool is_better(const struct fit_answer *a, const struct fit_answer *b)
 static bool try_agent(struct sched *s, const struct fit_question *q, struct fit_agent agent, struct fit_answer *best)
 {
     struct fit_answer a;
-    (void)ask(s, q, agent, &a);
+    if (ask(s, q, agent, &a) == FIT_YES && a.needs_preemption && q->wait) {
+        struct victims all;
+        a.cost.v[COST_PRODUCTION] = INT64_MAX; /* the last choice, if nothing can be preempted there now */
+        if (victims_choose_for(s, *q, agent, &all)) a.cost = all.cost;
+        s->step.sla_looks += 3 * ROOM_LOOKS * all.looks;
+    }
+    a.has_silent_obstacle = best->has_silent_obstacle |= a.has_silent_obstacle;
     if (is_better(&a, best)) *best = a;
+    if (q->wait) return fit_is_immediate(best);
     return best->verdict == FIT_YES && !best->needs_preemption;
 }
 
@@ -96,6 +118,8 @@ static bool try_own_agents(struct sched *s, const struct fit_question *q, struct
         (void)ask(s, q, home, best);
         return true;
     }
+    if (q->wait && q->wait->hold->state != HOLD_QUEUED && try_agent(s, q, hold_agent(s, q->wait->hold), best))
+        return true;
     const struct hold *h = hold_of(s, q->config->api->job, q->instance);
     if (h && try_agent(s, q, hold_agent(s, h), best)) return true;
     return t && t->slave_id.p && try_agent(s, q, fit_agent_of_task(s, t), best);
@@ -132,11 +156,11 @@ static bool try_next_hosts(struct sched *s, const struct fit_question *q, struct
         if (fit_agent_is_known(s, agent) && try_agent(s, q, agent, best)) return true;
     }
 
-    /* The free agents have been tried first, so a longer search would hardly avoid the preemption. */
-    if (best->verdict == FIT_YES) return true;
+    /* The free agents have been tried first, so a longer search would hardly avoid the preemption. It may
+     * find victims that do less harm. */
+    if (best->verdict == FIT_YES && !best->cost.v[COST_PRODUCTION] && !best->cost.v[COST_BUDGET]) return true;
     buf_reset(&search->best_host);
     if (best->agent.host) buf_add_str(&search->best_host, best->agent.host->host);
-    best->verdict = FIT_UNKNOWN;
     return false;
 }
 
@@ -169,11 +193,14 @@ bool fit_search(struct sched *s, const struct fit_question *q, struct fit_search
         struct aggregate siblings = { 0 };
         (void)fit_count_siblings(s, &counted, &siblings);
         *ret = no_agent;
-        is_complete = try_own_agents(s, &counted, ret) || (!search->last_host.len && try_offers(s, &counted, ret)) ||
-                      try_next_hosts(s, &counted, search, ret);
+        is_complete = try_own_agents(s, &counted, ret);
+
+        /* A wait's search may last for long, and a new offer may be what has woken it. */
+        if (!is_complete && (q->wait || !search || !search->last_host.len)) is_complete = try_offers(s, &counted, ret);
+        if (!is_complete && search) is_complete = try_next_hosts(s, &counted, search, ret);
         aggregate_release(&siblings);
     }
-    if (is_complete) fit_search_release(search);
+    if (is_complete && search) fit_search_release(search);
     return is_complete;
 }
 
@@ -228,6 +255,7 @@ const struct task *fit_find_blocker(struct sched *s, const struct fit_question *
     struct fit_agent own = { 0 };
     struct arena *a = &s->step.scratch;
     const struct hold *h = hold_of(s, q->config->api->job, q->instance);
+    if (q->wait && q->wait->hold->state != HOLD_QUEUED) h = q->wait->hold;
     bool has_home = fit_home(s, q->config, q->instance, &own);
     if (h && !has_home) own = hold_agent(s, h);
     struct task_list near = { 0 };
@@ -238,4 +266,28 @@ const struct task *fit_find_blocker(struct sched *s, const struct fit_question *
     aggregate_release(&staying);
     aggregate_release(&all);
     return found;
+}
+
+bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_leaves_fn is_candidate, void *arg)
+{
+    const struct config *config = w->request.config;
+    struct task_list tasks = store_job_current_tasks(s->store, config->api->job, &s->step.scratch);
+    s->step.sla_looks += tasks.n;
+    uint64_t first = tasks.n ? rng_below(&s->rng, tasks.n) : 0;
+    for (uint32_t i = 0, end = s->step.sla_looks + SEARCH_LOOKS; i < tasks.n && s->step.sla_looks < end; i++) {
+        const struct task *t = tasks.v[(first + i) % tasks.n];
+        if (!t->slave_id.p || !is_candidate(t, arg)) continue;
+
+        struct fit_question q = fit_question_for(s, config, t->instance_id);
+        struct aggregate siblings = { 0 };
+        struct fit_answer a;
+        q.wait = w;
+        if (!config_same_constraints(t->config->api, config->api)) (void)fit_count_siblings(s, &q, &siblings);
+        (void)ask(s, &q, fit_agent_of_task(s, t), &a);
+        aggregate_release(&siblings);
+
+        /* While the wait itself collects, a second hold would only keep more room idle. */
+        if (a.verdict == FIT_YES || (a.can_collect && w->hold->state != HOLD_COLLECTING)) return true;
+    }
+    return false;
 }

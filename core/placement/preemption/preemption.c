@@ -151,7 +151,7 @@ static void add_found(struct sched *s, struct group *g, const struct agent_victi
 bool preemption_may_use(const struct sched *s, struct fit_agent agent)
 {
     for (const struct hold *h = holds_on(s, agent.host->host); h; h = h->next)
-        if (h->reason == HOLD_PREEMPTION && str_eq(h->agent_id, agent.id)) return false;
+        if (h->state == HOLD_PREEMPTING && str_eq(h->agent_id, agent.id)) return false;
     struct found_agent *f;
     HASH_FIND(hh, s->preemption->found, agent.id.p, agent.id.n, f);
     return !f;
@@ -297,17 +297,18 @@ static void on_search(struct sched *s, struct sched_timer *t)
 
 /* ---------------- preempting ---------------- */
 
-static void preempt(struct sched *s, const struct pending_task *p, const struct victim *v)
+/* `for_id` is the pending task, or the predecessor of a wait. */
+static void preempt(struct sched *s, struct str for_job, struct str for_id, const struct victim *v)
 {
     struct str job = job_key_text(task_job(v->task), &s->step.scratch);
     stat_add(tier_stat(s, "preemptor_tasks_preempted", v->task->config->api->production), 1);
     count_job(s, PREEMPTED, job, 1);
-    count_job(s, PREEMPTOR, p->group->name, 1);
+    count_job(s, PREEMPTOR, for_job, 1);
     task_change(
         s, v->task->id,
         &(struct task_order){ .to = API_SCHEDULE_STATUS_PREEMPTING,
                               .only_from = (int)v->task->status,
-                              .message = arena_strf(&s->step.scratch, MESSAGE_PREEMPTING "%.*s", STR_ARG(p->id)),
+                              .message = arena_strf(&s->step.scratch, MESSAGE_PREEMPTING "%.*s", STR_ARG(for_id)),
                               .cause = "preemption" });
 }
 
@@ -323,7 +324,8 @@ static bool take_room(struct sched *s, const struct pending_task *p, struct fit_
 
     hold_for_preemptor(s, store_task(s->store, p->id), agent);
     for (uint32_t i = 0; i < all.n_chosen; i++)
-        if (all.chosen[i]->task->status != API_SCHEDULE_STATUS_PREEMPTING) preempt(s, p, all.chosen[i]);
+        if (all.chosen[i]->task->status != API_SCHEDULE_STATUS_PREEMPTING)
+            preempt(s, p->group->name, p->id, all.chosen[i]);
     return true;
 }
 
@@ -376,6 +378,25 @@ void preemption_try(struct sched *s, struct group *g)
     if (is_pinned || g->preemption || g->search.list) return;
     if (g->search.found && has_waited(s, g->unbooked)) use_first_valid(s, g);
     if (!g->preemption) join_search(s, g);
+}
+
+int64_t preemption_for_wait(struct sched *s, const struct fit_question *q, struct fit_agent agent)
+{
+    struct victims all;
+    if (!s->connected || !q->present || !victims_choose_for(s, *q, agent, &all)) return -1;
+
+    /* The delays are those of a pending replacement: preempt_at_held_agent(). */
+    bool reclaims = !q->request->preemptible && !all.cost.v[COST_PRODUCTION];
+    const struct sched_config *c = &s->config;
+    int64_t due_ms = q->wait->began_ms + (reclaims ? c->max_offer_wait : c->preemption_delay);
+    int64_t first_ms =
+        s->preemption->registered_ms + (reclaims ? c->max_offer_wait : c->preemption_slot_search_initial_delay);
+    if (due_ms < first_ms) due_ms = first_ms;
+    if (due_ms > s->mono_ms) return due_ms - s->mono_ms;
+
+    struct str job = job_key_text(q->config->api->job, &s->step.scratch);
+    for (uint32_t i = 0; i < all.n_chosen; i++) preempt(s, job, q->present->id, all.chosen[i]);
+    return 0;
 }
 
 void preemption_set_budget(struct sched *s, preemption_budget_fn budget)

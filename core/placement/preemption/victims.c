@@ -10,6 +10,7 @@
 #include "core/placement/placement_impl.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/brake.h"
+#include "core/thrift/job_key.h"
 
 #include <assert.h>
 
@@ -75,8 +76,8 @@ static bool exceeds_budget(struct sched *s, const struct victims *all, const str
     return left <= 0;
 }
 
-/* The tasks that the group may preempt, in scratch memory. */
-static void list_victims(struct sched *s, const struct group *g, struct victims *all)
+/* The tasks that the asking one may preempt, in scratch memory. */
+static void list_victims(struct sched *s, const struct fit_question *q, struct victims *all)
 {
     struct arena *a = &s->step.scratch;
     struct task_list tasks = store_host_current_tasks(s->store, all->agent.host->host, LIMIT_HOST_VICTIMS, a);
@@ -87,10 +88,14 @@ static void list_victims(struct sched *s, const struct group *g, struct victims 
         struct victim v = { .task = tasks.v[i] };
         if (!str_eq(v.task->slave_id, all->agent.id) || !can_be_preempted(s, v.task)) continue;
         request_init(&v.request, v.task->config->api, &s->config);
-        if (!is_more_important(g->config->api, &g->request, v.task->config->api, &v.request)) continue;
+        if (!may_displace(q, v.task, &v.request)) continue;
+
+        /* Its room counts as free already. */
+        if (q->horizon == FIT_SETTLED && v.task->status == API_SCHEDULE_STATUS_PREEMPTING) continue;
+
         v.cost = victim_cost(v.task, &v.request);
         v.cost.v[COST_BUDGET] = exceeds_budget(s, all, v.task);
-        v.has_port = task_has_fixed_port(v.task, g->config);
+        v.has_port = task_has_fixed_port(v.task, q->config);
         all->port_holders += v.has_port;
         insert(s, all, &v);
     }
@@ -103,6 +108,14 @@ bool is_more_important(const struct api_task_config *config, const struct reques
 {
     if (r->preemptible != other_request->preemptible) return other_request->preemptible;
     return config->priority > other->priority && str_eq(config->job->role, other->job->role);
+}
+
+bool may_displace(const struct fit_question *q, const struct task *t, const struct request *used)
+{
+    if (!is_more_important(q->config->api, q->request, t->config->api, used)) return false;
+
+    /* An update that raises the priority must not get around the job's budget by preempting the old version. */
+    return !job_key_eq(task_job(t), q->config->api->job);
 }
 
 struct balance {
@@ -157,15 +170,15 @@ static void spare(const struct sched *s, struct victims *all, const struct reque
 
 /* Taking the largest first keeps the victims few, but may overshoot. Replaces the chosen ones from `from` on by the
  * cheapest single task that is enough in their place. */
-static void exchange_tail(const struct sched *s, struct victims *all, const struct group *g, uint32_t from)
+static void exchange_tail(const struct sched *s, struct victims *all, const struct request *r, uint32_t from)
 {
-    struct balance b = with_chosen(s, all, &g->request, from);
+    struct balance b = with_chosen(s, all, r, from);
     struct preemption_cost cost = { 0 };
     for (uint32_t i = from; i < all->n_chosen; i++) cost_add(&cost, &all->chosen[i]->cost, 1);
 
     for (const struct victim *v = from ? all->chosen[from - 1] + 1 : all->v; v < all->v + all->n; v++) {
         if (cost_cmp(&v->cost, &cost) >= 0) continue;
-        struct balance instead = with(s, b, v, &g->request, 1);
+        struct balance instead = with(s, b, v, r, 1);
         if (!suffices(&instead)) continue;
         cost = v->cost;
         all->chosen[from] = v;
@@ -181,34 +194,34 @@ static bool is_chosen(const struct task *t, void *victims)
     return false;
 }
 
-bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all)
+bool victims_choose_for(struct sched *s, struct fit_question q, struct fit_agent agent, struct victims *all)
 {
     *all = (struct victims){ .agent = agent };
 
     /* What the step in progress launches cannot be killed yet. */
     if (!agent.host || (agent.offer && agent.offer->n_launches) || !preemption_may_use(s, agent)) return false;
 
-    struct fit_question q = group_question(s, g, FIT_DUE);
     struct fit_answer a;
-    q.force = preemption_force(s, g);
+    q.may_preempt = false;
     if (fit_on_agent(s, &q, agent, &a) == FIT_YES || !fit_is_shortage(&a)) return false;
 
     memcpy(all->spare, a.spare, sizeof(all->spare));
-    list_victims(s, g, all);
-    struct balance b = without_victims(all, &g->request);
+    list_victims(s, &q, all);
+    struct balance b = without_victims(all, q.request);
     for (uint32_t i = 0; i < all->n && !suffices(&b); i++) {
-        b = with(s, b, &all->v[i], &g->request, 1);
+        b = with(s, b, &all->v[i], q.request, 1);
         all->chosen[all->n_chosen++] = &all->v[i];
     }
     if (!all->n_chosen || !suffices(&b)) return false;
 
-    spare(s, all, &g->request);
-    exchange_tail(s, all, g, all->n_chosen - 1);
-    if (all->n_chosen > 1) exchange_tail(s, all, g, 0);
-    spare(s, all, &g->request);
+    spare(s, all, q.request);
+    exchange_tail(s, all, q.request, all->n_chosen - 1);
+    if (all->n_chosen > 1) exchange_tail(s, all, q.request, 0);
+    spare(s, all, q.request);
 
     /* The balance only guides the choice. */
     q.leaves = is_chosen;
+    q.has_victims = true;
     q.arg = all;
     if (fit_on_agent(s, &q, agent, &a) != FIT_YES || a.port.is_unseen) return false;
 
@@ -217,4 +230,11 @@ bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, st
         agent.host->mode != API_MAINTENANCE_MODE_NONE || (agent.offer && agent.offer->offer.unavailable_from_ms >= 0);
     all->cost.v[COST_AGENT] = all->cost.v[COST_TASKS] && (leaves || agent_trust(s, agent.id) != AGENT_TRUSTED);
     return true;
+}
+
+bool victims_choose(struct sched *s, struct group *g, struct fit_agent agent, struct victims *all)
+{
+    struct fit_question q = group_question(s, g, FIT_DUE);
+    q.force = preemption_force(s, g);
+    return victims_choose_for(s, q, agent, all);
 }

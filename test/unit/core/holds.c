@@ -141,28 +141,25 @@ static void throttle(struct rig *r)
     rig_status(r, "t1", RIG_FAILED);
 }
 
-static void a_throttled_instance_yields_only_to_a_more_important_task(void **state)
+static void a_throttled_instance_lends_its_place(void **state)
 {
     struct rig *r = *state;
     throttle(r);
     rig_create(r, "equal", 1, "");
     offer(r, "a", 1);
-    rig_create(r, "important", 1, PREFERRED);
-    rig_run(r, SECOND);
-    assert_string_equal(rig_tasks(r), "t0 FAILED; t1 FAILED; t2 THROTTLED; t3 PENDING; t4 ASSIGNED");
+    assert_string_equal(rig_tasks(r), "t0 FAILED; t1 FAILED; t2 THROTTLED; t3 ASSIGNED");
 }
 
 static void a_kill_gives_the_place_up(void **state)
 {
     struct rig *r = *state;
-    throttle(r);
-    rig_create(r, "other", 2, "");
-    offer(r, "a", 2);
+    rig_create(r, "other", 1, "");
+    restart(r);
     offer(r, "a", 1);
-    assert_int_equal(r->launched, 3);
+    assert_int_equal(r->launched, 1);
     rig_call_json(r, "killTasks", "{" JOB "}");
     rig_run(r, 10);
-    assert_int_equal(r->launched, 4);
+    assert_int_equal(r->launched, 2);
 }
 
 /* ---------------- preemption ---------------- */
@@ -359,7 +356,7 @@ int main(void)
         HOLD_TEST(a_new_leader_finds_room_for_a_drained_instance_first),
         HOLD_TEST(a_lost_instance_gets_its_agent_back),
         HOLD_TEST(a_new_agent_of_a_host_raises_the_question_after_a_pause),
-        HOLD_TEST(a_throttled_instance_yields_only_to_a_more_important_task),
+        HOLD_TEST(a_throttled_instance_lends_its_place),
         HOLD_TEST(a_kill_gives_the_place_up),
         HOLD_TEST(a_preemptor_keeps_its_room_under_a_new_leader),
         HOLD_TEST(a_preemptor_gives_up_a_lost_agent),

@@ -87,7 +87,7 @@ static void a_full_agent_counts_also_for_a_new_leader(void **state)
     rig_run(&r, 10 * MINUTE);
     assert_string_equal(rig_tasks(&r), "t0 RUNNING; t1 PENDING; t2 RUNNING");
     const struct api_response *reasons = rig_call_json(&r, "getPendingReason", "{\"query\":{\"role\":\"www\"}}");
-    assert_non_null(strstr(reasons->result->get_pending_reason_result->reasons[0].reason.p, "disk on host-a1"));
+    assert_non_null(strstr(reasons->result->get_pending_reason_result->reasons[0].reason.p, "RAM on host-a1"));
 
     /* It blocks no update, and gets the new version all the same. */
     rig_offer(&r, "a2", 3, 1000, 1000, NULL);

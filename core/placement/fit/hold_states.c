@@ -1,0 +1,33 @@
+#include "core/placement/fit/holds.h"
+
+#include <assert.h>
+
+#define TO(state) (1u << HOLD_##state)
+#define TO_PROMISE (TO(PREEMPTING) | TO(COMMITTED))
+#define TO_PLACE (TO(PLACE) | TO(LAPSED))
+#define TO_PENALTY (TO(THROTTLED) | TO(LENT))
+#define TO_WAITING (TO(QUEUED) | TO(COLLECTING) | TO(CLEARING))
+
+/* clang-format off */
+const struct hold_state_row hold_states[HOLD_STATES] = {
+    [HOLD_BOOKED]     = { 0, KEEPS_PROMISED, TAKES_ALL,     0 },
+    [HOLD_PREEMPTING] = { 1, KEEPS_PROMISED, TAKES_ALL,     TO_PROMISE | TO_PLACE },
+    [HOLD_COMMITTED]  = { 2, KEEPS_PROMISED, TAKES_HOLDS,   TO_PROMISE | TO_PLACE },
+    [HOLD_READY]      = { 3, KEEPS_AWAITED,  TAKES_CLAIMS,  TO(COMMITTED) | TO_WAITING | TO(EXPIRED) },
+    [HOLD_CLEARING]   = { 4, KEEPS_AWAITED,  TAKES_CLAIMS,  TO(READY) | TO_WAITING | TO(EXPIRED) },
+    [HOLD_RETAINED]   = { 5, KEEPS_AWAITED,  TAKES_CLAIMS,  0 },
+    [HOLD_PLACE]      = { 6, KEEPS_AWAITED,  TAKES_VACATED, TO_PROMISE | TO_PLACE | TO_PENALTY },
+    [HOLD_LAPSED]     = { 6, KEEPS_AWAITED,  TAKES_VACATED, TO_PROMISE | TO_PLACE | TO_PENALTY },
+    [HOLD_THROTTLED]  = { 6, KEEPS_AWAITED,  TAKES_CLAIMS,  TO_PROMISE | TO_PLACE | TO_PENALTY },
+    [HOLD_COLLECTING] = { 7, KEEPS_AWAITED,  TAKES_VACATED, TO(READY) | TO_WAITING | TO(EXPIRED) },
+    [HOLD_LENT]       = { 8, KEEPS_NOTHING,  TAKES_VACATED, TO_PROMISE | TO_PLACE | TO_PENALTY },
+    [HOLD_QUEUED]     = { 8, KEEPS_NOTHING,  TAKES_VACATED, TO(READY) | TO_WAITING },
+    [HOLD_EXPIRED]    = { 8, KEEPS_NOTHING,  TAKES_VACATED, TO(READY) | TO_WAITING },
+};
+/* clang-format on */
+
+void hold_enter(struct hold *h, enum hold_state state)
+{
+    assert(state == h->state || (hold_states[h->state].next >> state & 1));
+    h->state = state;
+}

@@ -1,0 +1,44 @@
+/* The states of a hold. core/gate/README.md has a diagram. */
+#ifndef AURORA_CORE_PLACEMENT_FIT_HOLD_STATES_H
+#define AURORA_CORE_PLACEMENT_FIT_HOLD_STATES_H
+
+#include "core/placement/fit/fit.h"
+
+enum hold_state {
+    /* Of an instance that is between two tasks: holders.c. */
+    HOLD_PREEMPTING, /* its task has preempted others there */
+    HOLD_COMMITTED,  /* a task was stopped on purpose, and the room is promised to this one */
+    HOLD_PLACE,      /* the instance ran there or belongs there, but the room may be missing */
+    HOLD_LAPSED,     /* a place that has kept nothing for a while, so others may have moved in */
+    HOLD_THROTTLED,  /* the place of an instance that keeps crashing, and belongs there */
+    HOLD_LENT,       /* the place of one that can move */
+
+    /* Of a successor whose predecessor has not been stopped yet: room_wait.c. */
+    HOLD_QUEUED,     /* no agent is likely to get the room */
+    HOLD_COLLECTING, /* it keeps what becomes free */
+    HOLD_CLEARING,   /* the tasks that have the rest are stopping */
+    HOLD_READY,      /* complete; only this allows a stop */
+    HOLD_EXPIRED,    /* it has kept room idle for too long */
+
+    HOLD_RETAINED, /* for the rollback of an update: retained.c */
+    HOLD_BOOKED,   /* a pending task waits for the agent's next offer: bookings.c */
+    HOLD_STATES
+};
+
+enum hold_keeps {
+    KEEPS_NOTHING,
+    KEEPS_AWAITED,  /* what is free, but not what another instance frees for its own successor */
+    KEEPS_PROMISED, /* both */
+};
+
+extern const struct hold_state_row {
+    int rank; /* if the holds of an agent do not fit together, the lowest is served first */
+    enum hold_keeps keeps;
+    enum fit_force yields_to; /* what a more important task needs in order to take the room */
+    unsigned next;            /* the states that may follow, as bits */
+} hold_states[HOLD_STATES];
+
+/* The only way to change a state. Asserts that the table allows it. */
+void hold_enter(struct hold *h, enum hold_state state);
+
+#endif

@@ -1,0 +1,20 @@
+/* What an update keeps for its rollback: the resources and fixed ports that its old tasks had, as far as the job's new
+ * tasks on the same agents do not have them. An instance whose new task is at least as large needs nothing more.
+ *
+ * The holds end with the update, or after ten minutes in which it has made no progress. */
+#ifndef AURORA_CORE_PLACEMENT_FIT_RETAINED_H
+#define AURORA_CORE_PLACEMENT_FIT_RETAINED_H
+
+#include "core/sched/sched_impl.h"
+
+/* For the job's active update. If an earlier leader has begun it, the holds follow from the stored tasks. */
+void retained_begin(struct sched *s, const struct job *j);
+/* `job` is role/environment/name. It need not have begun. */
+void retained_end(struct sched *s, struct str job);
+
+/* ---- for core/placement ---- */
+
+void retained_on_task_changed(struct sched *s, const struct task_changed *c);
+void retained_release(struct sched *s);
+
+#endif
