@@ -39,14 +39,21 @@ void outlook_update(struct sched *s, struct held_offer *o)
     victim_index_touch(s, o->offer.agent_id, (struct str){ 0 });
 }
 
+static void expect_nothing(struct held_offer *o)
+{
+    memset(o->incoming, 0, sizeof(o->incoming));
+    memset(o->unconfirmed, 0, sizeof(o->unconfirmed));
+}
+
 static void on_overdue(struct sched *s, struct sched_timer *t)
 {
     struct held_offer *o = container_of(t, struct held_offer, due);
+    wakeups_on_host(s, o->offer.hostname);
     if (!o->is_held) {
         offer_remove(s, o);
         return;
     }
-    memset(o->incoming, 0, sizeof(o->incoming));
+    expect_nothing(o);
     bookings_cancel_all(s, o);
     outlook_update(s, o);
 }
@@ -101,7 +108,7 @@ void outlook_on_offer(struct sched *s, struct held_offer *o)
 
     milli offered_cpus = o->booked[0][RES_CPUS] - missing[0][RES_CPUS];
     note_surplus(s, o, offered_cpus - o->incoming[0][RES_CPUS]);
-    memset(o->incoming, 0, sizeof(o->incoming));
+    expect_nothing(o);
     if (o->room) sched_timer_cancel(s, &o->due);
 }
 
@@ -114,10 +121,12 @@ void outlook_on_task_gone(struct sched *s, const struct task *t)
 
     struct request freed;
     request_init(&freed, t->config->api, &s->config);
-    if (was_offered_early(s, o, t, freed.total[RES_CPUS]))
+    if (was_offered_early(s, o, t, freed.total[RES_CPUS])) {
         o->surplus_cpus = 0;
-    else
+    } else {
         outlook_add(s, o->incoming, &freed, 1);
+        outlook_add(s, o->unconfirmed, &freed, 1);
+    }
     make_due(s, o);
     /* Its successor needs the port. In a second offer, it would take another allocation to merge the two. */
     if (config_fixed_ports(t->config)) offer_exchange(s, o);

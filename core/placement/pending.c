@@ -199,6 +199,7 @@ void pending_remove(struct sched *s, struct str task_id)
     if (!p) return;
     struct group *g = p->group;
     if (p->booking) booking_cancel(s, p->booking);
+    if (p->broken_promise) broken_promise_end(s, p);
     if (p->hold) hold_set_task(p->hold, NULL);
     if (g->unbooked == p) g->unbooked = p->next;
     DL_DELETE(g->head, p);

@@ -53,8 +53,9 @@ struct held_offer {
     struct launch_task *launches;
     uint32_t n_launches, cap_launches;
     struct held_offer *prev_used, *next_used;
-    struct usage free;            /* when it came */
-    milli incoming[2][RES_KINDS]; /* free on the agent, but not offered yet; indexed like traits.free */
+    struct usage free;               /* when it came */
+    milli incoming[2][RES_KINDS];    /* free on the agent, but not offered yet; indexed like traits.free */
+    milli unconfirmed[2][RES_KINDS]; /* the part of that which terminated tasks had; an offer may have had it already */
     milli booked[2][RES_KINDS];
     milli surplus_cpus;     /* what the last offer had beyond `incoming` */
     int64_t offered_ms;     /* when that came, on the wall clock */
@@ -203,8 +204,9 @@ struct job_hosts {
 struct pending_task {
     struct group *group;
     struct pending_task *prev, *next;
-    struct hold *booking, *hold; /* NULL: none */
-    bool has_waited;             /* a booking has failed: the task takes the best offer that is held */
+    struct hold *booking, *hold;           /* NULL: none */
+    struct broken_promise *broken_promise; /* NULL: none */
+    bool has_waited;                       /* a booking has failed: the task takes the best offer that is held */
     int32_t instance;
     struct table_link by_id;
     struct str id;
@@ -469,6 +471,11 @@ void booking_cancel(struct sched *s, struct hold *b);
 void bookings_cancel_all(struct sched *s, struct held_offer *o);
 /* The agent may be able to start its booked tasks now. */
 void bookings_wake(struct sched *s, struct held_offer *o);
+
+/* fit/broken_promise.c */
+void broken_promise_begin(struct sched *s, struct pending_task *p);
+/* It need not have begun. */
+void broken_promise_end(struct sched *s, struct pending_task *p);
 
 /* launches.c */
 /* Adds a task to what will be launched on the offer. What *t points to is in the offer's arena. */

@@ -130,9 +130,14 @@ static bool frees_its_ports(const struct task *t, void *room)
 static bool will_leave(const struct fit_question *q, const struct task *t)
 {
     if (!q->wait) return false;
-    if (!t->config->api->is_service) return true;
     const struct room_request *asked = &q->wait->request;
-    return asked->leaves && job_key_eq(task_job(t), q->config->api->job) && asked->leaves(t, asked->arg);
+    if (asked->leaves && job_key_eq(task_job(t), q->config->api->job) && asked->leaves(t, asked->arg)) return true;
+    if (t->config->api->is_service) return false;
+
+    /* So is a cron job whose runs last until the next one takes their place. */
+    const struct job *j = store_job_of(t);
+    const struct task *last = j->cron ? store_job_last_terminal(j) : NULL;
+    return !last || last->status != API_SCHEDULE_STATUS_KILLED;
 }
 
 /* Whether the agent is a new one for a wait, and may have a place for only one instance of its job. */
@@ -239,6 +244,18 @@ static void judge_collecting(const struct room *r)
     a->can_collect = a->port.port || r->batch[RES_RAM_MB];
 }
 
+/* Mesos may offer the room of a task before it reports the end, and the outlook then counts that room twice. */
+static bool needs_offer(const struct room *r)
+{
+    const struct held_offer *o = r->answer->agent.offer;
+    const struct request *needed = r->q->request;
+    for (int k = 0; o && k < RES_KINDS; k++) {
+        milli confirmed = r->answer->spare[k] - o->unconfirmed[needed->revocable][k];
+        if (needed->total[k] > r->own[k] && needed->total[k] > confirmed) return true;
+    }
+    return false;
+}
+
 /* Blames a hidden resource only if nothing else is short. */
 static void add_shortages(const struct fit_question *q, const milli available[RES_KINDS], struct fit_answer *a)
 {
@@ -274,6 +291,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     }
 
     bool is_enough = measure_room(&r);
+    a->needs_offer = q->wait && is_enough && needs_offer(&r);
     bool is_rejected = !is_enough || r.held.port || a->port.port;
     bool must_wait = q->wait && (is_rejected || a->needs_stops || a->needs_preemption);
     if (must_wait || (q->group && is_rejected)) holds_note_rejection(s, a);

@@ -91,6 +91,7 @@ struct fit_answer {
     bool fits_in_place;          /* it needs no more than its present task has there */
     bool needs_stops;            /* with FIT_YES: tasks that are stopping must terminate first */
     bool needs_preemption;       /* with FIT_YES */
+    bool needs_offer;            /* with FIT_YES, for a wait: no offer has confirmed all of the room yet */
     bool can_collect;            /* for a wait that does not fit: it will when the batch tasks there have terminated */
     bool has_silent_obstacle;    /* one that ends without an event; after a search, on any agent */
     int32_t collected;           /* with can_collect: the thousandths that are free of what it needs in addition */
@@ -121,7 +122,7 @@ static inline bool fit_is_shortage(const struct fit_answer *a)
 /* Whether the task fits without waiting for any other task than those that the question assumes gone. */
 static inline bool fit_is_immediate(const struct fit_answer *a)
 {
-    return a->verdict == FIT_YES && !a->needs_stops && !a->needs_preemption;
+    return a->verdict == FIT_YES && !a->needs_stops && !a->needs_preemption && !a->needs_offer;
 }
 /* Mesos offers nothing of an agent that has run out of CPUs and memory, so its other resources may well be free. */
 static inline bool fit_is_hidden(const struct fit_answer *a, int kind)

@@ -41,6 +41,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
 
 void hold_lapse(struct sched *s, struct hold *h)
 {
+    if (h->task) broken_promise_end(s, h->task);
     set_state(s, h, HOLD_LAPSED);
 }
 
@@ -316,6 +317,7 @@ void hold_take(struct sched *s, const struct config *config, int32_t instance, c
     assert(found->verdict == FIT_YES);
     struct hold *h = take(s, config, instance, found->agent, HOLD_COMMITTED);
     h->has_seen_ports = !found->port.is_unseen;
+    h->was_found = true;
 
     /* The stop of a task on this agent causes a review anyway. */
     if (!h->occupied.total[RES_RAM_MB]) sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, 0, on_timer);
@@ -342,6 +344,7 @@ void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_
 {
     assert(pending->status == API_SCHEDULE_STATUS_PENDING);
     struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTING);
+    if (h->task) broken_promise_end(s, h->task);
     h->deadline_ms = s->mono_ms + s->config.offer_reservation_duration;
     stat_add(s->placement->holds.preemptions.size, 1);
     hold_review(s, task_job(pending), pending->instance_id);
@@ -400,6 +403,9 @@ void hold_check(struct sched *s, struct hold *h)
     /* A late offer is no reason to preempt a second time. */
     bool may_be_late = fit_is_shortage(&a) || a.obstacle == OBSTACLE_ABSENT;
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
+
+    /* An instance that is bound to its agent collects there with its claim. */
+    if ((h->was_found || h->inherited_ms) && !config_is_pinned(h->config)) broken_promise_begin(s, h->task);
     set_state(s, h, HOLD_PLACE);
     hold_review(s, h->task->group->config->api->job, h->instance);
 }

@@ -124,6 +124,7 @@ static struct hold *retain(struct sched *s, struct retention *r, const struct co
     struct hold *h = hold_new(s, old, t->instance_id, HOLD_RETAINED);
     map_add(&r->holds, &h->by_instance, (struct str){ (const char *)&h->instance, sizeof(h->instance) });
     hold_move(s, h, t->slave_host, t->slave_id);
+    h->has_seen_ports = t->config == old;
     if (!sched_timer_is_set(&r->lapse)) sched_timer_set(s, &r->lapse, TIMER_NEEDS_NOTHING, 0, on_lapse);
     return h;
 }

@@ -21,6 +21,7 @@ static struct fit_question question_of(struct sched *s, const struct room_reques
     struct fit_question q = fit_question_for(s, r->config, r->instance);
     q.is_drain = r->is_drain;
     q.wait = w;
+    if (r->is_pending) q.may_preempt = false;
     return q;
 }
 
@@ -31,7 +32,7 @@ static bool fits_after_removals(struct sched *s, const struct room_request *r, s
     struct fit_answer found;
     q.leaves = r->leaves;
     q.arg = r->arg;
-    if (!r->leaves || !fit_find_blocker(s, &q, &found)) return false;
+    if (!r->leaves || !fit_find_blocker(s, &q, &found) || found.needs_offer) return false;
     *ret = found;
     return true;
 }
@@ -127,9 +128,6 @@ void room_wait_on_freed(struct sched *s, struct room_wait *w)
     if (w->status == ROOM_READY) return;
     if (w->hold->state == HOLD_EXPIRED) hold_enter(w->hold, HOLD_COLLECTING);
     restart_expiry(s, w->hold);
-
-    /* Otherwise it competes for the offer that follows, with the tasks that have waited longer. */
-    if (w->hold->state == HOLD_CLEARING) wakeups_wake(s, w);
 }
 
 /* ---------------- a turn ---------------- */
@@ -138,7 +136,7 @@ void room_wait_on_freed(struct sched *s, struct room_wait *w)
 static void count_blocked(struct sched *s, const struct room_wait *w, int sign)
 {
     struct blocked_successors *b = &s->placement->blocked;
-    if (w->status != ROOM_MISSING) return;
+    if (w->status != ROOM_MISSING || w->request.is_pending) return;
     usage_add(&b->sum, w->request.config->usage, sign);
     stat_add(b->tasks, sign);
     stat_set_double(b->cpus, (double)b->sum.cpus / 1000);
@@ -162,6 +160,11 @@ static void on_timer(struct sched *s, struct sched_timer *t)
 static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_question *q,
                        const struct fit_answer *best, bool is_final)
 {
+    /* The offer wakes the wait, and so does its absence. */
+    if (best->verdict == FIT_YES && best->needs_offer) {
+        hold_room(s, w, q, w->hold->state == HOLD_CLEARING ? HOLD_CLEARING : HOLD_COLLECTING, best);
+        return 0;
+    }
     if (best->verdict == FIT_YES && !best->needs_preemption) {
         hold_room(s, w, q, HOLD_CLEARING, best);
         return 0;
@@ -222,7 +225,8 @@ void room_wait_take_turn(struct sched *s, struct room_wait *w)
     }
 
     /* An obstacle stands until something else is known. */
-    if (status != ROOM_UNKNOWN || before != ROOM_MISSING) set_status(s, w, status);
+    bool is_known = status != ROOM_UNKNOWN && !(status == ROOM_COMING && best.needs_offer);
+    if (is_known || before != ROOM_MISSING) set_status(s, w, status);
     w->request.on_turn(s, w, w->status != before);
 }
 

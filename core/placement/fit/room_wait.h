@@ -22,6 +22,7 @@ struct room_request {
     struct config *config; /* of the successor */
     int32_t instance;
     bool is_drain;
+    bool is_pending;      /* the successor is a pending task already, which does its own preempting */
     fit_leaves_fn leaves; /* tasks of the job that would be removed for it; may be NULL */
     void *arg;            /* must last as long as the wait */
     /* Called after each turn. It must neither change tasks nor end the wait. */

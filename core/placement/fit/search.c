@@ -73,7 +73,8 @@ static bool fits_sooner(const struct fit_answer *a, const struct fit_answer *b)
 {
     if (a->needs_preemption != b->needs_preemption) return b->needs_preemption;
     if (a->needs_preemption) return cost_cmp(&a->cost, &b->cost) < 0;
-    return b->needs_stops && !a->needs_stops;
+    if (a->needs_stops != b->needs_stops) return b->needs_stops;
+    return b->needs_offer && !a->needs_offer;
 }
 
 static bool is_better(const struct fit_answer *a, const struct fit_answer *b)
