@@ -190,6 +190,11 @@ void wait_on_turn(struct sched *s, struct room_wait *room, bool has_new_status)
 void waits_on_task_changed(struct sched *s, const struct task_changed *c)
 {
     static const enum gate_cause one_per_state[] = { GATE_UPDATE, GATE_RESTART, GATE_DRAIN };
+    const struct map *waits = s->gate->waits;
+    if (!waits[API_SCHEDULE_STATUS_KILLING].first && !waits[API_SCHEDULE_STATUS_RESTARTING].first &&
+        !waits[API_SCHEDULE_STATUS_DRAINING].first)
+        return;
+
     for (size_t k = 0; k < sizeof(one_per_state) / sizeof(*one_per_state); k++) {
         struct gate_wait *w = wait_find(s, c->task, one_per_state[k]);
         if (!w) continue;

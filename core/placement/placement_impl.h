@@ -392,6 +392,7 @@ struct placement {
     struct wakeups wakeups;
     struct blocked_successors blocked;
     struct map retentions; /* by job: fit/retained.c */
+    uint64_t n_retained;   /* holds of all these */
     struct revive revive;
     struct map job_hosts;
     int32_t jobs_by_attribute; /* job_hosts that are not stale */

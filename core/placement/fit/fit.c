@@ -291,7 +291,7 @@ static enum obstacle_type check_room(struct sched *s, const struct fit_question 
     }
 
     bool is_enough = measure_room(&r);
-    a->needs_offer = q->wait && is_enough && needs_offer(&r);
+    a->needs_offer = q->wait && is_enough && !a->fits_in_place && needs_offer(&r);
     bool is_rejected = !is_enough || r.held.port || a->port.port;
     bool must_wait = q->wait && (is_rejected || a->needs_stops || a->needs_preemption);
     if (must_wait || (q->group && is_rejected)) holds_note_rejection(s, a);

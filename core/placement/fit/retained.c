@@ -25,6 +25,7 @@ static struct hold *find_hold(const struct retention *r, int32_t instance)
 
 static void drop_hold(struct sched *s, struct retention *r, struct hold *h)
 {
+    s->placement->n_retained--;
     map_remove(&r->holds, &h->by_instance);
     hold_free(s, h);
 }
@@ -122,6 +123,7 @@ static bool covers(const struct sched *s, const struct config *new, const struct
 static struct hold *retain(struct sched *s, struct retention *r, const struct config *old, const struct task *t)
 {
     struct hold *h = hold_new(s, old, t->instance_id, HOLD_RETAINED);
+    s->placement->n_retained++;
     map_add(&r->holds, &h->by_instance, (struct str){ (const char *)&h->instance, sizeof(h->instance) });
     hold_move(s, h, t->slave_host, t->slave_id);
     h->has_seen_ports = t->config == old;
@@ -153,10 +155,11 @@ static struct hold *review(struct sched *s, struct retention *r, const struct ta
     struct hold *h = find_hold(r, t->instance_id);
     if (h) return h;
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) return retain_lent_place(s, r, t);
-    if (t->status != API_SCHEDULE_STATUS_KILLING || !was_killed_by(r, t) || update_turned_back(r->update)) return NULL;
+    if (t->status != API_SCHEDULE_STATUS_KILLING) return NULL;
 
     const struct hold *next = hold_of(s, task_job(t), t->instance_id);
     if (next && covers(s, next->config, t->config)) return NULL;
+    if (!was_killed_by(r, t) || update_turned_back(r->update)) return NULL;
 
     /* A stop is progress too, however long the instance has waited for it. */
     sched_timer_set(s, &r->lapse, TIMER_NEEDS_NOTHING, PATIENCE_MS - task_age_ms(s, t), on_lapse);
@@ -167,6 +170,7 @@ void retained_on_task_changed(struct sched *s, const struct task_changed *c)
 {
     const struct task *t = c->task;
     if (!s->placement->retentions.first || status_in(t->status, ST(STARTING) | ST(RUNNING))) return;
+    if (!s->placement->n_retained && !status_in(t->status, ST(KILLING) | ST(THROTTLED))) return;
     const struct job *j = store_job(s->store, task_job(t));
     struct retention *r = j ? (struct retention *)map_find(&s->placement->retentions, j->text) : NULL;
     if (!r) return;

@@ -84,17 +84,9 @@ static void restart_expiry(struct sched *s, struct hold *h)
         sched_timer_set(s, &h->timer, TIMER_NEEDS_NOTHING, ms << h->wait->n_expiries, on_expiry);
 }
 
-/* The hold keeps only what the predecessor does not have there. */
-static void set_hold(struct sched *s, struct hold *h, const struct fit_question *q, enum hold_state state,
-                     struct fit_agent agent)
+static void set_hold(struct sched *s, struct hold *h, enum hold_state state, struct fit_agent agent)
 {
     bool stays = h->host && str_eq(h->agent_id, agent.id);
-    h->request = *q->request;
-    if (q->present && q->present->slave_id.p && str_eq(q->present->slave_id, agent.id)) {
-        struct request used;
-        request_init(&used, q->present->config->api, &s->config);
-        hold_deduct(s, h, &used);
-    }
     if (stays && (h->state == state || h->state == HOLD_EXPIRED)) return;
 
     bool has_kept_room = hold_states[h->state].keeps != KEEPS_NOTHING;
@@ -107,7 +99,16 @@ static void set_hold(struct sched *s, struct hold *h, const struct fit_question 
 static void hold_room(struct sched *s, struct room_wait *w, const struct fit_question *q, enum hold_state state,
                       const struct fit_answer *found)
 {
-    set_hold(s, w->hold, q, state, found->agent);
+    /* The hold keeps only what the predecessor does not have there. */
+    w->hold->request = *q->request;
+    if (found->fits_in_place) {
+        memset(w->hold->request.total, 0, sizeof(w->hold->request.total));
+    } else if (q->present && str_eq(q->present->slave_id, found->agent.id)) {
+        struct request used;
+        request_init(&used, q->present->config->api, &s->config);
+        hold_deduct(s, w->hold, &used);
+    }
+    set_hold(s, w->hold, state, found->agent);
     w->hold->has_seen_ports = found->verdict == FIT_YES && !found->port.is_unseen;
 }
 
@@ -119,7 +120,7 @@ static void hold_nothing(struct sched *s, struct room_wait *w, const struct fit_
     struct fit_agent own = { 0 };
     w->has_home = fit_home(s, q->config, q->instance, &own);
     if (!w->has_home && q->present && q->present->slave_id.p) own = fit_agent_of_task(s, q->present);
-    set_hold(s, w->hold, q, HOLD_QUEUED, own);
+    set_hold(s, w->hold, HOLD_QUEUED, own);
     w->hold->has_seen_ports = false;
 }
 

@@ -7,12 +7,13 @@
 
 /* The budget of turns that find no room, in step.sla_looks. */
 enum {
-    LOOKS_PER_MS = 100,
+    LOOKS_PER_MS = 15,
+    LOOKS_PER_CHANGE = 500,      /* in addition, since a busy cluster outdates searches sooner */
     TURN_LOOKS = 50,             /* what a turn costs besides its looks */
-    DEBT_FOR_BATCHES = 950000,   /* above this debt, no wait is woken only to search all agents */
+    DEBT_FOR_BATCHES = 980000,   /* above this debt, no wait is woken only to search all agents */
     DEBT_FOR_SEARCHES = 1000000, /* above this one, only new waits search them */
     DEBT_FOR_OFFERS = 2000000,   /* above this one, offers wake only the waits of their own hosts */
-    MAX_DEBT = 2500000,
+    MAX_DEBT = 2020000,
     SEARCHES_AT_ONCE = 20,
     YIELD_MS = 10,
 };
@@ -179,6 +180,7 @@ static void begin_version(struct sched *s)
 {
     struct wakeups *all = wakeups_of(s);
     all->version++;
+    all->debt -= LOOKS_PER_CHANGE;
     all->has_news = true;
     DL_CONCAT(all->outdated, all->current);
     all->current = NULL;
