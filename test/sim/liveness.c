@@ -1,0 +1,552 @@
+/* Updates, rollbacks, restarts, drains and cron runs in a cluster that a stream of batch jobs keeps full. The stream
+ * never pauses, and its jobs are as important as the services, or less. The rules are judged by the agents' processes:
+ *
+ *   turn      room that completes what an instance waits for goes to no batch job that has come later
+ *   prompt    without a fault, a successor is launched within seconds of its predecessor's end
+ *   complete  changes go on while the next task of any instance fits beside the services, since batch jobs end
+ *   rollback  a rollback does not wait for room, unless an agent is drained
+ *   idle      CPUs that a batch job wants stay unused only for a change that can use them, and not for ever
+ *
+ * With TRACE=1 the calls, the launches, the exits and the scheduler's log are printed. */
+#include "core/base/logline.h"
+#include "core/jobspec/jobspec.h"
+#include "test/sim/lib/seeds.h"
+#include "test/sim/lib/volume_agents.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+enum { SECOND = 1000, MINUTE = 60 * SECOND, AGENT_CPUS = 6, INSTANCES = 3, EPISODES = 3, BACKLOG = 3, NONE = -1 };
+enum {
+    WATCH_MS = 4 * SECOND,
+    LONGEST_BATCH_MS = MINUTE,
+    PROMPT_MS = 12 * SECOND,                     /* two offers, if the master ignores REVIVE */
+    STEP_MS = WATCH_MS + PROMPT_MS + 4 * SECOND, /* from one launch of a change to the next, with a shutdown */
+    TAKEOVER_MS = 45 * SECOND,                   /* until a new leader places all tasks */
+    STARVED_MS = 4 * LONGEST_BATCH_MS,           /* the running jobs, the backlog, another wait, a cron schedule */
+    LAPSE_MS = 11 * MINUTE,                      /* of what an update keeps for its rollback */
+};
+
+enum service_index { WEB, PROXY, DATABASE, CRON, SERVICES };
+static const struct {
+    const char *name, *fields;
+    int instances;
+} kinds[SERVICES] = {
+    [WEB] = { "web", "'max_unavailable':1", 3 },
+    [PROXY] = { "proxy", "'service':true", 2 },
+    [DATABASE] = { "database", "'data':{'size':100}", 1 },
+    [CRON] = { "cron", "'cron':'* * * * *','overlap':'kill'", 1 },
+};
+
+/* Its number is its disk in MB, which the agents see. */
+struct version {
+    int number, cpus;
+    bool has_port;
+};
+
+enum change { UNCHANGED, UPDATING, RESTARTING, ROLLING_BACK };
+
+struct service {
+    enum change change;
+    struct version target;    /* of the last update */
+    int launches_until_crash; /* of that version; 0: it works */
+    int first_new;            /* processes from this index on are younger than the change */
+    int64_t moved_ms;         /* when the change began, or an instance was last launched */
+    struct model_process *latest[INSTANCES];
+};
+
+struct run {
+    struct volume_agents *m;
+    struct service services[SERVICES];
+    const char *importance; /* fields of the services */
+    int n_versions, n_seen, drained;
+    int64_t drained_ms;  /* the last start or end of a drain */
+    int64_t progress_ms; /* the last launch that a change has needed */
+    int64_t stuck_ms;    /* when no step was possible last */
+    int64_t changing_ms; /* when a change that may hold room was last under way */
+    int64_t used_ms[VOLUME_AGENTS];
+    int64_t ends_ms[MODEL_PROCESSES]; /* when a process exits by itself; 0: never */
+
+    struct {
+        int64_t submitted_ms;
+        bool is_plain, was_launched; /* a plain one needs one CPU and no port */
+    } batches[MODEL_PROCESSES];
+    int n_batches, n_plain_pending, n_other_pending;
+};
+
+static struct {
+    int steps, batches;
+} totals;
+
+#define TEXT(r, ...) (arena_strf(&(r)->m->arena, __VA_ARGS__).p)
+#define NOW(r) ((r)->m->rig.now_ms)
+#define EACH_INSTANCE(job, i)                                                                                          \
+    for (int(job) = 0; (job) < SERVICES; (job)++)                                                                      \
+        for (int(i) = 0; (i) < kinds[job].instances; (i)++)
+
+static int draw(struct run *r, int n)
+{
+    return (int)rng_below(&r->m->rng, (uint64_t)n);
+}
+
+static void trace(const struct run *r, const char *what, const char *whose)
+{
+    if (getenv("TRACE")) printf("%lld %s %s\n", (long long)NOW(r), what, whose);
+}
+
+static void violate(struct run *r, const char *rule, const char *text)
+{
+    const char *only = getenv("RULE");
+    volume_agents_require(r->m, only && strcmp(only, rule) != 0, "%s: at %lld, %s", rule, (long long)NOW(r), text);
+}
+
+/* A new leader begins each wait again. */
+static bool is_overdue(const struct run *r, int64_t since_ms, int64_t limit_ms)
+{
+    if (r->m->failover_ms && NOW(r) - r->m->failover_ms <= limit_ms + TAKEOVER_MS) return false;
+    return NOW(r) - since_ms > limit_ms;
+}
+
+/* ---------------- what the instances need ---------------- */
+
+static bool must_change(const struct run *r, int job, int instance)
+{
+    const struct service *j = &r->services[job];
+    const struct model_process *p = j->latest[instance];
+    if (j->change == UPDATING) return p->disk_mb != j->target.number;
+    if (j->change == ROLLING_BACK) return p->disk_mb == j->target.number;
+    return j->change == RESTARTING && p - r->m->processes < j->first_new;
+}
+
+static bool must_move(const struct run *r, int job, int instance)
+{
+    return job != DATABASE && r->services[job].latest[instance]->agent == r->drained;
+}
+
+static struct version next_version(const struct run *r, int job, int instance)
+{
+    const struct service *j = &r->services[job];
+    const struct model_process *p = j->latest[instance];
+    if (j->change == UPDATING) return j->target;
+    return (struct version){ p->disk_mb, p->cpus, p->has_port };
+}
+
+static bool is_eligible(const struct run *r, int job, int agent)
+{
+    return agent != r->drained && (job != DATABASE || agent == r->services[job].latest[0]->agent);
+}
+
+static bool fits_beside_services(const struct run *r, int job, int instance, int agent)
+{
+    struct version next = next_version(r, job, instance);
+    int cpus = next.cpus, ports = next.has_port;
+    EACH_INSTANCE(other, i)
+    {
+        const struct model_process *p = r->services[other].latest[i];
+        if (p->agent != agent || (other == job && i == instance)) continue;
+        cpus += p->cpus;
+        ports += p->has_port;
+    }
+    return is_eligible(r, job, agent) && cpus <= AGENT_CPUS && ports <= 1;
+}
+
+/* Any order that completes the changes begins with such an instance. NULL: there is none. */
+static const struct model_process *find_possible_step(const struct run *r)
+{
+    EACH_INSTANCE(job, i)
+    {
+        if (r->services[job].change == ROLLING_BACK || (!must_change(r, job, i) && !must_move(r, job, i))) continue;
+        for (int agent = 0; agent < VOLUME_AGENTS; agent++)
+            if (fits_beside_services(r, job, i, agent)) return r->services[job].latest[i];
+    }
+    return NULL;
+}
+
+static int count_unfinished(const struct run *r, int job)
+{
+    int n = 0;
+    for (int i = 0; i < kinds[job].instances; i++) n += must_change(r, job, i) || must_move(r, job, i);
+    return n;
+}
+
+static bool runs_completely(const struct run *r, int job)
+{
+    for (int i = 0; i < kinds[job].instances; i++) {
+        const struct model_process *p = r->services[job].latest[i];
+        if (!p->is_alive || p->exits_ms) return false;
+    }
+    return true;
+}
+
+/* ---------------- the rules ---------------- */
+
+static void check_turn(struct run *r, const struct model_process *batch, int64_t submitted_ms)
+{
+    EACH_INSTANCE(job, i)
+    {
+        const struct service *j = &r->services[job];
+        if (j->change == ROLLING_BACK || (!must_change(r, job, i) && !must_move(r, job, i))) continue;
+
+        /* Only then is it certain that the instance has been waiting, and for nothing but room. */
+        int64_t before_ms = submitted_ms - (job == CRON ? MINUTE : 0) - STEP_MS;
+        if (j->moved_ms > before_ms || r->drained_ms > before_ms || r->m->failover_ms > before_ms) continue;
+        if (!runs_completely(r, job) || !is_eligible(r, job, batch->agent)) continue;
+
+        const struct model_process *p = j->latest[i];
+        struct version next = next_version(r, job, i);
+        bool is_here = p->agent == batch->agent;
+        if (next.has_port && !batch->has_port && !(is_here && p->has_port)) continue;
+        if (batch->cpus + (is_here ? p->cpus : 0) >= next.cpus)
+            violate(r, "turn", TEXT(r, "%s takes what %s waits for", batch->instance.p, p->instance.p));
+    }
+}
+
+static void check_successors(struct run *r)
+{
+    EACH_INSTANCE(job, i)
+    {
+        const struct service *j = &r->services[job];
+        const struct model_process *p = j->latest[i];
+
+        /* The drained agent may be the one that had its volume, or the room for it. */
+        bool is_excused = r->drained_ms > p->exits_ms - STEP_MS || (job == DATABASE && p->agent == r->drained);
+        if (p->state == RIG_KILLED && !is_excused && is_overdue(r, p->exits_ms, PROMPT_MS))
+            violate(r, "prompt", TEXT(r, "%s has been stopped, and has no successor", p->instance.p));
+
+        if (j->change == ROLLING_BACK && must_change(r, job, i) && r->drained == NONE &&
+            is_overdue(r, j->moved_ms, STEP_MS))
+            violate(r, "rollback", TEXT(r, "%s does not get its version back", p->instance.p));
+    }
+}
+
+/* Whether an unfinished update of another job has replaced an instance, whose room it may keep. */
+static bool room_may_be_kept_from(const struct run *r, const struct model_process *waiting)
+{
+    EACH_INSTANCE(job, i)
+    {
+        const struct service *j = &r->services[job];
+        if (!count_unfinished(r, job) || strstr(waiting->instance.p + strlen("web/"), kinds[job].name)) continue;
+        if (j->change == ROLLING_BACK || (j->change == UPDATING && !must_change(r, job, i))) return true;
+    }
+    return false;
+}
+
+static void check_progress(struct run *r)
+{
+    const struct model_process *p = find_possible_step(r);
+    if (!p) {
+        r->stuck_ms = NOW(r);
+        return;
+    }
+
+    int64_t limit_ms = STARVED_MS + (room_may_be_kept_from(r, p) ? LAPSE_MS : 0);
+    if (is_overdue(r, r->progress_ms, limit_ms) && is_overdue(r, r->stuck_ms, limit_ms))
+        violate(r, "complete", TEXT(r, "%s could have had room long ago", p->instance.p));
+}
+
+static void check_idle_cpus(struct run *r)
+{
+    if (r->drained != NONE) r->changing_ms = NOW(r);
+    for (int job = 0; job < SERVICES; job++)
+        if (count_unfinished(r, job) && next_version(r, job, 0).cpus <= AGENT_CPUS) r->changing_ms = NOW(r);
+
+    int used[VOLUME_AGENTS] = { 0 };
+    for (const struct model_process *p = r->m->processes; p < r->m->processes + r->m->n_processes; p++)
+        if (p->is_alive) used[p->agent] += p->cpus;
+
+    for (int agent = 0; agent < VOLUME_AGENTS; agent++) {
+        if (used[agent] == AGENT_CPUS || agent == r->drained) r->used_ms[agent] = NOW(r);
+        bool has_no_reason = is_overdue(r, r->changing_ms, MINUTE) && is_overdue(r, r->used_ms[agent], MINUTE);
+        bool has_no_end = is_overdue(r, r->progress_ms, LAPSE_MS) && is_overdue(r, r->used_ms[agent], LAPSE_MS);
+        if (has_no_reason || has_no_end)
+            violate(r, "idle", TEXT(r, "%d CPUs of a%d are still unused", AGENT_CPUS - used[agent], agent));
+    }
+}
+
+/* ---------------- the world ---------------- */
+
+static void note_batch(struct run *r, const struct model_process *p, int number)
+{
+    r->ends_ms[p - r->m->processes] = NOW(r) + LONGEST_BATCH_MS - draw(r, LONGEST_BATCH_MS * 2 / 3);
+    if (r->batches[number].was_launched) return;
+
+    r->batches[number].was_launched = true;
+    r->n_plain_pending -= r->batches[number].is_plain;
+    r->n_other_pending -= !r->batches[number].is_plain;
+    totals.batches++;
+    check_turn(r, p, r->batches[number].submitted_ms);
+}
+
+static void note_instance(struct run *r, struct model_process *p, int job, int instance)
+{
+    struct service *j = &r->services[job];
+    if (j->latest[instance] && (must_change(r, job, instance) || must_move(r, job, instance))) {
+        r->progress_ms = NOW(r);
+        totals.steps++;
+    }
+    j->latest[instance] = p;
+    j->moved_ms = NOW(r);
+    if (j->launches_until_crash && p->disk_mb == j->target.number && !--j->launches_until_crash)
+        r->ends_ms[p - r->m->processes] = NOW(r) + WATCH_MS / 2;
+}
+
+static void observe(const struct effect *e, void *run)
+{
+    struct run *r = run;
+    if (e->type == EFFECT_KILL) trace(r, "kill", TEXT(r, "%.*s", STR_ARG(e->kill.task_id)));
+    while (r->n_seen < r->m->n_processes) {
+        struct model_process *p = &r->m->processes[r->n_seen++];
+        struct str name = str_c(p->instance.p + strlen("web/prod/"));
+        if (str_has_prefix(name, "batch")) note_batch(r, p, (int)strtol(name.p + strlen("batch"), NULL, 10));
+        for (int job = 0; job < SERVICES; job++)
+            if (str_has_prefix(name, kinds[job].name)) note_instance(r, p, job, name.p[name.n - 1] - '0');
+    }
+}
+
+/* In `fields`, ' stands for ". */
+static void apply(struct run *r, const char *key, struct version v, const char *fields)
+{
+    char *file = (char *)TEXT(r, "{'job':'%s','command':'true','cpus':%d,'ram':64,'disk':%d,%s%s}", key, v.cpus,
+                              v.number, v.has_port ? "'ports':{'http':{'host':8080}}," : "", fields);
+    trace(r, "apply", file);
+    for (char *quote = file; (quote = strchr(quote, '\''));) *quote = '"';
+
+    struct jobspec spec;
+    struct jobspec_report report = { .arena = &r->m->arena };
+    if (!jobspec_read_file(str_c(file), &spec, &report)) fail_msg("%s", report.error.text.p);
+    struct api_deploy_request request = { .description = spec.job, .settings = spec.settings };
+    struct rig *rig = &r->m->rig;
+    for ((void)rig_call(rig, "applyJob", &(struct api_apply_job_args){ .request = &request }); !rig->reply;)
+        rig_run(rig, 1);
+    if (rig->reply->response_code != API_RESPONSE_CODE_OK) fail_msg("%s", rig_answer(rig, rig->reply));
+}
+
+static void submit_batch(struct run *r)
+{
+    struct version v = { .number = 1, .cpus = 1 };
+    bool is_plain = r->n_other_pending || draw(r, 4);
+    if (!is_plain) v.has_port = draw(r, 2);
+    if (!is_plain && !v.has_port) v.cpus = 2;
+
+    int number = r->n_batches++;
+    assert_true(number < MODEL_PROCESSES);
+    r->batches[number].submitted_ms = NOW(r);
+    r->batches[number].is_plain = is_plain;
+    r->n_plain_pending += is_plain;
+    r->n_other_pending += !is_plain;
+    apply(r, TEXT(r, "%s/prod/batch%d", draw(r, 3) ? "web" : "etl", number), v, "'service':false");
+}
+
+static const char *key_of(struct run *r, int job)
+{
+    return TEXT(r, "'job':{'role':'web','environment':'prod','name':'%s'}", kinds[job].name);
+}
+
+/* Returns whether the job has an active update. */
+static bool steer_update(struct run *r, const char *method, int job)
+{
+    assert_true(volume_agents_call(r->m, "getJobStatus", TEXT(r, "{%s}", key_of(r, job))));
+    struct str id = r->m->rig.reply->result->job_status_result->update_id;
+    if (id.p) (void)volume_agents_call(r->m, method, TEXT(r, "{'key':{%s,'id':'%s'}}", key_of(r, job), id.p));
+    return id.p != NULL;
+}
+
+/* The update may overlook a first crash, but its user does not. */
+static void end_process(struct run *r, struct model_process *p)
+{
+    trace(r, "exit", TEXT(r, "%s on a%d", p->instance.p, p->agent));
+    volume_agents_exit(p, RIG_FINISHED);
+    EACH_INSTANCE(job, i)
+    {
+        struct service *j = &r->services[job];
+        if (j->latest[i] != p) continue;
+        p->state = RIG_FAILED;
+        j->moved_ms = NOW(r);
+        if (steer_update(r, "rollbackJobUpdate", job)) j->change = ROLLING_BACK;
+    }
+}
+
+static void pass_time(struct run *r, int ms)
+{
+    for (; ms > 0 && !r->m->why[0]; ms -= SECOND) {
+        for (int i = 0; i < r->m->n_processes; i++)
+            if (r->m->processes[i].is_alive && r->ends_ms[i] && r->ends_ms[i] <= NOW(r))
+                end_process(r, &r->m->processes[i]);
+        while (r->n_plain_pending < BACKLOG) submit_batch(r);
+
+        volume_agents_run(r->m, SECOND);
+        check_successors(r);
+        check_progress(r);
+        check_idle_cpus(r);
+    }
+}
+
+/* ---------------- actions ---------------- */
+
+static void deploy(struct run *r, int job, int cpus)
+{
+    struct service *j = &r->services[job];
+    j->target = (struct version){ ++r->n_versions, cpus, .has_port = job == PROXY && draw(r, 2) };
+    const char *update = job == CRON ? "" : TEXT(r, ",'update':{'watch':'%ds'}", WATCH_MS / SECOND);
+    apply(r, TEXT(r, "web/prod/%s", kinds[job].name), j->target,
+          TEXT(r, "'instances':%d,%s,%s%s", kinds[job].instances, kinds[job].fields, r->importance, update));
+}
+
+static void drain(struct run *r, int agent)
+{
+    if (r->drained != NONE) return;
+    r->drained = agent;
+    r->drained_ms = NOW(r);
+    assert_true(volume_agents_call(r->m, "slaDrainHosts",
+                                   TEXT(r,
+                                        "{'hosts':{'hostNames':['host%d']},'timeoutSecs':86400,'defaultSlaPolicy':"
+                                        "{'percentageSlaPolicy':{'percentage':95,'durationSecs':1}}}",
+                                        agent)));
+}
+
+static void change(struct run *r, int job)
+{
+    static const int sizes[] = { 1, 1, 1, 1, 2, 2, 2, 3, 3, 4, AGENT_CPUS + 1 };
+    struct service *j = &r->services[job];
+    if (j->change != UNCHANGED || !runs_completely(r, job)) return;
+    j->first_new = r->m->n_processes;
+    j->moved_ms = NOW(r);
+
+    if (job != CRON && !draw(r, 6)) {
+        j->change = RESTARTING;
+        assert_true(volume_agents_call(r->m, "restartJob", TEXT(r, "{%s}", key_of(r, job))));
+        return;
+    }
+    j->change = UPDATING;
+    if (job != CRON && !draw(r, 3)) j->launches_until_crash = 1 + draw(r, kinds[job].instances);
+    deploy(r, job, sizes[draw(r, sizeof(sizes) / sizeof(*sizes))]);
+}
+
+/* Until nothing can go on any more. What is left then is watched for a while, and sometimes until all holds lapse. */
+static void await_changes(struct run *r)
+{
+    int patience_ms = draw(r, 8) ? MINUTE + STEP_MS : LAPSE_MS + 2 * MINUTE;
+    while (!r->m->why[0] && NOW(r) - r->progress_ms < 2 * (int64_t)LAPSE_MS) {
+        pass_time(r, SECOND);
+        int unfinished = 0;
+        for (int job = 0; job < SERVICES; job++) unfinished += count_unfinished(r, job);
+        if (!find_possible_step(r) && is_overdue(r, r->progress_ms, unfinished ? patience_ms : STEP_MS)) return;
+    }
+}
+
+static void end_changes(struct run *r)
+{
+    for (int job = 0; job < SERVICES; job++) {
+        struct service *j = &r->services[job];
+        if (job == CRON && must_change(r, job, 0)) deploy(r, job, j->latest[0]->cpus);
+        (void)steer_update(r, "abortJobUpdate", job);
+        assert_true(volume_agents_call(r->m, "abortJobRestart", TEXT(r, "{%s}", key_of(r, job))));
+        j->change = UNCHANGED;
+        j->launches_until_crash = 0;
+    }
+    if (r->drained == NONE) return;
+
+    assert_true(volume_agents_call(r->m, "endMaintenance", TEXT(r, "{'hosts':{'hostNames':['host%d']}}", r->drained)));
+    r->drained = NONE;
+    r->drained_ms = NOW(r);
+    pass_time(r, STEP_MS);
+}
+
+static void run_episode(struct run *r)
+{
+    for (int n = 1 + draw(r, 3); n; n--) {
+        r->progress_ms = NOW(r);
+        if (draw(r, 4))
+            change(r, draw(r, 2) ? draw(r, DATABASE) : draw(r, SERVICES));
+        else
+            drain(r, draw(r, VOLUME_AGENTS));
+        pass_time(r, draw(r, 20 * SECOND));
+    }
+    if (!draw(r, 6)) volume_agents_fail_over(r->m, NULL);
+    await_changes(r);
+    if (!r->m->why[0]) end_changes(r);
+}
+
+/* The instance is throttled for minutes. */
+static void crash_repeatedly(struct run *r)
+{
+    for (int n = 0; n < 8; n++) {
+        if (r->services[WEB].latest[0]->is_alive) end_process(r, r->services[WEB].latest[0]);
+        pass_time(r, PROMPT_MS);
+    }
+}
+
+/* ---------------- runs ---------------- */
+
+static void start(struct run *r, uint64_t seed, char why[256])
+{
+    static struct executor_setting executor = { .name = { "CommandExecutor", 15 }, .runs_as_role = true };
+    static const char *const importance[] = { "'priority':0", "'priority':0", "'priority':5", "'tier':'preferred'" };
+    struct sched_config config;
+    rig_defaults(&config);
+    config.executors = &executor;
+    config.n_executors = 1;
+    config.has_mesos_role = true;
+    config.initial_flapping_task_delay = 2 * (int64_t)MINUTE;
+
+    /* With the default delays, batch jobs end before they are preempted. */
+    if (seed % 3 == 0)
+        config.preemption_delay = config.preemption_slot_search_interval = config.preemption_slot_search_initial_delay =
+            5 * (int64_t)SECOND;
+
+    r->m = volume_agents_new(seed, &config, AGENT_CPUS, why);
+    r->m->rig.compares_seldom = true;
+    r->m->observe = observe;
+    r->m->observer = r;
+    r->drained = NONE;
+    r->importance = importance[draw(r, 4)];
+    assert_true(volume_agents_call(
+        r->m, "setQuota",
+        "{'ownerRole':'web','quota':{'resources':[{'numCpus':200},{'ramMb':9000},{'diskMb':9000}]}}"));
+
+    for (int job = 0; job < SERVICES; job++) deploy(r, job, job < DATABASE ? 1 + draw(r, 2) : 1);
+    assert_true(volume_agents_call(r->m, "startCronJob", TEXT(r, "{%s}", key_of(r, CRON))));
+    volume_agents_run(r->m, STEP_MS);
+    EACH_INSTANCE(job, i) assert_non_null(r->services[job].latest[i]);
+    r->changing_ms = r->progress_ms = NOW(r);
+    pass_time(r, PROMPT_MS);
+}
+
+static void run_seed(uint64_t seed, char why[256], void *unused)
+{
+    (void)unused;
+    struct run *r = xcalloc(1, sizeof(*r));
+    start(r, seed, why);
+    for (int i = 0; i < EPISODES && !why[0]; i++) run_episode(r);
+    if (!draw(r, 4)) crash_repeatedly(r);
+    volume_agents_free(r->m);
+    free(r);
+}
+
+static void changes_complete_among_competitors(void **state)
+{
+    (void)state;
+    uint64_t seeds = seeds_run(run_seed, NULL);
+    print_message("%u seeds: %d instances were replaced beside %d batch jobs\n", (unsigned)seeds, totals.steps,
+                  totals.batches);
+    assert_true(totals.steps > 0 || seeds == 1);
+}
+
+static void print_line(enum log_level level, const char *line, void *arg)
+{
+    (void)level;
+    (void)arg;
+    printf("    %s\n", line);
+}
+
+int main(int argc, char **argv)
+{
+    (void)argc;
+    seeds_init(argv[0]);
+    if (getenv("TRACE")) logline_set_sink(print_line, NULL);
+    const struct CMUnitTest tests[] = { cmocka_unit_test(changes_complete_among_competitors) };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
