@@ -388,6 +388,7 @@ static void recognize_released_client(struct rpc_call *call, struct str user_age
 
     call->options.is_older_client = (form == RPC_TJSON && is_before_0_5) || str_has_prefix(user_agent, "Aurora Admin");
     call->options.expects_aurora_drain = form != RPC_V1 && !is_0_5;
+    call->options.may_hide_timeout = is_before_0_5 || is_0_5;
 }
 
 /* The request may be gone before the call runs, so everything is copied. */

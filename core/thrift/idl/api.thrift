@@ -1107,6 +1107,8 @@ struct RestartSettings {
   4: optional i32 maxRetries
   /** Stops instances even if their successors cannot start. */
   5: optional bool evenIfBlocked
+  /** For how long the caller will wait. The restart does without update.surge if that could take longer. */
+  6: optional i64 timeoutMs
 }
 
 enum RestartState {
@@ -1148,6 +1150,12 @@ struct JobRestart {
   17: optional string cause
   /** The call had no batchSize, so max_unavailable applies. */
   18: optional bool keepsBudget
+  /** An extra instance stands in for the one that restarts. */
+  19: optional bool usesSurge
+  /** Why none does, although the job has update.surge. */
+  20: optional string withoutSurge
+  /** With usesSurge: when settings.timeoutMs ends. */
+  21: optional i64 dueMs
 }
 
 struct JobStatusResult {
