@@ -5,6 +5,7 @@
 #include "core/gate/gate.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/placement/agent_roster.h"
+#include "core/tasks/kills.h"
 
 static void ask_again(struct sched *s, const struct task *t)
 {
@@ -27,6 +28,8 @@ static void ask_again(struct sched *s, const struct task *t)
 static void move_task(struct sched *s, const struct task *t, int64_t left_ms)
 {
     enum { NEXT_INVERSE_OFFER_MS = 30 * 1000 }; /* at the latest */
+    if (maintenance_defers(s, t, left_ms <= NEXT_INVERSE_OFFER_MS + kill_grace_ms(s, t))) return;
+
     struct gate_request q = maintenance_request(s, t);
     q.countdown_ms = left_ms > 0 ? left_ms : 0;
     q.spares_coordinator = q.even_if_blocked = left_ms <= 0;

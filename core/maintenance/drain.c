@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/base/stats.h"
+#include "core/launch/plan.h"
 #include "core/maintenance/maintenance_impl.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
@@ -117,21 +118,35 @@ static int64_t time_left_ms(const struct sched *s, const struct api_host_mainten
     return age > 0 ? timeout - age : timeout;
 }
 
-/* Instances of jobs with one per agent serve the other tasks of their host, so they go last, whatever the deadline. */
-static bool must_go_later(struct sched *s, const struct task *t)
+/* The order in which tasks leave a host. */
+enum drain_stage {
+    STAGE_MOVABLE,
+    STAGE_DATA,      /* it is down until the maintenance ends, so it runs for as long as the host cannot be emptied */
+    STAGE_PER_AGENT, /* it serves the other tasks of its host */
+};
+
+static enum drain_stage stage_of(const struct task *t)
 {
-    if (!t->config->is_per_agent) return false;
+    if (t->config->is_per_agent) return STAGE_PER_AGENT;
+    return config_plan(t->config)->has_data ? STAGE_DATA : STAGE_MOVABLE;
+}
+
+bool maintenance_defers(struct sched *s, const struct task *t, bool is_due)
+{
+    enum drain_stage stage = stage_of(t);
+    if (stage == STAGE_MOVABLE || (stage == STAGE_DATA && is_due)) return false;
+
     struct task_list l = store_host_current_tasks(s->store, t->slave_host, LIMIT_HOST_VICTIMS, &s->step.scratch);
     s->step.sla_looks += l.n;
     for (uint32_t i = 0; i < l.n; i++)
-        if (!l.v[i]->config->is_per_agent) return true;
+        if (stage_of(l.v[i]) < stage) return true;
     return false;
 }
 
 /* The job's own policy and max_unavailable count; if it has neither, the policy of the request does. */
 static void drain_task(struct sched *s, struct draining_host *h, const struct task *t)
 {
-    if (must_go_later(s, t)) {
+    if (maintenance_defers(s, t, s->mono_ms >= h->deadline_ms)) {
         h->has_deferred = true;
         return;
     }
@@ -143,7 +158,7 @@ static void drain_task(struct sched *s, struct draining_host *h, const struct ta
     struct gate_request q = maintenance_request(s, t);
     q.even_if_blocked = request->when_blocked == API_WHEN_BLOCKED_PROCEED;
     q.countdown_ms = h->deadline_ms - s->mono_ms;
-    q.spares_coordinator = h->is_early;
+    q.spares_coordinator = h->is_early && gate_why(s, t, GATE_DRAIN); /* a deferred task has not asked yet */
     q.ask_again = ask_again;
     bool has_limits = q.policy || q.max_unavailable.amount;
     if (!has_limits) q.policy = request->default_sla_policy;

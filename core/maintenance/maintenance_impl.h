@@ -18,6 +18,8 @@ void maintenance_end(struct sched *s, struct str host, enum api_maintenance_mode
 
 /* The request to move a task to another host, within its job's own limits. */
 struct gate_request maintenance_request(struct sched *s, const struct task *t);
+/* Whether the task stays until others have left its host. `is_due`: the time for the drain is up. */
+bool maintenance_defers(struct sched *s, const struct task *t, bool is_due);
 /* In this state a task can be stopped; in others it is on its way out. */
 #define TASKS_TO_DRAIN (ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))
 
