@@ -102,14 +102,14 @@ static int64_t least_available(struct sched *s, const struct job *j, const struc
     return percentage ? least_percentage(percentage, size) : least_count(p->count_sla_policy, size);
 }
 
-static bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_sla_policy *p)
+static bool sla_policy_allows(struct sched *s, const struct task *t, const struct api_sla_policy *p, int64_t recovering)
 {
     const struct job *j = store_job(s->store, task_job(t));
     int64_t least = least_available(s, j, p);
     if (least <= 0) return true;
     int64_t duration_ms = duration_ms_of(p);
-    bool counts = task_age_ms(s, t) > duration_ms;
-    return job_has_available(s, j, least + counts, duration_ms);
+    bool counts = recovering || task_age_ms(s, t) > duration_ms;
+    return job_has_available(s, j, least + counts - recovering, duration_ms);
 }
 
 int64_t sla_uptime_wait_ms(struct sched *s, const struct task *t, const struct api_sla_policy *p)
@@ -162,9 +162,9 @@ int64_t sla_outage_began_ms(struct sched *s, const struct task *t)
     return began_ms;
 }
 
-static bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms)
+static bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t window_ms, int64_t recovering)
 {
-    if (job_has_available(s, j, present_instances(s, j), -1)) return false;
+    if (job_has_available(s, j, present_instances(s, j) - recovering, -1)) return false;
     int64_t healthy = j->n_in[API_SCHEDULE_STATUS_RUNNING] - j->n_unhealthy;
     if (!job_has_available(s, j, healthy, -1)) return true; /* some are reported lost, which has no timestamp */
 
@@ -172,6 +172,7 @@ static bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t 
     const struct task *t = NULL;
     while ((t = store_job_previous(j, t)) && task_last_event_ms(t) > from_ms) {
         s->step.sla_looks++;
+        if (recovering && task_may_recover(s, t)) continue;
         if (!task_runs_healthy(t) && !task_is_leaving(t) && !t->is_extra && sla_outage_began_ms(s, t) > from_ms)
             return true;
     }
@@ -180,10 +181,10 @@ static bool sla_has_recent_outage(struct sched *s, const struct job *j, int64_t 
 
 /* The age of an outage is stored, so a failover does not restart the wait. The gate's own clock bounds the wait when
  * outages keep recurring, as in a crash loop. */
-static bool awaits_replacement(struct sched *s, const struct job *j)
+static bool awaits_replacement(struct sched *s, const struct job *j, int64_t recovering)
 {
     struct gated_job *g = gated_job_of(s, j);
-    if (!sla_has_recent_outage(s, j, REPLACEMENT_WAIT_MS)) {
+    if (!sla_has_recent_outage(s, j, REPLACEMENT_WAIT_MS, recovering)) {
         g->waiting_ms = GATE_NEVER;
         return false;
     }
@@ -256,12 +257,33 @@ bool gate_knows_what_runs(struct sched *s, const struct job *j)
     return s->mono_ms - g->reconciled_ms >= RECONCILE_RESPONSE_MS;
 }
 
+static int64_t count_recovering(struct sched *s, const struct job *j)
+{
+    int64_t n = 0;
+    uint32_t unseen = j->n_unhealthy;
+    for (const struct task *t = NULL; unseen && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        unseen -= t->unhealthy && t->status == API_SCHEDULE_STATUS_RUNNING;
+        n += task_may_recover(s, t);
+    }
+    return n;
+}
+
+bool budget_covers(const struct sched *s, const struct gate_request *q)
+{
+    if (task_is_available(s, q->task)) return true;
+    return q->cause != GATE_AURORA_UPDATE && task_may_recover(s, q->task);
+}
+
 enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
 {
     const struct task *t = q->task;
-    if (!task_is_available(s, t)) return GATE_ALLOWS;
+    if (!budget_covers(s, q)) return GATE_ALLOWS;
 
+    /* A task that may recover is judged as if all such tasks had. If they do, the limits have held; if not, its stop
+     * has cost nothing. So the repair of a job that fails everywhere begins without a delay. */
     const struct job *j = store_job(s->store, task_job(t));
+    int64_t recovering = t->unhealthy ? count_recovering(s, j) : 0;
+
     bool has_budget = gate_checks(q, CHECK_LIMITS) && q->max_unavailable.amount;
     bool has_policy = gate_checks(q, CHECK_LIMITS) && sla_policy_applies(s, t, q->policy);
     bool counts_uptime = has_policy && !q->policy->coordinator_sla_policy;
@@ -274,7 +296,7 @@ enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
         if (gate_checks(q, CHECK_BATCH) && batch_is_inherited(s, j, q)) return GATE_WAITS_FOR_BATCH;
         if (!goes_singly) return GATE_ALLOWS;
         if (!gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
-        return awaits_replacement(s, j) ? GATE_WAITS_FOR_REPLACEMENT : GATE_ALLOWS;
+        return awaits_replacement(s, j, recovering) ? GATE_WAITS_FOR_REPLACEMENT : GATE_ALLOWS;
     }
 
     if ((has_budget || counts_uptime || q->surge.n) && !gate_knows_what_runs(s, j)) return GATE_WAITS_FOR_MESOS;
@@ -282,10 +304,10 @@ enum gate_verdict budget_check(struct sched *s, const struct gate_request *q)
     if (of_surge != GATE_ALLOWS) return of_surge;
 
     if (has_budget) {
-        int64_t needed = least_within(q->max_unavailable, sla_job_size(s, j)) + 1;
+        int64_t needed = least_within(q->max_unavailable, sla_job_size(s, j)) + 1 - recovering;
         if (!job_has_available(s, j, needed, -1)) return GATE_WAITS_FOR_BUDGET;
         if (gate_checks(q, CHECK_WATCH) && !job_has_available(s, j, needed + count_watched(s, j, t), -1))
             return GATE_WAITS_FOR_WATCH;
     }
-    return counts_uptime && !sla_policy_allows(s, t, q->policy) ? GATE_WAITS_FOR_POLICY : GATE_ALLOWS;
+    return counts_uptime && !sla_policy_allows(s, t, q->policy, recovering) ? GATE_WAITS_FOR_POLICY : GATE_ALLOWS;
 }

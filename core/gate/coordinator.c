@@ -2,6 +2,8 @@
  * its URL, has one question at a time, so that it needs to think only of the present state of its tasks. While it has
  * not answered, other questions to it are dropped; whoever asked will ask again.
  *
+ * A consent describes the present, so it serves only the request that has asked for it, and only for a few seconds.
+ *
  * A question that is lost with the leader is asked again by the next one. */
 #include "core/base/err.h"
 #include "core/base/hash.h"
@@ -12,11 +14,12 @@
 
 #include <assert.h>
 
+enum { CONSENT_MS = 5000, RETRY_MS = 20 };
+
 struct question {
     uint64_t id;
     bool sent;
     int64_t deadline_ms; /* monotonic: when the task is stopped anyway; -1: never */
-    gate_ask_fn ask_again;
     enum gate_cause cause;
     struct str url, status_key, task_id; /* in arena */
     struct arena arena;
@@ -103,7 +106,6 @@ static void add_question(struct sched *s, const struct gate_request *asked)
     struct question *q = xcalloc(1, sizeof(*q));
     q->id = ++c->last_id;
     q->deadline_ms = asked->countdown_ms < 0 ? -1 : s->mono_ms + asked->countdown_ms;
-    q->ask_again = asked->ask_again;
     q->cause = asked->cause;
     q->url = arena_str(&q->arena, p->coordinator_url);
     q->status_key = arena_str(&q->arena, p->status_key.p ? p->status_key : STR("drain"));
@@ -113,7 +115,7 @@ static void add_question(struct sched *s, const struct gate_request *asked)
     c->queue_end = &q->next;
 }
 
-void coordinator_ask(struct sched *s, const struct gate_request *asked)
+static void ask(struct sched *s, const struct gate_request *asked, struct consent *consent)
 {
     struct coordinators *c = s->gate->coordinators;
     struct str url = asked->policy->coordinator_sla_policy->coordinator_url;
@@ -125,7 +127,35 @@ void coordinator_ask(struct sched *s, const struct gate_request *asked)
         return;
     }
     add_question(s, asked);
+    consent->question = c->last_id;
     send_queued(s);
+}
+
+void consent_drop(struct sched *s, struct consent *consent)
+{
+    consent->until_ms = 0;
+    sched_timer_cancel(s, &consent->retry);
+}
+
+enum gate_verdict coordinator_check(struct sched *s, const struct gate_request *q, struct consent *consent)
+{
+    if (!gate_checks(q, CHECK_LIMITS) || !q->policy || !q->policy->coordinator_sla_policy) return GATE_ALLOWS;
+    if (!budget_covers(s, q)) return GATE_ALLOWS;
+
+    /* Causes share a wait, so another request may have taken it over. */
+    if (consent->cause != q->cause || consent->successor != q->successor) {
+        consent_drop(s, consent);
+        consent->question = 0;
+        consent->cause = q->cause;
+        consent->successor = q->successor;
+    }
+    if (consent->until_ms && s->mono_ms < consent->until_ms) return GATE_ALLOWS;
+
+    /* A consent that has expired unused is asked for again, also in an early retry. */
+    consent->ask_again = q->ask_again;
+    if (consent->owes_question || consent->until_ms) ask(s, q, consent);
+    consent->owes_question = false;
+    return GATE_WAITS_FOR_COORDINATOR;
 }
 
 /* ---------------- answers ---------------- */
@@ -152,6 +182,36 @@ static bool read_answer(struct sched *s, const struct question *q, const struct 
     return false;
 }
 
+/* The other checks run again, and may have to read secrets. The caller's own next attempt could come too late. */
+static void use_consent(struct sched *s, struct sched_timer *timer)
+{
+    struct gate_wait *w = container_of(timer, struct gate_wait, consent.retry);
+    const struct task *t = store_task(s->store, w->task->id);
+    if (!t || s->mono_ms >= w->consent.until_ms) return;
+
+    sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, RETRY_MS, use_consent);
+    w->consent.ask_again(s, t);
+}
+
+static void deliver_answer(struct sched *s, struct gate_wait *w, const struct task *t, uint64_t question, bool agrees)
+{
+    if (!agrees) {
+        if (w->verdict == GATE_WAITS_FOR_COORDINATOR) wait_set_stuck(s, w, true);
+        return;
+    }
+
+    if (w->consent.question == question) {
+        w->consent.until_ms = s->mono_ms + CONSENT_MS;
+        use_consent(s, &w->consent.retry);
+        return;
+    }
+
+    /* It has agreed to an earlier request. The present one has found it busy, and gets its own question now. */
+    if (w->verdict != GATE_WAITS_FOR_COORDINATOR) return;
+    w->consent.owes_question = true;
+    w->consent.ask_again(s, t);
+}
+
 void coordinator_answered(struct sched *s, const struct sched_event *ev)
 {
     struct coordinators *c = s->gate->coordinators;
@@ -162,14 +222,8 @@ void coordinator_answered(struct sched *s, const struct sched_event *ev)
     logline(LOG_INFO, "coordinator-answered", "task=%.*s url=%s agrees=%s", STR_ARG(q->task_id), log_value(q->url).text,
             agrees ? "true" : "false");
     struct gate_wait *w = wait_find(s, t, q->cause);
-    gate_ask_fn ask_again = q->ask_again;
     c->n_sent--;
     forget(c, q); /* so that whoever stops the task can ask about the next one */
-    if (w && agrees) {
-        w->has_consent = true;
-        ask_again(s, t);
-    } else if (w && w->verdict == GATE_WAITS_FOR_COORDINATOR) {
-        wait_set_stuck(s, w, true);
-    }
+    if (w) deliver_answer(s, w, t, ev->coordinator.question, agrees);
     send_queued(s);
 }

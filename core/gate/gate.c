@@ -30,7 +30,7 @@ const struct gate_cause_row gate_causes[] = {
 
 bool gate_protects(struct sched *s, const struct task *t, const struct config *successor)
 {
-    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t)) return true;
+    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t) || task_may_recover(s, t)) return true;
 
     /* The instance is down, but may return with the config that it has. */
     return t->config != successor && t->status != API_SCHEDULE_STATUS_KILLING && !gate_task_is_blocked(s, t);
@@ -142,33 +142,22 @@ void gate_defer(struct sched *s, const struct gate_request *q)
     (void)check_room(s, q, w);
 }
 
-/* It comes last, because a coordinator may act on its consent, as by handing over a primary. */
-static enum gate_verdict check_coordinator(struct sched *s, const struct gate_request *q, struct gate_wait *w)
-{
-    if (!gate_checks(q, CHECK_LIMITS) || !q->policy || !q->policy->coordinator_sla_policy) return GATE_ALLOWS;
-    if (!task_is_available(s, q->task) || w->has_consent) return GATE_ALLOWS;
-
-    if (w->owes_question) coordinator_ask(s, q);
-    w->owes_question = false;
-    return GATE_WAITS_FOR_COORDINATOR;
-}
-
 enum gate_verdict gate_stop(struct sched *s, const struct gate_request *q)
 {
     const struct task *t = q->task;
     assert(status_in(t->status, TASKS_ACTIVE));
     struct gate_wait *w = wait_open(s, q);
-    w->owes_question |= !q->spares_coordinator;
+    w->consent.owes_question |= !q->spares_coordinator;
 
     w->is_deferred = false;
     struct str why = { 0 };
     enum gate_verdict v = budget_check(s, q);
     if (v == GATE_ALLOWS) v = check_successor(s, q, w, &why);
-    if (v == GATE_ALLOWS) v = check_coordinator(s, q, w);
+    if (v == GATE_ALLOWS) v = coordinator_check(s, q, &w->consent);
     if (v != GATE_ALLOWS) {
         /* Unless a check is still running, discard the coordinator's approval and the secrets ticket. */
         if (v != GATE_WAITS_FOR_ANSWER) {
-            w->has_consent = false;
+            consent_drop(s, &w->consent);
             w->ticket = 0;
         }
         wait_note(s, w, v, why);

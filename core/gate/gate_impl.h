@@ -46,6 +46,17 @@ struct gated_job {
     char text[];
 };
 
+/* What a coordinator has been asked for one request, and what it has said. A zeroed one has neither. */
+struct consent {
+    const struct config *successor; /* of the request; only compared */
+    gate_ask_fn ask_again;
+    uint64_t question;        /* the open one; 0: none */
+    int64_t until_ms;         /* when its agreement expires, on the monotonic clock; 0: it has not agreed */
+    struct sched_timer retry; /* so that the other checks end before that */
+    enum gate_cause cause;    /* of the request */
+    bool owes_question;       /* the coordinator is asked once the other checks pass */
+};
+
 struct gate_wait {
     struct map_link by_task; /* first member */
     const struct task *task; /* a counted reference */
@@ -59,8 +70,7 @@ struct gate_wait {
     struct sched_timer news; /* calls ask_again */
     bool is_deferred;        /* gate_defer() */
     uint64_t ticket;         /* of gate_check_launch() */
-    bool has_consent;        /* of the coordinator */
-    bool owes_question;      /* the coordinator is asked once the other checks pass */
+    struct consent consent;
     struct sched_timer idle;
     struct gated_job *stuck_in; /* NULL: it needs no attention */
     struct gate_wait *prev, *next;
@@ -86,6 +96,8 @@ void successor_release(struct sched *s);
 /* budget.c */
 /* Whether the job can do without the task. Starts the extras that this needs, but asks no coordinator. */
 enum gate_verdict budget_check(struct sched *s, const struct gate_request *q);
+/* Whether the job's limits and its coordinator have a say: the task is available, or may recover. */
+bool budget_covers(const struct sched *s, const struct gate_request *q);
 /* A preemption_budget_fn. */
 int32_t budget_left(struct sched *s, const struct task *t);
 /* Whether the states of the job's tasks are current. If not, Mesos is asked about them. */
@@ -96,8 +108,10 @@ int64_t sla_outage_began_ms(struct sched *s, const struct task *t);
 /* coordinator.c */
 void coordinators_init(struct sched *s);
 void coordinators_release(struct sched *s);
-/* Answers a question whose policy names a coordinator. */
-void coordinator_ask(struct sched *s, const struct gate_request *q);
+/* The last check, because a coordinator may act on its consent, as by handing over a primary. */
+enum gate_verdict coordinator_check(struct sched *s, const struct gate_request *q, struct consent *consent);
+/* Ends the agreement, if there is one. */
+void consent_drop(struct sched *s, struct consent *consent);
 /* Handles EV_COORDINATOR. */
 void coordinator_answered(struct sched *s, const struct sched_event *ev);
 

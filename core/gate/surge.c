@@ -127,7 +127,9 @@ static bool is_excused(struct sched *s, const struct task *t, const struct surge
     return surge_gave_up_on(s, t);
 }
 
-static struct census take_census(struct sched *s, const struct job *j, const struct surge_terms *terms)
+/* `asking` is the task that is to stop, or NULL. */
+static struct census take_census(struct sched *s, const struct job *j, const struct surge_terms *terms,
+                                 const struct task *asking)
 {
     struct census c = { .highest = -1 };
     int32_t others = 0; /* available extras with another config */
@@ -145,6 +147,9 @@ static struct census take_census(struct sched *s, const struct job *j, const str
             continue;
         }
         if (t->instance_id > c.highest) c.highest = t->instance_id;
+
+        /* As in budget_check(), tasks that may recover do not hold each other back. */
+        if (asking && asking->unhealthy && task_may_recover(s, t)) continue;
         if (!is_available && !task_is_leaving(t) && !is_excused(s, t, terms)) c.down++;
     }
 
@@ -223,7 +228,7 @@ enum gate_verdict surge_ask(struct sched *s, const struct task *t, const struct 
     assert(surge_applies(terms->config->api));
     const struct job *j = store_job(s->store, task_job(t));
     if (!j->active_update && !t->is_extra) remove_broken(s, j, terms->config);
-    struct census c = take_census(s, j, terms);
+    struct census c = take_census(s, j, terms, t);
     enum gate_verdict verdict = judge(&c, t);
     if (t->is_extra) return verdict == GATE_ALLOWS || !c.down ? GATE_ALLOWS : GATE_WAITS_FOR_REPLACEMENT;
     if (verdict == GATE_ALLOWS || c.own >= terms->n) return verdict;
@@ -281,7 +286,7 @@ static bool drain_wants_extras(const struct sched *s, const struct surging_job *
 static void remove_surplus(struct sched *s, const struct job *j)
 {
     if (job_present(j) && !gate_knows_what_runs(s, j)) return;
-    int32_t needed = take_census(s, j, &(struct surge_terms){ 0 }).down;
+    int32_t needed = take_census(s, j, &(struct surge_terms){ 0 }, NULL).down;
     struct task_list extras = surge_extras(s, j);
     for (uint32_t i = 0; i < extras.n && !step_full(&s->step); i++)
         if (!task_is_available(s, extras.v[i]) || needed-- <= 0) surge_remove(s, extras.v[i]);
@@ -335,6 +340,12 @@ static bool update_wants_extras(const struct job *j)
     return d && surge_of_update(d) && !update_in(d->update->summary->state->status, UPDATES_PAUSED);
 }
 
+static bool restart_wants_extras(const struct job *j)
+{
+    const struct api_job_restart *r = restart_running(j);
+    return r && r->uses_surge && (r->n_waiting || r->n_current || r->n_failed);
+}
+
 static void on_review(struct sched *s, struct sched_timer *t)
 {
     struct surging_job *w = container_of(t, struct surging_job, review);
@@ -348,7 +359,7 @@ static void on_review(struct sched *s, struct sched_timer *t)
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, is_busy ? 1 : REVIEW_MS, on_review);
     if (is_busy) return;
 
-    bool is_wanted = update_wants_extras(j) || drain_wants_extras(s, w);
+    bool is_wanted = update_wants_extras(j) || restart_wants_extras(j) || drain_wants_extras(s, w);
     if (!is_wanted || !job_present(j)) remove_surplus(s, j);
     give_way_to_instance(s, j);
 }

@@ -1,4 +1,4 @@
-/* Surge: extra instances that serve while an update or a drain replaces regular ones.
+/* Surge: extra instances that serve while an update, a restart or a drain replaces regular ones.
  *
  * The gate (gate.h) stops an available instance only if more extras are available than instances are down, and starts
  * the extras when it is first asked. An extra is an ordinary task whose first event marks it (task.is_extra). It is no
@@ -14,7 +14,7 @@
 
 extern const struct sched_feature surge_feature;
 
-/* The `surge` of a job's version, which drains use, and of an update. 0: there is none. */
+/* The `surge` of a job's version, which drains and restarts use, and of an update. 0: there is none. */
 int32_t surge_of_job(const struct sched *s, const struct job *j);
 int32_t surge_of_update(const struct api_job_update_details *d);
 /* Whether a job with this task may have extras. */
@@ -37,7 +37,7 @@ bool surge_gave_up_on(struct sched *s, const struct task *t);
 /* The job's active extras, in the step's scratch memory. Visits all its tasks unless it has none. */
 struct task_list surge_extras(struct sched *s, const struct job *j);
 void surge_remove(struct sched *s, const struct task *extra);
-/* For an update that is about to complete or pause: removes the extras that it can. Returns whether some are shutting
+/* For an update or a restart that needs them no more: removes the extras that it can. Returns whether some are shutting
  * down. */
 bool surge_retire(struct sched *s, const struct job *j);
 /* Appends a sentence about an extra that is not available, if there is one. Returns whether there is. */

@@ -77,6 +77,7 @@ static void forget_wait(struct sched *s, struct sched_timer *t)
     map_remove(&s->gate->waits[gate_causes[w->cause].to], &w->by_task);
     room_wait_end(s, &w->room);
     buf_release(&w->why);
+    consent_drop(s, &w->consent);
     task_unref(w->task);
     free(w);
 }

@@ -96,6 +96,12 @@ bool version_matches(const struct api_stored_job_version *v, const struct api_jo
 uint32_t version_before_scaling(const struct job_versions *all, uint32_t at);
 /* The version that users see as the job's: that of the record, or the last such scaling of it. */
 int32_t version_shown(const struct sched *s, const struct api_job_record *r);
+/* The job's running restart, in the store; NULL: none. `j` may be NULL. */
+static inline const struct api_job_restart *restart_running(const struct job *j)
+{
+    if (!j || !j->record || !j->record->n_restarts) return NULL;
+    return j->record->restarts[0].state == API_RESTART_STATE_RUNNING ? j->record->restarts : NULL;
+}
 /* For how long an instance must stay available. `v` may be NULL. */
 int32_t version_watch_ms(const struct api_stored_job_version *v);
 bool version_was_available(const struct api_job_record *r, int32_t number);

@@ -38,7 +38,8 @@ static struct api_restart_settings *accept_settings(struct command *c, const str
     }
 
     bool ok = setting_ok(c, "batchSize", s->batch_size, 1) && setting_ok(c, "watchMs", s->watch_ms, 0) &&
-              setting_ok(c, "maxFailures", s->max_failures, 0) && setting_ok(c, "maxRetries", s->max_retries, 0);
+              setting_ok(c, "maxFailures", s->max_failures, 0) && setting_ok(c, "maxRetries", s->max_retries, 0) &&
+              setting_ok(c, "timeoutMs", s->timeout_ms, 0);
     return ok ? s : NULL;
 }
 
@@ -99,6 +100,7 @@ void cmd_restart_job(struct command *c)
     THRIFT_SET(&r, waiting, ids.v);
     THRIFT_SET(&r, keeps_budget, !sent || !sent->has_batch_size);
     r.has_current = r.has_failed = true;
+    restart_choose_surge(c, store_job(c->s->store, args->job), &r);
 
     /* The job may have no record yet. */
     size_t bytes = tbinary_size(&api_job_restart_desc, &r) +

@@ -79,6 +79,7 @@ void restart_describe(const struct sched *s, const struct api_job_record *record
         add_instances(&text, r->waiting, r->n_waiting);
         buf_addc(&text, '.');
     }
+    if (r->without_surge.p) buf_addf(&text, " update.surge is not used, because %.*s.", STR_ARG(r->without_surge));
     if (r->last_failure.p) buf_addf(&text, " %.*s", STR_ARG(r->last_failure));
 
     out->restart_summary = arena_str(a, str_c(buf_cstr(&text)));

@@ -3,7 +3,7 @@
 
 #include "core/base/logline.h"
 #include "core/base/map.h"
-#include "core/gate/gate.h"
+#include "core/gate/surge.h"
 #include "core/jobs/ranges.h"
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
@@ -16,6 +16,7 @@
 
 enum {
     LOOK_MS = 200,
+    MOST_BLOCKED = 32,            /* instances without room that others may pass */
     PATIENCE_MS = 10 * 60 * 1000, /* an instance that is not available by then has failed */
 };
 
@@ -25,7 +26,6 @@ struct pacer {
     struct sched_timer timer;
     bool has_looked;
     uint64_t ticket; /* of gate_check_launch() */
-    int32_t asked;   /* the instance that was last at the gate */
     struct api_job_key *key;
     struct arena arena;
 };
@@ -35,12 +35,6 @@ struct restarts {
 };
 
 /* ---------------- the record ---------------- */
-
-const struct api_job_restart *restart_running(const struct job *j)
-{
-    if (!j || !j->record || !j->record->n_restarts) return NULL;
-    return j->record->restarts[0].state == API_RESTART_STATE_RUNNING ? j->record->restarts : NULL;
-}
 
 void restart_save(struct sched *s, const struct api_job_key *key, struct api_job_restart *r)
 {
@@ -204,6 +198,14 @@ static int64_t deadline_ms(const struct sched *s, const struct job *j)
     return ms ? ms : PATIENCE_MS;
 }
 
+/* The gate is asked again at the next look, when an extra that does not serve has given up its place. */
+static enum gate_verdict drop_surge(struct api_job_restart *r, const char *why)
+{
+    r->uses_surge = false;
+    r->without_surge = str_c(why);
+    return GATE_WAITS_FOR_EXTRA;
+}
+
 /* Restarts the task if the gate allows it. A secret that is missing, or the deadline, ends the restart. */
 static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const struct job *j, const struct task *t,
                                       struct api_job_restart *r)
@@ -215,7 +217,8 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
                               .successor = t->config,
                               .even_if_blocked = r->settings->even_if_blocked,
                               .batch = r->settings->batch_size,
-                              .max_unavailable = max_unavailable_of(t->config->api) };
+                              .max_unavailable = max_unavailable_of(t->config->api),
+                              .surge = restart_surge_terms(r, t) };
     struct str why;
     enum gate_verdict v = GATE_ALLOWS;
 
@@ -234,55 +237,101 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
         return GATE_ALLOWS;
     }
 
+    const char *obstacle = q.surge.n ? restart_surge_obstacle(s, r, t) : NULL;
+    if (obstacle) return drop_surge(r, obstacle);
+
     v = gate_stop(s, &q);
+    if (v == GATE_ALLOWS) return v;
+    if (v == GATE_WAITS_FOR_SURGE_QUOTA) return drop_surge(r, "the role has no quota for an extra instance");
+
+    /* A task that may recover is protected only for a short time, which is awaited. */
     int64_t most_ms = deadline_ms(s, j);
-    if (v != GATE_ALLOWS && s->wall_ms - r->changed_ms > most_ms && s->mono_ms - sched_connected_since(s) > most_ms) {
-        r->state = API_RESTART_STATE_ABORTED;
-        r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(s, t, q.cause));
-    }
+    if (s->wall_ms - r->changed_ms <= most_ms || s->mono_ms - sched_connected_since(s) <= most_ms) return v;
+    if (task_may_recover(s, t) && s->wall_ms - r->changed_ms <= most_ms + PATIENCE_MS) return v;
+
+    if (q.surge.n && (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT))
+        return drop_surge(r, "no extra instance was available in time");
+    r->state = API_RESTART_STATE_ABORTED;
+    r->cause = arena_strf(a, "before instance %d, which %s", t->instance_id, gate_why(s, t, q.cause));
     return v;
 }
 
-/* A waiting instance that is unhealthy or throttled; NULL: none. It uses up the budget, and a restart may cure it. */
-static const struct task *find_ailing(struct sched *s, const struct job *j, const struct api_job_restart *r)
+/* The lowest waiting instance that is unhealthy or throttled; NULL: none. One that may recover comes after the others,
+ * which use up the budget that it needs. */
+static const struct task *find_broken(struct sched *s, const struct job *j, const struct api_job_restart *r)
 {
     if (!j->n_unhealthy && !j->n_in[API_SCHEDULE_STATUS_THROTTLED]) return NULL;
-    for (const struct task *t = NULL; (t = store_job_previous(j, t)); s->step.sla_looks++)
-        for (uint32_t i = 0; must_be_stopped(t) && !gate_protects(s, t, t->config) && i < r->n_waiting; i++)
-            if (r->waiting[i].first <= t->instance_id && t->instance_id <= r->waiting[i].last) return t;
-    return NULL;
+
+    /* A corrupt record may have a range far larger than the job. */
+    const struct task *recovering = NULL;
+    for (const struct api_range *range = r->waiting; range < r->waiting + r->n_waiting; range++)
+        for (int64_t id = range->first; id <= range->last && id - range->first < j->n_tasks; id++) {
+            const struct task *t = store_job_instance(j, (int32_t)id);
+            s->step.sla_looks++;
+            if (!must_be_stopped(t)) continue;
+            if (!gate_protects(s, t, t->config)) return t;
+            if (!recovering && t->unhealthy) recovering = t;
+        }
+    return recovering;
+}
+
+/* Gives one waiting instance its turn: a broken one, or else the lowest whose next task does not lack room. */
+static enum gate_verdict restart_next(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r,
+                                      int32_t *ret_id)
+{
+    const struct task *broken = find_broken(s, j, r);
+    if (broken) {
+        *ret_id = broken->instance_id;
+        return restart_task(s, p, j, broken, r);
+    }
+
+    int blocked = 0;
+    for (const struct api_range *range = r->waiting; range < r->waiting + r->n_waiting; range++)
+        for (int64_t id = range->first; id <= range->last && blocked < MOST_BLOCKED; id++, blocked++) {
+            *ret_id = (int32_t)id;
+            const struct task *t = store_job_instance(j, *ret_id);
+            if (!must_be_stopped(t)) return GATE_ALLOWS;
+
+            enum gate_verdict v = restart_task(s, p, j, t, r);
+            if (v != GATE_WAITS_FOR_ROOM || r->state != API_RESTART_STATE_RUNNING) return v;
+        }
+    return GATE_WAITS_FOR_ROOM;
 }
 
 /* Restarts as many instances of the batch as the gate and the step allow. Returns whether the restart has changed. */
 static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
+    if (r->without_surge.p) (void)surge_retire(s, j);
+
+    struct arena *a = &s->step.scratch;
     struct ranges begun = { 0 };
     int32_t unfilled_before = r->unfilled;
+    bool used_surge = r->uses_surge;
     enum gate_verdict v = GATE_ALLOWS;
     for (; r->unfilled > 0 && r->n_waiting && step_has_capacity(&s->step); r->unfilled--, s->step.sla_looks++) {
-        int32_t id = p->asked = r->waiting[0].first;
-        const struct task *t = store_job_instance(j, id);
-        bool is_present = t && !task_is_leaving(t);
-        if (must_be_stopped(t)) v = restart_task(s, p, j, t, r);
-
-        const struct task *ailing = v == GATE_WAITS_FOR_BUDGET ? find_ailing(s, j, r) : NULL;
-        if (ailing) {
-            id = ailing->instance_id;
-            v = restart_task(s, p, j, ailing, r);
-        }
+        int32_t id = 0;
+        v = restart_next(s, p, j, r, &id);
         if (v != GATE_ALLOWS) break;
 
-        take_id(&r->waiting, &r->n_waiting, id, &s->step.scratch);
+        take_id(&r->waiting, &r->n_waiting, id, a);
         r->turns++;
-        if (is_present) ranges_add(&begun, id, id, &s->step.scratch);
+        const struct task *t = store_job_instance(j, id);
+        if (!t || task_is_leaving(t)) continue;
+
+        /* Ranges must ascend, but an instance may have gone ahead of its turn. */
+        if (begun.n && id <= begun.v[begun.n - 1].last) {
+            add_ids(&r->current, &r->n_current, &begun, a);
+            begun = (struct ranges){ 0 };
+        }
+        ranges_add(&begun, id, id, a);
     }
-    add_ids(&r->current, &r->n_current, &begun, &s->step.scratch);
+    add_ids(&r->current, &r->n_current, &begun, a);
 
     /* The instances that have been restarted must be watched while the next one waits. */
     if (!r->n_waiting || (v == GATE_WAITS_FOR_ROOM && r->n_current)) r->unfilled = 0;
     if (v == GATE_WAITS_FOR_ANSWER) sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, gate_retry_ms(v, 1), on_look);
     r->batch_ms = s->wall_ms;
-    return r->unfilled != unfilled_before || r->state != API_RESTART_STATE_RUNNING;
+    return r->unfilled != unfilled_before || r->uses_surge != used_surge || r->state != API_RESTART_STATE_RUNNING;
 }
 
 static bool has_too_many_failures(const struct api_job_restart *r)
@@ -306,6 +355,9 @@ static bool advance(struct sched *s, struct pacer *p, const struct job *j, struc
     if (r->n_current) return has_changed;
 
     if (!r->n_waiting && !r->n_failed) {
+        /* The job has its size again when the restart ends, unless the caller's time is limited. */
+        if (r->uses_surge && surge_retire(s, j) && !r->due_ms) return has_changed;
+
         r->state = API_RESTART_STATE_COMPLETED;
         return true;
     }
@@ -364,7 +416,8 @@ static void on_look(struct sched *s, struct sched_timer *timer)
     struct pacer *p = container_of(timer, struct pacer, timer);
     const struct job *j = store_job(s->store, p->key);
     if (!restart_running(j)) {
-        if (j) gate_withdraw(s, store_job_instance(j, p->asked), GATE_RESTART);
+        for (const struct task *t = NULL; j && (t = store_job_previous(j, t)); s->step.sla_looks++)
+            gate_withdraw(s, t, GATE_RESTART);
         drop_pacer(s, p);
         return;
     }

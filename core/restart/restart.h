@@ -13,16 +13,24 @@
 #ifndef AURORA_CORE_RESTART_RESTART_H
 #define AURORA_CORE_RESTART_RESTART_H
 
+#include "core/gate/gate.h"
+#include "core/record/record.h"
 #include "core/sched/command.h"
 
 /* ---------------- pace.c ---------------- */
 
 extern const struct sched_feature restart_feature;
 
-/* The job's running restart, in the store; NULL: none. `j` may be NULL. */
-const struct api_job_restart *restart_running(const struct job *j);
 /* Stores the restart as the job's newest. It replaces the newest one if that has its id. */
 void restart_save(struct sched *s, const struct api_job_key *key, struct api_job_restart *r);
+
+/* ---------------- extra.c ---------------- */
+
+/* Sets the fields about surge of a new restart. */
+void restart_choose_surge(struct command *c, const struct job *j, struct api_job_restart *r);
+struct surge_terms restart_surge_terms(const struct api_job_restart *r, const struct task *t);
+/* Why the task, which is the next one, should not wait for an extra; NULL: it should. */
+const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t);
 
 /* ---------------- describe.c ---------------- */
 

@@ -1,5 +1,6 @@
 #include "core/tasks/availability.h"
 
+#include "core/launch/plan.h"
 #include "core/tasks/brake.h"
 #include "core/tasks/flapping.h"
 #include "core/tasks/group_status.h"
@@ -10,6 +11,34 @@ enum { LOOKUP_COST = 4 };
 bool task_is_available(const struct sched *s, const struct task *t)
 {
     return task_runs_healthy(t) && !brake_doubts(s, t->id);
+}
+
+/* The time for three more checks. If they are far apart, one is enough. */
+static int64_t sustained_failure_ms(const struct config *config)
+{
+    enum { FURTHER_CHECKS_MS = 30 * 1000, UNKNOWN_CHECK_MS = 20 * 1000 };
+    const struct launch_plan *plan = config_plan(config);
+    int64_t longest_ms = 0;
+    for (uint32_t i = 0; i < plan->n_processes; i++) {
+        const struct api_health_check *check = plan->processes[i].command.health_check;
+        if (!check) continue;
+
+        int64_t every_ms = (int64_t)(check->interval_secs * 1000);
+        int64_t further_ms = 2 * every_ms < FURTHER_CHECKS_MS ? 2 * every_ms : FURTHER_CHECKS_MS;
+        int64_t ms = every_ms + (int64_t)(check->timeout_secs * 1000) + further_ms;
+        if (ms > longest_ms) longest_ms = ms;
+    }
+    return longest_ms ? longest_ms : UNKNOWN_CHECK_MS;
+}
+
+int64_t task_recovery_left_ms(const struct sched *s, const struct task *t)
+{
+    if (t->status != API_SCHEDULE_STATUS_RUNNING || !t->unhealthy) return 0;
+    if (brake_doubts(s, t->id) || members_are_stopping(s, t)) return 0;
+
+    /* Only the first of consecutive failures is an event. */
+    int64_t left_ms = sustained_failure_ms(t->config) - task_age_ms(s, t);
+    return left_ms > 0 ? left_ms : 0;
 }
 
 const char *task_why_unavailable(const struct sched *s, const struct task *t)

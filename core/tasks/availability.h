@@ -17,6 +17,14 @@ static inline bool task_runs_healthy(const struct task *t)
 /* For an available task, task_age_ms() tells how long it has been available without interruption. */
 bool task_is_available(const struct sched *s, const struct task *t);
 
+/* A running task whose health check has only just failed is unavailable, but the next check may well pass. Returns the
+ * time until the failure counts as sustained; 0 if it does, and for any other task. */
+int64_t task_recovery_left_ms(const struct sched *s, const struct task *t);
+static inline bool task_may_recover(const struct sched *s, const struct task *t)
+{
+    return t->unhealthy && task_recovery_left_ms(s, t) > 0;
+}
+
 /* Completes "the instance ...", for example with "is failing its health check". NULL if the task is available. */
 const char *task_why_unavailable(const struct sched *s, const struct task *t);
 

@@ -18,7 +18,7 @@ struct follower {
     const struct job_key *key;
     struct api_restart_job_args args;
     struct restart_outcome *outcome;
-    bool is_accepted, said_busy;
+    bool is_accepted, said_busy, said_no_surge;
     int32_t turns;           /* that have been announced */
     int32_t left;            /* the others of their round */
     int32_t failures_before; /* that round */
@@ -82,6 +82,10 @@ static void print_progress(struct follower *f, const struct api_job_restart *r)
     if (r->failures > f->outcome->failures) diagnosis_report_failure(f->cluster, f->key);
     f->outcome->failures = r->failures;
 
+    if (r->without_surge.p && !f->said_no_surge)
+        warn("update.surge is not used, because %s", one_line(r->without_surge));
+    f->said_no_surge = r->without_surge.p != NULL;
+
     if (!f->turns) f->left = r->total;
     while (f->turns < r->turns) {
         /* A new round has the instances that have failed in the last one. */
@@ -100,6 +104,9 @@ static void print_progress(struct follower *f, const struct api_job_restart *r)
 
 static enum status begin(struct follower *f, struct arena *a, bool *ret_done)
 {
+    int64_t left_us = timeout_left_us();
+    if (left_us != INT64_MAX) THRIFT_SET(f->args.settings, timeout_ms, left_us > 1000 ? left_us / 1000 : 1);
+
     struct api_response *r;
     enum status st = rpc_call(f->cluster, API_METHOD_RESTART_JOB, &f->args, RPC_IF_KNOWN, a, &r);
     if (st) return st;
