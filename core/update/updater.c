@@ -127,6 +127,7 @@ void updater_free(struct sched *s, struct updater *u)
     if (!u) return;
     sched_timer_cancel(s, &u->deadline);
     sched_timer_cancel(s, &u->poll);
+    sched_timer_cancel(s, &u->rescan);
     sched_timer_cancel(s, &u->extras.retire);
     config_unref(u->version);
 
@@ -259,6 +260,7 @@ static void go_on(struct sched *s, struct instance *i)
         instance_act(s, i, t, instance_needs(s, i, t));
     else if (may_still_fail(i) && instance_has_failed(s, i, t))
         instance_end(s, i, true);
+    broken_give_way(s, i);
 }
 
 void updater_task_changed(struct sched *s, struct updater *u, const struct task *t)
@@ -277,6 +279,7 @@ void updater_task_changed(struct sched *s, struct updater *u, const struct task 
         if (u->canaries) update_wake(s, u->owner); /* it may be the canary that was unavailable */
     } else {
         u->scan_at = 0;
+        if (!task_runs_healthy(t) && !t->is_extra) u->broken_at = 0;
         if (u->n_gated || u->deadline_passed) update_wake(s, u->owner);
     }
 }
@@ -295,6 +298,14 @@ static void begin_group(struct updater *u)
         plan_group_init(&u->group, &u->plan, total - u->group_end, total - u->at);
 }
 
+const struct plan_range *updater_range_at(const struct updater *u, int64_t at, int32_t *ret_id)
+{
+    if (!u->forward) at = u->plan.total - 1 - at;
+    const struct plan_range *r = plan_find(&u->plan, at);
+    *ret_id = (int32_t)(r->first + (at - r->at));
+    return r;
+}
+
 struct instance *instance_in_range(struct sched *s, struct updater *u, const struct plan_range *r, int32_t id)
 {
     struct instance *i = instance_get(u, id);
@@ -309,8 +320,7 @@ static bool is_out_of_scope(const struct updater *u, int32_t id)
     return !u->forward && !instance_find(u, id);
 }
 
-/* Whether the task is stuck, or in a crash loop. The second may be running at this very moment. */
-static bool is_in_trouble(const struct sched *s, const struct updater *u, const struct task *t)
+bool updater_task_is_in_trouble(const struct sched *s, const struct updater *u, const struct task *t)
 {
     static const uint32_t may_be_stuck = ST(PENDING) | ST(THROTTLED) | ST(STARTING) | ST(RUNNING);
     if (task_runs_healthy(t))
@@ -322,7 +332,7 @@ static bool is_in_trouble(const struct sched *s, const struct updater *u, const 
 void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v)
 {
     struct updater *u = i->updater;
-    bool was_unavailable = u->forward && t && is_in_trouble(s, u, t);
+    bool was_unavailable = u->forward && t && updater_task_is_in_trouble(s, u, t);
     if (!i->saved) i->was_unavailable = was_unavailable;
     instance_event(s, i, u->actions->working, was_unavailable ? WAS_UNAVAILABLE : (struct str){ 0 });
 
@@ -343,6 +353,7 @@ static enum updater_progress start_next(struct sched *s, struct updater *u)
     if (is_out_of_scope(u, id)) return UPDATER_BUSY;
 
     struct instance *i = instance_in_range(s, u, r, id);
+    i->turn = TURN_USUAL;
     if (i->ended || i->working) {
         u->group_began |= i->recent;
         if (may_still_fail(i)) instance_changed(s, i); /* it may have, during a pause or a failover */
@@ -386,6 +397,13 @@ static void start_carried(struct sched *s, struct updater *u)
         begin_instance(s, i, t, v);
 }
 
+static void on_rescan(struct sched *s, struct sched_timer *t)
+{
+    struct updater *u = container_of(t, struct updater, rescan);
+    u->scan_at = 0;
+    update_wake(s, u->owner);
+}
+
 /* When the gate holds back every instance in progress, the cause may be unavailable instances whose turn would then
  * never come. They are replaced out of turn, one at a time, unless the user wants to inspect each batch. So are
  * those that a rollback beyond its deadline has not reached. Examines one position of the plan; returns false if there
@@ -397,12 +415,17 @@ static bool start_unavailable(struct sched *s, struct updater *u)
     bool is_stuck = u->deadline_passed || (u->n_gated && u->n_gated == u->n_working);
     if (!is_stuck || u->strategy.pauses || u->scan_at == u->plan.total) return false;
 
-    int64_t at = u->forward ? u->scan_at : u->plan.total - 1 - u->scan_at;
-    const struct plan_range *r = plan_find(&u->plan, at);
-    int32_t id = (int32_t)(r->first + (at - r->at));
+    int32_t id;
+    const struct plan_range *r = updater_range_at(u, u->scan_at, &id);
     const struct task *t = store_job_instance(store_job(s->store, u->details->update->summary->key->job), id);
     u->scan_at++;
     if (!t || task_runs_healthy(t) || !r->before || !r->after || is_out_of_scope(u, id)) return true;
+
+    /* This exceeds the batch. Unless the job's limits set the pace, nothing else would keep a task that may recover. */
+    if (!u->n_gated && u->cause != GATE_AURORA_UPDATE && task_may_recover(s, t)) {
+        sched_timer_set(s, &u->rescan, TIMER_NEEDS_FRAMEWORK, task_recovery_left_ms(s, t), on_rescan);
+        return true;
+    }
 
     struct instance *i = instance_in_range(s, u, r, id);
     if (may_still_fail(i)) instance_changed(s, i);
@@ -511,6 +534,8 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
 
     u->lacks_proof = would_remove_without_proof(s, u);
     if (u->lacks_proof) return UPDATER_FAILED;
+
+    if (broken_start_next(s, u)) return UPDATER_BUSY;
 
     enum updater_progress resumed = deferral_resume(s, u);
     if (resumed != UPDATER_WAITS) return resumed;

@@ -22,6 +22,13 @@ struct actions {
     enum api_job_update_action working, done, failed;
 };
 
+/* broken.c */
+enum instance_turn {
+    TURN_USUAL,
+    TURN_AHEAD,      /* it has begun before the plan has reached it */
+    TURN_GIVEN_BACK, /* and then found no agent, so it waits for the plan after all */
+};
+
 /* An instance that has stored events. Those that are done stay, because their failures still count. */
 struct instance {
     int32_t id;
@@ -37,6 +44,7 @@ struct instance {
     bool has_consent;       /* during updater_ask_again(), which is no further attempt */
     bool lacks_room;        /* room_is_missing(), as of the last instance_needs() */
     enum gate_verdict gate; /* what keeps its task from being stopped */
+    enum instance_turn turn;
     const struct plan_range *range;
     struct config *target;    /* a reference; NULL: the instance must go */
     struct sched_timer timer; /* until a running task is stable, or the next question about the SLA */
@@ -73,6 +81,8 @@ struct updater {
     bool even_if_blocked;
     int64_t n_waiting, n_gated;  /* working instances that the gate holds back: all, and for the job's limits */
     int64_t scan_at;             /* position up to which no unavailable instance is waiting for its turn */
+    int64_t broken_at;           /* the same for broken_start_next() */
+    struct sched_timer rescan;   /* until a failure that the first search has passed over is sustained */
     struct sched_timer deadline; /* for progress */
     int64_t progress_ms;         /* when the last instance was completed, on the monotonic clock */
     int64_t deadline_from_ms;    /* the same, or the end of a later deliberate wait */
@@ -119,6 +129,10 @@ static inline bool instance_is_addition(const struct instance *i)
 /* NULL: the updater has not met the instance. */
 struct instance *instance_find(const struct updater *u, int32_t id);
 struct instance *instance_in_range(struct sched *s, struct updater *u, const struct plan_range *r, int32_t id);
+/* The range and the instance at a position of the updater's direction. */
+const struct plan_range *updater_range_at(const struct updater *u, int64_t at, int32_t *ret_id);
+/* Whether the task is stuck, or in a crash loop. The second may be running at this very moment. */
+bool updater_task_is_in_trouble(const struct sched *s, const struct updater *u, const struct task *t);
 void begin_instance(struct sched *s, struct instance *i, const struct task *t, enum instance_verdict v);
 void instance_stop_working(struct sched *s, struct instance *i);
 /* The instance is done or has failed; one that is done may fail later. */
@@ -135,6 +149,12 @@ void updater_poll(struct sched *s, struct updater *u, int64_t ms);
 void instance_changed(struct sched *s, struct instance *i);
 /* Stores an action once for each instance, however often the update is interrupted. */
 void instance_event(struct sched *s, struct instance *i, enum api_job_update_action action, struct str message);
+
+/* ---- broken.c ---- */
+/* Examines one position of the plan, and begins its instance if that is down. Returns false if the plan may go on. */
+bool broken_start_next(struct sched *s, struct updater *u);
+/* Frees the place in the batch of such an instance if its new task stays pending. */
+void broken_give_way(struct sched *s, struct instance *i);
 
 /* ---- changing.c ---- */
 /* Its present task; NULL: none. */
