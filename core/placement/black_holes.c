@@ -5,6 +5,7 @@
 #include "core/base/logline.h"
 #include "core/base/stats.h"
 #include "core/placement/placement_impl.h"
+#include "core/tasks/status.h"
 #include "core/tasks/stop_cause.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -35,6 +36,7 @@ struct job_failures {
 struct failing_agent {
     enum agent_trust trust;
     bool checked;                       /* its doubts */
+    bool has_one_crash;                 /* FAILURES_ONE_CRASH */
     struct job_failures jobs[MAX_JOBS]; /* the latest last */
     uint32_t n_jobs;
     int64_t since_ms;         /* wall clock: when `trust` has changed */
@@ -268,6 +270,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     if (!s->config.black_hole_jobs || !has_failed_at_once(s, c)) return;
     struct failing_agent *a = agent_get(s, c->task);
     struct failing_job *j = job_get(s->black_holes, job_key_text(task_job(c->task), &s->step.scratch));
+    a->has_one_crash = !a->n_jobs && (task_has_run(c->task) || !task_failed_on_untried_host(s, c->task));
     add_failure(s->black_holes, a, j);
     j->running = running_tasks(s, task_job(c->task));
     bool waits = a->trust == AGENT_RESTS || (a->trust == AGENT_DOUBTED && !a->checked);
@@ -283,9 +286,11 @@ enum agent_trust agent_trust(const struct sched *s, struct str agent_id)
     return a ? a->trust : AGENT_TRUSTED;
 }
 
-bool agent_fails_tasks(const struct sched *s, struct str agent_id)
+enum agent_failures agent_failures(const struct sched *s, struct str agent_id)
 {
-    return agent_find(s, agent_id) != NULL;
+    const struct failing_agent *a = agent_find(s, agent_id);
+    if (!a) return FAILURES_NONE;
+    return a->has_one_crash ? FAILURES_ONE_CRASH : FAILURES_SUSPECT;
 }
 
 bool task_failed_on_untried_host(const struct sched *s, const struct task *t)

@@ -31,8 +31,13 @@ struct doubtful_agent {
 extern const struct sched_feature black_holes_feature;
 
 enum agent_trust agent_trust(const struct sched *s, struct str agent_id);
-/* Whether a task has lately failed there at startup, even if that is too little to doubt the agent. */
-bool agent_fails_tasks(const struct sched *s, struct str agent_id);
+/* What has lately failed there at startup, even if that is too little to doubt the agent. */
+enum agent_failures {
+    FAILURES_NONE,
+    FAILURES_ONE_CRASH, /* one task, and the agent is known to be able to run tasks */
+    FAILURES_SUSPECT,
+};
+enum agent_failures agent_failures(const struct sched *s, struct str agent_id);
 /* Whether the task has failed at startup on a host that had not been seen to work: no older task runs there, and its
  * job has not run there lately. */
 bool task_failed_on_untried_host(const struct sched *s, const struct task *t);
