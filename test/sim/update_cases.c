@@ -600,10 +600,10 @@ static void a_drain_waits_for_room_until_its_timeout(struct cluster *c, uint64_t
     run(c, 20 * SECOND);
     EXPECT_VERSIONS(c, "- 1");
 
-    /* An instance that is down holds back no drain. */
+    /* An instance that stays down holds back no drain. */
     fail_health_check(c, process_of(c, 0) ? 0 : 1);
     scenario_drain(&c->x, 1, 3600);
-    run(c, 5 * SECOND);
+    run(c, 25 * SECOND);
     EXPECT_VERSIONS(c, "- -");
 }
 
@@ -670,6 +670,172 @@ static void a_cron_run_stays_until_the_next_can_start(struct cluster *c, uint64_
     EXPECT(c, count_launches(c, 4) && !count_launches(c, 2));
 }
 
+/* ---------------- broken instances ---------------- */
+
+static void pass_health_check(struct cluster *c, int instance)
+{
+    struct status_update passed = { .state = RIG_RUNNING, .source = -1, .reason = -1, .health = HEALTH_GOOD };
+    passed.task_id = process_of(c, instance)->task_id;
+    rig_status_of(&c->x.m->rig, &passed);
+}
+
+/* The instances of j0's launches from the n-th on, such as "120". */
+static const char *launch_order(struct cluster *c, int n)
+{
+    const char *text = "";
+    for (const struct launched *p = c->x.m->launches + n; p < c->x.m->launches + c->x.m->n_launches; p++)
+        if (!p->job) text = SCENARIO_TEXT(&c->x, "%s%d", text, p->instance);
+    return text;
+}
+
+static void the_last_healthy_instance_goes_last(struct cluster *c, uint64_t seed)
+{
+    struct file f = { .version = 1, .instances = 3, .metadata = seed % 3 ? NULL : ONE_DOWN };
+    start_with(c, 1, seed, f);
+    c->least = 2;
+    fail_health_check(c, 1);
+    fail_health_check(c, 2);
+    f.version = 2;
+    if (seed % 4 < 2)
+        deploy(c, f);
+    else
+        EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    run_with_failover(c, MINUTE);
+    EXPECT(c, !strcmp(launch_order(c, 3), "120"));
+}
+
+static void the_canary_is_the_broken_instance(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 3 });
+    fail_health_check(c, 2);
+    deploy(c, (struct file){ .version = 2, .instances = 3, .options = OPTION("canary", 1) });
+    run_with_failover(c, MINUTE);
+    EXPECT(c, !strcmp(launch_order(c, 3), "2") && scenario_status(&c->x)->awaits_promotion);
+}
+
+static void a_rollback_begins_with_the_broken_instance(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 3 });
+    deploy(c, (struct file){ .version = 2, .instances = 3, .options = OPTION("canary", 2) });
+    run(c, 30 * SECOND);
+    fail_health_check(c, 0);
+    EXPECT(c, scenario_steer(&c->x, "rollbackJobUpdate"));
+    run_with_failover(c, MINUTE);
+    EXPECT(c, !strcmp(launch_order(c, 5), "01") && !is_updating(c));
+}
+
+static void a_pending_instance_does_not_delay_the_others(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed, (struct file){ .version = 2, .instances = 3, .where = ONE_PER_HOST });
+    deploy(c, (struct file){ .version = 1, .instances = 3, .where = ONE_PER_HOST });
+    run_with_failover(c, MINUTE);
+    EXPECT_VERSIONS(c, "1 1");
+}
+
+static void only_sustained_failure_ends_the_protection(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1 });
+    scenario_drain(&c->x, 0, 3600);
+    run(c, 10 * SECOND);
+    for (int i = 0; i < 3; i++) {
+        fail_health_check(c, 0);
+        run_with_failover(c, 5 * SECOND);
+        EXPECT(c, !count_kills(c));
+        if (count_kills(c)) return;
+        pass_health_check(c, 0);
+    }
+
+    fail_health_check(c, 0);
+    run(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "-");
+}
+
+static void one_failed_check_does_not_lift_the_budget(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 3, .metadata = ONE_DOWN });
+    c->least = 2;
+    for (int i = 0; i < 3; i++) fail_health_check(c, i);
+    deploy(c, (struct file){ .version = 2, .instances = 3, .batch = 3, .metadata = ONE_DOWN });
+    run(c, 18 * SECOND);
+    EXPECT_VERSIONS(c, "222");
+}
+
+static void only_a_second_crash_outweighs_spreading(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2 });
+    allocator_exit(c->x.m, process_of(c, 0), RIG_FAILED);
+    run(c, 10 * SECOND);
+    EXPECT_VERSIONS(c, "1 1");
+
+    allocator_exit(c->x.m, process_of(c, 0), RIG_FAILED);
+    run(c, MINUTE);
+    EXPECT(c, strstr(versions(c), "11"));
+}
+
+static void an_update_returns_to_the_agent_of_one_crash(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2, .watch_ms = MINUTE });
+    allocator_exit(c->x.m, process_of(c, 0), RIG_FAILED);
+    run(c, 10 * SECOND);
+    deploy(c, (struct file){ .version = 2, .instances = 2 });
+    run(c, 30 * SECOND);
+    EXPECT_VERSIONS(c, "2 2");
+}
+
+/* ---------------- restarts with surge ---------------- */
+
+static void a_restart_keeps_all_instances_up(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .instances = 2, .options = OPTION("surge", 1) });
+    c->least = 2;
+    EXPECT(c, scenario_call(&c->x, "restartJob", seed % 3 ? "" : ",'settings':{'timeoutMs':120000}"));
+    run_with_failover(c, MINUTE);
+    EXPECT(c, !strcmp(launch_order(c, 2), "201") && scenario_status(&c->x)->restarts->restarted == 2);
+    EXPECT_VERSIONS(c, "11");
+}
+
+static void expect_restart_without_surge(struct cluster *c, const char *why)
+{
+    run_with_failover(c, 30 * SECOND);
+    const struct api_job_restart *r = scenario_status(&c->x)->restarts;
+    EXPECT(c, r->state == API_RESTART_STATE_COMPLETED && strstr(or_empty(r->without_surge.p), why));
+    EXPECT_VERSIONS(c, "1");
+}
+
+static void a_restart_never_depends_on_its_extra(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 1, seed, (struct file){ .version = 1, .options = OPTION("surge", 1) });
+    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'batchSize':1}"));
+    expect_restart_without_surge(c, "batch size");
+    EXPECT(c, scenario_call(&c->x, "restartJob", ",'settings':{'timeoutMs':4000}"));
+    expect_restart_without_surge(c, "timeout");
+
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    for (int i = 0; i < 1000 && !process_of(c, 1); i++) allocator_run(c->x.m, 10);
+    assert_non_null(process_of(c, 1));
+    allocator_exit(c->x.m, process_of(c, 1), RIG_FAILED);
+    expect_restart_without_surge(c, "has failed");
+
+    scenario_set_quota(&c->x, 1);
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    expect_restart_without_surge(c, "quota");
+
+    scenario_set_quota(&c->x, 100);
+    occupy(c, 1, 0, CPUS - 1);
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    expect_restart_without_surge(c, "fits");
+}
+
+static void a_restart_passes_a_blocked_instance(struct cluster *c, uint64_t seed)
+{
+    start_with(c, 2, seed,
+               (struct file){ .version = 1, .instances = 2, .where = ONE_PER_HOST, .options = OPTION("surge", 1) });
+    scenario_drain(&c->x, process_of(c, 0)->agent, 3600);
+    EXPECT(c, scenario_call(&c->x, "restartJob", ""));
+    run_with_failover(c, MINUTE);
+    EXPECT(c, !strcmp(launch_order(c, 2), "1") && count_kills(c) == 1);
+}
+
 /* ---------------- running the cases ---------------- */
 
 struct update_case {
@@ -729,6 +895,17 @@ int main(int argc, char **argv)
         CASE(a_restart_begins_with_the_unhealthy_instance),
         CASE(an_update_counts_what_a_restart_has_stopped),
         CASE(a_cron_run_stays_until_the_next_can_start),
+        CASE(the_last_healthy_instance_goes_last),
+        CASE(the_canary_is_the_broken_instance),
+        CASE(a_rollback_begins_with_the_broken_instance),
+        CASE(a_pending_instance_does_not_delay_the_others),
+        CASE(only_sustained_failure_ends_the_protection),
+        CASE(one_failed_check_does_not_lift_the_budget),
+        CASE(only_a_second_crash_outweighs_spreading),
+        CASE(an_update_returns_to_the_agent_of_one_crash),
+        CASE(a_restart_keeps_all_instances_up),
+        CASE(a_restart_never_depends_on_its_extra),
+        CASE(a_restart_passes_a_blocked_instance),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -230,13 +230,71 @@ static void the_next_leader_asks_again(void **state)
     rig_expect(r, "ask 1 http://c?task=test%2Frole%2Fprod%2Fj%2F0\n");
 }
 
+static void a_consent_serves_no_later_drain(void **state)
+{
+    struct rig *r = *state;
+    run_job(r, "j", 1, "\"coordinatorUrl\":\"http://c\"");
+    drain(r, 3600);
+    rig_call_json(r, "endMaintenance", "{\"hosts\":{\"hostNames\":[\"host-a\"]}}");
+    drain(r, 3600);
+    answer(r, 1, 200, "{\"drain\":true}");
+    assert_string_equal(rig_tasks(r), "t0 RUNNING");
+    answer(r, 2, 200, "{\"drain\":true}");
+    assert_string_equal(rig_tasks(r), "t0 DRAINING");
+}
+
+static void ignore_consent(struct sched *s, const struct task *t)
+{
+    (void)s;
+    (void)t;
+}
+
+/* The caller does not come back before its next round. */
+static void a_consent_expires(void **state)
+{
+    struct rig *r = *state;
+    run_job(r, "j", 1, "\"coordinatorUrl\":\"http://c\"");
+    drain(r, 3600);
+    wait_find(r->s, rig_task(r, "t0"), GATE_DRAIN)->consent.ask_again = ignore_consent;
+    rig_run(r, MINUTE - 6 * SECOND);
+    answer(r, 1, 200, "{\"drain\":true}");
+    rig_run(r, 10 * SECOND);
+    assert_string_equal(rig_tasks(r), "t0 RUNNING");
+    answer(r, 2, 200, "{\"drain\":true}");
+    assert_string_equal(rig_tasks(r), "t0 DRAINING");
+}
+
+static void one_failed_check_does_not_replace_the_consent(void **state)
+{
+    struct rig *r = *state;
+    run_job(r, "j", 1, "\"coordinatorUrl\":\"http://c\"");
+    struct status_update failed = {
+        .task_id = rig_id(r, "t0"), .state = RIG_RUNNING, .reason = -1, .health = HEALTH_BAD
+    };
+    rig_status_of(r, &failed);
+    drain(r, 3600);
+    answer(r, 1, 200, "{\"drain\":false}");
+    rig_run(r, 19 * SECOND);
+    assert_string_equal(rig_tasks(r), "t0 RUNNING");
+    rig_run(r, 2 * SECOND);
+    assert_string_equal(rig_tasks(r), "t0 DRAINING");
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, rig_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(the_request),         cmocka_unit_test(answers),          cmocka_unit_test(urls),
-        TEST(coordinators_decide), TEST(one_question_per_coordinator), TEST(coordinators_take_turns),
-        TEST(late_answers),        TEST(the_next_leader_asks_again),
+        TEST(the_request),
+        cmocka_unit_test(answers),
+        cmocka_unit_test(urls),
+        TEST(coordinators_decide),
+        TEST(one_question_per_coordinator),
+        TEST(coordinators_take_turns),
+        TEST(late_answers),
+        TEST(the_next_leader_asks_again),
+        TEST(a_consent_serves_no_later_drain),
+        TEST(a_consent_expires),
+        TEST(one_failed_check_does_not_replace_the_consent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
