@@ -27,7 +27,7 @@ static bool may_go_ahead(const struct updater *u)
 }
 
 /* `i` is NULL if the updater has not met the instance. */
-static bool goes_first(const struct sched *s, const struct updater *u, const struct instance *i, const struct task *t)
+static bool goes_first(struct sched *s, const struct updater *u, const struct instance *i, const struct task *t)
 {
     /* A rollback leaves untouched instances alone. */
     if (!i && !u->forward) return false;
@@ -38,8 +38,8 @@ static bool goes_first(const struct sched *s, const struct updater *u, const str
 
     if (!t || task_runs_healthy(t)) return false;
 
-    /* Its new task might stay pending too, and later start as a further canary. */
-    if (u->canaries && t->status == API_SCHEDULE_STATUS_PENDING) return false;
+    /* A canary that finds no agent would keep the update from its pause. One between two crashes will find one. */
+    if (u->canaries && t->status == API_SCHEDULE_STATUS_PENDING) return t->failure_count && !gate_task_is_blocked(s, t);
 
     return updater_task_is_in_trouble(s, u, t);
 }

@@ -105,13 +105,17 @@ bool wish_run(struct wished_service *w, struct wish_file file)
     return true;
 }
 
-/* The first instance to try a version is one that already has it, or else a new one, or else the lowest. */
+/* The first instance to try a version is one that already has it, or else a new one, a broken one, the lowest. */
 static int first_to_try(const struct wished_service *w, struct wish_file file)
 {
     unsigned ids = ids_of_file(file);
     for (int i = 0; i < WISH_INSTANCES; i++)
         if (ids >> i & 1 && w->on[i] == file.version) return i;
-    return __builtin_ctz(ids & ~present_ids(w) ? ids & ~present_ids(w) : ids);
+    if (ids & ~present_ids(w)) return __builtin_ctz(ids & ~present_ids(w));
+
+    for (int i = 0; i < WISH_INSTANCES; i++)
+        if (ids >> i & 1 && version_is_broken(w->on[i])) return i;
+    return __builtin_ctz(ids);
 }
 
 void wish_roll(struct wished_service *w)
