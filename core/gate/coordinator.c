@@ -152,7 +152,6 @@ enum gate_verdict coordinator_check(struct sched *s, const struct gate_request *
     if (consent->until_ms && s->mono_ms < consent->until_ms) return GATE_ALLOWS;
 
     /* A consent that has expired unused is asked for again, also in an early retry. */
-    consent->ask_again = q->ask_again;
     if (consent->owes_question || consent->until_ms) ask(s, q, consent);
     consent->owes_question = false;
     return GATE_WAITS_FOR_COORDINATOR;
@@ -187,10 +186,10 @@ static void use_consent(struct sched *s, struct sched_timer *timer)
 {
     struct gate_wait *w = container_of(timer, struct gate_wait, consent.retry);
     const struct task *t = store_task(s->store, w->task->id);
-    if (!t || s->mono_ms >= w->consent.until_ms) return;
+    if (!t || !w->ask_again || s->mono_ms >= w->consent.until_ms) return;
 
     sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, RETRY_MS, use_consent);
-    w->consent.ask_again(s, t);
+    w->ask_again(s, t);
 }
 
 static void deliver_answer(struct sched *s, struct gate_wait *w, const struct task *t, uint64_t question, bool agrees)
@@ -209,7 +208,7 @@ static void deliver_answer(struct sched *s, struct gate_wait *w, const struct ta
     /* It has agreed to an earlier request. The present one has found it busy, and gets its own question now. */
     if (w->verdict != GATE_WAITS_FOR_COORDINATOR) return;
     w->consent.owes_question = true;
-    w->consent.ask_again(s, t);
+    w->ask_again(s, t);
 }
 
 void coordinator_answered(struct sched *s, const struct sched_event *ev)

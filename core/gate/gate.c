@@ -30,7 +30,8 @@ const struct gate_cause_row gate_causes[] = {
 
 bool gate_protects(struct sched *s, const struct task *t, const struct config *successor)
 {
-    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t) || task_may_recover(s, t)) return true;
+    if (status_in(t->status, ST(ASSIGNED) | ST(STARTING)) || task_runs_healthy(t) || task_may_recover(s, t))
+        return true;
 
     /* The instance is down, but may return with the config that it has. */
     return t->config != successor && t->status != API_SCHEDULE_STATUS_KILLING && !gate_task_is_blocked(s, t);
@@ -67,7 +68,6 @@ static struct room_request request_room(const struct gate_request *q, struct gat
 {
     w->leaves = q->leaves;
     w->arg = q->arg;
-    w->ask_again = q->ask_again;
     struct room_request r = { .config = q->successor,
                               .instance = q->task->instance_id,
                               .is_drain = gate_causes[q->cause].to == API_SCHEDULE_STATUS_DRAINING,

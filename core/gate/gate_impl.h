@@ -49,12 +49,11 @@ struct gated_job {
 /* What a coordinator has been asked for one request, and what it has said. A zeroed one has neither. */
 struct consent {
     const struct config *successor; /* of the request; only compared */
-    gate_ask_fn ask_again;
-    uint64_t question;        /* the open one; 0: none */
-    int64_t until_ms;         /* when its agreement expires, on the monotonic clock; 0: it has not agreed */
-    struct sched_timer retry; /* so that the other checks end before that */
-    enum gate_cause cause;    /* of the request */
-    bool owes_question;       /* the coordinator is asked once the other checks pass */
+    uint64_t question;              /* the open one; 0: none */
+    int64_t until_ms;               /* when its agreement expires, on the monotonic clock; 0: it has not agreed */
+    struct sched_timer retry;       /* so that the other checks end before that */
+    enum gate_cause cause;          /* of the request */
+    bool owes_question;             /* the coordinator is asked once the other checks pass */
 };
 
 struct gate_wait {
@@ -64,12 +63,13 @@ struct gate_wait {
     enum gate_verdict verdict;
     struct buf why;
     struct room_wait room;
-    fit_leaves_fn leaves; /* these three are those of the last request for room */
+    fit_leaves_fn leaves; /* these two are those of the last request for room */
     void *arg;
     gate_ask_fn ask_again;
-    struct sched_timer news; /* calls ask_again */
-    bool is_deferred;        /* gate_defer() */
-    uint64_t ticket;         /* of gate_check_launch() */
+    struct sched_timer news;     /* calls ask_again */
+    struct sched_timer recovery; /* the same, when a failed health check has become a sustained failure */
+    bool is_deferred;            /* gate_defer() */
+    uint64_t ticket;             /* of gate_check_launch() */
     struct consent consent;
     struct sched_timer idle;
     struct gated_job *stuck_in; /* NULL: it needs no attention */

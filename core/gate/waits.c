@@ -74,6 +74,7 @@ static void forget_wait(struct sched *s, struct sched_timer *t)
     sched_timer_cancel(s, t);
     wait_set_stuck(s, w, false);
     sched_timer_cancel(s, &w->news);
+    sched_timer_cancel(s, &w->recovery);
     map_remove(&s->gate->waits[gate_causes[w->cause].to], &w->by_task);
     room_wait_end(s, &w->room);
     buf_release(&w->why);
@@ -88,6 +89,8 @@ struct gate_wait *wait_find(const struct sched *s, const struct task *t, enum ga
     return t && waits->first ? (struct gate_wait *)map_find(waits, t->id) : NULL;
 }
 
+static void await_recovery(struct sched *s, struct gate_wait *w, const struct task *t);
+
 struct gate_wait *wait_open(struct sched *s, const struct gate_request *q)
 {
     struct gate_wait *w = wait_find(s, q->task, q->cause);
@@ -97,6 +100,8 @@ struct gate_wait *wait_open(struct sched *s, const struct gate_request *q)
         map_add(&s->gate->waits[gate_causes[q->cause].to], &w->by_task, w->task->id);
     }
     w->cause = q->cause;
+    w->ask_again = q->ask_again;
+    await_recovery(s, w, q->task);
     return w;
 }
 
@@ -167,6 +172,18 @@ static void on_news(struct sched *s, struct sched_timer *t)
         w->ask_again(s, task);
 }
 
+static void on_sustained_failure(struct sched *s, struct sched_timer *t)
+{
+    sched_timer_set(s, &container_of(t, struct gate_wait, recovery)->news, TIMER_NEEDS_FRAMEWORK, 0, on_news);
+}
+
+/* No event tells that a task which may recover has lost its protection. */
+static void await_recovery(struct sched *s, struct gate_wait *w, const struct task *t)
+{
+    if (task_may_recover(s, t))
+        sched_timer_set(s, &w->recovery, TIMER_NEEDS_FRAMEWORK, task_recovery_left_ms(s, t), on_sustained_failure);
+}
+
 static void tell_later(struct sched *s, struct gate_wait *w)
 {
     if (w->room.hold && w->room.status != ROOM_READY && !sched_timer_is_set(&w->news))
@@ -203,6 +220,7 @@ void waits_on_task_changed(struct sched *s, const struct task_changed *c)
         /* The task may have lost its protection. */
         if (!c->deleted && !status_in(c->task->status, TASKS_STOPPING | TASKS_TERMINAL)) {
             tell_later(s, w);
+            await_recovery(s, w, c->task);
             continue;
         }
 

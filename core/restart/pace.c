@@ -182,6 +182,12 @@ static bool watch_batch(struct sched *s, const struct job *j, struct api_job_res
 /* ---------------- the next batch ---------------- */
 
 static void on_look(struct sched *s, struct sched_timer *timer);
+static void on_job_changed(struct sched *s, const struct api_job_key *key);
+
+static void ask_again(struct sched *s, const struct task *t)
+{
+    on_job_changed(s, task_job(t));
+}
 
 /* One that is pending, or is stopping already, gets a new process anyway. */
 static bool must_be_stopped(const struct task *t)
@@ -218,7 +224,8 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
                               .even_if_blocked = r->settings->even_if_blocked,
                               .batch = r->settings->batch_size,
                               .max_unavailable = max_unavailable_of(t->config->api),
-                              .surge = restart_surge_terms(r, t) };
+                              .surge = restart_surge_terms(r, t),
+                              .ask_again = ask_again };
     struct str why;
     enum gate_verdict v = GATE_ALLOWS;
 
@@ -244,10 +251,10 @@ static enum gate_verdict restart_task(struct sched *s, struct pacer *p, const st
     if (v == GATE_ALLOWS) return v;
     if (v == GATE_WAITS_FOR_SURGE_QUOTA) return drop_surge(r, "the role has no quota for an extra instance");
 
-    /* A task that may recover is protected only for a short time, which is awaited. */
+    /* These two waits end by themselves. */
     int64_t most_ms = deadline_ms(s, j);
+    if (v == GATE_WAITS_FOR_CLEARING || task_may_recover(s, t)) most_ms += PATIENCE_MS;
     if (s->wall_ms - r->changed_ms <= most_ms || s->mono_ms - sched_connected_since(s) <= most_ms) return v;
-    if (task_may_recover(s, t) && s->wall_ms - r->changed_ms <= most_ms + PATIENCE_MS) return v;
 
     if (q.surge.n && (v == GATE_WAITS_FOR_EXTRA || v == GATE_WAITS_FOR_REPLACEMENT))
         return drop_surge(r, "no extra instance was available in time");
@@ -298,6 +305,14 @@ static enum gate_verdict restart_next(struct sched *s, struct pacer *p, const st
     return GATE_WAITS_FOR_ROOM;
 }
 
+/* The gate calls back when the room is there. Until then only the request must be renewed, and the deadline kept. */
+static void await_room(struct sched *s, struct pacer *p, const struct job *j, const struct api_job_restart *r)
+{
+    int64_t ms = gate_retry_ms(GATE_WAITS_FOR_ROOM, 1), left_ms = r->changed_ms + deadline_ms(s, j) - s->wall_ms;
+    if (left_ms < ms) ms = left_ms;
+    if (ms > LOOK_MS) sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, ms, on_look);
+}
+
 /* Restarts as many instances of the batch as the gate and the step allow. Returns whether the restart has changed. */
 static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, struct api_job_restart *r)
 {
@@ -328,7 +343,8 @@ static bool fill_batch(struct sched *s, struct pacer *p, const struct job *j, st
     add_ids(&r->current, &r->n_current, &begun, a);
 
     /* The instances that have been restarted must be watched while the next one waits. */
-    if (!r->n_waiting || (v == GATE_WAITS_FOR_ROOM && r->n_current)) r->unfilled = 0;
+    if (!r->n_waiting || (gate_waits_in_queue(v) && r->n_current)) r->unfilled = 0;
+    if (gate_waits_in_queue(v) && !r->n_current) await_room(s, p, j, r);
     if (v == GATE_WAITS_FOR_ANSWER) sched_timer_set(s, &p->timer, TIMER_NEEDS_FRAMEWORK, gate_retry_ms(v, 1), on_look);
     r->batch_ms = s->wall_ms;
     return r->unfilled != unfilled_before || r->uses_surge != used_surge || r->state != API_RESTART_STATE_RUNNING;
@@ -436,9 +452,10 @@ static void on_look(struct sched *s, struct sched_timer *timer)
 static void on_job_changed(struct sched *s, const struct api_job_key *key)
 {
     const struct job *j = store_job(s->store, key);
-    if (!restart_running(j)) return;
+    struct pacer *p = j && s->restarts->pacers.first ? (struct pacer *)map_find(&s->restarts->pacers, j->text) : NULL;
 
-    struct pacer *p = (struct pacer *)map_find(&s->restarts->pacers, j->text);
+    /* One that has ended must still give up the room that it holds. */
+    if (!p && !restart_running(j)) return;
     if (!p) {
         p = xcalloc(1, sizeof(*p));
         p->key = thrift_clone(&api_job_key_desc, key, &p->arena);

@@ -83,6 +83,7 @@ static void wait_at_gate(struct sched *s, struct instance *i, const struct gate_
                                                     s->config.sla_aware_kill_retry_max_delay);
     sched_timer_set(s, &i->timer, TIMER_NEEDS_FRAMEWORK, delay_ms, on_timer);
     if (i->gate == GATE_WAITS_FOR_POLICY) progress_await_uptime(s, i, q);
+    progress_await_recovery(s, i, q->task);
 }
 
 /* ---------------- one instance ---------------- */

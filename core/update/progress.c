@@ -46,6 +46,14 @@ void progress_await_uptime(struct sched *s, struct instance *i, const struct gat
     if (uptime_ms) i->wait_ends_ms = i->updater->progress_ms + uptime_ms + i->sla_delay;
 }
 
+/* Only the first failure counts, or an instance whose health keeps changing would put the deadline off for ever. */
+void progress_await_recovery(struct sched *s, struct instance *i, const struct task *t)
+{
+    if (!task_may_recover(s, t) || i->updater->cause == GATE_AURORA_UPDATE) return;
+    if (!i->recovery_ms) i->recovery_ms = s->mono_ms + task_recovery_left_ms(s, t);
+    if (i->wait_ends_ms < i->recovery_ms) i->wait_ends_ms = i->recovery_ms;
+}
+
 /* The deadline counts from the end of the latest wait. */
 static void excuse_wait(const struct sched *s, const struct instance *i)
 {

@@ -51,6 +51,7 @@ struct instance {
     int64_t stable_ms;        /* when it will be, on the monotonic clock; 0: not known yet */
     int64_t sla_delay;
     int64_t wait_ends_ms; /* when its deliberate wait ends at the latest, on the monotonic clock; 0: it has none */
+    int64_t recovery_ms;  /* the same for its first wait for a recovery */
     struct updater *updater;
     bool changed;
     struct instance *prev, *next;                 /* in updater.changed */
@@ -213,6 +214,8 @@ void progress_made(struct sched *s, struct updater *u);
 /* The instance begins a wait that its job asks for: while t shuts down, or for the SLA policy's duration. */
 void progress_await_shutdown(struct sched *s, struct instance *i, const struct task *t);
 void progress_await_uptime(struct sched *s, struct instance *i, const struct gate_request *q);
+/* The same until t, if it may recover, has done so or has lost its protection. */
+void progress_await_recovery(struct sched *s, struct instance *i, const struct task *t);
 /* The instance's wait, if it had one, is over. */
 void progress_end_wait(struct sched *s, struct instance *i);
 

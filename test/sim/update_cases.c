@@ -774,7 +774,9 @@ static void only_a_second_crash_outweighs_spreading(struct cluster *c, uint64_t 
 
 static void an_update_returns_to_the_agent_of_one_crash(struct cluster *c, uint64_t seed)
 {
-    start_with(c, 2, seed, (struct file){ .version = 1, .instances = 2, .watch_ms = MINUTE });
+    start(c, 2, seed);
+    deploy(c, (struct file){ .version = 1, .instances = 2, .watch_ms = MINUTE });
+    run(c, 8 * SECOND);
     allocator_exit(c->x.m, process_of(c, 0), RIG_FAILED);
     run(c, 10 * SECOND);
     deploy(c, (struct file){ .version = 2, .instances = 2 });

@@ -255,7 +255,7 @@ static void a_consent_expires(void **state)
     struct rig *r = *state;
     run_job(r, "j", 1, "\"coordinatorUrl\":\"http://c\"");
     drain(r, 3600);
-    wait_find(r->s, rig_task(r, "t0"), GATE_DRAIN)->consent.ask_again = ignore_consent;
+    wait_find(r->s, rig_task(r, "t0"), GATE_DRAIN)->ask_again = ignore_consent;
     rig_run(r, MINUTE - 6 * SECOND);
     answer(r, 1, 200, "{\"drain\":true}");
     rig_run(r, 10 * SECOND);
