@@ -22,12 +22,13 @@
 enum { SECOND = 1000, MINUTE = 60 * SECOND, AGENT_CPUS = 6, INSTANCES = 3, EPISODES = 3, BACKLOG = 3, NONE = -1 };
 enum {
     WATCH_MS = 4 * SECOND,
+    SHUTDOWN_MS = 3 * SECOND,
     LONGEST_BATCH_MS = MINUTE,
-    PROMPT_MS = 12 * SECOND,                     /* two offers, if the master ignores REVIVE */
-    STEP_MS = WATCH_MS + PROMPT_MS + 4 * SECOND, /* from one launch of a change to the next, with a shutdown */
-    TAKEOVER_MS = 45 * SECOND,                   /* until a new leader places all tasks */
-    STARVED_MS = 4 * LONGEST_BATCH_MS,           /* the running jobs, the backlog, another wait, a cron schedule */
-    LAPSE_MS = 11 * MINUTE,                      /* of what an update keeps for its rollback */
+    PROMPT_MS = 12 * SECOND,                               /* two offers, if the master ignores REVIVE */
+    STEP_MS = WATCH_MS + PROMPT_MS + SHUTDOWN_MS + SECOND, /* from one launch of a change to the next */
+    TAKEOVER_MS = 45 * SECOND,                             /* until a new leader places all tasks */
+    STARVED_MS = 4 * LONGEST_BATCH_MS, /* the running jobs, the backlog, another wait, a cron schedule */
+    LAPSE_MS = 11 * MINUTE,            /* of what an update keeps for its rollback */
 };
 
 enum service_index { WEB, PROXY, DATABASE, CRON, SERVICES };
@@ -41,7 +42,7 @@ static const struct {
     [CRON] = { "cron", "'cron':'* * * * *','overlap':'kill'", 1 },
 };
 
-/* Its number is its disk in MB, which the agents see. */
+/* Its number is in its command. */
 struct version {
     int number, cpus;
     bool has_port;
@@ -55,6 +56,7 @@ struct service {
     int launches_until_crash; /* of that version; 0: it works */
     int first_new;            /* processes from this index on are younger than the change */
     int64_t moved_ms;         /* when the change began, or an instance was last launched */
+    int64_t overtaken_ms;     /* when a later job got room that it could use; 0: not since moved_ms */
     struct model_process *latest[INSTANCES];
 };
 
@@ -69,6 +71,7 @@ struct run {
     int64_t changing_ms; /* when a change that may hold room was last under way */
     int64_t used_ms[VOLUME_AGENTS];
     int64_t ends_ms[MODEL_PROCESSES]; /* when a process exits by itself; 0: never */
+    int versions[MODEL_PROCESSES];
 
     struct {
         int64_t submitted_ms;
@@ -116,8 +119,8 @@ static bool must_change(const struct run *r, int job, int instance)
 {
     const struct service *j = &r->services[job];
     const struct model_process *p = j->latest[instance];
-    if (j->change == UPDATING) return p->disk_mb != j->target.number;
-    if (j->change == ROLLING_BACK) return p->disk_mb == j->target.number;
+    if (j->change == UPDATING) return r->versions[p - r->m->processes] != j->target.number;
+    if (j->change == ROLLING_BACK) return r->versions[p - r->m->processes] == j->target.number;
     return j->change == RESTARTING && p - r->m->processes < j->first_new;
 }
 
@@ -131,7 +134,7 @@ static struct version next_version(const struct run *r, int job, int instance)
     const struct service *j = &r->services[job];
     const struct model_process *p = j->latest[instance];
     if (j->change == UPDATING) return j->target;
-    return (struct version){ p->disk_mb, p->cpus, p->has_port };
+    return (struct version){ r->versions[p - r->m->processes], p->cpus, p->has_port };
 }
 
 static bool is_eligible(const struct run *r, int job, int agent)
@@ -150,6 +153,12 @@ static bool fits_beside_services(const struct run *r, int job, int instance, int
         cpus += p->cpus;
         ports += p->has_port;
     }
+
+    /* Mesos offers nothing of an agent that services fill, so the scheduler cannot know that its port is free. */
+    const struct model_process *own = r->services[job].latest[instance];
+    if (next.has_port && !own->has_port && own->agent == agent && cpus - next.cpus + own->cpus == AGENT_CPUS)
+        return false;
+
     return is_eligible(r, job, agent) && cpus <= AGENT_CPUS && ports <= 1;
 }
 
@@ -183,25 +192,32 @@ static bool runs_completely(const struct run *r, int job)
 
 /* ---------------- the rules ---------------- */
 
-static void check_turn(struct run *r, const struct model_process *batch, int64_t submitted_ms)
+/* Whether the batch task has room that would complete what the job's first waiting instance needs. */
+static bool overtakes(const struct run *r, const struct model_process *batch, int64_t submitted_ms, int job)
 {
-    EACH_INSTANCE(job, i)
-    {
-        const struct service *j = &r->services[job];
-        if (j->change == ROLLING_BACK || (!must_change(r, job, i) && !must_move(r, job, i))) continue;
+    const struct service *j = &r->services[job];
+    if (j->change == ROLLING_BACK || !count_unfinished(r, job) || !is_eligible(r, job, batch->agent)) return false;
 
-        /* Only then is it certain that the instance has been waiting, and for nothing but room. */
-        int64_t before_ms = submitted_ms - (job == CRON ? MINUTE : 0) - STEP_MS;
-        if (j->moved_ms > before_ms || r->drained_ms > before_ms || r->m->failover_ms > before_ms) continue;
-        if (!runs_completely(r, job) || !is_eligible(r, job, batch->agent)) continue;
+    /* Only then is it certain that the instance was there first, and waits for nothing but room. */
+    int64_t before_ms = submitted_ms - (job == CRON ? MINUTE : 0) - STEP_MS;
+    if (j->moved_ms > before_ms || r->drained_ms > before_ms || r->m->failover_ms > before_ms) return false;
+    if (!runs_completely(r, job)) return false;
 
-        const struct model_process *p = j->latest[i];
-        struct version next = next_version(r, job, i);
-        bool is_here = p->agent == batch->agent;
-        if (next.has_port && !batch->has_port && !(is_here && p->has_port)) continue;
-        if (batch->cpus + (is_here ? p->cpus : 0) >= next.cpus)
-            violate(r, "turn", TEXT(r, "%s takes what %s waits for", batch->instance.p, p->instance.p));
-    }
+    int i = 0;
+    while (!must_change(r, job, i) && !must_move(r, job, i)) i++;
+    const struct model_process *p = j->latest[i];
+    struct version next = next_version(r, job, i);
+    bool is_here = p->agent == batch->agent;
+    if (next.has_port && !batch->has_port && !(is_here && p->has_port)) return false;
+    return batch->cpus + (is_here ? p->cpus : 0) >= next.cpus;
+}
+
+/* There may have been enough for both. */
+static void check_turns(struct run *r)
+{
+    for (int job = 0; job < SERVICES; job++)
+        if (r->services[job].overtaken_ms && is_overdue(r, r->services[job].overtaken_ms, SHUTDOWN_MS + PROMPT_MS))
+            violate(r, "turn", TEXT(r, "a later job has taken what %s waits for", kinds[job].name));
 }
 
 static void check_successors(struct run *r)
@@ -212,7 +228,7 @@ static void check_successors(struct run *r)
         const struct model_process *p = j->latest[i];
 
         /* The drained agent may be the one that had its volume, or the room for it. */
-        bool is_excused = r->drained_ms > p->exits_ms - STEP_MS || (job == DATABASE && p->agent == r->drained);
+        bool is_excused = r->drained_ms >= p->exits_ms - SHUTDOWN_MS || (job == DATABASE && p->agent == r->drained);
         if (p->state == RIG_KILLED && !is_excused && is_overdue(r, p->exits_ms, PROMPT_MS))
             violate(r, "prompt", TEXT(r, "%s has been stopped, and has no successor", p->instance.p));
 
@@ -277,7 +293,9 @@ static void note_batch(struct run *r, const struct model_process *p, int number)
     r->n_plain_pending -= r->batches[number].is_plain;
     r->n_other_pending -= !r->batches[number].is_plain;
     totals.batches++;
-    check_turn(r, p, r->batches[number].submitted_ms);
+    for (int job = 0; job < SERVICES; job++)
+        if (!r->services[job].overtaken_ms && overtakes(r, p, r->batches[number].submitted_ms, job))
+            r->services[job].overtaken_ms = NOW(r);
 }
 
 static void note_instance(struct run *r, struct model_process *p, int job, int instance)
@@ -287,9 +305,13 @@ static void note_instance(struct run *r, struct model_process *p, int job, int i
         r->progress_ms = NOW(r);
         totals.steps++;
     }
+    struct str command = store_task(r->m->rig.mirror, p->task_id)->config->api->executor_config->data;
+    r->versions[p - r->m->processes] = (int)strtol((const char *)memchr(command.p, '@', command.n) + 1, NULL, 10);
+    trace(r, "size", TEXT(r, "%s %d%s", p->instance.p, p->cpus, p->has_port ? "p" : ""));
     j->latest[instance] = p;
+    j->overtaken_ms = 0;
     j->moved_ms = NOW(r);
-    if (j->launches_until_crash && p->disk_mb == j->target.number && !--j->launches_until_crash)
+    if (j->launches_until_crash && r->versions[p - r->m->processes] == j->target.number && !--j->launches_until_crash)
         r->ends_ms[p - r->m->processes] = NOW(r) + WATCH_MS / 2;
 }
 
@@ -309,8 +331,8 @@ static void observe(const struct effect *e, void *run)
 /* In `fields`, ' stands for ". */
 static void apply(struct run *r, const char *key, struct version v, const char *fields)
 {
-    char *file = (char *)TEXT(r, "{'job':'%s','command':'true','cpus':%d,'ram':64,'disk':%d,%s%s}", key, v.cpus,
-                              v.number, v.has_port ? "'ports':{'http':{'host':8080}}," : "", fields);
+    char *file = (char *)TEXT(r, "{'job':'%s','command':'@%d','cpus':%d,'ram':64,'disk':1,%s%s}", key, v.number, v.cpus,
+                              v.has_port ? "'ports':{'http':{'host':8080}}," : "", fields);
     trace(r, "apply", file);
     for (char *quote = file; (quote = strchr(quote, '\''));) *quote = '"';
 
@@ -378,6 +400,7 @@ static void pass_time(struct run *r, int ms)
         while (r->n_plain_pending < BACKLOG) submit_batch(r);
 
         volume_agents_run(r->m, SECOND);
+        check_turns(r);
         check_successors(r);
         check_progress(r);
         check_idle_cpus(r);
@@ -446,6 +469,7 @@ static void end_changes(struct run *r)
         assert_true(volume_agents_call(r->m, "abortJobRestart", TEXT(r, "{%s}", key_of(r, job))));
         j->change = UNCHANGED;
         j->launches_until_crash = 0;
+        j->overtaken_ms = 0;
     }
     if (r->drained == NONE) return;
 
