@@ -54,10 +54,10 @@ struct service {
     enum change change;
     struct version target;    /* of the last update */
     int launches_until_crash; /* of that version; 0: it works */
-    int first_new;            /* processes from this index on are younger than the change */
     int64_t moved_ms;         /* when the change began, or an instance was last launched */
     int64_t overtaken_ms;     /* when a later job got room that it could use; 0: not since moved_ms */
     struct model_process *latest[INSTANCES];
+    struct model_process *before[INSTANCES]; /* the change */
 };
 
 struct run {
@@ -121,7 +121,7 @@ static bool must_change(const struct run *r, int job, int instance)
     const struct model_process *p = j->latest[instance];
     if (j->change == UPDATING) return r->versions[p - r->m->processes] != j->target.number;
     if (j->change == ROLLING_BACK) return r->versions[p - r->m->processes] == j->target.number;
-    return j->change == RESTARTING && p - r->m->processes < j->first_new;
+    return j->change == RESTARTING && p == j->before[instance];
 }
 
 static bool must_move(const struct run *r, int job, int instance)
@@ -168,6 +168,10 @@ static const struct model_process *find_possible_step(const struct run *r)
     EACH_INSTANCE(job, i)
     {
         if (r->services[job].change == ROLLING_BACK || (!must_change(r, job, i) && !must_move(r, job, i))) continue;
+
+        /* A run that has not started is replaced by the next one, which is a newcomer in the queue. */
+        if (job == CRON && !r->services[job].latest[i]->is_alive) continue;
+
         for (int agent = 0; agent < VOLUME_AGENTS; agent++)
             if (fits_beside_services(r, job, i, agent)) return r->services[job].latest[i];
     }
@@ -220,6 +224,16 @@ static void check_turns(struct run *r)
             violate(r, "turn", TEXT(r, "a later job has taken what %s waits for", kinds[job].name));
 }
 
+/* The job's own successors may take what is kept for a rollback. One that was smaller leaves no equal place behind. */
+static bool sibling_has_its_place(const struct service *j, int instance)
+{
+    const struct model_process *old = j->before[instance];
+    for (int i = 0; i < INSTANCES && j->before[i]; i++)
+        if (j->latest[i]->agent == old->agent && j->before[i]->agent != old->agent && j->before[i]->cpus < old->cpus)
+            return true;
+    return false;
+}
+
 static void check_successors(struct run *r)
 {
     EACH_INSTANCE(job, i)
@@ -232,7 +246,7 @@ static void check_successors(struct run *r)
         if (p->state == RIG_KILLED && !is_excused && is_overdue(r, p->exits_ms, PROMPT_MS))
             violate(r, "prompt", TEXT(r, "%s has been stopped, and has no successor", p->instance.p));
 
-        if (j->change == ROLLING_BACK && must_change(r, job, i) && r->drained == NONE &&
+        if (j->change == ROLLING_BACK && must_change(r, job, i) && r->drained == NONE && !sibling_has_its_place(j, i) &&
             is_overdue(r, j->moved_ms, STEP_MS))
             violate(r, "rollback", TEXT(r, "%s does not get its version back", p->instance.p));
     }
@@ -435,7 +449,7 @@ static void change(struct run *r, int job)
     static const int sizes[] = { 1, 1, 1, 1, 2, 2, 2, 3, 3, 4, AGENT_CPUS + 1 };
     struct service *j = &r->services[job];
     if (j->change != UNCHANGED || !runs_completely(r, job)) return;
-    j->first_new = r->m->n_processes;
+    memcpy(j->before, j->latest, sizeof(j->before));
     j->moved_ms = NOW(r);
 
     if (job != CRON && !draw(r, 6)) {
