@@ -290,6 +290,13 @@ bool hold_could_start(struct sched *s, const struct hold *h, struct fit_agent ag
     (void)fit_on_agent(s, &q, agent, &a);
     *looks += a.looks + filter_cost(h->config->api);
     if (needs_room) return a.verdict == FIT_YES;
+
+    /* A service that has taken the port, as by preempting this instance, keeps it. */
+    const struct task *holder = a.port.holder;
+    if (holder && holder->config->api->is_service && !job_key_eq(task_job(holder), h->config->api->job) &&
+        !config_is_pinned(h->config))
+        return false;
+
     if (a.port.port && task_has_fixed_port(h->predecessor, h->config)) return true;
     return a.verdict != FIT_NEVER && !(a.vetoes.n && a.vetoes.v[0].type == VETO_LIMIT_NOT_SATISFIED);
 }
