@@ -212,6 +212,12 @@ static Mesos__Offer__Operation *add_operation(Mesos__Scheduler__Call__Accept *ac
     return op;
 }
 
+static struct task_files_source files_source(const struct driver *d)
+{
+    return (struct task_files_source){ d->c.files_origin,
+                                       d->c.files_key ? d->c.files_key(d->c.arg) : (struct str){ 0 } };
+}
+
 static void send_accept(struct driver *d, const struct effect *e, const Mesos__Offer *offer, struct launches *l,
                         struct arena *a)
 {
@@ -222,7 +228,8 @@ static void send_accept(struct driver *d, const struct effect *e, const Mesos__O
     if (l->plain.n_task_infos) add_operation(&accept, MESOS__OFFER__OPERATION__TYPE__LAUNCH, a)->launch = &l->plain;
     for (size_t i = 0; i < l->n_groups; i++)
         add_operation(&accept, MESOS__OFFER__OPERATION__TYPE__LAUNCH_GROUP, a)->launch_group = l->groups[i];
-    volume_operations_add(&accept.operations, &accept.n_operations, e, offer, d->c.framework.role, d->c.principal, a);
+    volume_operations_add(&accept.operations, &accept.n_operations, e, offer, d->c.framework.role, d->c.principal,
+                          files_source(d), a);
     accept.filters = filters_new(e->launch.refuse_ms, a);
     Mesos__Scheduler__Call call = MESOS__SCHEDULER__CALL__INIT;
     call.type = MESOS__SCHEDULER__CALL__TYPE__ACCEPT;
@@ -240,7 +247,7 @@ static void build_launch(struct driver *d, const struct effect *e, const Mesos__
         .populate_discovery_info = d->c.populate_discovery_info,
         .cni_network = d->c.cni_network,
         .dns_domain = d->c.dns_domain,
-        .files = { d->c.files_origin, d->c.files_key ? d->c.files_key(d->c.arg) : (struct str){ 0 } },
+        .files = files_source(d),
     };
     l->plain.task_infos = ARENA_ARRAY(a, Mesos__TaskInfo *, e->launch.n_tasks);
     l->groups = ARENA_ARRAY(a, Mesos__Offer__Operation__LaunchGroup *, e->launch.n_tasks);

@@ -33,10 +33,9 @@ static struct str signed_text(const struct task *t, enum task_archive which, str
     return arena_strf(a, "%.*s/%s", STR_ARG(t->id), archive_names[which]);
 }
 
-static struct str token_of(struct str key, const struct task *t, enum task_archive which, struct arena *a)
+struct str task_files_sign(struct str key, struct str text, struct arena *a)
 {
     assert(key.n > 0);
-    struct str text = signed_text(t, which, a);
     uint8_t mac[SHA256_DIGEST_LENGTH];
     const uint8_t *made = HMAC(EVP_sha256(), key.p, (int)key.n, (const uint8_t *)text.p, text.n, mac, NULL);
     assert(made != NULL);
@@ -49,7 +48,7 @@ static struct str token_of(struct str key, const struct task *t, enum task_archi
 Mesos__CommandInfo__URI *task_files_uri(struct task_files_source from, const struct task *t, enum task_archive which,
                                         struct arena *a)
 {
-    struct str token = token_of(from.key, t, which, a);
+    struct str token = task_files_sign(from.key, signed_text(t, which, a), a);
     struct str url = arena_strf(a, "%.*s" TASK_FILES_ROUTE "%.*s/%s", STR_ARG(from.origin), STR_ARG(t->id), token.p);
 
     Mesos__CommandInfo__URI *u = proto_new(&mesos__command_info__uri__descriptor, a);
@@ -62,7 +61,7 @@ Mesos__CommandInfo__URI *task_files_uri(struct task_files_source from, const str
 static bool token_is_for(struct str key, const struct task *t, enum task_archive which, struct str token)
 {
     struct arena a = { 0 };
-    struct str expected = token_of(key, t, which, &a);
+    struct str expected = task_files_sign(key, signed_text(t, which, &a), &a);
     bool valid = token.n == expected.n && CRYPTO_memcmp(token.p, expected.p, expected.n) == 0;
     arena_release(&a);
     return valid;

@@ -23,6 +23,8 @@ enum task_archive {
     ARCHIVE_OF_FILES,   /* fetched last, if plan->n_files: the other files, and hard links to those with secrets */
 };
 
+/* The token for a text, in hexadecimal. */
+struct str task_files_sign(struct str key, struct str text, struct arena *a);
 Mesos__CommandInfo__URI *task_files_uri(struct task_files_source from, const struct task *t, enum task_archive which,
                                         struct arena *a);
 /* Finds the archive that a token is for. False if there is none. */

@@ -24,5 +24,7 @@ struct task_info_config {
  * impossible. The main process of a group has all resources of the instance; see mesos/group.h. */
 int task_info_build(const struct launch_task *lt, const Mesos__Offer *offer, const struct task_info_config *c,
                     struct arena *a, Mesos__TaskInfo **ret, const char **ret_why);
+/* One such resource. */
+Mesos__Resource *carve_resource(const Mesos__Resource *whole, const struct carve *c, struct arena *a);
 
 #endif

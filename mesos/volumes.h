@@ -6,6 +6,7 @@
 #define AURORA_MESOS_VOLUMES_H
 
 #include "core/sched/sched.h"
+#include "mesos/task_files.h"
 
 #include "mesos/mesos.pb-c.h"
 
@@ -17,6 +18,7 @@ void volume_attach(Mesos__TaskInfo *info, const struct launch_task *lt, const Me
 
 /* Appends the volume operations of an EFFECT_LAUNCH. `principal` may be unset. */
 void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_operations, const struct effect *e,
-                           const Mesos__Offer *offer, struct str role, struct str principal, struct arena *a);
+                           const Mesos__Offer *offer, struct str role, struct str principal,
+                           struct task_files_source scheduler, struct arena *a);
 
 #endif

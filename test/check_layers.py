@@ -11,10 +11,11 @@ IMPURE = re.compile(r"\b(fopen|fread|fwrite|printf|fprintf|puts|getenv|system|ra
                     r"clock_gettime|socket|open|read|write)\s*\(")
 MODULES = {
     "core": dict(may={"core"}, libs={"uthash", "yaml"}, pure=True),
-    "net": dict(may={"core", "net"}, libs={"uv", "llhttp", "openssl", "uthash"}),
+    "net": dict(may={"core", "net"}, libs={"uv", "llhttp", "openssl", "uthash", "isa-l"}),
     "log": dict(may={"core", "log"}, libs={"uv", "lmdb", "protobuf-c", "openssl", "zlib", "uthash", "libdeflate", "isa-l"}),
     "zk": dict(may={"core", "zk"}, libs={"uv", "zookeeper", "cjson"}),
-    "mesos": dict(may={"core", "net", "mesos"}, libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive"}),
+    "mesos": dict(may={"core", "net", "mesos"},
+                  libs={"uv", "protobuf-c", "openssl", "cjson", "uthash", "archive", "curl", "isa-l"}),
     "admin": dict(may={"core", "net", "log", "zk", "mesos", "admin"},
                   libs={"uv", "cjson", "systemd", "zlib", "openssl", "uthash", "protobuf-c", "ldns", "curl", "libdeflate", "pcre2", "gssapi"}),
 }
@@ -22,9 +23,9 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tasks", "record", "volumes", "placement", "quota", "gate", "jobs", "sla", "cron",
-             "update", "restart", "per_agent", "maintenance", "deploy", "status", "secrets"],
+             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "secrets"],
     "log": ["paxos", "disk", "entry"],
-    "mesos": ["output", "local/master", "local/agent", "local"],
+    "mesos": ["output", "transfer", "local/master", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
               "client/operator", "client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
               "api/dns", "server/cluster", "server/backup", "tools", "api/http", "server"],

@@ -29,7 +29,8 @@ extern const struct verb update_abort, update_info, update_list, update_pause, u
 extern const struct verb job_history, job_plan, job_revert, job_run, job_scale, update_promote;
 extern const struct verb job_forget, job_import, job_start, job_stop;
 extern const struct verb agent_activate, agent_drain, agent_list, cluster_status, completion_script;
-extern const struct verb volume_delete, volume_list;
+extern const struct verb volume_abort, volume_delete, volume_export, volume_import, volume_list, volume_move,
+    volume_use;
 extern const struct verb secret_delete, secret_list, secret_reencrypt, secret_set;
 extern const struct verb notify_test;
 extern const struct verb replica_add, replica_list, replica_remove, replica_replace;

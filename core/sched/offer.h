@@ -33,6 +33,7 @@ struct offer_volume {
     struct str instance; /* role/environment/name/number */
     struct str cluster;
     bool is_created; /* false: it is only reserved */
+    bool is_copy;    /* an import or a move has created it */
 };
 
 struct offer_attribute {

@@ -130,7 +130,7 @@ struct str download_obstacle(const struct sched *s, const struct config *config,
 }
 
 /* Only with the first launch that may need it, and before that launch leaves. */
-static void store_key(struct sched *s)
+void download_store_key(struct sched *s)
 {
     if (store_files_key(s->store).p || !s->config.new_files_key.p || !store_framework_id(s->store).p) return;
 
@@ -149,7 +149,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     }
     if (t->status != API_SCHEDULE_STATUS_ASSIGNED) return;
 
-    store_key(s);
+    download_store_key(s);
     bool is_launched_now = c->from == API_SCHEDULE_STATUS_PENDING;
     if (is_launched_now && task_downloads_secrets(t)) open_download(s, t->id);
 }

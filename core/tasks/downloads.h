@@ -13,6 +13,9 @@ struct config;
 /* The states in which the fetcher may run. */
 #define TASKS_FETCHING (ST(ASSIGNED) | ST(STARTING))
 
+/* Stores the key unless there is one. For the launch of a task that is not stored. */
+void download_store_key(struct sched *s);
+
 /* Whether the URL of the task's secrets would work. Once false, it stays false. */
 bool download_of_secrets_is_open(const struct sched *s, struct str task_id);
 /* Closes that URL, and returns whether it was open. */

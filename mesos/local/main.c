@@ -6,8 +6,10 @@
 #include "core/base/logline.h"
 #include "mesos/local/agent/gateway.h"
 #include "mesos/local/agent/own_hosts.h"
+#include "mesos/local/agent/transfer.h"
 #include "mesos/local/agent/upkeep.h"
 #include "mesos/output/program.h"
+#include "mesos/transfer/program.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -139,6 +141,7 @@ int main(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], GATEWAY_MODE) == 0) return gateway_main();
     if (argc > 1 && strcmp(argv[1], OWN_HOSTS_MODE) == 0) return own_hosts_main(argc, argv);
     if (argc > 1 && strcmp(argv[1], OUTPUT_MODE) == 0) return output_program(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], TRANSFER_MODE) == 0) return transfer_program(argc - 1, argv + 1);
 
     static struct program p;
     struct options o;

@@ -28,6 +28,8 @@ static const char *audit_key(const struct tfield *f)
         { "statuses", "statuses" },
         { "backupId", "backup" },
         { "volumeId", "volume" },
+        { "instance", "instances" },
+        { "host", "hosts" },
         { "name", "secret" },
         { "replica", "replica" },
         { "oldReplica", "old_replica" },

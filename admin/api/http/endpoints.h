@@ -16,6 +16,7 @@ struct site {
     struct gate *gate;
     struct page_queue queue;
     struct task_downloads *task_downloads; /* NULL before the first */
+    struct relay *relays;
 };
 
 /* What a handler gets. It appends the body and may change status (200) and type. */
@@ -148,6 +149,13 @@ void page_job_usage(struct page *p);
 struct str page_param(const struct page *p, const char *name, struct arena *a);
 /* A parameter that is a number from 0, cut to max. */
 int64_t page_number(const struct page *p, const char *name, int64_t otherwise, int64_t max);
+/* ---- endpoints_transfer.c ---- */
+void page_transfer(struct page *p);
+void page_task_transfer(struct page *p);
+/* Responds to the requests that have waited long enough, or whose transfer has ended. */
+void relays_continue(struct site *s);
+/* After the loop has ended. */
+void relays_free(struct site *s);
 /* ---- endpoints_exec.c ---- */
 void page_exec(struct page *p);
 void page_exec_input(struct page *p);

@@ -25,6 +25,7 @@ void site_free(struct site *s)
     if (!s) return;
     page_queue_release(&s->queue);
     task_downloads_free(s->task_downloads);
+    relays_free(s);
     gate_free(s->gate);
     free(s);
 }
@@ -168,7 +169,7 @@ void page_record(struct site *s, const struct http_request *r, struct str user, 
 
 static void record(struct site *s, const struct visit *v, int status)
 {
-    if (is_change(v->request, v->route) && !v->route->own_permission)
+    if (!v->route->own_permission && is_change(v->request, v->route))
         page_record(s, v->request, v->user, v->route->path, status);
 }
 
@@ -318,6 +319,7 @@ static void queue_visit(struct site *s, const struct visit *v)
 
 bool site_continue(struct site *s)
 {
+    relays_continue(s);
     return page_queue_continue(&s->queue);
 }
 

@@ -57,6 +57,8 @@ struct site_config {
     void (*quit)(void *arg);
     /* POST /massfailure */
     void (*confirm_failure)(void *arg);
+    /* Steps an EV_TRANSFER. */
+    void (*report_transfer)(const struct transfer_report *r, void *arg);
     void *arg;
 };
 

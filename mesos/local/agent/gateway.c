@@ -138,17 +138,17 @@ static int listen_in(const char *directory)
 
 /* ---------------- the container ---------------- */
 
-static void add_program(const struct gateway *g, struct words *options)
+void gateway_add_program(const char *program, struct words *options)
 {
     struct buf libraries = { 0 };
-    buf_addf(&libraries, "%.*s/../lib", (int)(strrchr(g->program, '/') - g->program), g->program);
+    buf_addf(&libraries, "%.*s/../lib", (int)(strrchr(program, '/') - program), program);
     if (access(buf_cstr(&libraries), F_OK) == 0)
         words_addf(options, "--volume=%s:" LIBRARIES ":ro", buf_cstr(&libraries));
     buf_release(&libraries);
 
     options_host_files(options, false);
     if (access("/etc/ld.so.cache", F_OK) == 0) WORDS_ADD(options, "--volume=/etc/ld.so.cache:/etc/ld.so.cache:ro");
-    words_addf(options, "--volume=%s:" PROGRAM ":ro", g->program);
+    words_addf(options, "--volume=%s:" PROGRAM ":ro", program);
     WORDS_ADD(options, "--entrypoint=" PROGRAM);
 }
 
@@ -156,7 +156,7 @@ static bool describe(const cJSON *image, struct container_request *out, struct b
 {
     const struct gateway *g = arg;
     (void)image, (void)err_text;
-    add_program(g, &out->options);
+    gateway_add_program(g->program, &out->options);
     words_addf(&out->options, "--volume=%s:" DIRECTORY ":ro", g->directory.path);
     if (!g->engine->is_rootless) words_addf(&out->options, "--user=%u:%u", (unsigned)geteuid(), (unsigned)getegid());
     WORDS_ADD(&out->options, "--network=bridge", "--sysctl=net.ipv4.ip_unprivileged_port_start=0", "--cap-drop=ALL",

@@ -43,4 +43,7 @@ struct relay *gateway_open_relay(struct gateway *g, uint16_t port, struct relay_
 /* The main function of the process in the container. */
 int gateway_main(void);
 
+/* Appends the options with which a container of ENGINE_EMPTY_IMAGE runs mesos-local, whose path this is. */
+void gateway_add_program(const char *program, struct words *options);
+
 #endif

@@ -1,0 +1,216 @@
+#include "admin/client/job/transfer_watch.h"
+
+#include "admin/client/lib/http.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
+#include "admin/client/lib/wait.h"
+#include "core/transfer/transfer.h"
+#include "net/relay_end.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { LOOK_MS = 250, QUIET_WAIT_MS = 8000, REQUEST_MS = 40000, BAR_COLUMNS = 30 };
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_signal(int signo)
+{
+    is_interrupted = true;
+    (void)signal(signo, SIG_DFL);
+}
+
+/* ---------------- progress ---------------- */
+
+const char *transfer_bytes_text(int64_t bytes)
+{
+    if (bytes < 1 << 20) return arena_strf(&client.arena, "%.1f KB", (double)bytes / (1 << 10)).p;
+    if (bytes < 1 << 30) return arena_strf(&client.arena, "%.1f MB", (double)bytes / (1 << 20)).p;
+    return arena_strf(&client.arena, "%.2f GB", (double)bytes / (1 << 30)).p;
+}
+
+static const char *phase_text(enum api_transfer_phase phase)
+{
+    if (phase == API_TRANSFER_PHASE_STOPPING) return "Stopping the instance";
+    if (phase == API_TRANSFER_PHASE_COPYING) return "Copying";
+    if (phase == API_TRANSFER_PHASE_VERIFYING) return "Verifying";
+    return "Preparing";
+}
+
+void transfers_select(const struct job_pattern *jobs, struct api_volumes_result *r)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->n_transfers; i++)
+        if (job_pattern_fits(jobs, r->transfers[i].job)) r->transfers[n++] = r->transfers[i];
+    r->n_transfers = n;
+}
+
+void transfers_print(const struct cluster *c, const struct api_volumes_result *r)
+{
+    for (uint32_t i = 0; i < r->n_transfers; i++) {
+        const struct api_volume_transfer *t = &r->transfers[i];
+        if (transfer_has_ended(t)) continue;
+        say("%s/%d: %s by %s. %s, %s so far.", job_text(c->name, t->job), t->instance,
+            one_line(str_c(tenum_name(&api_transfer_kind_enum, t->kind))), one_line(t->user), phase_text(t->phase),
+            transfer_bytes_text(t->bytes));
+    }
+}
+
+/* Without an expected size it has only the bytes so far. */
+static void draw_bar(const struct api_volume_transfer *t, bool is_last)
+{
+    struct buf line = { 0 };
+    terminal_add_control(&line, "\r");
+    terminal_add_control(&line, "\033[K");
+    if (t->expected_bytes > 0) {
+        double part = (double)t->bytes / (double)t->expected_bytes;
+        if (part > 1 || (is_last && t->phase != API_TRANSFER_PHASE_FAILED)) part = 1;
+        buf_addc(&line, '[');
+        for (int i = 0; i < BAR_COLUMNS; i++) buf_addc(&line, i < part * BAR_COLUMNS ? '#' : ' ');
+        buf_addf(&line, "] %3.0f%%  ", 100 * part);
+    }
+    buf_addf(&line, "%s%s", transfer_bytes_text(t->bytes), is_last ? "\n" : "");
+    terminal_write_message(&line);
+    buf_release(&line);
+}
+
+static void show_progress(struct transfer_watch *w, const struct api_volume_transfer *now)
+{
+    bool wants_bar = now->phase == API_TRANSFER_PHASE_COPYING && now->bytes > 0 && isatty(STDERR_FILENO);
+    if (w->has_bar && !wants_bar) draw_bar(now, true);
+    if (now->phase != w->transfer.phase && !transfer_has_ended(now)) say("%s.", phase_text(now->phase));
+    if (wants_bar) draw_bar(now, false);
+    w->has_bar = wants_bar;
+
+    if (now->phase != w->transfer.phase) {
+        w->changed_ms = client_now_ms();
+        w->has_told_wait = false;
+    } else if (now->message.n && !w->has_told_wait && client_now_ms() - w->changed_ms > QUIET_WAIT_MS) {
+        say("Waiting: %s.", one_line(now->message));
+        w->has_told_wait = true;
+    }
+}
+
+/* ---------------- asking the leader ---------------- */
+
+/* A new leader knows no transfer. The records tell whether the old one had completed it. */
+static void infer_outcome(struct api_volume_transfer *t, const struct api_volumes_result *r)
+{
+    struct str target_id = t->target_id.p ? t->target_id : t->id;
+    for (uint32_t i = 0; i < r->n_volumes; i++) {
+        const struct api_persistent_volume *v = &r->volumes[i];
+        if (!str_eq(v->id, target_id) || v->spare || v->state != API_VOLUME_STATE_READY) continue;
+        t->phase = API_TRANSFER_PHASE_SUCCEEDED;
+        t->target_id = v->id;
+        t->target_host = v->host;
+        return;
+    }
+    t->phase = API_TRANSFER_PHASE_FAILED;
+    t->message = STR("the scheduler has restarted, or another one has taken over");
+}
+
+static enum status look(struct transfer_watch *w)
+{
+    struct arena a = { 0 };
+    struct api_response *r;
+    struct api_job_key job = w->key->job;
+    if (is_interrupted && !w->has_aborted) {
+        struct api_abort_volume_transfer_args args = { &job, true, w->transfer.instance };
+        (void)rpc_ask(w->cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &a, &r);
+        w->has_aborted = true;
+    }
+    struct api_list_volumes_args args = { .job = &job };
+    enum status st = rpc_ask(w->cluster, API_METHOD_LIST_VOLUMES, &args, RPC_REPEAT, &a, &r);
+    const struct api_volumes_result *all = st ? NULL : r->result->volumes_result;
+    if (!all) {
+        arena_release(&a);
+        return st ? st : fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+    }
+
+    struct api_volume_transfer *now = NULL;
+    for (uint32_t i = 0; i < all->n_transfers; i++)
+        if (str_eq(all->transfers[i].id, w->transfer.id)) now = &all->transfers[i];
+    if (!now) {
+        now = thrift_clone(&api_volume_transfer_desc, &w->transfer, &a);
+        infer_outcome(now, all);
+    }
+    show_progress(w, now);
+    arena_release(&w->arena);
+    w->arena = a;
+    w->transfer = *now;
+    w->looked_ms = client_now_ms();
+    return STATUS_OK;
+}
+
+enum status transfer_watch_begin(struct transfer_watch *w, enum api_method method, const void *args)
+{
+    struct api_response *r;
+    enum status st = rpc_wait_ready(w->cluster);
+    if (!st) st = rpc_ask(w->cluster, method, args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+    if (!r->result || !r->result->volumes_result || !r->result->volumes_result->n_transfers)
+        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+    w->transfer = r->result->volumes_result->transfers[0];
+    w->changed_ms = client_now_ms();
+    (void)signal(SIGINT, on_signal);
+    (void)signal(SIGTERM, on_signal);
+    (void)signal(SIGPIPE, SIG_IGN);
+    return STATUS_OK;
+}
+
+enum status transfer_watch_end(struct transfer_watch *w)
+{
+    const struct api_volume_transfer *t = &w->transfer;
+    enum status st = STATUS_OK;
+    for (struct wait wait = { .pause_ms = LOOK_MS }; !st && !transfer_has_ended(t) && wait_round(&wait);) st = look(w);
+    (void)signal(SIGINT, SIG_DFL);
+    (void)signal(SIGTERM, SIG_DFL);
+    if (st) return st;
+
+    if (t->phase == API_TRANSFER_PHASE_FAILED)
+        return fail(is_interrupted ? STATUS_INTERRUPTED : STATUS_FAILED,
+                    "The transfer has failed: %s. The instance's data is unchanged.", one_line(t->message));
+    if (t->warning.n) warn("%s.", one_line(t->warning));
+    return STATUS_OK;
+}
+
+/* ---------------- the archive ---------------- */
+
+static long post(const char *parameters, struct str body, struct buf *response, void *watch)
+{
+    struct transfer_watch *w = watch;
+    if (transfer_has_ended(&w->transfer)) return RELAY_FAILED;
+    if (client_now_ms() - w->looked_ms >= LOOK_MS && look(w) != STATUS_OK) return 0;
+
+    struct buf path = { 0 };
+    buf_addf(&path, RELAY_CLIENT_ROUTE "?id=%.*s%s", STR_ARG(w->transfer.id), parameters);
+    struct http_exchange x = { .cluster = w->cluster,
+                               .path = buf_cstr(&path),
+                               .body = body,
+                               .content_type = "application/octet-stream",
+                               .timeout_ms = REQUEST_MS,
+                               .answer = *response };
+    http_run(&x);
+    *response = x.answer;
+    if (!x.status) buf_reset(response);
+    buf_add(response, x.error.data, x.error.len);
+    buf_release(&x.error);
+    buf_release(&path);
+    return x.status;
+}
+
+void transfer_watch_relay(struct transfer_watch *w, int fd, const char *file_name, int64_t expected_bytes)
+{
+    struct relay_end e = { .post = post, .arg = w, .expected_bytes = expected_bytes };
+    bool sends = transfer_side_is_client(&w->transfer, SIDE_SENDER);
+    bool ok = (sends ? relay_send(&e, fd) : relay_receive(&e, fd)) && relay_finish(&e, 0, "");
+
+    struct arena *a = &client.arena;
+    if (e.file_errno)
+        relay_fail(&e, arena_strf(a, "%s: %s", file_name, strerror(e.file_errno)).p);
+    else if (!ok)
+        relay_fail(&e, arena_strf(a, "a request of the client has failed (%s)", buf_cstr(&e.response)).p);
+    buf_release(&e.response);
+}

@@ -1,0 +1,30 @@
+/* Follows a transfer of a volume: its progress on standard error, and its outcome. */
+#ifndef AURORA_ADMIN_CLIENT_JOB_TRANSFER_WATCH_H
+#define AURORA_ADMIN_CLIENT_JOB_TRANSFER_WATCH_H
+
+#include "admin/client/lib/tasks.h"
+
+struct transfer_watch {
+    struct cluster *cluster;
+    const struct job_key *key; /* with one instance */
+    struct api_volume_transfer transfer;
+    struct arena arena; /* of `transfer` */
+    int64_t looked_ms, changed_ms;
+    bool has_bar, has_told_wait, has_aborted;
+};
+
+/* Makes the call that begins it. From then on, SIGINT and SIGTERM abort it. */
+enum status transfer_watch_begin(struct transfer_watch *w, enum api_method method, const void *args);
+/* Moves the archive of an export or an import. transfer_watch_end() reports a failure. */
+void transfer_watch_relay(struct transfer_watch *w, int fd, const char *file_name, int64_t expected_bytes);
+/* Waits until it has ended. Prints why it has failed. */
+enum status transfer_watch_end(struct transfer_watch *w);
+
+/* "12.5 MB", in client.arena. */
+const char *transfer_bytes_text(int64_t bytes);
+/* Drops the transfers of other jobs. */
+void transfers_select(const struct job_pattern *jobs, struct api_volumes_result *r);
+/* A line for each transfer that is in progress. */
+void transfers_print(const struct cluster *c, const struct api_volumes_result *r);
+
+#endif

@@ -1,0 +1,295 @@
+/* aurora volume export, import, move, use and abort */
+#include "admin/client/job/transfer_watch.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/wait.h"
+#include "admin/client/verbs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define INSTANCE_ARGUMENT ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instances_key, &o.key, "the instance")
+
+enum { POLL_MS = 250, RESTART_MS = 2 * 60 * 1000 };
+
+static struct {
+    struct job_key key;
+    const char *file, *job_file, *id, *host;
+    bool stop, live, yes, force, dry_run;
+} o;
+static struct transfer_watch watch = { .key = &o.key };
+
+static enum status find_instance(const struct verb *v)
+{
+    if (o.key.n_instances != 1) return usage_error(v, "name one instance, as in %s/0", o.key.text);
+    return cluster_find(o.key.cluster, &watch.cluster);
+}
+
+static const char *instance_name(void)
+{
+    return arena_strf(&client.arena, "%s/%d", o.key.text, o.key.instances[0]).p;
+}
+
+static bool uses_standard_stream(void)
+{
+    return strcmp(o.file, "-") == 0;
+}
+
+static enum status fail_on_file(const char *action)
+{
+    return fail(STATUS_FAILED, "Cannot %s %s: %s", action, o.file, strerror(errno));
+}
+
+static enum status confirm(const struct verb *v, const char *action)
+{
+    if (o.yes) return STATUS_OK;
+    if (!user_can_be_asked()) return usage_error(v, "without a terminal, give --yes");
+    if (user_agrees(arena_strf(&client.arena, "%s %s?", action, instance_name()).p)) return STATUS_OK;
+    return fail(STATUS_FAILED, "Nothing was changed.");
+}
+
+static bool instance_runs_again(void)
+{
+    for (struct wait w = { .pause_ms = POLL_MS, .limit_ms = RESTART_MS }; wait_round(&w);) {
+        struct tasks active = { 0 };
+        if (tasks_of_job(watch.cluster, &o.key, true, false, &client.arena, &active)) return false;
+        if (!active.n || active.v[0].status == API_SCHEDULE_STATUS_RUNNING) return true;
+        if (active.v[0].status == API_SCHEDULE_STATUS_THROTTLED) return false;
+    }
+    return false;
+}
+
+/* For all that give the instance another volume. */
+static enum status await_switch(void)
+{
+    const struct api_volume_transfer *t = &watch.transfer;
+    enum status st = transfer_watch_end(&watch);
+    if (st) return st;
+    if (client.json)
+        print_json(&api_volume_transfer_desc, t);
+    else
+        printf("%s now has the volume %s on %s.\n", instance_name(), one_line(t->target_id), one_line(t->target_host));
+    (void)fflush(stdout);
+    say("Any earlier volume stays as a spare, until 'aurora volume delete --id'.");
+
+    if (!t->has_stopped || instance_runs_again()) return STATUS_OK;
+    return fail(STATUS_TIMEOUT, "The instance is not running yet. See 'aurora job status'; 'aurora volume use' returns "
+                                "to the earlier volume.");
+}
+
+/* ---- export ---- */
+
+/* An earlier archive is replaced only by a whole one, so a regular file is first written as *ret_draft. */
+static int open_output(char **ret_draft)
+{
+    struct stat st;
+    char resolved[PATH_MAX];
+    if (uses_standard_stream()) return STDOUT_FILENO;
+    if (stat(o.file, &st) == 0 && !S_ISREG(st.st_mode)) return open(o.file, O_WRONLY | O_CLOEXEC);
+    if (lstat(o.file, &st) == 0 && S_ISLNK(st.st_mode) && realpath(o.file, resolved))
+        o.file = arena_str(&client.arena, str_c(resolved)).p;
+    *ret_draft = (char *)arena_strf(&client.arena, "%s.partial-XXXXXX", o.file).p;
+    return mkostemp(*ret_draft, O_CLOEXEC);
+}
+
+static enum status export_volume(void)
+{
+    enum status st = find_instance(&volume_export);
+    if (st) return st;
+    if (o.stop && o.live) return usage_error(&volume_export, "--stop and --live exclude each other");
+    if (uses_standard_stream() && (client.json || isatty(STDOUT_FILENO)))
+        return usage_error(&volume_export, "'-' needs a pipe or a file as standard output, and excludes --json");
+
+    char *draft = NULL;
+    int fd = open_output(&draft);
+    if (fd < 0) return fail_on_file("write");
+
+    struct api_export_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id) };
+    THRIFT_SET(&args, instance, o.key.instances[0]);
+    THRIFT_SET(&args, stop, o.stop);
+    THRIFT_SET(&args, live, o.live);
+    st = transfer_watch_begin(&watch, API_METHOD_EXPORT_VOLUME, &args);
+    if (!st) {
+        transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard output" : o.file, 0);
+        st = transfer_watch_end(&watch);
+    }
+    if (!st && draft && (fsync(fd) != 0 || rename(draft, o.file) != 0)) st = fail_on_file("write");
+    if (st && draft) (void)unlink(draft);
+    if (st) return st;
+
+    if (client.json) print_json(&api_volume_transfer_desc, &watch.transfer);
+    say("Exported %s of %s.", transfer_bytes_text(watch.transfer.bytes), instance_name());
+
+    /* A backup program would discard the archive after an exit status other than 0. */
+    if (watch.transfer.has_stopped && !instance_runs_again())
+        warn("The instance is not running yet. See 'aurora job status'.");
+    return STATUS_OK;
+}
+
+static const struct option export_options[] = {
+    INSTANCE_ARGUMENT,
+    ARGUMENT("FILE", parse_text, &o.file, "the archive; '-' is standard output"),
+    FLAG("stop", 0, &o.stop, "stop the instance during the copy"),
+    FLAG("live", 0, &o.live, "let the instance run; files that it changes may be inconsistent"),
+    VALUE("id", 0, "ID", parse_text, &o.id, "export this spare instead"),
+    OPTIONS_END,
+};
+
+const struct verb volume_export = {
+    .name = "export",
+    .summary = "Copy the volume of an instance to a tar archive",
+    .description = "A volume in use needs --stop or --live. After --stop the instance starts again, also if this "
+                   "command is killed. An existing file is replaced only by a whole archive.",
+    .options = export_options,
+    .run = export_volume,
+};
+
+/* ---- import ---- */
+
+static enum status import_volume(void)
+{
+    enum status st = find_instance(&volume_import);
+    if (st) return st;
+    if (uses_standard_stream() && (isatty(STDIN_FILENO) || (o.job_file && strcmp(o.job_file, "-") == 0)))
+        return usage_error(&volume_import, "with '-', standard input must be the archive");
+
+    struct job job = { 0 };
+    struct job_key key = o.key;
+    if (o.job_file) st = jobfile_find(o.job_file, &key, &job);
+    if (st) return st;
+
+    struct stat file;
+    int fd = uses_standard_stream() ? STDIN_FILENO : open(o.file, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &file) != 0) return fail_on_file("read");
+
+    struct api_import_volume_args args = { .job = &o.key.job, .description = job.description };
+    THRIFT_SET(&args, instance, o.key.instances[0]);
+    THRIFT_SET(&args, stop, o.stop);
+    st = confirm(&volume_import, "Use the archive in place of the present data of");
+    if (!st) st = transfer_watch_begin(&watch, API_METHOD_IMPORT_VOLUME, &args);
+    if (st) return st;
+    transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard input" : o.file, file.st_size);
+    return await_switch();
+}
+
+static const struct option import_options[] = {
+    INSTANCE_ARGUMENT,
+    ARGUMENT("FILE", parse_text, &o.file, "an uncompressed tar archive; '-' is standard input"),
+    FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
+    FLAG("yes", 'y', &o.yes, "do not ask"),
+    VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+const struct verb volume_import = {
+    .name = "import",
+    .summary = "Give an instance a new volume with the files of a tar archive",
+    .description = "The present volume stays as a spare; if it is in use, --stop is required. A truncated or oversized "
+                   "archive changes nothing.",
+    .options = import_options,
+    .run = import_volume,
+};
+
+/* ---- move ---- */
+
+static enum status move_volume(void)
+{
+    enum status st = find_instance(&volume_move);
+    if (st) return st;
+    struct api_move_volume_args args = { .job = &o.key.job, .host = str_c(o.host) };
+    THRIFT_SET(&args, instance, o.key.instances[0]);
+    if (o.dry_run) {
+        st = rpc_try(watch.cluster, API_METHOD_MOVE_VOLUME, &args);
+        if (!st && client.json) print_json(&api_move_volume_args_desc, &args);
+        if (!st && !client.json)
+            printf("Would move the volume of %s to %s, which has room.\n", instance_name(),
+                   o.host ? o.host : "another agent");
+        return st;
+    }
+
+    st = confirm(&volume_move, "The instance is down during the copy. Move");
+    if (!st) st = transfer_watch_begin(&watch, API_METHOD_MOVE_VOLUME, &args);
+    return st ? st : await_switch();
+}
+
+static const struct option move_options[] = {
+    INSTANCE_ARGUMENT,
+    VALUE("to", 0, "HOST", parse_text, &o.host, "the new host (default: any on which the instance fits)"),
+    FLAG("yes", 'y', &o.yes, "do not ask"),
+    FLAG("dry-run", 0, &o.dry_run, "only check that the move could begin"),
+    OPTIONS_END,
+};
+
+const struct verb volume_move = {
+    .name = "move",
+    .summary = "Move an instance with its volume to another agent",
+    .description = "Stops the instance, copies and verifies its files, and starts it on the copy. The source stays as "
+                   "a spare. Ctrl-C aborts the move; it goes on if this command is killed or disconnected.",
+    .options = move_options,
+    .run = move_volume,
+};
+
+/* ---- use ---- */
+
+static enum status use_volume(void)
+{
+    enum status st = find_instance(&volume_use);
+    if (st) return st;
+    if (!o.id) return usage_error(&volume_use, "name the volume with --id; 'aurora volume list' shows the ids");
+    struct api_use_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id) };
+    THRIFT_SET(&args, instance, o.key.instances[0]);
+    THRIFT_SET(&args, stop, o.stop);
+    THRIFT_SET(&args, force, o.force);
+    st = transfer_watch_begin(&watch, API_METHOD_USE_VOLUME, &args);
+    return st ? st : await_switch();
+}
+
+static const struct option use_options[] = {
+    INSTANCE_ARGUMENT,
+    VALUE("id", 0, "ID", parse_text, &o.id, "the volume"),
+    FLAG("stop", 0, &o.stop, "restart the instance if it is running"),
+    FLAG("force", 0, &o.force, "accept a volume that is listed as incomplete"),
+    OPTIONS_END,
+};
+
+const struct verb volume_use = {
+    .name = "use",
+    .summary = "Give an instance one of its spare volumes",
+    .description = "This undoes an import or a move. Nothing is copied: what was written since stays in the present "
+                   "volume, which becomes a spare.",
+    .options = use_options,
+    .run = use_volume,
+};
+
+/* ---- abort ---- */
+
+static enum status abort_transfer(void)
+{
+    enum status st = find_instance(&volume_abort);
+    if (st) return st;
+    struct api_response *r;
+    struct api_abort_volume_transfer_args args = { &o.key.job, true, o.key.instances[0] };
+    st = rpc_ask(watch.cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    if (client.json)
+        print_json(&api_response_desc, r);
+    else
+        printf("%s\n", one_line(rpc_messages(r, &client.arena)));
+    return STATUS_OK;
+}
+
+static const struct option abort_options[] = { INSTANCE_ARGUMENT, OPTIONS_END };
+
+const struct verb volume_abort = {
+    .name = "abort",
+    .summary = "End the export, import or move of an instance's volume",
+    .description = "The instance keeps its volume, and starts again if it was stopped for the transfer.",
+    .options = abort_options,
+    .run = abort_transfer,
+};

@@ -1,0 +1,282 @@
+/* The calls that begin or abort a transfer. */
+#include "core/base/limits.h"
+#include "core/jobs/checks.h"
+#include "core/launch/sandbox.h"
+#include "core/record/record.h"
+#include "core/sched/group_support.h"
+#include "core/thrift/job_key.h"
+#include "core/transfer/transfer_impl.h"
+
+#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
+
+/* ---------------- checks ---------------- */
+
+static bool instance_ok(struct command *c, const struct api_job_key *job, int32_t instance)
+{
+    if (!job_key_valid(job) || instance < 0)
+        return REJECT(c, "job (role/environment/name) and instance (from 0) are required.");
+    return command_ready(c);
+}
+
+static bool begin_order(struct command *c, enum api_transfer_kind kind, struct api_job_key *job, int32_t instance,
+                        struct transfer_order *ret)
+{
+    *ret = (struct transfer_order){ .api = { .job = job, .user = command_user(c) } };
+    THRIFT_SET(&ret->api, instance, instance);
+    THRIFT_SET(&ret->api, kind, kind);
+    if (!instance_ok(c, job, instance)) return false;
+    if (!sched_group_supports(c->s, GROUP_FEATURES_0_6))
+        return REJECT(c, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(kind));
+    if (!c->s->config.has_mesos_role) return REJECT(c, "Volumes require the scheduler's flag -mesos_role.");
+
+    const struct listed_transfer *other = transfer_of_instance(c->s, job, instance);
+    if (other)
+        return REJECT(c, "The %s of this instance's volume is in progress. Wait, or run 'aurora volume abort'.",
+                      transfer_noun(other->api.kind));
+
+    int n = 0;
+    for (other = c->s->transfers->active; other; other = other->next) n++;
+    return n < LIMIT_TRANSFERS || REJECT(c, "%d transfers are in progress, which is the limit. Retry later.", n);
+}
+
+/* With an empty id, the volume that the instance uses. NULL after a rejection. */
+static const struct api_persistent_volume *find_volume(struct command *c, const struct transfer_order *order,
+                                                       struct str id)
+{
+    const struct api_volume_transfer *api = &order->api;
+    const struct api_persistent_volume *v =
+        id.n ? store_volume(c->s->store, id) : store_instance_volume(c->s->store, api->job, api->instance);
+
+    /* Permissions are checked for the job, so the id alone must not select a volume. */
+    if (!v || !job_key_eq(v->job, api->job) || v->instance != api->instance || !volume_is_kept(v))
+        REJECT(c, "%s/%d has no %s. See 'aurora volume list'.", job_key_text(api->job, c->a).p, api->instance,
+               id.n ? "volume with this id" : "volume");
+    else if (volume_has_other_role(c->s, v))
+        REJECT(c, "The volume is reserved for the Mesos role %.*s, which is not -mesos_role.", STR_ARG(v->mesos_role));
+    else
+        return v;
+    return NULL;
+}
+
+static bool source_ok(struct command *c, const struct api_persistent_volume *v)
+{
+    if (v->inferred) return REJECT(c, "The volume's id is unknown until Mesos offers it. Restart the instance first.");
+    if (v->state == API_VOLUME_STATE_CREATING && !v->incomplete)
+        return REJECT(c, "The volume is empty: no task has started on it yet.");
+    return true;
+}
+
+static bool may_stop(struct command *c, const struct transfer_order *order, bool user_agrees)
+{
+    const struct api_volume_transfer *api = &order->api;
+    const struct task *writer = transfer_writer(c->s, api->job, api->instance);
+    if (!writer || order->spares_instance) return true;
+    if (!user_agrees)
+        return REJECT(c, "The volume is in use: instance %d is %s on %.*s. Give --stop to restart it%s.", api->instance,
+                      status_name(writer->status), STR_ARG(writer->slave_host),
+                      api->kind == API_TRANSFER_KIND_EXPORT ? ", or --live to copy files while they change" : "");
+
+    /* The update would take the stop for a failure of its version. */
+    return job_not_updating(c, api->job);
+}
+
+/* The config with which the instance runs or would start, if that has `data`; else NULL. */
+static const struct api_task_config *config_with_data(struct command *c, const struct api_volume_transfer *api)
+{
+    const struct job *j = store_job(c->s->store, api->job);
+    const struct task *t = j ? store_job_instance(j, api->instance) : NULL;
+    const struct api_task_config *task =
+        t ? t->config->api : record_job(c->s, record_load(c->s, api->job, c->a)).task_config;
+    return task_data_mb(task) ? task : NULL;
+}
+
+/* ---------------- beginning ---------------- */
+
+static void respond_with(struct command *c, const struct api_volume_transfer *t)
+{
+    struct api_volumes_result *r = ARENA_NEW(c->a, struct api_volumes_result);
+    r->has_volumes = true;
+    THRIFT_SET(r, transfers, thrift_clone(&api_volume_transfer_desc, t, c->a));
+    r->n_transfers = 1;
+    command_result(c)->volumes_result = r;
+}
+
+/* It has what the present volume has, and what the config, which may be NULL, asks for. */
+static struct api_persistent_volume describe_copy(const struct sched *s, const struct api_volume_transfer *api,
+                                                  const struct config *config)
+{
+    struct api_persistent_volume v = { .job = api->job, .instance = api->instance };
+    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
+    if (present) {
+        v.size_mb = present->size_mb;
+        v.for_docker = v.has_for_docker = present->for_docker;
+        volume_set_quota_class(&v, volume_quota_class(present));
+    }
+    if (config) {
+        if (v.size_mb < task_data_mb(config->api)) v.size_mb = task_data_mb(config->api);
+        v.for_docker = v.has_for_docker = launch_needs_volume_group(config_plan(config));
+        volume_set_quota_class(&v, config->quota_class);
+    }
+    return v;
+}
+
+/* The transfer itself waits a while for an offer. */
+static void preview_copy(struct command *c, const struct transfer_order *order)
+{
+    struct buf why = { 0 };
+    long long size_mb = order->wish.volume.size_mb;
+    const struct offer *o = copy_find_agent(c->s, &order->wish, &why);
+    bool restarts = transfer_writer(c->s, order->api.job, order->api.instance) != NULL;
+    if (o)
+        (void)command_is_dry(c, "fill a new volume of %lld MB on %.*s%s.", size_mb, STR_ARG(o->hostname),
+                             restarts ? ", and restart the instance on it" : "");
+    else
+        REJECT(c, "No agent has room for the instance and a new volume of %lld MB now (%s).", size_mb, buf_cstr(&why));
+    buf_release(&why);
+}
+
+/* `task` may be NULL. */
+static void begin_copy(struct command *c, struct transfer_order *order, const struct api_task_config *task)
+{
+    struct config *config = task ? config_accept(c, task) : NULL;
+    if (task && !config) return;
+    order->wish.config = config;
+    order->wish.volume = describe_copy(c->s, &order->api, config);
+
+    const char *obstacle = transfer_quota_obstacle(c->s, &order->wish.volume);
+    if (obstacle)
+        REJECT(c, "Cannot create a volume of %lld MB: %s.", (long long)order->wish.volume.size_mb, obstacle);
+    else if (c->ev->command.options.dry_run)
+        preview_copy(c, order);
+    else
+        respond_with(c, transfer_begin(c->s, order));
+    if (config) config_unref(config);
+}
+
+/* ---------------- the calls ---------------- */
+
+void cmd_export_volume(struct command *c)
+{
+    const struct api_export_volume_args *args = c->args;
+    struct transfer_order order;
+    if (!begin_order(c, API_TRANSFER_KIND_EXPORT, args->job, args->instance, &order)) return;
+    if (args->stop && args->live) {
+        REJECT(c, "stop and live exclude each other.");
+        return;
+    }
+    const struct api_persistent_volume *v = find_volume(c, &order, args->volume_id);
+    if (!v || !source_ok(c, v)) return;
+
+    order.api.source_id = v->id;
+    order.is_live = args->live;
+    order.spares_instance = args->live || v != store_instance_volume(c->s->store, v->job, v->instance);
+    if (!may_stop(c, &order, args->stop) || command_is_dry(c, "export the volume on %.*s.", STR_ARG(v->host))) return;
+    if (v->incomplete) command_warn(c, STR("the volume is an incomplete copy"));
+    respond_with(c, transfer_begin(c->s, &order));
+}
+
+void cmd_import_volume(struct command *c)
+{
+    const struct api_import_volume_args *args = c->args;
+    struct transfer_order order;
+    if (!begin_order(c, API_TRANSFER_KIND_IMPORT, args->job, args->instance, &order)) return;
+
+    /* The volume must suit the instance that will be restarted on it, whatever a file says. */
+    const struct api_task_config *task = config_with_data(c, &order.api);
+    if (args->description && !transfer_writer(c->s, args->job, args->instance)) {
+        const struct api_job_configuration *job = job_accept(c, args->description, "");
+        if (!job) return;
+        task = job->task_config;
+    }
+    if (!task || !task_data_mb(task) || !job_key_eq(task->job, args->job)) {
+        REJECT(c, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
+               job_key_text(args->job, c->a).p);
+        return;
+    }
+
+    /* A mistyped number would otherwise look like a successful restore. */
+    const struct job *j = store_job(c->s->store, args->job);
+    bool is_known =
+        store_instance_volume(c->s->store, args->job, args->instance) || (j && store_job_instance(j, args->instance));
+    if (!is_known && args->instance > 0)
+        command_warn(c, arena_strf(c->a, "the job has no instance %d yet", args->instance));
+
+    if (may_stop(c, &order, args->stop)) begin_copy(c, &order, task);
+}
+
+static bool host_ok(struct command *c, const struct api_persistent_volume *v, struct str name)
+{
+    const struct api_host_attributes *host = store_host(c->s->store, name);
+    if (!host) return REJECT(c, "No agent has the host name \"%.*s\". See 'aurora agent list'.", STR_ARG(name));
+    return !str_eq(name, v->host) || REJECT(c, "The volume is on %.*s already.", STR_ARG(name));
+}
+
+void cmd_move_volume(struct command *c)
+{
+    const struct api_move_volume_args *args = c->args;
+    struct transfer_order order;
+    if (!begin_order(c, API_TRANSFER_KIND_MOVE, args->job, args->instance, &order)) return;
+    const struct api_persistent_volume *v = find_volume(c, &order, (struct str){ 0 });
+    if (!v || !source_ok(c, v) || (args->host.n && !host_ok(c, v, args->host))) return;
+
+    /* A move would settle the choice, perhaps for the older data. */
+    struct str undecided = volume_transfer_obstacle(c->s, v->job, v->instance);
+    if (undecided.p) {
+        REJECT(c, "%s.", undecided.p);
+        return;
+    }
+
+    order.api.source_id = v->id;
+    order.wish.leaves_agent = true;
+    if (args->host.n) order.wish.host = args->host;
+    if (may_stop(c, &order, true)) begin_copy(c, &order, config_with_data(c, &order.api));
+}
+
+static bool spare_ok(struct command *c, const struct api_persistent_volume *v, bool force)
+{
+    if (v->incomplete && !force)
+        return REJECT(c, "The volume is an incomplete copy. If you know that it is whole, as after the restore of a "
+                         "backup, give --force.");
+
+    const struct task *writer = transfer_writer(c->s, v->job, v->instance);
+    struct buf why = { 0 };
+    bool fits = !writer || spare_has_room(c->s, v, writer, &why) ||
+                REJECT(c, "The instance could not start on %.*s (%s). To switch anyway, stop the job first.",
+                       STR_ARG(v->host), buf_cstr(&why));
+    buf_release(&why);
+    return fits;
+}
+
+void cmd_use_volume(struct command *c)
+{
+    const struct api_use_volume_args *args = c->args;
+    struct transfer_order order;
+    if (!begin_order(c, API_TRANSFER_KIND_USE, args->job, args->instance, &order)) return;
+    if (!args->volume_id.n) {
+        REJECT(c, "volumeId is required.");
+        return;
+    }
+    const struct api_persistent_volume *v = find_volume(c, &order, args->volume_id);
+    if (!v) return;
+
+    order.api.target_id = v->id;
+    order.api.target_host = v->host;
+    order.spares_instance = v == store_instance_volume(c->s->store, v->job, v->instance);
+    if (!order.spares_instance && !spare_ok(c, v, args->force)) return;
+    if (!may_stop(c, &order, args->stop) || command_is_dry(c, "use the volume on %.*s.", STR_ARG(v->host))) return;
+    respond_with(c, transfer_begin(c->s, &order));
+}
+
+void cmd_abort_volume_transfer(struct command *c)
+{
+    const struct api_abort_volume_transfer_args *args = c->args;
+    if (!instance_ok(c, args->job, args->instance)) return;
+    struct listed_transfer *t = transfer_of_instance(c->s, args->job, args->instance);
+    if (!t) {
+        command_note(c, "No transfer of this instance's volume is in progress.");
+        return;
+    }
+    if (command_is_dry(c, "abort the %s.", transfer_noun(t->api.kind))) return;
+    transfer_fail(c->s, t, arena_strf(c->a, "it was aborted by %.*s", STR_ARG(command_user(c))).p);
+    command_note(c, arena_strf(c->a, "Aborted the %s.", transfer_noun(t->api.kind)).p);
+}

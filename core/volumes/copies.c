@@ -1,0 +1,107 @@
+#include "core/volumes/copies.h"
+
+#include "core/base/limits.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/volumes_impl.h"
+
+#include <assert.h>
+
+/* ---------------- transfers ---------------- */
+
+struct listed_transfer *transfer_of_instance(const struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    for (struct listed_transfer *t = s->transfers->active; t; t = t->next)
+        if (t->api.instance == instance && job_key_eq(t->api.job, job)) return t;
+    return NULL;
+}
+
+const char *transfer_noun(enum api_transfer_kind kind)
+{
+    static const char *const nouns[] = { [API_TRANSFER_KIND_EXPORT] = "export",
+                                         [API_TRANSFER_KIND_IMPORT] = "import",
+                                         [API_TRANSFER_KIND_MOVE] = "move",
+                                         [API_TRANSFER_KIND_USE] = "switch" };
+    return nouns[kind];
+}
+
+void transfers_list(const struct sched *s, struct str role, const struct api_job_key *job, struct api_volumes_result *r,
+                    struct arena *a)
+{
+    const struct listed_transfer *lists[] = { s->transfers->ended, s->transfers->active };
+    for (size_t i = 0; i < 2; i++)
+        for (const struct listed_transfer *t = lists[i]; t; t = t->next) {
+            if ((role.p && !str_eq(role, t->api.job->role)) || (job && !job_key_eq(job, t->api.job))) continue;
+            if (!r->has_transfers)
+                THRIFT_SET(r, transfers, ARENA_ARRAY(a, struct api_volume_transfer, LIMIT_LISTED_TRANSFERS));
+            assert(r->n_transfers < LIMIT_LISTED_TRANSFERS);
+            const struct api_volume_transfer *copy = thrift_clone(&api_volume_transfer_desc, &t->api, a);
+            r->transfers[r->n_transfers++] = *copy;
+        }
+}
+
+struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    const struct listed_transfer *t = transfer_of_instance(s, job, instance);
+    if (t && t->blocks_launch)
+        return arena_strf(&s->step.scratch, "Waiting for the %s of its volume, which 'aurora volume abort' ends",
+                          transfer_noun(t->api.kind));
+
+    for (const struct api_persistent_volume *v = store_first_instance_volume(s->store, job, instance); v;
+         v = store_next_volume(s->store, VOLUMES_OF_INSTANCE, v))
+        if (v->undecided && volume_is_kept(v))
+            return arena_strf(&s->step.scratch,
+                              "An import or a move that is not on record has left a volume on %.*s. Choose the "
+                              "instance's volume with 'aurora volume use'",
+                              STR_ARG(v->host));
+    return (struct str){ 0 };
+}
+
+/* ---------------- records ---------------- */
+
+void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct offer *o)
+{
+    assert(!store_volume(s->store, draft.id));
+    draft.state = API_VOLUME_STATE_CREATING;
+    draft.host = o->hostname;
+    draft.agent_id = o->agent_id;
+    draft.mesos_role = s->config.mesos_role;
+    THRIFT_SET(&draft, incomplete, true);
+    volume_save(s, draft);
+}
+
+void volume_complete_copy(struct sched *s, const struct api_persistent_volume *v)
+{
+    assert(volume_is_kept(v));
+    struct api_persistent_volume complete = *v;
+    if (v->incomplete) complete.state = API_VOLUME_STATE_READY;
+    complete.incomplete = complete.has_incomplete = false;
+    complete.undecided = complete.has_undecided = false;
+    volume_save(s, complete);
+}
+
+/* Only the order of the records says which volume an instance uses, so older releases agree. */
+void volume_put_first(struct sched *s, const struct api_persistent_volume *v)
+{
+    struct arena *a = &s->step.scratch;
+    v = thrift_clone(&api_persistent_volume_desc, v, a);
+    volume_complete_copy(s, v);
+
+    const struct api_persistent_volume *other;
+    while (!str_eq((other = store_first_instance_volume(s->store, v->job, v->instance))->id, v->id)) {
+        struct api_persistent_volume *spare = thrift_clone(&api_persistent_volume_desc, other, a);
+        bool is_offered = volume_check_of(s, spare->id) != NULL;
+        int64_t busy_ms = volume_busy_ms(s, spare);
+        volume_forget(s, other);
+        volume_save(s, *spare);
+        if (is_offered) volume_note_idle(s, spare->id, busy_ms);
+    }
+
+    /* An unrecorded copy that was not chosen may be partial, so it must never take over by itself. */
+    while ((other = store_next_volume(s->store, VOLUMES_OF_INSTANCE, other))) {
+        if (!other->undecided) continue;
+        struct api_persistent_volume passed_over = *other;
+        passed_over.undecided = passed_over.has_undecided = false;
+        THRIFT_SET(&passed_over, incomplete, true);
+        other = volume_save(s, passed_over);
+    }
+}

@@ -1,0 +1,21 @@
+/* aurora-volume: the task that packs or fills a volume on its agent (core/transfer/README.md). One process talks to the
+ * leader. Its child, whose root directory is the volume, reads or writes the files. */
+#ifndef AURORA_MESOS_TRANSFER_PROGRAM_H
+#define AURORA_MESOS_TRANSFER_PROGRAM_H
+
+/* Its variables. */
+#define TRANSFER_URL "AURORA_TRANSFER_URL"
+#define TRANSFER_TICKET "AURORA_TRANSFER_TICKET"
+#define TRANSFER_VOLUME "AURORA_TRANSFER_VOLUME"   /* the id */
+#define TRANSFER_FILL_MB "AURORA_TRANSFER_FILL_MB" /* the size of a receiver's volume; unset for a sender */
+#define TRANSFER_DISKS "AURORA_TRANSFER_DISKS"     /* the roots of the agent's PATH disks, each before a colon */
+/* These are set or unset: struct copy_options. */
+#define TRANSFER_LIVE "AURORA_TRANSFER_LIVE"
+#define TRANSFER_VERIFY "AURORA_TRANSFER_VERIFY"
+#define TRANSFER_DOCKER "AURORA_TRANSFER_DOCKER"
+
+/* An argument is the volume's directory, which is otherwise where a Mesos agent keeps it. Returns the exit status:
+ * EX_UNAVAILABLE if the leader could not be told of a failure. */
+int transfer_program(int argc, char **argv);
+
+#endif

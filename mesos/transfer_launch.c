@@ -1,0 +1,70 @@
+#include "mesos/transfer_launch.h"
+
+#include "mesos/proto.h"
+#include "mesos/task_info.h"
+#include "mesos/transfer/program.h"
+#include "net/relay_end.h"
+
+#include "core/launch/script.h"
+
+#include <assert.h>
+
+enum { MAX_VARIABLES = 8 };
+
+struct str transfer_ticket(struct str key, struct str transfer_id, enum transfer_side side, struct arena *a)
+{
+    return key.n ? task_files_sign(key, transfer_task_id(transfer_id, side, a), a) : (struct str){ 0 };
+}
+
+static void set_variable(Mesos__Environment *e, const char *name, struct str value, struct arena *a)
+{
+    assert(e->n_variables < MAX_VARIABLES);
+    Mesos__Environment__Variable *v = proto_new(&mesos__environment__variable__descriptor, a);
+    v->name = (char *)name;
+    v->value = proto_str(value, a);
+    e->variables[e->n_variables++] = v;
+}
+
+static struct str roots_of_disks(const Mesos__Offer *offer, struct arena *a)
+{
+    struct buf roots = { 0 };
+    for (size_t i = 0; i < offer->n_resources; i++) {
+        const Mesos__Resource__DiskInfo *disk = offer->resources[i]->disk;
+        if (disk && disk->source && disk->source->path && disk->source->path->root)
+            buf_addf(&roots, "%s:", disk->source->path->root);
+    }
+    struct str copy = arena_str(a, str_c(buf_cstr(&roots)));
+    buf_release(&roots);
+    return copy;
+}
+
+Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resource *volume, const Mesos__Offer *offer,
+                                    struct task_files_source scheduler, struct arena *a)
+{
+    assert((volume != NULL) == (t->side == SIDE_RECEIVER));
+    Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
+    info->task_id = proto_new(&mesos__task_id__descriptor, a);
+    info->name = info->task_id->value = proto_str(transfer_task_id(t->transfer_id, t->side, a), a);
+    info->slave_id = offer->slave_id;
+    info->resources = ARENA_ARRAY(a, Mesos__Resource *, (size_t)t->n_resources + 1);
+    for (const struct carve *c = t->resources; c < t->resources + t->n_resources; c++)
+        info->resources[info->n_resources++] = carve_resource(offer->resources[c->index], c, a);
+    if (volume) info->resources[info->n_resources++] = volume;
+
+    info->command = proto_new(&mesos__command_info__descriptor, a);
+    struct str opener = volume && t->for_docker ? script_of_volume_opener() : STR("");
+    info->command->value = proto_str(arena_strf(a, "%.*s\n" TRANSFER_COMMAND, STR_ARG(opener)), a);
+
+    Mesos__Environment *e = info->command->environment = proto_new(&mesos__environment__descriptor, a);
+    e->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, MAX_VARIABLES);
+    set_variable(e, TRANSFER_URL,
+                 arena_strf(a, "%.*s" RELAY_TASK_ROUTE "?id=%s", STR_ARG(scheduler.origin), t->transfer_id.p), a);
+    set_variable(e, TRANSFER_TICKET, transfer_ticket(scheduler.key, t->transfer_id, t->side, a), a);
+    set_variable(e, TRANSFER_VOLUME, t->volume_id, a);
+    if (volume) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%.0f", volume->scalar->value), a);
+    if (!volume) set_variable(e, TRANSFER_DISKS, roots_of_disks(offer, a), a);
+    if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
+    if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
+    if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);
+    return info;
+}
