@@ -79,11 +79,11 @@ files_below = $(wildcard $(1)/$(2)) $(foreach d,$(wildcard $(1)/*/.),$(call file
 # The sources of a module, its subfolders included. mesos/local and admin/client are modules of their own.
 module_files = $(filter-out $(if $(filter mesos,$(1)),mesos/local/%) $(if $(filter admin,$(1)),admin/client/%),\
     $(call files_below,$(1),*.$(2)))
-module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/output/main.c admin/client/main.c,$(call module_files,$(1),c))
+module_src = $(filter-out admin/server/main.c mesos/local/main.c mesos/output/main.c mesos/transfer/main.c admin/client/main.c,$(call module_files,$(1),c))
 module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)),$(GEN)/assets.c) $(filter $(patsubst %.proto,$(GEN)/%.pb-c.c,$(wildcard $(1)/*.proto)),$(PROTO_C))
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
-PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output
+PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output $(B)/aurora-volume
 UNIT_SRC := $(wildcard test/unit/*/*.c)
 # test/unit/core/store.c becomes the program core_store.
 unit_name = $(subst /,_,$(patsubst test/unit/%.c,%,$(1)))
@@ -124,7 +124,7 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@protoc-c -I. --c_out=$(GEN) $<
 
 # Each script NAME.sh becomes the string SCRIPT_NAME.
-$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) mesos/local/agent/fetch.sh
+$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(wildcard mesos/local/agent/*.sh)
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \
@@ -178,11 +178,14 @@ endif
 $(B)/aurora-scheduler: $(OBJ)/admin/server/main.o $(LIBS_admin)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
 $(B)/mesos-local: $(OBJ)/mesos/local/main.o $(LIBS_local)
-	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) -o $@
+	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS) $(LDLIBS_volume) -o $@
 OUTPUT_PARTS := $(OBJ)/mesos/output/main.o $(call lib,mesos) $(LIBS_core)
 LDLIBS_output = $(call pkg_config,--libs libprotobuf-c) -lpthread -lm
 $(B)/aurora-output: $(OUTPUT_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_output) -o $@
+VOLUME_PARTS := $(OBJ)/mesos/transfer/main.o $(LIBS_mesos)
+$(B)/aurora-volume: $(VOLUME_PARTS)
+	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_volume) -o $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_client) -o $@
 # The evaluator of .aurora files. Debian does not package pystachio, so pip fetches it; everything else builds without it.
@@ -270,7 +273,7 @@ test-previous: releases ## run the last release's end-to-end tests on today's pr
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_full_cluster,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_trimmed_reads,test_updates,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_full_cluster,test_launch_commands,test_launch_table,test_names,test_secrets,test_stack,test_task_exec,test_task_logs,test_task_tools,test_trimmed_reads,test_updates,test_volume_transfers,test_volumes
 test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)
@@ -364,7 +367,7 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
     $(if $(shell command -v dockerd),,docker.io) $(if $(shell command -v runc),,runc)
 PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
-PKGS_TEST += postgresql
+PKGS_TEST += postgresql restic
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server dnsperf valgrind
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
@@ -406,9 +409,10 @@ DIST_LINK = $(CC) $(CFLAGS) $(LDFLAGS) -Wl,--strip-debug,--disable-new-dtags,-rp
 dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid out as Aurora's distribution
 	@rm -rf $(B)/dist && $(MAKE) -s --no-print-directory install DESTDIR=$(B)/dist PREFIX=/usr
 	@$(DIST_LINK) $(OBJ)/admin/server/main.o $(LIBS_admin) $(LDLIBS) -o $(B)/dist/usr/bin/aurora-scheduler
-	@$(DIST_LINK) $(OBJ)/mesos/local/main.o $(LIBS_local) $(LDLIBS) -o $(B)/dist/usr/bin/mesos-local
+	@$(DIST_LINK) $(OBJ)/mesos/local/main.o $(LIBS_local) $(LDLIBS) $(LDLIBS_volume) -o $(B)/dist/usr/bin/mesos-local
 	@$(DIST_LINK) $(OBJ)/admin/client/main.o $(LIBS_client) $(LDLIBS_client) -o $(B)/dist/usr/bin/aurora
 	@$(DIST_LINK) $(OUTPUT_PARTS) $(LDLIBS_output) -o $(B)/dist/usr/bin/aurora-output
+	@$(DIST_LINK) $(VOLUME_PARTS) $(LDLIBS_volume) -o $(B)/dist/usr/bin/aurora-volume
 	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')

@@ -26,6 +26,7 @@
 #include "core/tasks/reconcile.h"
 #include "core/tasks/status.h"
 #include "core/tasks/time_limit.h"
+#include "core/transfer/transfer.h"
 #include "core/update/update.h"
 #include "core/volumes/volumes.h"
 
@@ -51,6 +52,7 @@ const struct sched_feature *const sched_features[] = {
     &usage_stats_feature,
     &surge_feature,
     &gate_feature,
+    &transfer_feature,
     &cron_feature,
     &update_feature,
     &update_history_feature,

@@ -13,6 +13,7 @@
 #include "core/secrets/commands.h"
 #include "core/status/status.h"
 #include "core/thrift/value.h"
+#include "core/transfer/transfer.h"
 #include "core/update/update.h"
 
 #include <assert.h>
@@ -67,6 +68,11 @@ const struct method method_table[] = {
     WRITES(START_JOB, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .job = "job", .run = cmd_forget_job),
     REMOVES(DELETE_VOLUME, .job = "job", .run = cmd_delete_volume),
+    WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live", .run = cmd_export_volume),
+    WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description", .run = cmd_import_volume),
+    WRITES(MOVE_VOLUME, .job = "job", .optional = "host", .run = cmd_move_volume),
+    WRITES(USE_VOLUME, .job = "job", .optional = "stop force", .run = cmd_use_volume),
+    WRITES(ABORT_VOLUME_TRANSFER, .job = "job", .run = cmd_abort_volume_transfer),
     WRITES(SET_SECRET, .role = "role", .checks_arguments = true, .run = cmd_set_secret),
     REMOVES(DELETE_SECRET, .role = "role", .optional = "force", .checks_in_steps = true, .run = cmd_delete_secret),
     WRITES(PROMOTE_JOB_UPDATE, .job = "key.job", .run = cmd_promote_job_update),

@@ -37,7 +37,7 @@ static Mesos__Value__Ranges *carve_ranges(const struct carve *c, struct arena *a
     return m;
 }
 
-static Mesos__Resource *carve_resource(const Mesos__Resource *whole, const struct carve *c, struct arena *a)
+Mesos__Resource *carve_resource(const Mesos__Resource *whole, const struct carve *c, struct arena *a)
 {
     Mesos__Resource *r = ARENA_NEW(a, Mesos__Resource);
     *r = *whole;

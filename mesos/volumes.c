@@ -1,6 +1,7 @@
 #include "mesos/volumes.h"
 
 #include "mesos/proto.h"
+#include "mesos/transfer_launch.h"
 
 #include "core/launch/script.h"
 #include "core/launch/task_members.h"
@@ -13,6 +14,7 @@
 #define LABEL_ID "org.apache.aurora.volume.id"
 #define LABEL_INSTANCE "org.apache.aurora.volume.instance"
 #define LABEL_CLUSTER "org.apache.aurora.volume.cluster"
+#define LABEL_COPY "org.apache.aurora.volume.copy"
 
 /* ---------------- offers ---------------- */
 
@@ -31,6 +33,7 @@ bool volume_from_resource(const Mesos__Resource *r, struct offer_volume *ret)
     *ret = (struct offer_volume){ .id = label_value(labels, LABEL_ID),
                                   .instance = label_value(labels, LABEL_INSTANCE),
                                   .cluster = label_value(labels, LABEL_CLUSTER),
+                                  .is_copy = label_value(labels, LABEL_COPY).p != NULL,
                                   .is_created = r->disk && r->disk->persistence };
     return identifier_valid(ret->id) && ret->instance.p && ret->cluster.p;
 }
@@ -75,9 +78,11 @@ static Mesos__Resource *reserved_disk(const Mesos__Resource *unreserved, const s
 {
     const struct str labels[][2] = { { STR(LABEL_ID), v->id },
                                      { STR(LABEL_INSTANCE), v->instance },
-                                     { STR(LABEL_CLUSTER), v->cluster } };
+                                     { STR(LABEL_CLUSTER), v->cluster },
+                                     { STR(LABEL_COPY), STR("true") } };
     Mesos__Labels *m = proto_new(&mesos__labels__descriptor, a);
     m->n_labels = sizeof(labels) / sizeof(*labels);
+    if (!v->is_copy) m->n_labels--;
     m->labels = ARENA_ARRAY(a, Mesos__Label *, m->n_labels);
     for (size_t i = 0; i < m->n_labels; i++) {
         m->labels[i] = proto_new(&mesos__label__descriptor, a);
@@ -139,6 +144,17 @@ static Mesos__Offer__Operation *operation(Mesos__Offer__Operation__Type type, Me
     return op;
 }
 
+static Mesos__Offer__Operation *launch_of(Mesos__TaskInfo *info, struct arena *a)
+{
+    Mesos__Offer__Operation *op = proto_new(&mesos__offer__operation__descriptor, a);
+    op->has_type = true;
+    op->type = MESOS__OFFER__OPERATION__TYPE__LAUNCH;
+    op->launch = proto_new(&mesos__offer__operation__launch__descriptor, a);
+    op->launch->task_infos = ARENA_NEW(a, Mesos__TaskInfo *);
+    op->launch->task_infos[op->launch->n_task_infos++] = info;
+    return op;
+}
+
 /* A task that has only the volume. Mesos offers the volume when it has ended, so no instance starts before. */
 static Mesos__Offer__Operation *launch_on_volume(Mesos__Resource *volume, struct str task_id, struct str script,
                                                  const Mesos__Offer *offer, struct arena *a)
@@ -153,18 +169,12 @@ static Mesos__Offer__Operation *launch_on_volume(Mesos__Resource *volume, struct
     info->resources[info->n_resources++] = volume;
     info->command = proto_new(&mesos__command_info__descriptor, a);
     info->command->value = proto_str(script, a);
-
-    Mesos__Offer__Operation *op = proto_new(&mesos__offer__operation__descriptor, a);
-    op->has_type = true;
-    op->type = MESOS__OFFER__OPERATION__TYPE__LAUNCH;
-    op->launch = proto_new(&mesos__offer__operation__launch__descriptor, a);
-    op->launch->task_infos = ARENA_NEW(a, Mesos__TaskInfo *);
-    op->launch->task_infos[op->launch->n_task_infos++] = info;
-    return op;
+    return launch_of(info, a);
 }
 
 void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_operations, const struct effect *e,
-                           const Mesos__Offer *offer, struct str role, struct str principal, struct arena *a)
+                           const Mesos__Offer *offer, struct str role, struct str principal,
+                           struct task_files_source scheduler, struct arena *a)
 {
     size_t n = *n_operations;
     if (!offer || !e->launch.n_volume_operations) return;
@@ -175,6 +185,10 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         assert(wanted->volume.index < offer->n_resources);
         Mesos__Resource *offered = offer->resources[wanted->volume.index];
 
+        if (wanted->transfer && !wanted->creates) {
+            ops[n++] = launch_of(transfer_task_info(wanted->transfer, NULL, offer, scheduler, a), a);
+            continue;
+        }
         if (wanted->check.task_id.p) {
             ops[n++] = launch_on_volume(offered, wanted->check.task_id, wanted->check.script, offer, a);
             continue;
@@ -186,6 +200,8 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
             ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__CREATE, volume, a);
             struct str opener = arena_strf(a, VOLUME_OPENER_PREFIX "%.*s", STR_ARG(wanted->volume.id));
             if (wanted->opens) ops[n++] = launch_on_volume(volume, opener, script_of_volume_opener(), offer, a);
+            if (wanted->transfer)
+                ops[n++] = launch_of(transfer_task_info(wanted->transfer, volume, offer, scheduler, a), a);
             continue;
         }
         if (wanted->volume.is_created) ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__DESTROY, offered, a);

@@ -167,6 +167,12 @@ static void confirm_failure(void *app)
     if (steps_run(a)) pipeline_step(a->pipeline, &ev);
 }
 
+static void report_transfer(const struct transfer_report *r, void *app)
+{
+    struct app *a = app;
+    if (steps_run(a)) pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_TRANSFER, .transfer = r });
+}
+
 static void add_url(struct buf *out, const char *member, const char *scheme, const char *host, uint16_t port)
 {
     struct buf url = { 0 };
@@ -294,6 +300,7 @@ static void open_site(struct app *a)
                               .when_durable = when_durable,
                               .quit = quit,
                               .confirm_failure = confirm_failure,
+                              .report_transfer = report_transfer,
                               .arg = a };
     sc.allowed_hosts.names = flag_list(a->flags, FLAG_allowed_hosts, &sc.allowed_hosts.n);
     sc.allowed_hosts.own_name = a->settings->hostname;

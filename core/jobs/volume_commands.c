@@ -6,6 +6,7 @@
 #include "core/placement/placement.h"
 #include "core/sched/read.h"
 #include "core/thrift/job_key.h"
+#include "core/volumes/copies.h"
 #include "core/volumes/volumes.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -123,6 +124,7 @@ void cmd_list_volumes(struct command *c)
         if (volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
     }
+    transfers_list(c->s, role, args->job, r, c->a);
     command_result(c)->volumes_result = r;
     if (n > LIMIT_READ_ROWS) read_is_large(c, 0);
     read_complete(c, sort_volumes, r, false);
@@ -147,6 +149,10 @@ void cmd_delete_volume(struct command *c)
     }
     if (!volume_is_kept(v)) {
         command_note(c, "The volume has been deleted already.");
+        return;
+    }
+    if (transfer_of_instance(c->s, v->job, v->instance)) {
+        REJECT(c, "A transfer of the instance's volume is in progress. Wait, or run 'aurora volume abort'.");
         return;
     }
     const struct task *user = volume_user(c->s->store, v);

@@ -7,6 +7,7 @@
 #include "core/placement/black_holes.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_key.h"
+#include "core/volumes/copies.h"
 #include "core/volumes/volume_check.h"
 
 #include <assert.h>
@@ -69,7 +70,9 @@ bool data_ready(struct sched *s, struct group *g)
     bool is_offered = o && volume_in_offer(v, &o->offer);
     bool creates = !v || (v->state == API_VOLUME_STATE_CREATING && !g->data.n_attempts && !is_offered);
     buf_reset(&g->data.obstacle);
-    if (creates) buf_add_str(&g->data.obstacle, volume_creation_obstacle(s, g->config, g->data.instance));
+    buf_add_str(&g->data.obstacle, volume_transfer_obstacle(s, g->config->api->job, g->data.instance));
+    if (creates && !g->data.obstacle.len)
+        buf_add_str(&g->data.obstacle, volume_creation_obstacle(s, g->config, g->data.instance));
     if (v && !g->data.obstacle.len) buf_add_str(&g->data.obstacle, volume_check_obstacle(s, v, g->config));
 
     int64_t wait_ms = v ? volume_busy_ms(s, v) : 0;
@@ -81,7 +84,7 @@ bool data_ready(struct sched *s, struct group *g)
 /* ---------------- fitting ---------------- */
 
 /* A volume is made from one entry. Only a dynamic reservation can have labels, so the entry must be unreserved. */
-static struct bag_entry *disk_for_volume(const struct bag *bag, milli size)
+struct bag_entry *disk_for_volume(const struct bag *bag, milli size)
 {
     for (uint32_t i = 0; i < bag->n; i++) {
         const struct offer_resource *r = &bag->v[i].res;
@@ -130,7 +133,8 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
     const struct api_persistent_volume *v = data_volume(s, g);
 
     /* A volume may have been adopted or deleted since the task booked this agent, or its check may have begun. */
-    if (g->data.is_pinned != (v != NULL) || (v && volume_check_obstacle(s, v, g->config).p))
+    if (g->data.is_pinned != (v != NULL) || (v && volume_check_obstacle(s, v, g->config).p) ||
+        volume_transfer_obstacle(s, g->config->api->job, g->data.instance).p)
         pending_wake_group(s, g);
     else if (v && (volume_in_offer(v, &o->offer) ? !volume_busy_ms(s, v) : may_retry_creation(s, g, v, o)))
         return true;

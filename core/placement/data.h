@@ -46,6 +46,8 @@ struct agent_disks {
     milli unreserved[AGENT_DISKS]; /* the largest entries */
 };
 void data_note_disks(struct held_offer *o);
+/* The entry from which a volume of this size can be made; NULL: none. */
+struct bag_entry *disk_for_volume(const struct bag *bag, milli size);
 /* At most so many new volumes of this size fit on the agent, which may be NULL, whatever its outlook says. */
 int64_t data_volume_capacity(const struct held_offer *o, milli size);
 

@@ -190,6 +190,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_COORDINATOR:
     case EV_SECRETS:
     case EV_TIERS:
+    case EV_TRANSFER:
     case EV_STATUS:
     case EV_PREPARED:
         return; /* features handle them */

@@ -28,6 +28,8 @@ struct method;
 struct sched;
 struct store;
 struct task; /* core/store/store.h */
+struct transfer_report;
+struct transfer_task;
 
 /* ---------------- events ---------------- */
 
@@ -49,6 +51,7 @@ enum sched_event_type {
     EV_SECRETS,         /* the response to an EFFECT_SECRETS */
     EV_TIERS,           /* sched_set_tiers() was called */
     EV_NOTIFIED,        /* a notification was delivered: store_notified() changes */
+    EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/transfer/transfer.h */
 };
 
 struct secret_read {
@@ -161,6 +164,7 @@ struct sched_event {
         } coordinator;
         const struct secret_read *secrets;
         struct api_notified_problems *notified;
+        const struct transfer_report *transfer;
     };
 };
 
@@ -214,6 +218,8 @@ struct volume_operation {
     struct {
         struct str task_id, script;
     } check;
+    /* If set, this task is launched: on the volume that is created, or else without one. core/launch/transfer_task.h */
+    const struct transfer_task *transfer;
     struct offer_volume volume;
 };
 

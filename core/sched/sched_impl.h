@@ -159,6 +159,7 @@ struct sched {
     struct brake *brake;
     struct records *records;
     struct volumes *volumes;
+    struct transfers *transfers;
     struct verdicts *verdicts;
     struct secret_watch *secret_watch;
     struct host_checks *host_checks;

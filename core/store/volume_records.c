@@ -111,7 +111,7 @@ const struct api_persistent_volume *store_instance_volume(const struct store *s,
                                                           int32_t instance)
 {
     const struct api_persistent_volume *v = store_first_instance_volume(s, job, instance);
-    while (v && !volume_is_kept(v)) v = store_next_volume(s, VOLUMES_OF_INSTANCE, v);
+    while (v && (!volume_is_kept(v) || v->incomplete)) v = store_next_volume(s, VOLUMES_OF_INSTANCE, v);
     return v;
 }
 

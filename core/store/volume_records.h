@@ -35,7 +35,7 @@ static inline bool volume_is_kept(const struct api_persistent_volume *v)
 {
     return v->state != API_VOLUME_STATE_DELETING && v->state != API_VOLUME_STATE_DELETED;
 }
-/* The volume on which the instance runs: the first one that is kept. */
+/* The volume on which the instance runs: the first one that is kept and complete. */
 const struct api_persistent_volume *store_instance_volume(const struct store *s, const struct api_job_key *job,
                                                           int32_t instance);
 

@@ -89,7 +89,7 @@ void volume_forget(struct sched *s, const struct api_persistent_volume *v)
     record(s, &(struct api_persistent_volume){ .id = arena_str(&s->step.scratch, v->id) });
 }
 
-static void set_quota_class(struct api_persistent_volume *v, enum quota_class class)
+void volume_set_quota_class(struct api_persistent_volume *v, enum quota_class class)
 {
     THRIFT_SET(v, production, class == QUOTA_PROD_SHARED || class == QUOTA_PROD_DEDICATED);
     THRIFT_SET(v, dedicated, class == QUOTA_PROD_DEDICATED || class == QUOTA_NON_PROD_DEDICATED);
@@ -119,7 +119,7 @@ struct api_persistent_volume volume_draft(struct sched *s, const struct config *
                                        .instance = instance,
                                        .size_mb = task_data_mb(config->api),
                                        .mesos_role = s->config.mesos_role };
-    set_quota_class(&v, config->quota_class);
+    volume_set_quota_class(&v, config->quota_class);
     return v;
 }
 
@@ -142,7 +142,7 @@ void volume_on_launch(struct sched *s, const struct api_persistent_volume *v, co
     forget_idle(s, v->id);
     if (volume_quota_class(v) == config->quota_class) return;
     struct api_persistent_volume changed = *v;
-    set_quota_class(&changed, config->quota_class);
+    volume_set_quota_class(&changed, config->quota_class);
     volume_save(s, changed);
 }
 
@@ -237,9 +237,12 @@ static void adopt(struct sched *s, const struct offer_volume *offered, const str
     if (!offered->instance.p || !parse_instance(offered->instance, &job, &v.instance)) return;
     if (store_volume_count(s->store) >= 2 * LIMIT_VOLUMES) return;
 
+    /* It may be newer than the instance's other volumes, or hold only a part of their files. */
+    if (offered->is_copy) THRIFT_SET(&v, undecided, true);
+
     const struct job *j = store_job(s->store, &job);
     const struct task *latest = j && j->n_tasks ? store_job_latest_task(j) : NULL;
-    set_quota_class(&v, latest ? latest->config->quota_class : QUOTA_NON_PROD_SHARED);
+    volume_set_quota_class(&v, latest ? latest->config->quota_class : QUOTA_NON_PROD_SHARED);
 
     const struct api_persistent_volume *present = store_instance_volume(s->store, &job, v.instance);
     bool is_here = present && (str_eq(present->host, o->hostname) || str_eq(present->agent_id, o->agent_id));

@@ -53,6 +53,7 @@ bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volu
 /* Whether it is reserved for another role than -mesos_role. It can then be neither used nor destroyed. */
 bool volume_has_other_role(const struct sched *s, const struct api_persistent_volume *v);
 
+void volume_set_quota_class(struct api_persistent_volume *v, enum quota_class class);
 /* Whether volumes of this class count toward the quota of production, although their tasks do not. */
 static inline bool volume_needs_quota(const struct sched *s, enum quota_class class)
 {

@@ -1,4 +1,5 @@
 /* aurora volume list and delete */
+#include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
@@ -32,6 +33,8 @@ static const char *instance_text(const struct cluster *c, const struct api_persi
 
 static const char *state_text(const struct api_persistent_volume *v)
 {
+    if (v->incomplete && v->state != API_VOLUME_STATE_DELETING) return "incomplete";
+    if (v->undecided && v->state != API_VOLUME_STATE_DELETING) return "undecided";
     if (v->state == API_VOLUME_STATE_CREATING) return "creating";
     if (v->state == API_VOLUME_STATE_DELETING) return "deleting";
     if (v->task_id.p) return "in use";
@@ -56,6 +59,7 @@ static enum status list(void)
     for (uint32_t i = 0; i < all.n_volumes; i++)
         if (job_pattern_fits(&o.pattern, all.volumes[i].job)) all.volumes[n++] = all.volumes[i];
     all.n_volumes = n;
+    transfers_select(&o.pattern, &all);
     if (client.json) {
         print_json(&api_volumes_result_desc, &all);
         return STATUS_OK;
@@ -71,6 +75,7 @@ static enum status list(void)
         table_row(&table, instance_text(c, v), state_text(v), size_text(v->size_mb), one_line(v->host), one_line(v->id),
                   NULL);
     table_print(&table);
+    transfers_print(c, &all);
     return STATUS_OK;
 }
 

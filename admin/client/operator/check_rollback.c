@@ -7,6 +7,7 @@
 #include "core/launch/plan.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_options.h"
+#include "core/transfer/transfer.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -77,6 +78,26 @@ static void find_in_volumes(struct check *c, enum target target)
         else
             check_add_finding(c, LEVEL_NOTE, NULL, "The record of the volume of %s/%d would be lost; its data stays.",
                               job, v->instance);
+    }
+}
+
+/* Earlier releases take every copy for a whole spare, which an instance gets when it has no other volume. */
+static void find_in_transfers(struct check *c)
+{
+    const struct api_volumes_result *all =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
+    for (uint32_t i = 0; all && i < all->n_transfers; i++)
+        if (!transfer_has_ended(&all->transfers[i]))
+            check_add_finding(c, LEVEL_WARNING, NULL, "The transfer of the volume of %s/%d would fail.",
+                              job_text(c->cluster->name, all->transfers[i].job), all->transfers[i].instance);
+
+    for (uint32_t i = 0; all && i < all->n_volumes; i++) {
+        const struct api_persistent_volume *v = &all->volumes[i];
+        if ((v->incomplete || v->undecided) && v->state != API_VOLUME_STATE_DELETING)
+            check_add_finding(c, LEVEL_WARNING, NULL,
+                              "%s/%d could start on the volume %s, which may be incomplete. Delete it, or choose it "
+                              "with 'aurora volume use'.",
+                              job_text(c->cluster->name, v->job), v->instance, v->id.p);
     }
 }
 
@@ -171,6 +192,7 @@ static void find_losses(struct check *c, enum target target)
 {
     if (target < TARGET_0_5) find_in_access(c);
     if (target < TARGET_0_3) find_in_volumes(c, target);
+    find_in_transfers(c);
     if (target < TARGET_0_4) find_in_secrets(c, target);
     find_in_jobs(c, target);
     find_in_updates(c, target);

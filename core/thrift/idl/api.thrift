@@ -714,6 +714,10 @@ struct PersistentVolume {
   12: optional string taskId
   /** Not stored: the instance has another volume, and uses this one only after that is deleted. */
   13: optional bool spare
+  /** An import or a move has not finished filling it. No task gets it. */
+  47: optional bool incomplete
+  /** It is a copy whose record was lost. Its instance starts only after useVolume. */
+  48: optional bool undecided
   /** The role that it is reserved for in Mesos. */
   14: optional string mesosRole
   /** Not stored: mesosRole is not the scheduler's -mesos_role, so Mesos does not offer it. */
@@ -724,8 +728,54 @@ struct PersistentVolume {
   17: optional bool notOffered
 }
 
+enum TransferKind {
+  EXPORT = 0,
+  IMPORT = 1,
+  MOVE = 2,
+  /** useVolume, which copies nothing. */
+  USE = 3
+}
+
+enum TransferPhase {
+  PREPARING = 0,
+  /** The instance. An import does this last. */
+  STOPPING = 1,
+  COPYING = 2,
+  VERIFYING = 3,
+  SUCCEEDED = 4,
+  FAILED = 5
+}
+
+/** Not stored: a failover ends it. */
+struct VolumeTransfer {
+  /** Of an import or a move, also the id of the new volume. */
+  1: string id
+  2: JobKey job
+  3: i32 instance
+  4: TransferKind kind
+  5: TransferPhase phase
+  6: string user
+  7: i64 startedMs
+  /** The volume that is read. */
+  8: optional string sourceId
+  /** The volume that the instance gets, and its host. */
+  9: optional string targetId
+  10: optional string targetHost
+  /** Of the archive: so far, and roughly in all (0: unknown). */
+  11: i64 bytes
+  12: i64 expectedBytes
+  /** What it waits for, or why it has failed. */
+  13: optional string message
+  /** What the copy lacks. */
+  14: optional string warning
+  /** It has stopped the instance's task. */
+  15: bool hasStopped
+}
+
 struct VolumesResult {
   1: list<PersistentVolume> volumes
+  /** Those in progress and the latest others, oldest first. Unset if there are none. */
+  31: optional list<VolumeTransfer> transfers
 }
 
 /** A stored secret, without its value. Not in Aurora. */
@@ -1687,6 +1737,16 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response forgetJob(1: JobKey job)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. */
   Response deleteVolume(1: JobKey job, 2: string volumeId)
+  /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. */
+  Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live)
+  /** Begins to fill a new volume for the instance from /api/v1/transfer. A job that does not exist yet needs `description`. */
+  Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description)
+  /** Begins to copy the instance's volume to the host, or to any other, and to restart the instance there. */
+  Response moveVolume(1: JobKey job, 2: i32 instance, 3: string host)
+  /** Begins to give the instance this one of its volumes. An incomplete one needs `force`. */
+  Response useVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool force)
+  /** Ends what one of these four methods has begun. The instance keeps its volume. */
+  Response abortVolumeTransfer(1: JobKey job, 2: i32 instance)
   /** Stores a secret of the role, encrypted. Takes the value as text, or else as bytes. */
   Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes)
   /** Deletes a stored secret. One that a job uses needs `force`. */

@@ -11,6 +11,7 @@
 #include "mesos/local/agent/records.h"
 #include "mesos/local/agent/registry_login.h"
 #include "mesos/local/agent/run.h"
+#include "mesos/local/agent/transfer.h"
 #include "mesos/local/agent/upkeep.h"
 #include "mesos/local/agent/volumes.h"
 #include "mesos/proto.h"
@@ -332,6 +333,11 @@ static void start_process(struct run *run)
     uv_process_options_t o = {
         .exit_cb = on_exit_of, .file = c->shell ? "/bin/sh" : c->value, .args = argv.v, .env = run->env
     };
+    struct words own_env = { 0 };
+    if (transfer_command(run, &run->r->engine, &argv, &own_env)) {
+        o.args = argv.v;
+        o.env = own_env.v;
+    }
     executor_log_launch(&run->sandbox, run->task);
     run->hosts_file = names_make_hosts_file(run->names);
     /* Only the command executor passes everything in one argument. */
@@ -341,6 +347,7 @@ static void start_process(struct run *run)
     int err = too_large ? UV_E2BIG : spawn(run, &run->process, o, &run->spawned);
     process_marks_end();
     words_release(&argv);
+    words_release(&own_env);
     if (err) {
         spawn_failed(run, o.file, err);
         return;
