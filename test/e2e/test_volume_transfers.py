@@ -1,0 +1,319 @@
+"""Exports, imports and moves of volumes, from outside."""
+import gzip
+import json
+import os
+import pty
+import signal
+import stat
+import struct
+import subprocess
+import tarfile
+import unittest
+from pathlib import Path
+
+import releases
+from secured import login, require_logins, write
+from tiers import extended
+from transfers import DEADLINE_S, TaskProxy, TransferCase, archive, service, tree
+
+WITHOUT_TRANSFERS = "a42172af"
+JOB = {"role": "www-data", "environment": "prod", "name": "db"}
+LOGS_STARTS = "echo start >>data/log; exec sleep 9999"
+
+
+def fill(top):
+    """With all that a copy must keep."""
+    (top / "sub/empty").mkdir(parents=True)
+    (top / "sub/large").write_bytes(os.urandom(5_000_001))
+    for name in ("\u00e9", "e\u0301", os.fsdecode(b"latin-\xe9"), "new\nline", "-x y", "n" * 255, "._hidden"):
+        (top / name).write_text(repr(name))
+    for name, offsets in (("holes", (1 << 20, 9 << 20)), ("sub/all-hole", ())):
+        with (top / name).open("wb") as f:
+            for offset in offsets:
+                os.pwrite(f.fileno(), b"island", offset)
+            f.truncate(30 << 20)
+    (top / "nothing").touch()
+    os.link(top / "sub/large", top / "hard")
+    os.link(top / "holes", top / "sub/hard")
+    for name, target in (("near", "sub/large"), ("above", ".."), ("dangling", "/none/" + "\u00e9" * 99)):
+        (top / name).symlink_to(target)
+    os.mkfifo(top / "fifo")
+    os.setxattr(top / "hard", "user.note", b"\0kept")
+    subprocess.run(["setfacl", "-m", "user:77:rw", top / "nothing"], check=True)
+    if os.geteuid() == 0:
+        os.chown(top / "sub", 999, 3_000_000)
+        os.lchown(top / "near", 7, 8)
+    (top / "sub").chmod(0o3750)
+    os.utime(top / "hard", ns=(0, 1_234_567_890_123_456_789))
+    top.chmod(0o700)
+
+
+class CopiesTest(TransferCase):
+    def test_files_survive_an_export_an_import_and_a_move(self):
+        self.prepare().start()
+        self.aurora("job run @db", service())
+        source, task = self.current("db"), self.running("db")
+        fill(self.files("db"))
+        expected = tree(self.files("db"))
+
+        self.assertIn("--stop to restart it, or --live", self.aurora("volume export @db/0 db.tar", status=10))
+        self.aurora("volume export --stop @db/0 db.tar")
+        self.assertNotEqual(self.running("db")["taskId"], task["taskId"])
+        subprocess.run("mkdir gnu; tar -xpf db.tar --xattrs --acls --delay-directory-restore -C gnu", shell=True,
+                       cwd=self.c.dir, check=True, capture_output=True)
+        self.assertEqual(tree(f"{self.c.dir}/gnu"), expected)
+
+        self.assertIn("--job-file", self.aurora("volume import --yes @copy/0 db.tar", status=10))
+        self.aurora("volume import --yes @copy/0 db.tar --job-file", service())
+        self.aurora("job run @copy", service("test -p data/fifo && exec sleep 9999"))
+        self.assertEqual(tree(self.files("copy")), expected)
+
+        self.assertIn("--yes", self.aurora("volume move @db/0", status=2))
+        self.assertIn("Would move", self.aurora("volume move --dry-run @db/0"))
+        self.aurora("volume move --yes @db/0")
+        self.assertNotEqual(self.running("db")["slaveHost"], source["host"])
+        self.assertEqual([tree(self.directory(v)) for v in self.listed("volumes", "db")], [expected] * 2)
+        self.assertEqual(stat.S_IMODE(self.files("db").stat().st_mode), 0o700)
+
+        self.aurora(f"volume use --stop --id {source['id']} @db/0")
+        self.assertEqual(self.running("db")["slaveHost"], source["host"])
+
+    @extended
+    def test_a_bad_archive_changes_nothing(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(size=2))
+        before, outside = self.listed("volumes"), Path(self.c.dir, "outside")
+        outside.mkdir()
+        (outside / "file").write_text("foreign")
+        untouched, good = tree(outside), archive(("a", b"a" * 512), ("b", b"b" * 512))
+        link = {"type": tarfile.SYMTYPE, "linkname": str(outside)}
+
+        for data, message in (
+                (b"", "empty"), (bytes(10240), "empty"), (gzip.compress(good), "decompress"),
+                *((good[:n], "truncated") for n in (700, 1024, 1100, 2048)),
+                (good[:1024] + bytes(512) + good[1536:], "corrupt"), (good + good, "corrupt"),
+                (archive(("big", bytes(2 << 20))), 'raise "data.size"'),
+                (archive(("../file", b"x")), "cannot create"), (archive((f"{outside}/file", b"x")), "cannot create"),
+                (archive(("l", link), ("l/file", b"x")), "cannot create"),
+                (archive(("l", link), ("h", {"type": tarfile.LNKTYPE, "linkname": "l/file"})), "cannot create")):
+            self.assertIn(message, self.load("@db/0", data, status=4))
+        self.wait(lambda: self.listed("volumes") == before, "the same task on the only volume")
+        self.assertEqual(tree(outside), untouched)
+
+        capability = {"SCHILY.xattr.security.capability": struct.pack("<5I", 0x2000001, 1, 0, 0, 0).decode()}
+        output = self.load("@db/0", archive(("null", {"type": tarfile.CHRTYPE, "devmajor": 1, "devminor": 3}),
+                                            ("program", {"mode": 0o6755, "pax_headers": capability}),
+                                            ("again", {"mode": 0o6755, "type": tarfile.LNKTYPE, "linkname": "program"}),
+                                            ("big", bytes((2 << 20) - 8192))))
+        self.assertIn("devices left out: 1; set-id bits cleared: 2", output)
+        found = tree(self.files("db"))
+        self.assertEqual((sorted(found), found["program"][0], found["program"][-1]),
+                         (["again", "big", "program"], "-rwxr-xr-x", {}))
+
+    @extended
+    def test_a_live_export_of_files_that_come_and_go(self):
+        self.prepare().start()
+        outside = Path(write(self.c.dir, "1", "foreign")).parent
+        churn = f"mkdir d; seq 9999 >d/1; : >d/1; touch $(seq -f d/%g 99); rm -r d; ln -s {outside} d; rm d"
+        self.aurora("job run @db", service(f"cd data; while :; do {churn}; done"))
+        task, top = self.running("db"), self.files("db")
+        stable = {f"./stable{i}" for i in range(300)}
+        for name in stable:
+            (top / name).write_text(name)
+        os.mknod(top / "socket", stat.S_IFSOCK)
+
+        for _ in range(int(os.environ.get("EXPORTS", "5"))):
+            self.aurora("volume export --live @db/0 db.tar")
+            with tarfile.open(outside / "db.tar") as tar:
+                self.assertEqual({name for name in tar.getnames() if not name.startswith("./d")}, {".", *stable})
+            self.assertNotIn(b"foreign", (outside / "db.tar").read_bytes())
+        self.assertEqual(self.running("db"), task)
+
+    @extended
+    def test_the_instance_returns_whatever_becomes_of_an_export(self):
+        self.prepare().start()
+        self.aurora("job run @db", service())
+        (self.files("db") / "large").write_bytes(os.urandom(20 << 20))
+        for end, status in ((lambda c: c.kill(), -9), (lambda c: c.send_signal(signal.SIGINT), 130),
+                            (lambda c: c.stdout.close(), 4), (lambda _: self.aurora("volume abort @db/0"), 4)):
+            client = self.spawn("volume export --stop @db/0 -")
+            client.stdout.read(1)
+            self.assertIn("Waiting for the export", self.aurora("job status @db"))
+            self.assertIn("EXPORT by", self.aurora("volume list"))
+            for line in ("volume delete @db/0", "volume move --yes @db/0"):
+                self.assertIn("in progress", self.aurora(line, status=10))
+            end(client)
+            self.assertEqual(client.wait(DEADLINE_S), status)
+            self.running("db")
+        self.assertIn("No space left", self.aurora("volume export --live @db/0 /dev/full", status=4))
+
+        terminal, its_end = pty.openpty()
+        with open(terminal, "rb", 0) as screen, open(its_end, "wb") as errors:
+            slow = "aurora volume export --live www-data/prod/db/0 - | { head -c 1; sleep 3; cat; } >/dev/null"
+            subprocess.run(slow, shell=True, env=self.env(), stderr=errors, check=True)
+            self.assertRegex(screen.read(4096), rb"\r\x1b\[K\[#* +\] +\d+%.*\[#{30}\] 100%  20\.0 MB")
+
+    @extended
+    def test_damage_on_the_way_or_on_the_disk_is_found(self):
+        proxy = TaskProxy(self, self.prepare().scheduler)
+        self.c.start()
+        self.aurora("job run @db", service())
+        source = self.current("db")
+        (self.files("db") / "large").write_bytes(b"abc" * 3_000_000)
+
+        proxy.edit = lambda r: r.update(body=r["body"].replace(b"abc", b"abd", 1))
+        earlier = Path(write(self.c.dir, "db.tar", "earlier"))
+        self.assertIn("corrupted on its way", self.aurora("volume export --live @db/0 db.tar", status=4))
+        self.assertEqual([p.read_text() for p in earlier.parent.glob("db.tar*")], ["earlier"])
+
+        proxy.edit = lambda r: r["headers"].update({"Aurora-Session": r["offset"]})
+        self.assertIn("a second process", self.aurora("volume export --live @db/0 db.tar", status=4))
+        proxy.edit = lambda r: r["headers"].update({"Aurora-Ticket": "0" * 64})
+        self.assertIn("must reach the scheduler", self.aurora("volume export --live @db/0 db.tar", status=4))
+
+        def damage_the_copy(request):
+            if request["action"] == "get" and int(request["offset"]) > 4 << 20:
+                with (self.directory(request) / "large").open("r+b") as f:
+                    f.write(b"x")
+        proxy.edit = damage_the_copy
+        self.assertIn("differ from their source", self.aurora("volume move --yes @db/0", status=4))
+        self.assertEqual(self.running("db")["slaveHost"], source["host"])
+
+        copy, = (v["id"] for v in self.listed("volumes") if v.get("incomplete"))
+        self.assertIn("--force", self.aurora(f"volume use --stop --id {copy} @db/0", status=10))
+        self.assertIn(copy, self.aurora("check --rollback-to 0.5.0", program="aurora_admin", status=1))
+        for line in ("job stop @db", f"volume delete --id {source['id']} @db", "job start @db"):
+            self.aurora(line)
+        self.assertEqual(tree(self.files("db")), {})
+
+
+@extended
+class ClusterTest(TransferCase):
+    def test_a_move_keeps_its_room_in_a_full_cluster(self):
+        flags = ["--agent-hostname=host%d", "--shared-ports=[9100-9100]"]
+        proxy = TaskProxy(self, self.prepare(master_flags=flags).scheduler)
+        self.c.start()
+        whole = {"cpus": 4, "ports": {"sql": {"host": 9100}}}
+        self.aurora("job run @db", service(**whole))
+        source, task = self.current("db"), self.running("db")
+        other, = {"host1", "host2"} - {source["host"]}
+        rival = {"command": "exec sleep 9999", "cpus": 1, "where": {"host": other}, "update": {"watch": "0s"}}
+        self.aurora("job run @rival", rival)
+        self.wait(lambda: f"{other}: Insufficient: CPU" in self.aurora("volume move --dry-run @db/0", status=10), "why")
+        for host, message in ((source["host"], "already"), ("none", "No agent has the host name")):
+            self.assertIn(message, self.aurora(f"volume move --yes --to {host} @db/0", status=10))
+        self.aurora("job stop @rival")
+        self.assertEqual(self.running("db"), task)
+
+        proxy.edit = lambda r: r.update(action=r["action"].replace("get", "ping"))
+        client = self.spawn(f"volume move --yes --to {other} @db/0")
+        self.wait(lambda: [t for t in self.listed("transfers") if t["phase"] == "COPYING"], "the copy")
+        self.aurora("job start --detach @rival")
+        del proxy.edit
+        self.assertEqual(client.wait(DEADLINE_S), 0)
+        self.assertEqual(self.running("db")["slaveHost"], other)
+        self.assertEqual(len(self.c.tasks(jobName="rival", statuses=["PENDING"])), 1)
+
+    def test_quota_a_drained_host_and_a_forgotten_job(self):
+        def set_quota(disk_mb):
+            resources = [{"numCpus": 9}, {"ramMb": 999}, {"diskMb": disk_mb}]
+            self.c.rpc("setQuota", ownerRole="www-data", quota={"resources": resources})
+        self.prepare().start()
+        set_quota(115)
+        self.aurora("job run @db", service(LOGS_STARTS, tier="preferred"))
+        host = self.current("db")["host"]
+        self.assertIn("disk quota", self.aurora("volume move --yes @db/0", status=10))
+        set_quota(116)
+        self.aurora(f"agent drain --yes {host}")
+        self.aurora("volume move --yes @db/0")
+        self.wait(lambda: (self.files("db") / "log").read_text() == "start\n" * 2, "the second start")
+
+        set_quota(150)
+        for line in ("job stop @db", "job forget @db", f"agent activate {host}", "volume move --yes @db/0"):
+            self.aurora(line)
+        self.assertEqual((self.current("db")["host"], (self.files("db") / "log").read_text()), (host, "start\n" * 2))
+
+        # It is overfull now.
+        (self.files("db") / "large").write_bytes(bytes(51 << 20))
+        self.assertIn("Exported 51.0 MB", self.aurora("volume export @db/0 /dev/null"))
+
+    def test_only_its_user_gets_the_archive(self):
+        users = ("[users]\nroot = pw-root, admin\nann = pw-ann, copy\n[roles]\nadmin = *\n"
+                 "copy = thrift.AuroraSchedulerManager:exportVolume:www-data:prod:db\n")
+        require_logins(self.prepare(), "-private_reads=true", users=users)
+        self.c.start()
+        write(self.c.dir, ".netrc", "machine 127.0.0.1 login root password pw-root\n")
+        for name in ("db", "other"):
+            self.aurora(f"job run @{name}", service())
+        self.aurora("volume move --yes @db/0")
+
+        write(self.c.dir, ".netrc", "machine 127.0.0.1 login ann password pw-ann\n")
+        self.aurora("volume export --stop @db/0 db.tar")
+        self.assertRegex(self.c.scheduler.log, r"user=ann .*exportVolume .*www-data/prod/db.* instances=0")
+        for line in ("export --live @other/0 x", f"export --live --id {self.current('other')['id']} @db/0 x",
+                     "import --stop --yes @db/0 db.tar", "move --yes @db/0"):
+            self.assertRegex(self.aurora(f"volume {line}", status=None), "(?i)permi|no volume with this id")
+
+        began, = self.c.rpc("exportVolume", job=JOB, instance=0, live=True)["result"]["volumesResult"]["transfers"]
+        for route, user, status in (("/api/v1/transfer", None, 401), ("/api/v1/transfer", "ann", 403),
+                                    ("/tasktransfer", "root", 404), ("/api/v1/transfer", "root", 200)):
+            target = f"{route}?id={began['id']}&action=ping&offset=0"
+            self.assertEqual(self.c.scheduler.request("POST", target, b"", login(user))[0], status)
+
+    def test_a_backup_from_before_an_import_leaves_the_choice_to_the_user(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(LOGS_STARTS))
+        self.aurora("job stop @db")
+        self.c.rpc("performBackup")
+        self.load("@db/0", archive(("log", b"imported\n")))
+        copy = self.current("db")
+
+        backup, = self.c.rpc("listBackups")["result"]["listBackupsResult"]["backups"]
+        self.c.rpc("stageRecovery", backupId=backup)
+        self.c.scheduler.popen.allow_exit()
+        self.c.rpc("commitRecovery")
+        self.c.scheduler.popen.wait(DEADLINE_S)
+        self.c.scheduler.start()
+        self.wait(lambda: "undecided" in self.aurora("volume list"), "the copy is found")
+        self.aurora("job start --detach @db")
+        self.wait(lambda: "aurora volume use" in self.aurora("job status @db"), "the instance waits")
+        self.aurora(f"volume use --id {copy['id']} @db/0")
+        self.wait(lambda: (self.directory(copy) / "log").read_text() == "imported\nstart\n", "it starts on the copy")
+
+    def test_the_last_release_runs_the_instance_on_the_new_volume(self):
+        older = releases.build_release(WITHOUT_TRANSFERS)
+        self.prepare().start()
+        self.aurora("job run @db", service(LOGS_STARTS))
+        self.load("@db/0", archive(("log", b"imported\n")))
+        self.aurora("volume move --yes @db/0")
+        log = self.files("db") / "log"
+        self.aurora("check --rollback-to 0.5.0", program="aurora_admin")
+
+        # Each reads the log of the other, and then its snapshot.
+        for starts, build in enumerate((older, self.c.build, older), 3):
+            self.wait(lambda n=starts: log.read_text().count("start") == n - 1, "the last start")
+            self.c.scheduler.stop()
+            self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
+            self.c.scheduler.start()
+            self.c.rpc("restartShards", job=JOB, shardIds=[0])
+            self.c.rpc("snapshot")
+        self.wait(lambda: log.read_text() == "imported\n" + "start\n" * 5, "five starts")
+        self.assertEqual(len(self.listed("volumes")), 3)
+
+        for line in ("job stop @db", "volume delete --all @db"):
+            self.aurora(line)
+        self.wait(lambda: not log.exists(), "it destroys a copy")
+
+    def test_a_group_with_an_older_member_begins_none(self):
+        self.prepare(schedulers=3)
+        self.c.start()
+        follower = next(s for s in self.c.schedulers if s is not self.c.leader())
+        follower.stop()
+        follower.argv[0] = f"{releases.build_release(WITHOUT_TRANSFERS)}/aurora-scheduler"
+        follower.start(active=False)
+        for method in ("exportVolume", "importVolume", "moveVolume"):
+            self.wait(lambda m=method: "on all schedulers" in json.dumps(self.c.rpc(m, job=JOB, instance=0)), method)
+
+
+if __name__ == "__main__":
+    unittest.main()
