@@ -105,11 +105,9 @@ static struct held_offer *search_agents(struct sched *s, const struct copy_searc
     const struct copy_wish *w = search->wish;
     const struct api_persistent_volume *present = store_instance_volume(s->store, w->volume.job, w->volume.instance);
     struct held_offer *own = present ? data_agent(s, present) : NULL;
-    if (own && !w->leaves_agent) {
-        if (agent_suits(s, search, own, why)) return own;
-
-        /* Its next offer is due. */
-        if (!own->is_held) return NULL;
+    if (present && !w->leaves_agent) {
+        if (w->awaits_own_offer && !(own && own->is_held)) return NULL;
+        if (own && agent_suits(s, search, own, why)) return own;
     }
 
     /* A search of a large cluster is incomplete, so each begins elsewhere. */

@@ -181,6 +181,13 @@ void cmd_import_volume(struct command *c)
     struct transfer_order order;
     if (!begin_order(c, API_TRANSFER_KIND_IMPORT, args->job, args->instance, &order)) return;
 
+    /* Permissions are checked for `job`, and the checks of a description would tell of its own job. */
+    if (args->description &&
+        !(job_key_valid(args->description->key) && job_key_eq(args->description->key, args->job))) {
+        REJECT(c, "description.key must be job.");
+        return;
+    }
+
     /* The volume must suit the instance that will be restarted on it, whatever a file says. */
     const struct api_task_config *task = config_with_data(c, &order.api);
     if (args->description && !transfer_writer(c->s, args->job, args->instance)) {

@@ -193,6 +193,8 @@ static bool launch_receiver(struct sched *s, struct transfer *t)
     const char *obstacle = transfer_quota_obstacle(s, &t->wish.volume);
     if (obstacle) return fails(s, t, obstacle);
 
+    /* An offer that was declined a moment ago is no reason to change the agent. */
+    t->wish.awaits_own_offer = s->mono_ms - t->progress_ms < OFFER_MS / 3;
     struct buf why = { 0 };
     const struct offer *o = copy_find_agent(s, &t->wish, &why);
     obstacle = arena_strf(&s->step.scratch, "no agent has room for the instance and a new volume of %lld MB (%s)",
@@ -258,10 +260,11 @@ static bool stop_instance(struct sched *s, struct transfer *t)
                                   .successor = writer->config,
                                   .batch = 1,
                                   .max_unavailable = max_unavailable_of(writer->config->api) };
+        int64_t grace_ms = kill_grace_ms(s, writer);
         if (gate_stop(s, &q) != GATE_ALLOWS)
             return waits(t, arena_strf(a, "the instance %s", gate_why(s, writer, GATE_TRANSFER)).p);
         api->has_stopped = true;
-        t->progress_ms = s->mono_ms + kill_grace_ms(s, writer);
+        t->progress_ms = s->mono_ms + grace_ms;
     }
     return waits(t, "the instance is stopping");
 }

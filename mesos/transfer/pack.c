@@ -1,18 +1,24 @@
 #include "mesos/transfer/files.h"
 
+#include "core/base/buf.h"
+#include "core/base/logline.h"
+
+#include <dirent.h>
 #include <errno.h>
-#include <fts.h>
+#include <ftw.h>
 #include <isa-l/crc64.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
-enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, BLOCK_BYTES = 64 << 10 };
+enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, BLOCK_BYTES = 64 << 10, OPEN_DIRECTORIES = 32 };
 
 static uint8_t zeros[1 << 20];
 
 struct packer {
     struct archive *disk, *tar; /* the second is NULL if nothing is written */
+    struct buf path;
+    struct archive_entry *entry; /* of that path */
     struct archive_entry_linkresolver *links;
     const struct copy_options *options;
     struct copy_result *result;
@@ -24,17 +30,15 @@ struct block {
     la_int64_t offset;
 };
 
-/* For the progress bar only. */
-static int64_t estimate_bytes(void)
+/* For the progress bar only. nftw() passes no argument. */
+static int64_t estimated_bytes;
+
+static int estimate_entry(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-    int64_t sum = 0;
-    FTS *walk = fts_open((char *[]){ ".", NULL }, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
-    for (const FTSENT *f; walk && (f = fts_read(walk));) {
-        if (f->fts_info != FTS_DP) sum += HEADER_BYTES;
-        if (f->fts_info == FTS_F) sum += MIN(f->fts_statp->st_size, f->fts_statp->st_blocks * SECTOR_BYTES);
-    }
-    if (walk) fts_close(walk);
-    return sum;
+    (void)path, (void)at;
+    estimated_bytes += HEADER_BYTES;
+    if (type == FTW_F) estimated_bytes += MIN(st->st_size, st->st_blocks * SECTOR_BYTES);
+    return 0;
 }
 
 /* ---------------- the checksum ---------------- */
@@ -67,9 +71,35 @@ static uint64_t sum_of_block(struct block b)
 
 /* ---------------- one entry ---------------- */
 
-static bool has_vanished(const struct packer *p)
+/* Something of another type may have taken its name. */
+static bool has_vanished(const struct packer *p, int err)
 {
-    return p->options->is_live && (archive_errno(p->disk) == ENOENT || archive_errno(p->disk) == ENOTDIR);
+    return p->options->is_live && (err == ENOENT || err == ENOTDIR || err == EISDIR || err == ELOOP);
+}
+
+static struct archive *open_disk(void)
+{
+    struct archive *disk = archive_read_disk_new();
+    if (!disk || archive_read_disk_set_symlink_physical(disk) ||
+        archive_read_disk_set_behavior(disk, ARCHIVE_READDISK_NO_FFLAGS))
+        abort();
+    return disk;
+}
+
+/* Returns true if the entry may be left out. */
+static bool fail_to_read(struct packer *p)
+{
+    /* readlink() of what is no longer a link */
+    int err = archive_errno(p->disk);
+    if (err == EINVAL && archive_entry_filetype(p->entry) == AE_IFLNK) err = ENOENT;
+
+    archive_entry_copy_pathname(p->entry, buf_cstr(&p->path));
+    if (!has_vanished(p, err)) return entry_fail(p->result, "read", p->entry, p->disk);
+
+    /* Some errors are final for a reader. */
+    archive_read_free(p->disk);
+    p->disk = open_disk();
+    return true;
 }
 
 /* The writer must be given the zeros of a hole, which it leaves out. */
@@ -101,7 +131,7 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     struct block b = { 0 };
     int status = ARCHIVE_EOF;
     if (archive_entry_filetype(e) == AE_IFREG) status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset);
-    if (status < ARCHIVE_OK) return has_vanished(p) || entry_fail(r, "read", e, p->disk);
+    if (status < ARCHIVE_OK) return fail_to_read(p);
 
     struct archive_entry *deferred = NULL;
     archive_entry_linkify(p->links, &e, &deferred);
@@ -120,24 +150,46 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
 
 /* ---------------- the tree ---------------- */
 
-static bool pack_tree(struct packer *p, struct archive_entry *e)
+static bool pack_path(struct packer *p);
+
+static bool fail_to_list(struct packer *p)
 {
-    archive_read_disk_set_symlink_physical(p->disk);
-    archive_read_disk_set_behavior(p->disk, ARCHIVE_READDISK_NO_TRAVERSE_MOUNTS | ARCHIVE_READDISK_NO_FFLAGS);
-    if (archive_read_disk_open(p->disk, ".") != ARCHIVE_OK) return entry_fail(p->result, "read", NULL, p->disk);
+    return has_vanished(p, errno) ||
+           copy_fail(p->result, "cannot list %s: %s", log_value(str_c(buf_cstr(&p->path))).text, strerror(errno));
+}
 
-    for (;;) {
-        int status = archive_read_next_header2(p->disk, archive_entry_clear(e));
-        if (status == ARCHIVE_EOF) return true;
-        if (status == ARCHIVE_FATAL || (status != ARCHIVE_OK && !has_vanished(p)))
-            return entry_fail(p->result, "read", e, p->disk);
+/* libarchive's own walk returns through "..", and so loses its way if a task renames a directory. PATH_MAX bounds the
+ * recursion. */
+static bool pack_directory(struct packer *p)
+{
+    DIR *directory = opendir(buf_cstr(&p->path));
+    if (!directory) return fail_to_list(p);
 
-        /* A warning may be about an earlier file, and come with a valid entry. */
-        if (status == ARCHIVE_FAILED || !archive_entry_filetype(e)) continue;
-
-        archive_read_disk_descend(p->disk);
-        if (!pack_entry(p, e)) return false;
+    bool ok = true;
+    for (size_t length = p->path.len; ok; p->path.len = length) {
+        errno = 0;
+        const struct dirent *child = readdir(directory);
+        if (!child) {
+            ok = !errno || fail_to_list(p);
+            break;
+        }
+        if (strcmp(child->d_name, ".") == 0 || strcmp(child->d_name, "..") == 0) continue;
+        buf_addf(&p->path, "/%s", child->d_name);
+        ok = pack_path(p);
     }
+    closedir(directory);
+    return ok;
+}
+
+static bool pack_path(struct packer *p)
+{
+    struct archive_entry *e = archive_entry_clear(p->entry);
+    int status = archive_read_disk_open(p->disk, buf_cstr(&p->path));
+    if (status == ARCHIVE_OK) status = archive_read_next_header2(p->disk, e);
+    bool is_directory = status == ARCHIVE_OK && archive_entry_filetype(e) == AE_IFDIR;
+    bool ok = status == ARCHIVE_OK ? pack_entry(p, e) : fail_to_read(p);
+    archive_read_close(p->disk);
+    return ok && (!is_directory || pack_directory(p));
 }
 
 static struct archive *open_tar(int fd)
@@ -152,18 +204,24 @@ static struct archive *open_tar(int fd)
 
 bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
 {
-    struct packer p = { archive_read_disk_new(), fd < 0 ? NULL : open_tar(fd), archive_entry_linkresolver_new(), o, r };
-    struct archive_entry *e = archive_entry_new();
-    if (!p.disk || !p.links || !e) abort();
+    struct packer p = { .disk = open_disk(),
+                        .tar = fd < 0 ? NULL : open_tar(fd),
+                        .entry = archive_entry_new(),
+                        .links = archive_entry_linkresolver_new(),
+                        .options = o,
+                        .result = r };
+    if (!p.links || !p.entry) abort();
     archive_entry_linkresolver_set_strategy(p.links, ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE);
-    if (p.tar) r->expected_bytes = estimate_bytes();
+    if (p.tar && nftw(".", estimate_entry, OPEN_DIRECTORIES, FTW_PHYS) == 0) r->expected_bytes = estimated_bytes;
+    buf_adds(&p.path, ".");
 
     /* Only a whole archive gets its end marker. */
-    bool ok = pack_tree(&p, e);
+    bool ok = pack_path(&p);
     if (p.tar && !ok) archive_write_fail(p.tar);
     if (p.tar && ok && archive_write_close(p.tar) != ARCHIVE_OK) ok = entry_fail(r, "pack", NULL, p.tar);
 
-    archive_entry_free(e);
+    buf_release(&p.path);
+    archive_entry_free(p.entry);
     archive_entry_linkresolver_free(p.links);
     archive_write_free(p.tar);
     archive_read_free(p.disk);

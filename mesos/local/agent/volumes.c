@@ -129,11 +129,15 @@ static bool make_sealed(const char *sealed, const char *path)
     return ok;
 }
 
+/* Of the task for which a volume is unsealed. nftw() passes no argument. */
+static gid_t unsealing_group;
+
 static int drop_privileges(const char *path, const struct stat *st, int type, struct FTW *at)
 {
     (void)at;
     if (type == FTW_NS || type == FTW_DNR) return -1;
     if (type == FTW_SL || !(st->st_mode & (S_ISUID | S_ISGID))) return 0;
+    if (type == FTW_D && st->st_gid == unsealing_group) return 0; /* the task could set the bit itself */
     return chmod(path, st->st_mode & (S_ISVTX | 0777));
 }
 
@@ -187,6 +191,7 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
         return sealed;
     }
 
+    unsealing_group = s->has_user ? s->gid : getegid();
     if (exists(sealed) && !unseal(sealed, path)) return NULL;
     if (!make_volume(path) || (s->has_user && chown(path, s->uid, s->gid))) return NULL;
     return path;
