@@ -59,7 +59,7 @@ class CopiesTest(TransferCase):
         self.assertIn("--stop to restart it, or --live", self.aurora("volume export @db/0 db.tar", status=10))
         self.aurora("volume export --stop @db/0 db.tar")
         self.assertNotEqual(self.running("db")["taskId"], task["taskId"])
-        subprocess.run("mkdir gnu; tar -xpf db.tar --xattrs --acls --delay-directory-restore -C gnu", shell=True,
+        subprocess.run("mkdir gnu; tar -xpf db.tar --xattrs --acls -C gnu", shell=True,
                        cwd=self.c.dir, check=True, capture_output=True)
         self.assertEqual(tree(f"{self.c.dir}/gnu"), expected)
 
@@ -128,6 +128,18 @@ class CopiesTest(TransferCase):
                 self.assertEqual({name for name in tar.getnames() if not name.startswith("./d")}, {".", *stable})
             self.assertNotIn(b"foreign", (outside / "db.tar").read_bytes())
         self.assertEqual(self.running("db"), task)
+
+        # The directory that is being read gets another parent.
+        for name in "abc":
+            (top / "deep" / name).mkdir(parents=True)
+            (top / "deep" / name / "large").write_bytes(bytes(12 << 20))
+        client, found = self.spawn("volume export --live @db/0 -"), []
+        with tarfile.open(fileobj=client.stdout, mode="r|") as tar:
+            for entry in (e for e in tar if e.name.startswith("./deep/") and e.isfile()):
+                if not found:
+                    (top / entry.name).parent.rename(top / "renamed")
+                found.append(entry.name)
+        self.assertEqual((len(found), client.wait(DEADLINE_S)), (3, 0))
 
     @extended
     def test_the_instance_returns_whatever_becomes_of_an_export(self):

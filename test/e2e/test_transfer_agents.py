@@ -1,0 +1,111 @@
+"""Transfers where tasks have other users: on trials, on real agents, and on a locked cluster."""
+import json
+import os
+import shlex
+import shutil
+import subprocess
+import unittest
+from pathlib import Path
+
+import test_docs
+import test_first_cluster
+import test_names
+from engines import BUSYBOX, PROGRAM, enter_namespaces, root_file_system
+from tiers import extended
+from transfers import DEADLINE_S, TransferCase, service, tree
+from trial import Trial
+
+GUIDE = "docs/copying-data.md"
+# Only the user 999 can enter its directory, as with a database.
+PRIVATE = ("cd /srv/db; [ -e own ] || { mkdir -m 700 own; echo rows >own/table; chown -R 999:999 own; }; "
+           "echo $(stat -c %u own) $(cat own/table) >>log; cat log; exec sleep 9999")
+DATA = {"size": 50, "mount": "/srv/db"}
+
+
+@unittest.skipIf(os.geteuid(), "it needs root")
+class GuideTest(TransferCase):
+    def test_the_page_on_the_trial(self):
+        enter_namespaces()
+        self.c = Trial()
+        self.addCleanup(self.c.close)
+        for directory in ("/srv", "/usr/local/sbin"):
+            subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
+            self.addCleanup(subprocess.run, ["umount", "--lazy", directory], check=True)
+        shutil.copy(f"{self.c.build}/aurora", "/usr/local/sbin")
+        self.c.start()
+
+        files, setup = ["notes.yaml", "notes-backup.yaml"], 'set -o pipefail; sudo() { runuser -u "$2" -- "${@:4}"; }'
+        for where, block in test_docs.steps(GUIDE):
+            if not where:
+                Path(self.c.dir, files.pop(0)).write_text(block.replace("8081", str(self.c.http_port)))
+            for command in block if where else ():
+                if command.matches("export "):
+                    setup += f"; {command.text}"
+                done = subprocess.run(["bash", "-c", f"{setup}; {command.text}"], env=self.env(), cwd=self.c.dir,
+                                      text=True, capture_output=True, timeout=DEADLINE_S, check=False)
+                self.assertEqual(done.returncode, 0, command.text + done.stderr)
+                self.assertRegex(done.stdout, "(?s)" + command.shape())
+                if command.matches("aurora cron start"):
+                    self.wait(lambda: self.c.tasks(jobName="notes-backup", statuses=["FINISHED"]), "the first copy")
+
+        # The copy has the first start, and those after the import and the move.
+        def starts():
+            return [self.aurora(f"task download www-data/{env}/notes/0 data/starts -", status=None).splitlines()
+                    for env in ("prod", "test")]
+        self.wait(lambda: [len(lines) for lines in starts()] == [4, 4], "both have started on their files")
+        self.assertEqual(*(lines[:3] for lines in starts()))
+
+
+@extended
+@unittest.skipIf(test_names.IS_REAL, "the trial has mesos-local")
+class TrialsTest(TransferCase, test_names.OtherTrials or unittest.TestCase):
+    """The trials of that class: as root, with Docker for another user, and with rootless Podman."""
+    test_without_names_a_command_stays_in_the_namespaces_of_the_trial = None
+
+    def check_each_launch(self):
+        command = f'for p in mkdir chown stat cat; do alias $p="busybox $p"; done\n{PRIVATE}'
+        image = test_names.IMAGE if "rootless" in self.id() else BUSYBOX
+        jobs = {"boxed": service(command, docker={"image": image}, data=DATA, stop="1s"),
+                "plain": service("cd data; mkdir -p -m 2750 own; echo rows >>log; cat log; exec sleep 9999")}
+        for name, job in jobs.items():
+            self.aurora(f"job run @{name}", job)
+            self.wait(lambda name=name: "rows" in self.aurora(f"task logs @{name}/0"), "its first start")
+            before = tree(self.files(name))
+            self.aurora(f"volume export --live @{name}/0 db.tar")
+            self.aurora(f"volume import --stop --yes @{name}/0 db.tar")
+            self.wait(lambda name=name: self.aurora(f"task logs @{name}/0").count("rows") == 2, "its second start")
+            self.aurora(f"volume move --yes @{name}/0")
+            self.wait(lambda name=name: self.aurora(f"task logs @{name}/0").count("rows") == 3, "its third start")
+            self.assertEqual(tree(self.files(name)) | {"log": None}, before | {"log": None})
+        self.assertEqual((self.files("boxed") / "log").read_text(), "999 rows\n" * 3)
+
+
+class LockedTest(test_first_cluster.OnRealMesos):
+    """The two machines of the first cluster, and aurora2 as a second agent without Docker."""
+    not_run = (*test_docs.NOT_RUN, "aurora_admin check", ".*prod/hello")
+
+    def test_commands_and_docker(self):
+        second, image = self.machines["aurora2"], Path(self.node.dir, "image.tar")
+        image.write_bytes(root_file_system(subprocess.check_output([PROGRAM, "--list"], text=True).split(), {}))
+        self.node.run(f"docker import --change='ENV PATH=/bin' --change='USER 999:999' {image} shell")
+        jobs = [service(PRIVATE, docker={"image": "shell"}, data=DATA, stop="1s", job="www-data/prod/boxed"),
+                service("id -u >>data/log; cat data/log; exec sleep 9999", job="www-data/prod/plain")]
+        self.aurora(f"job run - <<<{shlex.quote(json.dumps(jobs))}")
+        second.run("mkdir -p /sys/fs/cgroup/mesos; ssh aurora1 sudo cat /etc/aurora-bundles/agent | "
+                   "install -Dm600 /dev/stdin /etc/aurora-bundles/agent; "
+                   f"echo 'MASTER=10.0.0.1:5050 IP={second.address} {test_first_cluster.without_limits()}' "
+                   ">>/etc/default/aurora-mesos; systemctl start aurora-mesos-agent")
+
+        client = "HOME=/srv/reader AURORA_URL=https://aurora1:8443 SSL_CERT_FILE=/etc/aurora-bundles/ca.pem aurora"
+        for line, name, log in (("export --live KEY /srv/db.tar", "boxed", "999 rows\n"),
+                                ("import --stop --yes KEY /srv/db.tar", "boxed", "999 rows\n" * 2),
+                                (f"move --yes --to {second.address} KEY", "plain", "33\n" * 2)):
+            key = f"www-data/prod/{name}/0"
+            if "move" in line:
+                self.wait_for_output(self.first, "curl -n 127.0.0.1:8081/offers", second.address)
+            self.first.run(f"{client} volume {line.replace('KEY', key)}", timeout=self.patience_s)
+            self.wait_for_output(self.first, f"aurora task logs {key}", log)
+
+
+if __name__ == "__main__":
+    unittest.main()
