@@ -116,7 +116,8 @@ class ApiTest(unittest.TestCase):
             jsonschema.Draft4Validator(json.load(f)).validate(document)
         methods = json.loads(self.cluster.scheduler.get("/api/v1"))
         self.assertEqual({path for path, verbs in document["paths"].items() if "post" in verbs},
-                         {"/api/v1/exec", "/api/v1/exec/input", *(f"/api/v1/{m['name']}" for m in methods)})
+                         {"/api/v1/exec", "/api/v1/exec/input", "/api/v1/transfer",
+                          *(f"/api/v1/{m['name']}" for m in methods)})
         for m in methods:
             self.assertEqual("get" in document["paths"][f"/api/v1/{m['name']}"], not m["writes"])
         # What is sent and answered is as described.

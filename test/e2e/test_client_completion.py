@@ -122,6 +122,7 @@ class CompletionTest(unittest.TestCase):
                          {f"aurora task {verb}" for verb in ("logs", "exec", "top", "files", "download")} |
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
+                         {f"aurora volume {verb}" for verb in ("export", "import", "move", "use", "abort")} |
                          {"aurora_admin notify test"} |
                          {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in

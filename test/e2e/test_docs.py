@@ -38,6 +38,7 @@ NOT_RUN = {
     r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
+    r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
     r"curl .*prod/greeter": "test_tutorial; the agents' names do not resolve here",
     r"make (run|run-ha|demo)": "test_run, test_demo",
     r"sudo -u aurora aurora-scheduler log import .*--quorum=1 ": "docs/backups.md does the same for a group",

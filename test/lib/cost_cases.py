@@ -142,6 +142,12 @@ class Requests:
         args = {field: self.usual(node) for field, node in fields_of(METHODS[method]).items()}
         if method == "explain":
             args = {"description": args["description"]}
+        if "instance" in args:
+            args["instance"] = 0
+        if method == "moveVolume":
+            del args["host"]
+        if method == "importVolume":
+            args["description"] = job(self.key, metadata=[{"key": "aurora.data.size_mb", "value": "1"}])
         if method == "setSecret":
             del args["bytes"]
         if method in ("scheduleCronJob", "replaceCronTemplate"):

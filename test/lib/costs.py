@@ -36,6 +36,8 @@ NEEDS_JOB = {"restartShards", "killTasks", "addInstances", "forceTaskState", "ex
 NEEDS_CRON_JOB = {"descheduleCronJob", "startCronJob", "replaceCronTemplate", "revertJob", "scaleJob",
                   "forgetJob"}
 NEEDS_UPDATE = {f"{verb}JobUpdate" for verb in ("pause", "resume", "abort", "rollback", "pulse", "promote")}
+# These are measured as dry runs, since only a few may be in progress.
+TRANSFERS = {"exportVolume", "importVolume", "moveVolume", "useVolume"}
 STARTS_TASKS = {"createJob", "applyJob", "startJobUpdate", "startCronJob", *NEEDS_JOB, *NEEDS_UPDATE}
 
 
@@ -125,7 +127,7 @@ class MeteredCluster(Cluster):
         def volumes():
             return self.rpc("listVolumes", job=job_key)["result"]["volumesResult"]["volumes"]
         self.rpc("createJob", description=job(job_key, 1, metadata=[{"key": "aurora.data.size_mb", "value": "1"}]))
-        wait_until(volumes, 60, 0.01, "a volume")
+        wait_until(lambda: [v for v in volumes() if v["state"] == "READY"], 60, 0.01, "a volume")
         self.rpc("killTasks", job=job_key)
         wait_until(lambda: "taskId" not in volumes()[0], 60, 0.01, "the volume is unused")
         return volumes()[0]["id"]
@@ -139,7 +141,7 @@ class MeteredCluster(Cluster):
             self.rpc("scheduleCronJob", **Requests(job_key).arguments("scheduleCronJob"))
         if method == "forgetJob":
             self.rpc("stopJob", job=job_key)
-        if method == "deleteVolume":
+        if method in ("deleteVolume", "exportVolume", "moveVolume", "useVolume"):
             known["volume_id"] = self.prepare_volume(job_key)
         if method in ("deleteSecret", "listSecrets"):
             self.rpc("setSecret", **Requests(job_key).arguments("setSecret"))
@@ -162,7 +164,7 @@ class MeteredCluster(Cluster):
         args = requests.arguments(method, dimension, n)
         name = f"{method} with {n} {dimension.unit} in {'.'.join(dimension.path)}" if dimension else method
         with self.measure(name):
-            response = self.rpc(method, **args)
+            response = self.rpc(method + "?dryRun" * (method in TRANSFERS), **args)
             if method in STARTS_TASKS and response["responseCode"] == "OK":
                 self.wait_evaluated(requests.key)
         return response, self.costs[name]
