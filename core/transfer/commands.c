@@ -27,7 +27,6 @@ static bool begin_order(struct command *c, enum api_transfer_kind kind, struct a
     if (!instance_ok(c, job, instance)) return false;
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_6))
         return REJECT(c, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(kind));
-    if (!c->s->config.has_mesos_role) return REJECT(c, "Volumes require the scheduler's flag -mesos_role.");
 
     const struct listed_transfer *other = transfer_of_instance(c->s, job, instance);
     if (other)
@@ -143,7 +142,7 @@ static void begin_copy(struct command *c, struct transfer_order *order, const st
     order->wish.config = config;
     order->wish.volume = describe_copy(c->s, &order->api, config);
 
-    const char *obstacle = transfer_quota_obstacle(c->s, &order->wish.volume);
+    const char *obstacle = transfer_creation_obstacle(c->s, &order->wish.volume);
     if (obstacle)
         REJECT(c, "Cannot create a volume of %lld MB: %s.", (long long)order->wish.volume.size_mb, obstacle);
     else if (c->ev->command.options.dry_run)

@@ -68,8 +68,9 @@ const struct task *transfer_writer(const struct sched *s, const struct api_job_k
     return v ? volume_user(s->store, v) : NULL;
 }
 
-const char *transfer_quota_obstacle(const struct sched *s, const struct api_persistent_volume *v)
+const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v)
 {
+    if (!s->config.has_mesos_role) return "the scheduler runs without -mesos_role";
     if (store_volume_count(s->store) >= LIMIT_VOLUMES) return "the cluster has too many volumes";
     enum quota_class class = volume_quota_class(v);
     if (class != QUOTA_PROD_SHARED && !volume_needs_quota(s, class)) return NULL;
@@ -190,7 +191,7 @@ static void note_launch(struct sched *s, struct transfer *t, enum transfer_side 
 static bool launch_receiver(struct sched *s, struct transfer *t)
 {
     struct api_volume_transfer *api = &t->listed.api;
-    const char *obstacle = transfer_quota_obstacle(s, &t->wish.volume);
+    const char *obstacle = transfer_creation_obstacle(s, &t->wish.volume);
     if (obstacle) return fails(s, t, obstacle);
 
     /* An offer that was declined a moment ago is no reason to change the agent. */

@@ -21,6 +21,6 @@ void transfer_fail(struct sched *s, struct listed_transfer *listed, const char *
 /* The instance's task, if that is on its volume; else NULL. */
 const struct task *transfer_writer(const struct sched *s, const struct api_job_key *job, int32_t instance);
 /* Why the role may not have this further volume; NULL: it may. */
-const char *transfer_quota_obstacle(const struct sched *s, const struct api_persistent_volume *v);
+const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
 
 #endif

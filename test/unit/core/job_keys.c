@@ -34,7 +34,8 @@ static void every_method_rejects_tasks_of_another_job(void **state)
             methods++;
             for (int i = 0; i < 3; i++) {
                 const char *job = job_json(others[i], strstr(m->idl->name, "Cron") != NULL, &a);
-                const char *json = arena_strf(&a, "{\"%s\":%s}", args->fields[f].name, job).p;
+                const char *more = method_id(m) == API_METHOD_IMPORT_VOLUME ? ",\"job\":" MINE : "";
+                const char *json = arena_strf(&a, "{\"%s\":%s%s}", args->fields[f].name, job, more).p;
                 const char *response = rig_answer(r, rig_call_json(r, m->idl->name, json));
                 if (!strstr(response, "taskConfig.job must equal")) fail_msg("%s: %s", m->idl->name, response);
                 assert_int_equal(r->update.n_ops, 0);
