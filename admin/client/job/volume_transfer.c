@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,6 +98,19 @@ static int open_output(char **ret_draft)
     return mkostemp(*ret_draft, O_CLOEXEC);
 }
 
+/* The name must be durable too: a script may delete older copies next. */
+static bool publish_draft(int fd, const char *draft)
+{
+    if (fsync(fd) != 0 || rename(draft, o.file) != 0) return false;
+
+    /* A drop box cannot be read, and some file systems sync no directory. */
+    int directory = open(dirname((char *)arena_str(&client.arena, str_c(o.file)).p), O_RDONLY | O_CLOEXEC);
+    if (directory < 0) return syncfs(fd) == 0;
+    bool ok = fsync(directory) == 0 || errno == EINVAL;
+    close(directory);
+    return ok;
+}
+
 static enum status export_volume(void)
 {
     enum status st = find_instance(&volume_export);
@@ -118,7 +132,7 @@ static enum status export_volume(void)
         transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard output" : o.file, 0);
         st = transfer_watch_end(&watch);
     }
-    if (!st && draft && (fsync(fd) != 0 || rename(draft, o.file) != 0)) st = fail_on_file("write");
+    if (!st && draft && !publish_draft(fd, draft)) st = fail_on_file("write");
     if (st && draft) (void)unlink(draft);
     if (st) return st;
 
