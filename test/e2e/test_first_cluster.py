@@ -164,6 +164,17 @@ class FirstClusterTest(OnRealMesos):
         in_docker = job | {"command": "echo ${#PASSWORD}", "docker": {"image": "shell"}}
         self.assertIn("| 9\n", self.run_job("boxed", **in_docker))
 
+    def test_4_export_and_import(self):
+        command = "cd $MESOS_SANDBOX/data; echo start >>log; echo $(cat log).; exec sleep 9999"
+        for name, fields in (("copied", {}), ("copied-boxed", {"docker": {"image": "shell"}})):
+            key = f"www-data/prod/{name}"
+            self.run_job(name, command=command, data={"size": 10}, cpus=0.05, stop="1s", **fields)
+            self.wait_for_output(self.first, f"aurora task logs {key}/0", "start.")
+            self.aurora(f"volume export --live {key}/0 /srv/copy.tar")
+            self.aurora(f"volume import --stop --yes {key}/0 /srv/copy.tar")
+            self.wait_for_output(self.first, f"aurora task logs {key}/0", "start start.")
+            self.aurora(f"job killall {key}")
+
     def test_4_exec(self):
         if not has_container_exec():
             self.skipTest("this Mesos runs no command in a Docker container")

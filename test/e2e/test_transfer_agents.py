@@ -10,9 +10,10 @@ from pathlib import Path
 import test_docs
 import test_first_cluster
 import test_names
-from engines import BUSYBOX, PROGRAM, enter_namespaces, root_file_system
+from container_agents import container_agents
+from engines import BUSYBOX, PROGRAM, Engine, enter_namespaces, root_file_system
 from tiers import extended
-from transfers import DEADLINE_S, TransferCase, service, tree
+from transfers import DEADLINE_S, FLAGS, TransferCase, install_on_agents, service, tree
 from trial import Trial
 
 GUIDE = "docs/copying-data.md"
@@ -78,6 +79,33 @@ class TrialsTest(TransferCase, test_names.OtherTrials or unittest.TestCase):
             self.wait(lambda name=name: self.aurora(f"task logs @{name}/0").count("rows") == 3, "its third start")
             self.assertEqual(tree(self.files(name)) | {"log": None}, before | {"log": None})
         self.assertEqual((self.files("boxed") / "log").read_text(), "999 rows\n" * 3)
+
+
+@unittest.skipUnless(test_names.IS_REAL, "needs a real Mesos")
+class RealAgentsTest(TransferCase):
+    def test_a_docker_user_keeps_more_data_than_the_tasks_have_memory(self):
+        engine = Engine("docker").start()
+        self.addCleanup(engine.stop)
+        image = engine.add_image("localhost/user:test", settings=("USER 999:999",))
+        self.prepare(flags=[*FLAGS, "-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true"])
+        self.enterContext(container_agents(self.c, engine, []))
+        install_on_agents(self.c)
+        self.c.start()
+
+        def wait_for_start(n):
+            self.wait(lambda: (self.files("db") / "log").read_text() == "999 rows\n" * n, f"start {n}")
+        self.aurora("job run @db", service(PRIVATE, docker={"image": image}, data=DATA | {"size": 500}, stop="1s"))
+        wait_for_start(1)
+        self.aurora("volume export --stop @db/0 db.tar")
+        self.aurora("volume import --stop --yes @db/0 db.tar")
+        wait_for_start(2)
+
+        source = self.files("db")
+        (source / "own/large").write_bytes(os.urandom(1 << 20) * 400)
+        self.aurora("volume move --yes @db/0")
+        wait_for_start(3)
+        self.assertEqual(tree(self.files("db") / "own"), tree(source / "own"))
+        self.assertEqual(*(os.getxattr(top, "system.posix_acl_access") for top in (source, self.files("db"))))
 
 
 class LockedTest(test_first_cluster.OnRealMesos):

@@ -249,6 +249,34 @@ class ClusterTest(TransferCase):
         (self.files("db") / "large").write_bytes(bytes(51 << 20))
         self.assertIn("Exported 51.0 MB", self.aurora("volume export @db/0 /dev/null"))
 
+    @unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "only mesos-local loses an agent on request")
+    def test_an_import_replaces_the_volume_of_a_lost_agent(self):
+        self.prepare().start()
+        self.aurora("job run @db", service(LOGS_STARTS))
+        lost = self.current("db")
+        self.wait((self.files("db") / "log").read_text, "the first start")
+        self.c.master.post("/control/agents/lose", {"agent": lost["host"], "how": "unreachable", "kill_tasks": True})
+        self.load("@db/0", archive(("log", b"imported\n")))
+        self.wait(lambda: (self.files("db") / "log").read_text() == "imported\nstart\n", "it starts elsewhere")
+        task = self.running("db")
+        self.assertIn("could not start", self.aurora(f"volume use --stop --id {lost['id']} @db/0", status=10))
+
+        self.c.master.post("/control/agents/return", {"agent": lost["host"]})
+        self.assertIn("\0start\n\0", self.aurora(f"volume export --id {lost['id']} @db/0 -"))
+        self.assertEqual(self.running("db"), task)
+
+    def test_two_instances_are_not_down_together(self):
+        self.prepare().start()
+        self.aurora("job run @db", service("head -c 20M /dev/zero >data/large; exec sleep 9999", instances=2,
+                                           max_unavailable=1))
+        first = self.spawn("volume export --stop @db/0 -")
+        first.stdout.read(1)
+        second = self.spawn("volume move --yes @db/1")
+        self.wait(lambda: "max_unavailable" in str(self.listed("transfers")), "the move waits")
+        self.assertEqual(self.running("db")["instanceId"], 1)
+        first.stdout.read()
+        self.assertEqual([first.wait(DEADLINE_S), second.wait(DEADLINE_S)], [0, 0])
+
     def test_only_its_user_gets_the_archive(self):
         users = ("[users]\nroot = pw-root, admin\nann = pw-ann, copy\n[roles]\nadmin = *\n"
                  "copy = thrift.AuroraSchedulerManager:exportVolume:www-data:prod:db\n")
