@@ -274,10 +274,13 @@ void call_accept(struct master *m, struct framework *f, Mesos__OfferID *const *i
         res_add(&l.remaining, &o->res);
         offer_remove(m, o);
     }
+    struct res grown = { 0 };
     for (size_t i = 0; i < n_ops; i++) {
         run_operation(&l, ops[i]);
-        if (ops[i]->has_type && !ops[i]->id) reservation_operate(f, l.agent, l.role, ops[i], &l.remaining);
+        if (ops[i]->has_type && !ops[i]->id) reservation_operate(f, l.agent, l.role, ops[i], &l.remaining, &grown);
     }
+    res_add(&l.remaining, &grown);
+    res_release(&grown);
     offer_recover(m, f, l.agent, l.role, &l.remaining, filters ? filters : &defaults);
     res_release(&l.remaining);
 }

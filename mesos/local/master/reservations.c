@@ -1,4 +1,4 @@
-/* The operations RESERVE, UNRESERVE, CREATE and DESTROY. Each converts offered resources into others of the same
+/* The operations RESERVE, UNRESERVE, CREATE, DESTROY and GROW_VOLUME. Each converts offered resources into others of the same
  * amount. As in Mesos, an invalid one is dropped with a line in the log, and its framework is not told. */
 #include "mesos/local/master/state.h"
 #include "mesos/local/master/validate.h"
@@ -146,9 +146,71 @@ static const char *check_all(const Mesos__Offer__Operation *op, const struct res
     return why;
 }
 
-void reservation_operate(struct framework *f, struct agent *a, const char *role, const Mesos__Offer__Operation *op,
-                         struct res *offered)
+static void log_dropped(const Mesos__Offer__Operation *op, const struct agent *a, const char *why)
 {
+    logline(LOG_WARN, "operation-dropped", "type=%d agent=%s why=%s", (int)op->type, a->id, log_value(str_c(why)).text);
+}
+
+/* Takes `before` from the offer, and puts `after` into `result`. */
+static void convert(const Mesos__Offer__Operation *op, struct agent *a, const struct res *before,
+                    const struct res *after, struct res *offered, struct res *result)
+{
+    if (!res_contains(offered, before)) {
+        log_dropped(op, a, "The offer does not contain the resources");
+        return;
+    }
+    res_sub(offered, before);
+    res_add(result, after);
+    res_sub(&a->total, before);
+    res_add(&a->total, after);
+    checkpoint(a->m, a);
+}
+
+/* `parts` has the volume and the addition, unless one of them is empty. */
+static const char *check_growth(struct master *m, const struct res *parts)
+{
+    if (parts->n != 2) return "The volume and the addition must be greater than zero";
+    if (!is_volume(parts->v[0].kind)) return "Not a persistent volume";
+
+    struct res plain = { 0 };
+    add_stripped(m, &plain, parts, true, false);
+    bool are_alike = plain.n == 1 && !is_volume(parts->v[1].kind);
+    res_release(&plain);
+    return are_alike ? NULL : "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields";
+}
+
+static void grow_volume(struct agent *a, const Mesos__Offer__Operation *op, struct res *offered, struct res *grown)
+{
+    Mesos__Resource *parts[] = { op->grow_volume->volume, op->grow_volume->addition };
+    struct buf invalid = { 0 };
+    struct res before = { 0 }, after = { 0 };
+    bool is_valid = validate_resource_list(parts, 2, &invalid) && parts[0]->scalar && parts[1]->scalar;
+    if (is_valid) res_add_proto(a->m->table, &before, parts, 2);
+    const char *why = is_valid ? check_growth(a->m, &before) : buf_cstr(&invalid);
+
+    if (why) {
+        log_dropped(op, a, why);
+    } else {
+        Mesos__Value__Scalar sum = *parts[0]->scalar;
+        Mesos__Resource volume = *parts[0], *list = &volume;
+        sum.value += parts[1]->scalar->value;
+        volume.scalar = &sum;
+        res_add_proto(a->m->table, &after, &list, 1);
+        convert(op, a, &before, &after, offered, grown);
+    }
+    res_release(&before);
+    res_release(&after);
+    buf_release(&invalid);
+}
+
+void reservation_operate(struct framework *f, struct agent *a, const char *role, const Mesos__Offer__Operation *op,
+                         struct res *offered, struct res *grown)
+{
+    if (op->type == MESOS__OFFER__OPERATION__TYPE__GROW_VOLUME && op->grow_volume) {
+        grow_volume(a, op, offered, grown);
+        return;
+    }
+
     size_t n = 0;
     Mesos__Resource *const *v = resources_of(op, &n);
     if (!v) return;
@@ -164,18 +226,10 @@ void reservation_operate(struct framework *f, struct agent *a, const char *role,
         op->type == MESOS__OFFER__OPERATION__TYPE__CREATE || op->type == MESOS__OFFER__OPERATION__TYPE__DESTROY;
     add_stripped(a->m, &plain, &named, of_volumes, !of_volumes);
     const struct res *before = adds ? &plain : &named, *after = adds ? &named : &plain;
-    if (!why && !res_contains(offered, before)) why = "The offer does not contain the resources";
-
-    if (why) {
-        logline(LOG_WARN, "operation-dropped", "type=%d agent=%s why=%s", (int)op->type, a->id,
-                log_value(str_c(why)).text);
-    } else {
-        res_sub(offered, before);
-        res_add(offered, after);
-        res_sub(&a->total, before);
-        res_add(&a->total, after);
-        checkpoint(a->m, a);
-    }
+    if (why)
+        log_dropped(op, a, why);
+    else
+        convert(op, a, before, after, offered, offered);
     res_release(&named);
     res_release(&plain);
     buf_release(&invalid);

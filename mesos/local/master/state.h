@@ -277,9 +277,10 @@ void call_reconcile(struct master *m, struct framework *f, const Mesos__Schedule
 
 /* ---------------- reservations.c ---------------- */
 
-/* Executes RESERVE, UNRESERVE, CREATE or DESTROY on what remains of an offer. Ignores other operations. */
+/* Executes RESERVE, UNRESERVE, CREATE, DESTROY or GROW_VOLUME on what remains of an offer. Ignores other operations.
+ * A volume that has grown moves to `grown`: as in Mesos, the same call cannot use it. */
 void reservation_operate(struct framework *f, struct agent *a, const char *role, const Mesos__Offer__Operation *op,
-                         struct res *offered);
+                         struct res *offered, struct res *grown);
 /* Applies the checkpoint to a new agent. Returns false, with a reason in err_text, if it does not fit. */
 bool reservations_recover(struct agent *a, struct buf *err_text);
 

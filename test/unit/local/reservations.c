@@ -41,6 +41,8 @@ static Mesos__Resource *disk_message(struct disk_message *m, struct disk d)
     return &m->resource;
 }
 
+static struct disk addition; /* for GROW_VOLUME */
+
 /* Returns whether the agent's resources have changed. */
 static bool operate(Mesos__Offer__Operation__Type type, struct disk d)
 {
@@ -59,6 +61,11 @@ static bool operate(Mesos__Offer__Operation__Type type, struct disk d)
     op.unreserve = &unreserve;
     op.create = &create;
     op.destroy = &destroy;
+    struct disk_message added;
+    Mesos__Offer__Operation__GrowVolume grow = MESOS__OFFER__OPERATION__GROW_VOLUME__INIT;
+    grow.volume = r;
+    grow.addition = disk_message(&added, addition);
+    op.grow_volume = &grow;
 
     Mesos__OfferID id = MESOS__OFFER_ID__INIT, *ids = &id;
     id.value = rig.offer;
@@ -100,6 +107,25 @@ static int tear_down(void **state)
     (void)state;
     rig_close(&rig);
     return 0;
+}
+
+static void a_volume_grows_only_by_its_own_reservation(void **state)
+{
+    (void)state;
+    const struct disk volume = { 100, "db", "ann", "a", NULL };
+    assert_true(operate(OPERATION(RESERVE), (struct disk){ 150, "db", "ann", NULL, NULL }));
+    assert_true(operate(OPERATION(CREATE), volume));
+
+    const struct disk invalid[] = {
+        { .mb = 50 }, { 0, "db", "ann", NULL, NULL }, { 51, "db", "ann", NULL, NULL }, volume
+    };
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++) {
+        addition = invalid[i];
+        assert_false(operate(OPERATION(GROW_VOLUME), volume));
+    }
+    addition = (struct disk){ 50, "db", "ann", NULL, NULL };
+    assert_true(operate(OPERATION(GROW_VOLUME), volume));
+    assert_true(operate(OPERATION(DESTROY), (struct disk){ 150, "db", "ann", "a", NULL }));
 }
 
 static void invalid_operations_are_dropped(void **state)
@@ -151,6 +177,7 @@ static void a_task_takes_a_volume_whole_and_keeps_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_volume_grows_only_by_its_own_reservation, set_up, tear_down),
         cmocka_unit_test_setup_teardown(invalid_operations_are_dropped, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_task_takes_a_volume_whole_and_keeps_it, set_up, tear_down),
     };
