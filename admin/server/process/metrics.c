@@ -8,7 +8,7 @@
 
 enum metric_type { COUNTER, GAUGE, SUMMARY, HISTOGRAM, OMITTED };
 enum metric_unit { ONE, NANOS, MICROS, MILLIS, MB, PERCENT };
-enum { MAX_CAPTURES = 4, UNLISTED = UINT16_MAX };
+enum { MAX_CAPTURES = 5, UNLISTED = UINT16_MAX };
 
 static const struct metric {
     enum metric_type type;

@@ -726,6 +726,8 @@ struct PersistentVolume {
   16: optional bool forDocker
   /** Not stored: Mesos has not offered it to this leader, so Java Aurora may have given it to another job. */
   17: optional bool notOffered
+  /** Not stored: what its files took when its agent last measured them. Unset if that is not known. */
+  37: optional i64 usedBytes
 }
 
 enum TransferKind {
