@@ -17,6 +17,13 @@ static bool from_agent(const Mesos__Internal__StatusUpdateMessage *m)
     return m->pid && upid_parse(str_c(m->pid), &pid) == 0 && upid_valid(&pid);
 }
 
+static bool names_volume(const Mesos__TaskResourceLimitation *limitation)
+{
+    for (size_t i = 0; limitation && i < limitation->n_resources; i++)
+        if (limitation->resources[i]->disk && limitation->resources[i]->disk->persistence) return true;
+    return false;
+}
+
 void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status_update *ret)
 {
     const Mesos__Internal__StatusUpdate *u = m->update;
@@ -33,6 +40,7 @@ void status_convert(const Mesos__Internal__StatusUpdateMessage *m, struct status
                   : s->healthy    ? HEALTH_GOOD
                                   : HEALTH_BAD,
         .timestamp_ms = to_ms(s->has_timestamp ? s->timestamp : u->timestamp),
+        .exceeded_volume = names_volume(s->limitation),
     };
     if (ret->reason >= 0) ret->reason_name = proto_enum_name(&mesos__task_status__reason__descriptor, ret->reason);
     ret->has_uuid = u->has_uuid && u->uuid.len == sizeof(ret->uuid) && agent && from_agent(m);

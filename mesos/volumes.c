@@ -73,6 +73,13 @@ static Mesos__Resource *copy_resource(const Mesos__Resource *from, struct arena 
     return r;
 }
 
+static Mesos__Value__Scalar *scalar_of(milli amount, struct arena *a)
+{
+    Mesos__Value__Scalar *scalar = proto_new(&mesos__value__scalar__descriptor, a);
+    scalar->value = (double)amount / 1000;
+    return scalar;
+}
+
 static Mesos__Resource *reserved_disk(const Mesos__Resource *unreserved, const struct offer_volume *v, struct str role,
                                       struct str principal, struct arena *a)
 {
@@ -91,8 +98,7 @@ static Mesos__Resource *reserved_disk(const Mesos__Resource *unreserved, const s
     }
 
     Mesos__Resource *r = copy_resource(unreserved, a);
-    r->scalar = proto_new(&mesos__value__scalar__descriptor, a);
-    r->scalar->value = (double)v->size / 1000;
+    r->scalar = scalar_of(v->size, a);
     r->role = proto_str(role, a);
     r->reservation = proto_new(&mesos__resource__reservation_info__descriptor, a);
     r->reservation->principal = proto_str(principal, a);
@@ -155,6 +161,17 @@ static Mesos__Offer__Operation *launch_of(Mesos__TaskInfo *info, struct arena *a
     return op;
 }
 
+static Mesos__Offer__Operation *grow_operation(Mesos__Resource *volume, Mesos__Resource *addition, struct arena *a)
+{
+    Mesos__Offer__Operation *op = proto_new(&mesos__offer__operation__descriptor, a);
+    op->has_type = true;
+    op->type = MESOS__OFFER__OPERATION__TYPE__GROW_VOLUME;
+    op->grow_volume = proto_new(&mesos__offer__operation__grow_volume__descriptor, a);
+    op->grow_volume->volume = volume;
+    op->grow_volume->addition = addition;
+    return op;
+}
+
 /* A task that has only the volume. Mesos offers the volume when it has ended, so no instance starts before. */
 static Mesos__Offer__Operation *launch_on_volume(Mesos__Resource *volume, struct str task_id, struct str script,
                                                  const Mesos__Offer *offer, struct arena *a)
@@ -191,6 +208,14 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         }
         if (wanted->check.task_id.p) {
             ops[n++] = launch_on_volume(offered, wanted->check.task_id, wanted->check.script, offer, a);
+            continue;
+        }
+        if (wanted->growth) {
+            /* Mesos adds only disk with the volume's own reservation and source. */
+            Mesos__Resource *addition = with_persistence(offered, (struct str){ 0 }, a);
+            addition->scalar = scalar_of(wanted->growth, a);
+            ops[n++] = operation(MESOS__OFFER__OPERATION__TYPE__RESERVE, addition, a);
+            ops[n++] = grow_operation(offered, addition, a);
             continue;
         }
         if (wanted->creates) {

@@ -243,6 +243,13 @@ static uint32_t settings_lacking(struct str agent_id, void *survey)
     return agent ? agent_facts_lacking(&r->agents[agent - r->list->v].facts) : 0;
 }
 
+static void report_volumes(struct str lines, void *app)
+{
+    const struct app *a = app;
+    if (a->phase == PHASE_ACTIVE)
+        pipeline_step(a->pipeline, &(struct sched_event){ .type = EV_VOLUME_USE, .volume_use = lines });
+}
+
 static void open_survey(struct app *a)
 {
     struct survey_config c = { .loop = a->loop,
@@ -253,6 +260,7 @@ static void open_survey(struct app *a)
                                               .is_root = str_eq(flag_str(a->flags, FLAG_executor_user), STR("root")),
                                               .has_login = a->settings->principal.p != NULL },
                                .is_connected = is_connected_to_mesos,
+                               .on_volumes = report_volumes,
                                .arg = a };
     a->survey = survey_new(&c);
     placement_set_agent_lacks(a->sched, settings_lacking, a->survey);

@@ -7,6 +7,7 @@
 #include "admin/server/standby_problems.h"
 #include "core/base/err.h"
 #include "core/tasks/brake.h"
+#include "core/store/volume_records.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -237,6 +238,7 @@ static void on_timer(uv_timer_t *t)
         return;
     }
     standby_problems_expire(w->standbys);
+    if (store_volume_count(sched_store(app->sched))) survey_watch_volumes(app->survey);
     machine_problems_update(&w->machines, app->sched, survey_results(app->survey), app_now_ms(NULL));
     problem_watch_refresh(w);
 }

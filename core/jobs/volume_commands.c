@@ -2,11 +2,14 @@
 
 #include "core/base/limits.h"
 #include "core/base/text.h"
+#include "core/jobs/data_warnings.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
+#include "core/sched/group_support.h"
 #include "core/sched/read.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
+#include "core/volumes/volume_use.h"
 #include "core/volumes/volumes.h"
 
 #define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
@@ -26,23 +29,8 @@ static bool size_is_unchanged(struct command *c, const struct api_task_config *t
     }
     return !other || REJECT(c,
                             "Field \"data.size\" must stay %lld MB, the size of the job's volumes (got %d MB). Volumes "
-                            "cannot be resized: copy the data to a new job, or stop the job and delete its volumes.",
+                            "can grow once all schedulers run release 0.6.0 or later.",
                             (long long)other->size_mb, task_data_mb(task));
-}
-
-/* Nothing in a volume is moved, so a program that has used the other form finds its directory empty or strange. */
-static void warn_of_other_layout(struct command *c, const struct api_task_config *task)
-{
-    const struct job *j = store_job(c->s->store, task->job);
-    if (!j || !j->n_tasks || !store_first_job_volume(c->s->store, task->job)) return;
-    const struct launch_plan *before = config_plan(store_job_latest_task(j)->config);
-    const struct launch_plan *after = launch_plan_make(task, c->a);
-
-    if (before->data_mount.p && after->n_data_mounts)
-        command_warn(c, STR("the files of \"data.mount\" stay at the top of the volume, where \"data.mounts\" does not "
-                            "show them; first move them into subdirectories with those names"));
-    if (before->n_data_mounts && after->data_mount.p)
-        command_warn(c, STR("the files of \"data.mounts\" stay in their subdirectories, below \"data.mount\""));
 }
 
 bool data_accept(struct command *c, const struct api_task_config *task)
@@ -64,8 +52,9 @@ bool data_accept(struct command *c, const struct api_task_config *task)
     if (problem)
         return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));
-    warn_of_other_layout(c, task);
-    return size_is_unchanged(c, task);
+    if (!sched_group_supports(c->s, GROUP_FEATURES_0_6) && !size_is_unchanged(c, task)) return false;
+    data_warn_of_changes(c, plan);
+    return true;
 }
 
 /* ---------------- listVolumes ---------------- */
@@ -120,6 +109,8 @@ void cmd_list_volumes(struct command *c)
         const struct task *user = volume_user(store, v);
         *shown = *v;
         if (user) shown->task_id = user->id;
+        shown->used_bytes = volume_used_bytes(c->s, v);
+        shown->has_used_bytes = shown->used_bytes >= 0;
         if (volume_has_other_role(c->s, v)) THRIFT_SET(shown, other_role, true);
         if (volume_may_be_taken(c->s, v)) THRIFT_SET(shown, not_offered, true);
         if (volume_is_kept(v) && store_instance_volume(store, v->job, v->instance) != v) THRIFT_SET(shown, spare, true);
@@ -161,6 +152,10 @@ void cmd_delete_volume(struct command *c)
                v->instance, status_name(user->status), STR_ARG(user->slave_host));
         return;
     }
+    if (!store_volume_is_idle(c->s->store, v))
+        command_warn(
+            c, arena_strf(c->a, "the job still uses this volume: the next task of instance %d starts without its data",
+                          v->instance));
     if (command_is_dry(c, "delete the volume of instance %d on %.*s, with its data.", v->instance, STR_ARG(v->host)))
         return;
     if (volume_has_other_role(c->s, v))
@@ -176,24 +171,35 @@ void cmd_delete_volume(struct command *c)
 
 /* ---------------- drains ---------------- */
 
+static struct str drain_warning(struct command *c, const struct api_persistent_volume *v)
+{
+    const char *instance = arena_strf(c->a, "%s/%d", job_key_text(v->job, c->a).p, v->instance).p;
+    if (store_instance_volume(c->s->store, v->job, v->instance) != v)
+        return arena_strf(c->a, "the spare volume %.*s (%s) stays on %.*s until 'aurora volume delete --id'",
+                          STR_ARG(v->id), instance, STR_ARG(v->host));
+    if (store_volume_is_idle(c->s->store, v))
+        return arena_strf(
+            c->a, "%s has an idle volume, which stays on %.*s; 'aurora volume move %s' copies it to another agent",
+            instance, STR_ARG(v->host), instance);
+    return arena_strf(c->a,
+                      "%s cannot move, because its volume is on %.*s: its next task stays pending until the "
+                      "maintenance ends, or until 'aurora volume move %s'",
+                      instance, STR_ARG(v->host), instance);
+}
+
 void volumes_warn_of_drain(struct command *c, const struct api_hosts *hosts)
 {
+    enum { MAX_NAMED = 500 };
     const struct store *store = c->s->store;
-    const struct api_persistent_volume *first = NULL;
     uint32_t n = 0;
     for (uint32_t i = 0; i < hosts->n_host_names && store_volume_count(store); i++)
         for (const struct api_persistent_volume *v = store_first_volume(store, VOLUMES_OF_HOST, hosts->host_names[i]);
              v; v = store_next_volume(store, VOLUMES_OF_HOST, v)) {
-            const struct job *j = store_job(store, v->job);
-            if (!j || !store_job_instance(j, v->instance) || !volume_is_kept(v) || store_volume_is_idle(store, v))
-                continue;
-            if (!n++) first = v;
+            if (!volume_is_kept(v)) continue;
+            if (n++ == MAX_NAMED) {
+                command_warn(c, STR("further volumes stay on these hosts; 'aurora volume list' shows all"));
+                return;
+            }
+            command_warn(c, drain_warning(c, v));
         }
-    if (!first) return;
-
-    const char *others = n > 1 ? arena_strf(c->a, " (and %s)", command_count(c, n - 1, "more instance")).p : "";
-    command_warn(c, arena_strf(c->a,
-                               "%s/%d%s cannot move, because its volume is on %.*s: it stays pending until the "
-                               "maintenance ends",
-                               job_key_text(first->job, c->a).p, first->instance, others, STR_ARG(first->host)));
 }

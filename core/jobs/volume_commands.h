@@ -9,7 +9,7 @@ void cmd_delete_volume(struct command *c);
 
 /* For a task that is otherwise valid. Returns false with the reason in the response. */
 bool data_accept(struct command *c, const struct api_task_config *task);
-/* Warns if instances on these hosts have volumes, and will stay pending after a drain. */
+/* Names each volume on these hosts, since a drain moves none. */
 void volumes_warn_of_drain(struct command *c, const struct api_hosts *hosts);
 
 #endif

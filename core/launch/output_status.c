@@ -56,6 +56,23 @@ struct output_status output_status_parse(struct str line, int64_t now_secs)
     return status;
 }
 
+void volume_line_write(struct buf *out, struct volume_line volume)
+{
+    buf_addf(out, "%.*s %19lld bytes\n", STR_ARG(volume.id), (long long)volume.used_bytes);
+}
+
+bool volume_line_next(struct str *lines, struct volume_line *ret)
+{
+    while (lines->n) {
+        struct str line = str_cut(lines, '\n');
+        ret->id = str_cut(&line, ' ');
+
+        /* The unit shows that the number is complete. */
+        if (line.n && next_number(&line, INT64_MAX, &ret->used_bytes) && str_eq(line, STR("bytes"))) return true;
+    }
+    return false;
+}
+
 const char *output_state_advice(enum output_state state)
 {
     return states[state].advice;

@@ -1,6 +1,7 @@
-/* What an agent's machine reports to the scheduler: whether output is bounded, and how full the disk is.
+/* What an agent's machine reports to the scheduler: whether output is bounded, and how full the disk and the
+ * volumes are.
  *
- * aurora-output keeps one line in a file of the agent's work directory. The agent's --external_log_file names that
+ * aurora-output keeps one line, and one for each volume, in a file of the agent's work directory. The agent's --external_log_file names that
  * file, so the agent serves it, with its own logins and TLS. */
 #ifndef AURORA_CORE_LAUNCH_OUTPUT_STATUS_H
 #define AURORA_CORE_LAUNCH_OUTPUT_STATUS_H
@@ -13,6 +14,7 @@ enum {
     OUTPUT_STATUS_INTERVAL_SECS = 5,
     OUTPUT_STATUS_MAX_AGE_SECS = 30,
     OUTPUT_NOTICE_BYTES = 500,
+    OUTPUT_MAX_VOLUMES = 1000, /* an agent serves 64 KB at a time */
 };
 
 enum output_state {
@@ -35,6 +37,14 @@ struct output_status {
 void output_status_write(struct buf *out, const struct output_status *status, int64_t now_secs);
 /* `now_secs` is on the agent's clock. An old line, or none, means OUTPUT_STOPPED. The notice points into the line. */
 struct output_status output_status_parse(struct str line, int64_t now_secs);
+
+struct volume_line {
+    struct str id;
+    int64_t used_bytes;
+};
+void volume_line_write(struct buf *out, struct volume_line volume);
+/* Takes the next one from the lines after the first, and skips what it cannot read. Returns false at the end. */
+bool volume_line_next(struct str *lines, struct volume_line *ret);
 
 /* Why output may be unbounded in this state, and the remedy, without a final period. NULL if nothing is known to be
  * wrong. */

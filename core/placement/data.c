@@ -15,6 +15,7 @@
 enum { OBSTACLE_POLL_MS = 500, FIRST_RETRY_MS = 3000, LONGEST_RETRY_MS = 60000, SILENT_ATTEMPTS = 2 };
 /* A group with this penalty has been tried several times. */
 enum { LONG_PENALTY_MS = 4000 };
+enum { GROWTH_ATTEMPTS = 3 };
 
 const struct api_persistent_volume *data_volume(const struct sched *s, const struct group *g)
 {
@@ -33,15 +34,46 @@ milli data_request_init(const struct sched *s, struct request *r, const struct c
 {
     request_init(r, config->api, &s->config);
     milli size = (milli)task_data_mb(config->api) * MILLI;
-    if (!size || store_instance_volume(s->store, config->api->job, instance)) return 0;
+    if (!size) return 0;
+
+    const struct api_persistent_volume *v = store_instance_volume(s->store, config->api->job, instance);
+    if (v) size = volume_shortfall_mb(v, config->api) * MILLI;
     r->total[RES_DISK_MB] += size;
     return size;
 }
 
 void group_request_init(struct sched *s, struct group *g)
 {
-    g->data.is_pinned = data_request_init(s, &g->request, g->config, g->data.instance) != g->data.size;
+    milli added = data_request_init(s, &g->request, g->config, g->data.instance);
+    g->data.is_pinned = data_volume(s, g) != NULL;
+    g->data.growth = g->data.is_pinned ? added : 0;
     offer_need_init(&g->need, &g->request, g->config->api);
+}
+
+/* What the volume must get before the launch. An instance is better off with a small volume than down, so a growth that
+ * no wait would bring about is left out. core/status then reports a problem. */
+static milli growth_due(const struct sched *s, const struct group *g, const struct api_persistent_volume *v)
+{
+    int64_t mb = v ? volume_shortfall_mb(v, g->config->api) : 0;
+    if (!mb || g->data.n_growths >= GROWTH_ATTEMPTS || volumes_exceed_quota(s, g->config, mb)) return 0;
+
+    /* The config has run on the small volume already, so nothing has kept the disk for it. */
+    const struct task *before = store_task(s->store, store_task(s->store, g->head->id)->ancestor_id);
+    const struct held_offer *o = data_agent(s, v);
+    if (before && before->config == g->config && task_has_run(before) && o && o->is_held) {
+        milli needed = g->request.total[RES_DISK_MB] - g->data.growth + mb * MILLI;
+        if (bag_available(&o->bag, RES_DISK_MB, g->request.revocable, &s->config) < needed) return 0;
+    }
+    return mb * MILLI;
+}
+
+static void set_growth(struct group *g, milli growth)
+{
+    if (growth == g->data.growth) return;
+    g->request.total[RES_DISK_MB] += growth - g->data.growth;
+    g->data.growth = growth;
+    offer_need_init(&g->need, &g->request, g->config->api);
+    g->known_upto = g->vetoed_upto = 0;
 }
 
 /* The instance has got a volume, or lost it. What the group knew of the agents no longer holds. */
@@ -50,7 +82,7 @@ static void start_over(struct sched *s, struct group *g)
     group_request_init(s, g);
     g->known_upto = g->vetoed_upto = 0;
     g->nearest = (struct nearest_fit){ 0 };
-    g->data.n_attempts = 0;
+    g->data.n_attempts = g->data.n_growths = 0;
     g->data.retry_ms = 0;
     g->last_resort = (struct last_resort){ 0 };
     preemption_forget_group(s, g);
@@ -61,6 +93,7 @@ bool data_ready(struct sched *s, struct group *g)
 {
     const struct api_persistent_volume *v = data_volume(s, g);
     if (g->data.is_pinned != (v != NULL)) start_over(s, g);
+    if (g->unbooked) set_growth(g, growth_due(s, g, v));
     if (g->penalty_ms >= LONG_PENALTY_MS) volumes_find_holders(s);
     if (g->data.volume_version != store_volume_version(s->store)) g->known_upto = g->vetoed_upto = 0;
     g->data.volume_version = store_volume_version(s->store);
@@ -132,8 +165,10 @@ bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, str
 {
     const struct api_persistent_volume *v = data_volume(s, g);
 
-    /* A volume may have been adopted or deleted since the task booked this agent, or its check may have begun. */
-    if (g->data.is_pinned != (v != NULL) || (v && volume_check_obstacle(s, v, g->config).p) ||
+    /* A volume may have been adopted or deleted since the task booked this agent, its growth may have failed, or its
+     * check may have begun. */
+    bool is_outdated = g->data.is_pinned != (v != NULL) || g->data.growth != growth_due(s, g, v);
+    if (is_outdated || (v && volume_check_obstacle(s, v, g->config).p) ||
         volume_transfer_obstacle(s, g->config->api->job, g->data.instance).p)
         pending_wake_group(s, g);
     else if (v && (volume_in_offer(v, &o->offer) ? !volume_busy_ms(s, v) : may_retry_creation(s, g, v, o)))
@@ -188,6 +223,21 @@ static void request_creation(struct sched *s, struct group *g, const struct api_
     g->data.n_attempts++;
 }
 
+/* The task's booking expects an offer with the larger volume, and with that much less disk. */
+static void request_growth(struct sched *s, struct group *g, const struct offer_volume *offered, struct held_offer *o)
+{
+    struct volume_operation *op = ARENA_NEW(&s->step.update->arena, struct volume_operation);
+    op->volume.index = offered->index;
+    op->growth = g->data.growth;
+
+    /* Without such an entry Mesos refuses, and the attempt counts like any other. */
+    struct bag_entry *disk = disk_for_volume(&o->bag, op->growth);
+    if (disk) disk->res.amount -= op->growth;
+    set_growth(g, 0);
+    g->data.n_growths++;
+    offer_accept(s, o, op, 1);
+}
+
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o)
 {
     const struct api_persistent_volume *v = data_volume(s, g);
@@ -201,6 +251,10 @@ const struct carve *data_take(struct sched *s, struct group *g, struct held_offe
         return NULL;
     }
 
+    if (g->data.growth) {
+        request_growth(s, g, offered, o);
+        return NULL;
+    }
     if (!volume_is_checked(s, v, g->config)) {
         offer_accept(s, o, volume_check_begin(s, offered, g->config), 1);
         return NULL;
@@ -306,6 +360,8 @@ bool data_reason(const struct group *g, struct buf *out)
     const struct held_offer *o = data_agent(s, v);
     bool is_absent = o && o->is_held && !volume_in_offer(v, &o->offer);
     buf_addf(out, "Waiting for its volume on %.*s", STR_ARG(v->host));
+    if (volume_shortfall_mb(v, g->config->api))
+        buf_addf(out, ", which must grow by %lld MB", (long long)volume_shortfall_mb(v, g->config->api));
 
     if (volume_has_other_role(s, v))
         buf_addf(out, ": it is reserved for the Mesos role %.*s, which is not the scheduler's -mesos_role",

@@ -2,7 +2,10 @@
  *
  * Without a volume, the task chooses an agent like any other, with the volume's size added to its disk. Instead of a
  * launch, the volume is created there, and the task books the agent. From then on it is *pinned*: it fits only an offer
- * that has its volume, and preempts only on that agent. */
+ * that has its volume, and preempts only on that agent.
+ *
+ * If the volume is smaller than `data.size`, the difference is added to the task's disk in the same way. The first offer
+ * that fits grows the volume, and the next one launches the task. */
 #ifndef AURORA_CORE_PLACEMENT_DATA_H
 #define AURORA_CORE_PLACEMENT_DATA_H
 
@@ -19,7 +22,9 @@ struct group_data {
     bool is_pinned;          /* when the group's request was last computed */
     struct buf obstacle;     /* volume_creation_obstacle() or volume_check_obstacle(); empty: none */
     int32_t n_attempts;      /* to create the volume */
-    int64_t retry_ms;        /* the earliest time of the next one, on the monotonic clock */
+    int32_t n_growths;       /* attempts to grow it */
+    int64_t retry_ms;        /* the earliest time of the next creation, on the monotonic clock */
+    milli growth;            /* the part of the group's request that its volume gets */
     uint64_t volume_version; /* of the store, when the vetoes that the group caches were found */
 };
 
@@ -51,7 +56,7 @@ struct bag_entry *disk_for_volume(const struct bag *bag, milli size);
 /* At most so many new volumes of this size fit on the agent, which may be NULL, whatever its outlook says. */
 int64_t data_volume_capacity(const struct held_offer *o, milli size);
 
-/* request_init(), plus the disk of a volume that the instance does not have yet. Returns the size of that. */
+/* request_init(), plus the disk for creating or growing the instance's volume. Returns the size of that. */
 milli data_request_init(const struct sched *s, struct request *r, const struct config *config, int32_t instance);
 /* Computes g->request and g->need. */
 void group_request_init(struct sched *s, struct group *g);
@@ -63,7 +68,7 @@ const struct api_persistent_volume *data_volume(const struct sched *s, const str
 struct held_offer *data_agent(const struct sched *s, const struct api_persistent_volume *v);
 /* For a task that has passed the filter: whether the offer has its volume, or the disk to create one. */
 bool data_fits_offer(struct sched *s, struct group *g, struct held_offer *o, struct vetoes *ret);
-/* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation or its check has been
+/* Of an offer that fits: the volume for the launch, in the offer's arena. NULL: its creation, growth or check has been
  * requested, and the offer is gone. */
 const struct carve *data_take(struct sched *s, struct group *g, struct held_offer *o);
 /* Declines an offer that lacks the volume because it was on its way when the check ended. Returns whether it was. */

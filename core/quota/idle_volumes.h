@@ -5,7 +5,8 @@
 
 #include "core/sched/sched_impl.h"
 
-/* The volumes that these instances would use with this config, and which the quota counts already. */
+/* The volumes that these instances would use with this config, and which the quota counts already, less what
+ * they have above its `data.size`. The disk is negative for a config that lowers that field. */
 struct usage idle_volumes_reused(const struct sched *s, const struct api_task_config *task,
                                  const struct api_range *instances, uint32_t n);
 

@@ -175,6 +175,23 @@ bool quota_allows_instances(struct command *c, const struct api_task_config *tas
     return suffices(c, task->job->role, wanted);
 }
 
+static int64_t group_disk_mb(const struct api_instance_task_config *group)
+{
+    if (config_quota_class(group->task) != QUOTA_PROD_SHARED) return 0;
+    int64_t n = 0;
+    for (uint32_t i = 0; i < group->n_instances; i++)
+        n += (int64_t)group->instances[i].last - group->instances[i].first + 1;
+    return config_usage_of(group->task, n).disk_mb;
+}
+
+/* By how much the update lowers the disk of its job's configs. */
+static int64_t disk_freed_mb(const struct api_job_update_instructions *in)
+{
+    int64_t mb = -group_disk_mb(in->desired_state);
+    for (uint32_t i = 0; i < in->n_initial_state; i++) mb += group_disk_mb(&in->initial_state[i]);
+    return mb > 0 ? mb : 0;
+}
+
 bool quota_allows_update(struct command *c, const struct api_job_update *update)
 {
     const struct api_instance_task_config *desired = update->instructions->desired_state;
@@ -184,7 +201,14 @@ bool quota_allows_update(struct command *c, const struct api_job_update *update)
     struct str role = update->summary->key->job->role;
     struct usage wanted = store_usage_with(c->s->store, update, QUOTA_PROD_SHARED);
     usage_add(&wanted, promised(c->s, role, QUOTA_PROD_SHARED), 1);
-    usage_add(&wanted, idle_volumes_reused(c->s, desired->task, desired->instances, desired->n_instances), -1);
+
+    /* Volumes keep their size if `data.size` is lowered. `wanted` has the old configs, which may include that. */
+    struct usage reused = idle_volumes_reused(c->s, desired->task, desired->instances, desired->n_instances);
+    if (reused.disk_mb < 0) {
+        reused.disk_mb += disk_freed_mb(update->instructions);
+        if (reused.disk_mb > 0) reused.disk_mb = 0;
+    }
+    usage_add(&wanted, reused, -1);
     return suffices(c, role, wanted);
 }
 
@@ -204,9 +228,10 @@ bool quota_allows_cron(struct command *c, const struct api_job_configuration *jo
     /* The tasks of a run that is in progress keep their resources, whatever the new template says. */
     const struct job *stored = store_job(c->s->store, job->key);
     struct usage running = stored ? stored->used[QUOTA_PROD_SHARED] : (struct usage){ 0 };
-    usage_add(&wanted, usage_max(running, config_usage_of(job->task_config, job->instance_count)), 1);
+    struct usage next = config_usage_of(job->task_config, job->instance_count);
+    usage_add(&next, idle_volumes_reused(c->s, job->task_config, &all, 1), -1);
+    usage_add(&wanted, usage_max(running, next), 1);
     usage_add(&wanted, usage_max(running, template_usage(c->s, job->key)), -1);
-    usage_add(&wanted, idle_volumes_reused(c->s, job->task_config, &all, 1), -1);
     return suffices(c, job->key->role, wanted);
 }
 

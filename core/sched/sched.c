@@ -191,6 +191,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_SECRETS:
     case EV_TIERS:
     case EV_TRANSFER:
+    case EV_VOLUME_USE:
     case EV_STATUS:
     case EV_PREPARED:
         return; /* features handle them */

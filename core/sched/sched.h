@@ -52,6 +52,7 @@ enum sched_event_type {
     EV_TIERS,           /* sched_set_tiers() was called */
     EV_NOTIFIED,        /* a notification was delivered: store_notified() changes */
     EV_TRANSFER,        /* an end of a volume's transfer has made a request: core/transfer/transfer.h */
+    EV_VOLUME_USE,      /* an agent's machine has reported how full its volumes are */
 };
 
 struct secret_read {
@@ -92,6 +93,7 @@ struct status_update {
     enum task_health health;
     int64_t timestamp_ms; /* -1 = unset */
     bool never_ran;       /* set by group_status.c: the main process of a group has ended, and was only seen starting */
+    bool exceeded_volume; /* the limit for which the agent has killed the task is that of its persistent volume */
 };
 
 /* What a client may ask for with any call. */
@@ -165,6 +167,7 @@ struct sched_event {
         const struct secret_read *secrets;
         struct api_notified_problems *notified;
         const struct transfer_report *transfer;
+        struct str volume_use; /* lines for volume_line_next() */
     };
 };
 
@@ -213,7 +216,8 @@ struct launch_task {
 struct volume_operation {
     /* RESERVE and CREATE, from the unreserved entry `volume.index`. False: DESTROY, if it is created, and UNRESERVE. */
     bool creates;
-    bool opens; /* after CREATE, let Docker's users write it: launch_needs_volume_group() */
+    bool opens;   /* after CREATE, let Docker's users write it: launch_needs_volume_group() */
+    milli growth; /* if not 0, the operation only adds so much to the volume: RESERVE and GROW_VOLUME */
     /* If this is set, the operation only launches that task on the entry: core/volumes/volume_check.h */
     struct {
         struct str task_id, script;

@@ -10,6 +10,8 @@
 #include "core/tasks/status.h"
 #include "core/thrift/task_messages.h"
 #include "core/update/engine.h"
+#include "core/volumes/volume_use.h"
+#include "core/volumes/volumes.h"
 
 #include <assert.h>
 
@@ -53,6 +55,7 @@ static const char *exit_words(const struct api_task_exit *e, struct arena *a)
         { MESSAGE_TIME_LIMIT, "exceeded its time limit" },
         { "Memory limit exceeded", "ran out of memory" },
         { "more memory than requested", "ran out of memory" },
+        { MESSAGE_VOLUME_OVERFULL, "ran out of disk in its volume; raise \"data.size\"" },
         { "Disk limit exceeded", "ran out of disk" },
         { "Disk usage", "ran out of disk" },
         { "more disk than requested", "ran out of disk" },
@@ -187,6 +190,49 @@ static struct finding find_blocked_successor(const struct inquiry *q)
     return NO_PROBLEM;
 }
 
+/* ---------------- volumes ---------------- */
+
+static struct finding find_full_volume(const struct inquiry *q)
+{
+    const struct store *store = q->s->store;
+    const struct api_persistent_volume *v = store_first_job_volume(store, &q->j->key), *fullest = NULL;
+    if (!v) return NO_PROBLEM;
+
+    bool is_listed = problem_of(q->s, PROBLEM_VOLUME_NEARLY_FULL, q->j->text) != NULL;
+    int64_t most = is_listed ? VOLUME_RECOVERED_PERCENT : VOLUME_FULL_PERCENT;
+    for (; v; v = store_next_volume(store, VOLUMES_OF_JOB, v), q->v->cost++) {
+        /* An idle volume gets no fuller. */
+        int64_t percent = volume_used_percent(q->s, v);
+        if (percent < most || store_volume_is_idle(store, v)) continue;
+        most = percent;
+        fullest = v;
+    }
+    if (!fullest) return NO_PROBLEM;
+
+    struct str reason = arena_strf(
+        q->a, "The volume of instance %d is %lld%% full (%lld of %lld MB). Raise \"data.size\", or delete files.",
+        fullest->instance, (long long)most, (long long)(volume_used_bytes(q->s, fullest) >> 20),
+        (long long)fullest->size_mb);
+    return (struct finding){ reason, q->s->wall_ms };
+}
+
+static struct finding find_small_volume(const struct inquiry *q)
+{
+    const struct store *store = q->s->store;
+    for (const struct api_persistent_volume *v = store_first_job_volume(store, &q->j->key); v;
+         v = store_next_volume(store, VOLUMES_OF_JOB, v), q->v->cost++) {
+        const struct task *t = volume_user(store, v);
+        if (!t || v->inferred || !volume_shortfall_mb(v, t->config->api)) continue;
+
+        struct str reason = arena_strf(q->a,
+                                       "The volume of instance %d has not grown from %lld to %d MB: disk or quota was "
+                                       "short, or the Mesos master's log says why. A restart tries again.",
+                                       v->instance, (long long)v->size_mb, task_data_mb(t->config->api));
+        return (struct finding){ reason, q->s->wall_ms };
+    }
+    return NO_PROBLEM;
+}
+
 /* ---------------- runs ---------------- */
 
 /* It lasts while the next run is in progress, so a job that fails every night has one problem. */
@@ -275,10 +321,16 @@ static struct finding find_stuck_update(const struct inquiry *q)
 /* ---------------- all kinds ---------------- */
 
 static struct finding (*const finders[PROBLEM_KINDS])(const struct inquiry *q) = {
-    [PROBLEM_JOB_CRASHING] = find_crashing,       [PROBLEM_JOB_UNAVAILABLE] = find_unavailable,
-    [PROBLEM_JOB_PENDING] = find_pending,         [PROBLEM_RUN_FAILED] = find_failed_run,
-    [PROBLEM_RUN_OVERDUE] = find_overdue_run,     [PROBLEM_SUCCESSOR_BLOCKED] = find_blocked_successor,
-    [PROBLEM_UPDATE_FAILED] = find_failed_update, [PROBLEM_UPDATE_STUCK] = find_stuck_update,
+    [PROBLEM_JOB_CRASHING] = find_crashing,
+    [PROBLEM_JOB_UNAVAILABLE] = find_unavailable,
+    [PROBLEM_JOB_PENDING] = find_pending,
+    [PROBLEM_RUN_FAILED] = find_failed_run,
+    [PROBLEM_RUN_OVERDUE] = find_overdue_run,
+    [PROBLEM_SUCCESSOR_BLOCKED] = find_blocked_successor,
+    [PROBLEM_UPDATE_FAILED] = find_failed_update,
+    [PROBLEM_UPDATE_STUCK] = find_stuck_update,
+    [PROBLEM_VOLUME_NEARLY_FULL] = find_full_volume,
+    [PROBLEM_VOLUME_NOT_GROWN] = find_small_volume,
 };
 
 bool job_problems_update(struct sched *s, const struct job *j, const struct api_job_record *r, struct verdict *v)

@@ -123,25 +123,33 @@ enum quota_class volume_quota_class(const struct api_persistent_volume *v)
     return v->dedicated ? QUOTA_NON_PROD_DEDICATED : QUOTA_NON_PROD_SHARED;
 }
 
-static bool update_gives_data(const struct api_job_update_details *d, int32_t instance)
+static int32_t update_data_mb(const struct api_job_update_details *d, int32_t instance)
 {
     const struct api_instance_task_config *desired = d->update->instructions->desired_state;
-    if (!desired || !task_data_mb(desired->task)) return false;
-    for (uint32_t i = 0; i < desired->n_instances; i++)
-        if (desired->instances[i].first <= instance && instance <= desired->instances[i].last) return true;
-    return false;
+    for (uint32_t i = 0; desired && i < desired->n_instances; i++)
+        if (desired->instances[i].first <= instance && instance <= desired->instances[i].last)
+            return task_data_mb(desired->task);
+    return 0;
 }
 
-static bool is_idle(const struct store *s, const struct api_persistent_volume *v)
+/* The largest `data.size` among the configs that use the volume; 0: it is idle. */
+static int32_t covered_mb(const struct store *s, const struct api_persistent_volume *v)
 {
-    if (!volume_is_kept(v)) return false;
     const struct job *j = store_job(s, v->job);
-    if (!j || store_instance_volume(s, v->job, v->instance) != v) return true;
+    if (!j || store_instance_volume(s, v->job, v->instance) != v) return 0;
 
     const struct task *t = store_job_instance(j, v->instance);
-    if (t && task_data_mb(t->config->api)) return false;
-    if (j->cron && v->instance < j->cron->instance_count && task_data_mb(j->cron->task_config)) return false;
-    return !j->active_update || !update_gives_data(j->active_update, v->instance);
+    int32_t most = t ? task_data_mb(t->config->api) : 0;
+    int32_t of_cron = j->cron && v->instance < j->cron->instance_count ? task_data_mb(j->cron->task_config) : 0;
+    int32_t of_update = j->active_update ? update_data_mb(j->active_update, v->instance) : 0;
+    if (of_cron > most) most = of_cron;
+    if (of_update > most) most = of_update;
+    return most;
+}
+
+int64_t store_volume_uncovered_mb(const struct store *s, const struct api_persistent_volume *v)
+{
+    return find_entry(s, v->id)->counted.uncovered_mb;
 }
 
 bool store_volume_is_idle(const struct store *s, const struct api_persistent_volume *v)
@@ -161,6 +169,7 @@ static void uncount(struct volume_entry *e)
     if (!role) return;
     role->usage[e->counted_class].kept_mb -= e->counted.kept_mb;
     role->usage[e->counted_class].idle_mb -= e->counted.idle_mb;
+    role->usage[e->counted_class].uncovered_mb -= e->counted.uncovered_mb;
     e->counted = (struct volume_usage){ 0 };
 }
 
@@ -171,11 +180,14 @@ static void recount(struct store *s, struct volume_entry *first, enum volume_ind
         uncount(e);
         e->counted_class = volume_quota_class(e->record);
         if (volume_is_kept(e->record)) e->counted.kept_mb = e->record->size_mb;
-        if (is_idle(s, e->record)) e->counted.idle_mb = e->record->size_mb;
+        int32_t covered = covered_mb(s, e->record);
+        if (!covered) e->counted.idle_mb = e->counted.kept_mb;
+        if (covered < e->counted.kept_mb) e->counted.uncovered_mb = e->counted.kept_mb - covered;
 
         struct volume_usage *sum = &e->in[VOLUMES_OF_ROLE].list->usage[e->counted_class];
         sum->kept_mb += e->counted.kept_mb;
         sum->idle_mb += e->counted.idle_mb;
+        sum->uncovered_mb += e->counted.uncovered_mb;
     }
 }
 

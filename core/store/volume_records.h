@@ -45,9 +45,12 @@ enum quota_class volume_quota_class(const struct api_persistent_volume *v);
 /* While its instance has a task, an update or a cron template with `data`, the usage of that config includes the
  * volume. Any other volume that is kept is *idle*. */
 bool store_volume_is_idle(const struct store *s, const struct api_persistent_volume *v);
+/* Its part of volume_usage.uncovered_mb. */
+int64_t store_volume_uncovered_mb(const struct store *s, const struct api_persistent_volume *v);
 
 struct volume_usage {
     int64_t kept_mb, idle_mb; /* the second is part of the first */
+    int64_t uncovered_mb;     /* what no config includes: idle volumes, and what others have above `data.size` */
 };
 /* Takes constant time. */
 struct volume_usage store_volume_usage(const struct store *s, struct str role, enum quota_class class);

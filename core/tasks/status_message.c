@@ -5,6 +5,7 @@
 #include "core/launch/plan.h"
 #include "core/launch/task_group.h"
 #include "core/tasks/launch_failures.h"
+#include "core/thrift/task_messages.h"
 
 #include <assert.h>
 
@@ -24,6 +25,13 @@ static struct str out_of_memory(const struct task *t, struct str sidecar, struct
         if (str_eq(c->sidecars[i].name, sidecar)) ram_mb = c->sidecars[i].ram_mb;
     return arena_strf(a, "Memory limit exceeded: the task ran out of memory (%s: %lld MB).",
                       has_limit ? "limits.ram" : "ram", (long long)ram_mb);
+}
+
+/* mesos-local names the place in its message. */
+static bool has_overfilled_volume(const struct status_update *u)
+{
+    struct str rest = u->message;
+    return u->exceeded_volume || ends_with(str_cut(&rest, ':'), STR("in the volume"));
 }
 
 struct str status_message(const struct status_update *u, const struct task *t, struct str sidecar, int64_t now_ms,
@@ -54,6 +62,14 @@ struct str status_message(const struct status_update *u, const struct task *t, s
         return out_of_memory(t, sidecar, a);
     /* The executor of a group puts the exit status first. */
     if (is_out_of_memory && task_is_extended(t->config->api)) return out_of_memory(t, sidecar, a);
+
+    if (is_out_of_disk && has_overfilled_volume(u)) {
+        struct str text = utf8_cut(u->message, LIMIT_STATUS_MESSAGE_BYTES / 2);
+        if (ends_with(text, STR("."))) text.n--;
+        return arena_strf(
+            a, "%.*s. " MESSAGE_VOLUME_OVERFULL ": raise \"data.size\" above that usage, and run the job file again.",
+            STR_ARG(text));
+    }
 
     /* An agent names only the sum: "Disk usage (130MB) exceeds quota (128MB)". mesos/output/watch.c adds the rest. */
     if (is_out_of_disk && ends_with(u->message, STR("B)"))) {

@@ -16,4 +16,10 @@ static inline int32_t task_data_mb(const struct api_task_config *task)
     return task && task->n_metadata ? option_positive(task_option(task, OPTION_DATA_SIZE)) : 0;
 }
 
+/* How full a volume of a positive size is, rounded down. It may be above 100. */
+static inline int64_t data_percent(int64_t used_bytes, int64_t size_mb)
+{
+    return used_bytes / 1024 * 100 / 1024 / size_mb;
+}
+
 #endif

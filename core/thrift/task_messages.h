@@ -18,6 +18,8 @@
 #define MESSAGE_OWN_FAILURE "Task failure: "
 /* Prefix of a RESTARTING event, and of the FAILED event that follows it. */
 #define MESSAGE_TIME_LIMIT "Exceeded its time limit of "
+/* Part of a FAILED event. */
+#define MESSAGE_VOLUME_OVERFULL "The volume is overfull"
 /* Prefixes of a THROTTLED event; the wait in milliseconds follows. */
 #define MESSAGE_PENALTY "Rescheduled, penalized for "
 #define MESSAGE_RETRY_DELAY "Rescheduled, with a retry delay of "

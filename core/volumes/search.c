@@ -175,7 +175,7 @@ void volumes_find_holders(struct sched *s)
 }
 
 /* Requests are checked against the volumes that exist, so several of them may together exceed the quota. */
-static bool exceeds_quota(const struct sched *s, const struct config *config)
+bool volumes_exceed_quota(const struct sched *s, const struct config *config, int64_t more_mb)
 {
     if (!volume_needs_quota(s, config->quota_class)) return false;
     struct str role = config->api->job->role;
@@ -184,8 +184,7 @@ static bool exceeds_quota(const struct sched *s, const struct config *config)
 
     struct api_task_config amounts = { .n_resources = quota->n_resources, .resources = quota->resources };
     int64_t used_mb = store_role(s->store, role)->used[QUOTA_PROD_SHARED].disk_mb;
-    return used_mb + volumes_quota_mb(s, role, QUOTA_PROD_SHARED) + task_data_mb(config->api) >
-           config_usage(&amounts).disk_mb;
+    return used_mb + volumes_quota_mb(s, role, QUOTA_PROD_SHARED) + more_mb > config_usage(&amounts).disk_mb;
 }
 
 struct str volume_creation_obstacle(struct sched *s, const struct config *config, int32_t instance)
@@ -194,7 +193,7 @@ struct str volume_creation_obstacle(struct sched *s, const struct config *config
     const struct api_job_key *job = config->api->job;
     if (!s->config.has_mesos_role) return STR("Cannot create a volume: the scheduler runs without -mesos_role");
     if (store_volume_count(s->store) >= LIMIT_VOLUMES) return STR("Cannot create a volume: the cluster has too many");
-    if (!store_instance_volume(s->store, job, instance) && exceeds_quota(s, config))
+    if (!store_instance_volume(s->store, job, instance) && volumes_exceed_quota(s, config, task_data_mb(config->api)))
         return STR("Cannot create a volume: the role's disk quota is used up (-volumes_need_quota)");
 
     volumes_find_holders(s);
@@ -233,6 +232,7 @@ static void release(struct sched *s)
     sched_timer_cancel(s, &all->hosts.timer);
     buf_release(&all->hosts.passed);
     buf_release(&all->hosts.silent);
+    volume_use_release(s);
     volumes_forget_offers(s);
     free(all);
 }
@@ -242,6 +242,7 @@ static void on_event(struct sched *s, const struct sched_event *ev)
     struct volumes *all = s->volumes;
     if (ev->type == EV_LEADING && store_volume_count(s->store))
         sched_timer_set(s, &all->sweep, TIMER_NEEDS_NOTHING, 0, volumes_sweep);
+    if (ev->type == EV_VOLUME_USE) volume_use_on_report(s, ev->volume_use);
     if (!s->config.has_mesos_role) return;
 
     if (ev->type == EV_LEADING) {

@@ -77,9 +77,11 @@ const struct api_persistent_volume *volume_save(struct sched *s, struct api_pers
     copy->has_state = copy->has_instance = copy->has_size_mb = true;
     THRIFT_SET(copy, changed_ms, s->wall_ms);
     record(s, copy);
-    logline(LOG_INFO, "volume", "id=%s instance=%s/%d state=%s host=%s inferred=%d", log_value(copy->id).text,
-            job_key_text(copy->job, &s->step.scratch).p, copy->instance,
-            tenum_name(&api_volume_state_enum, copy->state), log_value(copy->host).text, copy->inferred);
+    volume_use_on_record(s, copy);
+    logline(LOG_INFO, "volume", "id=%s instance=%s/%d state=%s host=%s inferred=%d size_mb=%lld",
+            log_value(copy->id).text, job_key_text(copy->job, &s->step.scratch).p, copy->instance,
+            tenum_name(&api_volume_state_enum, copy->state), log_value(copy->host).text, copy->inferred,
+            (long long)copy->size_mb);
     return store_volume(s->store, copy->id);
 }
 
@@ -97,10 +99,16 @@ void volume_set_quota_class(struct api_persistent_volume *v, enum quota_class cl
 
 int64_t volumes_quota_mb(const struct sched *s, struct str role, enum quota_class class)
 {
-    int64_t mb = store_volume_usage(s->store, role, class).idle_mb;
+    int64_t mb = store_volume_usage(s->store, role, class).uncovered_mb;
     if (class == QUOTA_PROD_SHARED && volume_needs_quota(s, QUOTA_NON_PROD_SHARED))
         mb += store_volume_usage(s->store, role, QUOTA_NON_PROD_SHARED).kept_mb;
     return mb;
+}
+
+int64_t volume_shortfall_mb(const struct api_persistent_volume *v, const struct api_task_config *task)
+{
+    int64_t wanted_mb = task_data_mb(task);
+    return wanted_mb > v->size_mb ? wanted_mb - v->size_mb : 0;
 }
 
 bool volume_has_other_role(const struct sched *s, const struct api_persistent_volume *v)
@@ -173,6 +181,25 @@ const struct task *volume_user(const struct store *s, const struct api_persisten
     const struct task *t = j ? store_job_instance(j, v->instance) : NULL;
     if (!t || !t->slave_id.p || !task_data_mb(t->config->api)) return NULL;
     return store_instance_volume(s, v->job, v->instance) == v ? t : NULL;
+}
+
+bool volume_is_wanted(const struct store *s, const struct api_persistent_volume *v)
+{
+    if (store_instance_volume(s, v->job, v->instance) != v) return false;
+    if (!store_volume_is_idle(s, v)) return true;
+
+    const struct job *j = store_job(s, v->job);
+    if (!j || !j->record || v->instance >= j->record->instances) return false;
+    return task_data_mb(volumes_last_config(s, v->job)) > 0;
+}
+
+const struct api_task_config *volumes_last_config(const struct store *s, const struct api_job_key *job)
+{
+    const struct job *j = store_job(s, job);
+    if (!j) return NULL;
+    if (j->cron) return j->cron->task_config;
+    if (j->record && j->record->stopped) return j->record->stopped->task_config;
+    return j->n_tasks ? store_job_latest_task(j)->config->api : NULL;
 }
 
 bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volume *v)
@@ -263,15 +290,17 @@ static void adopt(struct sched *s, const struct offer_volume *offered, const str
 }
 
 /* The volume is found by its id, because an agent keeps its volumes when it returns with a new id or name. */
-static void confirm(struct sched *s, const struct api_persistent_volume *v, const struct offer *o)
+static void confirm(struct sched *s, const struct api_persistent_volume *v, const struct offer_volume *offered,
+                    const struct offer *o)
 {
     struct api_persistent_volume seen = *v;
     if (!volume_is_kept(v)) seen.state = API_VOLUME_STATE_DELETING;
+    seen.size_mb = offered->size / 1000;
     seen.host = o->hostname;
     seen.agent_id = o->agent_id;
     seen.mesos_role = s->config.mesos_role;
     if (seen.state != v->state || !str_eq(seen.host, v->host) || !str_eq(seen.agent_id, v->agent_id) ||
-        volume_has_other_role(s, v))
+        seen.size_mb != v->size_mb || volume_has_other_role(s, v))
         volume_save(s, seen);
 }
 
@@ -289,7 +318,7 @@ void volumes_on_offer(struct sched *s, const struct offer *o)
         if (!offered->is_created || !is_ours(s, offered)) continue;
         const struct api_persistent_volume *v = store_volume(s->store, offered->id);
         if (v)
-            confirm(s, v, o);
+            confirm(s, v, offered, o);
         else
             adopt(s, offered, o);
         if (store_volume(s->store, offered->id)) volume_note_idle(s, offered->id, s->config.volume_reuse_delay);

@@ -11,6 +11,8 @@
  * - A task is launched only on a volume that is in the offer. Mesos offers it as soon as the last task is terminal,
  *   while the agent still destroys the container, and never reports that. So the launch waits for -volume_reuse_delay.
  * - A creation is retried only with the same id on the same agent, where Mesos rejects a second volume.
+ * - A volume grows between two tasks, by what its offer lacks, so a retry adds nothing twice. The record has the size
+ *   of the last offer. No volume shrinks.
  * - Only a volume whose record says DELETING or DELETED is destroyed. Ids are random, so a record from an old backup
  *   cannot name a newer volume.
  * - A reservation without a volume holds no data, and is always given back.
@@ -30,6 +32,10 @@ extern const struct sched_feature volumes_feature;
 void volumes_find_holders(struct sched *s);
 /* Why the instance may not get a volume now, in the step's scratch memory; unset: it may. */
 struct str volume_creation_obstacle(struct sched *s, const struct config *config, int32_t instance);
+/* What the volume lacks of the task's `data.size`; 0: nothing. */
+int64_t volume_shortfall_mb(const struct api_persistent_volume *v, const struct api_task_config *task);
+/* Whether -volumes_need_quota forbids the config's role so much more in volumes. */
+bool volumes_exceed_quota(const struct sched *s, const struct config *config, int64_t more_mb);
 /* Stores the intent to create a volume on the offer's agent. */
 const struct api_persistent_volume *volume_begin(struct sched *s, const struct config *config, int32_t instance,
                                                  const struct offer *o);
@@ -48,6 +54,10 @@ bool volume_is_unwanted(const struct sched *s, const struct offer_volume *offere
 
 /* The task that runs on the volume, or is on its way to or from it; NULL: none. */
 const struct task *volume_user(const struct store *s, const struct api_persistent_volume *v);
+/* Whether it is not idle, or its job has no tasks now and would start on it. */
+bool volume_is_wanted(const struct store *s, const struct api_persistent_volume *v);
+/* The config that tells how the job has used its volumes; NULL: none is left. */
+const struct api_task_config *volumes_last_config(const struct store *s, const struct api_job_key *job);
 /* Whether a task of another job may hold it. Java Aurora launches tasks on any volume that it is offered. */
 bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volume *v);
 /* Whether it is reserved for another role than -mesos_role. It can then be neither used nor destroyed. */

@@ -18,8 +18,10 @@ struct volumes {
         struct buf passed;        /* the last host that hides none; empty: none so far */
         struct buf silent;        /* the next host, while the search waits for its offer; else empty */
     } hosts;
-    struct map idle;          /* struct idle_volume */
-    struct sched_timer sweep; /* set while there may be records of deleted volumes */
+    struct map idle;           /* struct idle_volume */
+    struct sched_timer sweep;  /* set while there may be records of deleted volumes */
+    struct map measured;       /* struct measured_volume; the oldest report comes first */
+    struct sched_timer expiry; /* of those */
 };
 
 /* The last check of an idle volume (volume_check.h). Zero-initialized. */
@@ -36,6 +38,12 @@ struct volume_check {
 void volume_check_release(struct volume_check *check);
 /* Takes the result of a check from an update of its task, and ignores other updates. */
 void volume_check_on_status(struct sched *s, const struct status_update *u);
+
+/* volume_use.c */
+void volume_use_on_report(struct sched *s, struct str lines);
+/* The record has been saved. */
+void volume_use_on_record(struct sched *s, const struct api_persistent_volume *v);
+void volume_use_release(struct sched *s);
 
 /* volumes.c */
 /* The volume has been offered, and may be used after busy_ms. Only the first call since its last launch counts. */

@@ -5,6 +5,7 @@
 #include "core/base/logline.h"
 #include "core/base/text.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 
@@ -61,10 +62,13 @@ static void count_file(struct walk *w, const struct stat *st)
     if (st->st_nlink) w->use.file_bytes += allocated_bytes(st) / (int64_t)st->st_nlink;
 }
 
-/* Closes the list, which may be NULL. */
+/* Closes the list, which is NULL after an error in errno. */
 static void count_directory(struct walk *w, DIR *list, enum level level)
 {
-    if (!list) return;
+    if (!list) {
+        w->use.is_partial |= errno == EACCES || errno == ENOSYS || errno == EMFILE;
+        return;
+    }
 
     w->depth++;
     for (const char *name = path_next_name(list); name; name = path_next_name(list)) {

@@ -15,6 +15,7 @@ struct disk_use {
         char name[DISK_USE_NAME_BYTES];
         int64_t bytes;
     } largest[DISK_USE_LARGEST];
+    bool is_partial; /* a directory could not be read */
 };
 
 /* `layer` is that of struct checkpoint, or NULL. Uses only the inodes of the streams. */

@@ -4,6 +4,7 @@
 #include "mesos/output/paths.h"
 #include "mesos/output/trim.h"
 #include "mesos/output/trimmer.h"
+#include "mesos/output/volume_meter.h"
 
 #include "core/base/logline.h"
 #include "core/base/quantity.h"
@@ -39,6 +40,7 @@ struct program {
     struct output_settings settings;
     char work_dir[PATH_MAX], links_dir[PATH_MAX];
     const char *notice_file;
+    struct volume_meter volumes;
     bool wants_help;
     enum output_state state;
     int status_fd;
@@ -156,6 +158,7 @@ static bool prepare(struct program *p, struct arena *a)
     if (!lock_status(p, a)) return false;
 
     probe(p, a);
+    p->volumes.work_dir = s->work_dir;
     s->trims = p->state == OUTPUT_BOUNDED;
 
     /* Each stream takes a descriptor. */
@@ -202,11 +205,13 @@ static void write_status(const struct program *p, enum output_state state)
 
     struct buf line = { 0 };
     output_status_write(&line, &status, time(NULL));
-    if (pwrite(p->status_fd, line.data, line.len, 0) < 0) (void)fail("write", OUTPUT_STATUS_FILE);
+    if (p->volumes.lines.len) buf_add(&line, p->volumes.lines.data, p->volumes.lines.len);
+    if (pwrite(p->status_fd, line.data, line.len, 0) < 0 || ftruncate(p->status_fd, (off_t)line.len) != 0)
+        (void)fail("write", OUTPUT_STATUS_FILE);
     buf_release(&line);
 }
 
-static void run_until_signal(const struct program *p)
+static void run_until_signal(struct program *p)
 {
     sigset_t signals;
     sigemptyset(&signals);
@@ -220,8 +225,9 @@ static void run_until_signal(const struct program *p)
     do {
         struct timespec now;
         clock_gettime(CLOCK_MONOTONIC, &now);
-        bool is_able = trimmer_tick(trimmer, (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000);
-        if (now.tv_sec >= status_secs) {
+        int64_t now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+        bool is_able = trimmer_tick(trimmer, now_ms);
+        if (volume_meter_tick(&p->volumes, now_ms) || now.tv_sec >= status_secs) {
             write_status(p, is_able ? p->state : OUTPUT_UNABLE);
             status_secs = now.tv_sec + OUTPUT_STATUS_INTERVAL_SECS;
         }

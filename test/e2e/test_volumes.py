@@ -50,6 +50,11 @@ class VolumeCase(unittest.TestCase):
         agents = json.loads(self.c.master.get("/slaves"))["slaves"]
         return sum(a["reserved_resources"].get("aurora", {}).get("disk", 0) for a in agents)
 
+    def restart_scheduler(self, build):
+        self.c.scheduler.stop()
+        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
+        self.c.scheduler.start()
+
     def restart_agents_with_new_ids(self):
         master = self.c.master
         if not hasattr(master, "agents"):
@@ -129,7 +134,6 @@ class VolumesTest(VolumeCase):
         self.assertRegex(self.run_client("volume list"), r"www-data/prod/db.v1/1 +in use +100 MB +host\d")
         self.assertEqual(json.loads(self.run_client("job export KEY"))["data"], {"size": "100 MB"})
         self.assertIn("The volume is in use", self.run_client("volume delete KEY/0", status=10))
-        self.assertIn('"data.size" must stay 100 MB', self.rejection(database(1, data={"size": "1 GB"})))
 
         self.assertIn("1 volume will be unused", self.run_client("job run KEY", database(2)))
         self.c.scheduler.kill9()
@@ -267,11 +271,6 @@ class VolumesTest(VolumeCase):
         argv = self.c.scheduler.argv
         argv[argv.index(f"-mesos_role={old}")] = f"-mesos_role={new}"
         self.restart_scheduler(self.c.build)
-
-    def restart_scheduler(self, build):
-        self.c.scheduler.stop()
-        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
-        self.c.scheduler.start()
 
     def rejection(self, job):
         status, _, body = self.c.scheduler.request("POST", "/api/v1/applyJob", json.dumps({"job": KEY, **job}))

@@ -8,6 +8,8 @@
  *   quota    each of them counts once
  *
  * With TRACE=1 the calls and faults are printed. */
+#include "core/sched/group_support.h"
+#include "core/status/problems.h"
 #include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
@@ -153,6 +155,7 @@ struct run {
     struct volume_agents *m;
     struct store *backup; /* NULL: none */
     int n_versions;
+    bool resizes;
 };
 
 struct totals {
@@ -168,6 +171,7 @@ static void deploy_version(struct run *r, int job)
 {
     struct file f = { .job = job, .size = 1 + draw(r, MAX_SIZE), .version = ++r->n_versions };
     f.data_mb = job == PLAIN_JOB ? 0 : DATA_MB;
+    if (f.data_mb && r->resizes) f.data_mb += 100 * draw(r, 6);
     (void)deploy(r->m, "applyJob", f);
 }
 
@@ -302,6 +306,8 @@ static void check_end(struct volume_agents *m, struct totals *totals)
         volume_agents_require(m, r->state == DISK_UNRESERVED || (r->state == DISK_IS_VOLUME && !r->is_deleted),
                               "leak: %d MB of %s", r->size_mb, r->instance.p);
         n_volumes += r->state == DISK_IS_VOLUME;
+        if (r->state == DISK_IS_VOLUME) disk_mb += r->size_mb;
+        volume_agents_require(m, r->size_mb <= 2 * DATA_MB, "size: %s has grown twice", r->instance.p);
         totals->destroyed += r->is_deleted;
     }
     const struct api_volumes_result *all = list_volumes(m);
@@ -309,7 +315,6 @@ static void check_end(struct volume_agents *m, struct totals *totals)
     for (uint32_t i = 0; i < all->n_volumes; i++)
         volume_agents_require(m, on_agent(m, &all->volumes[i]), "list: %s does not exist", all->volumes[i].id.p);
 
-    disk_mb += (int64_t)n_volumes * DATA_MB;
     int64_t counted_mb = disk_in_quota(m);
     volume_agents_require(m, counted_mb == disk_mb, "quota: %lld MB, not %lld", (long long)counted_mb,
                           (long long)disk_mb);
@@ -317,17 +322,33 @@ static void check_end(struct volume_agents *m, struct totals *totals)
     totals->crashes += (unsigned)m->n_crashes;
 }
 
-static void run_seed(uint64_t seed, char why[256], void *totals)
+/* A record from a backup, or one that is inferred, gets the true size only from an offer. */
+static void restart_all(struct volume_agents *m)
 {
-    struct run r = { .m = start(seed, 32, seed % 2, why) };
+    for (struct model_process *p = m->processes; p < m->processes + m->n_processes; p++)
+        if (p->is_alive) volume_agents_exit(p, RIG_FAILED);
+    volume_agents_run(m, 60 * SECOND);
+}
+
+static void run_faults(uint64_t seed, char why[256], struct totals *totals, bool resizes)
+{
+    struct run r = { .m = start(seed, 32, seed % 2, why), .resizes = resizes };
     r.m->crash_percent = draw(&r, 3) * 8;
     r.m->drop_percent = draw(&r, 3) * 10;
+    r.m->may_refuse_growth = r.m->drop_percent > 0;
     r.m->forget_percent = draw(&r, 2) * 20;
     for (int i = 0; i < ACTIONS && !why[0]; i++) act(&r, totals);
     repair(&r);
+    if (r.resizes) restart_all(r.m);
     check_end(r.m, totals);
     store_free(r.backup);
     volume_agents_free(r.m);
+}
+
+static void run_seed(uint64_t seed, char why[256], void *totals)
+{
+    run_faults(seed, why, totals, false);
+    if (!why[0] && seed % 5 < 2) run_faults(seed, why, totals, true);
 }
 
 static void instances_keep_their_data(void **state)
@@ -704,6 +725,121 @@ static void a_flag_makes_all_volumes_need_quota(void **state)
     assert_true(deploy(m, "applyJob", f));
 }
 
+static bool resize(struct volume_agents *m, int data_mb)
+{
+    bool is_accepted = deploy(m, "applyJob", (struct file){ .size = 1, .data_mb = data_mb });
+    if (is_accepted) volume_agents_run(m, 20 * SECOND);
+    return is_accepted;
+}
+
+static void a_volume_grows_to_the_last_mb_and_no_further(void **state)
+{
+    enum { MOST_MB = VOLUME_AGENT_DISK_MB - SANDBOX_MB };
+    struct volume_agents *m = *state;
+    assert_true(deploy(m, "planJob", (struct file){ .size = 1, .data_mb = MOST_MB + 1 }));
+    assert_says(rig_answer(&m->rig, m->rig.reply), "Insufficient: disk");
+    assert_true(resize(m, MOST_MB + 1));
+    assert_true(m->processes[0].is_alive);
+
+    steer_update(&(struct run){ .m = m }, "abortJobUpdate", 0);
+    assert_true(resize(m, MOST_MB));
+    assert_int_equal(m->reservations[0].size_mb, MOST_MB);
+    assert_true(m->processes[1].is_alive);
+}
+
+static void the_disk_for_a_growth_is_held_through_a_failover(void **state)
+{
+    struct volume_agents *m = *state;
+    assert_true(deploy(m, "applyJob", (struct file){ .size = 1, .data_mb = 6000 }));
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 1, .size = VOLUME_AGENTS, .data_mb = 6000 }));
+    volume_agents_run(m, 3 * SECOND);
+    volume_agents_fail_over(m, NULL);
+    volume_agents_run(m, 20 * SECOND);
+    assert_int_equal(m->reservations[0].size_mb, 6000);
+    assert_non_null(volume_agents_process(m, instance_name(m, 0, 0)));
+}
+
+static void the_quota_counts_the_larger_size(void **state)
+{
+    struct volume_agents *m = *state;
+    set_quota(m, 900 + SANDBOX_MB);
+    assert_false(resize(m, 901));
+    assert_true(resize(m, 900));
+    assert_true(resize(m, 100));
+    assert_int_equal(m->reservations[0].size_mb, 900);
+    assert_int_equal(disk_in_quota(m), 900 + SANDBOX_MB);
+    assert_false(call_on_job(m, "scaleJob", 0, ",'instances':2"));
+    assert_true(resize(m, 900));
+    assert_false(deploy(m, "applyJob", (struct file){ .size = 2, .data_mb = 100 }));
+    stop_job(m, 0);
+    assert_false(deploy(m, "applyJob", (struct file){ .size = 2, .data_mb = 100 }));
+    assert_true(resize(m, 100));
+}
+
+static bool has_problem(struct volume_agents *m, enum problem_kind kind)
+{
+    return problem_of(m->rig.s, kind, STR("web/prod/j0")) != NULL;
+}
+
+static void an_instance_runs_if_mesos_refuses_the_growth(void **state)
+{
+    struct volume_agents *m = *state;
+    m->drop_percent = 100;
+    m->may_refuse_growth = true;
+    assert_true(resize(m, 6000));
+    assert_true(m->processes[1].is_alive && has_problem(m, PROBLEM_VOLUME_NOT_GROWN));
+
+    /* It also returns from a crash when others have taken the disk. */
+    m->drop_percent = 0;
+    assert_true(deploy(m, "applyJob", (struct file){ .job = 1, .size = VOLUME_AGENTS, .data_mb = 6000 }));
+    volume_agents_run(m, 20 * SECOND);
+    restart_all(m);
+    assert_non_null(volume_agents_process(m, instance_name(m, 0, 0)));
+    assert_int_equal(m->reservations[0].size_mb, DATA_MB);
+
+    stop_job(m, 1);
+    const struct api_volumes_result *all = list_volumes(m);
+    for (uint32_t i = 1; i < all->n_volumes; i++) assert_true(delete_volume(m, &all->volumes[i]));
+    volume_agents_run(m, 20 * SECOND);
+    restart_all(m);
+    assert_int_equal(m->reservations[0].size_mb, 6000);
+    assert_false(has_problem(m, PROBLEM_VOLUME_NOT_GROWN));
+}
+
+static void a_growth_waits_for_all_schedulers(void **state)
+{
+    struct volume_agents *m = *state;
+    sched_set_group_features(m->rig.s, GROUP_FEATURES_0_4);
+    assert_false(resize(m, 900));
+    assert_says(rig_answer(&m->rig, m->rig.reply), "once all schedulers run");
+    assert_true(resize(m, DATA_MB));
+}
+
+/* Returns whether the volume is nearly full afterwards. */
+static bool report_use(struct volume_agents *m, const char *use)
+{
+    struct str lines = arena_strf(&m->arena, "\nunknown 1 bytes\n%s %s", m->reservations[0].id.p, use);
+    rig_step(&m->rig, &(struct sched_event){ .type = EV_VOLUME_USE, .volume_use = lines });
+    volume_agents_run(m, 2 * SECOND);
+    return has_problem(m, PROBLEM_VOLUME_NEARLY_FULL);
+}
+
+static void a_volume_is_a_problem_from_80_percent(void **state)
+{
+    struct volume_agents *m = *state;
+    assert_false(report_use(m, TEXT(m, "%d bytes\n", (400 << 20) - 1)));
+    assert_true(report_use(m, TEXT(m, "%d bytes\n", 400 << 20)));
+    static const char *const corrupt[] = { "", "4", "-1 bytes", "x bytes", "4 byt", "99999999999999999999 bytes" };
+    for (size_t i = 0; i < sizeof(corrupt) / sizeof(*corrupt); i++) assert_true(report_use(m, corrupt[i]));
+    assert_true(report_use(m, TEXT(m, "%d bytes\n", 390 << 20)));
+    assert_false(report_use(m, TEXT(m, "%d bytes\n", 389 << 20)));
+
+    assert_true(report_use(m, "9223372036854775807 bytes"));
+    volume_agents_run(m, 16 * 60 * SECOND);
+    assert_false(has_problem(m, PROBLEM_VOLUME_NEARLY_FULL));
+    assert_false(list_volumes(m)->volumes->has_used_bytes);
+}
+
 int main(int argc, char **argv)
 {
     (void)argc;
@@ -727,6 +863,12 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(new_volumes_are_spread_evenly, set_up, tear_down),
         cmocka_unit_test_setup_teardown(idle_volumes_that_block_a_task_are_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_flag_makes_all_volumes_need_quota, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_volume_grows_to_the_last_mb_and_no_further, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_disk_for_a_growth_is_held_through_a_failover, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_quota_counts_the_larger_size, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_instance_runs_if_mesos_refuses_the_growth, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_growth_waits_for_all_schedulers, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_volume_is_a_problem_from_80_percent, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -96,6 +96,16 @@ static void write_processes(const struct usage_instance *instance, struct buf *o
     json_end_array(out);
 }
 
+static void write_volume(const struct usage_instance *instance, struct buf *out)
+{
+    json_add_int_field(out, "dataSizeMb", instance->data_size_mb);
+
+    /* Where Mesos measures the volume, its figure is the one that it enforces. */
+    if (instance->fields.p && strstr(instance->fields.p, "\"dataMb\"")) return;
+    if (instance->data_used_bytes >= 0)
+        json_add_raw_field(out, "dataMb", "%.15g", (double)instance->data_used_bytes / (1 << 20));
+}
+
 static void write_instance(const struct usage_instance *instance, struct buf *out)
 {
     assert(instance->state == USAGE_DONE);
@@ -106,6 +116,7 @@ static void write_instance(const struct usage_instance *instance, struct buf *ou
     json_add_raw_field(out, "cpuRequest", "%.15g", (double)instance->request.cpus / 1000);
     json_add_int_field(out, "ramRequestMb", instance->request.ram_mb);
     if (instance->n_processes) write_processes(instance, out);
+    if (instance->data_size_mb) write_volume(instance, out);
     if (instance->fields.p)
         buf_add_str(out, instance->fields);
     else

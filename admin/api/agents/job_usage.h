@@ -21,6 +21,8 @@ struct usage_instance {
     int32_t number;
     struct str task_id, executor_id, agent_id, host;
     struct usage request;
+    int64_t data_size_mb;    /* of its volume; 0: it has none */
+    int64_t data_used_bytes; /* volume_used_bytes() */
     const struct usage_process *processes;
     uint32_t n_processes; /* 0 without sidecars */
     /* internal */

@@ -19,7 +19,7 @@ static int64_t agent_secs(const struct http_call *response, struct arena *a)
     return 0;
 }
 
-void machine_report_read(struct output_status *report, const struct http_call *response)
+void machine_report_read(struct output_status *report, const struct http_call *response, struct buf *volumes)
 {
     /* An agent serves the file only if it existed at the agent's start, and if its ACLs allow that. */
     machine_report_release(report);
@@ -33,6 +33,10 @@ void machine_report_read(struct output_status *report, const struct http_call *r
         struct output_status status = output_status_parse(data->string, agent_secs(response, &a));
         status.notice.p = status.notice.n ? xstrndup(status.notice.p, status.notice.n) : NULL;
         *report = status;
+
+        struct str lines = data->string;
+        (void)str_cut(&lines, '\n');
+        if (status.state != OUTPUT_STOPPED) buf_add_str(volumes, lines);
     }
     arena_release(&a);
 }

@@ -17,6 +17,7 @@ enum {
     FIRST_PAUSE_MS = 1000,            /* between surveys. It doubles, since agents often start with their master */
     LONGEST_PAUSE_MS = 30 * 1000,     /* unless the cluster is large: */
     PAUSE_MS_PER_AGENT = 30,          /* five minutes for 10,000 agents */
+    LOCAL_VOLUMES_PAUSE_MS = 3000,    /* the longest one on a mesos-local with volumes */
     FAILED_PAUSE_MS = 5 * 60 * 1000,  /* the longest one while the master refuses its list */
     REQUESTED_PAUSE_MS_PER_AGENT = 1, /* before a survey that a caller has requested */
     MAX_AGE_MS = 10 * 60 * 1000,      /* a requested survey asks again, to see that the agent is still reachable */
@@ -51,7 +52,7 @@ struct agent_survey {
 
     uint64_t started, completed;
     uint64_t completed_ms, pause_ms;
-    bool is_requested;
+    bool is_requested, watches_volumes;
 
     /* The survey in progress. */
     enum stage stage;
@@ -180,6 +181,11 @@ static uint32_t count_agents(const struct agent_survey *s)
     return s->results.list ? s->results.list->n : 0;
 }
 
+static bool watches_local_volumes(const struct agent_survey *s)
+{
+    return s->watches_volumes && s->results.master.facts.program == PROGRAM_LOCAL;
+}
+
 static void start_timer(struct agent_survey *s)
 {
     uint64_t pause_ms = s->pause_ms;
@@ -192,6 +198,7 @@ static void start_timer(struct agent_survey *s)
 static void complete_survey(struct agent_survey *s)
 {
     uint64_t longest_ms = s->results.list_is_stale ? FAILED_PAUSE_MS : LONGEST_PAUSE_MS;
+    if (watches_local_volumes(s) && !s->results.list_is_stale) longest_ms = LOCAL_VOLUMES_PAUSE_MS;
     uint64_t shortest_ms = (uint64_t)count_agents(s) * PAUSE_MS_PER_AGENT;
     s->pause_ms *= 2;
     if (s->pause_ms > longest_ms) s->pause_ms = longest_ms;
@@ -212,6 +219,14 @@ static void add_to_worst(struct agent_facts *worst, const struct agent_facts *fa
     if (facts->version && (!worst->version || facts->version < worst->version)) worst->version = facts->version;
 }
 
+static void read_report(struct agent_survey *s, struct output_status *report, const struct http_call *response)
+{
+    struct buf volumes = { 0 };
+    machine_report_read(report, response, &volumes);
+    if (volumes.len) s->c.on_volumes((struct str){ buf_cstr(&volumes), (uint32_t)volumes.len }, s->c.arg);
+    buf_release(&volumes);
+}
+
 static void on_report(struct http_call *c, int err)
 {
     struct agent_survey *s = c->data;
@@ -220,7 +235,7 @@ static void on_report(struct http_call *c, int err)
 
     /* After a failure the last report stays, so that its problems do not end and begin again. */
     struct surveyed *agent = &s->results.agents[v->agent];
-    if (!err) machine_report_read(&agent->report, c);
+    if (!err) read_report(s, &agent->report, c);
     agent->report_ms = uv_now(s->c.loop);
     v->is_busy = false;
 }
@@ -239,7 +254,8 @@ static void ask_for_report(struct agent_survey *s, struct visit *v)
     /* A check of a large cluster does not wait for every agent again. */
     uint64_t pause_ms = (uint64_t)count_agents(s) * PAUSE_MS_PER_AGENT;
     if (agent->report_ms && uv_now(s->c.loop) - agent->report_ms < pause_ms) return;
-    (void)send_request(s, v, MACHINE_REPORT_TARGET, on_report);
+    (void)send_request(s, v, s->watches_volumes ? MACHINE_REPORT_WITH_VOLUMES_TARGET : MACHINE_REPORT_TARGET,
+                       on_report);
 }
 
 static void on_agent_access(struct access_probe *p, enum access access)
@@ -468,6 +484,18 @@ static struct agent_facts read_version(struct str response)
     return facts;
 }
 
+/* One report has the volumes of all agents of mesos-local. The rest of it is about the user's own machine. */
+static void on_local_report(struct http_call *c, int err)
+{
+    struct agent_survey *s = c->data;
+    if (s->is_closing) return;
+
+    struct output_status report = { 0 };
+    if (!err) read_report(s, &report, c);
+    machine_report_release(&report);
+    finish_master(s, SURVEY_READ);
+}
+
 static void on_master_version(struct http_call *c, int err)
 {
     struct agent_survey *s = c->data;
@@ -475,6 +503,10 @@ static void on_master_version(struct http_call *c, int err)
 
     enum survey_outcome outcome = outcome_of(c, err);
     if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body);
+    if (outcome == SURVEY_READ && watches_local_volumes(s) &&
+        send_request(s, &s->visits[0], MACHINE_REPORT_WITH_VOLUMES_TARGET, on_local_report))
+        return;
+
     if (outcome == SURVEY_UNREACHABLE || s->results.master.facts.program == PROGRAM_LOCAL)
         finish_master(s, outcome);
     else if (!send_request(s, &s->visits[0], "/master/flags", on_master_flags))
@@ -519,6 +551,14 @@ void survey_set_master(struct agent_survey *s, const char *pid)
     s->master_port = colon ? (uint16_t)strtoul(colon + 1, NULL, 10) : 0;
     agents_set_master(s->agents, pid);
 
+    s->pause_ms = FIRST_PAUSE_MS;
+    if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
+}
+
+void survey_watch_volumes(struct agent_survey *s)
+{
+    if (s->watches_volumes) return;
+    s->watches_volumes = true;
     s->pause_ms = FIRST_PAUSE_MS;
     if (s->stage == STAGE_IDLE && !s->is_closing) start_timer(s);
 }

@@ -53,6 +53,8 @@ struct survey_config {
     struct framework_facts framework;     /* its strings are not copied */
     /* Whether surveys that no caller has requested should run now. */
     bool (*is_connected)(void *arg);
+    /* Gets the part of a report that is for volume_line_next(). */
+    void (*on_volumes)(struct str lines, void *arg);
     void *arg;
 };
 
@@ -63,6 +65,8 @@ void survey_close(struct agent_survey *s, void (*cb)(void *arg), void *arg);
 void survey_set_files_origin(struct agent_survey *s, struct str origin);
 /* See agents_set_master(). */
 void survey_set_master(struct agent_survey *s, const char *pid);
+/* From now on, reports are read with the use of volumes. */
+void survey_watch_volumes(struct agent_survey *s);
 
 /* Valid until the loop's next iteration. */
 const struct survey_results *survey_results(const struct agent_survey *s);

@@ -9,7 +9,10 @@
 #include "core/sched/sched.h"
 #include "core/store/store.h"
 #include "core/tasks/downloads.h"
+#include "core/store/volume_records.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_data.h"
+#include "core/volumes/volume_use.h"
 #include "net/url.h"
 
 static void refuse(struct page *p, int status, const char *why)
@@ -144,6 +147,14 @@ void page_usage(struct page *p)
     serve(p, (struct sandbox_query){ .want = SANDBOX_USAGE }, "", false);
 }
 
+static void add_volume(const struct sched *s, const struct task *t, struct usage_instance *instance)
+{
+    const struct api_persistent_volume *v = store_instance_volume(sched_store(s), t->config->api->job, t->instance_id);
+    if (!v || !task_data_mb(t->config->api)) return;
+    instance->data_size_mb = v->size_mb;
+    instance->data_used_bytes = volume_used_bytes(s, v);
+}
+
 /* Adds the instances that have an agent, beginning at a number. Gaps in the numbers have a bound of their own. */
 static void add_instances(const struct page *p, const struct job *j, int64_t number, struct usage_query *q)
 {
@@ -162,6 +173,7 @@ static void add_instances(const struct page *p, const struct job *j, int64_t num
                                      .host = arena_str(a, t->slave_host),
                                      .request = t->config->usage };
         usage_list_processes(&q->instances[q->n_instances - 1], t->config, a);
+        add_volume(p->view->sched, t, &q->instances[q->n_instances - 1]);
     }
     q->next_instance = number <= last ? (int32_t)number : -1;
 }

@@ -3,6 +3,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/thrift/task_data.h"
 
 #include <stdio.h>
 
@@ -10,7 +11,7 @@ static struct {
     struct job_pattern pattern;
     struct job_key key;
     const char *id;
-    bool all, dry_run;
+    bool all, dry_run, yes;
 } o;
 
 static enum status fetch_volumes(struct cluster *c, const struct api_list_volumes_args *args,
@@ -44,6 +45,13 @@ static const char *state_text(const struct api_persistent_volume *v)
     return "unused";
 }
 
+/* One word, so that the columns after it can be counted. */
+static const char *use_text(const struct api_persistent_volume *v)
+{
+    if (!v->has_used_bytes || v->size_mb <= 0) return "-";
+    return arena_strf(&client.arena, "%lld%%", (long long)data_percent(v->used_bytes, v->size_mb)).p;
+}
+
 static enum status list(void)
 {
     struct cluster *c = NULL;
@@ -70,10 +78,10 @@ static enum status list(void)
     }
 
     struct table_out table = { 0 };
-    table_row(&table, "INSTANCE", "STATE", "SIZE", "HOST", "ID", NULL);
+    table_row(&table, "INSTANCE", "STATE", "SIZE", "HOST", "USED", "ID", NULL);
     for (const struct api_persistent_volume *v = all.volumes; v < all.volumes + n; v++)
-        table_row(&table, instance_text(c, v), state_text(v), size_text(v->size_mb), one_line(v->host), one_line(v->id),
-                  NULL);
+        table_row(&table, instance_text(c, v), state_text(v), size_text(v->size_mb), one_line(v->host), use_text(v),
+                  one_line(v->id), NULL);
     table_print(&table);
     transfers_print(c, &all);
     return STATUS_OK;
@@ -128,6 +136,24 @@ static const char *outcome_text(const struct api_persistent_volume *v)
     return o.dry_run ? "Would delete" : "Deleted";
 }
 
+/* Scripts were written before --yes, so only a terminal asks. */
+static enum status confirm_deletion(struct cluster *c, const struct api_volumes_result *chosen)
+{
+    bool asks = !o.yes && !o.dry_run && user_can_be_asked();
+    if (!asks && !o.dry_run) return STATUS_OK;
+
+    for (const struct api_persistent_volume *v = chosen->volumes; v < chosen->volumes + chosen->n_volumes; v++) {
+        rpc_resume_warnings(NULL);
+        rpc_preview(c, API_METHOD_DELETE_VOLUME, &(struct api_delete_volume_args){ &o.key.job, v->id });
+    }
+    rpc_resume_warnings(NULL);
+    const char *question = arena_strf(&client.arena, "Destroy %s of %s, with all data?",
+                                      plural(chosen->n_volumes, "volume"), job_text(c->name, &o.key.job))
+                               .p;
+    if (asks && !user_agrees(question)) return fail(STATUS_FAILED, "Nothing was deleted.");
+    return STATUS_OK;
+}
+
 static enum status delete_volumes(void)
 {
     if (o.all == (o.key.has_instances || o.id))
@@ -138,6 +164,7 @@ static enum status delete_volumes(void)
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = fetch_volumes(c, &(struct api_list_volumes_args){ .job = &o.key.job }, &chosen);
     if (!st) st = select_volumes(c, &chosen);
+    if (!st) st = confirm_deletion(c, &chosen);
 
     for (uint32_t i = 0; i < chosen.n_volumes && !st; i++) {
         struct api_persistent_volume *v = &chosen.volumes[i];
@@ -158,6 +185,7 @@ static const struct option delete_options[] = {
     VALUE("id", 0, "ID", parse_text, &o.id, "only the volume with this id"),
     FLAG("all", 0, &o.all, "all volumes of the job"),
     FLAG("dry-run", 0, &o.dry_run, "show what would be deleted"),
+    FLAG("yes", 'y', &o.yes, "do not ask at a terminal"),
     OPTIONS_END,
 };
 

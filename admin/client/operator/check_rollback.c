@@ -8,6 +8,7 @@
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_options.h"
 #include "core/transfer/transfer.h"
+#include "core/thrift/task_data.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -114,9 +115,29 @@ static const char *unsupported_part(enum target target, const struct api_task_co
     return NULL;
 }
 
+/* Earlier releases grow no volume, and reject a job whose `data.size` is not that of its volumes. */
+static void find_in_sizes(struct check *c, const struct api_task_config *task)
+{
+    const struct api_volumes_result *all =
+        ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ .job = task->job }).volumes_result;
+    const struct api_persistent_volume *other = NULL;
+    for (uint32_t i = 0; all && i < all->n_volumes; i++) {
+        const struct api_persistent_volume *v = &all->volumes[i];
+        if (v->spare || v->state == API_VOLUME_STATE_DELETING) continue;
+        if (v->size_mb == task_data_mb(task)) return;
+        other = v;
+    }
+    if (other)
+        check_add_finding(
+            c, LEVEL_WARNING, NULL,
+            "%s could not be deployed: its \"data.size\" is %d MB, and its volume has %lld MB. Make them equal first.",
+            job_text(c->cluster->name, task->job), task_data_mb(task), (long long)other->size_mb);
+}
+
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
+    if (target >= TARGET_0_3 && task_data_mb(task)) find_in_sizes(c, task);
     const char *job = job_text(c->cluster->name, task->job), *part = unsupported_part(target, task);
     if (part)
         check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start. %s is not supported there.", job, part);

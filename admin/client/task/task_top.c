@@ -17,6 +17,7 @@ enum { SAMPLE_MS = 1000 };
 
 static struct job_key key;
 static struct job_pattern pattern; /* if the command line names no single job */
+static bool shows_data;            /* an instance has a volume */
 
 static bool parse_jobs(const char *text, void *to, struct buf *why)
 {
@@ -91,6 +92,7 @@ static enum status take_sample(const struct measured_job *job, struct sample *s)
             if (next_wanted(number_of(entry, "instance")) != number_of(entry, "instance")) continue;
             ARRAY_GROW(s->v, s->n + 1, s->cap);
             s->v[s->n++] = entry;
+            shows_data |= node_member(entry, "dataSizeMb") != NULL;
         }
         from = next_wanted(number_of(page, "next"));
         buf_release(&body);
@@ -125,12 +127,21 @@ static const char *instance_text(const struct measured_job *job, const struct no
     return arena_strf(&client.arena, "%.0f", instance).p;
 }
 
+/* NULL ends the row before this column. */
+static const char *data_text(const struct node *entry)
+{
+    if (!shows_data) return NULL;
+    double size_mb = number_of(entry, "dataSizeMb");
+    if (isnan(size_mb)) return "-";
+    return arena_strf(&client.arena, "%s of %.0f MB", ram_text(number_of(entry, "dataMb")), size_mb).p;
+}
+
 static void add_row(struct table_out *table, const char *instance, const struct node *entry, double cpus)
 {
     table_row(table, instance, cpus_text(cpus), cpus_text(number_of(entry, "cpuRequest")),
               cpus_text(number_of(entry, "cpuLimit")), ram_text(number_of(entry, "ramMb")),
               ram_text(number_of(entry, "ramRequestMb")), ram_text(number_of(entry, "ramLimitMb")),
-              one_line(string_of(entry, "host")), NULL);
+              one_line(string_of(entry, "host")), data_text(entry), NULL);
 }
 
 /* Programs read one row for each instance, so only a terminal gets these. */
@@ -178,7 +189,8 @@ static void add_job(struct usage_report *report, const struct measured_job *job)
 static enum status print_usage(const struct measured_job *jobs, uint32_t n)
 {
     struct usage_report report = { 0 };
-    table_row(&report.table, "INSTANCE", "CPUS", "REQUEST", "LIMIT", "RAM", "REQUEST", "LIMIT", "HOST", NULL);
+    table_row(&report.table, "INSTANCE", "CPUS", "REQUEST", "LIMIT", "RAM", "REQUEST", "LIMIT", "HOST",
+              shows_data ? "DATA" : NULL, NULL);
     for (uint32_t i = 0; i < n; i++) add_job(&report, &jobs[i]);
 
     if (client.json) printf("[%s]\n", buf_cstr(&report.json));
@@ -240,7 +252,8 @@ const struct verb task_top = {
         "CPUs are averaged over one second. REQUEST is what the job reserves, and LIMIT what the agent "
         "reports. An agent without cgroup isolators does not enforce it, nor does mesos-local by default, "
         "except in containers. Use and limit include the Mesos executor and all sidecars. On a terminal, further "
-        "rows show what the job gives each process of an instance with sidecars. The exit status is 4 if "
+        "rows show what the job gives each process of an instance with sidecars. DATA is the use of its volume. The "
+        "exit status is 4 if "
         "instances run and none could be measured.",
     .options = options,
     .run = run,

@@ -4,6 +4,7 @@
 
 #include "core/base/err.h"
 #include "core/base/text.h"
+#include "core/launch/output_status.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -115,6 +116,8 @@ static int open_match(const char *work_dir, struct buf *pattern, const char *res
 
 int files_open(const char *work_dir, const char *path)
 {
+    /* As with the ready settings of an agent. */
+    if (strcmp(path, "/slave/log") == 0) return open_path(work_dir, OUTPUT_STATUS_FILE);
     if (strncmp(path, "/frameworks/", strlen("/frameworks/")) != 0) return open_path(work_dir, path);
     size_t length = sandbox_length(path) ? sandbox_length(path) : strlen(path);
     char *start = xstrndup(path, length);

@@ -116,6 +116,20 @@ static void create_volume(struct volume_agents *m, int agent, const struct offer
         printf("%lld create %s for %s on a%d\n", (long long)m->rig.now_ms, r->id.p, r->instance.p, agent);
 }
 
+/* RESERVE may succeed without GROW_VOLUME. */
+static void grow_volume(struct volume_agents *m, struct model_reservation *r, int mb)
+{
+    assert(r->state == DISK_IS_VOLUME && m->n_reservations < MODEL_RESERVATIONS);
+    if (happens(m, m->drop_percent)) return;
+    if (!happens(m, m->drop_percent)) {
+        r->size_mb += mb;
+        return;
+    }
+    m->reservations[m->n_reservations++] = (struct model_reservation){
+        .state = DISK_RESERVED, .id = r->id, .instance = r->instance, .agent = r->agent, .size_mb = mb
+    };
+}
+
 static void give_back(struct volume_agents *m, struct model_reservation *r, bool destroys)
 {
     volume_agents_require(m, !destroys || r->is_deleted, "kept: the volume of %s is destroyed", r->instance.p);
@@ -154,6 +168,8 @@ static void start_process(struct volume_agents *m, int agent, struct str offer_i
     bool wants_data = task_data_mb(t->config->api) > 0;
     volume_agents_require(m, wants_data ? p.volume && p.volume == volume_agents_volume(m, p.instance) : !p.volume,
                           "data: %s is launched on the wrong volume, or on none", p.instance.p);
+    volume_agents_require(m, !p.volume || m->may_refuse_growth || p.volume->size_mb >= task_data_mb(t->config->api),
+                          "size: %s is launched on a volume that is too small", p.instance.p);
     EACH_PROCESS(m, other)
     {
         bool writes = other->is_alive || other->destroyed_ms > m->rig.now_ms;
@@ -178,6 +194,8 @@ static void accept_offer(struct volume_agents *m, const struct effect *e)
         const struct volume_operation *op = &e->launch.volume_operations[i];
         if (op->creates)
             create_volume(m, agent, &op->volume);
+        else if (op->growth)
+            grow_volume(m, offered_entry(m, e->launch.offer_id, op->volume.index), (int)(op->growth / 1000));
         else
             give_back(m, offered_entry(m, e->launch.offer_id, op->volume.index), op->volume.is_created);
     }

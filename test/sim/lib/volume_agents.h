@@ -3,6 +3,7 @@
  * by what exists on the agents:
  *
  *   data     a task with `data` is launched on the volume of its instance, and no other task on any volume
+ *   size     that volume has at least `data.size`, unless the master has dropped operations
  *   once     no two processes of an instance with `data` are alive, not even while the agent destroys one
  *   single   no volume is created for an instance that has one
  *   kept     only volumes that a user has deleted are destroyed */
@@ -65,10 +66,11 @@ struct volume_agents {
     uint32_t n_asked, cap_asked;
 
     bool honours_revive;
-    int forget_percent; /* of new volumes, whose agent crashes before it has read their creation and first launch */
-    int drop_percent;   /* of operations on reservations, which the master drops */
-    int crash_percent;  /* of ACCEPT calls, before or after which the leader crashes */
-    bool has_crashed;   /* its further calls are lost */
+    bool may_refuse_growth; /* drop_percent has been set */
+    int forget_percent;     /* of new volumes, whose agent crashes before it has read their creation and first launch */
+    int drop_percent;       /* of operations on reservations, which the master drops */
+    int crash_percent;      /* of ACCEPT calls, before or after which the leader crashes */
+    bool has_crashed;       /* its further calls are lost */
     int n_crashes;
     int64_t failover_ms; /* the last one */
 

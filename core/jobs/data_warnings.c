@@ -1,0 +1,171 @@
+#include "core/jobs/data_warnings.h"
+
+#include "core/thrift/job_key.h"
+#include "core/volumes/volumes.h"
+
+#define WARN(c, ...) command_warn(c, arena_strf((c)->a, __VA_ARGS__))
+
+enum { MAX_JOBS_COMPARED = 50, MAX_JOBS_NAMED = 3 };
+
+/* ---------------- paths ---------------- */
+
+/* Where the image has this subdirectory of the volume; unset: nowhere. */
+static struct str path_of_name(const struct launch_plan *plan, struct str name)
+{
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        if (str_eq(plan->data_mounts[i].name, name)) return plan->data_mounts[i].path;
+    return (struct str){ 0 };
+}
+
+static void warn_of_whole_volume(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
+{
+    if (after->n_data_mounts) {
+        WARN(c,
+             "the files of \"%s\" stay at the top of the volume, where \"data.mounts\" does not show them; first move "
+             "them into subdirectories with those names",
+             before->data_mount.p ? "data.mount" : "data");
+        return;
+    }
+    if (!before->data_mount.p || str_eq(before->data_mount, after->data_mount)) return;
+
+    struct str place = after->data_mount.p ? after->data_mount : STR("\"" DATA_DIRECTORY "\" in the sandbox");
+    WARN(c, "the files of the volume will be at %.*s, and no longer at %.*s", STR_ARG(place),
+         STR_ARG(before->data_mount));
+}
+
+static void warn_of_subdirectories(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
+{
+    if (after->data_mount.p) {
+        command_warn(c, STR("the files of \"data.mounts\" stay in their subdirectories, below \"data.mount\""));
+        return;
+    }
+    for (uint32_t i = 0; i < before->n_data_mounts; i++) {
+        const struct launch_data_mount *old = &before->data_mounts[i];
+        struct str path = path_of_name(after, old->name);
+        if (!path.p)
+            WARN(c,
+                 "the files of %.*s stay in the volume, but no path will show them; to keep using them, keep the name "
+                 "\"%.*s\" in \"data.mounts\"",
+                 STR_ARG(old->path), STR_ARG(old->name));
+        else if (!str_eq(path, old->path))
+            WARN(c, "the files of \"%.*s\" in the volume will be at %.*s, and no longer at %.*s", STR_ARG(old->name),
+                 STR_ARG(path), STR_ARG(old->path));
+    }
+}
+
+static bool is_data_path(const struct launch_plan *plan, struct str path)
+{
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        if (str_eq(plan->data_mounts[i].path, path)) return true;
+    return str_eq(plan->data_mount, path) || str_eq(STR(DATA_DIRECTORY), path);
+}
+
+static void warn_of_host_paths(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
+{
+    const struct api_container *container = before->task->container;
+    const struct api_volume *v = launch_command(before)->volumes;
+    uint32_t n = launch_command(before)->n_volumes;
+    if (container && container->mesos) {
+        v = container->mesos->volumes;
+        n = container->mesos->n_volumes;
+    }
+
+    for (uint32_t i = 0; i < n; i++)
+        if (is_data_path(after, v[i].container_path))
+            WARN(c,
+                 "%.*s will show the volume, without the files of the host's %.*s; 'aurora volume import' copies files "
+                 "in",
+                 STR_ARG(v[i].container_path), STR_ARG(v[i].host_path));
+}
+
+/* ---------------- sizes ---------------- */
+
+/* Returns whether the job has a volume. */
+static bool warn_of_sizes(struct command *c, const struct api_task_config *task, int32_t size_before_mb)
+{
+    const struct store *store = c->s->store;
+    int64_t smallest_mb = INT64_MAX, largest_mb = 0;
+    for (const struct api_persistent_volume *v = store_first_job_volume(store, task->job); v;
+         v = store_next_volume(store, VOLUMES_OF_JOB, v)) {
+        if (store_instance_volume(store, v->job, v->instance) != v) continue;
+        if (v->size_mb < smallest_mb) smallest_mb = v->size_mb;
+        if (v->size_mb > largest_mb) largest_mb = v->size_mb;
+    }
+
+    int32_t size_mb = task_data_mb(task);
+    if (size_mb != size_before_mb && smallest_mb < size_mb)
+        WARN(c,
+             "volumes grow from %lld MB to %d MB, and never shrink; an instance that runs is stopped only when its "
+             "agent has the room",
+             (long long)smallest_mb, size_mb);
+    if (size_mb != size_before_mb && largest_mb > size_mb)
+        WARN(c, "volumes never shrink: one of %lld MB keeps its size, although \"data.size\" is %d MB",
+             (long long)largest_mb, size_mb);
+    return largest_mb > 0;
+}
+
+/* ---------------- a job that has been renamed ---------------- */
+
+/* The image without its tag, or else the command. */
+static struct str program_of(const struct launch_plan *plan)
+{
+    const struct api_container *c = plan->task->container;
+    if (c && c->mesos && c->mesos->image && c->mesos->image->docker) return c->mesos->image->docker->name;
+    if (!c || !c->docker) return launch_command(plan)->command;
+
+    struct str image = c->docker->image;
+    for (uint32_t i = image.n; i > 0 && image.p[i - 1] != '/'; i--)
+        if (image.p[i - 1] == ':' || image.p[i - 1] == '@') image.n = i - 1;
+    return image;
+}
+
+/* A file does not say what its job was called before, so this is a guess. */
+static bool may_replace(struct command *c, const struct launch_plan *after, const struct api_persistent_volume *v)
+{
+    if (store_volume_is_idle(c->s->store, v)) return true;
+
+    /* The same job in another environment runs beside it. */
+    const struct api_task_config *other = volumes_last_config(c->s->store, v->job);
+    if (!other || !str_eq(v->job->environment, after->task->job->environment)) return false;
+    return str_eq(program_of(launch_plan_make(other, c->a)), program_of(after));
+}
+
+static void warn_of_predecessors(struct command *c, const struct launch_plan *after)
+{
+    const struct store *store = c->s->store;
+    const struct api_job_key *job = after->task->job;
+    uint32_t n_compared = 0, n_named = 0;
+    for (const struct api_persistent_volume *v = store_first_volume(store, VOLUMES_OF_ROLE, job->role);
+         v && n_compared < MAX_JOBS_COMPARED && n_named < MAX_JOBS_NAMED;
+         v = store_next_volume(store, VOLUMES_OF_ROLE, v)) {
+        /* Instance 0 stands for its job. */
+        if (v->instance != 0 || store_instance_volume(store, v->job, 0) != v) continue;
+        if (!str_eq(v->job->environment, job->environment) && !str_eq(v->job->name, job->name)) continue;
+        n_compared++;
+        if (!may_replace(c, after, v)) continue;
+
+        n_named++;
+        const char *other = job_key_text(v->job, c->a).p;
+        WARN(c,
+             "the job starts with an empty volume. If it replaces %s, that job's data stays behind; hand it over with "
+             "'aurora volume export --stop %s/0 FILE' and 'aurora volume import --stop %s/0 FILE'",
+             other, other, job_key_text(job, c->a).p);
+    }
+}
+
+void data_warn_of_changes(struct command *c, const struct launch_plan *after)
+{
+    const struct api_task_config *last = volumes_last_config(c->s->store, after->task->job);
+    bool has_volume = warn_of_sizes(c, after->task, task_data_mb(last));
+    if (!has_volume && !task_data_mb(last)) warn_of_predecessors(c, after);
+    if (!last) return;
+
+    const struct launch_plan *before = launch_plan_make(last, c->a);
+    warn_of_host_paths(c, before, after);
+    if (!has_volume || !before->has_data) return;
+
+    if (before->n_data_mounts)
+        warn_of_subdirectories(c, before, after);
+    else
+        warn_of_whole_volume(c, before, after);
+}

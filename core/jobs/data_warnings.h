@@ -1,0 +1,11 @@
+/* Warnings for a config with `data` that would hide files, start without them, or resize volumes. No change of a job
+ * moves a file. core/placement/explain/stranded.h warns of the volumes that lose their instances. */
+#ifndef AURORA_CORE_JOBS_DATA_WARNINGS_H
+#define AURORA_CORE_JOBS_DATA_WARNINGS_H
+
+#include "core/launch/plan.h"
+#include "core/sched/command.h"
+
+void data_warn_of_changes(struct command *c, const struct launch_plan *after);
+
+#endif

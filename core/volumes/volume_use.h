@@ -1,0 +1,16 @@
+/* How full the volumes are, as their machines report it (core/launch/output_status.h), and the metrics of that. It is
+ * not stored, and decides nothing. */
+#ifndef AURORA_CORE_VOLUMES_VOLUME_USE_H
+#define AURORA_CORE_VOLUMES_VOLUME_USE_H
+
+#include "core/sched/sched.h"
+
+/* A volume is a problem from the first, until it is below the second. */
+enum { VOLUME_FULL_PERCENT = 80, VOLUME_RECOVERED_PERCENT = 78 };
+
+/* -1 if there is no recent report. */
+int64_t volume_used_bytes(const struct sched *s, const struct api_persistent_volume *v);
+/* Of its size; 0 if there is no recent report. */
+int64_t volume_used_percent(const struct sched *s, const struct api_persistent_volume *v);
+
+#endif

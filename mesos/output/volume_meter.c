@@ -1,0 +1,47 @@
+#include "mesos/output/volume_meter.h"
+
+#include "mesos/output/disk_use.h"
+#include "mesos/output/paths.h"
+
+#include "core/base/uuid.h"
+#include "core/launch/output_status.h"
+
+#include <sys/param.h>
+
+enum { MIN_PAUSE_MS = 5000, MAX_PAUSE_MS = 5 * 60 * 1000, CORE_PARTS = 100 };
+
+static void measure_volumes(void *meter)
+{
+    struct volume_meter *m = meter;
+    glob_t found = path_glob(m->work_dir, "volumes/roles/*/*");
+    if (!found.gl_pathc) {
+        /* mesos-local has a directory for each of its agents. */
+        globfree(&found);
+        found = path_glob(m->work_dir, "volumes/[0-9]*/roles/*/*");
+    }
+
+    buf_reset(&m->next_lines);
+    for (size_t i = 0, n = 0; i < found.gl_pathc && n < OUTPUT_MAX_VOLUMES; i++) {
+        /* The ids of Aurora's volumes are UUIDs. */
+        struct str id = str_c(strrchr(found.gl_pathv[i], '/') + 1);
+        if (id.n != UUID_SIZE - 1 || strspn(id.p, "0123456789abcdef-") != id.n) continue;
+
+        struct disk_use use = disk_use_measure(found.gl_pathv[i], NULL, &(struct streams){ 0 });
+        if (use.is_partial) continue;
+        volume_line_write(&m->next_lines, (struct volume_line){ id, disk_use_total(&use) });
+        n++;
+    }
+    globfree(&found);
+}
+
+bool volume_meter_tick(struct volume_meter *m, int64_t now_ms)
+{
+    if (!m->chore.is_running && now_ms >= m->due_ms) chore_start(&m->chore, measure_volumes, m);
+    if (!chore_collect(&m->chore)) return false;
+
+    struct buf old = m->lines;
+    m->lines = m->next_lines;
+    m->next_lines = old;
+    m->due_ms = now_ms + MIN(MIN_PAUSE_MS + chore_pause_ms(&m->chore, CORE_PARTS), MAX_PAUSE_MS);
+    return true;
+}
