@@ -11,6 +11,7 @@
 #include "core/sched/read.h"
 #include "core/status/deadline.h"
 #include "core/status/older_secrets.h"
+#include "core/status/problems.h"
 #include "core/status/secret_watch.h"
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
@@ -205,6 +206,11 @@ static void add_remarks(struct inquiry *q, const struct api_job_record *record)
     /* A pending task names the secret itself. */
     struct str problem = j && !q->pending ? secret_watch_problem(q->s, j->text) : (struct str){ 0 };
     if (problem.p) r->summary = arena_strf(q->a, "%s %s", r->summary.p, problem.p);
+
+    for (enum problem_kind kind = PROBLEM_VOLUME_NEARLY_FULL; j && kind <= PROBLEM_VOLUME_NOT_GROWN; kind++) {
+        const struct problem *of_volume = problem_of(q->s, kind, j->text);
+        if (of_volume) r->summary = arena_strf(q->a, "%s %.*s", r->summary.p, STR_ARG(of_volume->reason));
+    }
 
     const struct api_task_config *task = j && job_follows_agents(j) ? record_job(q->s, record).task_config : NULL;
     uint32_t dedicated = task ? roster_count_dedicated(q->s, task) : 0;
