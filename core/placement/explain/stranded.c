@@ -39,7 +39,7 @@ struct pinned_starts stranded_check(struct command *c, const struct config *conf
          v = store_next_volume(s->store, VOLUMES_OF_JOB, v)) {
         if (store_instance_volume(s->store, job, v->instance) != v) continue;
         if (v->instance >= instance_count) {
-            n_left_behind += volume_user(s->store, v) != NULL;
+            n_left_behind += volume_is_wanted(s->store, v);
             continue;
         }
 
