@@ -113,12 +113,28 @@ static enum status status_of(enum outcome o, enum rpc_repeat repeat, const char 
 }
 
 static bool warnings_shown, holds_warnings;
-static struct texts held_warnings;
+static struct texts held_warnings, skipped_instances;
 static const char *warnings_subject;
 
 void rpc_skip_warnings(void)
 {
     warnings_shown = true;
+}
+
+void rpc_skip_warnings_about(const char *instance)
+{
+    parse_texts(instance, &skipped_instances, NULL);
+}
+
+static bool is_about_skipped_instance(const char *text)
+{
+    for (uint32_t i = 0; i < skipped_instances.n; i++) {
+        const char *at = strstr(text, skipped_instances.v[i]);
+        if (!at) continue;
+        char next = at[strlen(skipped_instances.v[i])];
+        if (at == text ? next == ' ' : at[-1] == ' ' && next == '.') return true;
+    }
+    return false;
 }
 
 void rpc_resume_warnings(const char *subject)
@@ -159,7 +175,7 @@ static void take_warnings(struct api_response *r)
         const char *text = r->details[i].message.p;
         if (!text || strncmp(text, JOBSPEC_WARNING, prefix) != 0)
             r->details[kept++] = r->details[i];
-        else if (!warnings_shown)
+        else if (!warnings_shown && !is_about_skipped_instance(text + prefix))
             hold_warning(text + prefix);
     }
     if (!holds_warnings) rpc_print_held_warnings();

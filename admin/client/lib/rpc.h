@@ -43,6 +43,8 @@ void rpc_preview(struct cluster *c, enum api_method method, const void *args);
 enum status rpc_wait_ready(struct cluster *c);
 /* The warnings of later answers are not printed, because the caller has said the same or they do not apply. */
 void rpc_skip_warnings(void);
+/* The same for those that begin with this instance (ROLE/ENV/NAME/N), or end a sentence with it. */
+void rpc_skip_warnings_about(const char *instance);
 /* The next warnings are printed again, after the subject unless that is NULL. */
 void rpc_resume_warnings(const char *subject);
 /* Warnings are collected from the first call on, and printed by the second. */

@@ -2,6 +2,7 @@
 #include "admin/client/lib/blocked.h"
 #include "admin/client/operator/admin.h"
 #include "core/json/tree.h"
+#include "core/thrift/job_key.h"
 #include "admin/client/operator/maintenance.h"
 #include "admin/client/lib/diagnosis.h"
 #include "admin/client/lib/output.h"
@@ -57,7 +58,6 @@ static const struct api_sla_drain_hosts_args *drain_args(struct hosts *hosts, st
 
 void maintenance_preview_drain(struct cluster *c, struct hosts *hosts)
 {
-    rpc_resume_warnings(NULL);
     rpc_preview(c, API_METHOD_SLA_DRAIN_HOSTS, drain_args(hosts, DEFAULT_DRAIN_SLA, DRAIN_TIMEOUT_SECS));
 }
 
@@ -105,12 +105,19 @@ struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct host
         const struct api_pinned_instance *p = &found->instances[i];
         bool waits = p->blocks_drain && !goes_ahead_if_blocked();
         n_down += !waits;
-        warn("%s/%d cannot move from %s, %s: %s.", job_text(c->name, p->job), p->instance, one_line(p->host),
+        const char *instance = arena_strf(&client.arena, "%s/%d", job_text(c->name, p->job), p->instance).p;
+        const char *cure = "";
+        if (!p->blocks_drain) cure = arena_strf(&client.arena, " 'aurora volume move %s' moves both.", instance).p;
+        warn("%s cannot move from %s, %s: %s.%s", instance, one_line(p->host),
              waits ? "so without your consent or --even-if-blocked the drain waits" : "and will be down",
-             one_line(p->reason));
+             one_line(p->reason), cure);
+        rpc_skip_warnings_about(
+            arena_strf(&client.arena, "%s/%d", job_key_text(p->job, &client.arena).p, p->instance).p);
     }
-    if (n_down) rpc_skip_warnings(); /* the drain's answer names those with volumes again */
-    return (struct pinned_count){ found ? found->n_instances : 0, n_down };
+
+    /* The response to each drain names the other volumes of its hosts. */
+    rpc_resume_warnings(NULL);
+    return (struct pinned_count){ found ? found->n_instances : 0, n_down, found ? found->instances : NULL };
 }
 
 const struct api_host_status *maintenance_of(const struct host_statuses *l, struct str host)

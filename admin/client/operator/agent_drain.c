@@ -123,6 +123,20 @@ static void print_result(const struct hosts *hosts, const char *state, const cha
     print_buf(&out);
 }
 
+/* The pinned instances have had a warning each. */
+static void name_other_tasks(const struct cluster *c, const struct tasks *tasks, struct pinned_count pinned)
+{
+    for (uint32_t i = 0; i < tasks->n; i++) {
+        const struct api_assigned_task *t = tasks->v[i].assigned_task;
+        bool is_pinned = false;
+        for (uint32_t k = 0; k < pinned.all && !is_pinned; k++)
+            is_pinned =
+                pinned.instances[k].instance == t->instance_id && job_key_eq(pinned.instances[k].job, t->task->job);
+        if (!is_pinned)
+            say("%s/%d would leave %s.", job_text(c->name, t->task->job), t->instance_id, one_line(t->slave_host));
+    }
+}
+
 static enum status drain(void)
 {
     struct cluster *c;
@@ -135,6 +149,7 @@ static enum status drain(void)
     struct pinned_count pinned = maintenance_warn_pinned(c, &hosts);
     if (o.dry_run) {
         maintenance_preview_drain(c, &hosts);
+        name_other_tasks(c, &moving, pinned);
         const char *words =
             arena_strf(&client.arena, "would be drained, which stops %s in all", plural(moving.n, "task")).p;
         print_result(&hosts, "UNCHANGED", words, o.yes ? pinned.all : pinned.down);
@@ -143,6 +158,7 @@ static enum status drain(void)
 
     /* A user who agrees to stop the instances that cannot move does not want to wait for them. */
     if (pinned.all && (o.yes || user_can_be_asked())) {
+        if (!o.yes) maintenance_preview_drain(c, &hosts);
         if (!o.yes && !user_agrees("Drain anyway?")) return fail(STATUS_FAILED, "Nothing was drained.");
         go_ahead_if_blocked();
         pinned.down = pinned.all;

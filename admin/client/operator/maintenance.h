@@ -26,7 +26,8 @@ void maintenance_preview_drain(struct cluster *c, struct hosts *hosts);
 enum status maintenance_find_tasks(struct cluster *c, const struct hosts *group, struct arena *a, struct tasks *ret);
 enum status maintenance_count_tasks(struct cluster *c, const struct hosts *group, uint32_t *ret);
 struct pinned_count {
-    uint32_t all, down; /* the drain waits for the rest */
+    uint32_t all, down;                          /* the drain waits for the rest */
+    const struct api_pinned_instance *instances; /* all */
 };
 /* Warns of the instances that no other host can run. An older scheduler reports none. */
 struct pinned_count maintenance_warn_pinned(struct cluster *c, const struct hosts *hosts);
