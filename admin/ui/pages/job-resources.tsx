@@ -1,12 +1,10 @@
-// What the instances of a job use of CPU and memory, and their persistent volumes.
+// What the instances of a job use of CPU and memory.
 import { useState } from "react";
-import { call } from "../lib/api.js";
 import type { JobKey } from "../lib/deploy";
-import { count, megabytes, number } from "../lib/format.js";
-import { agentUrl, instanceUrl, jobKey, jobName } from "../lib/jobs.js";
-import { useEvents, usePoll, useRead } from "../lib/live.js";
+import { megabytes, number } from "../lib/format.js";
+import { instanceUrl, jobName } from "../lib/jobs.js";
 import { useJobUsage, type InstanceUsage, type ProcessShare } from "../lib/usage";
-import { Name, Panel } from "../parts/basics.jsx";
+import { Panel } from "../parts/basics.jsx";
 
 const FEW = 8;
 /** Of the memory limit. Beyond the limit the task is killed. */
@@ -23,7 +21,7 @@ interface MeterProps {
 }
 
 /** The bar ends at the limit, and has a mark at the request. */
-function Meter({ used, request, limit, text, isTight, unlimited = "no limit" }: MeterProps) {
+export function Meter({ used, request, limit, text, isTight, unlimited = "no limit" }: MeterProps) {
     const whole = Math.max(request, limit ?? 0, used ?? 0) || 1;
     return (
         <div className="meter">
@@ -176,67 +174,6 @@ export function UsagePanel({ job }: { job: JobKey }) {
                     {error}
                 </p>
             )}
-        </Panel>
-    );
-}
-
-interface Volume {
-    id: string;
-    instance: number;
-    state: "CREATING" | "READY" | "DELETING";
-    host: string;
-    sizeMb: number;
-    taskId?: string;
-    spare?: boolean;
-}
-
-function volumeState({ state, spare, taskId }: Volume) {
-    if (state !== "READY") return state.toLowerCase();
-    if (spare) return "spare";
-    return taskId ? "in use" : "idle";
-}
-
-/** Volumes outlive the instances and the field `data`, so every job is asked for them. */
-export function VolumesPanel({ job }: { job: JobKey }) {
-    const read = useRead(() => call("listVolumes", { role: job.role, job: jobKey(job) }), [jobName(job)], 5000);
-    const [showsAll, setShowsAll] = useState(false);
-    useEvents({ job: jobName(job) }, read.reload);
-    usePoll(read.reload);
-    const volumes = (read.data as { volumes: Volume[] } | null)?.volumes ?? [];
-    if (!volumes.length) return null;
-    return (
-        <Panel
-            title={count(volumes.length, "data volume")}
-            right={
-                volumes.length > FEW && (
-                    <button className="link small" onClick={() => setShowsAll(!showsAll)}>
-                        {showsAll ? "Fewer" : "All"}
-                    </button>
-                )
-            }
-        >
-            <table aria-label="Data volumes">
-                <thead>
-                    <tr>
-                        <th className="w60">No.</th>
-                        <th>Host</th>
-                        <th className="num w80">Size</th>
-                        <th className="w100">State</th>
-                    </tr>
-                </thead>
-                <tbody>
-                    {volumes.slice(0, showsAll ? undefined : FEW).map((volume) => (
-                        <tr key={volume.id} title={volume.id}>
-                            <td>{volume.instance}</td>
-                            <td>
-                                <Name text={volume.host} href={agentUrl(volume.host)} />
-                            </td>
-                            <td className="num">{megabytes(volume.sizeMb)}</td>
-                            <td>{volumeState(volume)}</td>
-                        </tr>
-                    ))}
-                </tbody>
-            </table>
         </Panel>
     );
 }

@@ -19,8 +19,9 @@ import { JobActions, restartProps } from "./job-actions";
 import { AddressPanel } from "./job-addresses";
 import { Revert, Runs, Versions } from "./job-history";
 import { Configurations, EndedTasks, InstancesPanel, ServiceLevel, Updates } from "./job-panels.jsx";
-import { UsagePanel, VolumesPanel } from "./job-resources";
+import { UsagePanel } from "./job-resources";
 import { LastLines, Troubles, useTroubles } from "./job-troubles.jsx";
+import { VolumesPanel } from "./job-volumes";
 
 const MANY = 2000; // tasks; from here on, what else is read is read less often
 

@@ -1,0 +1,148 @@
+// The persistent volumes of a job: how full they are, the spares, and the copies that are being made.
+import { useState } from "react";
+import { call } from "../lib/api.js";
+import type { JobKey } from "../lib/deploy";
+import { count, megabytes } from "../lib/format.js";
+import { agentUrl, jobKey, jobName } from "../lib/jobs.js";
+import { useEvents, usePoll, useRead } from "../lib/live.js";
+import { Name, Panel } from "../parts/basics.jsx";
+import { Meter } from "./job-resources";
+
+const FEW = 8;
+const FEW_ENDED = 3;
+const MB = 1 << 20;
+/** From here on the scheduler lists a problem. */
+const FULL_PERCENT = 80;
+
+interface Volume {
+    id: string;
+    instance: number;
+    state: "CREATING" | "READY" | "DELETING";
+    host: string;
+    sizeMb: number;
+    usedBytes?: number;
+    taskId?: string;
+    spare?: boolean;
+    incomplete?: boolean;
+    undecided?: boolean;
+}
+
+const KINDS = { EXPORT: "Export", IMPORT: "Import", MOVE: "Move", USE: "Switch" };
+
+interface Transfer {
+    id: string;
+    instance: number;
+    kind: keyof typeof KINDS;
+    phase: "PREPARING" | "STOPPING" | "COPYING" | "VERIFYING" | "SUCCEEDED" | "FAILED";
+    targetHost?: string;
+    bytes: number;
+    expectedBytes: number;
+    message?: string;
+    warning?: string;
+}
+
+function volumeState({ state, incomplete, undecided, spare, taskId }: Volume) {
+    if (state === "DELETING") return "deleting";
+    if (incomplete) return "incomplete";
+    if (undecided) return "undecided";
+    if (state === "CREATING") return "creating";
+    if (spare) return "spare";
+    return taskId ? "in use" : "idle";
+}
+
+function Use({ usedBytes, sizeMb }: Volume) {
+    if (usedBytes === undefined) return <Meter request={sizeMb} text={megabytes} unlimited="not measured" />;
+    const used = usedBytes / MB;
+    const percent = Math.floor((100 * used) / sizeMb);
+    const isTight = percent >= FULL_PERCENT;
+    return <Meter used={used} request={sizeMb} text={megabytes} isTight={isTight} unlimited={`${percent}%`} />;
+}
+
+const VolumeTable = ({ volumes }: { volumes: Volume[] }) => (
+    <table aria-label="Data volumes">
+        <thead>
+            <tr>
+                <th className="w60">No.</th>
+                <th>Host and use</th>
+                <th className="w100">State</th>
+            </tr>
+        </thead>
+        <tbody>
+            {volumes.map((volume) => (
+                <tr key={volume.id} title={volume.id}>
+                    <td>{volume.instance}</td>
+                    <td>
+                        <Name text={volume.host} href={agentUrl(volume.host)} />
+                        <Use {...volume} />
+                    </td>
+                    <td>{volumeState(volume)}</td>
+                </tr>
+            ))}
+        </tbody>
+    </table>
+);
+
+const hasEnded = ({ phase }: Transfer) => phase === "SUCCEEDED" || phase === "FAILED";
+
+function TransferRow({ instance, kind, phase, targetHost, bytes, expectedBytes, message, warning }: Transfer) {
+    const hasBar = phase === "COPYING" && expectedBytes > 0;
+    return (
+        <tr>
+            <td>{instance}</td>
+            <td>
+                {KINDS[kind]}
+                {targetHost && ` to ${targetHost}`}
+                {hasBar && <Meter used={bytes / MB} request={expectedBytes / MB} text={megabytes} unlimited="" />}
+                {!hasBar && bytes > 0 && <span className="dim">, {megabytes(bytes / MB)}</span>}
+                {message && <div className="dim small">{message}</div>}
+                {warning && <div className="dim small">{warning}</div>}
+            </td>
+            <td className={phase === "FAILED" ? "t-failed" : ""}>{phase.toLowerCase()}</td>
+        </tr>
+    );
+}
+
+function TransferTable({ transfers }: { transfers: Transfer[] }) {
+    const shown = [...transfers.filter(hasEnded).slice(-FEW_ENDED), ...transfers.filter((t) => !hasEnded(t))];
+    return (
+        <table aria-label="Transfers">
+            <thead>
+                <tr>
+                    <th className="w60">No.</th>
+                    <th>Transfer</th>
+                    <th className="w100">State</th>
+                </tr>
+            </thead>
+            <tbody>
+                {shown.reverse().map((transfer) => (
+                    <TransferRow key={transfer.id} {...transfer} />
+                ))}
+            </tbody>
+        </table>
+    );
+}
+
+/** Volumes outlive the instances and the field `data`, so every job is asked for them. */
+export function VolumesPanel({ job }: { job: JobKey }) {
+    const read = useRead(() => call("listVolumes", { role: job.role, job: jobKey(job) }), [jobName(job)], 5000);
+    const [showsAll, setShowsAll] = useState(false);
+    useEvents({ job: jobName(job) }, read.reload);
+    usePoll(read.reload);
+    const { volumes = [], transfers = [] } = (read.data ?? {}) as { volumes?: Volume[]; transfers?: Transfer[] };
+    if (!volumes.length) return null;
+    return (
+        <Panel
+            title={count(volumes.length, "data volume")}
+            right={
+                volumes.length > FEW && (
+                    <button className="link small" onClick={() => setShowsAll(!showsAll)}>
+                        {showsAll ? "Fewer" : "All"}
+                    </button>
+                )
+            }
+        >
+            <VolumeTable volumes={volumes.slice(0, showsAll ? undefined : FEW)} />
+            {transfers.length > 0 && <TransferTable transfers={transfers} />}
+        </Panel>
+    );
+}
