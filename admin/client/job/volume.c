@@ -11,7 +11,7 @@ static struct {
     struct job_pattern pattern;
     struct job_key key;
     const char *id;
-    bool all, dry_run, yes;
+    bool all, dry_run, ask, yes;
 } o;
 
 static enum status fetch_volumes(struct cluster *c, const struct api_list_volumes_args *args,
@@ -136,11 +136,12 @@ static const char *outcome_text(const struct api_persistent_volume *v)
     return o.dry_run ? "Would delete" : "Deleted";
 }
 
-/* Scripts were written before --yes, so only a terminal asks. */
+/* Only --ask asks: an existing script may be started from a terminal. */
 static enum status confirm_deletion(struct cluster *c, const struct api_volumes_result *chosen)
 {
-    bool asks = !o.yes && !o.dry_run && user_can_be_asked();
+    bool asks = o.ask && !o.yes && !o.dry_run;
     if (!asks && !o.dry_run) return STATUS_OK;
+    if (asks && !user_can_be_asked()) return fail(STATUS_USAGE, "--ask needs a terminal, or else --yes.");
 
     for (const struct api_persistent_volume *v = chosen->volumes; v < chosen->volumes + chosen->n_volumes; v++) {
         rpc_resume_warnings(NULL);
@@ -185,7 +186,8 @@ static const struct option delete_options[] = {
     VALUE("id", 0, "ID", parse_text, &o.id, "only the volume with this id"),
     FLAG("all", 0, &o.all, "all volumes of the job"),
     FLAG("dry-run", 0, &o.dry_run, "show what would be deleted"),
-    FLAG("yes", 'y', &o.yes, "do not ask at a terminal"),
+    FLAG("ask", 0, &o.ask, "ask at the terminal first"),
+    FLAG("yes", 'y', &o.yes, "do not ask, even with --ask"),
     OPTIONS_END,
 };
 
