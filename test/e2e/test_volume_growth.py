@@ -1,0 +1,288 @@
+"""Volumes that fill up and grow, and the warnings about data that would be left behind."""
+import json
+import os
+import pty
+import re
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+
+import releases
+import test_volumes
+from cluster import Cluster, Process, wait_until
+from command_line import client_env, run_aurora
+from container_agents import container_agents
+from engines import BUSYBOX, Engine
+from schedules import NOT_DUE
+from test_volumes import KEY, database
+from tiers import extended
+
+IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
+FLAGS = [*test_volumes.FLAGS, "-allowed_container_types=MESOS,DOCKER"]
+
+
+def filler(size_mb, file_mb, **fields):
+    command = (f"cd $MESOS_SANDBOX; [ -e data/file ] || {{ head -c {file_mb << 20} /dev/urandom >data/new; "
+               "mv data/new data/file; }; exec sleep 999")
+    return database(1, command=command, data={"size": size_mb}, stop="1s", **fields)
+
+
+class GrowthCase(test_volumes.VolumeCase):
+    def start_with_docker(self, agents=1):
+        """The agents switch users, enforce sizes, and have aurora-output."""
+        self.engine = Engine("docker").start()
+        self.addCleanup(self.engine.stop)
+        self.c = self.enterContext(Cluster(start=False, agents=agents, flags=FLAGS,
+                                           master_flags=["--agent-hostname=host%d"]))
+        os.chmod(self.c.dir, 0o755)
+        if IS_REAL:
+            self.prepare_real_agents()
+        else:
+            self.c.master.argv.remove("--no-switch-user")
+        self.c.start()
+
+    def prepare_real_agents(self):
+        self.enterContext(container_agents(self.c, self.engine, []))
+        for i, agent in enumerate(self.c.master.agents, 1):
+            agent.argv = [word for word in agent.argv if not word.startswith("--hostname=")]
+            agent.argv += [f"--hostname=host{i}", "--container_disk_watch_interval=1secs"]
+            work = Path(self.c.dir, f"agent{i}/work")
+            meter = Process(f"aurora-output{i}", [f"{self.c.build}/aurora-output", f"--work_dir={work}"], self.c.dir)
+            meter.spawn()
+            self.addCleanup(meter.stop)
+            wait_until((work / "aurora-output.status").exists)
+
+    def directory(self):
+        directory, = Path(self.c.dir).glob(f"**/roles/aurora/{self.volumes()[0]['id']}")
+        return directory
+
+    def content(self):
+        file = self.directory() / "file"
+        wait_until(file.exists)
+        return file.read_bytes()
+
+    def wait_says(self, line, text):
+        def says():
+            return run_aurora(*line.split(), env=client_env(self.c.scheduler.http_port), status=None).stdout
+        try:
+            wait_until(lambda: text in " ".join(says().split()), 120, pause=0.5)
+        except AssertionError:
+            self.assertIn(text, says())
+
+    def metrics(self):
+        return self.c.scheduler.request("GET", "/metrics")[2].decode()
+
+
+class UseTest(GrowthCase):
+    def fill_and_grow(self, **fields):
+        self.start_with_docker()
+        self.run_client("job run KEY", filler(10, 9, **fields))
+        content = self.content()
+        self.wait_says("volume list", "10 MB host1 90%")
+        self.wait_says(f"task top {KEY}", "9 MB of 10 MB")
+        self.wait_says("status", 'is 90% full (9 of 10 MB). Raise "data.size"')
+        self.wait_says(f"job status {KEY}", "is 90% full")
+        self.assertRegex(self.metrics(), r'aurora_volume_used_bytes\{.*job_name="db.v1",instance_id="0"\} 94\d{5}\n')
+        self.assertIn('aurora_job_problem{kind="volume_nearly_full"', self.metrics())
+
+        self.assertIn("Insufficient: disk", self.run_client("job plan KEY", filler(10**8, 9, **fields)))
+        self.assertIn("grow from 10 MB to 20 MB", self.run_client("job run KEY", filler(20, 9, **fields)))
+        self.wait_says("volume list", "20 MB host1 45%")
+        self.assertEqual(float(re.search(r"aurora_volume_size_bytes\{.*\} (.*)", self.metrics())[1]), 20 << 20)
+        wait_until(lambda: 'aurora_job_problem{kind="volume' not in self.metrics())
+
+        self.run_client("job revert KEY")
+        self.assertEqual((self.reserved_mb(), self.volumes()[0]["sizeMb"]), (20, 20))
+        self.assertTrue(self.content() == content)
+        self.run_client("job stop KEY")
+        self.run_client("volume delete --yes KEY/0")
+        self.assertNotIn("aurora_volume_used_bytes{", self.metrics())
+        wait_until(lambda: self.reserved_mb() == 0, pause=0.3)
+
+    @extended
+    def test_a_command_fills_its_volume_which_then_grows(self):
+        self.fill_and_grow()
+
+    @extended
+    def test_docker_fills_its_volume_which_then_grows(self):
+        self.fill_and_grow(docker={"image": BUSYBOX})
+
+    @extended
+    def test_an_overfull_volume_names_its_cure(self):
+        """The sandbox has the same size, so the amounts in the agent's message do not tell which is full."""
+        self.start_with_docker()
+        self.run_client("job run --detach KEY", filler(10, 12, disk=10))
+        self.wait_says(f"job status {KEY}", 'The volume is overfull: raise "data.size"')
+        self.run_client("job run KEY", filler(30, 12, disk=10, update={"watch": "5s"}))
+        self.assertEqual((self.reserved_mb(), len(self.content())), (30, 12 << 20))
+
+
+class FaultTest(GrowthCase):
+    def kill_leader(self, _client):
+        self.c.scheduler.kill9()
+        self.c.scheduler.start()
+
+    def kill_agent(self, _client):
+        if not IS_REAL:
+            self.c.master.kill9()
+            self.c.master.start()
+            return
+
+        agent, = self.c.master.agents
+        agent.kill9()
+        recoveries = agent.log.count("Finished recovery")
+
+        def has_recovered():
+            """An agent that was killed between its two checkpoints exits once more. Its unit would restart it."""
+            if agent.popen.poll() is not None:
+                agent.spawn()
+            return agent.log.count("Finished recovery") > recoveries
+        wait_until(has_recovered, 120, pause=0.3)
+
+    def is_settled(self):
+        job = dict(zip(("role", "environment", "name"), KEY.split("/"), strict=True))
+        status = self.c.rpc("getJobStatus", job=job)["result"]["jobStatusResult"]
+        return status["available"] == 1 and "updateId" not in status
+
+    def grow_with_fault(self, kill):
+        self.start_with_docker()
+        # A second writer would not get the lock. The first one takes a second to stop.
+        command = ("exec 9>>data/lock; flock -n 9 || touch data/second-writer; "
+                   "trap 'sleep 1; exit' TERM; while :; do sleep 1; done")
+        job = database(1, command=command, update={"watch": "2s", "retries": 5})
+        self.run_client("job run KEY", job)
+        directory = self.directory()
+        files = {"lock": b""}
+
+        phases = {"stopping": lambda _: not self.c.tasks(statuses=["RUNNING"]),
+                  "stopped": lambda mb: self.c.tasks(statuses=["PENDING"]) or self.reserved_mb() == mb,
+                  "grown in the master": lambda mb: self.reserved_mb() == mb,
+                  "started": lambda mb: self.reserved_mb() == mb and self.c.tasks(statuses=["RUNNING"])}
+        for size_mb, (phase, has_begun) in zip((200, 300, 400, 500), phases.items(), strict=True):
+            files[phase] = os.urandom(1 << 20)
+            (directory / phase).write_bytes(files[phase])
+            file = Path(self.c.dir, "job.json")
+            file.write_text(json.dumps(job | {"data": {"size": size_mb}}))
+            client = subprocess.Popen([f"{self.c.build}/aurora", "job", "run", KEY, file], stdout=subprocess.DEVNULL,
+                                      stderr=subprocess.DEVNULL, env=client_env(self.c.scheduler.http_port))
+            wait_until(lambda begun=has_begun, mb=size_mb: begun(mb), pause=0.03, what=phase)
+            kill(client)
+            client.wait(300)
+
+            wait_until(self.is_settled, 300, pause=0.3, what=phase)
+            wait_until(lambda mb=size_mb: self.reserved_mb() == mb, pause=0.3, what=phase)
+            self.assertEqual([(v["id"], v["sizeMb"]) for v in self.volumes()], [(directory.name, size_mb)], phase)
+            self.assertTrue({path.name: path.read_bytes() for path in directory.iterdir()} == files, phase)
+
+    @extended
+    def test_the_leader_is_killed_in_each_phase(self):
+        self.grow_with_fault(self.kill_leader)
+
+    @extended
+    def test_the_agent_is_killed_in_each_phase(self):
+        self.grow_with_fault(self.kill_agent)
+
+    @extended
+    def test_the_client_is_killed_in_each_phase(self):
+        self.grow_with_fault(lambda client: client.kill())
+
+    @extended
+    @unittest.skipUnless(IS_REAL, "the agents of mesos-local are part of their master")
+    def test_the_agent_dies_before_it_has_read_the_growth(self):
+        self.start_with_docker()
+        self.run_client("job run KEY", filler(10, 1))
+        content = self.content()
+        self.run_client("job stop KEY")
+        os.kill(self.c.master.agents[0].pid, signal.SIGSTOP)
+        self.run_client("job run --detach KEY", filler(20, 1))
+        wait_until(lambda: self.c.tasks(statuses=["ASSIGNED"]), pause=0.2)
+        self.kill_agent(None)
+        wait_until(self.is_settled, 120, pause=0.3)
+        self.assertEqual((self.reserved_mb(), self.volumes()[0]["sizeMb"]), (20, 20))
+        self.assertTrue(self.content() == content)
+
+    @extended
+    def test_release_0_5_runs_a_grown_volume(self):
+        def check(status):
+            return run_aurora("check", "--rollback-to=0.5.0", program="aurora_admin", status=status,
+                              env=client_env(self.c.scheduler.http_port)).stdout
+
+        older = releases.build_release("a42172af")
+        self.start()
+        self.run_client("job run KEY", database(1))
+        self.run_client("job run KEY", database(2, data={"size": 200}))
+        check(0)
+        self.run_client("job revert KEY")
+        self.assertIn("is 100 MB, and its volume has 200 MB", check(1))
+
+        self.restart_scheduler(older)
+        self.run_client("job restart KEY")
+        self.run_client("job run KEY", database(3, data={"size": 200}))
+        self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
+        self.restart_scheduler(self.c.build)
+        self.run_client("job run KEY", database(4, data={"size": 300}))
+        self.wait_on_disk({self.volumes()[0]["id"]: ["v1", "v2", "v1", "v1", "v3", "v4"]})
+        self.assertEqual(self.reserved_mb(), 300)
+
+
+def service(image="app:1", **data):
+    return {"docker": {"image": image}, "data": {"size": 10, **data}, "update": {"watch": "0s"}}
+
+
+class WarningTest(GrowthCase):
+    @unittest.skipIf(IS_REAL, "its agents are simulated")
+    def test_a_plan_warns_of_data_that_is_hidden_or_left_behind(self):
+        self.c = self.enterContext(Cluster(flags=[*FLAGS, "-allow_container_volumes"], simulate=True))
+        jobs = {"parts": service(mounts={"a": "/srv/a", "b": "/srv/b"}), "whole": service("db:1", mount="/srv/a"),
+                "host": {"docker": {"image": "web"}, "volumes": ["/opt/a:/srv/a:rw"], "update": {"watch": "0s"}}}
+        for name, job in jobs.items():
+            self.run_client(f"job run www-data/prod/{name}", job)
+        self.assertNotIn("volume", self.run_client("job plan www-data/prod/new", service("other")))
+        self.assertNotIn("volume", self.run_client("job plan www-data/test/whole", jobs["whole"]))
+
+        cases = [("parts", service(mounts={"c": "/srv/a", "b": "/srv/b"}), 'keep the name "a"'),
+                 ("parts", service(mounts={"b": "/srv/a", "a": "/srv/b"}), "at /srv/b, and no longer at /srv/a"),
+                 ("parts", service(), "no path will show them"),
+                 ("whole", service(mount="/srv/b"), "no longer at /srv/a"),
+                 ("whole", service(), "no longer at /srv/a"),
+                 ("whole", service(mounts={"a": "/srv/a"}), "stay at the top"),
+                 ("whole", service(size=5, mount="/srv/a"), "never shrink"),
+                 ("whole", {"docker": {"image": "db:1"}}, "1 volume will be unused"),
+                 ("host", service(mount="/srv/a"), "without the files of the host's /opt/a"),
+                 ("renamed", service("db:2", mount="/srv/a"), "volume export --stop www-data/prod/whole/0")]
+        for _ in "running", "stopped":
+            for name, job, warning in cases:
+                self.assertIn(warning, self.run_client(f"job plan www-data/prod/{name}", job))
+            for name, job in jobs.items():
+                said = self.run_client(f"job plan www-data/prod/{name}", job | {"env": {"A": "b"}})
+                self.assertNotRegex(said, "(?i)warning.*(volume|files)")
+                self.run_client(f"job stop www-data/prod/{name}")
+
+    @extended
+    def test_a_drain_and_a_deletion_name_what_they_affect(self):
+        self.c = self.enterContext(Cluster(flags=FLAGS))
+        self.run_client("job run KEY", database(1, instances=2))
+        self.run_client("job scale KEY 1")
+        self.run_client("job run www-data/prod/web", {"command": "exec sleep 999", "update": {"watch": "0s"}})
+        self.run_client("job run www-data/prod/dump", {"command": "true", "cron": NOT_DUE, "data": {"size": 1}})
+        self.run_client("cron start --wait www-data/prod/dump")
+
+        for option in "--dry-run", "--detach":
+            lines = self.run_client(f"agent drain {option} {self.volumes()[0]['host']}").splitlines()
+            for instance in "db.v1/0", "db.v1/1", "dump/0", "web/0":
+                self.assertEqual(["aurora volume move" in line for line in lines if instance in line],
+                                 [instance != "web/0"], lines)
+
+        keyboard, terminal = pty.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        os.write(keyboard, b"n\n")
+        run_aurora("volume", "delete", "--ask", "www-data/prod/dump/0", env=client_env(self.c.scheduler.http_port),
+                   stdin=terminal, stderr=terminal, status=4)
+        self.run_client("volume delete --ask www-data/prod/dump/0", status=2)
+        self.assertIn("the job still uses this volume", self.run_client("volume delete www-data/prod/dump/0"))
+
+
+if __name__ == "__main__":
+    unittest.main()
