@@ -50,11 +50,11 @@ function volumeState({ state, incomplete, undecided, spare, taskId }: Volume) {
     return taskId ? "in use" : "idle";
 }
 
-function Use({ usedBytes, sizeMb }: Volume) {
+function Use({ usedBytes, sizeMb, spare }: Volume) {
     if (usedBytes === undefined) return <Meter request={sizeMb} text={megabytes} unlimited="not measured" />;
     const used = usedBytes / MB;
     const percent = Math.floor((100 * used) / sizeMb);
-    const isTight = percent >= FULL_PERCENT;
+    const isTight = percent >= FULL_PERCENT && !spare;
     return <Meter used={used} request={sizeMb} text={megabytes} isTight={isTight} unlimited={`${percent}%`} />;
 }
 
