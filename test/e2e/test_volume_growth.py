@@ -17,6 +17,7 @@ from engines import BUSYBOX, Engine
 from schedules import NOT_DUE
 from test_volumes import KEY, database
 from tiers import extended
+from transfers import install_on_agents
 
 IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
 FLAGS = [*test_volumes.FLAGS, "-allowed_container_types=MESOS,DOCKER"]
@@ -44,6 +45,7 @@ class GrowthCase(test_volumes.VolumeCase):
 
     def prepare_real_agents(self):
         self.enterContext(container_agents(self.c, self.engine, []))
+        install_on_agents(self.c)
         for i, agent in enumerate(self.c.master.agents, 1):
             agent.argv = [word for word in agent.argv if not word.startswith("--hostname=")]
             agent.argv += [f"--hostname=host{i}", "--container_disk_watch_interval=1secs"]
