@@ -119,6 +119,18 @@ class UseTest(GrowthCase):
         self.run_client("job run KEY", filler(30, 12, disk=10, update={"watch": "5s"}))
         self.assertEqual((self.reserved_mb(), len(self.content())), (30, 12 << 20))
 
+    @extended
+    def test_an_overfull_volume_moves_if_its_agent_is_full(self):
+        self.start_with_docker(agents=2)
+        self.run_client("job run --detach KEY", filler(10, 12))
+        self.wait_says(f"job status {KEY}", "The volume is overfull")
+        self.run_client("job run www-data/prod/large", {"command": "exec sleep 999", "update": {"watch": "0s"},
+                                                        "disk": 9000, "where": {"host": self.volumes()[0]["host"]}})
+        self.run_client("job stop KEY")
+        self.assertIn("Insufficient: disk", self.run_client("job run --detach KEY", filler(2000, 12)))
+        self.run_client("volume move --yes KEY/0")
+        self.wait_says("volume list", "in use 2000 MB")
+
 
 class FaultTest(GrowthCase):
     def kill_leader(self, _client):
