@@ -1,8 +1,8 @@
 /* What an agent's machine reports to the scheduler: whether output is bounded, and how full the disk and the
  * volumes are.
  *
- * aurora-output keeps one line, and one for each volume, in a file of the agent's work directory. The agent's --external_log_file names that
- * file, so the agent serves it, with its own logins and TLS. */
+ * aurora-output keeps one line, and one for each volume, in a file of the agent's work directory. The agent's
+ * --external_log_file names that file, so the agent serves it, with its own logins and TLS. */
 #ifndef AURORA_CORE_LAUNCH_OUTPUT_STATUS_H
 #define AURORA_CORE_LAUNCH_OUTPUT_STATUS_H
 

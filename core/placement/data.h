@@ -4,8 +4,8 @@
  * launch, the volume is created there, and the task books the agent. From then on it is *pinned*: it fits only an offer
  * that has its volume, and preempts only on that agent.
  *
- * If the volume is smaller than `data.size`, the difference is added to the task's disk in the same way. The first offer
- * that fits grows the volume, and the next one launches the task. */
+ * If the volume is smaller than `data.size`, the difference is added to the task's disk in the same way. The first
+ * offer that fits grows the volume, and the next one launches the task. */
 #ifndef AURORA_CORE_PLACEMENT_DATA_H
 #define AURORA_CORE_PLACEMENT_DATA_H
 

@@ -1,4 +1,5 @@
-/* Measures the persistent volumes in an agent's work directory. Mesos measures neither those of Docker nor idle ones. */
+/* Measures the persistent volumes in an agent's work directory. Mesos measures neither those of Docker nor idle
+ * ones. */
 #ifndef AURORA_MESOS_OUTPUT_VOLUME_METER_H
 #define AURORA_MESOS_OUTPUT_VOLUME_METER_H
 

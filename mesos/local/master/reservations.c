@@ -1,5 +1,5 @@
-/* The operations RESERVE, UNRESERVE, CREATE, DESTROY and GROW_VOLUME. Each converts offered resources into others of the same
- * amount. As in Mesos, an invalid one is dropped with a line in the log, and its framework is not told. */
+/* The operations RESERVE, UNRESERVE, CREATE, DESTROY and GROW_VOLUME. Each converts offered resources into others of
+ * the same amount. As in Mesos, an invalid one is dropped with a line in the log, and its framework is not told. */
 #include "mesos/local/master/state.h"
 #include "mesos/local/master/validate.h"
 
