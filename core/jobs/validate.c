@@ -71,7 +71,8 @@ static bool check_command(struct validation *v, const struct api_task_config *t)
     struct str port, data = t->executor_config->data;
     if (command_task_read(data, v->arena, &task, &why) == 0 && task.health_check &&
         command_task_port(task.health_check, &port) && !port_ok(t, port))
-        buf_addf(&why, "healthCheck: the task has no port '%.*s'", STR_ARG(port));
+        buf_addf(&why, "healthCheck: the task has no port '%.*s'; set \"health.port\" to one of \"ports\"",
+                 STR_ARG(port));
     if (!why.len && !task.command.p && !plan->has_image) buf_adds(&why, "command is required without an image");
     if (!why.len && plan->check_is_root && !policy.allow_root)
         buf_adds(&why, "healthCheck.command is not allowed with an image, because Mesos would run it as root; use an "

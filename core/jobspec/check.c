@@ -129,6 +129,7 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
     check_shell_commands(task, &command, report);
     check_variable_names(task, &command, report);
     if (!check_shell_place(task, &command, report)) return false;
+    if (!check_stop_signal(task, &command, report) || !check_restart_after(task, report)) return false;
     if (task_is_extended(task)) check_extended_task(launch_plan_make(task, report->arena), report);
     return !report->error.text.p;
 }

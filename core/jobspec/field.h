@@ -23,6 +23,7 @@ struct draft {
     struct api_job_update_settings *settings; /* NULL while writing a job without them */
     struct api_job_update_request update;     /* only its metadata is used */
     const struct jobspec_files *files;        /* NULL: "from" is an error */
+    struct api_task_config *main_task;        /* only in the draft of a sidecar: that of its job */
     struct str cluster;
     struct arena *arena;
     struct jobspec_report *report;
@@ -64,6 +65,7 @@ struct field {
     const char *choices;  /* "a,b", or "a=STORED_A,b=STORED_B" */
     bool required;        /* within its group */
     bool always_written;  /* exported even if it has the default */
+    bool in_place;        /* no task can see it, so a change restarts none: jobspec_changes_in_place() */
     void (*finish)(struct draft *d, const struct node *group); /* checks a group after its fields were read */
     /* Whether the job uses this field in a way that an older leader would run wrongly; usually field_is_set. Only the
      * draft's task and command are set. See jobspec_newer_field(). */

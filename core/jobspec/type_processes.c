@@ -48,6 +48,7 @@ static struct draft process_draft(const struct draft *job)
     return (struct draft){ .task = ARENA_NEW(job->arena, struct api_task_config),
                            .command = ARENA_NEW(job->arena, struct api_command_task),
                            .files = job->files,
+                           .main_task = job->task,
                            .arena = job->arena,
                            .report = job->report };
 }
@@ -75,6 +76,10 @@ static void read_sidecar(struct draft *d, const struct node *entry)
         report_mismatch(d, &f, entry, "an object with \"command\" or \"image\"");
     if (image && image->kind != NODE_STRING)
         report_mismatch(d, &(struct field){ .name = entry_field_name(d, image) }, image, "a Docker image");
+    const struct node *restart_after = given_field(given_field(entry, "health"), "restart_after");
+    if (restart_after)
+        report_error(d->report, restart_after,
+                     "field \"restart_after\" applies to the whole instance; move it to the job's \"health\"");
 
     struct draft process = process_draft(d);
     for (const char *const *name = sidecar_fields; *name && !d->report->error.text.p; name++)

@@ -16,6 +16,14 @@
 #define OPTION_ONE_OFF "aurora.one_off"
 /* In TaskConfig.metadata: 1 if each command leads a process group and a session, 0 if none does. */
 #define OPTION_PROCESS_GROUP "aurora.process_group"
+/* In TaskConfig.metadata: the name of the signal that replaces SIGTERM for the main process. */
+#define OPTION_STOP_SIGNAL "aurora.stop_signal"
+/* In TaskConfig.metadata: 1 if UNLIMITED_FAILURES in a check stands for "unlimited". Under any release, Mesos never
+ * reaches that number. */
+#define OPTION_HEALTH_UNLIMITED "aurora.health.unlimited"
+#define UNLIMITED_FAILURES INT32_MAX
+/* In TaskConfig.metadata: milliseconds after which an unhealthy instance is restarted. */
+#define OPTION_RESTART_AFTER "aurora.health.restart_after_ms"
 /* In TaskConfig.metadata: who owns the sandbox and the volume of a Docker task. Without it, the role does. */
 #define OPTION_DOCKER_OWNER "aurora.docker.owner"
 #define DOCKER_OWNER_EXECUTOR_USER "EXECUTOR_USER"
@@ -39,6 +47,13 @@ static inline bool task_is_per_agent(const struct api_task_config *task)
 static inline bool task_is_one_off(const struct api_task_config *task)
 {
     return option_positive(task_option(task, OPTION_ONE_OFF)) > 0;
+}
+
+/* Whether a check of the task, which may be NULL, has `failures: unlimited`. */
+static inline bool health_check_only_marks(const struct api_task_config *task, const struct api_health_check *check)
+{
+    if (!check || check->max_consecutive_failures != UNLIMITED_FAILURES) return false;
+    return task_option(task, OPTION_HEALTH_UNLIMITED).p != NULL;
 }
 
 #endif

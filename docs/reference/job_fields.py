@@ -49,6 +49,15 @@ During an upgrade, some fields [wait for the other schedulers](older-leaders.md)
 Quota and placement count an instance's sidecars. If such a job has `sidecars`, `image` or secret variables, and not
 `docker`, they also count 0.01 CPUs, 32 MB of RAM and 1 MB of disk for Mesos's executor.
 
+## Changes in place
+
+No task can see the fields that the tables mark in this way. If nothing else of the instances changes, `job run` and
+`job revert` make a version and restart nothing, and `job plan` says so. No canary or watch applies to these instances,
+and their Mesos labels stay as they were launched. Instances may be added or removed in the same update.
+
+Jobs with `executor` restart, because an executor receives the whole configuration. So does any job under
+`update start`. A file that differs only by having no `update` leaves the job's settings alone.
+
 ## Placeholders
 
 They are expanded at launch in `args`, `entrypoint`, and the templates of `env` and `files`. Other text with `%`
@@ -115,7 +124,7 @@ SIDECAR_FIELDS = ("command", "image", "entrypoint", "args", "env", "secrets", "e
 
 # For each type of the table: its name in the manual, and its schema.
 TYPES: dict[str, tuple[str, Schema]] = {
-    **dict.fromkeys(["string", "ignored", "key", "owner", "choice"], ("string", STRING)),
+    **dict.fromkeys(["string", "ignored", "key", "owner", "choice", "signal"], ("string", STRING)),
     **dict.fromkeys(["boolean", "service", "pause"], ("boolean", BOOLEAN)),
     **dict.fromkeys(["map", "metadata"], ("object", MAP)),
     **dict.fromkeys(["constraints", "preferences"], ("object", ATTRIBUTES)),
@@ -135,7 +144,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "duration": ("duration", or_quoted("number", r"[\d.][\d.\sA-Za-z]*")),
     "percentage": ("number", or_quoted("number", r"[\d.]+\s*%?")),
     "share": ('integer from 1, or a percentage such as `"25%"`', or_quoted("integer", r"\d+%?") | {"minimum": 1}),
-    "retries": ('`"unlimited"` or integer', or_quoted("integer", r"\d+|unlimited")),
+    **dict.fromkeys(["retries", "failures"], ('`"unlimited"` or integer', or_quoted("integer", r"\d+|unlimited"))),
     "instances": ('`"per agent"` or integer', or_quoted("integer", r"\d+|per agent")),
     "batch": ("list or integer", one_or_list(INTEGER)),
     "port": ("string or integer", {"type": ["string", "integer"]}),
@@ -146,7 +155,7 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "volumes": ("list", one_or_list(STRING, object_of(["host", "container"], host=STRING, container=STRING,
                                                       mode={"enum": ["rw", "ro"]}))),
 }
-NUMERIC = {"integer", "instances", "cpus", "size", "duration", "percentage", "retries", "batch"}
+NUMERIC = {"integer", "instances", "cpus", "size", "duration", "percentage", "retries", "failures", "batch"}
 
 
 @dataclass
@@ -192,7 +201,8 @@ def table_row(field: Field) -> str:
     default = "required" if "required" in options else options.get("implied", "none")
     if "initial" in options:
         default = f"`{options['initial']}`"
-    return f"| `{field.name}` | {kind} | {default} | {field.description} |\n"
+    mark = " [Changes in place](#changes-in-place)." if "in_place" in options else ""
+    return f"| `{field.name}` | {kind} | {default} | {field.description}{mark} |\n"
 
 
 def older_leaders_page(fields: list[Field]) -> str:
