@@ -48,6 +48,11 @@ bool check_data_mounts(const struct checked_task *t);
 bool check_shell_place(const struct api_task_config *task, const struct api_command_task *command,
                        struct jobspec_report *report);
 
+/* type_lifecycle.c, for any task. */
+bool check_stop_signal(const struct api_task_config *task, const struct api_command_task *command,
+                       struct jobspec_report *report);
+bool check_restart_after(const struct api_task_config *task, struct jobspec_report *report);
+
 /* check_files.c */
 /* `at` may be NULL. */
 bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count);

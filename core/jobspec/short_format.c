@@ -4,6 +4,22 @@
 
 /* ---- groups ---- */
 
+/* Replaces the default of `health.port` if the job has no port of that name. */
+static void choose_health_port(struct draft *d, const struct node *group, struct str *port)
+{
+    if (given_field(group, "port") || task_config_has_port(d->task, *port)) return;
+
+    struct str last = { 0 };
+    uint32_t n_ports = 0;
+    for (uint32_t i = 0; i < d->task->n_resources; i++) {
+        if (!d->task->resources[i].named_port.p) continue;
+        last = d->task->resources[i].named_port;
+        n_ports++;
+    }
+    if (n_ports == 1) *port = last;
+    if (n_ports > 1) report_warning(d->report, group, "no port is named \"http\", so \"health.port\" must choose one");
+}
+
 void finish_health(struct draft *d, const struct node *group)
 {
     struct api_health_check *check = d->command->health_check;
@@ -16,6 +32,8 @@ void finish_health(struct draft *d, const struct node *group)
         report_error(d->report, group, "field \"health.scheme\" requires \"health.path\"");
     } else if (check->http && check->http->path.p[0] != '/') {
         report_mismatch(d, field_named("health.path"), node_member(group, "path"), "a path that starts with /");
+    } else {
+        choose_health_port(d, group, check->http ? &check->http->port : &check->tcp->port);
     }
 }
 
@@ -108,9 +126,9 @@ static struct str encode_command(const struct draft *d)
 
 static void check_combinations(struct draft *d, const struct node *object)
 {
-    static const char *const exclusive[][2] = { { "executor", "command" },
-                                                { "executor", "process_group" },
-                                                { "docker", "image" } };
+    static const char *const exclusive[][2] = {
+        { "executor", "command" }, { "executor", "process_group" }, { "executor", "stop_signal" }, { "docker", "image" }
+    };
     for (size_t i = 0; i < sizeof(exclusive) / sizeof(*exclusive); i++) {
         const struct node *first = given_field(object, exclusive[i][0]), *second = given_field(object, exclusive[i][1]);
         if (first && second)

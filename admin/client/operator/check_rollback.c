@@ -134,6 +134,21 @@ static void find_in_sizes(struct check *c, const struct api_task_config *task)
             job_text(c->cluster->name, task->job), task_data_mb(task), (long long)other->size_mb);
 }
 
+static void find_ignored_fields(struct check *c, const char *job, const struct api_task_config *task)
+{
+    static const char *const fields[][2] = { { OPTION_PROCESS_GROUP, "process_group" },
+                                             { OPTION_STOP_SIGNAL, "stop_signal" },
+                                             { OPTION_RESTART_AFTER, "health.restart_after" } };
+    for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
+        if (task_option(task, fields[i][0]).p)
+            check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its \"%s\".", job, fields[i][1]);
+
+    if (task_option(task, OPTION_HEALTH_UNLIMITED).p)
+        check_add_finding(c, LEVEL_WARNING, NULL,
+                          "%s has unlimited \"health.failures\", so its updates would wait for an unhealthy instance.",
+                          job);
+}
+
 static void find_in_config(struct check *c, enum target target, const struct api_task_config *task)
 {
     if (!task || !task->job) return;
@@ -143,8 +158,8 @@ static void find_in_config(struct check *c, enum target target, const struct api
         check_add_finding(c, LEVEL_WARNING, NULL, "%s would no longer start. %s is not supported there.", job, part);
     else if (target < TARGET_0_2 && launch_plan_make(task, &client.arena)->secrets.n)
         check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its secrets.", job);
-    else if (task_option(task, OPTION_PROCESS_GROUP).p)
-        check_add_finding(c, LEVEL_WARNING, NULL, "%s would start without its \"process_group\".", job);
+    else
+        find_ignored_fields(c, job, task);
 }
 
 /* The instances of a job may have several configs. */
