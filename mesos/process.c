@@ -55,6 +55,12 @@ static void choose_docker_init(Mesos__ContainerInfo *container, const struct api
     container_add_parameter(container, STR("init"), str_c(needs_dockers ? "true" : "false"), a);
 }
 
+void process_choose_docker_signal(Mesos__ContainerInfo *container, const struct launch_plan *plan, struct arena *a)
+{
+    if (!plan->in_docker || !plan->stop_signal) return;
+    container_add_parameter(container, STR("stop-signal"), str_c(plan->stop_signal->name), a);
+}
+
 /* Unset unless the process has a command check. */
 static struct str check_script(const struct process *p, struct arena *a)
 {
@@ -77,6 +83,7 @@ void process_describe(Mesos__TaskInfo *info, const struct process *p, struct are
     if (!p->policy->as_executor_user && p->plan->owner == OWNER_ROLE) m->user = proto_str(p->plan->task->job->role, a);
     if (p->plan->always_pulls && info->container) container_pull_always(info->container);
     if (p->plan->in_docker && c->has_docker_init) choose_docker_init(info->container, c, a);
+    process_choose_docker_signal(info->container, p->plan, a);
 
     m->has_shell = true;
     m->shell = c->command.p != NULL;

@@ -18,5 +18,7 @@ struct process {
 /* Sets the command, the kill policy and the health check. info->container must be set before: a Docker container gets
  * further parameters. */
 void process_describe(Mesos__TaskInfo *info, const struct process *p, struct arena *a);
+/* The part of that which also applies to a Docker task without an executor. */
+void process_choose_docker_signal(Mesos__ContainerInfo *container, const struct launch_plan *plan, struct arena *a);
 
 #endif

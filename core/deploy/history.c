@@ -116,6 +116,12 @@ void cmd_get_job_history(struct command *c)
         struct api_job_configuration before = *replaced->job;
         if (all.v[i]->replaced_instances) before.instance_count = all.v[i]->replaced_instances;
         add_changes(shown, &before, all.v[i]->job, c->a);
+        if (shown->n_changes || shown->update_id.p) continue;
+
+        /* The version may have changed only `update`. */
+        THRIFT_SET(shown, changes, ARENA_NEW(c->a, struct api_field_diff));
+        *shown->changes = update_settings_diff(replaced, all.v[i], c->a);
+        shown->n_changes = shown->changes->field.p != NULL;
     }
 
     const struct api_stored_job_version *previous = previous_version(c->s, record, &all);

@@ -67,11 +67,8 @@ bool jobspec_has_own_update(const struct jobspec *spec)
     return has_field;
 }
 
-void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum jobspec_format format)
+static struct api_job_update_settings settings_of_file(const struct jobspec *spec)
 {
-    struct arena a = { 0 };
-    struct str job = write_compact(spec->job, format, &a);
-
     /* The scope belongs to one update, stored settings have zeros for what was unset, and a client may have chosen
      * whole batches by the strategy alone. */
     struct api_job_update_settings settings = *spec->settings;
@@ -83,6 +80,24 @@ void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum
     if (strategy && strategy->queue_strategy) settings.wait_for_batch_completion = false;
     if (strategy && strategy->batch_strategy && !strategy->batch_strategy->autopause_after_batch)
         THRIFT_SET(&settings, wait_for_batch_completion, true);
+    return settings;
+}
+
+struct str jobspec_update_text(const struct jobspec *spec, struct arena *a)
+{
+    struct api_job_update_settings settings = settings_of_file(spec);
+    struct buf json = { 0 };
+    buf_addc(&json, '{');
+    write_update_field(&json, spec, &settings, a);
+    struct str text = move_to_arena(&json, a);
+    return strip_prefix(&text, "{\"update\":") ? text : STR("{}");
+}
+
+void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum jobspec_format format)
+{
+    struct arena a = { 0 };
+    struct str job = write_compact(spec->job, format, &a);
+    struct api_job_update_settings settings = settings_of_file(spec);
 
     struct buf json = { 0 };
     if (format == JOBSPEC_SHORT) {

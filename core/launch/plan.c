@@ -224,6 +224,7 @@ const struct launch_plan *launch_plan_make(const struct api_task_config *task, s
     plan->owner = owner_of(plan);
     plan->variables = traits[plan->kind].variables;
     plan->stop = traits[plan->kind].stop;
+    plan->stop_signal = stop_signal_of(task);
     plan->check_is_root = traits[plan->kind].checks_as_root && command.health_check && command.health_check->command.p;
     plan->always_pulls = str_eq(command.pull, STR("always"));
 

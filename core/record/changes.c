@@ -197,6 +197,16 @@ void record_update_began(struct sched *s, const struct api_job_key *key, int32_t
     record_store(s, r);
 }
 
+void record_settings_changed(struct sched *s, const struct api_job_key *key, struct deployed_version version)
+{
+    if (!version.to_store) return;
+    version_store(s, version.to_store);
+    struct api_job_record *r = edit_record(s, key);
+    if (version_was_available(r, r->release)) version_set_available(r, version.number);
+    version_adopt(r, version.number, s->wall_ms);
+    record_store(s, r);
+}
+
 void record_undo_update(const struct sched *s, struct api_job_record *r)
 {
     const struct api_idle_job *idle = r->before_update;

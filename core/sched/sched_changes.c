@@ -19,7 +19,12 @@ static struct change *add(struct sched *s)
 
 void task_changed(struct sched *s, const struct task *t, int from, bool deleted)
 {
-    add(s)->task = (struct task_changed){ task_ref(t), from, deleted };
+    add(s)->task = (struct task_changed){ task_ref(t), from, deleted, false };
+}
+
+void task_rewritten(struct sched *s, const struct task *t)
+{
+    add(s)->task = (struct task_changed){ .task = task_ref(t), .from = (int)t->status, .is_rewrite = true };
 }
 
 void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version)
@@ -65,6 +70,13 @@ static void announce_task(struct sched *s, const struct task_changed *c)
     task_unref(c->task);
 }
 
+static void announce_rewrite(struct sched *s, const struct task_changed *c)
+{
+    for (const struct sched_feature *const *m = sched_features; *m; m++)
+        if ((*m)->hears_rewrites) (*m)->on_task_changed(s, c);
+    task_unref(c->task);
+}
+
 static void announce_host(struct sched *s, const struct host_changed *c)
 {
     for (const struct sched_feature *const *m = sched_features; *m; m++)
@@ -75,7 +87,9 @@ void changes_announce(struct sched *s)
 {
     while (s->changes.at < s->changes.n) {
         struct change c = s->changes.v[s->changes.at++]; /* a copy: the array may move */
-        if (c.task.task)
+        if (c.task.is_rewrite)
+            announce_rewrite(s, &c.task);
+        else if (c.task.task)
             announce_task(s, &c.task);
         else
             announce_host(s, &c.host);

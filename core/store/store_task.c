@@ -213,11 +213,37 @@ static bool only_moves(const struct task *old, const struct task *t)
            !status_in(t->status, TASKS_TERMINAL);
 }
 
+/* A task that only gets another config keeps its place in the job's order of changes. Returns the slot that must
+ * follow it, or NULL. */
+static struct slot *place_to_keep(const struct slot *slot, const struct task *t)
+{
+    const struct task *old = slot->task;
+    if (old->status != t->status || task_last_event_ms(old) != task_last_event_ms(t)) return NULL;
+    if (old->config == t->config || !job_key_eq(task_job(old), task_job(t))) return NULL;
+    return slot->link[BY_JOB].next;
+}
+
+static void move_before(struct slot *slot, struct slot *next)
+{
+    struct index_list *l = job_list(slot);
+    index_list_remove(l, BY_JOB, slot);
+    struct slot *prev = next->link[BY_JOB].prev;
+    slot->link[BY_JOB].prev = prev;
+    slot->link[BY_JOB].next = next;
+    next->link[BY_JOB].prev = slot;
+    if (prev)
+        prev->link[BY_JOB].next = slot;
+    else
+        l->head = slot;
+    l->n++;
+}
+
 static void replace_version(struct store *s, struct slot *slot, const struct task *t)
 {
     const struct task *old = slot->task;
     struct job_entry *old_job = slot->job;
     bool moves = only_moves(old, t);
+    struct slot *next = moves ? NULL : place_to_keep(slot, t);
     unindex_version(s, slot);
     if (!moves) job_remove_task(slot);
     set_version(slot, t);
@@ -227,6 +253,7 @@ static void replace_version(struct store *s, struct slot *slot, const struct tas
         job_move_task(slot, old);
     } else {
         job_add_task(store_get_job(s, task_job(t)), slot);
+        if (next) move_before(slot, next);
         store_drop_job_if_empty(s, old_job);
     }
     job_row_outdate(s, slot->job);

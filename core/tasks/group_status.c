@@ -28,6 +28,7 @@ enum member_state { MEMBER_UNHEARD, MEMBER_STARTING, MEMBER_RUNNING, MEMBER_ENDE
 struct member {
     struct str id, sidecar;
     bool has_check;
+    bool only_marks;      /* core/tasks/health.h */
     int64_t check_due_ms; /* from its start to the first result of a command check; 0: it has none */
 
     enum member_state state;
@@ -93,6 +94,8 @@ static struct instance *instance_new(struct sched *s, const struct task *t)
         in->members[in->n] = member_new(t->id, c.sidecars[i].name, c.sidecars[i].health_check, a);
         in->sidecar_ids[i] = in->members[in->n++].id;
     }
+    for (uint32_t i = 0; i < in->n; i++)
+        in->members[i].only_marks = health_check_only_marks(plan->task, plan->processes[i].command.health_check);
     map_add(&s->members->instances, &in->by_id, in->members[0].id);
     return in;
 }
@@ -169,6 +172,7 @@ static bool is_ready(const struct member *m, bool task_has_run)
 {
     if (m->state != MEMBER_RUNNING) return false;
     if (task_has_run || !m->has_check) return true;
+    if (m->only_marks) return m->health != HEALTH_UNKNOWN;
     return m->health == HEALTH_GOOD;
 }
 

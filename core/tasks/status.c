@@ -5,6 +5,7 @@
 #include "core/launch/plan.h"
 #include "core/launch/task_members.h"
 #include "core/tasks/brake.h"
+#include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
 #include "core/tasks/kills.h"
 #include "core/tasks/launch_failures.h"
@@ -50,8 +51,13 @@ static const char *source_name(int source)
     return source >= 0 && source < STATUS_SOURCES ? names[source] : NULL;
 }
 
-static bool has_health_check(const struct task *t)
+/* Whether a task that has not run yet stays STARTING with this health. */
+static bool awaits_check(const struct task *t, enum task_health health)
 {
+    if (health == HEALTH_GOOD) return false;
+
+    /* See core/tasks/health.h. Of a group, group_status.c has judged each member. */
+    if (health == HEALTH_BAD && task_option(t->config->api, OPTION_HEALTH_UNLIMITED).p) return false;
     return launch_command(config_plan(t->config))->health_check != NULL;
 }
 
@@ -99,13 +105,14 @@ static struct task_order order_of(struct sched *s, const struct status_update *u
     const struct task *t = store_task(s->store, u->task_id);
     if (!t) return o;
     o.message = status_message(u, t, sidecar, s->wall_ms, &s->step.scratch);
-    if (u->state == MESOS_RUNNING && u->health != HEALTH_GOOD && !task_has_run(t) && has_health_check(t))
+    if (u->state == MESOS_RUNNING && !task_has_run(t) && awaits_check(t, u->health))
         o.to = API_SCHEDULE_STATUS_STARTING;
     if (u->state == MESOS_KILLED && u->health == HEALTH_BAD && status_stop_cause(u) != STOP_PLATFORM &&
         status_in(t->status, ST(ASSIGNED) | ST(STARTING) | ST(RUNNING) | ST(PARTITIONED))) {
         o.to = API_SCHEDULE_STATUS_FAILED;
-        o.message = STR("Killed because its health checks failed.");
+        o.message = STR(MESSAGE_CHECKS_FAILED);
     }
+    if (u->state == MESOS_KILLED && !sidecar.p) o.message = forced_kill_message(s, t, u, o.message);
     if (sidecar.p)
         o.message = arena_strf(&s->step.scratch, MESSAGE_SIDECAR "%.*s: %.*s", STR_ARG(sidecar), STR_ARG(o.message));
     o.never_launched = was_never_launched(u, t);

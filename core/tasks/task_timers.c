@@ -19,9 +19,10 @@ enum { HELD_PARTITION_MS = 10000 };
 struct task_timer {
     struct sched_timer timer;
     enum api_schedule_status status; /* of the task when the timer was set */
-    int64_t event_ms;   /* timestamp of the event that set it; tells it from an older one of the same status */
-    int64_t backoff_ms; /* kill retries; 0 before this timer's first kill */
-    int64_t began_ms;   /* timeouts: when the state began or the first kill was due, on the monotonic clock */
+    int64_t event_ms;    /* timestamp of the event that set it; tells it from an older one of the same status */
+    int64_t backoff_ms;  /* kill retries; 0 before this timer's first kill */
+    int64_t began_ms;    /* timeouts: when the state began or the first kill was due, on the monotonic clock */
+    int64_t policy_secs; /* partitions: partition_secs() when the timer was set */
     struct task_timer *prev, *next;
     struct str id;
     char bytes[];
@@ -81,8 +82,12 @@ static enum task_result move_on(struct sched *s, const struct task_timer *tt, en
 
 /* A task that is given up is replaced, so one that may still be shutting down must not be: it gets its grace period on
  * top of the timeout, and both count only while kills can reach Mesos. */
-static int64_t stop_time_left_ms(struct sched *s, const struct task_timer *tt, const struct task *task)
+static int64_t stop_time_left_ms(struct sched *s, struct task_timer *tt, const struct task *task)
 {
+    /* The shutdown delay may have grown in place. */
+    int64_t delay_ms = kill_delay_left_ms(s, task);
+    if (delay_ms) tt->began_ms = s->mono_ms + delay_ms;
+
     int64_t connected_ms = sched_connected_since(s), from = connected_ms > tt->began_ms ? connected_ms : tt->began_ms;
     return from + kill_grace_ms(s, task) + s->config.transient_task_state_timeout - s->mono_ms;
 }
@@ -121,14 +126,26 @@ static void on_kill_due(struct sched *s, struct sched_timer *t)
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, next_ms, on_kill_due);
 }
 
+/* Without a policy the task is LOST at once. With -1 it waits for ever: without reschedule, or with a delay that is
+ * longer than any timer. */
+static int64_t partition_secs(const struct task *t)
+{
+    const struct api_partition_policy *p = t->config->api->partition_policy;
+    if (!p) return 0;
+    if (!p->reschedule || p->delay_secs > LIMIT_TIMER_DELAY_MS / 1000) return -1;
+    return p->delay_secs > 0 ? p->delay_secs : 0;
+}
+
 static void on_partition_end(struct sched *s, struct sched_timer *t)
 {
     struct task_timer *tt = timer_of(t);
     const struct task *task = unchanged(s, tt);
 
+    /* A policy that has changed in place has its own timer. */
+    if (task && partition_secs(task) != tt->policy_secs) task = NULL;
+
     /* The two clocks tick at different instants, so by the stored timestamps the timer may be 1 ms early. */
-    const struct api_partition_policy *p = task ? task->config->api->partition_policy : NULL;
-    if (p && p->delay_secs > 0 && s->wall_ms - tt->event_ms == p->delay_secs * 1000 - 1) {
+    if (task && tt->policy_secs > 0 && s->wall_ms - tt->event_ms == tt->policy_secs * 1000 - 1) {
         sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, 1, on_partition_end);
         return;
     }
@@ -169,20 +186,16 @@ static void start_transient(struct sched *s, const struct task_changed *c)
  * have been ahead of ours. */
 static int64_t age_ms(const struct sched *s, const struct task_changed *c)
 {
-    int64_t age = c->from < 0 ? s->wall_ms - task_last_event_ms(c->task) : 0;
+    int64_t age = c->from < 0 || c->is_rewrite ? s->wall_ms - task_last_event_ms(c->task) : 0;
     return age > 0 ? age : 0;
 }
 
-/* Without a policy the task is LOST at once. A policy without reschedule waits for ever, and so does a delay that is
- * longer than any timer. */
 static void start_partition(struct sched *s, const struct task_changed *c)
 {
-    const struct api_partition_policy *p = c->task->config->api->partition_policy;
-    if (p && !p->reschedule) return;
-    int64_t delay_secs = p ? p->delay_secs : 0;
-    if (delay_secs > LIMIT_TIMER_DELAY_MS / 1000) return;
+    int64_t delay_secs = partition_secs(c->task);
+    if (delay_secs < 0) return;
     int64_t delay_ms = delay_secs > 0 ? delay_secs * 1000 - age_ms(s, c) / 1000 * 1000 : 0;
-    timer_start(s, c->task, TIMER_NEEDS_FRAMEWORK, delay_ms, on_partition_end);
+    timer_start(s, c->task, TIMER_NEEDS_FRAMEWORK, delay_ms, on_partition_end)->policy_secs = delay_secs;
 }
 
 static void start_throttle(struct sched *s, const struct task_changed *c)
@@ -197,6 +210,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
     const struct task *t = c->task;
     /* The same event may have changed the task again. */
     if (c->deleted || !status_in(t->status, TASKS_TIMED) || !task_is_present(t)) return;
+    if (c->is_rewrite && t->status != API_SCHEDULE_STATUS_PARTITIONED) return;
     if (status_in(t->status, TASKS_TRANSIENT)) start_transient(s, c);
     if (t->status == API_SCHEDULE_STATUS_PARTITIONED) start_partition(s, c);
     if (t->status == API_SCHEDULE_STATUS_THROTTLED) start_throttle(s, c);
@@ -204,6 +218,7 @@ static void on_task_changed(struct sched *s, const struct task_changed *c)
 
 const struct sched_feature task_timers_feature = {
     .replayed_states = TASKS_TIMED,
+    .hears_rewrites = true,
     .release = release,
     .on_task_changed = on_task_changed,
 };

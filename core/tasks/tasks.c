@@ -203,6 +203,15 @@ void task_make_regular(struct sched *s, const struct task *t)
     save(s, d);
 }
 
+void task_rewrite(struct sched *s, const struct task *t, const struct config *config)
+{
+    assert(status_in(t->status, TASKS_ACTIVE));
+    step_pin(&s->step, t); /* the store replaces it by the new version */
+    struct api_scheduled_task *d = draft_of(s, t);
+    d->assigned_task->task = (struct api_task_config *)config->api;
+    task_rewritten(s, save(s, d));
+}
+
 void task_prepare(struct sched *s, const struct config *config, int32_t instance, int64_t created_ms, struct arena *a,
                   struct api_scheduled_task *ret)
 {

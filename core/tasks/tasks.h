@@ -40,6 +40,8 @@ void tasks_insert(struct sched *s, struct config *config, const int32_t *instanc
 void task_insert_extra(struct sched *s, struct config *config, int32_t instance);
 /* Turns an extra into a regular instance. Its state does not change, so no feature hears of it. */
 void task_make_regular(struct sched *s, const struct task *t);
+/* Gives an active task a config that differs only in what it cannot see. It gets no event. */
+void task_rewrite(struct sched *s, const struct task *t, const struct config *config);
 /* For a large job (creation.c): a new instance that will be stored later, PENDING since created_ms. In a, except for
  * its config. */
 void task_prepare(struct sched *s, const struct config *config, int32_t instance, int64_t created_ms, struct arena *a,

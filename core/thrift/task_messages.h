@@ -8,6 +8,10 @@
 /* Additional RUNNING events. The latest one tells whether the task is healthy. */
 #define MESSAGE_UNHEALTHY "Health check failed."
 #define MESSAGE_HEALTHY "Health check passed."
+/* Prefix of a FAILED event. */
+#define MESSAGE_CHECKS_FAILED "Killed because its health checks failed."
+/* Prefix of a KILLED event; the seconds follow. */
+#define MESSAGE_FORCED_KILL "Killed with SIGKILL after "
 /* Of an ASSIGNED event: core/tasks/downloads.h. */
 #define MESSAGE_DOWNLOADS_VARIABLES "Downloads its secret variables."
 /* Prefix of a KILLING event; the id of the update follows. */

@@ -6,6 +6,7 @@
 #include "core/tasks/stop_cause.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_options.h"
+#include "core/update/in_place.h"
 
 enum { SHOWN_MESSAGE_BYTES = 200 };
 
@@ -18,6 +19,7 @@ static bool is_canary_pause(const struct api_job_update_event *e)
 int32_t canary_limit(const struct api_job_update_details *d)
 {
     if (!d->update->instructions->desired_state) return 0; /* it only removes instances */
+    if (update_is_in_place(d)) return 0;
     for (uint32_t i = 0; i < d->n_update_events; i++)
         if (is_canary_pause(&d->update_events[i])) return 0;
 

@@ -10,6 +10,7 @@
 #include "core/sched/read.h"
 #include "core/thrift/job_options.h"
 #include "core/update/carryover.h"
+#include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
 
@@ -201,6 +202,7 @@ static void start(struct command *c, struct update_request *r, struct str messag
     if (c->deployment)
         THRIFT_SET(&first, when_blocked,
                    c->deployment->even_if_blocked ? API_WHEN_BLOCKED_PROCEED : API_WHEN_BLOCKED_WAIT);
+    if (c->deployment && diff_is_in_place(&r->diff, r->config, c->a)) THRIFT_SET(&first, in_place, true);
     update_begin(c->s, &update, first);
     command_workload(c, "thrift_workload", r->api->instance_count);
     show_started(c, update.summary);

@@ -10,6 +10,9 @@ extern const struct sched_feature update_feature, update_history_feature;
  * the job may be active. The first event gets its status and its time here. */
 void update_begin(struct sched *s, const struct api_job_update *update, struct api_job_update_event first);
 
+/* Lets the job's rolling update, if any, judge the task again. */
+void update_review_task(struct sched *s, const struct task *t);
+
 /* update_history.c: before an update of the job begins. Removes the oldest ones above LIMIT_JOB_UPDATES. */
 void update_history_make_room(struct sched *s, const struct api_job_key *job);
 

@@ -1,14 +1,17 @@
 #include "admin/client/lib/diagnosis.h"
 
+#include "admin/client/lib/failed_check.h"
+#include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/http.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/outputs.h"
 #include "core/json/write.h"
 #include "core/launch/task_members.h"
+#include "core/thrift/task_messages.h"
 
 #include <stdio.h>
 
-enum { TAIL_LINES = 10 };
+enum { TAIL_LINES = 10, EXAMINED_CHECKS = 3 };
 
 struct api_result diagnosis_try(struct cluster *c, enum api_method method, const void *args, struct arena *a)
 {
@@ -66,6 +69,33 @@ void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_
     arena_release(&a);
 }
 
+/* `has_failed`: the check is known to have, so a log that cannot be read is worth a line. */
+static void add_check(struct buf *out, struct cluster *c, int32_t instance, struct str task_id, bool has_failed)
+{
+    struct arena a = { 0 };
+    const char *error;
+    struct str cause = failed_check_find(c, task_id, &a, &error);
+    if (!cause.p && error && has_failed) cause = arena_strf(&a, "Cannot read the cause: %s", error);
+    if (cause.p)
+        diagnosis_add_line(out, "Health: ", arena_strf(&a, "The check of instance %d failed. %s", instance, cause.p));
+    arena_release(&a);
+}
+
+static bool is_unhealthy(const struct api_instance_status *i)
+{
+    return i->has_healthy && !i->healthy;
+}
+
+void diagnosis_add_checks(struct buf *out, struct cluster *c, const struct api_job_status_result *status)
+{
+    for (uint32_t k = 0, n = 0; status && k < status->n_instances && n < EXAMINED_CHECKS; k++) {
+        const struct api_instance_status *i = &status->instances[k];
+        if (!is_unhealthy(i) && i->status != API_SCHEDULE_STATUS_STARTING) continue;
+        add_check(out, c, i->instance_id, i->task_id, is_unhealthy(i));
+        n++;
+    }
+}
+
 /* The sidecar that ended the task, or NULL. The scheduler may put a sentence of its own before that part. */
 static const char *failed_sidecar(const struct api_task_exit *e)
 {
@@ -81,6 +111,8 @@ void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_tas
     if (!e) return;
     buf_addf(out, "Instance %d terminated at %s: %s\n", e->instance_id, time_text(e->timestamp_ms),
              one_line(e->message));
+    if (e->message.p && strstr(e->message.p, MESSAGE_CHECKS_FAILED))
+        add_check(out, c, e->instance_id, e->task_id, false);
 
     struct buf tail = { 0 };
     output_tail(c, e->task_id, failed_sidecar(e), TAIL_LINES, &tail);
@@ -207,9 +239,18 @@ void diagnosis_report_wait(struct cluster *c, const struct job_key *key, const c
     struct arena a = { 0 };
     struct buf text = { 0 }, reason = { 0 };
     const struct api_job_status_result *status = diagnosis_fetch(c, key, &a);
+    if (status) forced_kills_watch(c, &key->job);
     struct str cause = cause_of_wait(status);
     diagnosis_add_line(&text, "", arena_strf(&a, "Waiting for %s.%s%.*s", goal, cause.n ? " " : "", STR_ARG(cause)));
     if (!is_news(&last_wait, &text)) buf_reset(&text);
+
+    /* A rollback will replace the instance, so the cause is shown while it is there. */
+    for (uint32_t k = 0; status && text.len && k < status->n_instances; k++) {
+        const struct api_instance_status *i = &status->instances[k];
+        if (!is_unhealthy(i)) continue;
+        add_check(&text, c, i->instance_id, i->task_id, false);
+        break;
+    }
 
     if (status) diagnosis_add_pending(&reason, c, status);
     if (reason.len && is_news(&last_reason, &reason)) buf_adds(&text, buf_cstr(&reason));

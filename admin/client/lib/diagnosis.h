@@ -13,6 +13,8 @@ const struct api_job_status_result *diagnosis_fetch(struct cluster *c, const str
 
 /* These append lines, or nothing if there is nothing to say. */
 void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_job_status_result *status);
+/* Why the checks of the first few unavailable instances fail. It asks their agents. `status` may be NULL. */
+void diagnosis_add_checks(struct buf *out, struct cluster *c, const struct api_job_status_result *status);
 /* The exit, and the tail of the task's output. */
 void diagnosis_add_exit(struct buf *out, struct cluster *c, const struct api_task_exit *e);
 /* Appends the JSON fields "status", "explanation" and "output", each after a comma. `e` may be NULL. */

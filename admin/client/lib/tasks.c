@@ -1,6 +1,7 @@
 #include "admin/client/lib/tasks.h"
 
 #include "admin/client/lib/diagnosis.h"
+#include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/wait.h"
 #include "core/base/alloc.h"
@@ -87,6 +88,7 @@ enum status tasks_wait(struct cluster *c, const struct job_key *key, bool until_
         bool done = !st && has_reached(&tasks, until_ended);
         arena_release(&a);
         if (st || done) return st;
+        if (until_ended) forced_kills_watch(c, &key->job);
         if (wait_elapsed_ms(&w) >= LOOK_MS - FIRST_LOOK_MS)
             diagnosis_report_wait(c, key, until_ended ? "the tasks to terminate" : "the tasks to run");
     }

@@ -33,7 +33,7 @@ aurora_list() {
 # shellcheck disable=SC2154 # the caller sets `shell`
 aurora_search() {
     its=$shell
-    [ -n "$aurora_setsid" ] || { aurora_stat $$ && its=$session; }
+    [ -n "$aurora_setsid" ] || { aurora_stat $$ && its=${aurora_runner:-$session}; }
 
     # mesos-local has no cgroups, and lists the processes before it signals them.
     aurora_list "$MESOS_SANDBOX.procs" && return

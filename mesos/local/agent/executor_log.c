@@ -9,16 +9,18 @@
 int executor_log_open(const struct sandbox *s)
 {
     struct buf path = { 0 };
-    if (s->parent) return -1; /* the default executor does not write to the sandboxes of its tasks */
-    buf_addf(&path, "%s/stderr", s->path);
-    int fd = open(buf_cstr(&path), O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+
+    /* The default executor has a sandbox of its own. */
+    buf_addf(&path, "%s/stderr", s->parent ? s->parent : s->path);
+    int fd = open(buf_cstr(&path),
+                  O_WRONLY | O_APPEND | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK | (s->parent ? O_CREAT : 0), 0644);
     buf_release(&path);
     return fd;
 }
 
 void executor_log(const struct sandbox *s, const char *source, const char *format, ...)
 {
-    char message[512], date[32];
+    char message[1024], date[32];
     va_list args;
     va_start(args, format);
     vsnprintf(message, sizeof(message), format, args);

@@ -91,6 +91,29 @@ void process_marks_kill(struct process_marks marks)
     closedir(proc);
 }
 
+static bool is_runner(pid_t pid)
+{
+    static const char expected[] = "/bin/sh\0-c\0: aurora_runner";
+    char path[sizeof("/proc/2147483647/cmdline")], start[sizeof(expected) - 1];
+    (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (!file) return false;
+
+    bool matches = fread(start, sizeof(start), 1, file) == 1 && memcmp(start, expected, sizeof(start)) == 0;
+    (void)fclose(file);
+    return matches;
+}
+
+int process_marks_session(struct process_marks mark, int first)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return first;
+    pid_t pid = next_marked(proc, mark);
+    while (pid && (getsid(pid) != pid || !is_runner(pid))) pid = next_marked(proc, mark);
+    closedir(proc);
+    return pid ? pid : first;
+}
+
 void process_marks_list(struct process_marks marks, const char *path)
 {
     DIR *proc = opendir("/proc");

@@ -27,5 +27,8 @@ void process_marks_end(void);
 void process_marks_kill(struct process_marks marks);
 /* Writes their ids into a new file, in the format of cgroup.procs. */
 void process_marks_list(struct process_marks marks, const char *path);
+/* The session from which a task's command was started: that of its first process, or of the runner in
+ * core/launch/scripts/shelter.sh. */
+int process_marks_session(struct process_marks mark, int first);
 
 #endif

@@ -10,10 +10,27 @@ static void add_usage(struct session_process *sum, const struct session_process 
     sum->memory_bytes += p->memory_bytes;
 }
 
+int run_session(struct run *run)
+{
+    if (run->shelter) return run->shelter;
+    const char *script = run->info->command ? run->info->command->value : NULL;
+    if (!script || !strstr(script, ": aurora_runner")) return run->pid;
+
+    int session = process_marks_session(run->mark, run->pid);
+    if (session != run->pid) run->shelter = session;
+    return session;
+}
+
+static bool is_of_run(const struct session_process *p, const struct run *run)
+{
+    int session = run->shelter ? run->shelter : run->pid;
+    return run->pid && (session == p->session || session == p->outer_session);
+}
+
 static void add_process(const struct session_process *p, void *runner)
 {
     struct run *run = runner_runs(runner);
-    while (run && (!run->pid || (run->pid != p->session && run->pid != p->outer_session))) run = run->next;
+    while (run && !is_of_run(p, run)) run = run->next;
     if (run) add_usage(&run->used, p);
 }
 
@@ -95,7 +112,10 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
 
 void runner_write_statistics(struct runner *r, double now_secs, struct buf *out)
 {
-    for (struct run *run = runner_runs(r); run; run = run->next) run->used = (struct session_process){ 0 };
+    for (struct run *run = runner_runs(r); run; run = run->next) {
+        run->used = (struct session_process){ 0 };
+        if (run->pid) (void)run_session(run);
+    }
     session_each_process(add_process, r);
 
     buf_addc(out, '[');

@@ -1,0 +1,165 @@
+/* Acts on instances that stay unhealthy although Mesos does not kill them (core/tasks/health.h): it tells the job's
+ * update, or restarts them for `health.restart_after`. All that it knows is in the store. */
+#include "core/restart/restart.h"
+
+#include "core/base/map.h"
+#include "core/gate/gate.h"
+#include "core/store/update_status.h"
+#include "core/tasks/brake.h"
+#include "core/tasks/health.h"
+#include "core/thrift/job_options.h"
+#include "core/update/update.h"
+
+enum {
+    LOOK_MS = 1000,
+    PENDING_PATIENCE_MS = 5 * 60 * 1000, /* for a restarted instance that finds no agent after all */
+};
+
+/* A job that has such an instance. */
+struct ailing_job {
+    struct map_link by_text; /* first member */
+    struct sched_timer timer;
+    const struct task *asked; /* that is waiting at the gate; a counted reference, or NULL */
+    struct api_job_key *key;
+    struct arena arena;
+};
+
+struct ailing_jobs {
+    struct map all;
+};
+
+static int32_t restart_after_ms(const struct task *t)
+{
+    return option_positive(task_option(t->config->api, OPTION_RESTART_AFTER));
+}
+
+static bool is_ailing(const struct task *t)
+{
+    if (!t->unhealthy || t->status != API_SCHEDULE_STATUS_RUNNING) return false;
+    return restart_after_ms(t) || task_option(t->config->api, OPTION_HEALTH_UNLIMITED).p;
+}
+
+static bool is_due(const struct sched *s, const struct task *t)
+{
+    return restart_after_ms(t) && task_unhealthy_ms(s, t) >= restart_after_ms(t) && !brake_doubts(s, t->id);
+}
+
+/* A restart lasts until the next task has a result of its check, or has crashed. */
+static bool is_being_restarted(const struct sched *s, const struct task *t)
+{
+    if (t->status == API_SCHEDULE_STATUS_RESTARTING) return true;
+    if (!status_in(t->status, ST(PENDING) | ST(ASSIGNED) | ST(STARTING))) return false;
+    if (t->status == API_SCHEDULE_STATUS_PENDING && task_age_ms(s, t) > PENDING_PATIENCE_MS) return false;
+
+    const struct task *ancestor = store_task(s->store, t->ancestor_id);
+    for (uint32_t i = 0; ancestor && i < ancestor->n_events; i++)
+        if (ancestor->events[i].status == API_SCHEDULE_STATUS_RESTARTING) return true;
+    return false;
+}
+
+/* A restart for health would hide from these that their instance has failed. */
+static bool is_rolling(const struct job *j)
+{
+    if (restart_running(j)) return true;
+    return j->active_update && update_in(j->active_update->update->summary->state->status, UPDATES_ROLLING);
+}
+
+/* `t` may be NULL. */
+static void set_asked(struct sched *s, struct ailing_job *a, const struct task *t)
+{
+    if (t) task_ref(t);
+    if (a->asked && !(t && str_eq(t->id, a->asked->id))) gate_withdraw(s, a->asked, GATE_UNHEALTHY);
+    if (a->asked) task_unref(a->asked);
+    a->asked = t;
+}
+
+static void forget_job(struct sched *s, struct ailing_job *a)
+{
+    set_asked(s, a, NULL);
+    sched_timer_cancel(s, &a->timer);
+    map_remove(&s->ailing_jobs->all, &a->by_text);
+    arena_release(&a->arena);
+    free(a);
+}
+
+static void on_look(struct sched *s, struct sched_timer *timer);
+
+static void look_now(struct sched *s, const struct task *t)
+{
+    struct ailing_job *a = (struct ailing_job *)map_find(&s->ailing_jobs->all, store_job(s->store, task_job(t))->text);
+    if (a) sched_timer_set(s, &a->timer, TIMER_NEEDS_FRAMEWORK, 0, on_look);
+}
+
+static void ask_gate(struct sched *s, const struct task *t)
+{
+    struct gate_request q = { .cause = GATE_UNHEALTHY, .task = t, .successor = t->config, .ask_again = look_now };
+    q.message = arena_strf(&s->step.scratch, "Restarted after being unhealthy for %.10g s (health.restart_after).",
+                           restart_after_ms(t) / 1000.0);
+    (void)gate_stop(s, &q);
+}
+
+static void on_look(struct sched *s, struct sched_timer *timer)
+{
+    struct ailing_job *a = container_of(timer, struct ailing_job, timer);
+    sched_timer_set(s, timer, TIMER_NEEDS_FRAMEWORK, step_has_capacity(&s->step) ? LOOK_MS : 1, on_look);
+    if (!step_has_capacity(&s->step)) return;
+
+    /* The walk goes back in time, so it ends with the instance that has been unhealthy for longest. */
+    const struct job *j = store_job(s->store, a->key);
+    const struct task *next = NULL;
+    bool has_ailing = false, is_busy = false;
+    for (const struct task *t = NULL; j && j->n_unhealthy && (t = store_job_previous(j, t)); s->step.sla_looks++) {
+        is_busy = is_busy || is_being_restarted(s, t);
+        if (!is_ailing(t)) continue;
+        has_ailing = true;
+        if (is_due(s, t)) next = t;
+        if (j->active_update && task_stays_unhealthy(s, t)) update_review_task(s, t);
+    }
+    if (!has_ailing) {
+        forget_job(s, a);
+        return;
+    }
+
+    if (is_busy || is_rolling(j)) next = NULL;
+    set_asked(s, a, next);
+    if (next) ask_gate(s, next);
+}
+
+/* A new leader hears of every job in this way. */
+static void watch_job(struct sched *s, const struct api_job_key *key)
+{
+    const struct job *j = store_job(s->store, key);
+    if (!j || !j->n_unhealthy || map_find(&s->ailing_jobs->all, j->text)) return;
+
+    struct ailing_job *a = xcalloc(1, sizeof(*a));
+    a->key = thrift_clone(&api_job_key_desc, key, &a->arena);
+    map_add(&s->ailing_jobs->all, &a->by_text, arena_str(&a->arena, j->text));
+    sched_timer_set(s, &a->timer, TIMER_NEEDS_FRAMEWORK, LOOK_MS, on_look);
+}
+
+static void on_task_changed(struct sched *s, const struct task_changed *c)
+{
+    if (is_ailing(c->task)) watch_job(s, task_job(c->task));
+}
+
+static void init(struct sched *s)
+{
+    s->ailing_jobs = xcalloc(1, sizeof(*s->ailing_jobs));
+}
+
+static void release(struct sched *s)
+{
+    for (struct map_link *l = s->ailing_jobs->all.first, *next; l; l = next) {
+        next = l->next;
+        forget_job(s, (struct ailing_job *)l);
+    }
+    free(s->ailing_jobs);
+}
+
+const struct sched_feature unhealthy_feature = {
+    .hears_rewrites = true,
+    .init = init,
+    .release = release,
+    .on_task_changed = on_task_changed,
+    .on_job_changed = watch_job,
+};
