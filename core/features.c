@@ -57,6 +57,7 @@ const struct sched_feature *const sched_features[] = {
     &update_feature,
     &update_history_feature,
     &restart_feature,
+    &unhealthy_feature,
     &per_agent_feature,
     &maintenance_feature,
     &maintenance_calendar_feature,

@@ -247,6 +247,7 @@ static void set_image_command(struct builder *b)
     b->info->command->shell = false;
     b->info->command->environment = command_port_environment(b->task, b->a);
     b->info->container = container_for_command(b->config->container, b->a);
+    process_choose_docker_signal(b->info->container, b->plan, b->a);
 }
 
 static int set_what_runs(struct builder *b, const struct launch_task *lt, const char **ret_why)

@@ -1,6 +1,7 @@
 /* aurora and aurora_admin, the command line of the scheduler. They are one program under two names. */
 #include "admin/client/lib/clusters.h"
 #include "admin/client/complete.h"
+#include "admin/client/lib/forced_kills.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/terminal.h"
 #include "admin/client/verbs.h"
@@ -62,7 +63,12 @@ static enum status run(const struct verb *v, const char *command, int argc, char
     enum status st = done ? STATUS_OK : clusters_load();
     if (!st) st = options_parse(v, argc, argv, &done);
     if (st && st != STATUS_USAGE && v->is_monitor) return (enum status)MONITOR_UNKNOWN;
-    return st || done ? st : v->run();
+    if (st || done) return st;
+
+    /* After any other result, the scheduler is unlikely to respond. */
+    st = v->run();
+    if (st == STATUS_OK || st == STATUS_FAILED) forced_kills_report();
+    return st;
 }
 
 /* ---- aurora ---- */

@@ -14,9 +14,11 @@
 #include "core/record/instances.h"
 #include "core/record/record.h"
 #include "core/sched/group_support.h"
+#include "core/sched/read.h"
 #include "core/store/job_names.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
+#include "core/update/in_place.h"
 #include "core/update/request.h"
 #include "core/update/update.h"
 
@@ -47,6 +49,19 @@ static enum api_deploy_action choose_action(struct deployment *d, struct command
         record_load(c->s, d->job->key, c->a)->instances == d->job->instance_count)
         d->diff.added = d->diff.replacements = (struct ranges){ 0 };
     return d->diff.added.n ? API_DEPLOY_ACTION_UPDATE : API_DEPLOY_ACTION_NONE;
+}
+
+static void find_staying(struct deployment *d, struct arena *a)
+{
+    struct task_list same = d->diff.unchanged, changed = d->diff.changed;
+    d->staying = same;
+    d->is_in_place = d->config->api->is_service && diff_is_in_place(&d->diff, d->config, a);
+    if (!d->is_in_place) return;
+
+    d->staying = (struct task_list){ ARENA_ARRAY(a, const struct task *, same.n + changed.n), 0 };
+    for (uint32_t i = 0; i < same.n; i++) d->staying.v[d->staying.n++] = same.v[i];
+    for (uint32_t i = 0; i < changed.n; i++) d->staying.v[d->staying.n++] = changed.v[i];
+    tasks_sort_by_instance(d->staying);
 }
 
 /* The config of the job's schedule, or else of an instance. NULL if it has neither. */
@@ -93,17 +108,6 @@ static const struct api_deploy_request *in_stored_form(struct command *c, const 
     choose_stored_form(c, task);
     docker_owner_choose(c, task);
     return request;
-}
-
-/* Drains use the version's surge, so a file that changes nothing else must still change that. A file without the field,
- * such as an export, leaves it alone. */
-static void compare_surge(struct deployment *d, struct command *c)
-{
-    struct str value = metadata_value(d->request->metadata, d->request->n_metadata, STR(OPTION_SURGE));
-    const struct job *j = store_job(c->s->store, d->job->key);
-    if (!value.p || option_positive(value) == surge_of_job(c->s, j)) return;
-    d->new_surge = value;
-    command_warn(c, arena_strf(c->a, "update.surge becomes %d, which restarts no instance", option_positive(value)));
 }
 
 /* A new version has only the options of its own file. */
@@ -198,13 +202,15 @@ bool deployment_init(struct deployment *d, struct command *c, const struct api_d
         d->action = API_DEPLOY_ACTION_UPDATE;
         command_warn(c, STR("the same update is already under way, so no other is started"));
     }
+
+    find_staying(d, c->a);
     int32_t end = c->kept ? instance_set_end(c->kept) : d->job->instance_count;
-    d->pinned = stranded_check(c, d->config, end, d->diff.unchanged);
+    d->pinned = stranded_check(c, d->config, end, d->staying);
     if (!d->diff.removed.n && update_leaves_no_agent(c->s, d->config, &d->diff))
         command_warn(c, STR("no agent in service satisfies \"where\", so the job has no instance until one does"));
     if (c->s->config.dns_domain.n) warn_of_names(d, c);
     if (d->action == API_DEPLOY_ACTION_NONE)
-        compare_surge(d, c);
+        update_settings_compare(d, c);
     else if (surge_applies(d->job->task_config))
         warn_of_lost_surge(d, c);
     return true;
@@ -273,8 +279,8 @@ void deployment_execute(const struct deployment *d, struct command *c)
     else if (d->action == API_DEPLOY_ACTION_UPDATE)
         deployment_delegate(c, d->request, cmd_start_job_update,
                             &(struct api_start_job_update_args){ &update, d->request->message });
-    else if (d->new_surge.p && !command_is_dry(c, "change update.surge."))
-        version_set_option(c->s, d->job->key, (struct api_metadata){ STR(OPTION_SURGE), d->new_surge });
+    else if (d->settings_version && !command_is_dry(c, "change the update settings."))
+        record_settings_changed(c->s, d->job->key, version_begin(c, d->settings_version));
 }
 
 void deployment_apply(struct command *c, const struct api_deploy_request *request)
@@ -285,6 +291,7 @@ void deployment_apply(struct command *c, const struct api_deploy_request *reques
     /* The result is set first, because a large creation responds in a later step. */
     struct api_apply_job_result *result = ARENA_NEW(c->a, struct api_apply_job_result);
     *result = (struct api_apply_job_result){ .key = d.job->key, .has_action = true, .action = d.action };
+    if (d.is_in_place) THRIFT_SET(result, in_place, true);
     command_result(c)->apply_job_result = result;
     deployment_execute(&d, c);
     deployment_release(&d);

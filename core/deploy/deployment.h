@@ -15,8 +15,11 @@ struct deployment {
     struct api_job_update_settings *settings;
     struct config *config; /* of job->task_config; a counted reference */
     enum api_deploy_action action;
-    struct str new_surge; /* set if the request changes nothing but the version's update.surge */
-    struct diff diff;     /* empty for a cron job */
+    bool is_in_place;                                /* it makes a version, and restarts nothing */
+    struct api_stored_job_version *settings_version; /* set if the request changes nothing but `update` */
+    struct api_field_diff new_settings;              /* that change */
+    struct diff diff;                                /* empty for a cron job */
+    struct task_list staying;                        /* the tasks that keep running, by instance */
     struct pinned_starts pinned;
     struct api_job_update_key *under_way; /* the active update, if the request only follows it; otherwise NULL */
 };
@@ -37,6 +40,12 @@ void deployment_delegate(struct command *c, const struct api_deploy_request *req
 
 /* repeat.c: the job's active update, in c->a, if an equal request has started it. Otherwise NULL. */
 struct api_job_update_key *deployment_find_own_update(const struct deployment *d, struct command *c);
+
+/* update_settings.c: for the action NONE. Sets settings_version and new_settings. */
+void update_settings_compare(struct deployment *d, struct command *c);
+/* Its `field` is unset if the versions have the same `update`. NULL stands for the defaults. */
+struct api_field_diff update_settings_diff(const struct api_stored_job_version *before,
+                                           const struct api_stored_job_version *after, struct arena *a);
 
 /* history.c: deploys `job` as applyJob would, at the pace and with the deadline of a stored version, which may be NULL.
  * `keeps_version`: the job only changes its size or starts again, which makes no new version. If `like` is set, the job

@@ -36,6 +36,14 @@ static struct str find_rejection(const struct deployment *d, const struct comman
     return reason;
 }
 
+static void add_field(struct api_job_diff *diff, struct api_field_diff field, struct arena *a)
+{
+    struct api_field_diff *all = ARENA_ARRAY(a, struct api_field_diff, diff->n_fields + 1);
+    for (uint32_t i = 0; i < diff->n_fields; i++) all[i] = diff->fields[i];
+    all[diff->n_fields++] = field;
+    diff->fields = all;
+}
+
 /* One diff for each config that is replaced, within the limits. If none is, one for the job as a whole. */
 static void add_diffs(const struct deployment *d, struct command *c, struct api_plan_job_result *plan)
 {
@@ -71,6 +79,7 @@ static void add_diffs(const struct deployment *d, struct command *c, struct api_
         if (!present && before.instance_count && before.task_config) present = &before;
         plan->diffs[plan->n_diffs++] = jobspec_diff(present, d->job, c->a);
     }
+    if (d->settings_version && plan->n_diffs) add_field(plan->diffs, d->new_settings, c->a);
     if (!plan->n_diffs || plan->n_diffs < groups.n)
         command_warn(c, STR("the diff is incomplete, because the job's configurations are too large or too many"));
 }
@@ -149,7 +158,7 @@ static struct api_quota_claim *extend_quota_claim(struct command *c, const struc
 static int32_t count_extras(const struct deployment *d)
 {
     int32_t surge = option_positive(metadata_value(d->request->metadata, d->request->n_metadata, STR(OPTION_SURGE)));
-    if (d->action != API_DEPLOY_ACTION_UPDATE) return 0;
+    if (d->action != API_DEPLOY_ACTION_UPDATE || d->is_in_place) return 0;
     return (uint32_t)surge < d->diff.changed.n ? surge : (int32_t)d->diff.changed.n;
 }
 
@@ -200,7 +209,7 @@ static void finish_plan(struct command *c, struct api_placement_plan *placement)
 {
     struct api_plan_job_result *plan = c->response->result->plan_job_result;
     plan->placement = placement;
-    if (!plan->updated || placement->placeable < placement->needed) return;
+    if (!plan->updated || plan->in_place || placement->placeable < placement->needed) return;
 
     /* The final state fits, but the gate may not allow the first step: canaries get no room from removals. */
     const struct api_job_configuration *job = plan->description;
@@ -229,7 +238,9 @@ void cmd_plan_job(struct command *c)
     if (d.action == API_DEPLOY_ACTION_UPDATE) plan->settings = d.settings;
     int32_t canaries = option_positive(metadata_value(d.request->metadata, d.request->n_metadata, STR(OPTION_CANARY)));
     if (canaries > plan->added + plan->updated) canaries = plan->added + plan->updated;
-    if (canaries && plan->updated && canaries < plan->added + plan->updated + plan->removed)
+    if (d.is_in_place)
+        THRIFT_SET(plan, in_place, true);
+    else if (canaries && plan->updated && canaries < plan->added + plan->updated + plan->removed)
         THRIFT_SET(plan, canaries, canaries);
 
     plan->rejection = find_rejection(&d, c);
@@ -242,6 +253,7 @@ void cmd_plan_job(struct command *c)
     /* The job may change while the agents are examined. The revision must be that of the diff. */
     command_fix_revision(c);
     uint32_t starting = (uint32_t)(d.job->cron_schedule.p ? d.job->instance_count : plan->added + plan->updated);
+    if (d.is_in_place) starting = (uint32_t)plan->added;
     struct capacity_chain chain = { args->taken, count_extras(&d), d.job->instance_count };
     if (chain.extras) {
         /* The most that runs at a time: the added instances and the extras, while every present one still does. */
@@ -250,7 +262,7 @@ void cmd_plan_job(struct command *c)
         capacity_start(c, d.config, (uint32_t)(plan->added + plan->extra), job_instance_tasks(c->s, d.job->key),
                        d.pinned, chain, finish_plan_of_extras);
     } else {
-        capacity_start(c, d.config, starting, d.diff.unchanged, d.pinned, chain, finish_plan);
+        capacity_start(c, d.config, starting, d.staying, d.pinned, chain, finish_plan);
     }
     deployment_release(&d);
 }

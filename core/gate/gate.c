@@ -103,6 +103,15 @@ static enum gate_verdict check_launch(struct sched *s, const struct gate_request
     return gate_check_launch(s, q->successor, &w->ticket, ret_why);
 }
 
+static bool waits_for_successor(struct sched *s, const struct gate_request *q)
+{
+    if (!q->successor || q->even_if_blocked) return false;
+
+    /* An unhealthy instance may still recover, so it is not restarted in vain. */
+    if (q->cause == GATE_UNHEALTHY) return true;
+    return gate_protects(s, q->task, q->successor);
+}
+
 /* With GATE_ALLOWS, w->room is ready or has not begun. */
 static enum gate_verdict check_successor(struct sched *s, const struct gate_request *q, struct gate_wait *w,
                                          struct str *ret_why)
@@ -111,7 +120,7 @@ static enum gate_verdict check_successor(struct sched *s, const struct gate_requ
     enum gate_verdict v = GATE_ALLOWS;
     if (gate_checks(q, CHECK_QUOTA) && !quota_allows_step(s, store_job_of(t), t, q->successor)) {
         v = GATE_WAITS_FOR_QUOTA;
-    } else if (q->successor && !q->even_if_blocked && gate_protects(s, t, q->successor)) {
+    } else if (waits_for_successor(s, q)) {
         v = check_launch(s, q, w, ret_why);
         if (v == GATE_WAITS_FOR_ANSWER) return v;
         if (v == GATE_ALLOWS && needs_room(s, q)) return check_room(s, q, w);

@@ -113,10 +113,14 @@ void jobspec_write(struct buf *out, const struct api_job_configuration *job, enu
 void jobspec_write_with_update(struct buf *out, const struct jobspec *spec, enum jobspec_format format);
 /* Whether spec->settings or the update's metadata differ from the defaults. */
 bool jobspec_has_own_update(const struct jobspec *spec);
+/* The value of the field `update`, as compact JSON without defaults. */
+struct str jobspec_update_text(const struct jobspec *spec, struct arena *a);
 
 /* Whether a task with the config `running` needs no restart to become `wanted`. They may differ in the key order and
  * layout of JSON executor data, and `running` may lack the default owner. Both must be normalized. */
 bool jobspec_task_equivalent(const struct api_task_config *running, const struct api_task_config *wanted);
+/* The same if they also differ in fields that no task can see. */
+bool jobspec_changes_in_place(const struct api_task_config *running, const struct api_task_config *wanted);
 /* The same for whole jobs, which need not be normalized or have the scheduler's default links. */
 bool jobspec_job_equivalent(const struct api_job_configuration *running, const struct api_job_configuration *wanted);
 /* A quick test: if it is false, the tasks are equivalent only if they are identical. */

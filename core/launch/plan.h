@@ -6,6 +6,7 @@
 #define AURORA_CORE_LAUNCH_PLAN_H
 
 #include "core/launch/shell_place.h"
+#include "core/launch/stop_signal.h"
 #include "core/launch/task_secrets.h"
 #include "core/thrift/command_task.h"
 
@@ -70,6 +71,7 @@ struct launch_data_mount {
 
 struct launch_plan {
     const struct api_task_config *task;
+    const struct stop_signal *stop_signal; /* of the main process; NULL: that of Mesos or of the image */
     enum launch_kind kind;
     enum launch_user user;
     enum launch_owner owner;

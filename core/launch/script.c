@@ -220,6 +220,19 @@ static void add_exec_of_shell(struct buf *out, struct str command)
     buf_adds(out, OWN_NAME);
 }
 
+/* It has no short form. */
+static void add_stop_signal(struct buf *out, const struct launch_plan *plan)
+{
+    const char *reach = plan->stop_signal->shell_survives ? "shell" : "first";
+    buf_adds(out, SCRIPT_ENDING SCRIPT_FORWARD);
+    buf_adds(out, SCRIPT_STOP_SIGNAL);
+    if (plan->stop == STOP_SIGNALS_ALL) {
+        buf_adds(out, SCRIPT_SHELTER);
+        reach = "all";
+    }
+    buf_addf(out, "aurora_stop=%d aurora_reach=%s\n", plan->stop_signal->number, reach);
+}
+
 static void add_run(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
                     enum script_form form)
 {
@@ -231,7 +244,9 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
         return;
     }
 
-    if (plan->stop == STOP_SIGNALS_ALL)
+    if (plan->stop_signal && plan->stop_signal->number != STOP_SIGNAL_TERM && !process->sidecar.p)
+        add_stop_signal(out, plan);
+    else if (plan->stop == STOP_SIGNALS_ALL)
         buf_adds(out, parts[form].outlast);
     else
         buf_adds(out, parts[form].forward);

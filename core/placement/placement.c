@@ -124,6 +124,7 @@ static bool has_left_agent(const struct task_changed *c)
 
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
+    if (c->is_rewrite) pending_remove(s, c->task->id); /* it belongs to another group now */
     holds_on_task_changed(s, c);
     retained_on_task_changed(s, c);
     if (c->from == API_SCHEDULE_STATUS_PARTITIONED) wakeups_on_change(s);
@@ -163,6 +164,7 @@ const struct sched_feature placement_feature = {
     .init = init,
     .release = release,
     .on_event = on_event,
+    .hears_rewrites = true,
     .on_task_changed = on_task_changed,
     .on_host_changed = on_host_changed,
     .on_step_end = on_step_end,

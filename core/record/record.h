@@ -65,6 +65,8 @@ void record_stopped(struct sched *s, const struct api_job_key *key, const struct
 /* The job has one instance per agent, and gets this version without an update. `kept` is command.kept, also below. */
 void record_deployed_per_agent(struct sched *s, const struct api_job_key *key, const struct instance_set *kept,
                                struct deployed_version version);
+/* The version differs from the present one only in its update settings. */
+void record_settings_changed(struct sched *s, const struct api_job_key *key, struct deployed_version version);
 /* Precedes the update's first event. */
 void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
                          const struct instance_set *kept, struct deployed_version version);
@@ -82,9 +84,6 @@ void version_settle(struct sched *s, const struct api_job_key *key);
 /* The same, and a job that matches no version, as after an upgrade from Aurora, becomes one so that it can be restored.
  * Returns the number of the job's version. */
 int32_t version_ensure(struct sched *s, const struct api_job_key *key);
-
-/* Changes an option of the update in the job's version, for a deployment that restarts nothing. */
-void version_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option);
 
 /* Notes in the job's version, if it has one, which file has the job now. */
 void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source);

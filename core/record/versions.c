@@ -271,21 +271,6 @@ int32_t version_ensure(struct sched *s, const struct api_job_key *key)
     return baseline.info->number;
 }
 
-void version_set_option(struct sched *s, const struct api_job_key *key, struct api_metadata option)
-{
-    const struct api_stored_job_version *stored = store_job_version(s->store, key, version_ensure(s, key));
-    if (!stored) return;
-
-    struct api_stored_job_version v = *stored;
-    THRIFT_SET(&v, metadata, ARENA_ARRAY(&s->step.scratch, struct api_metadata, stored->n_metadata + 1));
-    v.n_metadata = 0;
-    for (uint32_t i = 0; i < stored->n_metadata; i++)
-        if (!str_eq(stored->metadata[i].key, option.key)) v.metadata[v.n_metadata++] = stored->metadata[i];
-    v.metadata[v.n_metadata++] = option;
-    s->step.bytes += store_job_version_bytes(s->store, stored);
-    version_store(s, &v);
-}
-
 void version_set_source(struct sched *s, const struct api_job_key *key, struct api_job_source *source)
 {
     int32_t number = record_load(s, key, &s->step.scratch)->release;

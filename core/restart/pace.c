@@ -8,8 +8,10 @@
 #include "core/record/record.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/downloads.h"
+#include "core/tasks/health.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
+#include "core/update/in_place.h"
 #include "core/update/instance.h"
 
 #include <assert.h>
@@ -139,6 +141,11 @@ static enum watch watch_instance(struct sched *s, const struct job *j, const str
     if (instance_own_failures(s, t, r->batch_ms + 1, 0) > 0) {
         const struct task *exited = instance_last_failure(s->store, t);
         *ret_why = exited ? task_exit(exited, &s->step.scratch)->message : STR("The task has exited");
+        return WATCH_FAILED;
+    }
+
+    if (task_stays_unhealthy(s, t)) {
+        *ret_why = STR("It keeps failing its health check");
         return WATCH_FAILED;
     }
 
@@ -402,7 +409,7 @@ static bool give_way(const struct sched *s, const struct job *j, struct api_job_
     }
 
     /* The update would count restarted instances as unavailable, and replaces most of them anyway. */
-    if (j->active_update) {
+    if (j->active_update && !update_is_in_place(j->active_update)) {
         r->state = API_RESTART_STATE_ABORTED;
         r->cause = STR("because an update of the job has begun");
         return true;

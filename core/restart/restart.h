@@ -32,6 +32,10 @@ struct surge_terms restart_surge_terms(const struct api_job_restart *r, const st
 /* Why the task, which is the next one, should not wait for an extra; NULL: it should. */
 const char *restart_surge_obstacle(struct sched *s, const struct api_job_restart *r, const struct task *t);
 
+/* ---------------- unhealthy.c ---------------- */
+
+extern const struct sched_feature unhealthy_feature;
+
 /* ---------------- describe.c ---------------- */
 
 /* Sets the fields about restarts, in `a`. */

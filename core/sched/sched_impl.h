@@ -21,6 +21,7 @@ struct task_changed {
     const struct task *task; /* as of the change; its last version if it was deleted. A counted reference. */
     int from;                /* enum api_schedule_status; -1: replayed from the log before this process led */
     bool deleted;
+    bool is_rewrite; /* only its config has changed: task_rewrite() */
 };
 
 struct host_changed {
@@ -38,6 +39,7 @@ struct sched_feature {
      * first, as if they had just changed. Most tasks run, and nobody acts on that: a new leader must answer before it
      * has gone through all of them. */
     uint32_t replayed_states;
+    bool hears_rewrites; /* on_task_changed() is also called for them, with from = the task's state */
     void (*init)(struct sched *s);
     /* Must free everything, also in the middle of its work. */
     void (*release)(struct sched *s);
@@ -150,6 +152,7 @@ struct sched {
     struct updates *updates;
     struct update_history *update_history;
     struct restarts *restarts;
+    struct ailing_jobs *ailing_jobs;
     struct roster *roster;
     struct absent_hosts *absent_hosts;
     struct per_agent *per_agent;
@@ -185,6 +188,7 @@ static inline int64_t sched_connected_since(const struct sched *s)
 
 /* sched_changes.c */
 void task_changed(struct sched *s, const struct task *t, int from, bool deleted);
+void task_rewritten(struct sched *s, const struct task *t);
 /* A command or a cron run has stored n new instances, as this version of the job; 0: the version has not changed. */
 void instances_created(struct sched *s, const struct config *config, uint32_t n, int32_t version);
 /* The job's record or the state of its update has changed. */

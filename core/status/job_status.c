@@ -16,6 +16,7 @@
 #include "core/status/status.h"
 #include "core/store/secret_records.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/forced_kill.h"
 #include "core/tasks/group_status.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_key.h"
@@ -439,6 +440,11 @@ void cmd_get_job_status(struct command *c)
     if (j) {
         describe_job(q, j);
         r->last_failure = find_last_failure(j, args, q->a);
+        const struct task *forced = forced_kill_latest(j);
+        if (forced) {
+            r->forced_kill = task_exit(forced, q->a);
+            THRIFT_SET(r, forced_kill_age_ms, task_age_ms(c->s, forced));
+        }
         if (j->n_tasks - j->n_terminal > LIMIT_STEP_PINS) q->read.image = image_open(c->s->store, IMAGE_TASKS);
     }
     batched_read_start(c, &q->read, &inquiry_kind);

@@ -4,6 +4,7 @@
 #include "core/placement/placement.h"
 #include "core/store/task.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/health.h"
 #include "core/tasks/tasks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_messages.h"
@@ -131,6 +132,9 @@ static int64_t failures_since(const struct sched *s, const struct instance *i)
 int64_t update_counted_failures(const struct sched *s, const struct updater *u, const struct task *t, int64_t since_ms,
                                 int64_t most)
 {
+    /* Nothing will start it again, so it has no retry to wait for. */
+    if (task_stays_unhealthy(s, t)) return most + 1;
+
     /* Aurora counts each failure. */
     if (u->cause == GATE_AURORA_UPDATE) return instance_failures(s->store, t, since_ms, most + 1);
     return instance_own_failures(s, t, since_ms, most);
@@ -138,6 +142,7 @@ int64_t update_counted_failures(const struct sched *s, const struct updater *u, 
 
 bool instance_has_failed(const struct sched *s, const struct instance *i, const struct task *t)
 {
+    if (i->is_rewritten) return false;
     int64_t most = i->updater->settings->max_per_instance_failures;
     return t && t->config == i->target && update_counted_failures(s, i->updater, t, failures_since(s, i), most) > most;
 }

@@ -301,11 +301,16 @@ void update_ask_again(struct sched *s, const struct task *t)
     if (a && a->updater) updater_ask_again(s, a->updater, t);
 }
 
+void update_review_task(struct sched *s, const struct task *t)
+{
+    struct active_update *a = find(s, task_job(t));
+    if (a && a->updater) updater_task_changed(s, a->updater, t);
+}
+
 static void on_task_changed(struct sched *s, const struct task_changed *c)
 {
     replacement_on_task_changed(s, c);
-    struct active_update *a = c->from < 0 ? NULL : find(s, task_job(c->task));
-    if (a && a->updater) updater_task_changed(s, a->updater, c->task);
+    if (c->from >= 0) update_review_task(s, c->task);
     if (c->deleted && !store_job_has_tasks(s->store, task_job(c->task))) update_remove_stats(s, task_job(c->task));
 }
 

@@ -3,6 +3,7 @@
 #include "core/gate/surge.h"
 #include "core/placement/placement.h"
 #include "core/tasks/availability.h"
+#include "core/tasks/health.h"
 #include "core/tasks/kills.h"
 #include "core/thrift/job_options.h"
 #include "core/update/engine.h"
@@ -174,12 +175,19 @@ struct str updater_waiting_for(const struct sched *s, const struct updater *u, s
     return text;
 }
 
+static const char *how_it_failed(const struct sched *s, const struct updater *u, int32_t id)
+{
+    const struct task *t = store_job_instance(store_job(s->store, u->details->update->summary->key->job), id);
+    return t && task_stays_unhealthy(s, t) ? "keeps failing its health check" : "exited";
+}
+
 struct str updater_failure(const struct sched *s, const struct updater *u, struct arena *a)
 {
     if (u->n_failed > u->settings->max_failed_instances)
-        return arena_strf(a, "Latest failure: instance %d exited.", u->last_failed);
+        return arena_strf(a, "Latest failure: instance %d %s.", u->last_failed, how_it_failed(s, u, u->last_failed));
     if (u->n_failed + u->extras.n_failed > u->settings->max_failed_instances)
-        return arena_strf(a, "Latest failure: extra instance %d exited.", u->extras.last_failed);
+        return arena_strf(a, "Latest failure: extra instance %d %s.", u->extras.last_failed,
+                          how_it_failed(s, u, u->extras.last_failed));
     if (u->lacks_proof) return STR("No instance of the new version has passed its watch, so the old ones stay.");
     struct str waiting = updater_waiting_for(s, u, a);
     return arena_strf(a, "No progress within the deadline of %g s. %.*s", (double)deadline_ms(u) / 1000,

@@ -9,6 +9,7 @@
 #include "core/update/carryover.h"
 #include "core/update/engine.h"
 #include "core/update/events.h"
+#include "core/update/in_place.h"
 
 #include <utlist.h>
 
@@ -111,7 +112,7 @@ struct updater *updater_new(struct sched *s, const struct api_job_update_details
     u->resumed_ms = last_resume(d);
     u->canaries = forward ? canary_limit(d) : 0;
     u->carried = carryover_of(in);
-    u->surge = surge_of_update(d);
+    u->surge = update_is_in_place(d) ? 0 : surge_of_update(d);
     u->extras.have_changed = u->surge > 0;
     plan_init(&u->plan, in, &u->arena);
     u->carry_at = forward && u->carried ? 0 : u->plan.end[PLAN_CHANGE];
@@ -130,6 +131,7 @@ void updater_free(struct sched *s, struct updater *u)
     sched_timer_cancel(s, &u->rescan);
     sched_timer_cancel(s, &u->extras.retire);
     config_unref(u->version);
+    config_unref(u->rewrite.checked);
 
     /* The newest first: their timers are due last, so the heap of timers hardly has to be reordered. */
     while (u->instances) instance_drop(s, ELMT_FROM_HH(u->instances->hh.tbl, u->instances->hh.tbl->tail));
@@ -494,7 +496,7 @@ static bool has_all_canaries(const struct updater *u)
 /* A version that cannot be launched gets no additions and no extras either. */
 static bool version_may_launch(struct sched *s, struct updater *u)
 {
-    if (u->may_launch) return true;
+    if (u->may_launch || (update_is_in_place(u->details) && u->n_ended == u->plan.total)) return true;
 
     struct str why = { 0 };
     enum gate_verdict v = gate_check_launch(s, u->version, &u->ticket, &why);
@@ -511,6 +513,7 @@ enum updater_progress updater_work(struct sched *s, struct updater *u)
         read_events(u);
         return UPDATER_BUSY;
     }
+    if (in_place_work(s, u)) return UPDATER_BUSY;
     if (u->extras.have_changed) extras_review(s, u);
     if (u->n_failed + u->extras.n_failed > u->settings->max_failed_instances) return UPDATER_FAILED;
     if (u->changed) {

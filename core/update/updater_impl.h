@@ -35,6 +35,7 @@ struct instance {
     uint32_t saved;                              /* actions of the stored events, as bits */
     bool ended, failed;                          /* according to these events */
     bool was_skipped;                            /* it has ended without a task of the new version */
+    bool is_rewritten;                           /* in place, so its troubles are not the update's */
     bool recent;                                 /* it has got one of them since the update was last resumed */
     bool checks_sla;                             /* one of them says so */
     int64_t began_ms;                            /* the first of this direction; 0: none */
@@ -98,6 +99,10 @@ struct updater {
     struct {
         bool was_sought, was_found; /* an instance that has the new version without this update's watch */
     } proof;
+    struct {
+        int64_t at;             /* position in the plan */
+        struct config *checked; /* it can change in place; a reference, or NULL */
+    } rewrite;
     bool lacks_proof; /* that is why the update fails */
     int32_t surge;    /* surge_of_update() */
     struct {

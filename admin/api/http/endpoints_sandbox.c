@@ -89,7 +89,9 @@ static void serve_place(struct page *p, const struct task *t, struct str name, s
 
     /* A member of a group that could not be launched has no sandbox. The executor's log has the cause. */
     bool is_output = str_eq(name, STR("stdout")) || str_eq(name, STR("stderr"));
-    if (place.plan->kind == LAUNCH_GROUP && status_in(t->status, TASKS_TERMINAL) && is_output) {
+    if (is_output && page_number(p, "executor", 0, 1)) {
+        q.path = arena_strf(a, "%s%.*s", task_place_executor_sandbox(&place, framework_id, a).p, STR_ARG(name));
+    } else if (place.plan->kind == LAUNCH_GROUP && status_in(t->status, TASKS_TERMINAL) && is_output) {
         struct str sandbox = task_place_executor_sandbox(&place, framework_id, a);
         q.other_path = arena_strf(a, "%s%.*s", sandbox.p, STR_ARG(name));
         if (!place.process->sidecar.p) q.executor_sandbox = sandbox;

@@ -120,7 +120,9 @@ static void print_plan(const struct set_job *j)
         printf("%s is not valid.\n", j->key.text);
         return;
     }
-    if (p->action == API_DEPLOY_ACTION_NONE)
+    if (p->action == API_DEPLOY_ACTION_NONE && p->in_place)
+        printf("Would change the update settings of %s.\n", j->key.text);
+    else if (p->action == API_DEPLOY_ACTION_NONE)
         printf("No changes to %s.\n", j->key.text);
     else if (p->action == API_DEPLOY_ACTION_SCHEDULE)
         printf("Would schedule %s.\n", j->key.text);
@@ -128,6 +130,7 @@ static void print_plan(const struct set_job *j)
         printf("Would %s %s. Instances: %d added, %d updated, %d removed, %d unchanged.\n",
                p->action == API_DEPLOY_ACTION_CREATE ? "create" : "update", j->key.text, p->added, p->updated,
                p->removed, p->unchanged);
+    if (p->in_place) printf("The change applies in place: it makes a version, and restarts nothing.\n");
 
     for (uint32_t i = 0; i < p->n_diffs; i++) {
         const struct api_job_diff *diff = &p->diffs[i];

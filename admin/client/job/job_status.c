@@ -219,6 +219,7 @@ static void print_details(struct cluster *c, const struct api_job_status_result 
     diagnosis_print_runs(status);
 
     struct buf out = { 0 };
+    if (pattern.single) diagnosis_add_checks(&out, c, status);
     diagnosis_add_exit(&out, c, relevant_failure(status));
     if (out.len) print_buf(&out);
     buf_release(&out);

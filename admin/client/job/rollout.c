@@ -203,6 +203,7 @@ static enum status print_outcome(const struct rollout *r, const struct outcome *
         json_end_object(&out);
     } else {
         diagnosis_add_exit(&out, r->cluster, o->exit);
+        if (o->failed && !o->exit) diagnosis_add_checks(&out, r->cluster, o->status);
         add_one_line(&out, str_c(o->message));
         if (o->failed && main_process_succeeded(o->exit) && o->status->is_service)
             buf_adds(&out,
@@ -276,7 +277,9 @@ enum status rollout_follow(const struct rollout *r)
                                            [API_DEPLOY_ACTION_UPDATE] = "Updating",
                                            [API_DEPLOY_ACTION_SCHEDULE] = "Scheduled" };
     bool is_restart = r->is_start && r->applied && r->applied->action == API_DEPLOY_ACTION_CREATE;
-    if (!client.json && r->applied && (size_t)r->applied->action < sizeof(actions) / sizeof(*actions))
+    if (!client.json && r->applied && r->applied->in_place)
+        printf("Updating %s. The change applies in place, and restarts nothing.\n", r->key->text);
+    else if (!client.json && r->applied && (size_t)r->applied->action < sizeof(actions) / sizeof(*actions))
         printf("%s %s.\n", is_restart ? "Started" : actions[r->applied->action], r->key->text);
     if (detach) return print_outcome(r, &(struct outcome){ .message = "'aurora job status' shows the progress." });
 

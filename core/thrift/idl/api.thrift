@@ -476,6 +476,8 @@ struct JobUpdateEvent {
   4: optional string message
   /** Holds from this event on. Never set by startJobUpdate. Not in Aurora. */
   100: optional WhenBlocked whenBlocked
+  /** In the first event: the tasks get the new configuration without a restart. Not in Aurora. */
+  145: optional bool inPlace
 }
 
 struct JobInstanceUpdateEvent {
@@ -943,6 +945,8 @@ struct PlanJobResult {
   5: i32 updated
   6: i32 removed
   7: i32 unchanged
+  /** No instance restarts for the new version. With the action NONE, only the update settings change. */
+  67: optional bool inPlace
   /** One for each config that is replaced; if none is, one for the whole job. */
   8: list<JobDiff> diffs
   9: PlacementPlan placement
@@ -965,6 +969,8 @@ struct ApplyJobResult {
   2: JobKey key
   /** The update that was started, or that followsUpdate has found. */
   3: optional JobUpdateKey update
+  /** As in PlanJobResult. */
+  48: optional bool inPlace
 }
 
 struct ExportJobResult {
@@ -1224,6 +1230,9 @@ struct JobStatusResult {
   7: list<InstanceStatus> instances
   /** The latest task that failed by its own fault. */
   8: optional TaskExit lastFailure
+  /** The latest task that was stopped and outlasted its grace period, and how long ago it got SIGKILL. */
+  95: optional TaskExit forcedKill
+  96: optional i64 forcedKillAgeMs
   /** A task to pass to explain. */
   9: optional string pendingTaskId
   10: optional i32 version

@@ -6,6 +6,7 @@
 #include "mesos/local/agent/executor_log.h"
 #include "mesos/local/agent/own_hosts.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,9 @@ struct health {
     struct health_config config;
     struct words argv;
     bool as_agent; /* the first word needs the user of mesos-local */
-    bool is_command;
+    bool is_command, is_http;
+    struct buf name; /* in the executor's log */
+    int report;      /* the pipe with the errors of a probe; -1: none */
     uint64_t delay_ms, interval_ms, timeout_ms, grace_ms;
     uint32_t tolerated; /* failures in a row before the task is killed */
 
@@ -49,8 +52,9 @@ static void set_probe(struct health *h, const Mesos__HealthCheck *m)
     const char *address = network ? container_network_words(network, h->config.sandbox, &h->argv) : "127.0.0.1";
     h->as_agent = h->argv.n > 0;
     if (m->http) {
-        WORDS_ADD(&h->argv, "/bin/sh", "-c",
-                  "exec curl --silent --fail --location --insecure --globoff --output /dev/null --url \"$0\"");
+        WORDS_ADD(
+            &h->argv, "/bin/sh", "-c",
+            "exec curl --silent --show-error --fail --location --insecure --globoff --output /dev/null --url \"$0\"");
         words_addf(&h->argv, "%s://%s:%u%s", m->http->scheme ? m->http->scheme : "http", address, m->http->port,
                    m->http->path ? m->http->path : "");
     } else {
@@ -76,6 +80,10 @@ struct health *health_start(const struct health_config *c)
         set_probe(h, m);
     else
         set_command(h, m->command);
+    h->is_http = m->http != NULL;
+    const char *probe = h->is_http ? "HTTP" : "TCP";
+    buf_addf(&h->name, "%s health check for task '%s'", h->is_command ? "COMMAND" : probe, c->task_id);
+    h->report = -1;
     h->delay_ms = ms(m->delay_seconds);
     h->interval_ms = ms(m->interval_seconds);
     h->timeout_ms = ms(m->timeout_seconds);
@@ -89,6 +97,30 @@ struct health *health_start(const struct health_config *c)
 }
 
 /* ---------------- results ---------------- */
+
+/* In the words of Mesos, which `aurora job status` reads. */
+static void log_failure(struct health *h, int status)
+{
+    static const char before_code[] = "returned error: ";
+    char error[256] = "";
+    if (h->report >= 0) (void)!read(h->report, error, sizeof(error) - 1);
+    error[strcspn(error, "\n")] = 0;
+    const char *code = strstr(error, before_code);
+
+    struct buf why = { 0 };
+    if (h->timed_out)
+        buf_addf(&why, "%s timed out after %gsecs", h->is_http ? "curl" : "Command", (double)h->timeout_ms / 1000);
+    else if (h->is_command)
+        buf_addf(&why, "Command exited with status %d", status);
+    else if (!h->is_http)
+        buf_adds(&why, "TCP connection failed");
+    else if (code)
+        buf_addf(&why, "Unexpected HTTP response code: %s", code + strlen(before_code));
+    else
+        buf_addf(&why, "curl exited with status %d: %s", status, error);
+    executor_log(h->config.sandbox, "health_checker.cpp:283", "%s failed: %s", buf_cstr(&h->name), buf_cstr(&why));
+    buf_release(&why);
+}
 
 static void on_failure(struct health *h)
 {
@@ -113,6 +145,7 @@ static void on_timer_closed(uv_handle_t *handle)
     void (*closed)(void *) = h->closed;
     void *arg = h->config.arg;
     words_release(&h->argv);
+    buf_release(&h->name);
     free(h);
     closed(arg);
 }
@@ -120,6 +153,8 @@ static void on_timer_closed(uv_handle_t *handle)
 static void end_check(struct health *h)
 {
     h->checking = false;
+    if (h->report >= 0) close(h->report);
+    h->report = -1;
     if (!h->closed) (h->passed ? on_success : on_failure)(h);
     /* The result may have led to health_close(), which waited for this check. */
     if (!h->closed) uv_timer_start(&h->timer, on_timer, h->interval_ms, 0);
@@ -139,8 +174,9 @@ static void on_exit_of(uv_process_t *p, int64_t status, int term_signal)
     session_signal(p->pid, SIGKILL);
     guard_remove(h->config.guard, p->pid);
     uv_timer_stop(&h->timer);
-    executor_log(h->config.sandbox, "checker_process.cpp:985", "Health check returned: %d", (int)status);
+    executor_log(h->config.sandbox, "checker_process.cpp:985", "%s returned: %d", buf_cstr(&h->name), (int)status);
     h->passed = status == 0 && term_signal == 0 && !h->timed_out;
+    if (!h->passed && !h->closed) log_failure(h, (int)status);
     uv_close((uv_handle_t *)p, on_process_closed);
 }
 
@@ -169,6 +205,11 @@ static void begin_check(struct health *h)
 
     /* The output of a check command goes to the task's stderr. */
     int fd = h->is_command ? executor_log_open(box) : -1;
+    int ends[2];
+    if (h->is_http && pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0) {
+        h->report = ends[0];
+        fd = ends[1];
+    }
     uv_stdio_container_t output = { .flags = fd < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = fd };
     o.stdio = (uv_stdio_container_t[]){ { .flags = UV_IGNORE }, output, output };
     o.stdio_count = 3;

@@ -14,6 +14,7 @@ struct health;
 struct health_config {
     uv_loop_t *loop;
     const Mesos__HealthCheck *check; /* only read by health_start(), as are the containers */
+    const char *task_id;             /* likewise */
     const struct sandbox *sandbox;   /* of the task, as are the environment and the user */
     char **env;
     const char *hosts_file;            /* for a command on the host (own_hosts.h) */

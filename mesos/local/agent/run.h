@@ -40,6 +40,7 @@ struct run {
     struct group_member member;
     struct container *container; /* NULL for a process of the host, and before and after */
     uv_process_t process;
+    int shelter;               /* the result of run_session(), once that is not `pid` */
     struct process_marks mark; /* of a process of the host and its descendants */
     pid_t pid;                 /* of the first process, which leads a session, also in a container; 0 unless it runs */
     uv_process_t fetcher;
@@ -69,5 +70,8 @@ bool run_has_executor(const struct run *run, const char *records);
 void run_kill_for_disk(struct run *run, const char *message);
 /* Appends a line to the task's stderr. */
 void run_complain(const struct run *run, const char *what, const char *detail);
+
+/* statistics.c: the session whose processes, and those of the sessions that it has started, count as the task's. */
+int run_session(struct run *run);
 
 #endif

@@ -208,6 +208,7 @@ static void start_checks(struct run *run)
     const struct container *holder = group_network(run->member.group);
     struct health_config c = { .loop = run->config->loop,
                                .check = run->info->health_check,
+                               .task_id = run->info->task_id->value,
                                .sandbox = &run->sandbox,
                                .env = run->env,
                                .hosts_file = run->hosts_file,
@@ -309,7 +310,7 @@ static void on_memory_poll(uv_timer_t *timer)
 {
     struct run *run = timer->data;
     assert(run->running);
-    uint64_t used = session_memory_bytes(run->pid);
+    uint64_t used = session_memory_bytes(run_session(run));
     if (used <= run->limits.memory_bytes) return;
     set_out_of_memory(run, used);
     uv_timer_stop(timer);
