@@ -323,6 +323,8 @@ enum task_result task_change(struct sched *s, struct str task_id, const struct t
         failure = *o;
         failure.to = API_SCHEDULE_STATUS_FAILED;
         failure.message = t->events[t->n_events - 1].message;
+        if (str_has_prefix(o->message, MESSAGE_FORCED_KILL))
+            failure.message = arena_strf(&s->step.scratch, "%.*s %.*s", STR_ARG(failure.message), STR_ARG(o->message));
         o = &failure;
         change = task_fsm(API_SCHEDULE_STATUS_RUNNING, o->to, &facts, &actions);
         actions |= kill;

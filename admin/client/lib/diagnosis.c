@@ -69,8 +69,8 @@ void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_
     arena_release(&a);
 }
 
-/* `has_failed`: the check is known to have, so a log that cannot be read is worth a line. */
-static void add_check(struct buf *out, struct cluster *c, int32_t instance, struct str task_id, bool has_failed)
+/* `has_failed`: the check is known to have, so a log that cannot be read is worth a line. Returns whether it can be read. */
+static bool add_check(struct buf *out, struct cluster *c, int32_t instance, struct str task_id, bool has_failed)
 {
     struct arena a = { 0 };
     const char *error;
@@ -79,6 +79,7 @@ static void add_check(struct buf *out, struct cluster *c, int32_t instance, stru
     if (cause.p)
         diagnosis_add_line(out, "Health: ", arena_strf(&a, "The check of instance %d failed. %s", instance, cause.p));
     arena_release(&a);
+    return !error;
 }
 
 static bool is_unhealthy(const struct api_instance_status *i)
@@ -90,8 +91,8 @@ void diagnosis_add_checks(struct buf *out, struct cluster *c, const struct api_j
 {
     for (uint32_t k = 0, n = 0; status && k < status->n_instances && n < EXAMINED_CHECKS; k++) {
         const struct api_instance_status *i = &status->instances[k];
-        if (!is_unhealthy(i) && i->status != API_SCHEDULE_STATUS_STARTING) continue;
-        add_check(out, c, i->instance_id, i->task_id, is_unhealthy(i));
+        if (!is_unhealthy(i) && !i->awaits_check) continue;
+        if (!add_check(out, c, i->instance_id, i->task_id, is_unhealthy(i))) return;
         n++;
     }
 }

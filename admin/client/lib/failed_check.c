@@ -107,5 +107,6 @@ struct str failed_check_find(struct cluster *c, struct str task_id, struct arena
     buf_release(&x.last_line);
     buf_release(&x.output);
     *ret_error = st ? "the request failed" : o.error;
+    if (st == STATUS_AUTH) *ret_error = "that needs the permission to read the job's output";
     return x.cause;
 }
