@@ -143,6 +143,7 @@ static void describe_instance(struct inquiry *q, const struct task *t, struct ap
     members_describe_sidecars(q->s, t, out, q->a);
     if (t->status == API_SCHEDULE_STATUS_RUNNING && (facts.has_health_check || t->unhealthy))
         THRIFT_SET(out, healthy, !t->unhealthy);
+    if (t->status == API_SCHEDULE_STATUS_STARTING && facts.has_health_check) THRIFT_SET(out, awaits_check, true);
     const struct task *ancestor = ancestor_of(q->s, t);
     if (ancestor) out->last_exit = task_exit(ancestor, q->a);
 }

@@ -78,6 +78,11 @@ static void add_job(struct buf *out, const struct found_job *job, const struct t
     add_tasks(out, l, true);
     add_tasks(out, l, false);
     diagnosis_add_json(out, job->cluster, status, shown_failure(status));
+
+    struct buf checks = { 0 };
+    if (pattern.single) diagnosis_add_checks(&checks, job->cluster, status);
+    if (checks.len) json_add_string_field(out, "health", str_c(buf_cstr(&checks)));
+    buf_release(&checks);
     json_end_object(out);
 }
 

@@ -1111,6 +1111,8 @@ struct InstanceStatus {
   6: map<string, i32> ports
   /** Unset unless the task is RUNNING and has a health check. */
   7: optional bool healthy
+  /** Set while the task is STARTING and has a health check. */
+  65: optional bool awaitsCheck
   /** Since the instance was last deployed. */
   8: i32 restarts
   /** The newest version with this task's configuration. */
