@@ -14,7 +14,7 @@
         appendonly yes
         appendfsync always
         repl-diskless-sync-delay 0
-  health: {port: redis, every: 1s}
+  health: {every: 1s, failures: unlimited}
   stop: 30s
   update: {watch: 1s}
 
@@ -72,7 +72,7 @@
                 self.wfile.write(f"{text}\n".encode())
 
         http.server.ThreadingHTTPServer(("", int(os.environ["PORT_http"])), Handler).serve_forever()
-  health: {path: /health, every: 1s}
+  health: {path: /health, every: 1s, failures: unlimited, restart_after: 10m}
   shutdown_delay: 6s
   update: {watch: 4s, surge: 2, batch: 2}  # longer than the TTL: proxies see new instances before old ones leave
 
@@ -106,7 +106,7 @@
         listen app
           bind %host%:%port:http%
           server-template app 10 _http._tcp.app.prod.www-data.aurora resolvers system init-addr none
-  health: {port: health, path: /health, every: 1s, failures: 600}  # without an app, wait rather than restart
+  health: {port: health, path: /health, every: 1s, grace: 10m, failures: unlimited}  # without an app, wait rather than restart
   shutdown_delay: 6s
   update: {watch: 1s}
 
