@@ -54,7 +54,7 @@ class DailyWorkTest(unittest.TestCase):
 
     def test_canary_and_revert(self):
         self.aurora("job run KEY", service(1, 3, batch=3))
-        self.assertEqual(self.aurora("job run --json KEY", service(1, 3))["action"], "NONE")
+        self.assertEqual(self.aurora("job run --json KEY", service(1, 3, batch=3))["action"], "NONE")
         self.assertIn("no earlier version", self.aurora("job revert KEY", status=10))
         self.assertIn("update promote", self.aurora("job run KEY", service(2, 3, batch=3, canary=1)))
         self.restart_scheduler()
