@@ -202,6 +202,10 @@ static void a_command_check_under_docker_waits_for_0_4(void **state)
     assert_true(validate_job(&v, job(task)));
 }
 
+#define WITH_OPTION(name, value)                                                                                       \
+    ("{\"job\":" KEY "," RESOURCES ",\"metadata\":[{\"key\":\"aurora." name "\",\"value\":\"" value "\"}],"            \
+     "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"a\"}}")
+
 static void fields_of_0_6_wait_for_all_schedulers(void **state)
 {
     (void)state;
@@ -211,8 +215,10 @@ static void fields_of_0_6_wait_for_all_schedulers(void **state)
     const char *tasks[] = {
         ("{\"job\":" KEY "," RESOURCES ",\"container\":{\"docker\":{\"image\":\"a\"}},"
          "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"{\\\"dockerInit\\\":false}\"}}"),
-        ("{\"job\":" KEY "," RESOURCES ",\"metadata\":[{\"key\":\"aurora.process_group\",\"value\":\"0\"}],"
-         "\"executorConfig\":{\"name\":\"CommandExecutor\",\"data\":\"a\"}}"),
+        WITH_OPTION("process_group", "0"),
+        WITH_OPTION("stop_signal", "SIGINT"),
+        WITH_OPTION("health.unlimited", "1"),
+        WITH_OPTION("health.restart_after_ms", "1000"),
     };
     for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
         expect_task(tasks[i], "");
