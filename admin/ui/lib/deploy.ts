@@ -29,6 +29,7 @@ interface JobResponse {
 
 export interface Plan extends JobResponse {
     action: "NONE" | "CREATE" | "UPDATE" | "SCHEDULE";
+    inPlace?: boolean;
     description: { key: JobKey; cronSchedule?: string };
     rejection?: string;
     added: number;
@@ -78,3 +79,7 @@ export async function applyJob(file: string, revision: string): Promise<string> 
     );
     return update ? updateUrl(key, update.id) : jobUrl(key);
 }
+
+// A change of only the update settings has the action NONE, and still makes a version.
+export const changesNothing = (result: Pick<Plan, "action" | "inPlace">): boolean =>
+    result.action === "NONE" && !result.inPlace;

@@ -1,7 +1,7 @@
 // The past of a job: its versions, to which it can be reverted, and the runs of a batch or cron job.
 import { call } from "../lib/api.js";
 import { jobArgument } from "../lib/commands";
-import { planRevert, type JobKey, type Plan } from "../lib/deploy";
+import { changesNothing, planRevert, type JobKey, type Plan } from "../lib/deploy";
 import { count, duration, moment } from "../lib/format.js";
 import { jobKey, taskUrl, updateUrl } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
@@ -28,17 +28,17 @@ export function Revert({ job, cluster, version: { number, timestampMs }, onClose
     let outcome = error ? `The changes cannot be shown. ${error.message}` : "Comparing…";
     if (plan)
         outcome =
-            plan.rejection ?? (plan.action === "NONE" ? "The job already matches this version." : summaryText(plan));
+            plan.rejection ?? (changesNothing(plan) ? "The job already matches this version." : summaryText(plan));
 
     // With the plan's revision, the revert fails if the job is no longer what the diff shows.
     const run = async () => {
         const method = plan ? `revertJob?revision=${encodeURIComponent(plan.revision)}` : "revertJob";
-        const { action, update } = await call(method, { job: jobKey(job), version: number }).catch((failure) => {
+        const result = await call(method, { job: jobKey(job), version: number }).catch((failure) => {
             read.reloadNow();
             throw failure;
         });
-        if (action === "NONE") throw new Error(`Nothing changed: the job already matches version ${number}.`);
-        if (update) go(updateUrl(job, update.id));
+        if (changesNothing(result)) throw new Error(`Nothing changed: the job already matches version ${number}.`);
+        if (result.update) go(updateUrl(job, result.update.id));
     };
     return (
         <Confirm
@@ -51,7 +51,7 @@ export function Revert({ job, cluster, version: { number, timestampMs }, onClose
             command={`aurora job revert ${jobArgument(cluster, job)} ${number}`}
             keep="Cancel"
             action={`Revert to version ${number}`}
-            isReady={plan ? !plan.rejection && plan.action !== "NONE" : !!error}
+            isReady={plan ? !plan.rejection && !changesNothing(plan) : !!error}
             run={run}
             onClose={onClose}
         >

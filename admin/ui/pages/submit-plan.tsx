@@ -1,6 +1,6 @@
 // Shows the scheduler's plan for a job file.
 import { resourcesOf } from "../lib/config.js";
-import type { JobDiff, Plan, UpdateSettings } from "../lib/deploy";
+import { changesNothing, type JobDiff, type Plan, type UpdateSettings } from "../lib/deploy";
 import { count, duration, expand, megabytes, number, ranges } from "../lib/format.js";
 import { Bar, Facts, Panel } from "../parts/basics.jsx";
 import { FieldTable } from "../parts/diff.jsx";
@@ -12,7 +12,7 @@ export const changesExistingJob = (plan: Plan) =>
         : plan.action !== "CREATE";
 
 export function buttonText(plan: Plan): string {
-    if (plan.action === "NONE") return "No changes";
+    if (plan.action === "NONE") return plan.inPlace ? "Change the update settings" : "No changes";
     if (plan.action === "CREATE") return `Run ${count(plan.added, "instance")}`;
     if (plan.action === "SCHEDULE") return changesExistingJob(plan) ? "Change the cron job" : "Schedule the job";
     return `Update ${count(plan.added + plan.updated + plan.removed, "instance")}`;
@@ -20,10 +20,13 @@ export function buttonText(plan: Plan): string {
 
 export function summaryText(plan: Plan): string {
     if (plan.rejection) return "The scheduler would reject this file.";
-    if (plan.action === "NONE") return "The job already matches this file.";
+    if (changesNothing(plan)) return "The job already matches this file.";
+    if (plan.inPlace && !plan.added && !plan.removed) return "This applies in place, and restarts nothing.";
     if (plan.action === "SCHEDULE") return `The job will run on the schedule ${plan.description.cronSchedule}.`;
 
-    const counts = { restarts: plan.updated, starts: plan.added, removes: plan.removed, keeps: plan.unchanged };
+    const restarts = plan.inPlace ? 0 : plan.updated;
+    const keeps = plan.unchanged + plan.updated - restarts;
+    const counts = { restarts, starts: plan.added, removes: plan.removed, keeps };
     const parts = Object.entries(counts)
         .filter(([, n]) => n > 0)
         .map(([verb, n], i) => `${verb} ${i ? number(n) : count(n, "instance")}`);

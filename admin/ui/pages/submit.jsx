@@ -1,6 +1,6 @@
 // The form that submits a job: what would this change, and will it run?
 import { useEffect, useState } from "react";
-import { applyJob, exportJob, planJob } from "../lib/deploy";
+import { applyJob, changesNothing, exportJob, planJob } from "../lib/deploy";
 import { jobName } from "../lib/jobs.js";
 import { useRead } from "../lib/live.js";
 import { go } from "../lib/route.js";
@@ -61,7 +61,7 @@ export function usePlan(text) {
         plan,
         error: error ?? plan?.rejection ?? (sent.text === text ? sent.error : null),
         isInvalid: !!error,
-        canSend: !!plan && !plan.rejection && plan.action !== "NONE" && !sent.busy,
+        canSend: !!plan && !plan.rejection && !changesNothing(plan) && !sent.busy,
         send,
         again: () => again(null),
     };
