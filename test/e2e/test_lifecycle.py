@@ -6,7 +6,7 @@ import unittest
 import test_containers
 from cluster import Cluster, wait_until
 from command_line import client_env, run_aurora
-from secured import require_logins
+from secured import aurora, require_logins
 from test_containers import DEADLINE_S, SHELL
 from test_launch_commands import image_with_stop_signal
 from tiers import extended
@@ -36,6 +36,11 @@ class Base(test_containers.OnCluster):
 
 
 class Stopping(Base):
+    @classmethod
+    def configure(cls):
+        if not test_containers.IS_REAL:
+            cls.c.master.argv.append("--enforce-memory")
+
     def assert_stopped_by(self, signal, jobs):
         for name, fields in jobs.items():
             self.apply(name, stop_signal=signal.lower(), stop="40s", env={"P": PROGRAM}, **fields)
@@ -177,13 +182,15 @@ class Health(Base):
 class Permission(unittest.TestCase):
     def test_the_cause_is_output_of_the_job(self):
         c = self.enterContext(Cluster(start=False))
-        require_logins(c)
+        require_logins(c, "-private_reads=true")
         c.start()
-        c.rpc("applyJob", job="www-data/prod/a", command="sleep 999", health=MARKS | {"command": "echo private; false"})
+        c.rpc("applyJob", job="www-data/prod/a", command="sleep 999", health=MARKS | {"command": "echo hush; false"})
         c.wait_statuses(["RUNNING"])
-        done = run_aurora("job", "status", "www-data/prod/a", env=client_env(c.scheduler.http_port))
+        self.assertIn("Last line: hush", aurora(c, "job status www-data/prod/a", user="root").stdout)
+        done = aurora(c, "job status www-data/prod/a", user="stranger")
+        self.assertEqual(0, done.returncode)
         self.assertIn("needs the permission", done.stdout)
-        self.assertNotIn("private", done.stdout + done.stderr + c.scheduler.log)
+        self.assertNotIn("hush", done.stdout + c.scheduler.log)
 
 
 if __name__ == "__main__":

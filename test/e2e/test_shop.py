@@ -42,6 +42,12 @@ class Shop(unittest.TestCase):
         n = len(visitor.responses)
         wait_until(lambda: len(visitor.responses) >= n + 10, DEADLINE_S, what="responses")
 
+    def assert_recovers(self, visitor):
+        self.wait_served(visitor)
+        visitor.failures.clear()
+        self.wait_served(visitor)
+        self.assertEqual([], visitor.failures)
+
     def test_the_file_plans_without_a_warning(self):
         text = self.aurora("job", "plan", SHOP)
         self.assertEqual(2, text.count("Would create"), text)
@@ -68,6 +74,7 @@ class Shop(unittest.TestCase):
         self.aurora("job", "restart", "--watch-secs=4", DB)
         self.wait_served(visitor)
         print(f"{len(visitor.responses)} requests, {len(visitor.failures)} failed while the database restarted")
+        self.assert_recovers(visitor)
 
         # The default of `failures` would kill at the third check.
         self.aurora("job", "stop", DB)
@@ -75,10 +82,7 @@ class Shop(unittest.TestCase):
         wait_until(lambda: self.aurora("task", "logs", APP + "/0").count('/ready HTTP/1.1" 503') > 3, DEADLINE_S,
                    pause=1)
         self.aurora("job", "start", DB)
-        self.wait_served(visitor)
-        visitor.failures.clear()
-        self.wait_served(visitor)
-        self.assertEqual([], visitor.failures)
+        self.assert_recovers(visitor)
         self.assertEqual(web_tasks, self.ids("app"))
 
         logs = [self.c.scheduler.get(f"/api/v1/output?task={task}&file=stderr&own=1").decode()

@@ -69,7 +69,8 @@ void diagnosis_add_pending(struct buf *out, struct cluster *c, const struct api_
     arena_release(&a);
 }
 
-/* `has_failed`: the check is known to have, so a log that cannot be read is worth a line. Returns whether it can be read. */
+/* `has_failed`: the check is known to have, so a log that cannot be read is worth a line.
+ * Returns whether it can be read. */
 static bool add_check(struct buf *out, struct cluster *c, int32_t instance, struct str task_id, bool has_failed)
 {
     struct arena a = { 0 };
