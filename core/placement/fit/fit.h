@@ -73,6 +73,9 @@ enum obstacle_type {
     OBSTACLE_RESERVED,       /* the same, by a task that has preempted others */
     OBSTACLE_AWAITED,        /* by a successor whose predecessor still runs */
     OBSTACLE_RETAINED,       /* for the rollback of an update */
+    /* core/placement/storage_checks.h */
+    OBSTACLE_STORAGE_ELSEWHERE,
+    OBSTACLE_STORAGE_MISSING,
     /* Only `explain` tells these apart. */
     OBSTACLE_FULL,        /* nothing is free */
     OBSTACLE_STARTING,    /* as many tasks as may start at a time */

@@ -675,6 +675,8 @@ struct CommandTask {
   14: optional RegistryLogin registry
   /** Subdirectories of the persistent volume by name, each with its absolute path in the image. */
   15: optional map<string, string> dataMounts
+  /** Shared directories of the role and environment by name, each with its path, which ":ro" may follow. */
+  59: optional map<string, string> storage
   /** Variables whose placeholders are expanded, also %secret:NAME%. */
   17: optional map<string, string> templates
   /** Later entries win, and all other variables win over them. */
