@@ -55,6 +55,13 @@ const char *mount_point_problem(struct str path, enum mount_source source)
     return spelling_problem((struct str){ path.p + 1, path.n - 1 });
 }
 
+struct launch_volumes launch_volumes(const struct launch_plan *plan)
+{
+    const struct api_container *c = plan->task->container;
+    if (!plan->in_docker && c && c->mesos) return (struct launch_volumes){ c->mesos->volumes, c->mesos->n_volumes };
+    return (struct launch_volumes){ launch_command(plan)->volumes, launch_command(plan)->n_volumes };
+}
+
 struct str sandbox_mount_source(uint32_t index, struct arena *a)
 {
     return arena_strf(a, HIDDEN_FILE_PREFIX "mount-%u", index);

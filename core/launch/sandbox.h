@@ -46,6 +46,13 @@ enum mount_source {
     MOUNT_OF_HOST,        /* an entry of `volumes` with `docker` */
 };
 
+/* The job's `volumes`, which each containerizer has in another field. */
+struct launch_volumes {
+    const struct api_volume *v;
+    uint32_t n;
+};
+struct launch_volumes launch_volumes(const struct launch_plan *plan);
+
 /* The rule that a mount point breaks, as in "must be an absolute path", or NULL. */
 const char *mount_point_problem(struct str path, enum mount_source source);
 /* The same for a path that is relative to the sandbox. */
