@@ -4,6 +4,7 @@
 
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
+#include "core/launch/shared_storage.h"
 #include "core/thrift/task_data.h"
 
 #include <assert.h>
@@ -208,6 +209,27 @@ void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *pla
         m->volumes[m->n_volumes++] = data_volume(plan, source, plan->data_mounts[i].path, a);
     }
     if (launch_needs_volume_group(plan)) container_add_parameter(m, STR("group-add"), STR(VOLUME_GROUP_ID), a);
+}
+
+void container_add_storage(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct str flag, struct arena *a)
+{
+    make_room_for_volumes(m, storage_count(plan), a);
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct storage_mount mount = storage_mount_at(plan, i);
+        struct str source = storage_source(storage_site_of(flag), plan->task->job, mount.name, a);
+
+        /* For a volume, Docker would create a source that has been unmounted since the check. */
+        if (m->docker) {
+            struct str value = arena_strf(a, "type=bind,source=%s,target=%.*s%s", source.p, STR_ARG(mount.path),
+                                          mount.is_read_only ? ",readonly" : "");
+            container_add_parameter(m, STR("mount"), value, a);
+            continue;
+        }
+
+        Mesos__Volume *v = volume(&(struct api_volume){ .container_path = mount.path, .host_path = source }, a);
+        if (!mount.is_read_only) v->mode = MESOS__VOLUME__MODE__RW;
+        m->volumes[m->n_volumes++] = v;
+    }
 }
 
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a)

@@ -26,6 +26,8 @@ void container_pull_always(Mesos__ContainerInfo *m);
 void container_add_parameter(Mesos__ContainerInfo *docker, struct str key, struct str value, struct arena *a);
 /* Mounts what the main process has beyond Aurora's container: Docker's volumes, files, and the persistent volume. */
 void container_add_mounts(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct arena *a);
+/* Mounts the directories of `storage`. `flag` is -shared_storage. */
+void container_add_storage(Mesos__ContainerInfo *m, const struct launch_plan *plan, struct str flag, struct arena *a);
 /* Gives a member with an image the directory `shared`. Others get a link from their script: a fetched archive could
  * replace the mount point by a link, and root would mount over any directory of the host. m may be NULL. */
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a);

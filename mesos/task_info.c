@@ -226,6 +226,7 @@ static void set_main_process(struct builder *b, const struct executor *x, struct
 {
     const struct api_command_task *c = launch_command(b->plan);
     set_container(b);
+    if (c->n_storage) container_add_storage(container_of_task(b->info, b->a), b->plan, x->policy.shared_storage, b->a);
     process_describe(b->info, &(struct process){ b->task, b->plan, &b->plan->processes[0], &x->policy, secrets }, b->a);
     if (c->limits) set_limits(b->info, c->limits, b->a);
     b->info->command = command_with_uris(b->info->command, x, b);

@@ -53,7 +53,12 @@ bool check_stop_signal(const struct api_task_config *task, const struct api_comm
                        struct jobspec_report *report);
 bool check_restart_after(const struct api_task_config *task, struct jobspec_report *report);
 
+/* check_storage.c */
+bool check_storage(const struct checked_task *t);
+
 /* check_files.c */
+/* What besides `files` and `storage` uses this path of the sandbox, or NULL. */
+const char *sandbox_path_user(const struct checked_task *t, struct str path);
 /* `at` may be NULL. */
 bool check_file_count(struct jobspec_report *r, const struct node *at, uint32_t count);
 bool check_files(struct checked_task *t);

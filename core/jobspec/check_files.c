@@ -11,8 +11,7 @@ static bool paths_overlap_volumes(struct str path, const struct api_volume *volu
     return false;
 }
 
-/* What else uses this path of the sandbox, or NULL. */
-static const char *other_user(const struct checked_task *t, struct str path)
+const char *sandbox_path_user(const struct checked_task *t, struct str path)
 {
     const struct api_mesos_container *mesos = t->task->container ? t->task->container->mesos : NULL;
     if (paths_overlap(path, STR("stdout")) || paths_overlap(path, STR("stderr"))) return "the output of the task";
@@ -42,7 +41,7 @@ static bool check_path(const struct checked_task *t, const struct api_task_file 
     const char *problem = sandbox_path_problem(file->path);
     if (problem) return report_error(r, NULL, "files: %s %s", name, problem);
 
-    const char *other = other_user(t, file->path);
+    const char *other = sandbox_path_user(t, file->path);
     for (const struct api_task_file *earlier = t->command->files; !other && earlier < file; earlier++)
         if (paths_overlap(earlier->path, file->path)) other = report_quote(r, earlier->path);
     return !other || report_error(r, NULL, "files: %s collides with %s; choose another path", name, other);

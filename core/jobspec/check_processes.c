@@ -207,7 +207,7 @@ bool check_extended_task(const struct launch_plan *plan, struct jobspec_report *
     struct checked_task t = { .plan = plan, .task = plan->task, .command = command, .report = report };
     if (!check_port_details(&t) || !check_process(&t, "", command, plan->has_image) || !check_docker_entrypoint(&t) ||
         !check_sidecars(&t) || !check_resources(&t) || !check_files(&t) || !check_checksums(&t) ||
-        !check_docker_volumes(&t) || !check_pull(&t) || !check_data_mounts(&t))
+        !check_docker_volumes(&t) || !check_pull(&t) || !check_data_mounts(&t) || !check_storage(&t))
         return false;
 
     return plan->secrets.n <= LIMIT_TASK_SECRETS ||

@@ -92,6 +92,9 @@ static struct str encode_newer_fields(const struct api_command_task *c, struct a
     newer.has_environment = newer.has_kill_grace_secs = false;
     newer.health_check = NULL;
 
+    /* An older leader would take an object without any field that it knows for a shell command. */
+    if (c->has_storage && !c->command.p) newer.has_arguments = true;
+
     struct buf out = { 0 };
     json_write(&out, &api_command_task_desc, &newer, JSON_PLAIN);
     struct str object = move_to_arena(&out, a);

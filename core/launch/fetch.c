@@ -70,7 +70,8 @@ static bool root_uses_sandbox(const struct launch_plan *plan)
     /* Docker's output goes to `stdout` and `stderr`, and the command executor's image is mounted at `.rootfs`. */
     if (plan->kind == LAUNCH_DOCKER || plan->kind == LAUNCH_IMAGE) return true;
 
-    /* Mount points: `data`, `shared`, and relative paths of `volumes`. */
+    /* Mount points: `data`, `shared`, and relative paths of `storage` and `volumes`. */
+    if (launch_command(plan)->n_storage && !plan->has_image) return true;
     if (plan->has_data || (plan->has_image && launch_has_sidecars(plan))) return true;
     const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
     for (uint32_t i = 0; mesos && i < mesos->n_volumes; i++)

@@ -102,13 +102,14 @@ struct launch_plan {
     uint32_t n_data_mounts;
 };
 
-/* The flags that concern launches. Each admits something, or chooses a user; none changes a plan. */
+/* The flags that concern launches. Each admits something, or chooses a user or a path; none changes a plan. */
 struct launch_policy {
     bool allow_root;           /* -allow_root_jobs */
     bool as_executor_user;     /* -command_user=EXECUTOR_USER */
     bool trust_archives;       /* -trust_fetched_archives */
     bool denies_docker_config; /* -allow_fetched_docker_config=false */
     struct str trusted_images; /* -trusted_images */
+    struct str shared_storage; /* -shared_storage */
 };
 
 /* The plan is in the arena and points into the task, which need not be valid. */

@@ -3,6 +3,7 @@
 #include "core/base/text.h"
 #include "core/launch/registry.h"
 #include "core/launch/sandbox.h"
+#include "core/launch/shared_storage.h"
 #include "core/thrift/task_data.h"
 
 #include "scripts.gen.h"
@@ -74,6 +75,8 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
     if (launch_has_sidecars(plan)) add_kept_path(&kept, STR(SHARED_DIRECTORY));
     if (plan->registry_secret.p) add_kept_path(&kept, STR(REGISTRY_LOGIN_DIRECTORY));
     for (uint32_t i = 0; i < plan->n_files; i++) add_kept_path(&kept, plan->files[i].file->path);
+    for (uint32_t i = 0; !plan->has_image && i < storage_count(plan); i++)
+        add_kept_path(&kept, storage_mount_at(plan, i).path);
 
     const struct api_mesos_container *mesos = plan->task->container ? plan->task->container->mesos : NULL;
     for (uint32_t i = 0; mesos && i < mesos->n_volumes; i++) add_kept_path(&kept, mesos->volumes[i].container_path);
@@ -115,6 +118,12 @@ static void add_sandbox(struct buf *out, const struct launch_plan *plan, const s
     if (process->sidecar.p) return;
 
     if (plan->kind == LAUNCH_GROUP && plan->has_data && !process->has_image) buf_adds(out, SCRIPT_LINK_DATA);
+
+    /* An agent without the isolator filesystem/linux may ignore a mount. */
+    for (uint32_t i = 0; !plan->has_image && i < storage_count(plan); i++) {
+        add_shell_word(out, "(cd ./", storage_mount_at(plan, i).path);
+        buf_adds(out, ") || exit\n");
+    }
     add_fetches(out, plan, policy, form, a);
 }
 

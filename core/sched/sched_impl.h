@@ -144,6 +144,7 @@ struct sched {
     struct members *members;
     struct downloads *downloads;
     struct placement *placement;
+    struct storage_checks *storage_checks;
     struct reconcile *reconcile;
     struct history *history;
     struct gate *gate;

@@ -7,6 +7,9 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
+#include "core/launch/docker_parameters.h"
+#include "core/launch/host_paths.h"
+#include "core/launch/shared_storage.h"
 #include "core/tasks/launch_notices.h"
 #include "net/url.h"
 #include "zk/detector.h"
@@ -373,6 +376,26 @@ bool settings_zookeeper(const struct flags *f)
     return endpoints && *endpoints;
 }
 
+static int check_host_access(const struct sched_config *c, struct buf *err_text)
+{
+    const struct {
+        const char *name;
+        struct str value;
+        const char *(*problem_of)(struct str value);
+    } flags[] = {
+        { "allowed_docker_parameters", c->allowed_docker_parameters, docker_parameters_flag_problem },
+        { "allowed_host_paths", c->allowed_host_paths, host_paths_flag_problem },
+        { "shared_storage", c->shared_storage, storage_flag_problem },
+    };
+    for (size_t i = 0; i < sizeof(flags) / sizeof(*flags); i++) {
+        const char *problem = flags[i].problem_of(flags[i].value);
+        if (!problem) continue;
+        buf_addf(err_text, "-%s %s (got \"%.*s\")", flags[i].name, problem, STR_ARG(flags[i].value));
+        return ERR_INVALID;
+    }
+    return 0;
+}
+
 int settings_from_flags(struct settings *s, const struct flags *f, struct buf *err_text)
 {
     sched_config_defaults(&s->sched);
@@ -387,6 +410,7 @@ int settings_from_flags(struct settings *s, const struct flags *f, struct buf *e
     if (check_zookeeper(f, err_text) != 0) return ERR_INVALID;
     if (check_log_entry_size(f, err_text) != 0) return ERR_INVALID;
     if (check_tls(f, err_text) != 0 || check_files_url(f, err_text) != 0) return ERR_INVALID;
+    if (check_host_access(&s->sched, err_text) != 0) return ERR_INVALID;
     if (set_environments(s, f, err_text) != 0) return ERR_INVALID;
     if (set_executors(s, f, err_text) != 0) return ERR_INVALID;
     if (read_flag_file(s, f, FLAG_tier_config, &tiers, err_text) != 0) return ERR_INVALID;

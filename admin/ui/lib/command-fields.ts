@@ -46,6 +46,7 @@ export interface CommandTask extends Process {
     dockerInit?: boolean;
     registry?: { secret?: string };
     dataMounts?: Record<string, string>;
+    storage?: Record<string, string>;
 }
 
 export interface TaskConfig {
@@ -135,6 +136,7 @@ export const commandRows = (task: CommandTask): Row[] => [
     ["Docker init", task.dockerInit?.toString()],
     ["Registry login", task.registry?.secret && `secret "${task.registry.secret}"`],
     ...Object.entries(task.dataMounts ?? {}).map(([name, path]): Row => [`Data ${name} mounted at`, path]),
+    ...Object.entries(task.storage ?? {}).map(([name, path]): Row => [`Shared ${name} mounted at`, path]),
     ...(task.files ?? []).flatMap(fileRows),
     ...(task.sidecars ?? []).flatMap(sidecarRows),
 ];

@@ -1,0 +1,10 @@
+/* Admits a job's `storage`, and warns of the files that a change of it leaves behind. */
+#ifndef AURORA_CORE_JOBS_STORAGE_CHANGES_H
+#define AURORA_CORE_JOBS_STORAGE_CHANGES_H
+
+#include "core/jobs/checks.h"
+
+/* The task must be valid. False if the command has failed. */
+bool storage_accept(struct command *c, const struct api_task_config *task);
+
+#endif
