@@ -11,6 +11,7 @@
 #include "core/placement/black_holes.h"
 #include "core/placement/placement.h"
 #include "core/placement/host_check.h"
+#include "core/placement/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/restart/restart.h"
@@ -41,6 +42,7 @@ const struct sched_feature *const sched_features[] = {
     &preemption_feature,
     &black_holes_feature,
     &host_check_feature,
+    &storage_checks_feature,
     &task_timers_feature,
     &kills_feature,
     &members_feature,

@@ -176,7 +176,6 @@ static Mesos__Offer__Operation *grow_operation(Mesos__Resource *volume, Mesos__R
 static Mesos__Offer__Operation *launch_on_volume(Mesos__Resource *volume, struct str task_id, struct str script,
                                                  const Mesos__Offer *offer, struct arena *a)
 {
-    assert(volume->disk && volume->disk->persistence);
     Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
     info->task_id = proto_new(&mesos__task_id__descriptor, a);
     info->task_id->value = proto_str(task_id, a);
@@ -205,6 +204,11 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         if (wanted->transfer && !wanted->creates) {
             ops[n++] = launch_of(transfer_task_info(wanted->transfer, NULL, offer, scheduler, a), a);
             continue;
+        }
+        if (wanted->check.disk) {
+            offered = copy_resource(offered, a);
+            offered->scalar = proto_new(&mesos__value__scalar__descriptor, a);
+            offered->scalar->value = (double)wanted->check.disk / 1000;
         }
         if (wanted->check.task_id.p) {
             ops[n++] = launch_on_volume(offered, wanted->check.task_id, wanted->check.script, offer, a);

@@ -2,6 +2,7 @@
 
 #include "core/base/limits.h"
 #include "core/jobs/docker_owner.h"
+#include "core/jobs/storage_changes.h"
 #include "core/jobs/volume_commands.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
@@ -40,7 +41,7 @@ bool task_accept(struct command *c, struct api_task_config *task, int32_t instan
     add_warnings(c, &v);
     docker_owner_keep(c, task);
     thrift_normalize(&api_task_config_desc, task, c->a);
-    return data_accept(c, task);
+    return storage_accept(c, task) && data_accept(c, task);
 }
 
 struct api_job_configuration *job_accept(struct command *c, const struct api_job_configuration *sent,
@@ -59,7 +60,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
     add_warnings(c, &v);
     docker_owner_keep(c, job->task_config);
     thrift_normalize(&api_job_configuration_desc, job, c->a);
-    return data_accept(c, job->task_config) ? job : NULL;
+    return storage_accept(c, job->task_config) && data_accept(c, job->task_config) ? job : NULL;
 }
 
 struct config *config_accept(struct command *c, const struct api_task_config *task)

@@ -2,6 +2,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/text.h"
+#include "core/jobs/host_access.h"
 #include "core/launch/sandbox.h"
 #include "core/launch/size.h"
 #include "core/tasks/launch_notices.h"
@@ -81,8 +82,7 @@ static bool check_command(struct validation *v, const struct api_task_config *t)
     if (too_large) buf_adds(&why, too_large);
     bool ok = !why.len || FAIL(v, "Invalid data for executor 'CommandExecutor': %s", buf_cstr(&why));
     buf_release(&why);
-    if (ok && task.n_volumes && !v->config->allow_container_volumes)
-        return FAIL(v, "This scheduler is configured to disallow container volumes.");
+    if (ok && task.n_volumes) return admit_host_paths(v, t);
     return ok;
 }
 
@@ -118,27 +118,12 @@ static bool check_constraints(struct validation *v, const struct api_task_config
     return true;
 }
 
-static void default_parameters(struct validation *v, struct api_docker_container *d)
-{
-    uint32_t n = v->config->n_default_docker_parameters;
-    d->has_parameters = true;
-    d->n_parameters = n;
-    d->parameters = ARENA_ARRAY(v->arena, struct api_docker_parameter, n);
-    for (uint32_t i = 0; i < n; i++) {
-        d->parameters[i].name = arena_str(v->arena, v->config->default_docker_parameters[i].name);
-        d->parameters[i].value = arena_str(v->arena, v->config->default_docker_parameters[i].value);
-    }
-}
-
 static bool check_docker(struct validation *v, struct api_task_config *t)
 {
     struct api_docker_container *d = t->container ? t->container->docker : NULL;
     if (!d) return true;
     if (!d->image.p) return FAIL(v, "A container must specify an image.");
-    if (!d->n_parameters)
-        default_parameters(v, d);
-    else if (!v->config->allow_docker_parameters)
-        return FAIL(v, "This scheduler is configured to disallow Docker parameters.");
+    if (!admit_docker_parameters(v, d)) return false;
     if (v->config->require_docker_use_executor && !t->executor_config)
         return FAIL(v, "This scheduler is configured to require an executor for Docker-based tasks.");
     return true;
@@ -204,8 +189,7 @@ static bool check_features(struct validation *v, const struct api_task_config *t
 {
     if (t->n_mesos_fetcher_uris && !v->config->enable_mesos_fetcher)
         return FAIL(v, "Mesos Fetcher for individual jobs is disabled in this cluster.");
-    if (t->container && t->container->mesos && t->container->mesos->n_volumes && !v->config->allow_container_volumes)
-        return FAIL(v, "This scheduler is configured to disallow container volumes.");
+    if (t->container && t->container->mesos && t->container->mesos->n_volumes && !admit_host_paths(v, t)) return false;
     if (!launch_may_have_problem(t)) return true;
 
     struct launch_policy policy = launch_policy_of(v->config);

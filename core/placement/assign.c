@@ -10,6 +10,7 @@
 #include "core/launch/variables.h"
 #include "core/placement/assignment.h"
 #include "core/placement/fixed_ports.h"
+#include "core/placement/storage_checks.h"
 #include "core/tasks/tasks.h"
 
 #include <assert.h>
@@ -300,6 +301,10 @@ void group_place_next(struct sched *s, struct group *g, struct held_offer *o)
     const struct task *t = store_task(s->store, g->unbooked->id);
     assert(t && t->status == API_SCHEDULE_STATUS_PENDING);
     assert(t->config == g->config);
+    if (config_has_storage(g->config) && storage_delays_launch(s, t, o)) {
+        booking_add(s, g, o);
+        return;
+    }
     const struct carve *volume = g->data.size ? data_take(s, g, o) : NULL;
     if (g->data.size && !volume) {
         booking_add(s, g, o);

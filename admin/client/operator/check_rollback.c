@@ -108,6 +108,7 @@ static void find_in_transfers(struct check *c)
 static const char *unsupported_part(enum target target, const struct api_task_config *task)
 {
     if (launch_command(launch_plan_make(task, &client.arena))->has_docker_init) return "Field \"docker.init\"";
+    if (launch_command(launch_plan_make(task, &client.arena))->has_storage) return "Field \"storage\"";
     if (target >= TARGET_0_4) return NULL;
     if (target == TARGET_0_3) return jobspec_field_of_0_4(task, &client.arena);
     if (target == TARGET_JAVA && executor_runs_command(task->executor_config)) return "A job without \"executor\"";

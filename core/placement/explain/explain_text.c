@@ -73,6 +73,10 @@ static const struct {
 } texts[] = {
     [OBSTACLE_LACKS] = { "Agent lacks the containerizer or image provider", "cannot run its container",
                          "cannot run its container" },
+    [OBSTACLE_STORAGE_ELSEWHERE] = { "Not the agent of -shared_storage", "is not named in -shared_storage",
+                                     "are not named in -shared_storage" },
+    [OBSTACLE_STORAGE_MISSING] = { "Shared storage is not mounted, or unusable", "lacks a usable shared storage",
+                                   "lack a usable shared storage" },
     [OBSTACLE_FULL] = { "No free resources", "has no free resources", "have no free resources" },
     [OBSTACLE_RESTS] = { "Agent is quarantined: tasks fail at startup", "is quarantined because tasks fail at startup",
                          "are quarantined because tasks fail at startup" },
@@ -253,6 +257,9 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     if (o->type == OBSTACLE_RESERVED || o->type == OBSTACLE_STARTING)
         remedy(r, STR("Wait a few minutes: agents are temporarily unavailable."));
     if (o->type == OBSTACLE_LACKS) remedy(r, STR("Give the agents the flags that 'aurora_admin check' names."));
+    if (o->type == OBSTACLE_STORAGE_MISSING)
+        remedy(r, STR("Mount the directory of -shared_storage on the agents. If it is mounted and new, create "
+                      "'aurora-storage' in it."));
     if (o->type == OBSTACLE_CLAIMED)
         remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
     if (o->type == OBSTACLE_AWAITED)

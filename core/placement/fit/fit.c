@@ -5,6 +5,7 @@
 #include "core/placement/agent_roster.h"
 #include "core/placement/black_holes.h"
 #include "core/placement/placement_impl.h"
+#include "core/placement/storage_checks.h"
 #include "core/thrift/job_key.h"
 
 #include <assert.h>
@@ -81,6 +82,9 @@ static enum obstacle_type check_agent(const struct sched *s, const struct fit_qu
         a->vetoes = (struct vetoes){ { { VETO_CONSTRAINT_MISMATCH, what, SCORE_CONSTRAINT } }, 1 };
         return OBSTACLE_LACKS;
     }
+
+    enum obstacle_type of_storage = config_has_storage(q->config) ? storage_obstacle(s, q->config, a) : OBSTACLE_NONE;
+    if (of_storage) return of_storage;
 
     if (o && o->rank != OFFER_RESTING) return OBSTACLE_NONE;
     if (agent_trust(s, a->agent.id) == AGENT_RESTS) return OBSTACLE_RESTS;
@@ -327,6 +331,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
     if (q->horizon != FIT_SETTLED) return FIT_NOT_NOW;
     if (!a->agent.host) return fit_offers_are_in(s) ? FIT_NEVER : FIT_UNKNOWN;
     if (a->obstacle == OBSTACLE_LACKS || !filter_host(a->agent.host, q->config->api)) return FIT_NEVER;
+    if (a->obstacle == OBSTACLE_STORAGE_ELSEWHERE) return FIT_NEVER;
     if (!fit_is_shortage(a) && a->obstacle != OBSTACLE_ABSENT) return FIT_NOT_NOW;
 
     /* Mesos offers only what is free, so an agent is unknown until it has had the time to make an offer. */
