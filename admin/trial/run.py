@@ -187,6 +187,16 @@ class Run:
         tls = {f"LIBPROCESS_SSL_{name}": value for name, value in (files | switches).items()}
         return {"LIBPROCESS_IP": "127.0.0.1"} | tls
 
+    def prepare_storage(self) -> list[str]:
+        """The flags for `storage`. Both agents have its directory, as if it were a network mount."""
+        directory = os.path.realpath(f"{self.folder}/mesos") + "/storage"
+        if re.search(r'[,"\x00-\x1f]', directory):
+            say(f'warning: jobs cannot have "storage", because Docker cannot mount {directory!r}')
+            return []
+        make_private_directory(directory)
+        make_private_directory(f"{directory}/aurora-storage")
+        return [f"-shared_storage={directory}"]
+
     def start_all(self, more_ports: Sequence[int] = (), has_names: bool = True) -> None:
         os.makedirs(self.folder, 0o755, exist_ok=True)  # the users of jobs must reach their sandboxes
         if os.lstat(self.folder).st_uid != os.geteuid():  # its log decides which commands run
@@ -207,7 +217,7 @@ class Run:
                     "-allowed_hosts=localhost", "-enable_task_exec",
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
                     f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
-                    "-mesos_role=aurora", *CONTAINERS,
+                    "-mesos_role=aurora", *CONTAINERS, *self.prepare_storage(),
                     "-thermos_executor_path=/dev/null",  # for .aurora files; mesos-local simulates their tasks
                     f"-secrets_key_file={self.folder}/secrets.key",
                     f"-secrets_dir={self.folder}/secrets", f"-dns_port={self.dns}",

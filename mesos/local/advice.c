@@ -1,5 +1,7 @@
 #include "mesos/local/advice.h"
 
+#include "core/launch/docker_parameters.h"
+#include "core/launch/host_paths.h"
 #include "core/launch/plan.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
@@ -137,6 +139,24 @@ static void review_container(struct review *r)
     }
 }
 
+/* The trial's scheduler allows all parameters and paths. */
+static void review_ready_settings(struct review *r)
+{
+    const char *consequence = "a cluster with the ready settings will reject the job";
+    const struct api_docker_container *docker = r->plan->in_docker ? r->plan->task->container->docker : NULL;
+    for (uint32_t i = 0; docker && i < docker->n_parameters; i++) {
+        if (docker_parameter_is_harmless(docker->parameters[i].name, docker->parameters[i].value)) continue;
+        buf_addf(&r->why, "-allowed_docker_parameters lacks \"%.*s\" with this value",
+                 STR_ARG(docker->parameters[i].name));
+        add_line(r, consequence);
+    }
+
+    const char *problem = host_paths_problem(STR("harmless"), r->plan, r->arena);
+    if (!problem) return;
+    buf_adds(&r->why, problem);
+    add_line(r, consequence);
+}
+
 /* ---------------- fixed ports ---------------- */
 
 /* The error of a listener on all addresses, or 0. */
@@ -217,7 +237,7 @@ static const struct api_job_configuration *read_job(const struct http_request *r
     struct api_job_configuration *job = ARENA_NEW(arena, struct api_job_configuration);
     size_t used;
     if (tbinary_read(request->body.p, request->body.n, &api_job_configuration_desc, job, arena, &used)) return NULL;
-    if (!job->key || !job->key->role.p || !job->task_config) return NULL;
+    if (!job->key || !job->key->role.p || !job->task_config || !job->task_config->job) return NULL;
     return job;
 }
 
@@ -244,6 +264,7 @@ static bool respond(const struct advisor *a, struct http_request *request, const
         review_container(&r);
         for (uint32_t i = 0; i < command->n_ports; i++)
             if (command->ports[i].has_host) review_port(&r, &command->ports[i]);
+        review_ready_settings(&r);
     }
     http_respond_buf(request, r.job ? 200 : 400, "text/plain; charset=utf-8", NULL, 0, &r.lines);
     buf_release(&r.lines);

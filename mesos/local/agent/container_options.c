@@ -2,7 +2,10 @@
 
 #include "mesos/local/agent/container_variables.h"
 #include "mesos/local/agent/mounts.h"
+#include "mesos/local/agent/storage.h"
 #include "mesos/local/agent/volumes.h"
+
+#include "core/launch/docker_parameters.h"
 
 #include <arpa/inet.h>
 #include <math.h>
@@ -167,6 +170,10 @@ static bool translate_mesos(const struct translation *t, const cJSON *image)
     if (!task_info_image(t->info)) {
         options_host_files(options, true);
         words_addf(options, "--volume=%s:%s", t->run->config->work_dir, t->run->config->work_dir);
+        if (!storage_add_options(t->run, options)) {
+            buf_adds(t->err_text, "Failed to link a shared directory");
+            return false;
+        }
         words_addf(options, "--workdir=%s", t->run->sandbox.path);
     } else if (!own_directory || !*own_directory) {
         WORDS_ADD(options, "--workdir=" SANDBOX_IN_IMAGE);
@@ -191,11 +198,12 @@ static bool refuse_confined(const struct translation *t, const char *what, const
 
 bool options_confined_allows(const char *key, const char *value, struct buf *err_text)
 {
-    /* A tmpfs and locked memory count toward the container's memory. */
+    if (docker_parameter_is_harmless(str_c(key), str_c(value))) return true;
+
+    /* The trial also accepts these, with values that it checks less. container_variables.c confines the variables. */
     static const char harmless[] =
         "^((entrypoint|user|workdir|hostname|add-host|dns|init|read-only|shm-size|stop-signal|cap-drop|env|env-file)=.*"
-        "|pids-limit=[0-9]+|security-opt=no-new-privileges([:=]true)?"
-        "|ulimit=((nofile|nproc|memlock|stack|fsize|cpu)=[-0-9:]+|core=0(:0)?)"
+        "|pids-limit=[0-9]+"
         "|tmpfs=/[^:]*(:((r[ow]|exec|no(exec|suid|dev|atime)|(size|mode|uid|gid)=[0-9]+[kKmMgG]?)(,|$))+)?)$";
     regex_t pattern;
     if (regcomp(&pattern, harmless, REG_EXTENDED | REG_NOSUB)) abort(); /* out of memory */
@@ -221,6 +229,7 @@ static bool add_parameters(const struct translation *t, bool as_role)
     for (size_t i = 0; i < d->n_parameters; i++) {
         const char *key = d->parameters[i]->key;
         if (strcmp(key, "env") == 0 || strcmp(key, "env-file") == 0) continue; /* see container_variables.c */
+        if (storage_translate_parameter(t->run->config, d->parameters[i], &t->out->options)) continue;
 
         bool is_volume_group = strcmp(key, "group-add") == 0 && strcmp(d->parameters[i]->value, VOLUME_GROUP_ID) == 0;
         if (t->run->config->is_private && is_volume_group) {
@@ -229,7 +238,7 @@ static bool add_parameters(const struct translation *t, bool as_role)
             continue;
         }
         if (t->is_confined && !options_confined_allows(key, d->parameters[i]->value, t->err_text)) return false;
-        if (as_role && strcmp(key, "user") == 0)
+        if (as_role && (strcmp(key, "user") == 0 || strcmp(key, "cap-add") == 0))
             return refuse_confined(t, "a directory of the host with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);
     }

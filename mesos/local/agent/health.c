@@ -214,7 +214,8 @@ static void begin_check(struct health *h)
     o.stdio = (uv_stdio_container_t[]){ { .flags = UV_IGNORE }, output, output };
     o.stdio_count = 3;
     process_marks_begin(h->config.mark);
-    int err = own_hosts_spawn(h->config.loop, &h->process, &o, h->is_command ? h->config.hosts_file : NULL);
+    int err = own_hosts_spawn(h->config.loop, &h->process, &o, h->is_command ? h->config.hosts_file : NULL,
+                              h->is_command ? h->config.binds : &(struct words){ 0 });
     process_marks_end();
     if (fd >= 0) close(fd);
     if (err) {

@@ -18,6 +18,7 @@ struct health_config {
     const struct sandbox *sandbox;   /* of the task, as are the environment and the user */
     char **env;
     const char *hosts_file;            /* for a command on the host (own_hosts.h) */
+    const struct words *binds;         /* for such a command too */
     const struct container *container; /* in which a command runs; NULL: on the host */
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
     struct guard *guard;

@@ -2,6 +2,7 @@
 
 #include "mesos/local/agent/container_options.h"
 #include "mesos/local/agent/files.h"
+#include "mesos/local/agent/storage.h"
 #include "mesos/local/agent/volumes.h"
 
 #include <errno.h>
@@ -87,19 +88,22 @@ static bool make_shared(const struct sandbox *s, const Mesos__Volume *v, const s
     return ok;
 }
 
-bool mounts_prepare(const struct sandbox *s, const Mesos__TaskInfo *info, const struct words *volumes,
-                    struct buf *err_text)
+bool mounts_prepare(const struct run *run, struct buf *err_text)
 {
+    const struct sandbox *s = &run->sandbox;
+    const Mesos__TaskInfo *info = run->info;
+
     /* The scheduler's commands without an image link to this directory, with no volume. */
     if (s->parent) (void)make_in_parent(s, SHARED_DIRECTORY);
     for (size_t i = 0; info->container && i < info->container->n_volumes; i++) {
         const Mesos__Volume *v = info->container->volumes[i];
         if (is_placeholder(v)) continue;
+        if (storage_is_source(run->config, v->host_path) && secret_name_valid(str_c(v->container_path))) continue;
         if (!task_info_image(info) && !(parent_path(v) && is_name(v->container_path))) {
             buf_adds(err_text, "Volumes in ContainerInfo is not supported");
             return false;
         }
-        if (parent_path(v) && !make_shared(s, v, volumes, err_text)) return false;
+        if (parent_path(v) && !make_shared(s, v, &run->volumes, err_text)) return false;
     }
     return true;
 }
@@ -230,6 +234,7 @@ static bool find_source(struct mounting *m, const Mesos__Volume *v, char source[
     const char *above = directory_above(&m->run->volumes, path);
     if (above) return subdirectory_source(m, above, path, source);
     if (parent_path(v)) return join(source, m->run->sandbox.parent, path);
+    if (storage_is_source(m->run->config, path)) return snprintf(source, PATH_MAX, "%s", path) < PATH_MAX;
     if (path[0] == '/') return host_source(m, path, v->mode == MESOS__VOLUME__MODE__RO, source);
     return sandbox_source(m, path, source);
 }

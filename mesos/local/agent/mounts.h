@@ -10,10 +10,9 @@
 
 #include "core/launch/sandbox.h"
 
-/* Before anything runs in the sandbox: creates the directories that a group shares, and the links to them. For
- * `volumes`, see struct run. False, with a reason in err_text. */
-bool mounts_prepare(const struct sandbox *s, const Mesos__TaskInfo *info, const struct words *volumes,
-                    struct buf *err_text);
+/* Before anything runs in the sandbox: creates the directories that a group shares, and the links to them. 
+ * False, with a reason in err_text. */
+bool mounts_prepare(const struct run *run, struct buf *err_text);
 /* After the fetcher: appends the options that mount the sandbox and the volumes in an image. For is_confined, see
  * container_options.h. False, with a reason in err_text. */
 bool mounts_add_options(const struct run *run, bool is_confined, struct words *out, struct buf *err_text);

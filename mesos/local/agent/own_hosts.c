@@ -1,7 +1,5 @@
 #include "mesos/local/agent/own_hosts.h"
 
-#include "mesos/local/agent/words.h"
-
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -11,13 +9,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define HOSTS "/etc/hosts"
 #define PREFIX "TASK_"
 
-enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_PROGRAM, ARG_ARGV };
+/* The program and its argv follow the binds. An empty hosts file stands for none. */
+enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_N_BIND_WORDS, ARG_BINDS };
+enum { BIND_SOURCE, BIND_NAME, BIND_MODE, BIND_WORDS };
 
 static bool write_text(const char *path, const char *text)
 {
@@ -49,7 +50,27 @@ static bool mount_hosts(const char *file)
 
     /* The host's mounts still reach the process, but none of its own reaches the host. */
     if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL)) return false;
-    return mount(file, HOSTS, NULL, MS_BIND, NULL) == 0;
+    return !*file || mount(file, HOSTS, NULL, MS_BIND, NULL) == 0;
+}
+
+static bool mount_bind(char *const bind[BIND_WORDS])
+{
+    /* Root in a container may have left a setuid program there. The second mount inherits the options of the first. */
+    const char *source = bind[BIND_SOURCE];
+    unsigned long options = MS_REMOUNT | MS_BIND | MS_NOSUID | MS_NODEV;
+    struct statvfs st;
+    if (statvfs(source, &st) == 0 && (st.f_flag & ST_NOEXEC)) options |= MS_NOEXEC;
+    if (strcmp(bind[BIND_MODE], "ro") == 0) options |= MS_RDONLY;
+    if (mount(source, source, NULL, MS_BIND, NULL) || mount(NULL, source, NULL, options, NULL)) return false;
+
+    /* The task's user owns the sandbox, and could replace the mount point by a link. */
+    int fd = open(bind[BIND_NAME], O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0) return false;
+    char target[sizeof("/proc/self/fd/2147483647")];
+    (void)snprintf(target, sizeof(target), "/proc/self/fd/%d", fd);
+    bool ok = mount(source, target, NULL, MS_BIND, NULL) == 0;
+    close(fd);
+    return ok;
 }
 
 bool own_hosts_are_possible(void)
@@ -62,16 +83,19 @@ bool own_hosts_are_possible(void)
     return status == 0;
 }
 
-int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_options_t *o, const char *hosts_file)
+int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_options_t *o, const char *hosts_file,
+                    const struct words *binds)
 {
-    if (!hosts_file) return uv_spawn(loop, process, o);
+    if (!hosts_file && !binds->n) return uv_spawn(loop, process, o);
     assert(o->env);
 
     struct words argv = { 0 }, env = { 0 };
     bool switches_user = o->flags & UV_PROCESS_SETUID;
-    WORDS_ADD(&argv, "mesos-local", OWN_HOSTS_MODE, hosts_file);
+    WORDS_ADD(&argv, "mesos-local", OWN_HOSTS_MODE, hosts_file ? hosts_file : "");
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->uid : geteuid()));
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->gid : getegid()));
+    words_addf(&argv, "%zu", binds->n);
+    for (size_t i = 0; i < binds->n; i++) WORDS_ADD(&argv, binds->v[i]);
     WORDS_ADD(&argv, o->file);
     for (char **word = o->args; *word; word++) WORDS_ADD(&argv, *word);
     for (char **word = o->env; *word; word++) words_addf(&env, PREFIX "%s", *word);
@@ -95,15 +119,19 @@ static bool become(uid_t uid, gid_t gid)
 
 int own_hosts_main(int argc, char **argv)
 {
-    if (argc <= ARG_ARGV) return 1;
+    if (argc <= ARG_BINDS) return 1;
+    long program = ARG_BINDS + strtol(argv[ARG_N_BIND_WORDS], NULL, 10);
+    if (argc <= program + 1) return 1;
     uid_t uid = (uid_t)strtoul(argv[ARG_UID], NULL, 10);
     gid_t gid = (gid_t)strtoul(argv[ARG_GID], NULL, 10);
 
-    if (mount_hosts(argv[ARG_HOSTS_FILE]) && become(uid, gid)) {
+    bool is_mounted = mount_hosts(argv[ARG_HOSTS_FILE]);
+    for (long i = ARG_BINDS; is_mounted && i < program; i += BIND_WORDS) is_mounted = mount_bind(argv + i);
+    if (is_mounted && become(uid, gid)) {
         for (char **word = environ; *word; word++)
             if (strncmp(*word, PREFIX, strlen(PREFIX)) == 0) *word += strlen(PREFIX);
-        execvp(argv[ARG_PROGRAM], argv + ARG_ARGV);
+        execvp(argv[program], argv + program + 1);
     }
-    fprintf(stderr, "Failed to launch command '%s': %s\n", argv[ARG_PROGRAM], strerror(errno));
+    fprintf(stderr, "Failed to launch command '%s': %s\n", argv[program], strerror(errno));
     return 1;
 }

@@ -37,6 +37,7 @@ struct run {
 
     struct named_task *names; /* NULL without --dns-port, and after the end */
     const char *hosts_file;   /* of a process of the host; NULL: it has the host's */
+    struct words binds;       /* of a process of the host: own_hosts.h */
     struct group_member member;
     struct container *container; /* NULL for a process of the host, and before and after */
     uv_process_t process;

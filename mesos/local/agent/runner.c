@@ -13,6 +13,7 @@
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/transfer.h"
 #include "mesos/local/agent/upkeep.h"
+#include "mesos/local/agent/storage.h"
 #include "mesos/local/agent/volumes.h"
 #include "mesos/proto.h"
 #include "net/addr.h"
@@ -71,6 +72,7 @@ static void part_closed(void *arg)
     sandbox_release(&run->sandbox);
     buf_release(&run->outcome.message);
     words_release(&run->volumes);
+    words_release(&run->binds);
     words_free(run->env);
     free(run);
     runner_maybe_closed(r);
@@ -212,6 +214,7 @@ static void start_checks(struct run *run)
                                .sandbox = &run->sandbox,
                                .env = run->env,
                                .hosts_file = run->hosts_file,
+                               .binds = &run->binds,
                                .container = run->container,
                                .network = holder ? holder : run->container,
                                .guard = run->config->guard,
@@ -276,7 +279,7 @@ static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o,
         *ret_opened = true;
         run->open_parts++;
         records_link_output(run);
-        err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file);
+        err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file, &run->binds);
     }
     if (stdout_fd >= 0) close(stdout_fd);
     if (stderr_fd >= 0) close(stderr_fd);
@@ -455,6 +458,9 @@ static void start_fetched(struct run *run)
         if (!run->awaits_network) start_container(run);
     } else if (task_info_image(run->info)) {
         start_container(run);
+    } else if (!storage_prepare_binds(run, &run->binds)) {
+        set_launch_failure(run, "Failed to create the mount point of a shared directory");
+        finish(run);
     } else {
         start_process(run);
     }
@@ -587,8 +593,8 @@ static void prepare(struct run *run, struct buf *why)
     run->records = records_begin(run);
     upkeep_expect_output(r->upkeep);
     if (r->names) join_names(run);
-    if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) ||
-        !mounts_prepare(&run->sandbox, run->info, &run->volumes, why) || !attachments_record(run, why)) {
+    if (!is_supported(run, why) || volumes_link(run, &run->volumes, why) || !mounts_prepare(run, why) ||
+        !attachments_record(run, why)) {
         set_launch_failure(run, buf_cstr(why));
         return;
     }

@@ -1,0 +1,181 @@
+"""`storage` in each kind of launch, on mesos-local and on a real Mesos, with a file system that comes and goes."""
+import json
+import os
+import shutil
+import subprocess
+import unittest
+
+import test_launch_table
+from cluster import wait_until
+from command_line import run_aurora
+from releases import build_release
+from replicas import set_flags
+from test_containers import DEADLINE_S, SHELL, archive
+from test_launch_table import IDLE, ROWS
+from tiers import extended
+
+setUpModule = test_launch_table.setUpModule
+
+RELEASE_0_5 = "a42172af"
+DOCKER = {"docker": {"image": SHELL}}
+
+
+class SharedStorageTest(test_launch_table.OnAgents):
+    @classmethod
+    def configure(cls):
+        super().configure()
+        cls.export, cls.mount_point = cls.dir / "export", cls.dir / "the network's mount"
+        cls.files = cls.export / "aurora-storage/www-data/prod"
+        cls.mount_point.mkdir()
+        cls.c.scheduler.argv += [f"-shared_storage={cls.mount_point}", "-allowed_docker_parameters=harmless"]
+
+    def setUp(self):
+        (self.export / "aurora-storage").mkdir(parents=True)
+        self.addCleanup(shutil.rmtree, self.export)
+        self.mount()
+        self.addCleanup(self.unmount)
+        super().setUp()
+
+    def mount(self):
+        subprocess.run(["mount", "--bind", self.export, self.mount_point], check=True)
+
+    def unmount(self):
+        subprocess.run(["umount", "--lazy", self.mount_point], check=True)
+
+    def restart(self, build=None, **flags):
+        """With a build, the scheduler has none of the new flags. The test's end restores it."""
+        s = self.c.scheduler
+        self.addCleanup(self.restart_as, list(s.argv))
+        set_flags(s, **flags)
+        old = [word for word in s.argv[1:] if not word.startswith(("-shared_storage", "-allowed_docker"))]
+        self.restart_as([f"{build}/aurora-scheduler", *old] if build else s.argv)
+
+    def restart_as(self, argv):
+        self.c.scheduler.stop()
+        self.c.scheduler.argv = argv
+        self.c.scheduler.start()
+
+    def wait_reason(self, name, text):
+        wait_until(lambda: text in json.dumps(self.c.rpc("getPendingReason", query={"jobName": name})),
+                   DEADLINE_S, pause=0.2, what=text)
+
+    def test_mistakes_are_rejected(self):
+        most = {f"d{i}": f"d{i}" for i in range(16)}
+        self.assertIsNone(self.rejection("bad", command="true", storage=most))
+        for storage, fields, message in (
+                (most | {"x": "x"}, {}, "at most 16"),
+                ({"../a": "a"}, {}, "a name must"),
+                ({"a" * 65: "a"}, {}, "a name must"),
+                ({"a": "/srv/a"}, {}, "a name in the sandbox"),
+                ({"a": ""}, {}, "a name in the sandbox"),
+                ({"a": "stdout"}, {}, "collides with the output"),
+                ({"a": "data"}, {"data": {"size": 1}}, "collides with the volume"),
+                ({"a": "a"}, {"files": {"a/b": {"text": ""}}}, 'one of "files"'),
+                ({"a": "a"}, DOCKER, "absolute"),
+                ({"a": "/a:z"}, DOCKER, '"ro" or "rw"'),
+                ({"a": "/a,readonly"}, DOCKER, "','"),
+                ({"a": "/a", "b": "/a:ro"}, DOCKER, "another entry"),
+                ({"a": "/a", "b": "/a/b"}, {"image": SHELL}, "another entry"),
+                (["a"], {}, "an object")):
+            with self.subTest(storage):
+                self.assertIn(message, self.rejection("bad", command="true", storage=storage, **fields) or "")
+        self.assertIn("no dot", str(self.c.rpc("planJob", job="../prod/a", command="true", storage={"a": "a"})))
+        self.assertIn("executor", self.rejection("bad", executor={"name": "AuroraExecutor"}, storage={"a": "a"}))
+
+    @extended
+    def test_each_kind_of_launch_shares_it(self):
+        for i, row in enumerate(ROWS):
+            at = "" if row.startswith("command") else "/srv/"
+            script = f"echo {row} >{at}up/{i} && test -d {at}assets && ! touch {at}assets/x"
+            self.apply(f"row{i}", service=False,
+                       **self.job(row, script, storage={"uploads": f"{at}up", "assets": f"{at}assets:ro"}))
+        for i in range(len(ROWS)):
+            self.wait_task(f"row{i}", "FINISHED")
+
+        output = self.run_batch("reader", command="cat /db/up/* && touch /db/up/new", storage={"uploads": "/db/up"},
+                                data={"size": 10, "mount": "/db"}, docker={"image": SHELL, "parameters": ["user=1000"]})
+        self.assertIn("\n".join(ROWS), output)
+        self.assertEqual((self.files / "uploads/new").stat().st_uid, 1000)
+
+    @extended
+    def test_others_do_not_see_it_and_no_archive_overwrites_it(self):
+        self.run_batch("writer", command="echo kept >up/file", storage={"up": "up"})
+        url = self.serve(archive({"up/file": b"lost"}))[0] + "/app.tar"
+        self.assertIn("kept", self.run_batch("fetcher", command="cat up/file", storage={"up": "up"}, fetch=[url]))
+        for key in ("www-data/test/environment", "nobody/prod/role"):
+            self.c.rpc("applyJob", job=key, service=False, storage={"up": "up"},
+                       command=f"test ! -e up/file && test ! -e '{self.files}/up/file'")
+            self.wait_task(key.split("/")[2], "FINISHED")
+
+    @extended
+    def test_tasks_wait_for_a_missing_mount(self):
+        jobs = {"plain": self.job("command", f"echo >>up/plain; {IDLE}", storage={"up": "up"}),
+                "boxed": self.job("docker+command", f"echo >>/up/boxed; {IDLE}", storage={"up": "/up"})}
+        for name, job in jobs.items():
+            self.apply(name, **job)
+            wait_until((self.files / "up" / name).exists, DEADLINE_S)
+        self.unmount()
+        for name in jobs:
+            self.c.rpc("restartShards", job={"role": "www-data", "environment": "prod", "name": name}, shardIds=[0])
+            self.wait_reason(name, "shared storage is not mounted")
+
+        self.restart_as(self.c.scheduler.argv)
+        self.wait_reason("boxed", "shared storage is not mounted")
+        self.run_batch("unrelated", command="true")
+        self.assertEqual(os.listdir(self.mount_point), [])
+        self.mount()
+        for name in jobs:
+            wait_until(lambda n=name: (self.files / "up" / n).read_text() == "\n\n", DEADLINE_S)
+            self.assertEqual(len(self.c.tasks(jobName=name)), 2)
+
+    @extended
+    def test_a_local_directory_is_created_only_once(self):
+        local = self.dir / "local"
+        self.restart(shared_storage=f"{local}@elsewhere")
+        self.apply("first", command="touch up/file", storage={"up": "up"}, service=False)
+        self.wait_reason("first", "the agent of -shared_storage")
+        self.run_batch("anywhere", command="true")
+        self.restart(shared_storage=f"{local}@{self.c.tasks(jobName='anywhere')[0]['assignedTask']['slaveHost']}")
+        self.wait_task("first", "FINISHED")
+
+        local.rename(self.dir / "away")
+        self.apply("second", command="cat up/file", storage={"up": "up"}, service=False)
+        self.wait_reason("second", "not mounted")
+        self.assertFalse(local.exists())
+        (self.dir / "away").rename(local)
+        self.wait_task("second", "FINISHED")
+
+    @extended
+    def test_a_plan_warns_of_files_that_stay_behind(self):
+        job = self.job("command", IDLE, storage={"old": "up"})
+        self.apply("renamed", **job)
+        self.assertNotIn("shared directory", str(self.c.rpc("planJob", job="www-data/prod/renamed", **job)))
+        plan = str(self.c.rpc("planJob", job="www-data/prod/renamed", **job | {"storage": {"new": "up"}}))
+        self.assertIn('no longer mounts the shared directory "old"', plan)
+        self.assertIn('"new" hides the files at up', plan)
+
+    @extended
+    def test_release_0_5_starts_no_task_without_it(self):
+        self.apply("stays", **self.job("command", IDLE, storage={"up": "up"}))
+        self.wait_task("stays", "RUNNING")
+        self.unmount()
+        self.apply("waits", command="touch up/done", storage={"up": "up"}, service=False)
+        self.apply("only-image", storage={"up": "/up"}, service=False, **DOCKER)
+        self.wait_reason("waits", "not mounted")
+        check = run_aurora("check", "--rollback-to=0.5.0", program="aurora_admin", status=1, build=self.c.build,
+                           env={"AURORA_URL": f"http://127.0.0.1:{self.c.scheduler.http_port}"})
+        self.assertIn('stays would no longer start. Field "storage"', check.stdout)
+
+        today = list(self.c.scheduler.argv)
+        self.restart(build_release(RELEASE_0_5))
+        self.mount()
+        for name in ("waits", "only-image"):
+            wait_until(lambda n=name: "does not know" in str(self.c.tasks(jobName=n)), DEADLINE_S, pause=0.2)
+            self.assertNotIn("RUNNING", str(self.c.tasks(jobName=name)))
+        self.restart_as(today)
+        self.run_batch("again", command="touch up/again", storage={"up": "up"})
+        self.assertEqual([task["status"] for task in self.c.tasks(jobName="stays")], ["RUNNING"])
+
+
+if __name__ == "__main__":
+    unittest.main()
