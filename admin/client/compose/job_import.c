@@ -16,6 +16,7 @@
 static struct {
     const char *key, *file, *secret, *data_size;
     struct texts files;
+    bool no_storage;
 } o;
 
 static bool parse_key(const char *text, void *to, struct buf *why)
@@ -43,6 +44,8 @@ static const struct option import_options[] = {
     VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
           "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
     VALUE("data-size", 0, "SIZE", parse_size, &o.data_size, "of each job's volume (default: 1 GB)"),
+    FLAG("no-storage", 0, &o.no_storage,
+         "for a cluster without -shared_storage: give each job its own volume, and report what is no longer shared"),
     VALUE("file", 'f', "FILE", parse_texts, &o.files, "one of several Compose files, which are merged in their order"),
     OPTIONAL_ARGUMENT("FILE", parse_text, &o.file, "the only Compose file; '-' is standard input"),
     OPTIONS_END,
@@ -113,6 +116,8 @@ static enum status run_import(void)
     struct project p = { .paths = o.files,
                          .path = o.file,
                          .data_size = o.data_size,
+                         .lacks_storage = o.no_storage,
+                         .shared.kind = ITEM_MAP,
                          .name = name_of_directory(o.file),
                          .environment = STR(DEFAULT_ENVIRONMENT) };
     if (o.key) p.environment = path_last_name(str_c(o.key));

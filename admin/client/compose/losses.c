@@ -1,11 +1,10 @@
 /* What the import means for data. Each path that a service can write is stored as before, or gets a note here that
  * begins with the loss. */
 #include "admin/client/compose/mounts.h"
+#include "core/launch/host_paths.h"
 #include "core/launch/sandbox.h"
 
 #include <assert.h>
-
-#define SHARING_ADVICE "let one job serve the files, or mount a network file system with \"volumes\""
 
 static void note_dropped(struct project *p, const struct service *s, const struct mount *m)
 {
@@ -20,12 +19,37 @@ static void note_dropped(struct project *p, const struct service *s, const struc
 
 static void note_agent_path(struct project *p, const struct mount *m)
 {
-    const char *rule = "is now a path of whichever agent runs the task; that requires -allow_container_volumes";
+    const char *rule = "is now a path of whichever agent runs the task; that requires -allowed_host_paths or "
+                       "-allow_container_volumes";
+    if (host_path_is_harmless(m->source, m->is_read_only)) rule = "is now a path of whichever agent runs the task";
+    if (str_eq(path_last_name(m->source), STR("docker.sock")))
+        note_add(p, m->at, "Docker's socket gives root on the agent, and shows only its containers, without labels");
     if (m->is_read_only)
         note_add(p, m->at, "%s %s", m->source.p, rule);
     else
         note_loss(p, NOTE_LOSS, m->at, "the data in %s is lost when the task moves: %s %s", m->target.p, m->source.p,
                   rule);
+}
+
+static void note_not_copied(struct project *p, const struct mount *m, const char *successor)
+{
+    if (m->kind != MOUNT_PATH && !m->is_external) return;
+    struct str source = m->source;
+    if (m->device.p) source = arena_strf(&client.arena, "%s (%s)", m->source.p, m->device.p);
+    note_loss(p, NOTE_LOSS, m->at, "the data in %s is not copied: %s is now %s, which starts empty", m->target.p,
+              source.p, successor);
+}
+
+static void note_storage(struct project *p, const struct service *s, const struct mount *m)
+{
+    note_not_copied(p, m, "a shared directory");
+    note_add(
+        p, m->at,
+        "%s is now in \"storage\", which requires the scheduler's -shared_storage, and gets no files from the image",
+        m->source.p);
+    if (service_is_database(s) && !m->is_read_only)
+        note_add(p, m->at, "after a network partition, two tasks may write %s; keep a database's own files in \"data\"",
+                 m->target.p);
 }
 
 static void note_fate(struct project *p, const struct service *s, const struct mount *m)
@@ -35,12 +59,12 @@ static void note_fate(struct project *p, const struct service *s, const struct m
         note_dropped(p, s, m);
         break;
     case FATE_DATA:
-        if (m->kind == MOUNT_PATH || m->is_external)
-            note_loss(p, NOTE_LOSS, m->at,
-                      "the data in %s is not copied: %s is now a volume of the job, which starts empty", m->target.p,
-                      m->source.p);
+        note_not_copied(p, m, "a volume of the job");
         if (m->is_read_only)
             note_untranslated(p, m->at, "the read-only mount of %s: a job can write its own volume", m->source.p);
+        break;
+    case FATE_STORAGE:
+        note_storage(p, s, m);
         break;
     case FATE_FILES:
         if (!m->is_read_only)
@@ -62,7 +86,7 @@ static void note_fate(struct project *p, const struct service *s, const struct m
 /* Any other mount is read-only, or has a note that its writes are lost. */
 static bool keeps_writes(const struct mount *m)
 {
-    return !m->is_read_only && (m->fate == FATE_DATA || m->fate == FATE_AGENT_PATH);
+    return !m->is_read_only && (m->fate == FATE_DATA || m->fate == FATE_STORAGE || m->fate == FATE_AGENT_PATH);
 }
 
 /* Who saw the writes of this mount in Compose, or wrote what it read, and no longer does. NULL: no one. */
@@ -73,6 +97,7 @@ static const char *find_sharer(const struct project *p, const struct service *s,
         for (const struct mount *o = other->mounts; o < other->mounts + other->n_mounts; o++) {
             if (o == m || !o->storage.n || !paths_overlap(o->storage, m->storage)) continue;
             if (!keeps_writes(m) && !keeps_writes(o)) continue;
+            if (m->fate == FATE_STORAGE && o->fate == FATE_STORAGE && str_eq(o->storage, m->storage)) continue;
             if (other != s) return other->job_name.p;
 
             /* One task has one agent. */
@@ -81,7 +106,7 @@ static const char *find_sharer(const struct project *p, const struct service *s,
     }
 
     bool has_replicas = item_find(s->job, STR("instances"))->kind != ITEM_NULL;
-    return has_replicas && keeps_writes(m) ? "the other instances" : NULL;
+    return has_replicas && m->fate != FATE_STORAGE && keeps_writes(m) ? "the other instances" : NULL;
 }
 
 static void note_sharing(struct project *p, const struct service *s, const struct mount *m)
@@ -111,9 +136,7 @@ static void note_database(struct project *p, const struct service *s)
                   "writes to the database are lost at each restart: it has no volume; add \"data\"");
 
     if (!item_first(item_find(s->job, STR("data")))) return;
-    if (!p->data_size)
-        note_add(p, s->from,
-                 "the database gets 1 GB, which cannot be raised later; set \"data.size\" now, or use --data-size");
+    if (!p->data_size) note_add(p, s->from, "the database gets 1 GB; raise \"data.size\", or use --data-size");
     note_add(p, s->from, "the database can be preempted; add \"tier: preferred\", which needs quota for the role");
 }
 
@@ -124,12 +147,5 @@ void note_losses(struct project *p, const struct service *s)
         note_sharing(p, s, m);
     }
 
-    struct item *donors = item_take(s->from, "volumes_from");
-    if (donors) item_make_list(donors);
-    EACH_ITEM (donor, donors)
-        note_loss(
-            p, NOTE_LOSS, donor,
-            "the data of %s is no longer shared, and writes there are lost: jobs have no volumes_from; " SHARING_ADVICE,
-            text_of(p, donor).p);
     if (service_is_database(s) && !s->is_batch) note_database(p, s);
 }

@@ -46,8 +46,7 @@ static struct str clean_target(struct str path)
     return keep_text(&clean);
 }
 
-/* A name that the map lacks, and that is valid in `files` and in `data.mounts`. */
-static const char *free_name(const struct item *map, struct str wanted)
+const char *unused_name(const struct item *map, struct str wanted, const char *reserved)
 {
     struct buf text = { 0 };
     for (uint32_t i = 0; i < wanted.n && text.len < MAX_NAME_BYTES; i++) {
@@ -56,12 +55,18 @@ static const char *free_name(const struct item *map, struct str wanted)
     }
 
     struct str first = keep_text(&text), name = first;
-    bool is_reserved = !name.n || is_listed(name, "stdout stderr data containers");
+    bool is_reserved = !name.n || is_listed(name, reserved);
     for (unsigned n = 2; is_reserved || item_find(map, name); n++) {
         name = arena_strf(&client.arena, "%s-%u", first.p, n);
         is_reserved = false;
     }
     return name.p;
+}
+
+/* For `files` and `data.mounts`. */
+static const char *free_name(const struct item *map, struct str wanted)
+{
+    return unused_name(map, wanted, "stdout stderr data containers");
 }
 
 static const struct item *overlapping_data(const struct mounter *m, struct str target)
@@ -219,7 +224,8 @@ static bool list_directory(const char *directory, const char *prefix, unsigned d
 static bool is_covered(const struct mounter *m, const struct mount *mount, struct str directory)
 {
     for (const struct mount *o = m->s->mounts; o < mount; o++)
-        if (o->fate == FATE_AGENT_PATH && o->target.n > directory.n && paths_overlap(o->target, mount->target))
+        if ((o->fate == FATE_AGENT_PATH || o->fate == FATE_STORAGE) && o->target.n > directory.n &&
+            paths_overlap(o->target, mount->target))
             return true;
 
     EACH_ITEM (parameter, item_find(item_find(m->s->job, STR("docker")), STR("parameters"))) {
@@ -260,9 +266,9 @@ static void add_data(struct mounter *m, struct mount *mount, struct str name)
     item_set_text(m->data, chosen, mount->target);
 }
 
-static void add_named_volume(struct mounter *m, struct mount *mount)
+static void identify_named_volume(struct project *p, struct mount *mount)
 {
-    const struct item *definition = item_take(item_find(m->p->root, STR("volumes")), mount->source.p);
+    const struct item *definition = item_take(item_find(p->root, STR("volumes")), mount->source.p);
     const struct item *name = item_take(definition, "name"), *driver = item_find(definition, STR("driver"));
     const struct item *external = item_find(definition, STR("external"));
     const struct item *options = item_find(definition, STR("driver_opts")), *device = item_find(options, STR("device"));
@@ -270,10 +276,13 @@ static void add_named_volume(struct mounter *m, struct mount *mount)
         item_is_true(external) || item_first(external) || item_first(options) || (driver && !item_is(driver, "local"));
 
     /* Two definitions may stand for one volume of Docker, or for a directory. */
-    mount->storage = name ? text_of(m->p, name) : mount->source;
+    mount->storage = name ? text_of(p, name) : mount->source;
     if (device && device->text.n && strchr("./", device->text.p[0]))
-        mount->storage = path_resolved(path_beside(device, device->text));
-    add_data(m, mount, mount->source);
+        mount->storage = mount->device = path_resolved(path_beside(device, device->text));
+
+    const struct item *subpath = item_find(item_find(mount->at, STR("volume")), STR("subpath"));
+    if (subpath && subpath->text.n)
+        mount->storage = arena_strf(&client.arena, "%s/%s", mount->storage.p, subpath->text.p);
 }
 
 static void write_data(const struct mounter *m)
@@ -281,8 +290,10 @@ static void write_data(const struct mounter *m)
     if (!m->data->first) return;
     struct item *data = item_field(m->s->job, STR("data"), ITEM_MAP);
     item_set_text(data, "size", str_c(m->p->data_size ? m->p->data_size : "1 GB"));
-    data->comment = "starts empty, and cannot be resized; \"tier: preferred\" (needs quota) prevents preemption";
-    if (item_count(m->data) == 1) {
+    data->comment = "starts empty; \"tier: preferred\" (needs quota) prevents preemption";
+
+    /* An import without `storage` has kept these files in a subdirectory, beside those that are shared now. */
+    if (item_count(m->data) == 1 && !item_first(item_find(m->s->job, STR("storage")))) {
         item_set_text(data, "mount", m->data->first->text);
         return;
     }
@@ -327,13 +338,30 @@ static const char *local_path(const struct mount *mount)
     return arena_strf(&client.arena, "%s%s", home, mount->source.p + 1).p;
 }
 
+static bool is_path_of_agent(const struct project *p, const struct mount *mount)
+{
+    return str_has_prefix(mount->source, "/") && !path_is_in_project(p, local_path(mount));
+}
+
+/* Finds out which files the mount stands for. */
+static void identify_mount(const struct mounter *m, struct mount *mount)
+{
+    if (mount->kind == MOUNT_NAMED) identify_named_volume(m->p, mount);
+    mount->writes_data = !mount->is_read_only;
+    if (mount->kind != MOUNT_PATH) return;
+
+    const char *path = local_path(mount);
+    struct item files = { .kind = ITEM_LIST };
+    mount->storage = path_resolved(path);
+    mount->writes_data = !is_path_of_agent(m->p, mount) && choose_use(m, mount, path, &files) == USE_DATA;
+}
+
 enum pass { PASS_DATA, PASS_FILES }; /* a file must know the volume's paths, to stay outside them */
 
 static void add_path(struct mounter *m, struct mount *mount, enum pass pass)
 {
     const char *path = local_path(mount);
-    mount->storage = path_resolved(path);
-    if (str_has_prefix(mount->source, "/") && !path_is_in_project(m->p, path)) {
+    if (is_path_of_agent(m->p, mount)) {
         if (pass == PASS_DATA) add_host_path(m, mount);
         return;
     }
@@ -387,8 +415,6 @@ static struct mount read_short_mount(struct project *p, struct item *entry)
         mount.target = first;
     } else if (!first.n) {
         project_error(p, entry, "the source of a volume must not be empty");
-    } else if (strchr("./~", first.p[0])) {
-        mount.kind = MOUNT_PATH;
     }
 
     while (rest.n) {
@@ -423,6 +449,11 @@ static struct mount read_mount(struct project *p, struct item *entry)
     struct mount mount = entry->kind == ITEM_MAP ? read_long_mount(p, entry) : read_short_mount(p, entry);
     mount.source = arena_str(&client.arena, mount.source);
     mount.target = clean_target(mount.target);
+
+    /* No volume has such a name. `docker compose config` writes "type: volume" for a path that is in a variable. */
+    bool is_path = mount.source.n && (strchr(".~", mount.source.p[0]) || strpbrk(mount.source.p, "/\\"));
+    if (mount.kind == MOUNT_NAMED && is_path) mount.kind = MOUNT_PATH;
+
     if (!str_has_prefix(mount.target, "/"))
         project_error(p, entry, "the target of a volume must be an absolute path other than /");
     return mount;
@@ -432,13 +463,14 @@ static void add_mount(struct mounter *m, struct mount *mount, enum pass pass)
 {
     /* The first pass has settled it. */
     if (mount->fate != FATE_DROPPED || mount->why) return;
+    if (pass == PASS_DATA && share_mount(m->p, m->s, mount)) return;
 
     switch (mount->kind) {
     case MOUNT_PATH:
         add_path(m, mount, pass);
         break;
     case MOUNT_NAMED:
-        add_named_volume(m, mount);
+        add_data(m, mount, mount->source);
         break;
     case MOUNT_TMPFS:
         job_add_parameter(m->p, m->s, mount->at, "tmpfs", mount->target);
@@ -462,7 +494,14 @@ static int compare_mounts(const void *a, const void *b)
     return str_cmp(((const struct mount *)a)->target, ((const struct mount *)b)->target);
 }
 
-static void translate_volumes(struct mounter *m)
+void count_mounts(struct project *p, const struct service *s, uint32_t n)
+{
+    p->used.mounts += n;
+    if (p->used.mounts > LIMIT_COMPOSE_MOUNTS)
+        project_error(p, s->from, "the services must have at most %d volumes in total", LIMIT_COMPOSE_MOUNTS);
+}
+
+static void read_volumes(const struct mounter *m)
 {
     const struct item *volumes = expect(m->p, item_take(m->s->from, "volumes"), ITEM_LIST);
     struct mount *mounts = ARENA_ARRAY(&client.arena, struct mount, item_count(volumes) + 1);
@@ -478,11 +517,22 @@ static void translate_volumes(struct mounter *m)
     }
     m->s->mounts = mounts;
     m->s->n_mounts = n;
-    m->p->used.mounts += n;
-    if (m->p->used.mounts > LIMIT_COMPOSE_MOUNTS)
-        project_error(m->p, m->s->from, "the services must have at most %d volumes in total", LIMIT_COMPOSE_MOUNTS);
-    if (m->p->status) return;
+    count_mounts(m->p, m->s, n);
+    for (uint32_t i = 0; i < n && !m->p->status; i++) identify_mount(m, &mounts[i]);
+}
 
+void read_mounts(struct project *p)
+{
+    for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
+        read_volumes(&(struct mounter){ .p = p, .s = p->current });
+    for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
+        inherit_mounts(p, p->current);
+}
+
+static void translate_volumes(struct mounter *m)
+{
+    struct mount *mounts = m->s->mounts;
+    uint32_t n = m->s->n_mounts;
     qsort(mounts, n, sizeof(*mounts), compare_mounts);
     for (enum pass pass = PASS_DATA; pass <= PASS_FILES; pass++)
         for (uint32_t i = 0; i < n; i++) add_mount(m, &mounts[i], pass);

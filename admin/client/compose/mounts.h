@@ -5,11 +5,14 @@
 
 #include "admin/client/compose/project.h"
 
+#define SHARING_ADVICE "let one job serve the files, or give each the same directory in \"storage\""
+
 enum mount_kind { MOUNT_NAMED, MOUNT_ANONYMOUS, MOUNT_PATH, MOUNT_TMPFS, MOUNT_UNKNOWN };
 
 enum mount_fate {
     FATE_DROPPED, /* the job has nothing at its path */
     FATE_DATA,
+    FATE_STORAGE,
     FATE_FILES,
     FATE_AGENT_PATH,
     FATE_TMPFS,
@@ -22,10 +25,22 @@ struct mount {
     bool is_read_only;
 
     struct str storage; /* a path that overlaps that of each mount with the same files; unset: it is private */
+    struct str device;  /* the path of the host that a named volume stands for; unset: none */
     bool is_external;   /* a named volume that the project has not created as a plain directory */
+    bool writes_data;   /* it is writable, and neither configuration, code nor a path of the agent */
     enum mount_fate fate;
     const char *why; /* for FATE_DROPPED, with an alternative */
 };
+
+/* mounts.c: a name that the map lacks, that is not in the list `reserved`, and that is valid for a directory. */
+const char *unused_name(const struct item *map, struct str wanted, const char *reserved);
+/* mounts.c: counts them against LIMIT_COMPOSE_MOUNTS. */
+void count_mounts(struct project *p, const struct service *s, uint32_t n);
+
+/* sharing.c: adds the mounts of `volumes_from`, once each service has its own. */
+void inherit_mounts(struct project *p, struct service *s);
+/* sharing.c: adds the mount to the job's `storage` if another service has it too. Returns whether it did. */
+bool share_mount(struct project *p, struct service *s, struct mount *m);
 
 /* source_code.c: whether a directory that is not empty is mounted over its copy in the service's image. */
 bool is_source_code(const struct service *s, const struct mount *mount, bool has_only_small_text);

@@ -64,6 +64,7 @@ struct project {
     struct texts paths; /* of the command line */
     const char *path;   /* the first of them */
     const char *data_size;
+    bool lacks_storage; /* --no-storage */
     struct str name;
     struct str key; /* [cluster/]role/environment */
     struct str environment;
@@ -82,6 +83,7 @@ struct project {
     struct compose_secret *secrets;
     struct compose_note *notes, *last_note;
     struct item *not_needed; /* the names of such fields */
+    struct item shared;      /* the names in `storage`, each with its mount.storage */
 };
 
 /* ---- assemble.c ---- */
@@ -116,8 +118,11 @@ void item_make_map(struct project *p, struct item *item);
 
 /* Sets p->services, each with its job. */
 void project_translate(struct project *p);
-/* Adds to s->mentions. */
-void service_mention(struct service *s, struct str text);
+/* Returns the new entry of s->mentions. That of a variable gets its name. */
+struct item *service_mention(struct service *s, struct str text);
+bool service_mentions_host(const struct service *s, struct str host);
+/* By `depends_on` or `links`. */
+bool service_depends_on(const struct service *user, const struct service *used);
 /* The first place in `text` where it has this host name, or NULL. */
 const char *find_host(struct str text, struct str host);
 /* Whether `user` depends on the other service, or mentions its name. */
@@ -128,8 +133,21 @@ bool service_is_database(const struct service *s);
 /* Whether another service mentions its name. */
 bool service_is_mentioned(const struct project *p, const struct service *s);
 
+/* ---- order.c ---- */
+
+/* Reorders p->services, whose mentions must be complete. */
+void order_by_use(struct project *p);
+
+/* ---- addresses.c ---- */
+
+/* Adds HOST:PORT to s->mentions for each pair such as DB_HOST and DB_PORT. */
+void mention_split_addresses(struct service *s);
+void note_local_addresses(struct project *p, const struct service *s);
+
 /* ---- the fields of a job ---- */
 
+/* Sets the mounts of all services, before any is translated. */
+void read_mounts(struct project *p);
 void translate_settings(struct project *p, struct service *s);
 void translate_commands(struct project *p, struct service *s);
 void translate_variables(struct project *p, struct service *s);

@@ -8,8 +8,9 @@
 enum { MAX_LABEL_BYTES = 63 }; /* of a name in DNS */
 
 /* The fields of a job, in the order in which people read them. */
-static const char field_order[] = "job docker pull entrypoint args env env_file secrets ports data files volumes "
-                                  "instances cpus ram limits health service retries stop update metadata";
+static const char field_order[] =
+    "job docker pull entrypoint args env env_file secrets ports data storage files volumes "
+    "instances cpus ram limits health service retries stop stop_signal update metadata";
 
 struct services {
     struct service *v;
@@ -18,10 +19,10 @@ struct services {
 
 /* ---------------- what services say of each other ---------------- */
 
-void service_mention(struct service *s, struct str text)
+struct item *service_mention(struct service *s, struct str text)
 {
     assert(text.p);
-    item_add_element(s->mentions, ITEM_TEXT, text);
+    return item_add_element(s->mentions, ITEM_TEXT, text);
 }
 
 static bool is_host_character(char c)
@@ -45,7 +46,7 @@ const char *find_host(struct str text, struct str host)
     return NULL;
 }
 
-static bool mentions_host(const struct service *s, struct str host)
+bool service_mentions_host(const struct service *s, struct str host)
 {
     EACH_ITEM (mention, s->mentions)
         if (find_host(mention->text, host)) return true;
@@ -59,13 +60,17 @@ static struct str linked_service(const struct item *link)
     return rest.p ? str_cut(&rest, ':') : rest;
 }
 
-bool service_uses(const struct service *user, const struct service *used)
+bool service_depends_on(const struct service *user, const struct service *used)
 {
-    if (user == used) return false;
     if (item_find(item_find(user->from, STR("depends_on")), used->from->name)) return true;
     EACH_ITEM (link, item_find(user->from, STR("links")))
         if (str_eq(linked_service(link), used->from->name)) return true;
-    return mentions_host(user, used->from->name);
+    return false;
+}
+
+bool service_uses(const struct service *user, const struct service *used)
+{
+    return user != used && (service_depends_on(user, used) || service_mentions_host(user, used->from->name));
 }
 
 bool service_has_image(const struct service *s, const char *names)
@@ -87,7 +92,7 @@ bool service_is_database(const struct service *s)
 bool service_is_mentioned(const struct project *p, const struct service *s)
 {
     for (const struct service *other = p->services; other; other = other->next)
-        if (other != s && mentions_host(other, s->from->name)) return true;
+        if (other != s && service_mentions_host(other, s->from->name)) return true;
     return false;
 }
 
@@ -95,7 +100,7 @@ static void check_other_name(struct project *p, const struct service *s, const s
 {
     if (!name.p || str_eq(name, s->from->name)) return;
     for (const struct service *other = p->services; other; other = other->next)
-        if (other != s && mentions_host(other, name))
+        if (other != s && service_mentions_host(other, name))
             note_untranslated(p, at, "the host name \"%.*s\", which %s seems to use; write \"%s\" there", STR_ARG(name),
                               other->job_name.p, s->job_name.p);
 }
@@ -229,6 +234,7 @@ static void translate_alone(struct project *p, struct service *s)
     translate_settings(p, s);
     translate_variables(p, s);
     translate_commands(p, s);
+    mention_split_addresses(s);
     translate_mounts(p, s);
 }
 
@@ -242,14 +248,17 @@ static void skip_unused(const struct item *definitions)
 void project_translate(struct project *p)
 {
     choose_services(p);
+    read_mounts(p);
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next)
         translate_alone(p, p->current);
+    if (!p->status) order_by_use(p);
 
     for (p->current = p->services; p->current && !p->status; p->current = p->current->next) {
         translate_lifecycle(p, p->current);
         translate_ports(p, p->current);
         note_losses(p, p->current);
         check_other_names(p, p->current);
+        note_local_addresses(p, p->current);
         notes_add_unread(p, p->current->from, STR(""));
     }
 

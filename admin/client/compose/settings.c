@@ -2,6 +2,7 @@
 #include "admin/client/compose/project.h"
 #include "core/base/quantity.h"
 #include "core/base/text.h"
+#include "core/launch/docker_parameters.h"
 
 #include <math.h>
 
@@ -193,7 +194,11 @@ static void translate_labels(struct project *p, struct service *s)
 void job_add_parameter(struct project *p, struct service *s, const struct item *at, const char *name, struct str value)
 {
     struct item *parameters = item_field(item_field(s->job, STR("docker"), ITEM_MAP), STR("parameters"), ITEM_LIST);
-    if (!parameters->first) note_add(p, at, "\"docker.parameters\" requires the scheduler's -allow_docker_parameters");
+    if (!docker_parameter_is_harmless(str_c(name), value))
+        note_add(p, at,
+                 "the ready settings reject this \"%s\"; it requires an entry in the scheduler's "
+                 "-allowed_docker_parameters, or -allow_docker_parameters",
+                 name);
     item_add_element(parameters, ITEM_TEXT, arena_strf(&client.arena, "%s=%.*s", name, STR_ARG(value)));
 }
 
