@@ -17,11 +17,11 @@ PASSWORD = "open-sesame"
 class Import(TaskClientTest):
     @classmethod
     def setUpClass(cls):
-        cls.c = cls.enterClassContext(new_cluster(*FLAGS, "-mesos_role=aurora"))
+        cls.c = cls.enterClassContext(new_cluster(*FLAGS, "-mesos_role=aurora", "-shared_storage=/srv/shared"))
         cls.c.start()
 
     def setUp(self):
-        self.shell = {}
+        self.shell, self.options = {}, ()
         self.dir = Path(tempfile.mkdtemp(dir=self.c.dir), "My.Shop")
         self.addCleanup(shutil.rmtree, self.dir.parent)
 
@@ -34,6 +34,7 @@ class Import(TaskClientTest):
             (self.dir / name).write_bytes(content if isinstance(content, bytes) else textwrap.dedent(content).encode())
 
     def run_import(self, *options, status=0):
+        options = (*self.options, *options)
         return self.aurora("job", "import", "--key=shop/prod", *options, str(self.dir / "compose.yaml"), status=status)
 
     def jobs(self, compose, **files):
@@ -194,13 +195,13 @@ class Import(TaskClientTest):
         self.assertEqual(self.job("env_file: [{path: raw, format: raw}]")["env"], {"A": "'$x' #"})
 
     def test_health_checks(self):
-        usual = {"every": "30s", "timeout": "30s", "grace": "60s", "failures": 2}
+        usual = {"every": "30s", "timeout": "30s", "grace": "90s", "failures": "unlimited"}
         for check, health in (
             ("test: [CMD, a, b c, '', it's]", usual | {"command": "a 'b c' '' 'it'\\''s'"}),
             ("test: [CMD-SHELL, a $$(b) || exit 1]", usual | {"command": "a $(b) || exit 1"}),
             (
                 "test: a, interval: 1m30s, timeout: 500ms, retries: 1, start_period: 2m",
-                {"command": "a", "every": "90s", "timeout": "0.5s", "grace": "120s", "failures": 0},
+                {"command": "a", "every": "90s", "timeout": "0.5s", "grace": "210s", "failures": "unlimited"},
             ),
             ("test: [NONE], interval: 1s", None),
             ("test: a, disable: true", None),
@@ -208,8 +209,29 @@ class Import(TaskClientTest):
             self.assertEqual((self.job(f"healthcheck: {{{check}}}").get("health"), self.notes), (health, ""))
         self.job("healthcheck: {interval: 1s}")
         self.assert_noted("4: not translated: healthcheck")
-        self.job("healthcheck: {test: a, start_period: 59s}")
-        self.assert_noted("4: start_period is raised")
+        self.assertEqual(self.job("healthcheck: {test: a, interval: 1s}")["health"]["grace"], "60s")
+
+    def test_init_and_stop_signal(self):
+        job = self.job("init: true\nstop_signal: SIGINT")
+        self.assertEqual((job["docker"], job["stop_signal"]), ({"image": "a", "init": True}, "SIGINT"))
+        self.assertEqual(self.job("stop_signal: 2")["docker"]["parameters"], ["stop-signal=2"])
+
+    def test_what_two_services_mount_is_shared(self):
+        jobs = self.jobs("""
+            services:
+              app: {image: a, volumes: [data:/app/up, own:/app, ./var/static:/static, /cache]}
+              web: {image: a, volumes: ["data:/srv/up:ro", "./var/static/:/srv/static:ro"]}
+              tool: {image: a, volumes: [/out]}
+              copy: {image: a, volumes_from: ["tool:ro"]}
+            """)
+        self.assertEqual({name: job["storage"] for name, job in jobs.items()}, {
+            "app": {"data": "/app/up", "var-static": "/static"},
+            "web": {"data": "/srv/up:ro", "var-static": "/srv/static:ro"},
+            "tool": {"tool-out": "/out"},
+            "copy": {"tool-out": "/out:ro"}})
+        self.assertEqual(jobs["app"]["data"]["mounts"], {"own": "/app"})
+        self.assertNotIn("no longer shared", self.notes)
+        self.assert_noted("3: the data in /static is not copied", "3: .*-shared_storage")
 
     def test_ports(self):
         job = self.job("""
@@ -258,6 +280,7 @@ class Import(TaskClientTest):
         )
 
     def test_volumes(self):
+        self.options = ["--no-storage"]
         jobs = self.jobs(
             """
             services:
@@ -303,7 +326,7 @@ class Import(TaskClientTest):
             "8: not translated: volumes.volume.subpath",
             "9: .* starts empty",
             "10: .* anonymous",
-            "11: .*-allow_container_volumes",
+            "11: .* whichever agent",
             "14: .* outside the job's volume",
             "15: .* no readable text",
             "17: .* sharing the volume one with a",
@@ -427,7 +450,7 @@ class Import(TaskClientTest):
         )
         self.assertEqual(
             job["docker"]["parameters"],
-            ["user=1:2", "init=true", "ulimit=nofile=1:2", "add-host=a:10.0.0.1", "add-host=b:10.0.0.2"],
+            ["user=1:2", "ulimit=nofile=1:2", "add-host=a:10.0.0.1", "add-host=b:10.0.0.2"],
         )
         self.assertEqual(
             sorted(
@@ -460,16 +483,16 @@ class Import(TaskClientTest):
     def test_notes_are_true_and_come_once_with_losses_first(self):
         self.jobs("""
             services:
-              shop: {image: a, init: true, environment: {SSH_KEY: /a/path, API_KEY: /Ab3/x}}
+              shop: {image: a, privileged: true, environment: {SSH_KEY: /a/path, API_KEY: /Ab3/x}}
               db: {image: postgres, environment: [POSTGRES_DB=shop, POSTGRES_USER=shop], volumes: [v:/v]}
-              last: {image: a, init: true, volumes: [/scratch], environment: [U, V, W]}
+              last: {image: a, privileged: true, volumes: [/scratch], environment: [U, V, W]}
             volumes: {v: {driver: local, name: myshop_v}}
             """)
         self.assertRegex(self.notes, "^compose.yaml:5: writes to /scratch are lost")
         self.assertNotRegex(self.notes, "not translated|SSH_KEY|uses this service")
         self.assertEqual(re.findall("-allow_docker_parameters(.*)", self.notes), [" (also for last)"])
         self.assert_noted("5: variable U and 2 more")
-        self.assert_noted("3: .* API_KEY", "4: .* cannot be raised", "4: .*tier: preferred", "4: .* no memory limit")
+        self.assert_noted("3: .* API_KEY", "4: .* gets 1 GB", "4: .*tier: preferred", "4: .* no memory limit")
         self.assertEqual(json.loads(self.run_import("--json", "--data-size=9GB").stdout)[1]["data"]["size"], "9GB")
 
     def test_errors_have_a_line_and_no_output(self):

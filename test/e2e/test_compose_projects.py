@@ -165,20 +165,28 @@ class Data(Case):
         self.write(files)
         return [(name, mount) for name in mounts for mount in mounts[name].values()]
 
-    def check_mount(self, job, mount, others):
+    def shared_name(self, jobs, mount):
+        entries = (entry for job in jobs.values() for entry in job.get("storage", {}).items())
+        return next((name for name, path in entries if path == mount.target + ":ro" * (not mount.is_writable)), None)
+
+    def check_mount(self, jobs, job, mount, others):
         def contains(outer, inner):
             return outer and inner and f"{inner}/".startswith(f"{outer}/")
 
         data = job.get("data", {})
         paths = dict.fromkeys([data.get("mount"), *data.get("mounts", {}).values()], "data")
         paths |= {volume.split(":")[1]: "agent" for volume in job.get("volumes", [])}
+        paths |= {path.split(":")[0]: "storage" for path in job.get("storage", {}).values()}
         innermost = max((path for path in paths if contains(path, mount.target)), key=len, default="")
         losses = " ".join(re.findall(rf"(?m)^\w+:\d+: (?:writes to|the data in) {mount.target} ([^:]*)", self.notes))
+        if name := self.shared_name(jobs, mount):
+            self.assertLessEqual({o.source for o in others if self.shared_name(jobs, o) == name}, {mount.source})
+            others = [o for o in others if self.shared_name(jobs, o) != name]
         is_shared = any(contains(mount.source, o.source) or contains(o.source, mount.source) for o in others)
 
-        if paths.get(innermost) != "data":
+        if paths.get(innermost) != "data" and not name:
             self.assertRegex(losses, "lost", mount)
-        elif is_shared or (mount.source and "instances" in job):
+        elif is_shared or (mount.source and "instances" in job and not name):
             self.assertRegex(losses, "lost|no longer shared", mount)
         elif mount.source not in (None, "v", "w"):
             self.assertRegex(losses, "lost|not copied", mount)
@@ -192,7 +200,47 @@ class Data(Case):
                 jobs = self.jobs("-f", "main", "-f", "override")
                 for name, mount in mounts:
                     if mount.is_writable:
-                        self.check_mount(jobs[name], mount, [other for _, other in mounts if other is not mount])
+                        self.check_mount(jobs, jobs[name], mount, [other for _, other in mounts if other is not mount])
+
+    def test_a_path_is_never_taken_for_a_named_volume(self):
+        for source in ("/mnt/media", "./media", "~/media", "my/media", "bound"):
+            volume = {"type": "volume", "source": "${MEDIA}", "target": "/m", "volume": {}}
+            self.write({".env": f"MEDIA={source}", "main": {
+                "services": {"a": {"image": "a", "volumes": [volume]}},
+                "volumes": {"bound": {"driver_opts": {"o": "bind", "device": "/mnt/media"}}}}})
+            self.jobs("main")
+            self.assertRegex(self.notes, "the data in /m is .*/media", source)
+
+
+class Addresses(Case):
+    def services(self, **services):
+        self.write({"main": {"services": {name: {"image": "a"} | fields for name, fields in services.items()}}})
+        return self.jobs("main")
+
+    def test_a_host_and_a_port_in_two_places(self):
+        self.write({"vars": "DB_HOST=db\nDB_PORT=1"})
+        pairs = ("DB_HOST DB_PORT", "PGHOST PGPORT", "db__host db__port", "DB_HOSTNAME DB_PORT", "DB DB_PORT",
+                 "DB_HOST_READ DB_PORT_READ", "GHOST_DB_HOST GHOST_DB_PORT_NUMBER", "DB_SERVER DB_PORT")
+        clients = [{"environment": dict(zip(pair.split(), ("db", 5433), strict=True)) | {"PORT": 2}} for pair in pairs]
+        clients += [{"env_file": "vars", "environment": {"DB_PORT": 5433}}, {"command": "a --host db --port=5433"}]
+        for client in clients:
+            jobs = self.services(web=client, db={"image": "postgres"})
+            self.assertEqual((list(jobs), list(jobs["db"]["ports"])), (["db", "web"], ["tcp5433"]), client)
+
+    def test_a_url_implies_its_port(self):
+        jobs = self.services(proxy={"command": "--to http://front/"}, front={})
+        self.assertEqual(jobs["front"]["ports"]["http"]["host"], 80)
+
+    def test_services_that_name_each_other(self):
+        names = {"environment": {"A": "web:80", "B": "db:1", "C": "api:2"}}
+        self.assertEqual(list(self.services(web=names, api=names, db=names | {"image": "redis"})), ["db", "web", "api"])
+        self.assertEqual(list(self.services(api={"depends_on": ["web"]}, web=names)), ["web", "api"])
+
+    def test_addresses_of_the_machine_are_noted(self):
+        for mode, host, is_noted in (("host", "127.0.0.1", True), ("service:app", "localhost", True),
+                                     ("bridge", "host.docker.internal", True), ("bridge", "localhost", False)):
+            self.services(app={}, proxy={"network_mode": mode, "command": f"--to http://{host}:3000"})
+            self.assertEqual(host in self.notes, is_noted, self.notes)
 
 
 if __name__ == "__main__":

@@ -9,8 +9,8 @@
 
 /* Docker's defaults. */
 enum { CHECK_EVERY_SECS = 30, CHECK_TIMEOUT_SECS = 30, CHECK_RETRIES = 3 };
-/* Docker lets a container that is slow to start become healthy later. A task would be killed. */
-enum { LEAST_GRACE_SECS = 60 };
+/* Docker lets a container that is slow to start become healthy later. `job run` would fail. */
+enum { LEAST_GRACE_SECS = 60, MOST_GRACE_SECS = 86400 };
 
 /* ---------------- words ---------------- */
 
@@ -222,14 +222,14 @@ static void translate_health(struct project *p, struct service *s)
 
     struct item *health = item_field(s->job, STR("health"), ITEM_MAP);
     item_set_text(health, "command", check_command(p, s, test));
-    job_set_duration(health, "every", check_seconds(p, check, "interval", CHECK_EVERY_SECS));
+    double every = check_seconds(p, check, "interval", CHECK_EVERY_SECS);
+    job_set_duration(health, "every", every);
     job_set_duration(health, "timeout", check_seconds(p, check, "timeout", CHECK_TIMEOUT_SECS));
-    double grace = check_seconds(p, check, "start_period", LEAST_GRACE_SECS);
-    if (grace < LEAST_GRACE_SECS)
-        note_add(p, check, "start_period is raised to %d seconds, because a task that fails its check is restarted",
-                 LEAST_GRACE_SECS);
-    job_set_duration(health, "grace", fmax(grace, LEAST_GRACE_SECS));
-    item_set_number(health, "failures", (double)(attempts - 1));
+
+    /* Compose waits for the retries before it gives up on a start, and never restarts an unhealthy container. */
+    double grace = check_seconds(p, check, "start_period", 0) + (double)attempts * every;
+    job_set_duration(health, "grace", fmin(fmax(grace, LEAST_GRACE_SECS), MOST_GRACE_SECS));
+    item_set_text(health, "failures", STR("unlimited"));
 }
 
 void translate_commands(struct project *p, struct service *s)

@@ -235,6 +235,14 @@ bool service_listens(const struct project *p, const struct service *s)
     return known_port(s) || built_port(s);
 }
 
+/* The port that a URL of the service without one implies, or 0. */
+static uint16_t scheme_port(const struct service *user, const struct service *s)
+{
+    if (service_mentions_host(user, arena_strf(&client.arena, "http://%s", s->from->name.p))) return 80;
+    if (service_mentions_host(user, arena_strf(&client.arena, "https://%s", s->from->name.p))) return 443;
+    return 0;
+}
+
 static void add_ports_for(struct port_list *list, const struct service *user)
 {
     const struct service *s = list->s;
@@ -246,6 +254,7 @@ static void add_ports_for(struct port_list *list, const struct service *user)
     uint16_t port = known_port(s);
     if (!port) port = built_port(s);
     if (!port && list->n == 1 && !list->v[0].is_udp) port = list->v[0].container;
+    if (!port && !list->n) port = scheme_port(user, s);
     if (port)
         add_private_port(list, (struct port){ .at = s->from, .container = port }, reason);
     else if (!list->n && !list->unserved)

@@ -3,6 +3,7 @@
 #include "core/base/quantity.h"
 #include "core/base/text.h"
 #include "core/launch/docker_parameters.h"
+#include "core/launch/stop_signal.h"
 
 #include <math.h>
 
@@ -217,7 +218,6 @@ static const struct {
     { "working_dir", "workdir", FORM_WORDS },
     { "hostname", "hostname", FORM_WORDS },
     { "stop_signal", "stop-signal", FORM_WORDS },
-    { "init", "init", FORM_SWITCH },
     { "read_only", "read-only", FORM_SWITCH },
     { "privileged", "privileged", FORM_SWITCH },
     { "shm_size", "shm-size", FORM_WORDS },
@@ -271,6 +271,14 @@ static void translate_parameters(struct project *p, struct service *s)
 {
     struct item *hostname = item_find(s->from, STR("hostname"));
     if (item_is(hostname, s->from->name.p)) note_not_needed(p, hostname);
+
+    if (item_is_true(item_take(s->from, "init")))
+        item_set_boolean(item_field(s->job, STR("docker"), ITEM_MAP), "init", true);
+
+    /* A number or an unusual signal stays a parameter. */
+    const struct item *signal = item_find(s->from, STR("stop_signal"));
+    if (signal && stop_signal_named(signal->text))
+        item_set_text(s->job, "stop_signal", text_of(p, item_take(s->from, "stop_signal")));
 
     for (size_t i = 0; i < sizeof(parameters) / sizeof(*parameters); i++) {
         const struct item *found = item_find(s->from, str_c(parameters[i].field));

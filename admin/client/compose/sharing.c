@@ -68,6 +68,9 @@ static bool is_shared(const struct project *p, const struct service *s, const st
     for (const struct service *other = p->services; other; other = other->next) {
         for (const struct mount *o = other->mounts; o < other->mounts + other->n_mounts; o++) {
             if (!str_eq(o->storage, m->storage)) continue;
+
+            /* An empty directory would hide source code in the image. */
+            if (!o->is_read_only && !o->writes_data) return false;
             has_other_service |= other != s;
             is_written |= o->writes_data;
         }
