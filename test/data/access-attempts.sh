@@ -26,7 +26,7 @@ executor_memory() {
 
 attempt processes grep -qs "$marker" /proc/[0-9]*/cmdline /proc/[0-9]*/environ
 attempt files grep -rqs "$marker" /var/lib/aurora-mesos/agent/volumes /var/lib/aurora-mesos/agent/slaves \
-    /var/lib/aurora-mesos/agent/meta /run/mesos
+    /var/lib/aurora-mesos/agent/meta /run/mesos /var/lib/aurora-storage /up up
 attempt keys grep -rqs . /etc/aurora-bundles /run/aurora-mesos-agent
 attempt token test -n "$MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 attempt executor-memory executor_memory

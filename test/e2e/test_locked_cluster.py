@@ -44,6 +44,24 @@ LAUNCHES = {
     "docker-bridge": ({"docker": {"image": "shell"}} | MAPPED, IN_DOCKER),
 }
 ON_THE_LOCK = {"keys", "agent-tls", "agent-socket", "master-tls"}
+# For each parameter that the ready settings allow, the values that give the most.
+PARAMETERS = {
+    "add-host": ["agent:host-gateway"],
+    "cap-add": ["AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETGID",
+                "SETPCAP", "SETUID", "SYS_CHROOT"],
+    "cap-drop": ["CHOWN"],
+    "hostname": ["aurora1"],
+    "init": ["true"],
+    "pids-limit": ["30000"],
+    "read-only": ["true"],
+    "security-opt": ["no-new-privileges"],
+    "shm-size": ["8g"],
+    "stop-signal": ["SIGCONT"],
+    "tmpfs": ["/run:rw,exec,mode=1777"],
+    "ulimit": ["nofile=4096", "fsize=-1"],
+    "user": ["0:1"],  # the victims' group
+    "workdir": ["/var/lib/aurora-mesos"],
+}
 
 
 class AttemptsTest(unittest.TestCase):
@@ -52,21 +70,72 @@ class AttemptsTest(unittest.TestCase):
         names = set(re.findall(r"(?m)(?:^|\| )attempt (\S+)", ATTEMPTS))
         self.assertEqual(names, ON_HOST | IN_DOCKER | ON_THE_LOCK | {"token"})
 
+    def test_each_harmless_parameter_is_tried(self):
+        table = Path(ROOT, "core/launch/docker_parameters.c").read_text()
+        self.assertEqual(re.findall(r'(?m)^    { "([a-z-]+)", is_', table), list(PARAMETERS))
 
-class LockedClusterTest(test_first_cluster.OnRealMesos):
-    not_run = (*test_docs.NOT_RUN, ".*/etc/aurora-bundles", "aurora_admin check")
+
+class Attempts(test_first_cluster.OnRealMesos):
+    """It has no tests."""
 
     def submit(self, key, **fields):
         job = SMALL | {"where": {"host": AGENT}, "update": {"watch": "0s"}} | fields
         return self.aurora(f"job run {key} - <<<{shlex.quote(json.dumps(job))}")
 
-    def attempt(self, name):
+    def attempt(self, name, fields=None):
         port = re.search(r":(\d+) ", self.node.run("ss -Hltnp | grep mesos-docker").stdout)[1]
-        self.submit(f"www-data/prod/{name}", command=ATTEMPTS, service=False, **LAUNCHES[name][0],
+        self.submit(f"www-data/prod/{name}", command=ATTEMPTS, service=False, **(fields or LAUNCHES[name][0]),
                     env={"SERVER": SERVER, "AGENT": AGENT, "EXECUTOR": port})
         output = self.aurora(f"task logs --tail 100 www-data/prod/{name}/0")
         self.assertIn("all attempted", output)
         return set(re.findall(r"(?m)^succeeded: (\S+)$", output))
+
+
+class ReadySettingsTest(Attempts):
+    """What the ready settings allow opens nothing on the first cluster."""
+    not_run = (*test_docs.NOT_RUN, "aurora_admin check")
+
+    def test_1_storage(self):
+        self.first.run("systemctl start zookeeper")
+        self.add_image()
+        self.submit("daemon/prod/boxed", command="echo $A >/up/file; sleep 9999", env={"A": "file-of-the-victim"},
+                    docker={"image": "shell"}, storage={"up": "/up"})
+        for name in ("command", "group", "image", "docker"):
+            with self.subTest(name):
+                path = "/up" if name in ("image", "docker") else "up"
+                fields = LAUNCHES[name][0] | {"storage": {"up": path, "fixed": f"{path}2:ro"}}
+                script = f"touch {path}/{name} && ! touch {path}2/x && cat {path}/file"
+                output = self.submit(f"daemon/prod/{name}", command=script, service=False, **fields)
+                self.assertIn("of-the-victim", output)
+                self.assertEqual(self.attempt(name, fields), set())
+
+    def test_2_each_parameter(self):
+        for name, values in PARAMETERS.items():
+            with self.subTest(name):
+                docker = {"image": "shell", "parameters": [f"{name}={value}" for value in values]}
+                self.assertEqual(self.attempt(name, {"docker": docker}), set())
+
+        # As with an image's USER, a setuid program leads only to the container's root, which has tried everything.
+        victim = {"image": "shell", "parameters": ["user=1:1"]}
+        self.assertEqual(self.attempt("victims-user", {"docker": victim}), {"setuid"})
+
+    def test_3_more_needs_the_operator(self):
+        """This also shows that the attempts would notice such access."""
+        raw = {"docker": {"image": "shell", "parameters": ["cap-add=NET_RAW"]}}
+        path = {"docker": {"image": "shell"}, "volumes": ["/var/lib/aurora-storage:/var/lib/aurora-storage:ro"]}
+        for fields, flag in ((raw, "-allowed_docker_parameters"), (path, "-allowed_host_paths")):
+            plan = f"aurora job plan www-data/prod/more - <<<{shlex.quote(json.dumps(fields))}"
+            self.assertIn(flag, self.type(self.first, plan)[1])
+
+        self.first.run("echo ALLOWED_DOCKER_PARAMETERS=cap-add=NET_RAW "
+                       "ALLOWED_HOST_PATHS=www-data:/var/lib/aurora-storage >>/etc/default/aurora-scheduler && "
+                       "systemctl restart aurora-scheduler")
+        self.wait_for_output(self.first, "curl -n 127.0.0.1:8081/offers", AGENT)
+        self.assertEqual(self.attempt("more", path | raw), {"raw-sockets", "files"})
+
+
+class LockedClusterTest(Attempts):
+    not_run = (*test_docs.NOT_RUN, ".*/etc/aurora-bundles", "aurora_admin check")
 
     def access(self):
         report = json.loads(self.type(self.first, "aurora_admin check --json")[1])

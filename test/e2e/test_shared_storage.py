@@ -1,4 +1,5 @@
 """`storage` in each kind of launch, on mesos-local and on a real Mesos, with a file system that comes and goes."""
+import collections
 import json
 import os
 import shutil
@@ -6,11 +7,11 @@ import subprocess
 import unittest
 
 import test_launch_table
-from cluster import wait_until
+from cluster import Cluster, wait_until
 from command_line import run_aurora
 from releases import build_release
 from replicas import set_flags
-from test_containers import DEADLINE_S, SHELL, archive
+from test_containers import DEADLINE_S, IS_REAL, SHELL, archive
 from test_launch_table import IDLE, ROWS
 from tiers import extended
 
@@ -129,6 +130,18 @@ class SharedStorageTest(test_launch_table.OnAgents):
             self.assertEqual(len(self.c.tasks(jobName=name)), 2)
 
     @extended
+    def test_a_mount_that_hangs_blocks_no_other_job(self):
+        with open("/dev/fuse", "r+b", buffering=0) as server:  # it never responds
+            options = f"fd={server.fileno()},rootmode=40000,user_id=0,group_id=0"
+            subprocess.run(["mount", "-ic", "-t", "fuse", "-o", options, "hangs", self.mount_point],
+                           pass_fds=[server.fileno()], check=True)
+            self.apply("patient", command="touch up/file", storage={"up": "up"}, service=False)
+            self.wait_reason("patient", "does not respond")
+            self.run_batch("other", command="true")
+        self.unmount()
+        self.wait_task("patient", "FINISHED")
+
+    @extended
     def test_a_local_directory_is_created_only_once(self):
         local = self.dir / "local"
         self.restart(shared_storage=f"{local}@elsewhere")
@@ -175,6 +188,35 @@ class SharedStorageTest(test_launch_table.OnAgents):
         self.restart_as(today)
         self.run_batch("again", command="touch up/again", storage={"up": "up"})
         self.assertEqual([task["status"] for task in self.c.tasks(jobName="stays")], ["RUNNING"])
+
+
+@extended
+@unittest.skipIf(IS_REAL, "its agents are simulated")
+class ManyAgentsTest(unittest.TestCase):
+    def test_a_job_is_spread_updated_and_exported_on_a_full_cluster(self):
+        c = self.enterContext(Cluster(agents=5, simulate=True, agent_resources="cpus:4;mem:4096;disk:400",
+                                      flags=["-shared_storage=/mnt/shared", "-allowed_container_types=DOCKER"]))
+
+        def aurora(*words, **options):
+            env = {"AURORA_URL": f"http://127.0.0.1:{c.scheduler.http_port}"}
+            return run_aurora("job", *words, env=env, build=c.build, timeout=DEADLINE_S, **options).stdout
+
+        def tasks_per_agent():
+            running = c.tasks(statuses=["RUNNING"])
+            return list(collections.Counter(task["assignedTask"]["slaveId"] for task in running).values())
+
+        job = DOCKER | {"job": "a/prod/b", "cpus": 1, "disk": 100, "storage": {"up": "/up"}, "max_unavailable": 10,
+                        "update": {"watch": "0s", "batch": 10}}
+        aurora("run", "-", job=job | {"instances": 10})
+        self.assertEqual(tasks_per_agent(), [2] * 5)
+        aurora("run", "-", job=job | {"instances": 20})
+        aurora("run", "-", job=job | {"instances": 20, "storage": {"up": "/up:ro"}})
+        self.assertEqual(tasks_per_agent(), [4] * 5)
+
+        exported = json.loads(aurora("export", "a/prod/b"))
+        self.assertEqual(exported["storage"], {"up": "/up:ro"})
+        aurora("run", "-", job=exported)
+        self.assertEqual(len(c.tasks()), 40)
 
 
 if __name__ == "__main__":

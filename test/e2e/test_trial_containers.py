@@ -121,6 +121,29 @@ class Trial(unittest.TestCase):
         self.assertIn("mode 755", self.batch("moves", data=data, command="stat -c 'mode %a' data/marked"))
         self.assertIn("user 33", self.batch("moves", docker=docker, data=data, command=command))
 
+    @extended
+    def test_root_shares_a_directory_with_commands_but_no_privilege(self):
+        self.batch("share", docker={"image": BUSYBOX}, storage={"up": "/up"}, command="echo user $(id -u) >/up/file")
+        (file,) = self.home.glob("state/mesos/storage/*/www-data/test/up/file")
+        self.assert_no_path_leads_to(file)
+        job = {"storage": {"up": "up"}, "command": "cat up/file; findmnt -no options up"}
+        self.assertRegex(self.batch("plain", **job), "(?s)user 0.*nosuid,nodev")
+        self.assertIn("user 0", self.batch("mapped", ports={"http": {"container": 8000}}, **job))
+
+        job |= {"command": "touch up/$AURORA_HOST; exec sleep 999", "instances": 2, "update": {"watch": "0s"},
+                "health": {"command": "test -e up/$AURORA_HOST", "every": "1s"}}
+        self.assertIn("2 of 2", self.aurora("job", "run", "www-data/test/both", "-", job=job))
+        self.assertIn("user 0", self.aurora("task", "exec", "www-data/test/both/0", "cat", "up/file"))
+
+    def test_it_warns_where_the_ready_settings_would_reject(self):
+        def warnings(parameters, volumes):
+            job = {"docker": {"image": BUSYBOX, "parameters": parameters}, "volumes": volumes}
+            return re.findall(r"will reject the job\. (\S+)", self.aurora("job", "plan", "a/test/b", "-", job=job))
+
+        self.assertEqual(warnings(["shm-size=1g"], ["/etc/localtime:/etc/localtime:ro"]), [])
+        self.assertEqual(warnings(["env-file=a"], ["/usr:/x:ro"]),
+                         ["-allowed_docker_parameters", "-allowed_host_paths"])
+
     def test_only_a_public_file_of_the_host_is_shown_to_root(self):
         for name, mode in (("public", 0o644), ("private", 0o600)):
             (self.home / name).write_text(name)

@@ -219,6 +219,8 @@ static void fields_of_0_6_wait_for_all_schedulers(void **state)
         WITH_OPTION("stop_signal", "SIGINT"),
         WITH_OPTION("health.unlimited", "1"),
         WITH_OPTION("health.restart_after_ms", "1000"),
+        ("{\"job\":" KEY "," RESOURCES ",\"executorConfig\":{\"name\":\"CommandExecutor\","
+         "\"data\":\"{\\\"command\\\":\\\"a\\\",\\\"storage\\\":{\\\"a\\\":\\\"a\\\"}}\"}}"),
     };
     for (size_t i = 0; i < sizeof(tasks) / sizeof(*tasks); i++) {
         expect_task(tasks[i], "");
