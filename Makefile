@@ -273,7 +273,7 @@ test-previous: releases ## run the last release's end-to-end tests on today's pr
 	+@$(SUBMAKE) MODE=asan all build/asan/test/tool_metered
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
-MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_full_cluster,test_launch_commands,test_launch_table,test_lifecycle,test_names,test_secrets,test_shop,test_stack,test_task_exec,test_task_logs,test_task_tools,test_transfer_faults,test_trimmed_reads,test_updates,test_volume_database,test_volume_growth,test_volume_transfers,test_volumes
+MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_full_cluster,test_launch_commands,test_launch_table,test_lifecycle,test_names,test_secrets,test_shared_storage,test_shop,test_stack,test_task_exec,test_task_logs,test_task_tools,test_transfer_faults,test_trimmed_reads,test_updates,test_volume_database,test_volume_growth,test_volume_transfers,test_volumes
 test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 	@$(call install_missing,user-mode-linux kmod)

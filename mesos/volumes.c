@@ -207,8 +207,7 @@ void volume_operations_add(Mesos__Offer__Operation ***operations, size_t *n_oper
         }
         if (wanted->check.disk) {
             offered = copy_resource(offered, a);
-            offered->scalar = proto_new(&mesos__value__scalar__descriptor, a);
-            offered->scalar->value = (double)wanted->check.disk / 1000;
+            offered->scalar = scalar_of(wanted->check.disk, a);
         }
         if (wanted->check.task_id.p) {
             ops[n++] = launch_on_volume(offered, wanted->check.task_id, wanted->check.script, offer, a);

@@ -1,5 +1,6 @@
 #include "core/jobs/data_warnings.h"
 
+#include "core/launch/sandbox.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/volumes.h"
 
@@ -62,15 +63,9 @@ static bool is_data_path(const struct launch_plan *plan, struct str path)
 
 static void warn_of_host_paths(struct command *c, const struct launch_plan *before, const struct launch_plan *after)
 {
-    const struct api_container *container = before->task->container;
-    const struct api_volume *v = launch_command(before)->volumes;
-    uint32_t n = launch_command(before)->n_volumes;
-    if (container && container->mesos) {
-        v = container->mesos->volumes;
-        n = container->mesos->n_volumes;
-    }
-
-    for (uint32_t i = 0; i < n; i++)
+    struct launch_volumes volumes = launch_volumes(before);
+    const struct api_volume *v = volumes.v;
+    for (uint32_t i = 0; i < volumes.n; i++)
         if (is_data_path(after, v[i].container_path))
             WARN(c,
                  "%.*s will show the volume, without the files of the host's %.*s; 'aurora volume import' copies files "
