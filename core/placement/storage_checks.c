@@ -25,7 +25,12 @@ enum {
     DISK_AMOUNT = MILLI, /* a task must have some resource */
 };
 
-enum storage_state { STORAGE_CHECKING, STORAGE_PRESENT, STORAGE_FAILED };
+enum storage_state {
+    STORAGE_UNKNOWN, /* no offer has come in time */
+    STORAGE_CHECKING,
+    STORAGE_PRESENT,
+    STORAGE_FAILED,
+};
 
 /* Of one config on one agent. */
 struct storage_check {
@@ -81,12 +86,18 @@ static void remove_check(struct sched *s, struct storage_check *check)
 
 /* ---------------- attempts ---------------- */
 
-/* Uses the offer up. Does nothing if it has no disk; the check's timer then leads to a retry. */
+/* NULL unless the agent's offer is held, and has the disk for a check. */
+static const struct bag_entry *find_disk(const struct held_offer *o)
+{
+    for (uint32_t i = 0; o && o->is_held && i < o->bag.n; i++)
+        if (o->bag.v[i].res.kind == RES_DISK_MB && o->bag.v[i].res.amount >= DISK_AMOUNT) return &o->bag.v[i];
+    return NULL;
+}
+
+/* Uses the offer up, if there is one with disk. */
 static void launch_attempt(struct sched *s, struct storage_check *check, struct held_offer *o)
 {
-    struct bag_entry *disk = NULL;
-    for (uint32_t i = 0; i < o->bag.n; i++)
-        if (o->bag.v[i].res.kind == RES_DISK_MB && o->bag.v[i].res.amount >= DISK_AMOUNT) disk = &o->bag.v[i];
+    const struct bag_entry *disk = find_disk(o);
     if (!disk) return;
 
     uuid_random(check->attempt, &s->rng);
@@ -124,7 +135,7 @@ static void on_retry(struct sched *s, struct sched_timer *t)
 
     struct held_offer *o = offer_of_agent(s, str_c(check->agent_id));
     bool is_running = check->attempt[0] && age_ms < RESULT_TIMEOUT_MS;
-    if (o && check->is_wanted && !is_running) launch_attempt(s, check, o);
+    if (check->is_wanted && !is_running) launch_attempt(s, check, o);
     check->backoff_ms = truncated_backoff(s, check->backoff_ms, FIRST_RETRY_MS, LONGEST_RETRY_MS);
     sched_timer_set(s, t, TIMER_NEEDS_FRAMEWORK, check->backoff_ms, on_retry);
 }
@@ -142,10 +153,29 @@ static void record_failure(struct sched *s, struct storage_check *check, struct 
     if (!has_failed_before) sched_timer_set(s, &check->timer, TIMER_NEEDS_FRAMEWORK, FIRST_RETRY_MS, on_retry);
 }
 
-/* The result still counts if it comes later. */
 static void on_overdue(struct sched *s, struct sched_timer *t)
 {
-    record_failure(s, container_of(t, struct storage_check, timer), STR("shared storage does not respond"), STR(""));
+    /* The result still counts if it comes later. */
+    struct storage_check *check = container_of(t, struct storage_check, timer);
+    if (check->attempt[0]) {
+        record_failure(s, check, STR("shared storage does not respond"), STR(""));
+        return;
+    }
+
+    check->state = STORAGE_UNKNOWN;
+    sched_timer_set(s, t, TIMER_NEEDS_NOTHING, PASS_MS, on_expired);
+}
+
+/* Sees to it that a check is under way. `o` may be NULL. */
+static void pursue_check(struct sched *s, struct config *config, struct str agent_id, struct held_offer *o)
+{
+    struct storage_check *check = find_check(s, config, agent_id);
+    if (!check) check = add_check(s, config, agent_id);
+    if (check->state == STORAGE_UNKNOWN || check->state == STORAGE_PRESENT) {
+        check->state = STORAGE_CHECKING;
+        sched_timer_set(s, &check->timer, TIMER_NEEDS_FRAMEWORK, PATIENCE_MS, on_overdue);
+    }
+    if (check->state == STORAGE_CHECKING && !check->attempt[0]) launch_attempt(s, check, o);
 }
 
 /* data_on_status() asks for the agent's next offer, which wakes the tasks that wait. */
@@ -208,16 +238,29 @@ bool storage_delays_launch(struct sched *s, const struct task *t, struct held_of
     struct storage_check *check = find_check(s, t->config, o->offer.agent_id);
     if (check && has_passed_for(s, check, t)) return false;
 
-    if (!check || check->state == STORAGE_PRESENT) {
-        if (!check) check = add_check(s, t->config, o->offer.agent_id);
-        check->state = STORAGE_CHECKING;
-        sched_timer_set(s, &check->timer, TIMER_NEEDS_FRAMEWORK, PATIENCE_MS, on_overdue);
-        launch_attempt(s, check, o);
-    }
+    pursue_check(s, t->config, o->offer.agent_id, o);
 
     /* An offer that stayed open would be given to the booking again in the same step. */
     if (o->n_launches) offer_launch(s, o);
     offer_exchange(s, o);
+    return true;
+}
+
+bool storage_delays_stop(struct sched *s, const struct room_wait *w)
+{
+    assert(w->status == ROOM_READY);
+    struct str agent_id = w->hold->agent_id;
+    const struct storage_check *check = find_check(s, w->request.config, agent_id);
+    if (check && check->state == STORAGE_PRESENT && check->launched_ms >= w->began_ms) return false;
+
+    /* A full agent makes its next offer only after the stop. */
+    struct held_offer *o = offers_find_agent(s, agent_id);
+    bool expects_offer = (o && !o->is_held) || wakeups_awaits_offer(s, agent_id);
+    if (check && check->state == STORAGE_UNKNOWN) expects_offer = false;
+    bool is_running = check && check->attempt[0];
+    if (!is_running && !expects_offer && !find_disk(o)) return false;
+
+    pursue_check(s, w->request.config, agent_id, o);
     return true;
 }
 

@@ -7,7 +7,7 @@
 #define AURORA_CORE_PLACEMENT_STORAGE_CHECKS_H
 
 #include "core/launch/shared_storage.h"
-#include "core/placement/fit/fit.h"
+#include "core/placement/fit/room_wait.h"
 
 extern const struct sched_feature storage_checks_feature;
 
@@ -21,5 +21,8 @@ static inline bool config_has_storage(const struct config *config)
 enum obstacle_type storage_obstacle(const struct sched *s, const struct config *config, struct fit_answer *a);
 /* For a pending task that fits the offer. True: a check runs, the offer is gone, and the task must book the agent. */
 bool storage_delays_launch(struct sched *s, const struct task *t, struct held_offer *o);
+/* For a successor whose room is ready. True: the agent of its hold is being checked, so ask again soon. After a failure
+ * the room is no longer ready. An agent that offers nothing cannot be checked, and gets the benefit of the doubt. */
+bool storage_delays_stop(struct sched *s, const struct room_wait *w);
 
 #endif
