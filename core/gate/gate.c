@@ -1,6 +1,7 @@
 #include "core/gate/gate_impl.h"
 
 #include "core/placement/placement.h"
+#include "core/placement/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/tasks/availability.h"
 #include "core/tasks/downloads.h"
@@ -88,7 +89,10 @@ static enum gate_verdict check_room(struct sched *s, const struct gate_request *
         [ROOM_READY] = GATE_ALLOWS,
     };
     struct room_request r = request_room(q, w);
-    return verdicts[room_wait_ask(s, &w->room, &r)];
+    enum room_status status = room_wait_ask(s, &w->room, &r);
+    if (status == ROOM_READY && config_has_storage(r.config) && storage_delays_stop(s, &w->room))
+        return GATE_WAITS_FOR_ANSWER;
+    return verdicts[status];
 }
 
 static enum gate_verdict check_launch(struct sched *s, const struct gate_request *q, struct gate_wait *w,

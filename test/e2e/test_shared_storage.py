@@ -5,12 +5,14 @@ import os
 import shutil
 import subprocess
 import unittest
+from pathlib import Path
 
 import test_launch_table
 from cluster import Cluster, wait_until
 from command_line import run_aurora
 from releases import build_release
 from replicas import set_flags
+from task_client import TaskClientTest
 from test_containers import DEADLINE_S, IS_REAL, SHELL, archive
 from test_launch_table import IDLE, ROWS
 from tiers import extended
@@ -188,6 +190,39 @@ class SharedStorageTest(test_launch_table.OnAgents):
         self.restart_as(today)
         self.run_batch("again", command="touch up/again", storage={"up": "up"})
         self.assertEqual([task["status"] for task in self.c.tasks(jobName="stays")], ["RUNNING"])
+
+
+@extended
+@unittest.skipIf(IS_REAL, "its agents would need isolators")
+class StopsTest(TaskClientTest):
+    def test_no_instance_is_stopped_for_a_successor_without_its_storage(self):
+        c = self.c = self.enterContext(Cluster(start=False, agents=2, master_flags=["--agent-hostname=node%d"]))
+        root = Path(c.dir, "aurora-storage")
+        c.scheduler.argv.append(f"-shared_storage={c.dir}")
+        c.start()
+        job = {"command": IDLE, "stop": "0s", "update": {"watch": "0s"}}
+        self.deploy("web", **job)
+
+        def running():
+            return [task["assignedTask"] for task in c.tasks(statuses=["RUNNING"])]
+
+        def assert_waits_for_the_mount(*words, stdin=b""):
+            before, client = running(), self.spawn(*words)
+            client.stdin.write(stdin)
+            client.stdin.close()
+            wait_until(lambda: b"not mounted" in self.aurora("job", "status", "www/prod/web").stdout,
+                       DEADLINE_S, pause=0.3, what=str(words))
+            self.assertEqual(running(), before)
+
+            root.mkdir()
+            self.assertEqual(client.wait(DEADLINE_S), 0, client.stderr.read())
+            wait_until(lambda: running() not in ([], before), DEADLINE_S, pause=0.2)
+            shutil.rmtree(root)
+
+        sharing = json.dumps(job | {"storage": {"up": "up"}}).encode()
+        assert_waits_for_the_mount("job", "run", "www/prod/web", "-", stdin=sharing)
+        assert_waits_for_the_mount("job", "restart", "--watch-secs=1", "www/prod/web")
+        assert_waits_for_the_mount("agent", "drain", running()[0]["slaveHost"])
 
 
 @extended

@@ -352,7 +352,7 @@ static enum fit_verdict judge_obstacle(const struct sched *s, const struct fit_q
 /* Nothing tells when an agent gets a setting, or when a full one leaves a quarantine or an announced maintenance. */
 static bool is_silent_obstacle(const struct fit_answer *a)
 {
-    if (a->obstacle == OBSTACLE_LACKS) return true;
+    if (a->obstacle == OBSTACLE_LACKS || a->obstacle == OBSTACLE_STORAGE_MISSING) return true;
     if (a->agent.offer) return false;
     if (a->obstacle == OBSTACLE_RESTS) return true;
     return a->vetoes.n && a->vetoes.v[0].type == VETO_MAINTENANCE && host_is_in_service(a->agent.host);
