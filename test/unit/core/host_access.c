@@ -105,7 +105,7 @@ static void mistakes_in_the_flags_are_found(void **state)
     assert_null(host_paths_flag_problem(STR("harmless,*:/a:ro")));
     assert_non_null(host_paths_flag_problem(STR("/a")));
     assert_non_null(host_paths_flag_problem(STR("shop:/a:readonly")));
-    assert_null(storage_site_of(STR("/home/a@b/storage")).host.p);
+    assert_null(storage_site_of(STR("/srv/a@b/storage")).host.p);
     assert_non_null(storage_flag_problem(STR("server:/export")));
     assert_non_null(storage_flag_problem(STR("/a@")));
 }
