@@ -93,7 +93,7 @@ static struct str encode_newer_fields(const struct api_command_task *c, struct a
     newer.health_check = NULL;
 
     /* An older leader would take an object without any field that it knows for a shell command. */
-    if (c->has_storage && !c->command.p) newer.has_arguments = true;
+    if ((c->has_storage || c->has_docker_init) && !c->command.p) newer.has_arguments = true;
 
     struct buf out = { 0 };
     json_write(&out, &api_command_task_desc, &newer, JSON_PLAIN);
