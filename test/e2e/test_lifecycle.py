@@ -19,7 +19,7 @@ PROGRAM = ('for s in INT TERM USR1 QUIT; do trap "echo got $s; n=1" $s; done; ec
 SERVER = """exec /usr/bin/perl -MIO::Socket::INET -e '
 $s = IO::Socket::INET->new(LocalPort => $ENV{PORT_web}, Listen => 99, ReuseAddr => 1);
 while ($c = $s->accept) { sysread $c, $_, 9999; print $c "HTTP/1.0 %s\\r\\n\\r\\n"; close $c }'"""
-MARKS = {"every": 0.5, "timeout": 3, "grace": 0, "failures": "unlimited"}
+MARKS = {"every": 0.5, "timeout": 30, "grace": 0, "failures": "unlimited"}
 
 
 class Base(test_containers.OnCluster):
@@ -30,7 +30,7 @@ class Base(test_containers.OnCluster):
 
     def wait_status(self, name, text):
         try:
-            wait_until(lambda: text in self.aurora("job status", name), DEADLINE_S / 2, pause=0.5)
+            wait_until(lambda: text in self.aurora("job status", name), DEADLINE_S, pause=0.5)
         finally:
             self.assertIn(text, self.aurora("job status", name))
 
@@ -127,19 +127,18 @@ class Health(Base):
         jobs = {"a": (http | {"command": SERVER % "503 No"}, "status 503"),
                 "b": (http | {"command": SERVER % redirect}, "redirect"),
                 "c": (http | GROUP, "refused"),
-                "d": ({"health": MARKS | {"command": "sleep 99"}}, "timed out"),
+                "d": ({"health": MARKS | {"command": "sleep 99", "timeout": 1}}, "timed out"),
                 "e": ({"health": MARKS | loud}, "Last line: the "),
                 "f": ({"sidecars": {"s": {"command": "sleep 999", "health": MARKS | {"port": 1}}}},
                       "s: The connection")}
-        for name, (fields, _) in jobs.items():
+        for name, (fields, words) in jobs.items():
             self.apply(name, **{"command": "exec sleep 999"} | fields)
-        for name, (_, words) in jobs.items():
             self.wait_status(name, words)
             self.wait_status(name, "is failing its health check")
             self.assertNotIn("private", json.dumps([t["taskEvents"] for t in self.c.tasks(jobName=name)]))
-        self.assertNotIn("\033", self.aurora("job status", "e"))
-        for name in "ef":
+            self.assertNotIn("\033", self.aurora("job status", name))
             self.assertIn("unlimited", self.aurora("job export", name))
+            self.kill_all()
 
     def test_a_version_that_never_passes_is_rolled_back(self):
         for name, update in ("plain", {}), ("surge", {"surge": 1, "retries": 2}):
