@@ -167,11 +167,7 @@ struct pending_task *pending_find(const struct sched *s, struct str id)
 
 void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
 {
-    const struct pending_task *known = pending_find(s, t->id);
-    if (known && known->group->config == t->config) return;
-
-    /* Its config has been changed in place. */
-    if (known) pending_remove(s, t->id);
+    if (pending_find(s, t->id)) return;
 
     struct group *g = group_find(s, t->config);
     if (!g) g = group_new(s, t, delay_ms);
