@@ -53,7 +53,9 @@ bool data_accept(struct command *c, const struct api_task_config *task)
         return REJECT(c, "Field \"data.mount\" %s (got \"%.*s\").", problem,
                       STR_ARG(utf8_cut(mount, LIMIT_LOG_VALUE_BYTES)));
     if (!sched_group_supports(c->s, GROUP_FEATURES_0_6) && !size_is_unchanged(c, task)) return false;
-    data_warn_of_changes(c, plan);
+
+    /* An import changes no job, and is the cure that these warnings name. */
+    if (!c->is_import) data_warn_of_changes(c, plan);
     return true;
 }
 
@@ -123,6 +125,26 @@ void cmd_list_volumes(struct command *c)
 
 /* ---------------- deleteVolume ---------------- */
 
+static void warn_of_deletion(struct command *c, const struct api_persistent_volume *v)
+{
+    const struct store *store = c->s->store;
+    if (store_instance_volume(store, v->job, v->instance) != v) return;
+
+    const struct api_persistent_volume *spare = v;
+    while ((spare = store_next_volume(store, VOLUMES_OF_INSTANCE, spare))) {
+        if (!volume_is_kept(spare) || spare->incomplete) continue;
+        command_warn(c, arena_strf(c->a,
+                                   "this is the current volume of instance %d, which then gets the spare %.*s, "
+                                   "without what was written since",
+                                   v->instance, STR_ARG(spare->id)));
+        return;
+    }
+    if (!store_volume_is_idle(store, v))
+        command_warn(
+            c, arena_strf(c->a, "the job still uses this volume: the next task of instance %d starts without its data",
+                          v->instance));
+}
+
 void cmd_delete_volume(struct command *c)
 {
     const struct api_delete_volume_args *args = c->args;
@@ -152,10 +174,7 @@ void cmd_delete_volume(struct command *c)
                v->instance, status_name(user->status), STR_ARG(user->slave_host));
         return;
     }
-    if (!store_volume_is_idle(c->s->store, v))
-        command_warn(
-            c, arena_strf(c->a, "the job still uses this volume: the next task of instance %d starts without its data",
-                          v->instance));
+    warn_of_deletion(c, v);
     if (command_is_dry(c, "delete the volume of instance %d on %.*s, with its data.", v->instance, STR_ARG(v->host)))
         return;
     if (volume_has_other_role(c->s, v))
@@ -174,6 +193,11 @@ void cmd_delete_volume(struct command *c)
 static struct str drain_warning(struct command *c, const struct api_persistent_volume *v)
 {
     const char *instance = arena_strf(c->a, "%s/%d", job_key_text(v->job, c->a).p, v->instance).p;
+    const struct listed_transfer *t = transfer_of_instance(c->s, v->job, v->instance);
+    if (t && str_eq(t->api.target_id, v->id))
+        return arena_strf(
+            c->a, "%s is getting a volume on %.*s, and could not start there; 'aurora volume abort %s' ends the %s",
+            instance, STR_ARG(v->host), instance, transfer_noun(t->api.kind));
     if (store_instance_volume(c->s->store, v->job, v->instance) != v)
         return arena_strf(c->a, "the spare volume %.*s (%s) stays on %.*s until 'aurora volume delete --id'",
                           STR_ARG(v->id), instance, STR_ARG(v->host));

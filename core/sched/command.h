@@ -26,6 +26,7 @@ struct command {
     const struct api_deploy_request *deployment; /* set while core/deploy runs the handler of another method */
     int32_t kept_version; /* with `deployment`: the stored version that it scales or starts; 0: it makes a new one */
     bool is_revert;       /* with `deployment`: it restores a stored version */
+    bool is_import;       /* it checks a job only in order to fill a volume for it */
     /* With `deployment`: the instances that the job keeps or gets back (core/record/instances.h); NULL: 0 to N - 1. */
     const struct instance_set *kept;
     struct usage quota_taken; /* in a plan: how the jobs before it change what the role uses */

@@ -190,6 +190,7 @@ void cmd_import_volume(struct command *c)
     /* The volume must suit the instance that will be restarted on it, whatever a file says. */
     const struct api_task_config *task = config_with_data(c, &order.api);
     if (args->description && !transfer_writer(c->s, args->job, args->instance)) {
+        c->is_import = true;
         const struct api_job_configuration *job = job_accept(c, args->description, "");
         if (!job) return;
         task = job->task_config;

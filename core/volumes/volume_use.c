@@ -93,7 +93,7 @@ void volume_use_on_report(struct sched *s, struct str lines)
     struct volume_line line;
     for (int n = 0; n < OUTPUT_MAX_VOLUMES && volume_line_next(&lines, &line); n++) {
         const struct api_persistent_volume *v = store_volume(s->store, line.id);
-        if (v && volume_is_kept(v)) note_use(s, v, line.used_bytes);
+        if (v && volume_is_kept(v) && !v->incomplete) note_use(s, v, line.used_bytes);
     }
     expire_reports(s, &s->volumes->expiry);
 }

@@ -64,7 +64,7 @@ class CopiesTest(TransferCase):
         self.assertEqual(tree(f"{self.c.dir}/gnu"), expected)
 
         self.assertIn("--job-file", self.aurora("volume import --yes @copy/0 db.tar", status=10))
-        self.aurora("volume import --yes @copy/0 db.tar --job-file", service())
+        self.assertNotIn("empty volume", self.aurora("volume import --yes @copy/0 db.tar --job-file", service()))
         self.aurora("job run @copy", service("test -p data/fifo && exec sleep 9999"))
         self.assertEqual(tree(self.files("copy")), expected)
 
@@ -220,6 +220,7 @@ class ClusterTest(TransferCase):
         proxy.edit = lambda r: r.update(action=r["action"].replace("get", "ping"))
         client = self.spawn(f"volume move --yes --to {other} @db/0")
         self.wait(lambda: [t for t in self.listed("transfers") if t["phase"] == "COPYING"], "the copy")
+        self.assertIn("is getting a volume", self.aurora(f"agent drain --dry-run {other}"))
         self.aurora("job start --detach @rival")
         del proxy.edit
         self.assertEqual(client.wait(DEADLINE_S), 0)
@@ -244,6 +245,11 @@ class ClusterTest(TransferCase):
         for line in ("job stop @db", "job forget @db", f"agent activate {host}", "volume move --yes @db/0"):
             self.aurora(line)
         self.assertEqual((self.current("db")["host"], (self.files("db") / "log").read_text()), (host, "start\n" * 2))
+
+        self.wait(lambda: " current " in self.aurora("volume list"), "the state")
+        for v in self.listed("volumes"):
+            said = self.aurora(f"volume delete --dry-run --id {v['id']} @db")
+            self.assertIn(f"the spare {v['id']}" if v.get("spare") else "this is the current volume", said)
 
         # It is overfull now.
         (self.files("db") / "large").write_bytes(bytes(51 << 20))

@@ -3,6 +3,7 @@
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
 #include "admin/client/verbs.h"
+#include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
 #include <stdio.h>
@@ -32,7 +33,22 @@ static const char *instance_text(const struct cluster *c, const struct api_persi
 
 /* ---- list ---- */
 
-static const char *state_text(const struct api_persistent_volume *v)
+static bool are_of_one_instance(const struct api_persistent_volume *a, const struct api_persistent_volume *b)
+{
+    return a->instance == b->instance && job_key_eq(a->job, b->job);
+}
+
+/* The list is sorted by instance. */
+static bool has_spare(const struct api_volumes_result *all, const struct api_persistent_volume *v)
+{
+    const struct api_persistent_volume *other = v;
+    while (other > all->volumes && are_of_one_instance(other - 1, v)) other--;
+    for (; other < all->volumes + all->n_volumes && are_of_one_instance(other, v); other++)
+        if (other->spare) return true;
+    return false;
+}
+
+static const char *state_text(const struct api_volumes_result *all, const struct api_persistent_volume *v)
 {
     if (v->incomplete && v->state != API_VOLUME_STATE_DELETING) return "incomplete";
     if (v->undecided && v->state != API_VOLUME_STATE_DELETING) return "undecided";
@@ -42,7 +58,9 @@ static const char *state_text(const struct api_persistent_volume *v)
     if (v->other_role) return "other role";
     if (v->spare) return "spare";
     if (v->not_offered) return "not offered";
-    return "unused";
+
+    /* Beside a spare, "unused" would look like the one to delete. */
+    return has_spare(all, v) ? "current" : "unused";
 }
 
 /* One word, so that the columns after it can be counted. */
@@ -80,8 +98,8 @@ static enum status list(void)
     struct table_out table = { 0 };
     table_row(&table, "INSTANCE", "STATE", "SIZE", "HOST", "USED", "ID", NULL);
     for (const struct api_persistent_volume *v = all.volumes; v < all.volumes + n; v++)
-        table_row(&table, instance_text(c, v), state_text(v), size_text(v->size_mb), one_line(v->host), use_text(v),
-                  one_line(v->id), NULL);
+        table_row(&table, instance_text(c, v), state_text(&all, v), size_text(v->size_mb), one_line(v->host),
+                  use_text(v), one_line(v->id), NULL);
     table_print(&table);
     transfers_print(c, &all);
     return STATUS_OK;
@@ -174,8 +192,8 @@ static enum status delete_volumes(void)
         if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
         if (!o.dry_run) v->state = API_VOLUME_STATE_DELETING;
         if (!st && !client.json)
-            printf("%s the volume of %s on %s (%s).\n", outcome_text(v), instance_text(c, v), one_line(v->host),
-                   size_text(v->size_mb));
+            printf("%s the volume of %s on %s (%s)%s%s.\n", outcome_text(v), instance_text(c, v), one_line(v->host),
+                   size_text(v->size_mb), v->spare ? ", the spare " : "", v->spare ? one_line(v->id) : "");
     }
     if (!st && client.json) print_json(&api_volumes_result_desc, &chosen);
     return st;
@@ -196,8 +214,8 @@ const struct verb volume_delete = {
     .summary = "Destroy the volumes of instances, with their data",
     .description =
         "This cannot be undone. It is rejected while a task uses the volume. An instance that is pending, or "
-        "starts later, gets an empty volume on any agent. The volume of an agent that is down is destroyed "
-        "if the agent returns.",
+        "starts later, gets a spare if it has one, or else an empty volume on any agent. The volume of an agent "
+        "that is down is destroyed if the agent returns.",
     .options = delete_options,
     .run = delete_volumes,
 };

@@ -76,7 +76,11 @@ static enum status await_switch(void)
     else
         printf("%s now has the volume %s on %s.\n", instance_name(), one_line(t->target_id), one_line(t->target_host));
     (void)fflush(stdout);
-    say("Any earlier volume stays as a spare, until 'aurora volume delete --id'.");
+    if (t->source_id.p)
+        say("The source stays as a spare, until 'aurora volume delete --id %s %s'.", one_line(t->source_id),
+            o.key.text);
+    else
+        say("Any earlier volume stays as a spare, until 'aurora volume delete --id'.");
 
     if (!t->has_stopped || instance_runs_again()) return STATUS_OK;
     return fail(STATUS_TIMEOUT, "The instance is not running yet. See 'aurora job status'; 'aurora volume use' returns "
