@@ -123,9 +123,11 @@ static void set_verdict(struct sched *s, struct gate_wait *w, enum gate_verdict 
 {
     if (v == GATE_WAITS_FOR_ROOM) why = successor_describe(s, w->room.request.config, buf_cstr(&w->room.misfit));
     w->verdict = v;
+    struct str before = arena_str(&s->step.scratch, str_c(buf_cstr(&w->why)));
     buf_reset(&w->why);
     buf_addf(&w->why, "cannot be stopped %s", verdict_texts[v]);
     if (v >= GATE_WAITS_FOR_LAUNCH) buf_addf(&w->why, ". %.*s", STR_ARG(why));
+    if (w->stuck_in && !str_eq(before, str_c(buf_cstr(&w->why)))) job_changed(s, task_job(w->task));
 }
 
 void wait_note(struct sched *s, struct gate_wait *w, enum gate_verdict v, struct str why)
