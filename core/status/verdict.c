@@ -228,8 +228,9 @@ static void find_holdup(const struct sched *s, const struct job *j, struct verdi
     bool is_rolling = j->active_update && reason_of_update(j->active_update) == API_JOB_REASON_AVAILABLE;
     if (!is_rolling && !j->n_extra && !gate_holdup(s, j->text)) return;
 
-    /* A holdup begins and ends without a change of a task. */
-    verdict_expire_within(v, RECOVERY_MS);
+    /* A holdup begins and ends without a change of a task. Only of a wait for room does the gate announce all news. */
+    const struct gate_wait *w = gate_holdup(s, j->text);
+    if (j->n_extra || !w || !gate_holdup_successor(w)) verdict_expire_within(v, RECOVERY_MS);
 
     /* The trouble of a regular instance is the likely cause, and says more. */
     if (v->reason >= API_JOB_REASON_PENDING) return;
