@@ -205,7 +205,7 @@ static void a_check_needs_a_port_of_the_task(void **state)
     struct rig *r = *state;
     assert_string_equal(create(r, CHECK("\"http\":{}")),
                         "INVALID_REQUEST: Invalid data for executor 'CommandExecutor': healthCheck: the task has no "
-                        "port 'health'");
+                        "port 'health'; set \"health.port\" to one of \"ports\"");
     assert_string_equal(create(r, CHECK("\"http\":{\"port\":\"65536\"}")),
                         "INVALID_REQUEST: Invalid data for executor 'CommandExecutor': healthCheck: the task has no "
                         "port '65536'");
