@@ -187,6 +187,7 @@ void pending_add(struct sched *s, const struct task *t, int64_t delay_ms)
     g->n_tasks++;
     usage_add(&g->turn.role->pending, g->config->usage, 1);
     table_add(&s->placement->pending.by_id, &p->by_id, hash_key(p->id.p, p->id.n));
+    if (t->is_extra) pending_wait_begin(s, p);
 }
 
 void pending_remove(struct sched *s, struct str task_id)
@@ -195,7 +196,7 @@ void pending_remove(struct sched *s, struct str task_id)
     if (!p) return;
     struct group *g = p->group;
     if (p->booking) booking_cancel(s, p->booking);
-    if (p->broken_promise) broken_promise_end(s, p);
+    if (p->pending_wait) pending_wait_end(s, p);
     if (p->hold) hold_set_task(p->hold, NULL);
     if (g->unbooked == p) g->unbooked = p->next;
     DL_DELETE(g->head, p);

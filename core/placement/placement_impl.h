@@ -204,9 +204,9 @@ struct job_hosts {
 struct pending_task {
     struct group *group;
     struct pending_task *prev, *next;
-    struct hold *booking, *hold;           /* NULL: none */
-    struct broken_promise *broken_promise; /* NULL: none */
-    bool has_waited;                       /* a booking has failed: the task takes the best offer that is held */
+    struct hold *booking, *hold;       /* NULL: none */
+    struct pending_wait *pending_wait; /* NULL: none */
+    bool has_waited;                   /* a booking has failed: the task takes the best offer that is held */
     int32_t instance;
     struct table_link by_id;
     struct str id;
@@ -473,10 +473,10 @@ void bookings_cancel_all(struct sched *s, struct held_offer *o);
 /* The agent may be able to start its booked tasks now. */
 void bookings_wake(struct sched *s, struct held_offer *o);
 
-/* fit/broken_promise.c */
-void broken_promise_begin(struct sched *s, struct pending_task *p);
+/* fit/pending_wait.c */
+void pending_wait_begin(struct sched *s, struct pending_task *p);
 /* It need not have begun. */
-void broken_promise_end(struct sched *s, struct pending_task *p);
+void pending_wait_end(struct sched *s, struct pending_task *p);
 
 /* launches.c */
 /* Adds a task to what will be launched on the offer. What *t points to is in the offer's arena. */

@@ -14,7 +14,7 @@ enum { SECOND = 1000, MINUTE = 60 * SECOND, SETTLE_MS = 12 * SECOND, CPUS = 4 };
 
 struct file {
     int job, instances, cpus, priority, watch_ms;
-    bool is_batch, is_production, is_cron, crashes;
+    bool is_batch, is_production, is_cron, crashes, has_surge;
     const char *role, *host;
 };
 
@@ -44,10 +44,12 @@ static void deploy(struct scenario *x, struct file f)
         "{'request':{'description':{'key':%s,%s'instanceCount':%d,'taskConfig':{'job':%s,'isService':%s,'tier':'%s',"
         "'priority':%d,'constraints':[%s],'resources':[{'numCpus':%d},{'ramMb':1},{'diskMb':1}],"
         "'executorConfig':{'name':'CommandExecutor','data':'%s'}}},'settings':{'updateGroupSize':1,"
-        "'maxPerInstanceFailures':9,'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':true}}}",
+        "'maxPerInstanceFailures':9,'minWaitInInstanceRunningMs':%d,'rollbackOnFailure':true},"
+        "'metadata':[%s]}}",
         key, f.is_cron ? "'cronSchedule':'* * * * *'," : "", f.instances ? f.instances : 1, key,
         f.is_batch || f.is_cron ? "false" : "true", f.is_production ? "preferred" : "preemptible", f.priority, where,
-        f.cpus ? f.cpus : 1, f.crashes ? "false" : "true", f.watch_ms ? f.watch_ms : SECOND);
+        f.cpus ? f.cpus : 1, f.crashes ? "false" : "true", f.watch_ms ? f.watch_ms : SECOND,
+        f.has_surge ? "{'key':'aurora.surge','value':'1'}" : "");
     EXPECT(x, is_accepted);
     scenario_run(x, f.is_cron ? MINUTE : SETTLE_MS);
 }
@@ -221,6 +223,21 @@ static void a_successor_whose_agent_is_drained_collects_elsewhere(struct scenari
     EXPECT(x, cpus_of(x, 0) == 2);
 }
 
+static void later_tasks_overtake_no_extra_of_an_update_or_a_drain(struct scenario *x, uint64_t seed)
+{
+    start(x, 2, seed);
+    deploy(x, (struct file){ .job = 1, .instances = CPUS, .is_batch = true, .host = "a1" });
+    deploy(x, (struct file){ .cpus = 3, .has_surge = true });
+    if (seed % 2)
+        scenario_drain(x, 0, 3600);
+    else
+        deploy(x, (struct file){ .cpus = 2, .has_surge = true });
+    scenario_run(x, SETTLE_MS);
+    deploy(x, (struct file){ .job = 2, .instances = CPUS, .is_batch = true, .host = "a1" });
+    for (int n = 0; n < 3; n++) finish_one(x, 1);
+    EXPECT(x, !process_serves(&x->m->launches[CPUS]) && cpus_of(x, 0));
+}
+
 /* ---------------- retaining ---------------- */
 
 /* j0 has filled agent 0, and its update is being watched. j1 waits for that agent. Odd seeds have a failover. */
@@ -319,6 +336,7 @@ int main(int argc, char **argv)
         CASE(a_sibling_goes_ahead_when_its_agent_gets_room),
         CASE(the_instance_runs_until_the_victims_of_another_job_are_gone),
         CASE(a_successor_whose_agent_is_drained_collects_elsewhere),
+        CASE(later_tasks_overtake_no_extra_of_an_update_or_a_drain),
         CASE(a_rollback_finds_its_room),
         CASE(retained_room_lapses_after_ten_minutes),
         CASE(retained_room_yields_to_drains_and_to_more_important_tasks),

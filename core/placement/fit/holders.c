@@ -41,7 +41,7 @@ static void set_state(struct sched *s, struct hold *h, enum hold_state state)
 
 void hold_lapse(struct sched *s, struct hold *h)
 {
-    if (h->task) broken_promise_end(s, h->task);
+    if (h->task) pending_wait_end(s, h->task);
     set_state(s, h, HOLD_LAPSED);
 }
 
@@ -344,7 +344,7 @@ void hold_for_preemptor(struct sched *s, const struct task *pending, struct fit_
 {
     assert(pending->status == API_SCHEDULE_STATUS_PENDING);
     struct hold *h = take(s, pending->config, pending->instance_id, agent, HOLD_PREEMPTING);
-    if (h->task) broken_promise_end(s, h->task);
+    if (h->task) pending_wait_end(s, h->task);
     h->deadline_ms = s->mono_ms + s->config.offer_reservation_duration;
     stat_add(s->placement->holds.preemptions.size, 1);
     hold_review(s, task_job(pending), pending->instance_id);
@@ -405,7 +405,7 @@ void hold_check(struct sched *s, struct hold *h)
     if (h->state == HOLD_PREEMPTING && may_be_late && roster_presence(s, agent.host) != AGENT_GONE) return;
 
     /* An instance that is bound to its agent collects there with its claim. */
-    if ((h->was_found || h->inherited_ms) && !config_is_pinned(h->config)) broken_promise_begin(s, h->task);
+    if ((h->was_found || h->inherited_ms) && !config_is_pinned(h->config)) pending_wait_begin(s, h->task);
     set_state(s, h, HOLD_PLACE);
     hold_review(s, h->task->group->config->api->job, h->instance);
 }

@@ -63,7 +63,7 @@ struct config *hold_intern_config(struct sched *s, const struct hold *h, const s
 void hold_take(struct sched *s, const struct config *config, int32_t instance, const struct fit_answer *found);
 
 /* For a pending task that fits only in the place of tasks of its job for which `leaves` holds. Holds that place, and
- * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is not known yet. */
+ * returns one of these tasks for the caller to remove. NULL: that is not needed, would not help, or is unknown. */
 const struct task *hold_make_room(struct sched *s, const struct task *pending, fit_leaves_fn leaves, void *arg);
 
 /* The task may have terminated unnoticed. Its instance holds its place for this long, or until that is known. */
@@ -91,7 +91,8 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
 struct hold *holds_on(const struct sched *s, struct str name);
 /* The best one on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
-/* A group or a wait has been rejected, and caches that. The agent is shown to it again when a hold there ends or shrinks. */
+/* A group or a wait has been rejected, and caches that. The agent is shown to it again when a hold there ends or
+ * shrinks. */
 void holds_note_rejection(struct sched *s, const struct fit_answer *a);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);
