@@ -4,10 +4,8 @@
 
 #include "core/placement/explain/stranded.h"
 #include "core/sched/command.h"
+#include "core/thrift/task_messages.h"
 #include "core/update/diff.h"
-
-/* Begins the message of a version that revertJob has made. */
-#define REVERT_MESSAGE "Revert to version "
 
 struct deployment {
     const struct api_deploy_request *request;

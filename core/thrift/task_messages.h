@@ -38,4 +38,7 @@ bool is_health_event(enum api_schedule_status status, struct str message);
 /* Whether the latest of these events reports a failure. */
 bool task_api_unhealthy(const struct api_scheduled_task *api);
 
+/* Begins the message of a version that revertJob has made. */
+#define REVERT_MESSAGE "Revert to version "
+
 #endif

@@ -57,6 +57,7 @@ and their Mesos labels stay as they were launched. Instances may be added or rem
 
 Jobs with `executor` restart, because an executor receives the whole configuration. So does any job under
 `update start`. A file that differs only by having no `update` leaves the job's settings alone.
+`job revert` without a number passes over versions that differ only in `update`.
 
 ## Placeholders
 

@@ -140,9 +140,15 @@ class Application(unittest.TestCase):
         exported = json.loads(self.aurora(f"job export {FILE}", stderr=subprocess.PIPE))
         self.assertEqual(["2", "3", "3"], [job["env"]["V"] for job in exported if "env" in job])
         self.assertEqual(4, len(self.c.tasks(jobName="migrate")))
-        self.assertIn("by its key", self.aurora(f"job revert {FILE}", 10))
+        self.assertIn("nothing to revert", self.aurora(f"job revert {FILE}", 10))
         for line, status in ("rollback", 2), ("job rollback", 2), ("update rollback", 6):
             self.assertIn("aurora job revert", self.aurora(f"{line} www/prod/web", status))
+
+    def test_a_second_revert_does_the_rest(self):
+        for v, db in (1, service("db")), (1, service("db", 2)), (2, service("db", 2, update={"watch": "200ms"})):
+            self.deploy(db, service("web", v), service("worker", v))
+        self.aurora("job revert www/prod/worker")
+        self.assertEqual(["web"], self.names(f"job revert {FILE}"))
 
     def test_a_job_that_has_left_the_file(self):
         web, worker, mailer = service("web"), service("worker"), service("mailer")

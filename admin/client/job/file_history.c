@@ -4,6 +4,7 @@
 #include "core/base/hash.h"
 #include "core/base/limits.h"
 #include "core/thrift/job_key.h"
+#include "core/thrift/task_messages.h"
 #include "net/url.h"
 
 /* ---- jobs that have left the file ---- */
@@ -110,13 +111,22 @@ static int64_t last_other_change_ms(const struct api_job_history_result *histori
     return last_ms;
 }
 
+static bool is_revert(const struct api_job_version *v)
+{
+    return !v->file_digest && str_has_prefix(v->message, REVERT_MESSAGE);
+}
+
 /* NULL if the job will be reverted. */
 static const char *reason_to_leave(const struct api_job_history_result *h, int32_t digest, int64_t since_ms)
 {
     if (!h->n_versions) return "has no versions";
     const struct api_job_version *v = h->versions;
+    if (is_revert(v)) return "has been reverted already";
     if (v->file_digest != digest || v->timestamp_ms < since_ms) return "was not a part of the last change";
     if (v->failure == API_JOB_UPDATE_STATUS_ROLLED_BACK) return "has been rolled back already";
+
+    /* Its revert would go back further, to another program. */
+    if (v->n_changes == 1 && str_eq(v->changes->field, STR("update"))) return "has only got other update settings";
     if (!h->has_previous) return "has no earlier version that became available";
     return NULL;
 }
@@ -129,7 +139,10 @@ enum status file_keep_last_changed(struct key_list *keys)
     for (uint32_t i = 0; i < keys->n; i++) {
         enum status st = fetch_history(&keys->v[i], &histories[i]);
         if (st) return st;
+
+        /* An earlier attempt may have reverted some of the jobs. */
         const struct api_job_version *v = histories[i].versions;
+        if (histories[i].n_versions > 1 && is_revert(v)) v++;
         if (histories[i].n_versions && (!newest || v->timestamp_ms > newest->timestamp_ms)) newest = v;
     }
     if (!newest) return fail(STATUS_PARAMETER, "No service or cron job of the file has been deployed.");
