@@ -271,11 +271,20 @@ void surge_remove(struct sched *s, const struct task *extra)
                                       .cause = "surge" });
 }
 
+static bool waits_for_drain(const struct sched *s, const struct job *j)
+{
+    for (const struct task *t = NULL; (t = store_job_previous(j, t));)
+        if (wait_find(s, t, GATE_DRAIN)) return true;
+    return false;
+}
+
 /* `w` may be NULL. */
 static bool drain_wants_extras(const struct sched *s, const struct surging_job *w)
 {
     if (!w) return false;
-    if (s->mono_ms < w->kept_until_ms) return true;
+
+    /* A wait for room may end long before the drain would have asked again. */
+    if (s->mono_ms < w->kept_until_ms && waits_for_drain(s, store_job(s->store, w->key))) return true;
 
     /* A new leader cannot know which drain the extras were for, so it gives all drains time to ask again. */
     if (!w->is_inherited || !store_table_size(s->store, STORE_MAINTENANCE)) return false;
