@@ -268,6 +268,7 @@ static enum fit_verdict hold_fits(struct sched *s, const struct hold *h, struct 
     struct fit_question q = fit_question_for(s, h->config, h->instance);
     struct aggregate siblings = { 0 };
     q.may_preempt = false;
+    q.ignores_doubts = h->prev_adrift != NULL; /* as in find_victims_again() */
     if (h->task)
         q.siblings = group_aggregate(s, h->task->group);
     else
