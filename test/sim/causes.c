@@ -243,6 +243,9 @@ static bool deploy(struct run *r, int job, enum variant variant)
 {
     /* An instance that is down already may get a version for which its place is of no use. */
     if (variant != SAME_SIZE) stops_excuse(&r->judge, &r->judge.jobs[job], 0);
+
+    /* A larger version may have preempted for a successor that is no longer wanted. */
+    r->judge.victims_are_excused |= r->variants[job] == LARGER && variant != LARGER;
     r->judge.jobs[job].has_grown |= variant == LARGER;
     if (!send_version(r, "applyJob", job, variant)) return false;
     r->variants[job] = variant;
@@ -368,11 +371,12 @@ static void check_reasons(struct run *r, int job)
     if (e->fitting) stops_violate(&r->judge, "agree", "%s stays pending, but: %s", name_of(job), e->summary.p);
 }
 
-/* Free resources may add up for an instance that does not run, unless it could not start anyway. */
+/* Free resources may add up for an instance that does not run, unless it could not start anyway. Even then an
+ * update keeps them for its rollback. */
 static void check_unused_room(struct run *r)
 {
     for (int job = 0; job <= CRON; job++)
-        if (!runs_completely(r, job) && !r->lacks_secret[job]) return;
+        if (!runs_completely(r, job) && (!r->lacks_secret[job] || status_of(r, job)->update_id.p)) return;
     for (int agent = 0; agent < VOLUME_AGENTS; agent++)
         if (agent != r->drained && count_free_cpus(r, agent) >= r->queue_cpus)
             stops_violate(&r->judge, "holds", "%d CPUs of a%d are kept for no one", count_free_cpus(r, agent), agent);
@@ -411,6 +415,12 @@ static void check_plan_of_update(struct run *r, int job, enum variant variant)
     assert_true(deploy(r, job, variant));
     come_to_rest(r);
     const struct api_job_status_result *status = status_of(r, job);
+
+    /* With surge a plan places only the extras, whose room a grown instance may take later. */
+    if (job == API && variant == LARGER && runs_completely(r, job) && status->n_instances > 1 &&
+        status->instances[0].version != status->instances[1].version)
+        return;
+
     if (status->update_id.p)
         stops_violate(&r->judge, "agree", "the plan had room for %s, but: %.*s", name_of(job),
                       STR_ARG(status->update_waiting_for));
