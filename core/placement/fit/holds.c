@@ -375,6 +375,14 @@ static bool precedes_wait(const struct hold *h, const struct fit_question *q)
     return q->group && q->group->turn.arrival < h->seq;
 }
 
+/* Whether the first hold is that of an instance that returns to its place, and the second that of a wait which could
+ * not preempt it. If the wait has lost a part of its room, it must not make up for that there. */
+static bool returns_before_wait(const struct sched *s, const struct hold *place, const struct hold *other)
+{
+    if (!other->wait || place->state != HOLD_PLACE || !hold_is_covered(s, place, place->agent_id)) return false;
+    return !is_more_important(other->config->api, &other->request, place->config->api, &place->request);
+}
+
 /* `own` is the task's best hold on the agent, or NULL. */
 static bool binds(const struct sched *s, const struct hold *h, const struct fit_question *q,
                   const struct fit_agent *agent, const struct hold *own)
@@ -393,6 +401,9 @@ static bool binds(const struct sched *s, const struct hold *h, const struct fit_
     /* The outlook has deducted its booking. */
     if (q->horizon != FIT_OFFERED && h->task && h->task->booking && h->task->booking->offer == agent->offer)
         return false;
+
+    if (own && returns_before_wait(s, own, h)) return false;
+    if (own && returns_before_wait(s, h, own)) return true;
 
     /* A task that has a hold here yields neither to later ones nor to less important claims. */
     if (own && (comes_before(own, h) || force_against(s, h, q) <= TAKES_CLAIMS)) return false;
