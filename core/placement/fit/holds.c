@@ -380,6 +380,10 @@ static bool precedes_wait(const struct hold *h, const struct fit_question *q)
 static bool returns_before_wait(const struct sched *s, const struct hold *place, const struct hold *other)
 {
     if (!other->wait || place->state != HOLD_PLACE || !hold_is_covered(s, place, place->agent_id)) return false;
+
+    /* Its task may well be running, and the offer be that of the wait's victims. */
+    if (place->doubt_until_ms) return false;
+
     return !is_more_important(other->config->api, &other->request, place->config->api, &place->request);
 }
 

@@ -157,6 +157,17 @@ static void on_timer(struct sched *s, struct sched_timer *t)
     wakeups_search_again(s, container_of(t, struct room_wait, timer));
 }
 
+/* Whether what the hold has collected seems to be gone for a moment: the agent's offer has been declined, or is ahead
+ * of a status update and so is attributed to another task. */
+static bool is_out_of_sight(const struct sched *s, const struct hold *h)
+{
+    const struct api_host_attributes *host = hold_agent(s, h).host;
+    if (!host || h->state == HOLD_QUEUED) return false;
+    for (const struct hold *other = holds_on(s, host->host); other; other = other->next)
+        if (other->doubt_until_ms > s->mono_ms) return true;
+    return wakeups_awaits_offer(s, h->agent_id);
+}
+
 /* Holds what the best agent has to give. Returns when to look again although nothing changes; 0: never. */
 static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_question *q,
                        const struct fit_answer *best, bool is_final)
@@ -179,10 +190,9 @@ static int64_t collect(struct sched *s, struct room_wait *w, const struct fit_qu
         return 0;
     }
 
-    /* What it has collected is out of sight while the agent's offer is declined, but will return. */
     if (best->can_collect)
         hold_room(s, w, q, HOLD_COLLECTING, best);
-    else if (!wakeups_awaits_offer(s, w->hold->agent_id))
+    else if (!is_out_of_sight(s, w->hold))
         hold_nothing(s, w, q);
 
     if (!is_final) return RETRY_MS;
