@@ -173,6 +173,19 @@ static void check_quota_for_extras(const struct deployment *d, struct api_plan_j
         plan->extras_obstacle = STR("The role's quota does not cover the extra instances.");
 }
 
+/* Larger instances may fit neither in their old places nor beside the extras. */
+static void warn_of_growth_beside_extras(const struct deployment *d, struct command *c)
+{
+    struct usage after = d->config->usage;
+    for (uint32_t i = 0; i < d->diff.changed.n; i++) {
+        struct usage before = d->diff.changed.v[i]->config->usage;
+        if (after.cpus <= before.cpus && after.ram_mb <= before.ram_mb && after.disk_mb <= before.disk_mb) continue;
+        command_warn(c, STR("with update.surge, the plan places only extra and added instances; the others grow, and "
+                            "the update waits if they find no room"));
+        return;
+    }
+}
+
 /* Applying an unchanged file does nothing to any other kind of job. */
 static void warn_of_another_run(const struct deployment *d, struct command *c)
 {
@@ -259,6 +272,7 @@ void cmd_plan_job(struct command *c)
         /* The most that runs at a time: the added instances and the extras, while every present one still does. */
         THRIFT_SET(plan, extra, chain.extras);
         check_quota_for_extras(&d, plan);
+        warn_of_growth_beside_extras(&d, c);
         capacity_start(c, d.config, (uint32_t)(plan->added + plan->extra), job_instance_tasks(c->s, d.job->key),
                        d.pinned, chain, finish_plan_of_extras);
     } else {

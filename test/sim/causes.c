@@ -415,12 +415,6 @@ static void check_plan_of_update(struct run *r, int job, enum variant variant)
     assert_true(deploy(r, job, variant));
     come_to_rest(r);
     const struct api_job_status_result *status = status_of(r, job);
-
-    /* With surge a plan places only the extras, whose room a grown instance may take later. */
-    if (job == API && variant == LARGER && runs_completely(r, job) && status->n_instances > 1 &&
-        status->instances[0].version != status->instances[1].version)
-        return;
-
     if (status->update_id.p)
         stops_violate(&r->judge, "agree", "the plan had room for %s, but: %.*s", name_of(job),
                       STR_ARG(status->update_waiting_for));
