@@ -202,7 +202,8 @@ static void start(struct command *c, struct update_request *r, struct str messag
     if (c->deployment)
         THRIFT_SET(&first, when_blocked,
                    c->deployment->even_if_blocked ? API_WHEN_BLOCKED_PROCEED : API_WHEN_BLOCKED_WAIT);
-    if (c->deployment && diff_is_in_place(&r->diff, r->config, c->a)) THRIFT_SET(&first, in_place, true);
+    if (c->deployment && diff_is_in_place(&r->diff, r->config, c->a))
+        THRIFT_SET(&first, manner, API_UPDATE_MANNER_IN_PLACE);
     update_begin(c->s, &update, first);
     command_workload(c, "thrift_workload", r->api->instance_count);
     show_started(c, update.summary);

@@ -15,7 +15,7 @@ bool diff_is_in_place(const struct diff *d, const struct config *config, struct 
 
 static inline bool update_is_in_place(const struct api_job_update_details *d)
 {
-    return d->n_update_events && d->update_events[0].in_place;
+    return d->n_update_events && d->update_events[0].manner == API_UPDATE_MANNER_IN_PLACE;
 }
 
 /* Examines one position of the plan. Returns false if there is none left, or the update is of another kind. */

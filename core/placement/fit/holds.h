@@ -91,8 +91,7 @@ void holds_sum(struct sched *s, const struct fit_question *q, struct fit_answer 
 struct hold *holds_on(const struct sched *s, struct str name);
 /* The best one on the agent that the asking task may use, apart from those of booked tasks; NULL: none. */
 const struct hold *holds_own(const struct hold *first, const struct fit_question *q, const struct fit_agent *agent);
-/* A group or a wait has been rejected. The agent is shown to it again when a hold there ends or
- * shrinks. */
+/* A group or a wait has been rejected. The agent is shown to it again when a hold there ends or shrinks. */
 void holds_note_rejection(struct sched *s, const struct fit_answer *a);
 /* Whether the predecessor ran on the agent, and was at least as large. */
 bool hold_is_covered(const struct sched *s, const struct hold *h, struct str agent_id);

@@ -25,6 +25,11 @@ enum WhenBlocked {
   PROCEED = 2
 }
 
+/** How the tasks of an update get their new configuration. */
+enum UpdateManner {
+  IN_PLACE = 1
+}
+
 enum MaintenanceMode {
   NONE = 1,
   SCHEDULED = 2,
@@ -476,8 +481,8 @@ struct JobUpdateEvent {
   4: optional string message
   /** Holds from this event on. Never set by startJobUpdate. Not in Aurora. */
   100: optional WhenBlocked whenBlocked
-  /** In the first event: the tasks get the new configuration without a restart. Not in Aurora. */
-  145: optional bool inPlace
+  /** In the first event; unset: by a restart. Not in Aurora. */
+  101: optional UpdateManner manner
 }
 
 struct JobInstanceUpdateEvent {
