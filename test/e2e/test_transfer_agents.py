@@ -134,6 +134,15 @@ class LockedTest(test_first_cluster.OnRealMesos):
             self.first.run(f"{client} volume {line.replace('KEY', key)}", timeout=self.patience_s)
             self.wait_for_output(self.first, f"aurora task logs {key}", log)
 
+        self.aurora(f"volume move --yes --to {test_first_cluster.AGENT} www-data/prod/plain/0")
+        self.wait_for_output(self.first, "aurora task logs www-data/prod/plain/0", "33\n" * 3)
+
+        grown = [job | {"data": job["data"] | {"size": 70}} for job in jobs]
+        self.aurora(f"job run - <<<{shlex.quote(json.dumps(grown))}")
+        for name, log in ("boxed", "999 rows\n" * 3), ("plain", "33\n" * 4):
+            self.wait_for_output(self.first, f"aurora task logs www-data/prod/{name}/0", log)
+            self.wait_for_output(self.first, f"aurora volume list www-data/prod/{name} | grep 'in use *70 MB'", "0%")
+
 
 if __name__ == "__main__":
     unittest.main()
