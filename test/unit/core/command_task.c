@@ -208,7 +208,7 @@ static void a_check_needs_a_port_of_the_task(void **state)
                         "port 'health'; set \"health.port\" to one of \"ports\"");
     assert_string_equal(create(r, CHECK("\"http\":{\"port\":\"65536\"}")),
                         "INVALID_REQUEST: Invalid data for executor 'CommandExecutor': healthCheck: the task has no "
-                        "port '65536'");
+                        "port '65536'; set \"health.port\" to one of \"ports\"");
     assert_string_equal(create(r, CHECK("\"http\":{\"port\":\"65535\"}")), "OK");
 }
 
