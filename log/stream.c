@@ -272,7 +272,8 @@ static void seal(struct stream *s, struct pending *p)
 {
     size_t before = p->t.bytes.len;
     entry_transaction_end(&p->t);
-    p->sealed = p->may_deflate = true;
+    p->sealed = true;
+    p->may_deflate = p->t.bytes.len >= p->t.n_ops * DEFLATION_MIN_OP_BYTES;
     count_queued(s, before, p->t.bytes.len);
 }
 
