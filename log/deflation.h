@@ -11,8 +11,8 @@
 
 /* Smaller entries are written sooner than they reach another thread. */
 #define DEFLATION_MIN_BYTES ((size_t)64 << 10)
-/* With smaller ops on average, the tasks have tiny configs, and compressing costs more than it saves. */
-#define DEFLATION_MIN_OP_BYTES ((size_t)2 << 10)
+/* With less for each task, the configs are tiny, and compressing costs more than it saves. */
+#define DEFLATION_MIN_TASK_BYTES ((size_t)2 << 10)
 #define DEFLATION_WAIT_MS 100
 
 struct deflation;

@@ -273,7 +273,7 @@ static void seal(struct stream *s, struct pending *p)
     size_t before = p->t.bytes.len;
     entry_transaction_end(&p->t);
     p->sealed = true;
-    p->may_deflate = p->t.bytes.len >= p->t.n_ops * DEFLATION_MIN_OP_BYTES;
+    p->may_deflate = p->t.bytes.len >= p->n_tasks * DEFLATION_MIN_TASK_BYTES;
     count_queued(s, before, p->t.bytes.len);
 }
 
@@ -463,8 +463,12 @@ static int add_group(struct stream *s, struct pending *p, const struct api_op *o
         return add_group(s, open_transaction(s), ops, n);
     }
     count_queued(s, before, p->t.bytes.len);
-    if (!err) p->last = s->index + 1;
-    return err;
+    if (err) return err;
+
+    p->last = s->index + 1;
+    for (uint32_t i = 0; i < n; i++)
+        if (ops[i].save_tasks) p->n_tasks += ops[i].save_tasks->n_tasks;
+    return 0;
 }
 
 uint64_t stream_append(struct stream *s, const struct api_op *ops, uint32_t n)

@@ -24,6 +24,7 @@ struct pending {
     enum kind kind;
     bool sealed;        /* no more ops may be added */
     bool may_deflate;   /* a sealed transaction for which that has not been considered yet */
+    size_t n_tasks;     /* that its ops save */
     size_t saved_bytes; /* by compression */
     struct entry_transaction t;
     struct entry_frames frames; /* of a large transaction; others are framed when they are written */
