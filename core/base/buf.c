@@ -23,6 +23,15 @@ void buf_add_decimal(struct buf *b, int64_t v)
     enum { MOST = 20 };
     char digits[2 * MOST] = "", *p = digits + MOST;
     uint64_t u = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
+
+    /* Most numbers are timestamps, so two digits at a time pay off. */
+    static const char pairs[] =
+        "0001020304050607080910111213141516171819202122232425262728293031323334353637383940414243444546474849"
+        "5051525354555657585960616263646566676869707172737475767778798081828384858687888990919293949596979899";
+    for (; u >= 100; u /= 100) {
+        p -= 2;
+        memcpy(p, pairs + 2 * (u % 100), 2);
+    }
     do {
         *--p = (char)('0' + u % 10);
         u /= 10;

@@ -316,6 +316,12 @@ void text_json_string(struct buf *out, struct str s, bool for_html)
 
     size_t i = 0;
     for (; !for_html && i + 8 <= s.n && !special_bytes(from + i); i += 8) memcpy(to + i, from + i, 8);
+
+    /* The last word may overlap the one before it. */
+    if (i && i + 8 > s.n && !special_bytes(from + s.n - 8)) {
+        memcpy(to + s.n - 8, from + s.n - 8, 8);
+        i = s.n;
+    }
     for (; i < s.n && class_of[from[i]] == PLAIN; i++) to[i] = from[i];
     buf_commit(out, 1 + i);
 
