@@ -192,8 +192,12 @@ static void start(struct command *c, struct update_request *r, struct str messag
     version->info->message = message;
     version->info->update_id = update.summary->key->id;
     version->settings = r->api->settings;
-    version->n_metadata = r->api->n_metadata;
-    THRIFT_SET(version, metadata, r->api->metadata);
+
+    /* The version of a file keeps all its options, also a canary that this update has no use for. */
+    if (!c->deployment) {
+        version->n_metadata = r->api->n_metadata;
+        THRIFT_SET(version, metadata, r->api->metadata);
+    }
     record_update_began(c->s, job, r->api->instance_count, r->kept, version_begin(c, version));
 
     new_agents_number(c->s, &r->new_agents);

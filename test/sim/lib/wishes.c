@@ -89,20 +89,34 @@ static void end_update(struct wished_service *w, bool has_failed)
     choose_current(w);
 }
 
-bool wish_run(struct wished_service *w, struct wish_file file)
+static bool has_same_settings(struct wish_file a, struct wish_file b)
+{
+    return a.batch == b.batch && a.has_canary == b.has_canary && a.rolls_back == b.rolls_back;
+}
+
+/* `keeps_settings`: they make no release by themselves. */
+static bool deploy(struct wished_service *w, struct wish_file file, bool keeps_settings)
 {
     if (w->is_updating) return false;
     struct wished_service goal = *w;
     fill(&goal, file.version, ids_of_file(file));
-    if (memcmp(goal.on, w->on, sizeof(w->on)) == 0) return true;
+    bool is_there = memcmp(goal.on, w->on, sizeof(w->on)) == 0;
+    if (is_there && (keeps_settings || has_same_settings(file, w->releases[w->current].file))) return true;
 
     assert(w->n_releases < WISH_RELEASES);
     w->current = w->n_releases;
     w->releases[w->n_releases++] = (struct wish_release){ .file = file };
+    if (is_there) return true;
+
     w->is_updating = w->life == LIFE_RUNNING;
     memcpy(w->before, w->on, sizeof(w->on));
     if (!w->is_updating) fill(w, file.version, ids_of_file(file));
     return true;
+}
+
+bool wish_run(struct wished_service *w, struct wish_file file)
+{
+    return deploy(w, file, false);
 }
 
 /* The first instance to try a version is one that already has it, or else a new one, a broken one, the lowest. */
@@ -167,7 +181,7 @@ bool wish_revert(struct wished_service *w, int release)
         file.ids = w->life == LIFE_RUNNING ? present_ids(w) : w->idle_ids;
         file.size = __builtin_popcount(file.ids);
     }
-    return wish_run(w, file);
+    return deploy(w, file, release == w->current);
 }
 
 /* ---------------- services: size and life ---------------- */
