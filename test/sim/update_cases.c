@@ -816,6 +816,10 @@ static void a_restart_never_depends_on_its_extra(struct cluster *c, uint64_t see
     for (int i = 0; i < 1000 && !process_of(c, 1); i++) allocator_run(c->x.m, 10);
     assert_non_null(process_of(c, 1));
     allocator_exit(c->x.m, process_of(c, 1), RIG_FAILED);
+
+    /* A new leader does not know that the agent works, and overlooks the first failure there. */
+    for (int i = 0; i < 500 && !process_of(c, 1); i++) allocator_run(c->x.m, 10);
+    if (process_of(c, 1)) allocator_exit(c->x.m, process_of(c, 1), RIG_FAILED);
     expect_restart_without_surge(c, "has failed");
 
     scenario_set_quota(&c->x, 1);
