@@ -188,7 +188,7 @@ static void grow_volume(struct agent *a, const Mesos__Offer__Operation *op, stru
     if (is_valid) res_add_proto(a->m->table, &before, parts, 2);
     const char *why = is_valid ? check_growth(a->m, &before) : buf_cstr(&invalid);
 
-    if (why) {
+    if (!is_valid || why) {
         log_dropped(op, a, why);
     } else {
         Mesos__Value__Scalar sum = *parts[0]->scalar;
