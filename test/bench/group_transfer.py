@@ -73,7 +73,7 @@ def measure(build, write):
 def run(build, rounds):
     everything = []
     for what, write in ((f"{MEGABYTES} MB", write_large_file), (f"{FILES} files of 1 KB", write_small_files)):
-        results = [measure(build, write) for _ in range(min(rounds, 3))]
+        results = [measure(build, write) for _ in range(min(rounds, 2) if write is write_large_file else 1)]
         seconds = {name: median([r[name] for r in results]) for name in results[0]}
         for verb in ("export", "import", "move"):
             row(f"volume {verb}, {what}", f"{seconds[verb]:.1f} s",
