@@ -117,10 +117,14 @@ static int write_image(int fd, const struct image *image, int64_t rank, const at
     return err;
 }
 
-static int write_file(int folder, const char *temp, const struct image *image, int64_t rank, const atomic_bool *cancel,
-                      struct buf *err_text)
+static int write_file(const char *dir, const char *temp, const struct image *image, int64_t rank,
+                      const atomic_bool *cancel, struct buf *err_text)
 {
-    int fd = openat(folder, temp, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
+    /* ThreadSanitizer does not see openat(), and would take the descriptor for a socket that libuv has closed. */
+    char path[PATH_MAX];
+    if (snprintf(path, sizeof(path), "%s/%s", dir, temp) >= (int)sizeof(path))
+        return backup_fail(ENAMETOOLONG, err_text);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (fd < 0) return backup_fail(errno, err_text);
     int err = write_image(fd, image, rank, cancel, err_text);
     if (close(fd) != 0 && !err) err = backup_fail(errno, err_text);
@@ -135,7 +139,7 @@ int backup_write(const char *dir, const char *name, const struct image *image, i
     assert(n > 0 && n < (int)sizeof(temp));
     int folder = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0) return backup_fail(errno, err_text);
-    int err = write_file(folder, temp, image, rank, cancel, err_text);
+    int err = write_file(dir, temp, image, rank, cancel, err_text);
     if (!err && renameat(folder, temp, folder, name) != 0) err = backup_fail(errno, err_text);
     if (err)
         (void)unlinkat(folder, temp, 0);
