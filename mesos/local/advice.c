@@ -6,9 +6,9 @@
 #include "core/thrift/job_key.h"
 #include "core/thrift/job_options.h"
 #include "mesos/local/agent/confinement.h"
-#include "mesos/local/agent/container_options.h"
-#include "mesos/local/agent/container_variables.h"
-#include "mesos/local/agent/mounts.h"
+#include "mesos/local/agent/container/container_options.h"
+#include "mesos/local/agent/container/container_variables.h"
+#include "mesos/local/agent/disk/mounts.h"
 #include "mesos/local/agent/run.h"
 
 #include <assert.h>

@@ -4,7 +4,7 @@
 #include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/text.h"
-#include "mesos/local/agent/files.h"
+#include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/wire.h"
 
 #include <cjson/cJSON.h>

@@ -4,10 +4,10 @@
 
 #include "core/base/err.h"
 #include "core/base/logline.h"
-#include "mesos/local/agent/gateway.h"
-#include "mesos/local/agent/own_hosts.h"
-#include "mesos/local/agent/transfer.h"
-#include "mesos/local/agent/upkeep.h"
+#include "mesos/local/agent/network/gateway.h"
+#include "mesos/local/agent/network/own_hosts.h"
+#include "mesos/local/agent/disk/transfer.h"
+#include "mesos/local/agent/disk/upkeep.h"
 #include "mesos/output/program.h"
 #include "mesos/transfer/program.h"
 

@@ -1,6 +1,6 @@
 #include "mesos/local/wire.h"
 
-#include "mesos/local/agent/volumes.h"
+#include "mesos/local/agent/disk/volumes.h"
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"

@@ -5,7 +5,7 @@
 
 #include "mesos/local/authn.h"
 #include "mesos/local/faults.h"
-#include "mesos/local/agent/guard.h"
+#include "mesos/local/agent/process/guard.h"
 #include "mesos/local/master/master.h"
 #include "mesos/local/options.h"
 #include "mesos/local/agent/runner.h"

@@ -1,7 +1,7 @@
 #include "mesos/local/agent/confinement.h"
 
-#include "mesos/local/agent/container_options.h"
-#include "mesos/local/agent/volumes.h"
+#include "mesos/local/agent/container/container_options.h"
+#include "mesos/local/agent/disk/volumes.h"
 
 #include "core/launch/task_members.h"
 

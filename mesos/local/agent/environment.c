@@ -1,6 +1,6 @@
 #include "mesos/local/agent/environment.h"
 
-#include "mesos/local/agent/container_options.h"
+#include "mesos/local/agent/container/container_options.h"
 
 static void set_all(struct words *e, const Mesos__Environment *own)
 {

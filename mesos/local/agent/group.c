@@ -1,6 +1,6 @@
 #include "mesos/local/agent/group.h"
 
-#include "mesos/local/agent/container_options.h"
+#include "mesos/local/agent/container/container_options.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 #ifndef AURORA_MESOS_LOCAL_GROUP_H
 #define AURORA_MESOS_LOCAL_GROUP_H
 
-#include "mesos/local/agent/names.h"
+#include "mesos/local/agent/network/names.h"
 
 struct group;
 

@@ -3,8 +3,8 @@
 #include "core/base/alloc.h"
 #include "core/base/buf.h"
 #include "mesos/local/agent/environment.h"
-#include "mesos/local/agent/executor_log.h"
-#include "mesos/local/agent/own_hosts.h"
+#include "mesos/local/agent/sandbox/executor_log.h"
+#include "mesos/local/agent/network/own_hosts.h"
 
 #include <fcntl.h>
 #include <signal.h>

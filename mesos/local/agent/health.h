@@ -3,7 +3,7 @@
 #ifndef AURORA_MESOS_LOCAL_HEALTH_H
 #define AURORA_MESOS_LOCAL_HEALTH_H
 
-#include "mesos/local/agent/container.h"
+#include "mesos/local/agent/container/container.h"
 
 #include "mesos/mesos.pb-c.h"
 

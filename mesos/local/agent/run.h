@@ -6,7 +6,7 @@
 #include "mesos/local/agent/confinement.h"
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
-#include "mesos/local/agent/task_limits.h"
+#include "mesos/local/agent/process/task_limits.h"
 
 /* The last status of a task. */
 struct outcome {

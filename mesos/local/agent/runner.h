@@ -3,7 +3,7 @@
 #ifndef AURORA_MESOS_LOCAL_RUNNER_H
 #define AURORA_MESOS_LOCAL_RUNNER_H
 
-#include "mesos/local/agent/guard.h"
+#include "mesos/local/agent/process/guard.h"
 #include "mesos/local/master/master.h"
 
 #include <uv.h>

@@ -1,8 +1,8 @@
 #include "mesos/local/agent/session.h"
 
 #include "core/launch/script.h"
-#include "mesos/local/agent/container.h"
-#include "mesos/local/agent/own_hosts.h"
+#include "mesos/local/agent/container/container.h"
+#include "mesos/local/agent/network/own_hosts.h"
 
 #include <assert.h>
 #include <errno.h>

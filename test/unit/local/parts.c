@@ -10,7 +10,7 @@
 #include "core/base/limits.h"
 #include "mesos/local/authn.h"
 #include "mesos/local/faults.h"
-#include "mesos/local/agent/files.h"
+#include "mesos/local/agent/sandbox/files.h"
 #include "mesos/local/options.h"
 
 #include <fcntl.h>

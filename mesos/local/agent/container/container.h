@@ -1,0 +1,77 @@
+/* One container of the engine, from the pull of its image to its removal:
+ *
+ *   search for the engine ─ get the image ─ create ─ start and attach ─ inspect ─ remove ─ on_end
+ *
+ * Each step is a process. After a failure or a kill, only the steps that clean up follow. */
+#ifndef AURORA_MESOS_LOCAL_CONTAINER_H
+#define AURORA_MESOS_LOCAL_CONTAINER_H
+
+#include "mesos/local/agent/container/engine.h"
+#include "mesos/local/agent/sandbox/sandbox.h"
+
+#include <cjson/cJSON.h>
+
+struct container;
+
+enum container_network {
+    CONTAINER_ELSEWHERE, /* in none, in that of another container, or in one that the job has named */
+    CONTAINER_ON_HOST,
+    CONTAINER_ON_BRIDGE,
+};
+
+/* What to create. */
+struct container_request {
+    enum container_network network; /* that which the options choose */
+    struct words options;
+    struct words arguments;  /* those that follow the image */
+    struct buf variables;    /* lines NAME=value */
+    struct words client_env; /* the environment of the client; empty: that of mesos-local */
+};
+
+struct container_end {
+    const char *failure; /* why it could not run; NULL if it has run, or was killed before */
+    bool has_run;
+    int status; /* 128 + N also after signal N */
+    bool out_of_memory;
+};
+
+enum container_stop {
+    CONTAINER_STOP_FIRST,    /* SIGTERM to the first process, as from Mesos's default executor */
+    CONTAINER_STOP_ALL,      /* SIGTERM to its process group, as from the command executor; needs the host's pids */
+    CONTAINER_STOP_AS_IMAGE, /* the image's STOPSIGNAL to the first process, as from Docker */
+};
+
+struct container_config {
+    struct engine *engine;
+    const char *id, *image; /* copied */
+    bool always_pull;
+    bool has_login; /* registry_login_copy() */
+    enum container_stop stop;
+    const struct sandbox *sandbox; /* receives the output; it outlives the container */
+    /* Fills the request, given the "Config" of the image. False, with a reason in err_text, ends the container. */
+    bool (*describe)(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg);
+    /* Also called, just before on_end, for a container that has already exited. Its pid is then 0. */
+    void (*on_running)(void *arg);
+    /* The container has been removed, and is freed after the call. */
+    void (*on_exit)(void *arg); /* optional: it has exited by itself, and now stays until container_kill() */
+    void (*on_end)(const struct container_end *end, void *arg);
+    void *arg;
+};
+
+/* No callback is called before this returns. */
+struct container *container_start(const struct container_config *config);
+/* Asks it to stop. A container that does not run yet is removed at once. */
+void container_terminate(struct container *c);
+void container_kill(struct container *c);
+
+const char *container_name(const struct container *c);
+/* The first process, as the host sees it; 0 unless it runs. */
+pid_t container_pid(const struct container *c);
+/* Appends the words that precede a command to run it in the container, with its user, directory and variables. They
+ * must be run with the user and the environment of mesos-local. */
+void container_exec_words(const struct container *c, bool has_input, bool has_terminal, struct words *out);
+/* How a program of the host reaches the ports of a running container: appends the words that precede it, if any, and
+ * returns the address to connect to. These words need the user of mesos-local, and switch to the sandbox's. */
+const char *container_network_words(const struct container *c, const struct sandbox *user, struct words *out);
+
+#endif

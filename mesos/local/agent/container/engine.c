@@ -1,0 +1,209 @@
+#include "mesos/local/agent/container/engine.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#define LABEL "mesos-local.work-dir"
+
+/* Podman lowers its own limit of processes to the kernel's pid_max, which is seldom less than this. */
+enum { OPEN_FILES_MAX = 1 << 20, PROCESSES_MAX = 32768 };
+
+/* Arguments: the label, the prefix of our own containers, and the candidates. Prints the program, its kind and its
+ * mode. A client without a daemon does not count. */
+static const char search_script[] =
+    "label=$1 prefix=$2; shift 2\n"
+    "for program; do\n"
+    "  command -v \"$program\" >/dev/null || continue\n"
+    "  \"$program\" ps --quiet >/dev/null || continue\n"
+    "  kind=docker mode=rootful\n"
+    "  case $(\"$program\" --version) in [Pp]odman*) kind=podman;; esac\n"
+    "  if [ $kind = podman ]; then [ \"$(id -u)\" = 0 ] || mode=rootless\n"
+    "  else case $(\"$program\" info --format '{{.SecurityOptions}}') in *rootless*) mode=rootless;; esac; fi\n"
+    "  \"$program\" ps --all --filter \"label=$label\" --format '{{.Names}}' | grep -v \"^$prefix\" |\n"
+    "    xargs -r \"$program\" rm --force --volumes >/dev/null\n"
+    "  echo \"$program $kind $mode\"; exit 0\n"
+    "done\n"
+    "exit 1\n";
+
+/* Arguments: the program and the prefix. A line of input means that nothing is left. A daemon may still be creating a
+ * container for a client that has been killed, hence the repetition. */
+static const char janitor_script[] =
+    "read -r _ && exit\n"
+    "for pause in 0 1 5; do\n"
+    "  sleep $pause\n"
+    "  \"$1\" ps --all --quiet --filter \"name=$2\" | xargs -r \"$1\" rm --force --volumes\n"
+    "done\n";
+
+/* Arguments: the program, the image, its name for a pull, whether to pull in any case, and the directory of the logins.
+ * Docker also finds its daemon through that directory, so it is asked for the address first.
+ *
+ * To inspect an image, Podman reads those that share its layers, and fails while a pull has stored only part of one.
+ * So the inspection of an image that exists is retried. */
+static const char image_script[] =
+    "program=$1 image=$2 source=$3 pull=$4 logins=$5\n"
+    "is_podman() { [ \"$image\" != \"$source\" ]; }\n"
+    "inspect() {\n"
+    "  for pause in 0 1 2 5; do\n"
+    "    sleep $pause\n"
+    "    json=$(\"$program\" image inspect -- \"$1\") && { printf '%s' \"$json\"; return; }\n"
+    "    is_podman && \"$program\" image exists -- \"$1\" 2>/dev/null || break\n"
+    "  done\n"
+    "  return 1\n"
+    "}\n"
+    "[ \"$pull\" != always ] && inspect \"$image\" 2>/dev/null && exit\n"
+    "if [ \"$image\" = " ENGINE_EMPTY_IMAGE " ]; then\n"
+    "  head -c 10240 /dev/zero | \"$program\" import - \"$image\"\n"
+    "elif [ -z \"$logins\" ]; then \"$program\" pull --quiet -- \"$source\"\n"
+    "elif is_podman; then \"$program\" pull --quiet --authfile \"$logins/config.json\" -- \"$source\"\n"
+    "else host=$(\"$program\" context inspect --format '{{.Endpoints.docker.Host}}') &&\n"
+    "  \"$program\" --host \"$host\" --config \"$logins\" pull --quiet -- \"$source\"; fi >/dev/null &&\n"
+    "  inspect \"${source#docker://}\"\n";
+
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir)
+{
+    *e = (struct engine){ .loop = loop, .guard = guard, .wanted = wanted, .work_dir = work_dir, .janitor_fd = -1 };
+    /* A Mesos agent on this machine would remove containers whose names begin with "mesos-". */
+    (void)snprintf(e->prefix, sizeof(e->prefix), "local-%x-%llx-", (unsigned)getpid(), (unsigned long long)time(NULL));
+}
+
+void engine_release(struct engine *e)
+{
+    if (e->janitor_fd < 0) return;
+    if (!e->containers) (void)send(e->janitor_fd, "\n", 1, MSG_NOSIGNAL);
+    close(e->janitor_fd);
+    e->janitor_fd = -1;
+}
+
+struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg)
+{
+    return (struct child_config){ .loop = e->loop,
+                                  .guard = e->guard,
+                                  .argv = argv,
+                                  .cwd = e->work_dir,
+                                  .timeout_ms = ENGINE_TIMEOUT_MS,
+                                  .on_end = cb,
+                                  .arg = arg };
+}
+
+struct child *engine_search(struct engine *e, engine_callback *cb, void *arg)
+{
+    struct words argv = { 0 };
+    WORDS_ADD(&argv, "/bin/sh", "-c", search_script, "search");
+    words_addf(&argv, LABEL "=%s", e->work_dir);
+    WORDS_ADD(&argv, e->prefix);
+    if (strcmp(e->wanted, "auto") == 0)
+        WORDS_ADD(&argv, "docker", "podman");
+    else if (strcmp(e->wanted, "none") != 0)
+        WORDS_ADD(&argv, e->wanted);
+
+    struct child_config c = engine_call(e, argv.v, cb, arg);
+    struct child *child = child_start(&c);
+    words_release(&argv);
+    return child;
+}
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
+}
+
+/* The janitor has a session of its own and is unknown to the guard, so it survives mesos-local. */
+static bool start_janitor(struct engine *e, const char *program)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends)) return false;
+
+    char *argv[] = { "/bin/sh", "-c", (char *)janitor_script, "mesos-janitor", (char *)program, e->prefix, NULL };
+    uv_stdio_container_t input = { .flags = UV_INHERIT_FD, .data.fd = ends[0] };
+    uv_process_options_t o = {
+        .file = argv[0], .args = argv, .cwd = "/", .flags = UV_PROCESS_DETACHED, .stdio = &input, .stdio_count = 1
+    };
+    uv_process_t *process = xmalloc(sizeof(*process));
+    int err = uv_spawn(e->loop, process, &o);
+    uv_close((uv_handle_t *)process, free_handle);
+    close(ends[0]);
+
+    if (err) close(ends[1]);
+    e->janitor_fd = err ? -1 : ends[1];
+    return !err;
+}
+
+static void advise(const struct engine *e, const char *error, struct buf *out)
+{
+    if (strcmp(e->wanted, "none") == 0) {
+        buf_adds(out, "This task needs Docker or Podman, but mesos-local was started with --container-engine=none");
+        return;
+    }
+    buf_adds(out, "mesos-local needs Docker or Podman for an image or a mapped port. Install one of them, for example "
+                  "with `apt install podman`");
+    if (*error) buf_addf(out, ", or make the installed one work: %s", error);
+}
+
+bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text)
+{
+    if (e->program) return true; /* another task was searching at the same time */
+    if (result->status) {
+        advise(e, result->error, err_text);
+        return false;
+    }
+    const char *program = strncmp(result->output, "docker ", strlen("docker ")) == 0 ? "docker" : "podman";
+    if (!start_janitor(e, program)) {
+        buf_adds(err_text, "Cannot start the process that removes containers");
+        return false;
+    }
+    e->program = program;
+    e->is_podman = strstr(result->output, " podman ") != NULL;
+    e->is_rootless = strstr(result->output, " rootless") != NULL;
+    return true;
+}
+
+/* Podman has no default registry, and would take a name like "dir:/x" for a local path. */
+static void add_pull_name(const struct engine *e, const char *image, struct words *out)
+{
+    const char *slash = strchr(image, '/');
+    bool has_registry = slash && (image + strcspn(image, ".:") < slash || strncmp(image, "localhost/", 10) == 0);
+    words_addf(out, "%s%s", !e->is_podman ? "" : has_registry ? "docker://" : "docker://docker.io/", image);
+}
+
+struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+                               engine_callback *cb, void *arg)
+{
+    struct words argv = { 0 };
+    assert(e->program);
+    WORDS_ADD(&argv, "/bin/sh", "-c", image_script, "image", e->program, image);
+    add_pull_name(e, image, &argv);
+    WORDS_ADD(&argv, always_pull ? "always" : "missing", logins ? logins : "");
+
+    struct child_config c = engine_call(e, argv.v, cb, arg);
+    c.timeout_ms = ENGINE_PULL_TIMEOUT_MS;
+    struct child *child = child_start(&c);
+    words_release(&argv);
+    return child;
+}
+
+/* A task inherits the limits of its agent. Podman's defaults can be higher than it may set. */
+static void add_ulimit(struct words *out, const char *name, int resource, rlim_t most)
+{
+    struct rlimit limit;
+    if (getrlimit(resource, &limit)) return;
+    unsigned long long value = limit.rlim_max < most ? limit.rlim_max : most;
+    words_addf(out, "--ulimit=%s=%llu:%llu", name, value, value);
+}
+
+void engine_create_words(const struct engine *e, const char *name, struct words *out)
+{
+    assert(e->program);
+    WORDS_ADD(out, e->program, "create", "--name", name, "--no-healthcheck", "--log-driver=none", "--stop-timeout=0",
+              "--security-opt=label=disable");
+    words_addf(out, "--label=" LABEL "=%s", e->work_dir);
+    if (!e->is_podman) return;
+    WORDS_ADD(out, "--http-proxy=false");
+    add_ulimit(out, "nofile", RLIMIT_NOFILE, OPEN_FILES_MAX);
+    add_ulimit(out, "nproc", RLIMIT_NPROC, PROCESSES_MAX);
+}

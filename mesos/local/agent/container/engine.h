@@ -1,0 +1,52 @@
+/* The container engine: Docker or Podman, used through its command line. It is looked for when the first task needs
+ * it, so mesos-local starts without one.
+ *
+ * Containers outlive their clients. A janitor process therefore waits for the end of mesos-local and removes those that
+ * are left. If it dies too, the next mesos-local with this work directory does so before its first container. */
+#ifndef AURORA_MESOS_LOCAL_ENGINE_H
+#define AURORA_MESOS_LOCAL_ENGINE_H
+
+#include "core/base/buf.h"
+#include "mesos/local/agent/process/child.h"
+#include "mesos/local/agent/process/words.h"
+
+/* An image without files, in which programs of the host can run. */
+#define ENGINE_EMPTY_IMAGE "localhost/mesos-local-empty"
+
+enum { ENGINE_TIMEOUT_MS = 120000, ENGINE_PULL_TIMEOUT_MS = 3600000 };
+
+struct engine {
+    uv_loop_t *loop;
+    struct guard *guard;
+    const char *wanted;   /* "auto", "docker", "podman" or "none" */
+    const char *work_dir; /* the label of the containers, and the directory in which clients run */
+    char prefix[48];      /* of the names of this process's containers */
+
+    const char *program; /* NULL until an engine has been found */
+    bool is_podman;      /* also if the program is called docker */
+    bool is_rootless;    /* root in a container is the user of mesos-local */
+    int janitor_fd;      /* -1: there is no janitor */
+    uint32_t containers; /* those that may exist */
+};
+
+typedef void engine_callback(const struct child_result *result, void *arg);
+
+/* The strings must outlive the engine. */
+void engine_init(struct engine *e, uv_loop_t *loop, struct guard *guard, const char *wanted, const char *work_dir);
+void engine_release(struct engine *e);
+
+/* Looks for an engine that answers. The callback passes its result to engine_found(). */
+struct child *engine_search(struct engine *e, engine_callback *cb, void *arg);
+/* False if there is none, with advice for the user in err_text. */
+bool engine_found(struct engine *e, const struct child_result *result, struct buf *err_text);
+
+/* Pulls an image if it is missing, or always. `logins` is a directory with a config.json; with NULL, those of the
+ * engine's user apply. The output is the JSON of `image inspect`. */
+struct child *engine_get_image(struct engine *e, const char *image, bool always_pull, const char *logins,
+                               engine_callback *cb, void *arg);
+/* The configuration of a call of the client, with a time limit. */
+struct child_config engine_call(const struct engine *e, char **argv, engine_callback *cb, void *arg);
+/* Appends `docker create` with the options that all containers have. */
+void engine_create_words(const struct engine *e, const char *name, struct words *out);
+
+#endif

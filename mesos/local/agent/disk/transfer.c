@@ -1,0 +1,42 @@
+#include "mesos/local/agent/disk/transfer.h"
+
+#include "mesos/local/agent/network/gateway.h"
+
+#include "core/launch/transfer_task.h"
+
+#include "scripts.gen.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static const char *engines_to_try(const struct engine *e)
+{
+    if (e->program) return e->program;
+    if (strcmp(e->wanted, "none") == 0) return "";
+    return strcmp(e->wanted, "auto") == 0 ? "docker podman" : e->wanted;
+}
+
+bool transfer_command(const struct run *run, const struct engine *engine, struct words *argv, struct words *env)
+{
+    if (!str_has_prefix(str_c(run->info->task_id->value), TRANSFER_TASK_PREFIX)) return false;
+    const char *script = run->info->command->value, *call = strstr(script, TRANSFER_COMMAND);
+    char program[PATH_MAX];
+    if (!call || !realpath("/proc/self/exe", program)) return false;
+
+    words_release(argv);
+    WORDS_ADD(argv, "sh", "-c");
+    words_addf(argv, "%.*s%saurora_transfer \"$@\"", (int)(call - script), script, SCRIPT_TRANSFER);
+    WORDS_ADD(argv, "sh", program);
+    words_addf(argv, "%s/volumes/%u", run->config->work_dir, task_agent_number(run->task));
+    WORDS_ADD(argv, engines_to_try(engine));
+    words_addf(argv, "%s%s", engine->prefix, run_container_id(run));
+    WORDS_ADD(argv, ENGINE_EMPTY_IMAGE);
+    gateway_add_program(program, argv);
+
+    /* The engine finds its settings through the variables of mesos-local. */
+    for (char **variable = run->env; *variable; variable++)
+        if (str_has_prefix(str_c(*variable), "AURORA_TRANSFER_")) WORDS_ADD(env, *variable);
+    for (char **variable = environ; *variable; variable++) WORDS_ADD(env, *variable);
+    return true;
+}

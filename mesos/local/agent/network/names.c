@@ -1,0 +1,361 @@
+#include "mesos/local/agent/network/names.h"
+
+#include "core/launch/names.h"
+#include "mesos/local/agent/network/bridge.h"
+#include "mesos/local/agent/sandbox/files.h"
+#include "mesos/local/agent/network/host_table.h"
+#include "mesos/local/agent/network/own_hosts.h"
+
+#include <assert.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utlist.h>
+
+enum {
+    TICK_MS = 500,
+    QUICK_TICK_MS = 20, /* while a task waits, and while closing */
+    MAX_PORTS = 64,     /* of one task that containers can reach */
+    HOSTS_BYTES = 16 << 20,
+};
+
+enum progress {
+    AWAITS_LOOKUPS, /* those in progress may have begun before the scheduler knew of the task */
+    IN_LOOKUPS,
+    AWAITS_BRIDGE,
+    STARTED,
+};
+
+struct named_task {
+    struct names *names;
+    struct named_task_config c;
+    struct in_addr agent;
+    enum progress progress;
+    bool wants_names;
+    char *search_domain; /* may be empty */
+
+    char *hosts_file;   /* NULL: it has none */
+    size_t hosts_at;    /* where our lines begin in it, after those of the host */
+    struct buf written; /* those lines */
+    struct named_task *prev, *next;
+};
+
+struct names {
+    const char *domain;
+    struct bridge *bridge;
+    struct host_table *table;
+    struct named_task *tasks;
+    uv_timer_t tick;
+    bool is_looking_up;
+    bool commands_can_have_names;
+    void (*on_closed)(void *arg); /* NULL until names_close() */
+    void *arg;
+};
+
+static void complain(const struct named_task *t, const char *why)
+{
+    int fd = sandbox_open_output(t->c.sandbox, "stderr");
+    if (fd < 0) return;
+    dprintf(fd, "mesos-local: this task cannot call other jobs by name: %s\n", why);
+    close(fd);
+}
+
+/* ---------------- what a task asks for ---------------- */
+
+static bool is_parameter(const Mesos__Parameter *p, const char *key)
+{
+    return strcmp(p->key, key) == 0;
+}
+
+static void take_docker_request(struct named_task *t, Mesos__ContainerInfo__DockerInfo *d)
+{
+    /* The scheduler's parameters come last, and a job with `dns` or `dns-search` of its own gets none. */
+    size_t at = d->n_parameters;
+    while (at > 0 && is_parameter(d->parameters[at - 1], "dns-search")) at--;
+    if (at == 0 || !is_parameter(d->parameters[at - 1], "dns")) return;
+    if (strcmp(d->parameters[at - 1]->value, t->c.agent_address) != 0) return;
+
+    t->wants_names = true;
+    if (at < d->n_parameters) t->search_domain = xstrdup(d->parameters[at]->value);
+    while (d->n_parameters >= at) protobuf_c_message_free_unpacked(&d->parameters[--d->n_parameters]->base, NULL);
+}
+
+static void take_mounted_request(struct named_task *t, Mesos__ContainerInfo *c)
+{
+    size_t at = 0;
+    while (at < c->n_volumes && strcmp(c->volumes[at]->container_path, RESOLVER_FILE) != 0) at++;
+    if (at == c->n_volumes) return;
+    Mesos__Volume *v = c->volumes[at];
+    if (!v->source || !v->source->secret || !v->source->secret->value) return;
+
+    t->wants_names = true;
+    ProtobufCBinaryData text = v->source->secret->value->data;
+    for (struct str rest = { (char *)text.data, (uint32_t)text.len }; rest.n && !t->search_domain;) {
+        struct str line = str_cut(&rest, '\n');
+        if (!str_eq(str_cut(&line, ' '), STR("search"))) continue;
+        struct str first = str_cut(&line, ' ');
+        t->search_domain = xstrndup(first.p, first.n);
+    }
+
+    for (c->n_volumes--; at < c->n_volumes; at++) c->volumes[at] = c->volumes[at + 1];
+    protobuf_c_message_free_unpacked(&v->base, NULL);
+}
+
+/* ---------------- what a task offers ---------------- */
+
+static void add_ports(struct named_task *t)
+{
+    const Mesos__TaskInfo *info = t->c.info;
+    uint32_t n = 0;
+    for (size_t i = 0; i < info->n_resources; i++) {
+        const Mesos__Value__Ranges *ranges = info->resources[i]->ranges;
+        if (!ranges || strcmp(info->resources[i]->name, "ports") != 0) continue;
+        for (size_t k = 0; k < ranges->n_range; k++)
+            for (uint64_t port = ranges->range[k]->begin; port <= ranges->range[k]->end && n < MAX_PORTS; port++, n++)
+                bridge_add_port(t->names->bridge, t, t->agent, (uint16_t)port);
+    }
+}
+
+/* NULL if the task does not say. */
+static const char *instance_of(const Mesos__TaskInfo *info)
+{
+    const Mesos__Environment *e = info->command ? info->command->environment : NULL;
+    for (size_t i = 0; e && i < e->n_variables; i++)
+        if (strcmp(e->variables[i]->name, "AURORA_INSTANCE") == 0) return e->variables[i]->value;
+    return NULL;
+}
+
+/* The names that may lead to the task. Whether they do is for the scheduler to say. */
+static void add_names_of(const struct named_task *t, struct words *out)
+{
+    struct arena a = { 0 };
+    struct api_job_key key = { 0 };
+    struct str rest = str_c(t->c.info->name);
+    key.role = str_cut(&rest, '/');
+    key.environment = str_cut(&rest, '/');
+    key.name = str_cut(&rest, '/');
+
+    const char *name = launch_dns_name(&key, str_c(t->names->domain), &a).p, *instance = instance_of(t->c.info);
+    words_addf(out, "%s", name);
+    words_addf(out, "all.%s", name);
+    if (instance) {
+        words_addf(out, "%s.%s", instance, name);
+        words_addf(out, "%s.all.%s", instance, name);
+    }
+    arena_release(&a);
+}
+
+/* ---------------- hosts files ---------------- */
+
+/* A mount follows the file and not its name, so the file is changed in place. It never shrinks, which would cut off a
+ * reader. */
+static void update_hosts_file(struct named_task *t)
+{
+    struct buf lines = { 0 };
+    host_table_write(t->names->table, t->search_domain, &lines);
+    while (lines.len < t->written.len) buf_addc(&lines, '\n');
+
+    int fd = -1;
+    if (strcmp(buf_cstr(&lines), buf_cstr(&t->written)) != 0) fd = open(t->hosts_file, O_WRONLY | O_CLOEXEC);
+    if (fd >= 0 && pwrite(fd, lines.data, lines.len, (off_t)t->hosts_at) == (ssize_t)lines.len) {
+        buf_reset(&t->written);
+        buf_add(&t->written, lines.data, lines.len);
+    }
+    if (fd >= 0) close(fd);
+    buf_release(&lines);
+}
+
+/* The lines of Docker's parameter add-host=NAME:ADDRESS, which the engine cannot write into our file. */
+static void add_hosts_of_job(const Mesos__TaskInfo *info, struct buf *out)
+{
+    const Mesos__ContainerInfo__DockerInfo *d = info->container->docker;
+    for (size_t i = 0; d && i < d->n_parameters; i++) {
+        if (!is_parameter(d->parameters[i], "add-host")) continue;
+        struct str address = str_c(d->parameters[i]->value), name = str_cut(&address, ':');
+        if (str_eq(address, STR("host-gateway"))) address = STR("127.0.0.1");
+        buf_addf(out, "%.*s %.*s\n", STR_ARG(address), STR_ARG(name));
+    }
+}
+
+static void create_hosts_file(struct named_task *t)
+{
+    struct buf text = { 0 }, path = { 0 };
+    int fd = open("/etc/hosts", O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) (void)files_read(fd, 0, HOSTS_BYTES, &text, &(uint64_t){ 0 });
+    buf_addc(&text, '\n');
+    add_hosts_of_job(t->c.info, &text);
+
+    char *directory = sandbox_private_directory(t->c.sandbox);
+    if (directory) buf_addf(&path, "%s/hosts", directory);
+    fd = open(buf_cstr(&path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (fd >= 0 && fchmod(fd, 0644) == 0 && write(fd, text.data, text.len) == (ssize_t)text.len) {
+        t->hosts_file = xstrdup(buf_cstr(&path));
+        t->hosts_at = text.len;
+        update_hosts_file(t);
+    } else {
+        complain(t, "cannot write its /etc/hosts");
+    }
+
+    if (fd >= 0) close(fd);
+    free(directory);
+    buf_release(&path);
+    buf_release(&text);
+}
+
+const char *names_make_hosts_file(struct named_task *t)
+{
+    if (!t || !t->wants_names) return NULL;
+
+    if (t->names->commands_can_have_names)
+        create_hosts_file(t);
+    else
+        complain(t, "this system allows mesos-local no mount namespace; a job with an image needs none");
+    return t->hosts_file;
+}
+
+static bool mounts_hosts_file(const Mesos__ContainerInfo *c)
+{
+    for (size_t i = 0; i < c->n_volumes; i++)
+        if (strcmp(c->volumes[i]->container_path, "/etc/hosts") == 0) return true;
+    return false;
+}
+
+void names_add_to_container(struct named_task *t, struct container_request *request)
+{
+    if (!t || !t->wants_names) return;
+
+    /* An engine rejects two mounts at one path. */
+    if (request->network == CONTAINER_ON_HOST && mounts_hosts_file(t->c.info->container)) {
+        complain(t, "it has an /etc/hosts of its own");
+        return;
+    }
+
+    if (request->network == CONTAINER_ON_HOST) {
+        create_hosts_file(t);
+        if (t->hosts_file) words_addf(&request->options, "--volume=%s:/etc/hosts:ro", t->hosts_file);
+    }
+
+    if (request->network == CONTAINER_ON_BRIDGE) {
+        struct buf why = { 0 };
+        buf_adds(&why, "the gateway container has failed: ");
+        if (!bridge_add_options(t->names->bridge, t->agent, t->search_domain, &request->options, &why))
+            complain(t, buf_cstr(&why));
+        buf_release(&why);
+    }
+}
+
+/* ---------------- ticks ---------------- */
+
+static void on_tick(uv_timer_t *tick);
+
+static void free_names(uv_handle_t *tick)
+{
+    struct names *n = tick->data;
+    n->on_closed(n->arg);
+    free(n);
+}
+
+static void after_lookups(void *arg)
+{
+    struct names *n = arg;
+    bool is_bridge_settled = bridge_advance(n->bridge), is_in_hurry = n->on_closed || !is_bridge_settled;
+    n->is_looking_up = false;
+
+    for (struct named_task *t = n->tasks; t; t = t->next) {
+        if (t->hosts_file) update_hosts_file(t);
+        if (t->progress == IN_LOOKUPS) t->progress = AWAITS_BRIDGE;
+        if (t->progress == AWAITS_BRIDGE && is_bridge_settled) {
+            t->progress = STARTED;
+            t->c.on_ready(t->c.arg);
+        }
+        is_in_hurry |= t->progress != STARTED;
+    }
+
+    if (n->on_closed && !n->tasks && bridge_is_idle(n->bridge)) {
+        bridge_free(n->bridge);
+        host_table_close(n->table);
+        uv_close((uv_handle_t *)&n->tick, free_names);
+        return;
+    }
+    (void)uv_timer_start(&n->tick, on_tick, is_in_hurry ? QUICK_TICK_MS : TICK_MS, 0);
+}
+
+static void on_tick(uv_timer_t *tick)
+{
+    struct names *n = tick->data;
+    struct words all = { 0 };
+    for (struct named_task *t = n->tasks; t; t = t->next) {
+        add_names_of(t, &all);
+        if (t->progress == AWAITS_LOOKUPS) t->progress = IN_LOOKUPS;
+    }
+    n->is_looking_up = true;
+    host_table_refresh(n->table, &all);
+    words_release(&all);
+}
+
+static void tick_now(struct names *n)
+{
+    if (!n->is_looking_up) (void)uv_timer_start(&n->tick, on_tick, 0, 0);
+}
+
+/* ---------------- tasks ---------------- */
+
+struct named_task *names_join(struct names *n, const struct named_task_config *c)
+{
+    struct named_task *t = xmalloc(sizeof(*t));
+    *t = (struct named_task){ .names = n, .c = *c };
+    (void)inet_pton(AF_INET, c->agent_address, &t->agent);
+    DL_APPEND(n->tasks, t);
+
+    Mesos__ContainerInfo *container = c->info->container;
+    if (container && container->docker)
+        take_docker_request(t, container->docker);
+    else if (container)
+        take_mounted_request(t, container);
+    if (!t->search_domain) t->search_domain = xstrdup("");
+
+    add_ports(t);
+    if (t->wants_names && c->may_have_own_network) bridge_use(n->bridge, t->agent);
+    tick_now(n);
+    return t;
+}
+
+void names_leave(struct named_task *t)
+{
+    if (!t) return;
+    assert(t->progress == STARTED);
+    bridge_remove_ports(t->names->bridge, t);
+    DL_DELETE(t->names->tasks, t);
+    if (t->hosts_file) (void)unlink(t->hosts_file);
+    free(t->hosts_file);
+    free(t->search_domain);
+    buf_release(&t->written);
+    free(t);
+}
+
+struct names *names_new(struct engine *engine, const struct sockaddr_storage *dns_server, const char *domain)
+{
+    struct names *n = xcalloc(1, sizeof(*n));
+    n->table = host_table_new(engine->loop, dns_server, after_lookups, n);
+    if (!n->table) {
+        free(n);
+        return NULL;
+    }
+    n->domain = domain;
+    n->bridge = bridge_new(engine, dns_server, domain);
+    n->commands_can_have_names = own_hosts_are_possible();
+    n->tick.data = n;
+    (void)uv_timer_init(engine->loop, &n->tick);
+    return n;
+}
+
+void names_close(struct names *n, void (*cb)(void *arg), void *arg)
+{
+    assert(cb);
+    n->on_closed = cb;
+    n->arg = arg;
+    bridge_stop(n->bridge);
+    tick_now(n);
+}

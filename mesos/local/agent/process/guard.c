@@ -1,0 +1,212 @@
+#include "mesos/local/agent/process/guard.h"
+
+#include "core/base/buf.h"
+#include "core/base/err.h"
+
+#include <assert.h>
+#include <dirent.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* ---------------- sessions ---------------- */
+
+/* Reads /proc/PID/stat. False if the process has ended. */
+static bool read_process(pid_t pid, struct session_process *ret)
+{
+    char path[64], line[512];
+    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) return false;
+    ssize_t n = read(fd, line, sizeof(line) - 1);
+    close(fd);
+    if (n <= 0) return false;
+    line[n] = 0;
+    /* "pid (name) state ppid pgrp session ...". The name may contain any character, so look for the last ')'. */
+    const char *at = strrchr(line, ')');
+    unsigned long parent, session, user, system, of_children, system_of_children, pages;
+    if (!at || sscanf(at, ") %*c %lu %*d %lu %*d %*d %*u %*u %*u %*u %*u %lu %lu %lu %lu %*d %*d %*d %*d %*u %*u %lu",
+                      &parent, &session, &user, &system, &of_children, &system_of_children, &pages) != 7)
+        return false;
+    double ticks = (double)sysconf(_SC_CLK_TCK);
+    *ret = (struct session_process){ .pid = pid,
+                                     .parent = (pid_t)parent,
+                                     .session = (pid_t)session,
+                                     .user_secs = (double)(user + of_children) / ticks,
+                                     .system_secs = (double)(system + system_of_children) / ticks,
+                                     .memory_bytes = (uint64_t)pages * (uint64_t)sysconf(_SC_PAGESIZE) };
+    return true;
+}
+
+/* Returns 0 at the end of /proc. */
+static pid_t next_pid(DIR *proc)
+{
+    for (const struct dirent *e; (e = readdir(proc));)
+        if (e->d_name[0] >= '1' && e->d_name[0] <= '9') return (pid_t)strtol(e->d_name, NULL, 10);
+    return 0;
+}
+
+/* The session from which this one was started, or -1. */
+static pid_t outer_session(pid_t session)
+{
+    struct session_process leader;
+    if (!session || !read_process(session, &leader) || !leader.parent) return -1;
+    return getsid(leader.parent);
+}
+
+pid_t session_of_command(pid_t session)
+{
+    if (getsid(session) != session) return session;
+    DIR *proc = opendir("/proc");
+    if (!proc) return session;
+
+    /* Its id is a little higher, unless ids have wrapped around. */
+    pid_t pid = 0;
+    for (int wrapped = 0; wrapped <= 1 && !pid; wrapped++) {
+        rewinddir(proc);
+        while ((pid = next_pid(proc)))
+            if ((pid < session) == wrapped && getsid(pid) == pid && outer_session(pid) == session) break;
+    }
+    closedir(proc);
+    return pid ? pid : session;
+}
+
+void session_each_process(void (*fn)(const struct session_process *p, void *arg), void *arg)
+{
+    struct session_process p;
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    for (pid_t pid; (pid = next_pid(proc));) {
+        if (!read_process(pid, &p)) continue;
+        p.outer_session = outer_session(p.session);
+        fn(&p, arg);
+    }
+    closedir(proc);
+}
+
+void session_signal(pid_t session, int signo)
+{
+    assert(session > 1); /* kill() would reach our own group, or every process */
+
+    /* The first signal keeps a command from starting during the search. SIGKILL would remove the way to it. */
+    kill(-session, signo == SIGKILL ? SIGSTOP : signo);
+    pid_t inner = session_of_command(session);
+    if (inner != session) kill(-inner, signo);
+    if (signo == SIGKILL) kill(-session, signo);
+
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    /* The group has had the signal, and a second SIGTERM makes many servers exit without draining. */
+    for (pid_t pid; (pid = next_pid(proc));) {
+        pid_t its = getsid(pid);
+        if ((its == session || its == inner) && getpgid(pid) != its) kill(pid, signo);
+    }
+    closedir(proc);
+}
+
+/* ---------------- the guard ---------------- */
+
+/* The guard reads the number of an added session, and the negative number of a removed one. */
+static int next_message(int fd)
+{
+    int32_t v = 0;
+    ssize_t n;
+    do {
+        n = read(fd, &v, sizeof(v));
+    } while (n < 0);
+    return n == (ssize_t)sizeof(v) ? v : 0;
+}
+
+static void remember(pid_t **v, size_t *n, size_t *cap, pid_t session)
+{
+    ARRAY_GROW(*v, *n + 1, *cap);
+    (*v)[(*n)++] = session;
+}
+
+static void forget(pid_t *v, size_t *n, pid_t session)
+{
+    for (size_t i = 0; i < *n; i++) {
+        if (v[i] != session) continue;
+        v[i] = v[--*n];
+        return;
+    }
+}
+
+static _Noreturn void guard_main(int fd, struct process_marks marks)
+{
+    pid_t *sessions = NULL;
+    size_t n = 0, cap = 0;
+    setsid();            /* so that Ctrl-C does not reach the guard */
+    process_marks_end(); /* if mesos-local is itself a task, the guard must outlast it */
+    signal(SIGINT, SIG_IGN);
+    signal(SIGTERM, SIG_IGN);
+    signal(SIGHUP, SIG_IGN);
+    prctl(PR_SET_NAME, "mesos-guard");
+    for (int m; (m = next_message(fd)) != 0;) {
+        if (m > 0) remember(&sessions, &n, &cap, m);
+        if (m < 0) forget(sessions, &n, -m);
+    }
+    for (size_t i = 0; i < n; i++) session_signal(sessions[i], SIGKILL);
+    process_marks_kill(marks);
+    _exit(0);
+}
+
+/* Closes all inherited files. Otherwise a program that reads the output of mesos-local would wait for the guard to
+ * end. */
+static void close_others(int keep)
+{
+    int null = open("/dev/null", O_RDWR);
+    for (int fd = 0; fd < 3; fd++) dup2(null, fd);
+    for (int fd = 3; fd < 256; fd++)
+        if (fd != keep) close(fd);
+}
+
+int guard_start(struct guard *g)
+{
+    int fds[2];
+    struct process_marks marks;
+    if (!process_marks_draw(&marks) || pipe2(fds, O_CLOEXEC)) return ERR_IO;
+    pid_t pid = fork();
+    if (pid == 0) {
+        close_others(fds[0]);
+        guard_main(fds[0], marks);
+    }
+    close(fds[0]);
+    if (pid < 0) {
+        close(fds[1]);
+        return ERR_IO;
+    }
+    fcntl(fds[1], F_SETFL, O_NONBLOCK);
+    *g = (struct guard){ pid, fds[1], marks };
+    return 0;
+}
+
+static void tell(struct guard *g, int32_t v)
+{
+    if (!g->pid) return;
+    /* A pipe takes four bytes as a whole or not at all. If it is full, the guard is dead. */
+    ssize_t n = write(g->fd, &v, sizeof(v));
+    (void)n;
+}
+
+void guard_add(struct guard *g, pid_t session)
+{
+    tell(g, session);
+}
+
+void guard_remove(struct guard *g, pid_t session)
+{
+    tell(g, -session);
+}
+
+void guard_stop(struct guard *g)
+{
+    if (!g->pid) return;
+    close(g->fd);
+    waitpid(g->pid, NULL, 0);
+    *g = (struct guard){ 0 };
+}

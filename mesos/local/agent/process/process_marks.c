@@ -1,0 +1,125 @@
+#include "mesos/local/agent/process/process_marks.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define RANGE_SIZE (UINT64_C(1) << 32)
+#define LIMIT_NAME "Max file locks"
+
+enum { NO_MARK = 0, PLACES = 1 << 30 };
+
+bool process_marks_draw(struct process_marks *ret)
+{
+    uint32_t place;
+    if (getentropy(&place, sizeof(place)) != 0) return false;
+
+    /* The limits that people set are below the first place, and "unlimited" is above the last. */
+    *ret = (struct process_marks){ (1 + place % PLACES) * RANGE_SIZE, RANGE_SIZE };
+    return true;
+}
+
+struct process_marks process_marks_take(struct process_marks *range)
+{
+    if (!range->count) return *range;
+    range->count--;
+    return (struct process_marks){ range->first++, 1 };
+}
+
+void process_marks_begin(struct process_marks mark)
+{
+    struct rlimit limit;
+    if (!mark.count || getrlimit(RLIMIT_LOCKS, &limit) != 0) return;
+    limit.rlim_cur = mark.first;
+    (void)setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+void process_marks_end(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_LOCKS, &limit) != 0) return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+static uint64_t read_mark_from_proc(pid_t pid)
+{
+    char path[sizeof("/proc/2147483647/limits")], line[128];
+    (void)snprintf(path, sizeof(path), "/proc/%d/limits", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (!file) return NO_MARK;
+
+    uint64_t mark = NO_MARK;
+    while (fgets(line, sizeof(line), file))
+        if (strncmp(line, LIMIT_NAME, strlen(LIMIT_NAME)) == 0) mark = strtoull(line + strlen(LIMIT_NAME), NULL, 10);
+    (void)fclose(file);
+    return mark;
+}
+
+static uint64_t read_mark(pid_t pid)
+{
+    struct rlimit limit;
+    if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0) return limit.rlim_cur;
+
+    /* In a container, root may kill the processes of other users, but not ask for their limits. */
+    if (errno == EPERM && geteuid() == 0) return read_mark_from_proc(pid);
+    return NO_MARK;
+}
+
+/* Returns 0 at the end of /proc. */
+static pid_t next_marked(DIR *proc, struct process_marks marks)
+{
+    for (const struct dirent *entry; (entry = readdir(proc));) {
+        pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid <= 1) continue;
+        uint64_t mark = read_mark(pid);
+        if (mark >= marks.first && mark - marks.first < marks.count) return pid;
+    }
+    return 0;
+}
+
+void process_marks_kill(struct process_marks marks)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    for (pid_t pid; (pid = next_marked(proc, marks));) kill(pid, SIGKILL);
+    closedir(proc);
+}
+
+static bool is_runner(pid_t pid)
+{
+    static const char expected[] = "/bin/sh\0-c\0: aurora_runner";
+    char path[sizeof("/proc/2147483647/cmdline")], start[sizeof(expected) - 1];
+    (void)snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+    FILE *file = fopen(path, "re");
+    if (!file) return false;
+
+    bool matches = fread(start, sizeof(start), 1, file) == 1 && memcmp(start, expected, sizeof(start)) == 0;
+    (void)fclose(file);
+    return matches;
+}
+
+int process_marks_session(struct process_marks mark, int first)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return first;
+    pid_t pid = next_marked(proc, mark);
+    while (pid && (getsid(pid) != pid || !is_runner(pid))) pid = next_marked(proc, mark);
+    closedir(proc);
+    return pid ? pid : first;
+}
+
+void process_marks_list(struct process_marks marks, const char *path)
+{
+    DIR *proc = opendir("/proc");
+    if (!proc) return;
+    FILE *list = fopen(path, "wxe");
+    for (pid_t pid; list && (pid = next_marked(proc, marks));) (void)fprintf(list, "%d\n", (int)pid);
+    if (list) (void)fclose(list);
+    closedir(proc);
+}
