@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-from lint.lint import BASELINE, new_files
+from lint.lint import BASELINE, header_filter, new_files
 
 MODULES = ["core", "net", "log", "zk", "mesos", "admin"]
 FLAGS = [*sys.argv[1:], "-std=gnu11"]
@@ -66,7 +66,7 @@ def tidy(source):
     mark = f"build/tidy/{source.replace('/', '_')}.{key}"
     if os.path.exists(mark):
         return ""
-    p = subprocess.run(["clang-tidy", "--quiet", "-p", ".", source], capture_output=True, text=True)
+    p = subprocess.run(["clang-tidy", "--quiet", header_filter(), "-p", ".", source], capture_output=True, text=True)
     if p.returncode == 0:
         open(mark, "w").close()
         return ""

@@ -4,6 +4,7 @@ Older files, moved or not, have only the checks of `make tidy`.
 """
 import argparse
 import concurrent.futures
+import functools
 import os
 import re
 import shlex
@@ -41,6 +42,13 @@ def new_files(baseline: str) -> list[str]:
     return sorted(p for p in present if p not in old and os.path.isfile(p) and not p.startswith(DATA))
 
 
+@functools.cache
+def header_filter() -> str:
+    """The option that makes clang-tidy report on the new headers that a file includes. It names them ./PATH."""
+    headers = "|".join(re.escape(p) for p in new_files(BASELINE) if p.endswith(".h"))
+    return f"--header-filter=(^|/)({headers})$"
+
+
 def language(path: str) -> str | None:
     if extension := os.path.splitext(path)[1]:
         return LANGUAGES.get(extension)
@@ -59,7 +67,7 @@ def commands(paths: list[str], cflags: list[str], analyzed: set[str]) -> list[li
     def written_in(*names: str) -> list[str]:
         return [p for p in paths if language(p) in names]
 
-    found = [["clang-tidy", "--quiet", f"--checks={ANALYZER}", "--header-filter=^$", p, "--", "-xc",
+    found = [["clang-tidy", "--quiet", f"--checks={ANALYZER}", header_filter(), p, "--", "-xc",
               f"-isystem{CONFIG}", *cflags, *(SMALL_BUDGET if p in analyzed else [])] for p in written_in("c")]
     # One run for each file, because scripts in different directories may have the same module name.
     found += [[f"{TOOLS}/bin/mypy", f"--config-file={CONFIG}/mypy.ini", p]
