@@ -82,7 +82,7 @@ static int64_t least_percentage(const struct api_percentage_sla_policy *p, int64
     return least;
 }
 
-/* Users may say anything. A negative duration counts every task that runs. */
+/* Clamps the policy's duration, which may be negative or huge. A negative one counts every task that runs. */
 static int64_t duration_ms_of(const struct api_sla_policy *p)
 {
     int64_t most = LIMIT_TIMER_DELAY_MS / 1000;
