@@ -6,6 +6,7 @@
 #include "log/entry/state.h"
 
 #include <assert.h>
+#include <libdeflate.h>
 
 /* Field numbers, by struct. */
 enum { ENTRY_PLAIN_SNAPSHOT = 1, ENTRY_OPS = 2, ENTRY_NO_OP = 3, ENTRY_DEFLATED = 5, ENTRY_DEDUPLICATED = 6 };
@@ -34,6 +35,11 @@ static int inflate_some(void *data, size_t n, size_t *ret_n, void *arg)
     d->z.avail_out = (uInt)n;
     while (d->z_status == Z_OK && d->z.avail_out) d->z_status = inflate(&d->z, Z_NO_FLUSH);
     *ret_n = n - d->z.avail_out;
+    d->adler = libdeflate_adler32(d->adler, data, *ret_n);
+
+    /* A stream ends with its checksum. */
+    if (d->z_status == Z_STREAM_END && get_be32(d->z.next_in - sizeof(d->adler)) != d->adler)
+        d->z_status = Z_DATA_ERROR;
     if (d->z_status == Z_OK || (d->z_status == Z_STREAM_END && d->z.avail_in == 0)) return 0;
     return ERR_CORRUPT;
 }
@@ -43,6 +49,9 @@ static int start_inflating(struct entry_decoder *d, struct str deflated, struct 
     d->z.next_in = (Bytef *)(uintptr_t)deflated.p;
     d->z.avail_in = deflated.n;
     if (inflateInit(&d->z) != Z_OK) return corrupt(why, "zlib cannot be initialized");
+    /* zlib takes longer for the checksum of repeated configs than to inflate them, so inflate_some() checks it. */
+    inflateValidate(&d->z, false);
+    d->adler = libdeflate_adler32(0, NULL, 0);
     d->deflated = true;
     values_from(&d->values, inflate_some, d);
     return 0;

@@ -23,6 +23,7 @@ struct entry_decoder {
     struct values values;
     z_stream z;
     int z_status;
+    uint32_t adler; /* of the bytes inflated so far */
     /* The position in a transaction: the number of operations left in the list, and of tasks left in the operation. */
     uint32_t ops, tasks;
     bool in_save_tasks;

@@ -1,5 +1,6 @@
 /* Aurora's entries: what is written is read back, and damaged bytes are recognized. */
 #include "log/entry/entry.h"
+#include "log/entry/decode.h"
 #include "log/entry/snapshot.h"
 
 #include "core/base/err.h"
@@ -278,6 +279,29 @@ static void damaged_deflated_entries_are_fatal(void **state)
     assert_int_equal(feed(f, f->record.data, f->record.len), ERR_CORRUPT);
 }
 
+static int decode_ops(struct fixture *f)
+{
+    struct entry_decoder d;
+    const struct api_op *op = NULL;
+    int err = entry_decoder_init(&d, (struct str){ (const char *)f->record.data, (uint32_t)f->record.len }, &f->why);
+    while (!err && !(err = entry_decoder_op(&d, &f->a, &op, &f->why)) && op) continue;
+    entry_decoder_release(&d);
+    return err;
+}
+
+static void the_decoder_checks_the_sum_of_all_portions(void **state)
+{
+    struct fixture *f = *state;
+    for (size_t n = 10; n <= 1000000; n *= 10) {
+        buf_reset(&f->entry);
+        make_entry(n, 'z', &f->entry);
+        deflated(f->entry.data, f->entry.len, &f->record);
+        assert_int_equal(decode_ops(f), 0);
+        f->record.data[f->record.len - 3] ^= 1;
+        assert_int_equal(decode_ops(f), ERR_CORRUPT);
+    }
+}
+
 /* ---- snapshots ---- */
 
 static struct api_op task_op(struct arena *a, int job, int instance)
@@ -421,6 +445,7 @@ int main(void)
         WITH_FIXTURE(undecodable_records_are_fatal),
         WITH_FIXTURE(a_deflated_entry_is_inflated),
         WITH_FIXTURE(inflating_has_a_limit),
+        WITH_FIXTURE(the_decoder_checks_the_sum_of_all_portions),
         WITH_FIXTURE(damaged_deflated_entries_are_fatal),
         WITH_FIXTURE(a_snapshot_comes_back_whole),
         WITH_FIXTURE(tasks_of_a_job_share_one_config),
