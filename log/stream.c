@@ -273,6 +273,7 @@ static void seal(struct stream *s, struct pending *p)
     size_t before = p->t.bytes.len;
     entry_transaction_end(&p->t);
     p->sealed = true;
+    s->expected_bytes = before < s->c.max_entry_bytes ? before : s->c.max_entry_bytes;
     p->may_deflate = p->t.bytes.len >= p->n_tasks * DEFLATION_MIN_TASK_BYTES;
     count_queued(s, before, p->t.bytes.len);
 }
@@ -445,6 +446,7 @@ static struct pending *open_transaction(struct stream *s)
     }
     p = push(s, KIND_TRANSACTION);
     entry_transaction_begin(&p->t);
+    (void)buf_reserve(&p->t.bytes, s->expected_bytes);
     count_queued(s, 0, p->t.bytes.len);
     return p;
 }

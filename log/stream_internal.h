@@ -43,6 +43,7 @@ struct stream {
     bool cut_off;
     struct pending *head, *tail;
     size_t queued;
+    size_t expected_bytes; /* of the next transaction, whose buffer is copied whenever it grows */
     uint64_t index, durable;
     struct call *call; /* the election or write in progress */
     struct call *read; /* the read in progress */
