@@ -1,6 +1,7 @@
 #include "core/launch/size.h"
 
 #include "core/base/limits.h"
+#include "core/base/text.h"
 #include "core/launch/placeholders.h"
 #include "core/launch/script.h"
 
@@ -24,6 +25,9 @@ static uint64_t escaped_bytes(struct str s, unsigned depth)
     assert(depth <= 2);
     uint64_t bytes = s.n;
     for (uint32_t i = 0; depth && i < s.n; i++) {
+        i += (uint32_t)text_plain_run((const uint8_t *)s.p + i, s.n - i, false);
+        if (i == s.n) break;
+
         unsigned char c = (unsigned char)s.p[i];
         if (c == '"' || c == '\\')
             bytes += depth == 1 ? 1 : 3;
@@ -69,8 +73,8 @@ static uint64_t mesos_argument_bytes(const struct launch_plan *plan, const struc
     unsigned depth = plan->has_image ? 2 : 1;
     uint64_t key_bytes = (uint64_t)task->job->role.n + task->job->environment.n + task->job->name.n;
     uint64_t bytes = AGENT_BYTES + JOB_KEY_COPIES * key_bytes + escaped_bytes(script, depth);
-    bytes += environment_bytes(plan, command, depth);
-    bytes += environment_bytes(plan, command, 1);
+    uint64_t environment = environment_bytes(plan, command, 1);
+    bytes += environment + (depth == 1 ? environment : environment_bytes(plan, command, depth));
     for (uint32_t i = 0; i < task->n_mesos_fetcher_uris; i++) {
         const struct api_mesos_fetcher_uri *uri = &task->mesos_fetcher_uris[i];
         bytes += escaped_bytes(URI_JSON, depth - 1) + escaped_bytes(uri->value, depth) +
