@@ -69,10 +69,11 @@ def is_unchanged(module):
 
 def quick_jobs(jobs, tree):
     """The jobs of the changed modules, each with only the tests of the release's `make test`."""
-    quick_cases = runpy.run_path(str(tree / "test/lib/quick_cases.py"))["QUICK_CASES"]
+    tables = runpy.run_path(str(tree / "test/lib/quick_cases.py"))
+    quick_cases, costly = tables["QUICK_CASES"], tables.get("COSTLY", ())
     for job in jobs:
         module = tree / f"test/e2e/{job.name.split()[0]}.py"
-        if is_unchanged(module):
+        if is_unchanged(module) or module.stem in costly:
             continue
         if module.stem in quick_cases:
             yield job._replace(command=[*job.command, quick_cases[module.stem]])

@@ -10,7 +10,8 @@ unittest modules test/e2e/test_*.py, which find the build in $BUILD. Unit tests 
 on the first one; those of SANITIZED_E2E run on the others, too.
 
 The tier "quick" has the first build only, a few seeds of each simulation, and the end-to-end tests that are not marked
-@extended (test/lib/tiers.py); of a slow module it has one case (test/lib/quick_cases.py). The tier "extended" has everything else.
+@extended (test/lib/tiers.py); of a slow module it has one case, and of a costly program none (test/lib/quick_cases.py).
+The tier "extended" has everything else.
 
 Programs run side by side, each in its own namespaces (test/lib/isolation.py), the longest and the unit tests first.
 Results are printed in a fixed order, so that two runs can be compared.
@@ -34,7 +35,7 @@ import time
 LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "lib")
 sys.path.insert(0, LIB)
 from isolation import can_isolate, isolated
-from quick_cases import QUICK_CASES
+from quick_cases import COSTLY, QUICK_CASES
 
 KINDS = ["unit", "e2e", "sim"]
 TIMEOUT_S = 3600 if "TEST_MESOS_BIN" in os.environ else 1200  # a real agent may run in a slow guest
@@ -194,8 +195,14 @@ def tests_of_tier(path, tier):
 
 def e2e_job(path, tier, name, env):
     """None if the tier has no test of this module."""
-    quick_case = QUICK_CASES.get(os.path.basename(path)[:-3])
-    if quick_case and tier == "quick":
+    module = os.path.basename(path)[:-3]
+    if module in COSTLY and tier == "quick":
+        return None
+
+    quick_case = QUICK_CASES.get(module)
+    if module in COSTLY:
+        words = [path]
+    elif quick_case and tier == "quick":
         words, tier = [path, quick_case], "all"  # the table overrules @extended
     elif quick_case and tier == "extended":
         words = [f"{LIB}/quick_cases.py", path]
@@ -234,9 +241,10 @@ def find_jobs(builds, only, match, seeds, tier):
             name = "sim_" + os.path.basename(path)[:-2]
             sims.append(Job(label(name, build), [os.path.join(build, "test", name)],
                             dict(env, **seeds_of(name, build)), count_cmocka))
-        for path in sorted(glob.glob("test/unit/*/*.c")) if own_tier != "extended" else ():
+        for path in sorted(glob.glob("test/unit/*/*.c")):
             name = path[len("test/unit/"):-2].replace("/", "_")
-            units.append(Job(label(name, build), [os.path.join(build, "test", name)], env, count_cmocka))
+            if own_tier in ("all", "extended" if name in COSTLY else "quick"):
+                units.append(Job(label(name, build), [os.path.join(build, "test", name)], env, count_cmocka))
     groups = {"unit": units, "e2e": e2e, "sim": sims}
     wanted = match.split(",")
     return [j for kind, group in groups.items() if kind in only for j in group if any(w in j.name.split()[0] for w in wanted)]

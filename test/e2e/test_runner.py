@@ -89,11 +89,11 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(p.stderr.count("namespaces cannot be created"), 1)
 
     def test_the_quick_tier_has_every_module(self):
-        """Except test_costs, whose cases all need the build that counts work."""
+        """Except the costly ones, and test_costs, whose cases all need the build that counts work."""
         with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
             modules = {name[:-3] for name in os.listdir("test/e2e") if name.startswith("test_")}
             quick = {j.name for j in runner.find_jobs(["build"], ["e2e"], "", None, "quick")}
-        self.assertEqual(modules - quick, {"test_costs"}, "name a case of each in test/lib/quick_cases.py")
+        self.assertEqual(modules - quick - runner.COSTLY, {"test_costs"}, "name a case of each in test/lib/quick_cases.py")
 
     def test_the_last_line_has_the_sum(self):
         p = subprocess.run([sys.executable, PATH, "--build", "build", "--match", "no such test"], capture_output=True, text=True)
@@ -108,7 +108,7 @@ class RunnerTest(unittest.TestCase):
         """Each test, program and seed of the whole is in exactly one tier."""
         def contents(tier):
             found = []
-            for job in runner.find_jobs(["build", "build/asan"], runner.KINDS, "core_store,test_a,sim_a", None, tier):
+            for job in runner.find_jobs(["build", "build/asan"], runner.KINDS, "core_s,test_a,sim_a", None, tier):
                 if "SEEDS" in job.env:
                     first = int(job.env["FIRST"])
                     found += [(job.name, seed) for seed in range(first, first + int(job.env["SEEDS"]))]
@@ -127,18 +127,22 @@ class RunnerTest(unittest.TestCase):
         case, quick_case = runner.QUICK_CASES["test_admission"].split(".")
         slow = module.replace("class A", f"class {case}").replace("test_a_long", quick_case)
         with tempfile.TemporaryDirectory() as d, contextlib.chdir(d):
-            for path, text in [("e2e/test_a.py", module), ("e2e/test_admission.py", slow), ("sim/a.c", ""), ("unit/core/store.c", "")]:
+            for path, text in [("e2e/test_a.py", module), ("e2e/test_admission.py", slow), ("sim/a.c", ""), ("unit/core/store.c", ""),
+                               ("e2e/test_alerts.py", module), ("unit/core/sched_random.c", "")]:
                 os.makedirs(os.path.dirname(f"test/{path}"), exist_ok=True)
                 with open(f"test/{path}", "w", encoding="utf-8") as f:
                     f.write(text)
             quick, rest, whole = map(contents, ("quick", "extended", "all"))
         self.assertEqual(sorted(quick + rest), sorted(whole))
         self.assertEqual([test for name, test in quick if name.startswith("test_a")], ["test_a", quick_case])
-        self.assertEqual(len(whole), 2 * 3 + 2 + 200)
+        self.assertEqual(len(whole), 3 * 3 + 2 * 2 + 200)
 
     def test_the_listed_modules_exist(self):
         listed = set(runner.QUICK_CASES) | runner.ALONE | runner.LONGEST | runner.SANITIZED_E2E | runner.COUNTING_E2E
         self.assertEqual([name for name in listed if not os.path.exists(f"{os.path.dirname(PATH)}/e2e/{name}.py")], [])
+        with contextlib.chdir(os.path.join(os.path.dirname(PATH), "..")):
+            programs = {j.name for j in runner.find_jobs(["build"], ["unit", "e2e"], "", None, "extended")}
+        self.assertEqual(runner.COSTLY - (programs - set(runner.QUICK_CASES)), set())
 
     def test_the_last_line_sums_up_the_runs_of_a_tally(self):
         with tempfile.TemporaryDirectory() as d:
