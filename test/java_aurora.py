@@ -354,6 +354,22 @@ class MoveTest(unittest.TestCase):
         (task,) = self.steady["steady"]
         self.assertIn(task, self.admin("scheduler_print_recovery_tasks"))
 
+    def test_java_aurora_replays_deflated_transactions(self):
+        self.begin(3)
+        self.replace(self.c.followers()[0], OURS)
+        while kind_of(self.leader()) != OURS:
+            self.kill_leader()
+        instances, data = 100, os.urandom(2000).hex()
+        before = self.leader().var("scheduler_log_bytes_written")
+        self.deploy("job create", "www/prod/large", executor={**THERMOS, "data": data}, instances=instances, cpus=99)
+        self.assertLess(self.leader().var("scheduler_log_bytes_written") - before, instances * len(data) / 2)
+        self.assertEqual(self.leader().var("scheduler_log_snapshots"), 0)
+
+        self.kill_leader()
+        self.assertEqual(kind_of(self.leader()), JAVA)
+        tasks = self.read("getTasksStatus", query={"jobName": "large"})["tasks"]
+        self.assertEqual([t["assignedTask"]["task"]["executorConfig"]["data"] for t in tasks], [data] * instances)
+
     def test_one_scheduler(self):
         self.there_back_and_there_again(1, self.move_single)
 
