@@ -18,11 +18,21 @@ JOBS ?= $(shell nproc)
 # Builds run in a second make, once missing packages are installed: this one has already looked for headers, and may run without -j.
 SUBMAKE = $(MAKE) --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j$(JOBS))
 # Only CI sets WERROR: a warning that a newer compiler adds must not break a user's build.
-WARN := -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wvla
+WARN := -Wall -Wextra $(if $(WERROR),-Werror) -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wvla -Wformat-security
 include admin/packaging/libraries.mk
 override CPPFLAGS += -I. -I$(GEN) $(LIBRARY_CPPFLAGS) -D_GNU_SOURCE
 CFLAGS ?= -O2 -g
 override CFLAGS += -std=gnu11 -fno-strict-aliasing -fno-omit-frame-pointer
+
+# Debian's hardening. The C library checks sizes only in optimized code, and a packager may have chosen another level.
+ifeq ($(MODE),release)
+IS_OPTIMIZED := $(filter-out -O0,$(lastword $(filter -O%,$(CFLAGS))))
+FORTIFY := $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+HARDENING := -fstack-protector-strong -fstack-clash-protection $(if $(IS_OPTIMIZED),$(FORTIFY))
+override LDFLAGS += -Wl,-z,relro,-z,now
+# All symbols are bound at the start, so calls need no stubs.
+HARDENING += -fno-plt
+endif
 
 # Line tables are enough for the reports of sanitizers, and compile faster than all debug information.
 # If a run of tsan or fuzz is shorter than its build, SANITIZED_OPT=-O0 halves the time.
@@ -149,14 +159,14 @@ $(GEN)/build_info.h: FORCE
 $(OBJ)/%.o: %.c | $(GEN_H)
 	@mkdir -p $(@D)
 	@echo "  CC $<"
-	@$(CC) $(CPPFLAGS) $(CFLAGS) $(WARN) -MMD -MP -c $< -o $@
+	@$(CC) $(CPPFLAGS) $(HARDENING) $(CFLAGS) $(WARN) -MMD -MP -c $< -o $@
 # Generated sources and those of libraries are compiled without our warnings.
 $(OBJ)/gen/%.o: $(GEN)/%.c | $(GEN_H)
 	@mkdir -p $(@D)
-	@$(CC) $(CPPFLAGS) $(CFLAGS) -w -MMD -MP -c $< -o $@
+	@$(CC) $(CPPFLAGS) $(HARDENING) $(CFLAGS) -w -MMD -MP -c $< -o $@
 $(OBJ)/llhttp/%.o: /usr/share/llhttp/%.c
 	@mkdir -p $(@D)
-	@$(CC) $(CPPFLAGS) $(CFLAGS) -w -MMD -MP -c $< -o $@
+	@$(CC) $(CPPFLAGS) $(HARDENING) $(CFLAGS) -w -MMD -MP -c $< -o $@
 archive = rm -f $@.new && ar qcs $@.new $^ && mv $@.new $@
 $(B)/libllhttp.a: $(patsubst %,$(OBJ)/llhttp/%.o,api http llhttp)
 	@$(archive)
@@ -274,18 +284,29 @@ test-previous: releases ## run the last release's end-to-end tests on today's pr
 	@PYTHONPATH=test/lib $(PYTHON) -B test/previous.py --build build $(if $(ONLY),--only $(ONLY)) \
 	    $(if $(PREVIOUS),--release $(PREVIOUS)) $(TEST_OPTIONS)
 MESOS_TESTS := test_availability,test_check_probes,test_client_follow,test_command_contract,test_commands,test_compose,test_containers,test_daily_work,test_full_cluster,test_launch_commands,test_launch_table,test_lifecycle,test_names,test_secrets,test_shared_storage,test_shop,test_stack,test_task_exec,test_task_logs,test_task_tools,test_transfer_faults,test_trimmed_reads,test_updates,test_volume_database,test_volume_growth,test_volume_transfers,test_volumes
-test-mesos: releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
-	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
+test-mesos: has-mesos releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
 	@$(call install_missing,user-mode-linux kmod)
 	+@$(SUBMAKE) all
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
 	    $(PYTHON) test/run.py --build build --only e2e --jobs 1 --match "$(or $(ONLY),$(MESOS_TESTS)$(if $(filter v2,$(CGROUPS)),,$(GUEST_TESTS)))"
 # These start a guest of their own, which cannot run inside that of CGROUPS=v2.
 GUEST_TESTS := ,test_agent_year,test_first_cluster,test_locked_cluster,test_rotation,test_transfer_agents
-test-aurora: deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
-	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
+test-aurora: has-aurora deps-test ## move from Java Aurora and back: make test-aurora AURORA_BIN=DIR
 	+@$(SUBMAKE) all
 	@AURORA_BIN="$(AURORA_BIN)" BUILD=build PYTHONPATH=test/lib $(PYTHON) -B test/java_aurora.py -v $(if $(ONLY),-k $(ONLY))
+.PHONY: has-mesos has-aurora release-check
+has-mesos:
+	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
+has-aurora:
+	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
+RELEASE_CHECKS := test-package test-aurora test-previous test-mesos 'test-mesos CGROUPS=v2'
+# Each runs whole, and also after another has failed, because a second round takes hours.
+release-check: has-mesos has-aurora ## what a release must pass beyond CI, as root: make release-check MESOS_BIN=DIR AURORA_BIN=DIR
+	@test "$$(id -u)" = 0 || { echo 'release-check needs root; otherwise tests would be skipped' >&2; exit 2; }
+	@failed=; for check in $(RELEASE_CHECKS); do \
+	    $(MAKE) --no-print-directory ONLY= TEST_OPTIONS= PREVIOUS= CGROUPS= $$check || failed="$$failed [$$check]"; \
+	done; test -z "$$failed" || { echo "release-check of $(VERSION) has failed:$$failed" >&2; exit 1; }
+	@echo "release-check of $(VERSION) has passed"
 .PHONY: tsan-build
 tsan-build: deps-test
 	+@$(SUBMAKE) MODE=tsan build/tsan/aurora-scheduler build/tsan/mesos-local

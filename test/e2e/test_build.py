@@ -1,6 +1,7 @@
 """The build on other systems and with a packager's flags."""
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import unittest
@@ -20,6 +21,42 @@ class BuildTest(unittest.TestCase):
     def test_given_flags_add_to_the_required_ones(self):
         self.assertLessEqual({"-Os", "-DX", "-std=gnu11", "-fno-strict-aliasing", "-D_GNU_SOURCE", "-I."},
                              compile_command("CFLAGS=-Os", "CPPFLAGS=-DX"))
+
+    def test_the_programs_are_hardened(self):
+        for program in ("aurora-scheduler", "aurora", "aurora-output", "aurora-volume", "mesos-local"):
+            elf = subprocess.check_output(["readelf", "-Wld", "--dyn-syms", f"{ROOT}/build/{program}"], text=True)
+            marks = (" PIE", "GNU_RELRO", "BIND_NOW", "__stack_chk_fail")
+            self.assertEqual([mark for mark in marks if mark not in elf], [], program)
+
+    def test_only_optimized_release_builds_are_fortified(self):
+        self.assertLessEqual({"-D_FORTIFY_SOURCE=2", "-fstack-clash-protection"}, compile_command("CFLAGS=-O2"))
+        for variables in (["CFLAGS=-O2 -O0"], ["CPPFLAGS=-D_FORTIFY_SOURCE=3"], ["MODE=asan", "B=build"]):
+            self.assertNotIn("-D_FORTIFY_SOURCE=2", compile_command(*variables))
+
+    def test_no_fortified_call_escapes_the_simulations(self):
+        symbols = subprocess.check_output(["nm", f"{ROOT}/build/test/sim_sched_cluster"], text=True)
+        wrapped = set(re.findall(r" T __wrap_(\w+)", symbols))
+        self.assertIn("open", wrapped)
+        self.assertEqual(wrapped & set(re.findall(r" U __(\w+)_(?:chk|2)\b", symbols)), set())
+
+    def test_the_release_check_fails_if_a_part_fails_or_cannot_run(self):
+        scripts = {"mesos-master": "", "mesos-log": "", "id": "echo ${USER_ID:-0}",
+                   "part": 'shift 5; echo "$*"; test "$*" != "$FAILING"'}
+        for name, script in scripts.items():
+            (self.dir / name).write_text(f"#!/bin/sh\n{script}\n")
+            (self.dir / name).chmod(0o755)
+
+        def check(*variables):
+            return make("-s", "release-check", "MAKE=part", f"MESOS_BIN={self.dir}", f"AURORA_BIN={self.dir}",
+                        *variables, PATH=f"{self.dir}:{os.environ['PATH']}")
+
+        parts = ["test-package", "test-aurora", "test-previous", "test-mesos", "test-mesos CGROUPS=v2"]
+        self.assertEqual(check().splitlines()[:-1], parts)
+        for variable, error in [("MESOS_BIN=", "MESOS_BIN must"), ("AURORA_BIN=", "AURORA_BIN must"),
+                                ("USER_ID=1", "needs root"), *((f"FAILING={part}", f"[{part}]") for part in parts)]:
+            with self.assertRaises(subprocess.CalledProcessError) as failure:
+                check(variable)
+            self.assertIn(error, failure.exception.stderr)
 
     def test_warnings_are_errors_only_on_request(self):
         self.assertNotIn("-Werror", compile_command())

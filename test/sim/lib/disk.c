@@ -319,6 +319,13 @@ int __wrap_open(const char *path, int flags, ...)
     return fd;
 }
 
+/* What a fortified open() calls if its flags are not constant. */
+int __wrap___open_2(const char *path, int flags);
+int __wrap___open_2(const char *path, int flags)
+{
+    return __wrap_open(path, flags, 0);
+}
+
 void disk_forget_descriptor(int fd)
 {
     if (descriptor_of(fd)) descriptors[fd].node = NULL;
