@@ -80,7 +80,7 @@ def add_image(engine: Engine, name: str, paths: list[Path], files: dict[str, str
 def add_postgres(engine: Engine, name: str) -> None:
     """With psql and Perl, as the original has."""
     home = max(Path("/usr/lib/postgresql").glob("*/bin/postgres")).parents[1]
-    paths = [home / "bin" / program for program in ("postgres", "initdb", "psql", "pg_isready")]
+    paths = [home / "bin" / program for program in ("postgres", "initdb", "psql", "pg_isready", "pg_dump")]
     paths += [home / "lib/plpgsql.so", home / "lib/dict_snowball.so", Path("/usr/bin/perl")]
     for directory in (Path("/usr/share/postgresql", home.name), *Path("/usr/lib").glob("*/perl-base")):
         paths += [path for path in directory.rglob("*") if path.is_file() and "man" not in path.parts]
