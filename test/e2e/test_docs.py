@@ -23,6 +23,9 @@ from tree import ROOT
 
 FIRST = "docs/first-cluster.md"
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
+# test_guides types these on the trial.
+GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "environments", "health",
+                                         "https", "placement", "rotating-passwords", "shared-storage")]
 CREDENTIALS = "docs/credentials.md"
 ROUNDS = ("trust", "switch", "drop")
 NAMES = ("aurora1", "aurora2", "aurora3")
@@ -36,6 +39,7 @@ LOG_LINES = 50  # of each scheduler, shown when a command fails
 NOT_RUN = {
     r".*(stack\.yaml|change-me|www-data\.aurora)": "test_stack; it needs a forwarded domain",
     r".*(front\.json|prod/front|front-door)": "test_containers; it needs a container engine",
+    r".*(cache\.yaml|prod/cache)": "test_guides; it needs a container engine",
     r"(ip|resolvectl) .*aurora0": "these machines have no systemd-resolved",
     r".*(shop\.yaml|shop/prod/web)": "test_compose; it needs a container engine",
     r".*[ /]notes\b": "test_transfer_agents types that page on the trial",
@@ -377,7 +381,7 @@ def page_test(page):
 
 
 for name in pages():
-    if name not in (FIRST, TUTORIAL, CREDENTIALS) and any(place for place, _ in steps(name)):
+    if name not in (FIRST, TUTORIAL, CREDENTIALS, *GUIDES) and any(place for place, _ in steps(name)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", os.path.basename(name)[:-3]), page_test(name))
 
 
