@@ -1,6 +1,7 @@
 """Transfers where tasks have other users: on trials, on real agents, and on a locked cluster."""
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -12,6 +13,8 @@ import test_first_cluster
 import test_names
 from container_agents import container_agents
 from engines import BUSYBOX, PROGRAM, Engine, enter_namespaces, root_file_system
+from schedules import NOT_DUE
+from task_client import processes_with
 from tiers import extended
 from transfers import DEADLINE_S, FLAGS, TransferCase, install_on_agents, service, tree
 from trial import Trial
@@ -25,6 +28,10 @@ DATA = {"size": 50, "mount": "/srv/db"}
 
 @unittest.skipIf(os.geteuid(), "it needs root")
 class GuideTest(TransferCase):
+    def starts_are_written(self):
+        """The page's job ends with `exec sleep 3600`."""
+        return len(processes_with("3600")) >= len(self.c.tasks(jobName="notes", statuses=["RUNNING"]))
+
     def test_the_page_on_the_trial(self):
         enter_namespaces()
         self.c = Trial()
@@ -38,7 +45,8 @@ class GuideTest(TransferCase):
         files, setup = ["notes.yaml", "notes-backup.yaml"], 'set -o pipefail; sudo() { runuser -u "$2" -- "${@:4}"; }'
         for where, block in test_docs.steps(GUIDE):
             if not where:
-                Path(self.c.dir, files.pop(0)).write_text(block.replace("8081", str(self.c.http_port)))
+                text = re.sub(r"(?m)^cron: .*", f"cron: {NOT_DUE}", block)
+                Path(self.c.dir, files.pop(0)).write_text(text.replace("8081", str(self.c.http_port)))
             for command in block if where else ():
                 if command.matches("export "):
                     setup += f"; {command.text}"
@@ -46,6 +54,7 @@ class GuideTest(TransferCase):
                                       text=True, capture_output=True, timeout=DEADLINE_S, check=False)
                 self.assertEqual(done.returncode, 0, command.text + done.stderr)
                 self.assertRegex(done.stdout, "(?s)" + command.shape())
+                self.wait(self.starts_are_written, "each task has written its line")
                 if command.matches("aurora cron start"):
                     self.wait(lambda: self.c.tasks(jobName="notes-backup", statuses=["FINISHED"]), "the first copy")
 

@@ -34,7 +34,6 @@ class FaultsTest(TransferCase):
             self.wait(lambda name=name: (self.files(name) / "log").read_text(), f"{name} starts")
             (self.files(name) / "old").write_bytes(os.urandom(5 << 20))
         self.wait(lambda: "ROLLING" not in str(self.c.rpc("getJobUpdateSummaries", jobUpdateQuery={})), "the updates")
-        self.aurora("agent activate host2")
         self.sources = {name: self.files(name) for name in NAMES}
         self.before = {name: content(path) for name, path in self.sources.items()}
 
@@ -72,14 +71,20 @@ class FaultsTest(TransferCase):
             self.assertEqual([(now / file).read_bytes() == self.imported for file in content(now)], [True])
         else:
             self.assertEqual(content(now), self.before[name])
-            self.assertTrue(log.startswith((source / "log").read_text()), f"{name} has lost its last writes")
+            written = (source / "log").read_text()  # first, since both may be one file that still grows
+            self.assertTrue((now / "log").read_text().startswith(written), f"{name} has lost its last writes")
         return now != source
 
     def survive(self, fault):
         """Returns the transfers that have succeeded all the same. The others must do so at the second attempt."""
         self.hold.touch()
         self.receivers, self.proxy.edit = set(), self.hold_in_phase
-        self.clients = {name: self.begin(name) for name in NAMES}
+
+        # An import whose own agent is slow to make an offer would go to the other one.
+        self.clients = {name: self.begin(name) for name in NAMES if "import" in name}
+        self.wait(lambda: sum("targetId" in t for t in self.listed("transfers")) == len(PHASES), "the imports begin")
+        self.aurora("agent activate host2")
+        self.clients |= {name: self.begin(name) for name in NAMES if "move" in name}
         self.wait(self.all_are_held, "each transfer is in its phase")
         self.assertIn("which is the limit", self.aurora("volume export @ninth/0 x", status=10))
         fault()

@@ -3,6 +3,7 @@ import gzip
 import json
 import os
 import pty
+import re
 import signal
 import stat
 import struct
@@ -69,6 +70,7 @@ class CopiesTest(TransferCase):
         self.assertEqual(tree(self.files("copy")), expected)
 
         self.assertIn("--yes", self.aurora("volume move @db/0", status=2))
+        self.wait(lambda: "Would move" in self.aurora("volume move --dry-run @db/0", status=None), "the next offer")
         self.assertIn("Would move", self.aurora("volume move --dry-run @db/0"))
         self.aurora("volume move --yes @db/0")
         self.assertNotEqual(self.running("db")["slaveHost"], source["host"])
@@ -80,9 +82,12 @@ class CopiesTest(TransferCase):
 
     @extended
     def test_a_bad_archive_changes_nothing(self):
+        def records():
+            """Without the use, which the agent reports in its own time."""
+            return [v | {"usedBytes": None} for v in self.listed("volumes")]
         self.prepare().start()
         self.aurora("job run @db", service(size=2))
-        before, outside = self.listed("volumes"), Path(self.c.dir, "outside")
+        before, outside = records(), Path(self.c.dir, "outside")
         outside.mkdir()
         (outside / "file").write_text("foreign")
         untouched, good = tree(outside), archive(("a", b"a" * 512), ("b", b"b" * 512))
@@ -97,7 +102,7 @@ class CopiesTest(TransferCase):
                 (archive(("l", link), ("l/file", b"x")), "cannot create"),
                 (archive(("l", link), ("h", {"type": tarfile.LNKTYPE, "linkname": "l/file"})), "cannot create")):
             self.assertIn(message, self.load("@db/0", data, status=4))
-        self.wait(lambda: self.listed("volumes") == before, "the same task on the only volume")
+        self.wait(lambda: records() == before, "the same task on the only volume")
         self.assertEqual(tree(outside), untouched)
 
         capability = {"SCHILY.xattr.security.capability": struct.pack("<5I", 0x2000001, 1, 0, 0, 0).decode()}
@@ -150,7 +155,7 @@ class CopiesTest(TransferCase):
                             (lambda c: c.stdout.close(), 4), (lambda _: self.aurora("volume abort @db/0"), 4)):
             client = self.spawn("volume export --stop @db/0 -")
             client.stdout.read(1)
-            self.assertIn("Waiting for the export", self.aurora("job status @db"))
+            self.wait(lambda: "Waiting for the export" in self.aurora("job status @db"), "the instance waits")
             self.assertIn("EXPORT by", self.aurora("volume list"))
             for line in ("volume delete @db/0", "volume move --yes @db/0"):
                 self.assertIn("in progress", self.aurora(line, status=10))
@@ -160,10 +165,20 @@ class CopiesTest(TransferCase):
         self.assertIn("No space left", self.aurora("volume export --live @db/0 /dev/full", status=4))
 
         terminal, its_end = pty.openpty()
+        os.set_blocking(terminal, False)
         with open(terminal, "rb", 0) as screen, open(its_end, "wb") as errors:
-            slow = "aurora volume export --live www-data/prod/db/0 - | { head -c 1; sleep 3; cat; } >/dev/null"
-            subprocess.run(slow, shell=True, env=self.env(), stderr=errors, check=True)
-            self.assertRegex(screen.read(4096), rb"\r\x1b\[K\[#* +\] +\d+%.*\[#{30}\] 100%  20\.0 MB")
+            shown, bar = bytearray(), rb"\r\x1b\[K\[#* +\] +\d+%"
+
+            def shows(pattern):
+                shown.extend(screen.read(4096) or b"")
+                return re.search(pattern, shown)
+
+            # The export cannot end before its archive is read.
+            client = self.spawn("volume export --live @db/0 -", stderr=errors)
+            self.wait(lambda: shows(bar), "a partial bar")
+            client.communicate(timeout=DEADLINE_S)
+            self.assertEqual(client.returncode, 0)
+            self.wait(lambda: shows(bar + rb".*\[#{30}\] 100%  20\.0 MB"), "the full bar")
 
     @extended
     def test_damage_on_the_way_or_on_the_disk_is_found(self):
@@ -235,6 +250,7 @@ class ClusterTest(TransferCase):
         set_quota(115)
         self.aurora("job run @db", service(LOGS_STARTS, tier="preferred"))
         host = self.current("db")["host"]
+        self.wait((self.files("db") / "log").read_text, "the first start")
         self.assertIn("disk quota", self.aurora("volume move --yes @db/0", status=10))
         set_quota(116)
         self.aurora(f"agent drain --yes {host}")
@@ -262,6 +278,7 @@ class ClusterTest(TransferCase):
         lost = self.current("db")
         self.wait((self.files("db") / "log").read_text, "the first start")
         self.c.master.post("/control/agents/lose", {"agent": lost["host"], "how": "unreachable", "kill_tasks": True})
+        self.wait(lambda: not self.c.tasks(statuses=["RUNNING"]), "the scheduler knows of the loss")
         self.load("@db/0", archive(("log", b"imported\n")))
         self.wait(lambda: (self.files("db") / "log").read_text() == "imported\nstart\n", "it starts elsewhere")
         task = self.running("db")
@@ -275,6 +292,8 @@ class ClusterTest(TransferCase):
         self.prepare().start()
         self.aurora("job run @db", service("head -c 20M /dev/zero >data/large; exec sleep 9999", instances=2,
                                            max_unavailable=1))
+        for large in (self.directory(v) / "large" for v in self.listed("volumes")):
+            self.wait(lambda file=large: file.stat().st_size == 20 << 20, "more data than a pipe holds")
         first = self.spawn("volume export --stop @db/0 -")
         first.stdout.read(1)
         second = self.spawn("volume move --yes @db/1")
@@ -331,6 +350,7 @@ class ClusterTest(TransferCase):
         self.prepare().start()
         self.aurora("job run @db", service(LOGS_STARTS))
         self.load("@db/0", archive(("log", b"imported\n")))
+        self.wait(lambda: "start" in (self.files("db") / "log").read_text(), "the start after the import")
         self.aurora("volume move --yes @db/0")
         log = self.files("db") / "log"
         self.aurora("check --rollback-to 0.5.0", program="aurora_admin")

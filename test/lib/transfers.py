@@ -122,8 +122,8 @@ class TransferCase(unittest.TestCase):
     def load(self, instance, data, status=0):
         return self.aurora(f"volume import --stop --yes {instance} -", status=status, input=data, text=False).decode()
 
-    def spawn(self, line):
-        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+    def spawn(self, line, **streams):
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE) | streams
         argv = [f"{self.c.build}/aurora", *line.replace("@", "www-data/prod/").split()]
         client = self.enterContext(subprocess.Popen(argv, env=self.env(), cwd=self.c.dir, **pipes))
         self.addCleanup(client.kill)
