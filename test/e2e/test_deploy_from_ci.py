@@ -218,6 +218,8 @@ class Application(unittest.TestCase):
         self.deploy(db)
         self.deploy(repair, file="repair.json", status=10)
         for starts in 1, 2:
+            wait_until(lambda n=starts: self.aurora("task download www/prod/db data/log -", None) == "started\n" * n,
+                       DEADLINE_S, pause=0.2, what="the task has written its line")
             self.aurora("job stop www/prod/db")
             self.deploy(repair, file="repair.json")
             self.assertEqual("started\n" * starts, self.aurora("task logs www/prod/db"))

@@ -116,7 +116,7 @@ class SharedStorageTest(test_launch_table.OnAgents):
                 "boxed": self.job("docker+command", f"echo >>/up/boxed; {IDLE}", storage={"up": "/up"})}
         for name, job in jobs.items():
             self.apply(name, **job)
-            wait_until((self.files / "up" / name).exists, DEADLINE_S)
+            wait_until((self.files / "up" / name).read_text, DEADLINE_S)
         self.unmount()
         for name in jobs:
             self.c.rpc("restartShards", job={"role": "www-data", "environment": "prod", "name": name}, shardIds=[0])
@@ -171,8 +171,9 @@ class SharedStorageTest(test_launch_table.OnAgents):
 
     @extended
     def test_release_0_5_starts_no_task_without_it(self):
-        self.apply("stays", **self.job("command", IDLE, storage={"up": "up"}))
+        self.apply("stays", **self.job("command", f"touch up/started; {IDLE}", storage={"up": "up"}))
         self.wait_task("stays", "RUNNING")
+        wait_until((self.files / "up/started").exists, DEADLINE_S)
         self.unmount()
         self.apply("waits", command="touch up/done", storage={"up": "up"}, service=False)
         self.apply("only-image", storage={"up": "/up"}, service=False, **DOCKER)
@@ -217,9 +218,10 @@ class StopsTest(TaskClientTest):
             root.mkdir()
             self.assertEqual(client.wait(DEADLINE_S), 0, client.stderr.read())
             wait_until(lambda: running() not in ([], before), DEADLINE_S, pause=0.2)
+            wait_until((root / "www/prod/up/started").exists, DEADLINE_S)
             shutil.rmtree(root)
 
-        sharing = json.dumps(job | {"storage": {"up": "up"}}).encode()
+        sharing = json.dumps(job | {"command": f"touch up/started; {IDLE}", "storage": {"up": "up"}}).encode()
         assert_waits_for_the_mount("job", "run", "www/prod/web", "-", stdin=sharing)
         assert_waits_for_the_mount("job", "restart", "--watch-secs=1", "www/prod/web")
         assert_waits_for_the_mount("agent", "drain", running()[0]["slaveHost"])

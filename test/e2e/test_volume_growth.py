@@ -169,7 +169,8 @@ class FaultTest(GrowthCase):
         directory = self.directory()
         files = {"lock": b""}
 
-        phases = {"stopping": lambda _: not self.c.tasks(statuses=["RUNNING"]),
+        # A phase may pass between two polls, so each condition also holds after it.
+        phases = {"stopping": lambda mb: not self.c.tasks(statuses=["RUNNING"]) or self.reserved_mb() == mb,
                   "stopped": lambda mb: self.c.tasks(statuses=["PENDING"]) or self.reserved_mb() == mb,
                   "grown in the master": lambda mb: self.reserved_mb() == mb,
                   "started": lambda mb: self.reserved_mb() == mb and self.c.tasks(statuses=["RUNNING"])}
@@ -222,17 +223,23 @@ class FaultTest(GrowthCase):
             return run_aurora("check", "--rollback-to=0.5.0", program="aurora_admin", status=status,
                               env=client_env(self.c.scheduler.http_port)).stdout
 
+        def start_version(version, line, job=None):
+            self.run_client(line, job)
+            starts.append(version)
+            self.wait_on_disk({self.volumes()[0]["id"]: starts})
+
+        starts = []
         older = releases.build_release("a42172af")
         self.start()
-        self.run_client("job run KEY", database(1))
-        self.run_client("job run KEY", database(2, data={"size": 200}))
+        start_version("v1", "job run KEY", database(1))
+        start_version("v2", "job run KEY", database(2, data={"size": 200}))
         check(0)
-        self.run_client("job revert KEY")
+        start_version("v1", "job revert KEY")
         self.assertIn("is 100 MB, and its volume has 200 MB", check(1))
 
         self.restart_scheduler(older)
-        self.run_client("job restart KEY")
-        self.run_client("job run KEY", database(3, data={"size": 200}))
+        start_version("v1", "job restart KEY")
+        start_version("v3", "job run KEY", database(3, data={"size": 200}))
         self.assertEqual(self.c.rpc("snapshot")["responseCode"], "OK")
         self.restart_scheduler(self.c.build)
         self.run_client("job run KEY", database(4, data={"size": 300}))
