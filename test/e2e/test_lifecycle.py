@@ -31,7 +31,7 @@ class Base(test_containers.OnCluster):
     def wait_status(self, name, text):
         try:
             wait_until(lambda: text in self.aurora("job status", name), DEADLINE_S, pause=0.5)
-        finally:
+        except AssertionError:
             self.assertIn(text, self.aurora("job status", name))
 
 
@@ -143,9 +143,9 @@ class Health(Base):
     def test_a_version_that_never_passes_is_rolled_back(self):
         for name, update in ("plain", {}), ("surge", {"surge": 1, "retries": 2}):
             job = {"command": "touch ok; exec sleep 999", "update": {"watch": "1s", **update},
-                   "health": MARKS | {"command": "ls ok", "timeout": 2, "grace": "1m", "restart_after": 1}}
+                   "health": MARKS | {"command": "ls ok", "grace": "1m", "restart_after": 1}}
             self.aurora("job run", name, job)
-            broken = job | {"command": "exec sleep 999", "health": job["health"] | {"grace": 0}}
+            broken = job | {"command": "exec sleep 999", "health": job["health"] | {"grace": 0, "timeout": 2}}
             text = self.aurora("job run", name, broken, status=4)
             self.assertRegex(text, "(?s)No such file.*ROLLED_BACK.*keeps failing its health check")
 
@@ -185,7 +185,7 @@ class Permission(unittest.TestCase):
         c.start()
         c.rpc("applyJob", job="www-data/prod/a", command="sleep 999", health=MARKS | {"command": "echo hush; false"})
         c.wait_statuses(["RUNNING"])
-        self.assertIn("Last line: hush", aurora(c, "job status www-data/prod/a", user="root").stdout)
+        wait_until(lambda: "Last line: hush" in aurora(c, "job status www-data/prod/a", user="root").stdout, pause=0.5)
         done = aurora(c, "job status www-data/prod/a", user="stranger")
         self.assertEqual(0, done.returncode)
         self.assertIn("needs the permission", done.stdout)

@@ -85,8 +85,11 @@ class NotificationsTest(unittest.TestCase):
         succeed(self.c, "snapshot")
         for text in (s.log, s.get("/vars"), s.get("/metrics"), s.rpc("getClusterStatus")):
             self.assertNotIn(TOKEN, str(text))
-        files = [f for f in pathlib.Path(self.c.dir).rglob("*") if f.is_file()]
-        self.assertEqual([f.name for f in files if TOKEN.encode() in f.read_bytes()], ["notify.json"])
+
+        # The search begins again if a file vanishes, as old segments of the log do after a snapshot.
+        top = pathlib.Path(self.c.dir)
+        names = wait_until(lambda: [f.name for f in top.rglob("*") if f.is_file() and TOKEN.encode() in f.read_bytes()])
+        self.assertEqual(names, ["notify.json"])
 
     def test_the_test_message(self):
         c = self.prepare(simulate=True)

@@ -124,7 +124,7 @@ class Problems(CheckTest):
 
     @extended
     def test_the_key_and_the_certificate_of_a_standby(self):
-        c = self.cluster(start=False, schedulers=3, session_ms=10000)
+        c = self.cluster(start=False, schedulers=3)
         authority, key = Authority(c.dir), new_key()
         for s in c.schedulers:
             cert, tls_key = authority.issue(s.name, days=31)

@@ -43,10 +43,13 @@ class Shop(unittest.TestCase):
         wait_until(lambda: len(visitor.responses) >= n + 10, DEADLINE_S, what="responses")
 
     def assert_recovers(self, visitor):
-        self.wait_served(visitor)
-        visitor.failures.clear()
-        self.wait_served(visitor)
-        self.assertEqual([], visitor.failures)
+        """The proxy learns of failed checks seconds later, so an outage can reach it after the first responses."""
+        def serves_all():
+            visitor.failures.clear()
+            self.wait_served(visitor)
+            self.wait_served(visitor)
+            return not visitor.failures
+        wait_until(serves_all, DEADLINE_S, what="20 responses without a failure")
 
     def test_the_file_plans_without_a_warning(self):
         text = self.aurora("job", "plan", SHOP)

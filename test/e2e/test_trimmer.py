@@ -206,7 +206,7 @@ class Trimmer(unittest.TestCase):
             wait_until(lambda word=word: self.status()[0] == word, DEADLINE_S)
             disk = shutil.disk_usage(self.dir)
             self.assertAlmostEqual(int(self.status()[2]), 100 * disk.used / (disk.used + disk.free), delta=5)
-            self.assertEqual(self.status()[4:], ["restart", "Docker"])
+            wait_until(lambda: self.status()[4:] == ["restart", "Docker"], DEADLINE_S)  # it is written, then truncated
             process.stop()
             self.assertEqual(self.status()[0], "stopped")
 
