@@ -27,6 +27,7 @@ TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make 
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "environments", "health",
                                          "https", "placement", "rotating-passwords", "shared-storage")]
 CREDENTIALS = "docs/credentials.md"
+USERS = "docs/users.md"
 ROUNDS = ("trust", "switch", "drop")
 NAMES = ("aurora1", "aurora2", "aurora3")
 PATIENCE_S = 40
@@ -71,6 +72,9 @@ BEFORE = {
     r"curl .*key.id=ID": """echo '{"command": "date", "update": {"watch": "1s"}}' >new.json; aurora update start www-data/test/new new.json""",
     r"curl .*/output.task=TASK": """echo '{"command": "echo hello world; sleep 999"}' >said.json;
         aurora job create --wait-until=RUNNING www-data/test/said said.json""",
+    # The job of the first cluster is the only one, and runs on node1.
+    r"aurora agent drain --dry-run node1": """aurora job list | grep -v /prod/hello$ | xargs -rn1 aurora job killall
+        aurora agent drain --yes node2; aurora agent activate node2""",
     r"curl -N .*/events": "(sleep 0.5; aurora job restart www-data/prod/hello/0) >/dev/null 2>&1 &",
     r"sudo -u aurora aurora-scheduler log import": r"""backups=9000/var/lib/aurora/scheduler/backups/
         for m in aurora1 aurora2 aurora3; do curl $m:$backups | sed -n "s|.*>\(scheduler-backup[0-9-]*\)<.*|\1 $m:$backups\1|p"; done |
@@ -91,7 +95,7 @@ PROGRAM = r"(build/)?(aurora-scheduler|mesos-local) [-@]"
 ENDLESS = rf"{PROGRAM}|curl -N|(build/)?aurora task logs -f|journalctl -f"
 # What only looks. It is repeated until it shows what the page shows.
 LOOKS = r"(?!.* (-d|-X) )(sudo )?(curl|journalctl|systemctl (status|is-active)|/usr/share/zookeeper/\S+ status|aurora job status" \
-        r"|aurora_admin (host_status|scheduler_(list|print)\w+))"
+        r"|aurora status|aurora_admin (check$|replica list|host_status|scheduler_(list|print)\w+))"
 
 # What the machines of a reader have besides the packages.
 READER = r"""
@@ -326,7 +330,7 @@ class Reader(unittest.TestCase):
         for word, text in PLACEHOLDERS.items():
             if word in typed:
                 typed = typed.replace(word, cls.type(machine, text)[1].strip())
-        for name in re.findall(r"(?<![>\w/.-])[\w-]+\.json\b", typed):
+        for name in re.findall(r"(?<![>\w/.-])[\w-]+\.(?:json\b|aurora$)", typed):
             cls.type(machine, f"test -e {name} || printf %s {shlex.quote(data)} >{name}")
         if not command.matches(ENDLESS):
             return typed
@@ -367,6 +371,25 @@ class CommandsTest(Reader):
         strict_cluster.check_zookeeper(self)
         strict_cluster.check_no_password_is_shown(self)
 
+    def test_users(self):
+        """Between its commands, the reader edits a file, and later becomes the new user."""
+        for m in self.machines.values():
+            # The next restart returns to the users of the bundle, whose passwords a rotation replaces.
+            self.addCleanup(m.run, "sed -i /-shiro_ini_path=/d /etc/default/aurora-scheduler")
+        set_up, (_, additions), copy, reload, log_in, _ = steps(USERS)
+        first = self.machines["aurora1"]
+
+        self.follow(USERS, [set_up])
+        for section, line in re.findall(r"\[(\w+)]\n(.+)", additions):
+            first.run(rf"sed -i '/^\[{section}]/a {line}' /var/lib/aurora/shiro.ini")
+        self.follow(USERS, [copy, reload])
+
+        self.type(first, "mv .netrc operator.netrc")
+        self.addCleanup(self.type, first, "mv operator.netrc .netrc")
+        self.follow(USERS, [log_in])
+        status, output = self.type(first, "aurora secret set shop/by-deployer <<<value")
+        self.assertEqual(status, 0, output)
+
     def test_z_the_credentials_are_replaced(self):
         """It comes last, since mesos-local forgets its tasks in a restart."""
         with strict_cluster.replacing_credentials(self):
@@ -381,8 +404,8 @@ def page_test(page):
 
 
 for name in pages():
-    if name not in (FIRST, TUTORIAL, CREDENTIALS, *GUIDES) and any(place for place, _ in steps(name)):
-        setattr(CommandsTest, "test_" + re.sub(r"\W", "_", os.path.basename(name)[:-3]), page_test(name))
+    if name not in (FIRST, TUTORIAL, CREDENTIALS, USERS, *GUIDES) and any(place for place, _ in steps(name)):
+        setattr(CommandsTest, "test_" + re.sub(r"\W", "_", name.removeprefix("docs/")[:-3]), page_test(name))
 
 
 if __name__ == "__main__":
