@@ -9,10 +9,9 @@ from task_client import DEADLINE_S, TaskClientTest
 from tiers import extended
 
 
-def talk(megabytes, links, room_mb):
-    """At most 10 MB/s. In case the trimmer stalls, it pauses while the output in `links` takes `room_mb`."""
-    pause = f'until sleep 0.2; [ "$(du -sm {links} | cut -f1)" -lt {room_mb} ]; do :; done'
-    return (f"for i in $(seq {megabytes // 2}); do yes {'x' * 127} | head -c {2 * MB}; {pause}; done; "
+def talk(megabytes):
+    """At most 10 MB/s."""
+    return (f"for i in $(seq {megabytes // 2}); do yes {'x' * 127} | head -c {2 * MB}; sleep 0.2; done; "
             "echo last; sleep 999")
 
 
@@ -42,13 +41,11 @@ class DiskLimit(TaskClientTest):
     @extended
     def test_output_ends_no_task_with_the_default_disk(self):
         self.start()
-        links = self.work / "output/www/prod"
-        alone, together = talk(80, links / "renaming", 55), talk(80, links / "group", 123)
-        renaming = self.deploy("renaming", f"mv stdout old; fallocate -l 70M file; {alone}")
-        group = self.deploy("group", together, sidecars={"side": {"command": together}})
+        renaming = self.deploy("renaming", f"mv stdout old; fallocate -l 70M file; {talk(80)}")
+        group = self.deploy("group", talk(80), sidecars={"side": {"command": talk(80)}})
         for name in (renaming, group, f"{group}.side"):
             self.wait_for_text(f"{name}.stdout", "last\n")
-            wait_until(lambda n=name: 20 * MB < allocated(self.stream(f"{n}.stdout")) < 79 * MB, DEADLINE_S, what=name)
+            self.assertTrue(20 * MB < allocated(self.stream(f"{name}.stdout")) < 79 * MB, name)
         self.assertEqual([t["status"] for t in self.c.tasks()], ["RUNNING"] * 2)
 
     def test_a_kill_names_the_files(self):
