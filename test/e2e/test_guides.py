@@ -13,7 +13,7 @@ import test_docs
 from cluster import wait_until
 from engines import Engine
 from official_images import add_postgres, add_redis
-from tiers import extended
+from schedules import NOT_DUE
 from trial import Trial
 
 DEADLINE_S = 180
@@ -21,7 +21,6 @@ DEADLINE_S = 180
 READS = r"aurora (job status|task (logs|exec \S+ ls)|cron show|volume list)|curl "
 
 
-@extended
 class GuidesTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -80,7 +79,8 @@ class GuidesTest(unittest.TestCase):
                 for command in test_docs.commands(lines):
                     self.type(command)
             elif name := re.search(r"Save \w+ as `([^`]+)`", before):
-                Path(self.trial.dir, name[1]).write_text("\n".join(lines) + "\n", encoding="utf-8")
+                content = re.sub(r"(?m)^cron: .*", f"cron: {NOT_DUE}", "\n".join(lines))
+                Path(self.trial.dir, name[1]).write_text(content + "\n", encoding="utf-8")
 
     def test_a_database_and_its_new_password(self):
         add_postgres(self.engine, "postgres:17")

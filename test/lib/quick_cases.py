@@ -11,14 +11,15 @@ COSTLY = {
     "test_agent_upkeep", "test_alerts", "test_auth", "test_backup", "test_backup_trust", "test_bundles", "test_catchup",
     "test_check", "test_client_admin", "test_client_security", "test_codec_interop", "test_compose", "test_daily_work",
     "test_demo", "test_disks", "test_dns", "test_events", "test_extended_jobs", "test_faults", "test_full_limits",
-    "test_hand_over", "test_launch_commands", "test_local_containers", "test_log_tool", "test_manual_jobs",
-    "test_membership", "test_mesos_local", "test_model", "test_names", "test_openapi", "test_overload", "test_package",
-    "test_parity", "test_permissions", "test_private_reads", "test_releases", "test_replica_faults", "test_restore",
-    "test_rig", "test_run", "test_runner", "test_secrets", "test_security_settings", "test_several_jobs", "test_sizes",
-    "test_stored_secrets", "test_streaming", "test_successor", "test_supervisors", "test_task_containers",
-    "test_task_exec", "test_task_tools", "test_threads", "test_tls", "test_tls_rollout", "test_transfer_agents",
-    "test_trial_life", "test_tutorial", "test_ui_commands", "test_ui_daily", "test_ui_failover", "test_ui_large",
-    "test_ui_library", "test_ui_secrets", "test_ui_states", "test_volume_database", "test_volumes",
+    "test_guides", "test_hand_over", "test_launch_commands", "test_local_containers", "test_log_tool",
+    "test_manual_jobs", "test_membership", "test_mesos_local", "test_model", "test_names", "test_openapi",
+    "test_overload", "test_package", "test_parity", "test_permissions", "test_private_reads", "test_releases",
+    "test_replica_faults", "test_restore", "test_rig", "test_run", "test_runner", "test_secrets",
+    "test_security_settings", "test_several_jobs", "test_sizes", "test_stored_secrets", "test_streaming",
+    "test_successor", "test_supervisors", "test_task_containers", "test_task_exec", "test_task_tools", "test_threads",
+    "test_tls", "test_tls_rollout", "test_transfer_agents", "test_trial_life", "test_tutorial", "test_ui_commands",
+    "test_ui_daily", "test_ui_failover", "test_ui_large", "test_ui_library", "test_ui_secrets", "test_ui_states",
+    "test_volume_database", "test_volumes",
 }
 
 # A quick case must not need the git history.
