@@ -33,13 +33,16 @@ def link_entries(source, target):
             (target / entry.name).symlink_to(entry)
 
 
-def make_tree(release, tree):
+def make_tree(release, pairing, tree):
     """Today's tree, with the tests of the release, and with its manual, whose commands and jobs they run."""
     tree.mkdir(parents=True)
-    paths = ["test", "docs", "README.md", "CHANGELOG.md"]
+    paths = ["test", "docs", "README.md", "CHANGELOG.md", "CONTRIBUTING.md"]
     archive = subprocess.check_output(["git", "archive", release, *paths], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-    for program in Path(ROOT, "docs/examples").glob("*.py"):
+
+    # The trial and the demos come with the scheduler, whose flags they set.
+    source = Path(build_release(release)).parent if "aurora-scheduler" in PAIRINGS[pairing] else ROOT
+    for program in Path(source, "docs/examples").glob("*.py"):
         (tree / "docs/examples" / program.name).unlink(missing_ok=True)  # it may be a link into the sources
         shutil.copy(program, tree / "docs/examples")
     link_entries(Path(ROOT, "docs/examples"), tree / "docs/examples")  # `make install` needs today's
@@ -165,17 +168,17 @@ def main():
 
     home = Path(options.build, "previous", options.release)
     shutil.rmtree(home, ignore_errors=True)
-    make_tree(options.release, home / "tree")
-    for module in options.only:
-        if not (home / f"tree/test/e2e/{module}.py").exists():
-            sys.exit(f"{options.release} has no module {module}")
-
     jobs = []
     for pairing in options.pairings:
+        tree = home / f"{pairing}-tree"
+        make_tree(options.release, pairing, tree)
+        for module in options.only:
+            if not (tree / f"test/e2e/{module}.py").exists():
+                sys.exit(f"{options.release} has no module {module}")
+
         build = make_build(options.release, options.build, pairing, home / pairing)
-        jobs += jobs_of(pairing, home / "tree", build, options.only)
-    if options.quick:
-        jobs = list(quick_jobs(jobs, home / "tree"))
+        own = jobs_of(pairing, tree, build, options.only)
+        jobs += quick_jobs(own, tree) if options.quick else own
 
     results = run_jobs(jobs, options.jobs)
     failed = set().union(*map(failures, results))
