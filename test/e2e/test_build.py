@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -48,15 +49,21 @@ class BuildTest(unittest.TestCase):
 
         def check(*variables):
             return make("-s", "release-check", "MAKE=part", f"MESOS_BIN={self.dir}", f"AURORA_BIN={self.dir}",
-                        *variables, PATH=f"{self.dir}:{os.environ['PATH']}")
+                        f"B={self.dir}/build", *variables, PATH=f"{self.dir}:{os.environ['PATH']}")
 
         parts = ["test-package", "test-aurora", "test-previous", "test-mesos", "test-mesos CGROUPS=v2"]
+        check("-n")
         self.assertEqual(check().splitlines()[:-1], parts)
         for variable, error in [("MESOS_BIN=", "MESOS_BIN must"), ("AURORA_BIN=", "AURORA_BIN must"),
                                 ("USER_ID=1", "needs root"), *((f"FAILING={part}", f"[{part}]") for part in parts)]:
+            shutil.rmtree(self.dir / "build", ignore_errors=True)
             with self.assertRaises(subprocess.CalledProcessError) as failure:
                 check(variable)
             self.assertIn(error, failure.exception.stderr)
+
+        # Only the part that has failed runs again, unless the code is different.
+        self.assertEqual([line for line in check().splitlines() if line in parts], parts[-1:])
+        self.assertEqual(check("GIT=echo").splitlines()[:-1], parts)
 
     def test_warnings_are_errors_only_on_request(self):
         self.assertNotIn("-Werror", compile_command())
