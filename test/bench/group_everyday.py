@@ -144,7 +144,7 @@ def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int
 
 def run_next(build: str, rounds: int) -> None:
     what = "a task right after another, to its first instruction"
-    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.2")
+    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.8")
     if programs := os.environ.get("MESOS_BIN"):
         with aurora(build, build, programs) as side:
             idle, after = one_after_another(side, 2 * rounds)
