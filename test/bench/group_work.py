@@ -1,4 +1,5 @@
 """Instructions for each unit of work, counted by Cachegrind in work/main.c, beside those of a baseline."""
+import os
 import subprocess
 import tempfile
 from pathlib import Path
@@ -55,11 +56,12 @@ def instructions(profile: Path) -> int:
 def count(build: str) -> dict[str, float]:
     """Instructions per unit, by the names of COUNTS."""
     counts = {}
+    env = {"PATH": os.environ["PATH"]}  # settings of the allocator, such as CI's for the compiler, change the counts
     for scenario in ("tasks", "log"):
         with tempfile.TemporaryDirectory() as d:
             command = ["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={d}/%p.out",
                        f"{build}/test/bench_work", scenario, d]
-            done = subprocess.run(command, capture_output=True, text=True, check=False)
+            done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
             if done.returncode:
                 raise RuntimeError(f"{done.args} exited with {done.returncode}:\n{done.stderr}")
 
