@@ -25,7 +25,7 @@ enum {
 
 const struct gate_cause_row gate_causes[] = {
 #define CHECK(...)
-#define CAUSE(name, to, log_name, noun, checks, text) { API_SCHEDULE_STATUS_##to, log_name, noun, checks },
+#define CAUSE(name, to, log_name, noun, checks, text) { log_name, noun, API_SCHEDULE_STATUS_##to, checks },
 #include "core/gate/causes.def"
 };
 

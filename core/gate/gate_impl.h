@@ -15,8 +15,8 @@ enum gate_check {
 };
 
 extern const struct gate_cause_row {
-    enum api_schedule_status to;
     const char *log_name, *noun;
+    enum api_schedule_status to;
     unsigned checks; /* as bits */
 } gate_causes[];
 

@@ -58,11 +58,11 @@ struct field {
     /* A path of IDL names from a member of the draft. Of "a.x|b.x", the first whose parent exists, or else the last. */
     const char *stored;
     const char *metadata; /* instead of .stored: the key in TaskConfig.metadata; no entry is made for .initial */
-    bool of_update;       /* the key is in JobUpdateRequest.metadata instead */
     double scale;         /* stored units per unit of the type, such as 1000 for milliseconds; 0 means 1 */
     const char *initial;  /* the default, as the JSON that an export would write */
     double min, max;      /* in the unit of the type; a .max of 0 means INT32_MAX */
     const char *choices;  /* "a,b", or "a=STORED_A,b=STORED_B" */
+    bool of_update;       /* the key .metadata is in JobUpdateRequest.metadata instead */
     bool required;        /* within its group */
     bool always_written;  /* exported even if it has the default */
     bool in_place;        /* no task can see it, so a change restarts none: jobspec_changes_in_place() */
