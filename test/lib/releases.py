@@ -22,6 +22,10 @@ def build_release(commit, optimized=False, targets=("all",), replaced=()):
     if contents:
         tree += "-" + hashlib.sha256(b"".join(contents.values())).hexdigest()[:8]
     mark = "-".join([f"{tree}/built", *(os.path.basename(target) for target in targets if target != "all")])
+    # The guest of test/cgroups_v2.py cannot write the lock.
+    if os.path.exists(mark):
+        return f"{tree}/build"
+
     os.makedirs(tree, exist_ok=True)
     with open(f"{tree}/lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
