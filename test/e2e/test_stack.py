@@ -181,6 +181,7 @@ class Stack(unittest.TestCase):
 
 
 @extended
+@unittest.skipIf(os.environ.get("TEST_MESOS_BIN"), "only mesos-local simulates tasks")
 class LargeJob(unittest.TestCase):
     def start_proxy(self):
         """With the example's resolver, and the command that finds its address."""

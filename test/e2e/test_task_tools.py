@@ -238,6 +238,8 @@ class ToolsTest(TaskClientTest):
                 "with-secret": ({"secrets": {"A": "db"}, "files": {"a": {"text": ""}}}, 96, 96),
                 "with-limit": ({"sidecars": sidecars, "limits": {"ram": 100, "cpus": 1}}, 144, 180)}
         for name, (fields, *expected) in jobs.items():
+            if "limits" in fields and os.environ.get("TEST_MESOS_BIN"):
+                self.skipTest("these agents have no cgroups, so they reject limits")
             self.deploy(name, **fields)
             self.addCleanup(self.c.rpc, "killTasks", job={"role": "www", "environment": "prod", "name": name})
             row, = json.loads(self.aurora("task", "top", "--json", f"www/prod/{name}").stdout)
