@@ -1,7 +1,7 @@
 /* Aurora's format of log entries. A LogEntry of at most max bytes is one record of the log. A larger one is framed: a
  * FrameHeader with the number of chunks and an MD5 checksum, followed by chunks of max bytes each. Snapshots are
- * deduplicated, deflated with zlib (log/entry/snapshot.h), and then framed. Transactions are compressed only if they are
- * repetitive (log/deflation.h) or very large (log/entry/large.h). */
+ * deduplicated, deflated with zlib (log/entry/snapshot.h), and then framed. Transactions are compressed only if they
+ * are repetitive (log/deflation.h) or very large (log/entry/large.h). */
 #ifndef AURORA_LOG_ENTRY_ENTRY_H
 #define AURORA_LOG_ENTRY_ENTRY_H
 
