@@ -221,8 +221,14 @@ class CommandTest(ExecTest):
         self.assertNotIn(b"aurora-exec", listing)
         path = f"/api/v1/download?task={self.task}&file=containers/aurora-exec-0/stdout"
         self.assertEqual(self.c.scheduler.request("GET", path)[0], 403)
+
+        # Only of this task: an agent cannot remove a session once the container of its task is gone.
+        def sessions():
+            return list(pathlib.Path(self.c.dir).glob(f"agent*/work/slaves/**/executors/{self.task}/**/aurora-exec-*"))
+        if os.environ.get("TEST_MESOS_BIN"):
+            self.assertTrue(sessions())
         client.kill()
-        wait_until(lambda: not list(pathlib.Path(self.c.dir).glob("agent*/work/slaves/**/aurora-exec-*")), DEADLINE_S)
+        wait_until(lambda: not sessions(), DEADLINE_S)
 
     def test_sessions_are_bounded(self):
         body = {"task": self.task, "command": ["cat"]}
