@@ -36,7 +36,7 @@ mkdir -p /run/shared /run/kernel/lib
 mount -t hostfs -o {shared} hostfs /run/shared
 ln -s {modules} /run/kernel/lib/modules
 modprobe --dirname=/run/kernel --all overlay bridge br_netfilter veth iptable_filter iptable_nat xt_nat xt_tcpudp \\
-    xt_MASQUERADE xt_addrtype xt_conntrack xt_comment
+    xt_MASQUERADE xt_addrtype xt_conntrack xt_comment fuse
 mount --bind /usr/sbin/xtables-legacy-multi /usr/sbin/xtables-nft-multi
 hostname localhost
 ip link set lo up
