@@ -300,7 +300,7 @@ has-mesos:
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
 RELEASE_CHECKS := test-package test-aurora test-previous test-mesos 'test-mesos CGROUPS=v2'
-# Names what is checked: the commit, any changes to it, and the programs that it is checked with.
+# Names what is checked: the commit, any changes to it, and the directories of Mesos and Java Aurora.
 CHECKED = $(shell { $(GIT) rev-parse HEAD; $(GIT) status --short; $(GIT) diff HEAD; echo '$(MESOS_BIN) $(AURORA_BIN)'; } | sha256sum | cut -c1-16)
 # A recipe that names MAKE itself would also run under `make -n`, and record passes.
 CHECK_MAKE = $(MAKE) --no-print-directory

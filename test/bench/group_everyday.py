@@ -117,8 +117,9 @@ def update_s(side: Side) -> float:
         return time.perf_counter() - began - UPDATED // BATCH * WATCH_S
 
 
-def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int, nomad_aim: str) -> None:
-    """Each measurement has a new cluster."""
+def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int, nomad_aim: str,
+            local_aim: str = "") -> None:
+    """Each measurement has a new cluster. On mesos-local, local_aim replaces nomad_aim."""
     masters = {"a real Mesos": os.environ["MESOS_BIN"]} if os.environ.get("MESOS_BIN") else {}
     masters["mesos-local"] = ""
     builds = baseline.sides(build)
@@ -139,12 +140,13 @@ def compare(build: str, what: str, measure: Callable[[Side], float], rounds: int
         baseline.compare(title, [seconds[master, side] for side in builds], float, "{:.3f} s", "at most 1")
         if program:
             ours, theirs = median(seconds[master, build]), median(seconds["Nomad", program])
-            row(title, f"{ours:.3f} s", f"Nomad: {theirs:.3f} s", f"{ours / theirs:.2f}", nomad_aim)
+            aim = local_aim if local_aim and master == "mesos-local" else nomad_aim
+            row(title, f"{ours:.3f} s", f"Nomad: {theirs:.3f} s", f"{ours / theirs:.2f}", aim)
 
 
 def run_next(build: str, rounds: int) -> None:
     what = "a task right after another, to its first instruction"
-    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.8")
+    compare(build, what, lambda side: one_after_another(side, 2 * rounds)[1], 1, "<= 0.8", local_aim="<= 0.2")
     if programs := os.environ.get("MESOS_BIN"):
         with aurora(build, build, programs) as side:
             idle, after = one_after_another(side, 2 * rounds)

@@ -72,13 +72,13 @@ class VolumesTest(VolumeCase):
         sidecar = {"command": "echo of the sidecar >shared/note; exec sleep 600"}
         self.run_client("job run KEY", database(1, sidecars={"idle": sidecar}))
         self.wait_on_disk({self.volumes()[0]["id"]: ["v1"]})
+        wait_until(lambda: "note" in self.run_client("task files --sidecar idle KEY shared"), 90)
+        wait_until(lambda: self.run_client("task download KEY ./shared/note -") == "of the sidecar\n", 90)
 
         if os.environ.get("TEST_MESOS_BIN"):
             self.skipTest("whether an agent lets a volume be browsed depends on its isolators")
         self.assertRegex(self.run_client("task files KEY data"), r"(?m)^starts ")
         self.assertEqual(self.run_client("task download KEY data/starts -"), "v1\n")
-        wait_until(lambda: "note" in self.run_client("task files --sidecar idle KEY shared"), 90)
-        wait_until(lambda: self.run_client("task download KEY ./shared/note -") == "of the sidecar\n", 90)
 
     def test_a_scaling_says_which_instance_leaves_its_volume(self):
         self.start()
