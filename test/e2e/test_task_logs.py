@@ -66,6 +66,12 @@ class TaskLogsTest(unittest.TestCase):
         self.start("launcher", 'printf %s "$LINES" >&2', env={"LINES": "\n".join([*lines, own])})
         self.assertEqual(self.logs("launcher").stderr, own)
 
+    def test_a_record_within_a_line_of_the_launcher(self):
+        line = "Preparing rootfs at '/srv/rootfses/2'\n"
+        text = "".join(f"{line[:at]}{RECORD}\n{line[at:]}own\n" for at in range(len(line)))
+        self.start("mixed", 'printf %s "$LINES" >&2', env={"LINES": text})
+        self.assertEqual(self.logs("mixed").stderr, "own\n" * len(line))
+
     def test_thermos_processes(self):
         """Also those that start while the output is followed."""
         run = "mkdir -p sandbox/.logs/{0} && touch sandbox/.logs/{0}/stderr && echo {1} >sandbox/.logs/{0}/stdout"

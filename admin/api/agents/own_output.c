@@ -57,13 +57,6 @@ static bool starts_record(struct str s)
     return false;
 }
 
-static bool starts_mesos_line(struct str s)
-{
-    for (size_t i = 0; i < sizeof(mesos_lines) / sizeof(*mesos_lines); i++)
-        if (*s.p == *mesos_lines[i] && starts_with(s, mesos_lines[i])) return true;
-    return false;
-}
-
 /* The record of a kill continues with the process tree, from a line "[ " to a line "]". */
 static void skip_record(struct str *text)
 {
@@ -71,6 +64,32 @@ static void skip_record(struct str *text)
     struct str line = str_cut(text, '\n');
     if (!memmem(line.p, line.n, kill_record, strlen(kill_record)) || !starts_with(*text, "[ ")) return;
     while (text->n && !str_eq(line, STR("]")) && !str_eq(line, STR("[  ]"))) line = str_cut(text, '\n');
+}
+
+/* The launcher writes a line in pieces, and the executor's records may come between them. Returns 0 at the end. */
+static char take_between_records(struct str *text)
+{
+    while (text->n && starts_record(*text)) skip_record(text);
+    if (!text->n) return 0;
+    text->n--;
+    return *text->p++;
+}
+
+static bool starts_mesos_line(struct str s)
+{
+    for (size_t i = 0; i < sizeof(mesos_lines) / sizeof(*mesos_lines); i++) {
+        if (*s.p != *mesos_lines[i]) continue;
+        const char *wanted = mesos_lines[i];
+        for (struct str rest = s; *wanted && take_between_records(&rest) == *wanted;) wanted++;
+        if (!*wanted) return true;
+    }
+    return false;
+}
+
+static void skip_mesos_line(struct str *text)
+{
+    while (text->n)
+        if (take_between_records(text) == '\n') return;
 }
 
 /* A record may start in the middle of a line that the task has not finished. */
@@ -85,7 +104,10 @@ void own_output_filter(struct str text, struct buf *out)
         }
         buf_add(out, text.p, n);
         text = (struct str){ text.p + n, text.n - n };
-        if (text.n) skip_record(&text);
+        if (text.n && starts_record(text))
+            skip_record(&text);
+        else
+            skip_mesos_line(&text);
     }
 }
 
