@@ -277,6 +277,12 @@ static void end_task(struct sched *s, const struct instance *in, const struct ta
 
 static void kill_members(struct sched *s, const struct instance *in)
 {
+    /* This stop is ours, so the main process keeps its sidecars for its grace period. */
+    if (in->silent && in->members[0].state != MEMBER_ENDED) {
+        kill_send(s, in->members[0].id, in->agent_id);
+        return;
+    }
+
     for (const struct member *m = in->members; m < in->members + in->n; m++)
         if (m->state != MEMBER_ENDED) kill_send(s, m->id, in->agent_id);
 }

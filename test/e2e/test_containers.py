@@ -20,8 +20,9 @@ from pathlib import Path
 
 from certs import Authority
 from cluster import Cluster, Process, free_port, wait_until
-from container_agents import container_agents, guide_blocks
+from container_agents import HAS_CGROUPS_V2, container_agents, guide_blocks
 from engines import BUSYBOX, Engine
+from real_mesos import has_container_exec
 from secured import require_logins
 from tiers import extended
 
@@ -316,10 +317,16 @@ class Containers(OnCluster):
         echo = f"until [ -f shared/ping ]; do sleep 0.1; done; touch shared/pong; {IDLE}"
         child = f"trap '{ask}; echo cleaned up; exit' TERM; echo ready; {IDLE}"
         self.apply("stop", image=SHELL, files={"child": {"text": child}}, command="sh child; true", stop="10m",
-                   health={"command": "test -f child", "every": "1s"}, sidecars={"echo": {"command": echo}})
-        task = self.wait_task("stop", "RUNNING")
-        self.wait_output(task, "ready")
-        self.kill_all()
+                   health={"command": "test -f child", "every": "1s"}, sidecars={"echo": {"command": echo}},
+                   service=False)
+        if IS_REAL and HAS_CGROUPS_V2:
+            # The check cannot run (test_launch_table.BROKEN_ON_V2), so the scheduler stops the task by itself.
+            task = self.wait_task("stop", "FAILED")
+            self.assertIn("never ran", task["taskEvents"][-1]["message"])
+        else:
+            task = self.wait_task("stop", "RUNNING")
+            self.wait_output(task, "ready")
+            self.kill_all()
         self.assertIn("cleaned up", self.output(task))
 
     def test_a_failing_sidecar_restarts_the_instance(self):
@@ -424,12 +431,17 @@ class AgentWithoutTheFlags(OnCluster):
 
     def test_failures_name_the_flag(self):
         check = {"command": "true", "every": "1s", "timeout": "1s", "grace": "0s"}
+        patient = check | {"timeout": "1m"}
         jobs = {"--image_providers": {"image": SHELL},
                 "--containerizers": {"docker": {"image": SHELL}, "args": ["true"]},
                 "--network_cni_config_dir": {"command": "true", "ports": {"http": {"container": 8080}}},
                 "--agent_subsystems": {"command": IDLE, "sidecars": {"s": {"command": IDLE, "health": check}}}}
         for flag, job in jobs.items():
             with self.subTest(flag):
+                if flag == "--agent_subsystems" and not (has_container_exec() or HAS_CGROUPS_V2):
+                    self.apply("needs-no-flag", **job | {"sidecars": {"s": {"command": IDLE, "health": patient}}})
+                    self.wait_task("needs-no-flag", "RUNNING")
+                    continue
                 self.assertIn(flag, self.failure(flag[2:], **job, service=False))
 
     def test_sidecars_share_a_directory(self):
