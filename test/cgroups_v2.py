@@ -21,7 +21,7 @@ PASSED_ON = ("PATH", "BUILD", "PYTHONPATH", "TEST_MESOS_BIN", "TEST_TIER", "MESO
 # What systemd would do. The guest's kernel cannot find its modules by itself, so they are loaded here. It has no
 # nftables for IPv4.
 INIT = """#!/bin/sh
-export PATH=/usr/sbin:/usr/bin:/sbin:/bin
+export PATH=/usr/sbin:/usr/bin:/sbin:/bin XDG_CONFIG_HOME=/run/config XDG_CACHE_HOME=/run/cache
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
