@@ -242,6 +242,22 @@ static void add_stop_signal(struct buf *out, const struct launch_plan *plan)
     buf_addf(out, "aurora_stop=%d aurora_reach=%s\n", plan->stop_signal->number, reach);
 }
 
+/* Mesos suspends the processes that it signals. If the leader of a group without a session then exits before the others
+ * are resumed, Linux sends them SIGHUP. */
+static bool risks_hangup(const struct launch_plan *plan, const struct launch_process *process)
+{
+    return plan->stop == STOP_SIGNALS_ALL && process->place == SHELL_IN_OUR_GROUP &&
+           shell_may_start_bare_group(&process->command);
+}
+
+/* Sends SIGTERM in the place of Mesos, if setsid(1) can hide the command from it. */
+static void add_sheltered_stop(struct buf *out)
+{
+    buf_adds(out, SCRIPT_ENDING SCRIPT_OUTLAST "if [ -n \"$aurora_setsid\" ]; then\n");
+    buf_adds(out, SCRIPT_FORWARD SCRIPT_STOP_SIGNAL SCRIPT_SHELTER);
+    buf_addf(out, "aurora_stop=%d aurora_reach=all\nfi\n", STOP_SIGNAL_TERM);
+}
+
 static void add_run(struct buf *out, const struct launch_plan *plan, const struct launch_process *process,
                     enum script_form form)
 {
@@ -255,6 +271,8 @@ static void add_run(struct buf *out, const struct launch_plan *plan, const struc
 
     if (plan->stop_signal && plan->stop_signal->number != STOP_SIGNAL_TERM && !process->sidecar.p)
         add_stop_signal(out, plan);
+    else if (form == FORM_WHOLE_SCRIPT && risks_hangup(plan, process))
+        add_sheltered_stop(out);
     else if (plan->stop == STOP_SIGNALS_ALL)
         buf_adds(out, parts[form].outlast);
     else

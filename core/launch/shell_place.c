@@ -135,3 +135,9 @@ struct shell_choice shell_choose_place(const struct api_task_config *task, const
     choice.doubts_init = exec == FINAL_EXEC_SOMETIMES;
     return choice;
 }
+
+bool shell_may_start_bare_group(const struct api_command_task *process)
+{
+    const struct api_task_file *file = file_that_starts_group(process);
+    return text_after(process->command, STR("setpg")).p || (file && text_after(file->text, STR("setpg")).p);
+}

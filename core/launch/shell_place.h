@@ -23,4 +23,7 @@ struct shell_choice {
 /* For the main process or a sidecar of the task, which need not be valid. */
 struct shell_choice shell_choose_place(const struct api_task_config *task, const struct api_command_task *process);
 
+/* Whether it names setpgid or setpgrp, which start a process group without a session. */
+bool shell_may_start_bare_group(const struct api_command_task *process);
+
 #endif

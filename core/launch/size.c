@@ -9,6 +9,7 @@
 
 enum {
     AGENT_BYTES = 2944,       /* what the agent and the scheduler add: MESOS_* and AURORA_* variables, paths, flags */
+    SPARE_BYTES = 2048,       /* for an agent that adds more: its paths and flags are not known here */
     JOB_KEY_COPIES = 6,       /* in those variables and paths */
     PLACEHOLDER_BYTES = 255,  /* what %host% and %job% may become */
     PORT_BYTES = 100,         /* a port is two variables and a part of a third */
@@ -124,11 +125,14 @@ struct str fitting_process_script(const struct launch_plan *plan, const struct l
 {
     struct str whole = script_of_process(plan, process, policy, FORM_WHOLE_SCRIPT, a);
 
+    /* Where the size is an estimate, the optional parts must not be what makes a launch fail. */
+    uint64_t room = plan->in_docker ? LIMIT_LAUNCH_BYTES : LIMIT_LAUNCH_BYTES - SPARE_BYTES;
+
     /* This runs at each launch, and most scripts fit without being scanned. */
     uint64_t at_most = argument_bytes(plan, &process->command, STR("")) + (uint64_t)whole.n * LONGEST_ESCAPE_BYTES;
-    if (at_most <= LIMIT_LAUNCH_BYTES) return whole;
+    if (at_most <= room) return whole;
 
-    if (argument_bytes(plan, &process->command, whole) <= LIMIT_LAUNCH_BYTES) return whole;
+    if (argument_bytes(plan, &process->command, whole) <= room) return whole;
     return script_of_process(plan, process, policy, FORM_SHORT_SCRIPT, a);
 }
 

@@ -9,13 +9,13 @@ from pathlib import Path
 import test_containers
 import test_launch_table
 import tomllib
-from cluster import Cluster
+from cluster import wait_until
 from command_line import client_env, run_aurora
 from container_agents import HAS_CGROUPS_V2
 from real_mesos import has_container_exec
 from releases import RELEASES, build_release
 from shell_commands import SERVER
-from test_containers import ENGINE, IS_REAL, SHELL, archive
+from test_containers import DEADLINE_S, ENGINE, IS_REAL, SHELL, archive
 from test_launch_table import HELPER, IDLE
 from tiers import extended
 from tree import ROOT
@@ -28,6 +28,7 @@ EXEC_PROBE = "exec sh -c " + shlex.quote(PROBE)
 SHOW_SECRET = 'echo "{} after cleaning: $([ -n "$DB" ] || echo "no ")secret"'
 HAS_SESSIONS = not (IS_REAL and HAS_CGROUPS_V2)  # see test_launch_table.BROKEN_ON_V2
 RELEASE_0_4 = "2f11a93a"
+SIZE_STEP = 200
 
 IMAGE, DOCKER, SECRET = {"image": SHELL}, {"docker": {"image": SHELL}}, {"secrets": {"DB": "db"}}
 FILES = {"files": {"a": {"text": ""}}}
@@ -70,7 +71,7 @@ def padded(command, size):
 def longest(cluster, job_of):
     """The largest size for which the scheduler accepts job_of(size)."""
     def is_rejected(size):
-        return cluster.rpc("planJob", job="www-data/prod/long-0", **job_of(size))["responseCode"] != "OK"
+        return cluster.rpc("planJob", job="www-data/prod/job000", **job_of(size))["responseCode"] != "OK"
     least = 110_000
     assert not is_rejected(least), job_of(0)
     return bisect.bisect_left(range(1 << 17), True, lo=least, key=is_rejected) - 1
@@ -80,7 +81,7 @@ class Probing(test_launch_table.OnAgents):
     numbers = itertools.count()
 
     def start(self, **fields):
-        name = f"job-{next(self.numbers)}"
+        name = f"job{next(self.numbers):03}"  # its length counts against that of the command
         self.apply(name, **{"service": False, "disk": "16 MB", "stop": "2m"} | fields)
         return name
 
@@ -89,6 +90,11 @@ class Probing(test_launch_table.OnAgents):
         self.wait_output(task, "ready")
         self.c.rpc("killTasks", job=task["assignedTask"]["task"]["job"])
         return self.output(self.wait_task(name, "KILLED"))
+
+    def switch_to(self, build):
+        self.c.scheduler.kill9()
+        self.c.scheduler.argv[0] = f"{build}/aurora-scheduler"
+        self.c.scheduler.start()
 
     def session(self, name, script):
         return run_aurora("task", "exec", f"www-data/prod/{name}/0", "--", "sh", "-c", script,
@@ -133,9 +139,7 @@ class LastRelease(Probing):
 
     def test_each_difference_is_explained(self):
         before = self.probe(WAYS)
-        self.c.scheduler.kill9()
-        self.c.scheduler.argv[0] = f"{self.c.build}/aurora-scheduler"
-        self.c.scheduler.start()
+        self.switch_to(self.c.build)
         now = self.probe(WAYS)
         self.assert_as_promised(WAYS, now)
 
@@ -168,7 +172,8 @@ class Choices(Probing):
 
     def test_a_stop_reaches_the_group_that_a_program_has_started(self):
         script = shlex.quote(f"{SERVER}; echo never")
-        starters = ("setsid", "perl -e 'setpgrp or die; exec @ARGV'")
+        # On a real agent, the second is a race with SIGHUP.
+        starters = ["setsid"] + ["perl -e 'setpgrp or die; exec @ARGV'"] * (4 if IS_REAL else 1)
         for name in [self.start(command=f"exec {starter} sh -c {script}", **fields)
                      for starter in starters for fields in ({}, SECRET | FILES)]:
             self.assertEqual(self.stop_when_ready(name), "ready\ndrained\n")
@@ -204,26 +209,54 @@ class Choices(Probing):
                               (with_init("maybe"), "true or false")):
             self.assertIn(words, self.rejection("plan", **fields) or "accepted")
 
-    @extended
+
+@extended
+class LongCommands(Probing):
+    @classmethod
+    def configure(cls):
+        super().configure()
+        cls.c.scheduler.argv[0] = f"{build_release(RELEASE_0_4)}/aurora-scheduler"
+
+    def is_started(self, **fields):
+        name = self.start(**fields)
+
+        def outcome():
+            task = self.c.tasks(jobName=name)[0]
+            is_ready = task["status"] == "RUNNING" and "ready" in self.output(task)
+            return (is_ready or task["status"] == "FAILED") and task["status"]
+        status = wait_until(outcome, DEADLINE_S, pause=0.2, what=f"{name} starts or fails")
+        self.kill_all()
+        return status == "RUNNING"
+
+    def longest_that_runs(self, command, fields):
+        """A scheduler only estimates what a real agent adds, so its limit may be too high."""
+        limit = longest(self.c, lambda n: {"command": padded(command, n), "stop": "2m"} | fields)
+        if not IS_REAL:
+            return limit
+        return next(size for size in range(limit, limit - 2048, -SIZE_STEP)
+                    if self.is_started(command=padded(command, size), **fields))
+
     def test_the_longest_command_of_each_release_runs(self):
         fetch = {"fetch": [self.serve(archive({"file": b""}))[0] + "/a.tar"]}
-        common = {"cpus": 0.1, "ram": "64 MB"}
         jobs = [(f"{SERVER}; :", fields) for fields in ({}, SECRET, IMAGE | SECRET, SECRET | FILES, DOCKER)]
         jobs += [(f"cat file && {SERVER}; :", fetch | IMAGE | SECRET), (f"exec {SERVER}", DOCKER),
                  (f"exec {SERVER}", fetch | DOCKER)]
-        flags = ["-allowed_container_types=MESOS,DOCKER", "-enable_mesos_fetcher=true",
-                 f"-secrets_dir={self.secrets}/.."]
         sizes = []
         for release in (RELEASE_0_4, RELEASES[-1]):
-            with Cluster(build=build_release(release), simulate=True, flags=flags) as c:
-                sizes.append([longest(c, lambda n, j=job: {"command": padded(j[0], n), "stop": "2m"} | common | j[1])
-                              for job in jobs])
+            self.switch_to(build_release(release))
+            sizes.append([self.longest_that_runs(*job) for job in jobs])
 
+        self.switch_to(self.c.build)
         for i, (command, fields) in enumerate(jobs):
             with self.subTest(command=command, fields=fields):
-                size = max(of_release[i] for of_release in sizes)
-                self.apply(f"long-{i}", command=padded(command, size), stop="2m", **fields)
-                self.assertEqual(self.stop_when_ready(f"long-{i}"), "ready\ndrained\n")
+                name = self.start(command=padded(command, max(of_release[i] for of_release in sizes)), **fields)
+                self.assertEqual(self.stop_when_ready(name), "ready\ndrained\n")
+
+        # Among the shorter ones is the longest that gets the whole script.
+        most = self.longest_that_runs(*jobs[2])
+        for size in range(most, most - 4096, -SIZE_STEP) if IS_REAL else ():
+            with self.subTest(size=size):
+                self.wait_task(self.start(command=padded(":", size), **IMAGE | SECRET), "FINISHED")
 
 
 if __name__ == "__main__":
