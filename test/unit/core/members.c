@@ -290,6 +290,12 @@ static void test_a_command_check_that_never_reports(void **state)
 {
     (void)state;
     launch(0, true, COMMAND_CHECK);
+    for (int round = 0; round < ROUNDS && !w.members[MAIN].is_being_killed; round++) {
+        for (int i = 0; i < MEMBERS; i++) act(i);
+        rig_run(&w.rig, 2000);
+    }
+    assert_true(w.members[MAIN].is_being_killed);
+    assert_false(w.members[SHIPPER].is_being_killed);
     expect_end(API_SCHEDULE_STATUS_FAILED,
                "Sidecar proxy: Its health check command never ran. In a task group that needs an agent with", 2);
 }
