@@ -299,7 +299,10 @@ has-mesos:
 	@test -x "$(MESOS_BIN)/mesos-master" || { echo 'MESOS_BIN must be the directory of mesos-master (got "$(MESOS_BIN)")' >&2; exit 2; }
 has-aurora:
 	@test -x "$(AURORA_BIN)/mesos-log" || { echo 'AURORA_BIN must have Java Aurora (aurora-scheduler, recovery-tool) and mesos-log (got "$(AURORA_BIN)")' >&2; exit 2; }
-RELEASE_CHECKS := test-package test-aurora test-previous test-mesos 'test-mesos CGROUPS=v2'
+COMMA := ,
+each_module = $(foreach module,$(subst $(COMMA), ,$(2)),'$(1) ONLY=$(module)')
+RELEASE_CHECKS := test-package test-aurora test-previous $(call each_module,test-mesos,$(MESOS_TESTS)$(GUEST_TESTS)) \
+                  $(call each_module,test-mesos CGROUPS=v2,$(MESOS_TESTS))
 # Names what is checked: the commit, any changes to it, and the directories of Mesos and Java Aurora.
 CHECKED = $(shell { $(GIT) rev-parse HEAD; $(GIT) status --short; $(GIT) diff HEAD; echo '$(MESOS_BIN) $(AURORA_BIN)'; } | sha256sum | cut -c1-16)
 # A recipe that names MAKE itself would also run under `make -n`, and record passes.

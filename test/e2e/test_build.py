@@ -51,11 +51,15 @@ class BuildTest(unittest.TestCase):
             return make("-s", "release-check", "MAKE=part", f"MESOS_BIN={self.dir}", f"AURORA_BIN={self.dir}",
                         f"B={self.dir}/build", *variables, PATH=f"{self.dir}:{os.environ['PATH']}")
 
-        parts = ["test-package", "test-aurora", "test-previous", "test-mesos", "test-mesos CGROUPS=v2"]
+        modules, guests = make("--eval=show: ; @echo $(MESOS_TESTS) $(GUEST_TESTS)", "show").split()
+        parts = ["test-package", "test-aurora", "test-previous",
+                 *(f"test-mesos ONLY={module}" for module in (modules + guests).split(",")),
+                 *(f"test-mesos CGROUPS=v2 ONLY={module}" for module in modules.split(","))]
+        failures = [(f"FAILING={part}", f"[{part}]") for part in parts[:4] + parts[-1:]]
         check("-n")
         self.assertEqual(check().splitlines()[:-1], parts)
         for variable, error in [("MESOS_BIN=", "MESOS_BIN must"), ("AURORA_BIN=", "AURORA_BIN must"),
-                                ("USER_ID=1", "needs root"), *((f"FAILING={part}", f"[{part}]") for part in parts)]:
+                                ("USER_ID=1", "needs root"), *failures]:
             shutil.rmtree(self.dir / "build", ignore_errors=True)
             with self.assertRaises(subprocess.CalledProcessError) as failure:
                 check(variable)
