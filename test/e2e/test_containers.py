@@ -430,19 +430,29 @@ class AgentWithoutTheFlags(OnCluster):
                "--network_cni_plugins_dir", "--agent_subsystems", "--default_container_dns")
 
     def test_failures_name_the_flag(self):
-        check = {"command": "true", "every": "1s", "timeout": "1s", "grace": "0s"}
-        patient = check | {"timeout": "1m"}
         jobs = {"--image_providers": {"image": SHELL},
-                "--containerizers": {"docker": {"image": SHELL}, "args": ["true"]},
-                "--network_cni_config_dir": {"command": "true", "ports": {"http": {"container": 8080}}},
-                "--agent_subsystems": {"command": IDLE, "sidecars": {"s": {"command": IDLE, "health": check}}}}
+                "--network_cni_config_dir": {"command": "true", "ports": {"http": {"container": 8080}}}}
         for flag, job in jobs.items():
             with self.subTest(flag):
-                if flag == "--agent_subsystems" and not (has_container_exec() or HAS_CGROUPS_V2):
-                    self.apply("needs-no-flag", **job | {"sidecars": {"s": {"command": IDLE, "health": patient}}})
-                    self.wait_task("needs-no-flag", "RUNNING")
-                    continue
                 self.assertIn(flag, self.failure(flag[2:], **job, service=False))
+
+    def test_a_docker_job_is_told_of_the_flag(self):
+        """Once the scheduler has read the agent's flags, it warns and does not launch the task."""
+        response = self.c.rpc("applyJob", job="www-data/prod/docked", docker={"image": SHELL}, service=False)
+        self.assertEqual(response["responseCode"], "OK", response)
+        if "docker in --containerizers" in str(response["details"]):
+            self.wait_task("docked", "PENDING")
+        else:
+            self.assertIn("--containerizers", self.wait_task("docked", "FAILED")["taskEvents"][-1]["message"])
+
+    def test_a_command_check_needs_the_subsystem_if_mesos_has_it(self):
+        check = {"command": "true", "every": "1s", "timeout": "20s", "grace": "0s"}
+        job = {"command": IDLE, "sidecars": {"s": {"command": IDLE, "health": check}}, "service": False}
+        if has_container_exec():
+            self.assertIn("--agent_subsystems", self.failure("checked", **job))
+        else:
+            self.apply("checked", **job)
+            self.wait_task("checked", "RUNNING")
 
     def test_sidecars_share_a_directory(self):
         sidecar = {"command": "id -un >shared/new; mv shared/new shared/user; sleep 999"}
