@@ -435,21 +435,21 @@ class AgentWithoutTheFlags(OnCluster):
     without = ("--isolation", "--image_providers", "--containerizers", "--network_cni_config_dir",
                "--network_cni_plugins_dir", "--agent_subsystems", "--default_container_dns")
 
-    def test_failures_name_the_flag(self):
-        jobs = {"--image_providers": {"image": SHELL},
-                "--network_cni_config_dir": {"command": "true", "ports": {"http": {"container": 8080}}}}
-        for flag, job in jobs.items():
-            with self.subTest(flag):
-                self.assertIn(flag, self.failure(flag[2:], **job, service=False))
+    def test_a_mapped_port_fails_with_the_flag(self):
+        message = self.failure("mapped", command="true", ports={"http": {"container": 8080}}, service=False)
+        self.assertIn("--network_cni_config_dir", message)
 
-    def test_a_docker_job_is_told_of_the_flag(self):
+    def test_a_container_is_told_of_the_flag(self):
         """Once the scheduler has read the agent's flags, it warns and does not launch the task."""
-        response = self.c.rpc("applyJob", job="www-data/prod/docked", docker={"image": SHELL}, service=False)
-        self.assertEqual(response["responseCode"], "OK", response)
-        if "docker in --containerizers" in str(response["details"]):
-            self.wait_task("docked", "PENDING")
-        else:
-            self.assertIn("--containerizers", self.wait_task("docked", "FAILED")["taskEvents"][-1]["message"])
+        for kind, flag in (("image", "--image_providers"), ("docker", "--containerizers")):
+            with self.subTest(kind):
+                response = self.c.rpc("applyJob", job=f"www-data/prod/{kind}", **in_container(kind, SHELL),
+                                      service=False)
+                self.assertEqual(response["responseCode"], "OK", response)
+                if flag in str(response["details"]):
+                    self.wait_task(kind, "PENDING")
+                else:
+                    self.assertIn(flag, self.wait_task(kind, "FAILED")["taskEvents"][-1]["message"])
 
     def test_a_command_check_needs_the_subsystem_if_mesos_has_it(self):
         check = {"command": "true", "every": "1s", "timeout": "20s", "grace": "0s"}
