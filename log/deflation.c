@@ -4,9 +4,10 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Unless an entry shrinks to this fraction, inflating it costs each reader more than the smaller write saves. */
-#define MIN_FACTOR 8
+#define MIN_FACTOR 4
 /* After each failure in a row, twice as many entries are not tried, up to this number. */
 #define MAX_SKIPPED 64
 
@@ -25,6 +26,7 @@ struct deflation {
     void (*close_cb)(void *arg);
     void *arg;
     unsigned backoff, n_to_skip;
+    size_t failed_bytes; /* the largest entry among the failures in a row */
     bool is_awaited;
 };
 
@@ -68,6 +70,7 @@ static void report(struct deflation *d, struct attempt *a)
 {
     d->attempt = NULL;
     d->n_to_skip = d->backoff = a->has_shrunk ? 0 : next_backoff(d->backoff);
+    d->failed_bytes = a->has_shrunk ? 0 : MAX(d->failed_bytes, a->plain.len);
     if (!d->is_awaited) return;
 
     stop_waiting(d);
@@ -93,8 +96,8 @@ bool deflation_start(struct deflation *d, const struct buf *entry)
     /* The pool has not even finished an attempt whose time was up. */
     if (d->attempt) return false;
 
-    /* Entries that do not shrink come in long series. */
-    if (d->n_to_skip) {
+    /* Entries that do not shrink come in long series. A much larger one has more room for repetition. */
+    if (d->n_to_skip && entry->len / 2 <= d->failed_bytes) {
         d->n_to_skip--;
         return false;
     }

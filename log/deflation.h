@@ -10,7 +10,7 @@
 #include <uv.h>
 
 /* Smaller entries are written sooner than they reach another thread. */
-#define DEFLATION_MIN_BYTES ((size_t)64 << 10)
+#define DEFLATION_MIN_BYTES ((size_t)32 << 10)
 /* With less for each task, the configs are tiny, and compressing costs more than it saves. */
 #define DEFLATION_MIN_TASK_BYTES ((size_t)2 << 10)
 #define DEFLATION_WAIT_MS 100

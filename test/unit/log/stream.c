@@ -329,9 +329,9 @@ static void only_the_last_entry_is_delayed(void **state)
     end(&p);
 }
 
-static void skip_next_deflation(struct process *p)
+static void skip_next_deflation(struct process *p, size_t bytes)
 {
-    wait_durable(p, save_noise(p, 99, DEFLATION_MIN_BYTES));
+    wait_durable(p, save_noise(p, 99, bytes));
 }
 
 static void a_large_checksum_takes_several_iterations(void **state)
@@ -339,17 +339,17 @@ static void a_large_checksum_takes_several_iterations(void **state)
     (void)state;
     struct process p = { 0 };
     must_begin(&p);
-    skip_next_deflation(&p);
+    skip_next_deflation(&p, 3 * ENTRY_CHECKSUM_STEP);
     int64_t before = stat_of(&p, "scheduler_log_bytes_written");
     save(&p, 1, 0, 3 * ENTRY_CHECKSUM_STEP);
     uv_run(&p.loop, UV_RUN_NOWAIT);
     assert_int_equal(stat_of(&p, "scheduler_log_bytes_written"), before);
     wait_durable(&p, save(&p, 1, 1, 0));
-    assert_true(stat_of(&p, "scheduler_log_bytes_written") > (int64_t)(3 * ENTRY_CHECKSUM_STEP));
+    assert_true(stat_of(&p, "scheduler_log_bytes_written") > before + (int64_t)(3 * ENTRY_CHECKSUM_STEP));
     restart(&p);
     assert_int_equal(p.ops_replayed, 3);
 
-    skip_next_deflation(&p);
+    skip_next_deflation(&p, 3 * ENTRY_CHECKSUM_STEP);
     save(&p, 1, 2, 3 * ENTRY_CHECKSUM_STEP);
     uv_run(&p.loop, UV_RUN_NOWAIT);
     end(&p); /* in the middle of it */
@@ -360,7 +360,7 @@ static void repetition_is_deflated_and_counts_in_full(void **state)
     (void)state;
     struct process p = { 0 };
     must_begin(&p);
-    skip_next_deflation(&p);
+    skip_next_deflation(&p, DEFLATION_MIN_BYTES);
     struct stream_growth g = stream_growth(p.stream);
     assert_int_equal(g.plain_bytes, g.bytes);
 
@@ -380,6 +380,22 @@ static void repetition_is_deflated_and_counts_in_full(void **state)
     save(&p, 3, 0, DEFLATION_MIN_BYTES);
     uv_run(&p.loop, UV_RUN_NOWAIT);
     end(&p); /* while the pool has the entry */
+}
+
+static void a_small_failure_does_not_keep_a_large_entry_plain(void **state)
+{
+    (void)state;
+    struct process p = { 0 };
+    must_begin(&p);
+
+    /* A restart forgets the failures. Another round is needed only if the pool was too late. */
+    for (int i = 0; i < 10 && !stat_of(&p, "scheduler_log_deflated_entries_read"); i++) {
+        skip_next_deflation(&p, DEFLATION_MIN_BYTES);
+        wait_durable(&p, save(&p, 2, i, 3 * DEFLATION_MIN_BYTES));
+        restart(&p);
+    }
+    assert_int_equal(stat_of(&p, "scheduler_log_deflated_entries_read"), 1);
+    end(&p);
 }
 
 static void occupy_thread(uv_work_t *work)
@@ -830,6 +846,7 @@ int main(void)
         WITH_FOLDER(only_the_last_entry_is_delayed),
         WITH_FOLDER(a_large_checksum_takes_several_iterations),
         WITH_FOLDER(repetition_is_deflated_and_counts_in_full),
+        WITH_FOLDER(a_small_failure_does_not_keep_a_large_entry_plain),
         WITH_FOLDER(writes_go_on_while_the_pool_is_occupied),
         WITH_FOLDER(a_group_is_never_split),
         WITH_FOLDER(a_large_transaction_is_one_entry_or_nothing),
