@@ -14,6 +14,7 @@
 #include "admin/server/cluster/peers.h"
 #include "core/base/buf.h"
 #include "core/base/err.h"
+#include "core/base/rng.h"
 #include "log/paxos/coordinator.h"
 #include "log/log.h"
 #include "log/stream.h"
@@ -27,6 +28,7 @@
 #include <unistd.h>
 
 enum { ENTRY_BYTES = 1024, ENTRY_FRAME = 40, CALLERS_MAX = 256, LINE_MAX_BYTES = 4096, RAW_BYTES = 4 << 20 };
+enum { ID_BYTES = ENTRY_BYTES - ENTRY_FRAME - 1 };
 
 struct bench {
     uv_loop_t loop;
@@ -44,6 +46,7 @@ struct bench {
 
     struct api_op op;
     struct api_save_framework_id save;
+    char ids[CALLERS_MAX][ID_BYTES];
     struct turn turn;
     uint64_t until_ns, index, durable;
     uint64_t asked_ns[CALLERS_MAX]; /* by index: at most so many wait */
@@ -67,6 +70,7 @@ static void say(const char *line)
 static void append(struct bench *b)
 {
     b->asked_ns[b->index % CALLERS_MAX] = measure_now_ns();
+    b->save.id = (struct str){ b->ids[b->index % CALLERS_MAX], ID_BYTES };
     uint64_t index = stream_append(b->stream, &b->op, 1);
     assert(index == b->index + 1);
     b->index = index;
@@ -211,12 +215,12 @@ static void open_raw(struct bench *b)
     buf_release(&path);
 }
 
-/* An operation whose entry is of ENTRY_BYTES. */
+/* An operation whose entry is of ENTRY_BYTES. Its ids are random, so that the log cannot deflate them. */
 static void make_op(struct bench *b)
 {
-    static char id[ENTRY_BYTES - ENTRY_FRAME];
-    memset(id, 'x', sizeof(id) - 1);
-    b->save = (struct api_save_framework_id){ .id = str_c(id) };
+    struct rng rng = { 1 };
+    for (size_t i = 0; i < CALLERS_MAX; i++)
+        for (size_t at = 0; at < ID_BYTES; at++) b->ids[i][at] = (char)('!' + rng_below(&rng, '~' - '!'));
     b->op = (struct api_op){ .save_framework_id = &b->save };
 }
 
