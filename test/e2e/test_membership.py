@@ -212,7 +212,9 @@ class ReplacementTest(InLab):
             zk.start(DEADLINE_S)
             last = until(lambda: zk.get("/aurora/log")[0].decode().split(",")[2:], "the record lists all")[0]
             zk.stop()
-        return next(s for s in self.lab.schedulers if f'"replica":"{last}"' in read_copy(s))
+        # A copy that was made during a write may be unreadable.
+        return until(lambda: [s for s in self.lab.schedulers if f'"replica":"{last}"' in read_copy(s)],
+                     "a directory has that replica")[0]
 
     @extended
     def test_a_new_disk_at_another_port_does_not_displace_a_voter_that_is_down(self):
