@@ -80,12 +80,6 @@ def in_container(kind, image):
     return {"image": image} if kind == "image" else {"docker": {"image": image}}
 
 
-def guide_job():
-    """In a guest with one slow CPU, the test's own requests can starve a health check past its default timeout."""
-    text = guide_blocks("json")[0]
-    return text.replace('"health": {', '"health": {"timeout": "1m", ') if IS_REAL and HAS_CGROUPS_V2 else text
-
-
 def root_processes_of_the_host():
     """The name and the variables of each."""
     for process in Path("/proc").glob("[0-9]*"):
@@ -232,7 +226,7 @@ class Containers(OnCluster):
         print(f"{job}: 0 of {len(results)} requests failed", flush=True)
 
     def test_the_guide(self):
-        (self.dir / "front.json").write_text(guide_job())
+        (self.dir / "front.json").write_text(guide_blocks("json")[0])
         (self.dir / "front.conf").write_text(guide_blocks("nginx")[0])
         for command, shown in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", guide_blocks("console")[0], re.M):
             shape = ".*".join(map(re.escape, shown.strip().split("...")))
@@ -242,7 +236,7 @@ class Containers(OnCluster):
 
     @unittest.skipUnless(IS_REAL, "mesos-local runs both kinds in the same engine")
     def test_the_guide_with_docker(self):
-        job = json.loads(guide_job()) | {"job": "www-data/prod/docked", "docker": {"image": NGINX}}
+        job = json.loads(guide_blocks("json")[0]) | {"job": "www-data/prod/docked", "docker": {"image": NGINX}}
         del job["image"], job["sidecars"]
         (self.secrets / "token").write_text("front-door")
         (self.dir / "front.json").write_text(json.dumps(job))
