@@ -13,6 +13,8 @@ aurora_forward() {
     read -r aurora_program <"/proc/$aurora_shell/comm"
     case $aurora_signal:$aurora_reach:$aurora_program in
     "$aurora_stop":all:* | "$aurora_stop":shell:sh)
+        # The signal may come back to us. In dash, a trap within a trap overwrites the status of the last command.
+        command trap '' TERM "$aurora_stop"
         aurora_reach=sent shell=$aurora_shell
         aurora_signal_rest "$aurora_stop"
         # A second signal makes many servers exit without draining.

@@ -2,6 +2,7 @@
  * test/e2e/test_launch_commands.py has all kinds of launch, but no bash. */
 #include "core/launch/final_exec.h"
 #include "core/launch/script.h"
+#include "core/thrift/job_options.h"
 
 #include <setjmp.h>
 #include <signal.h>
@@ -15,12 +16,18 @@
 #define SERVER "sh -c 'trap \"sleep 0.3; echo drained; exit 0\" TERM; (echo up; exec sleep 60) & wait'"
 #define PARENT "exec sh -c 'echo $PPID'"
 
-/* Returns the shell's wait status, and what had been printed when it exited. With `stop`, the shell gets SIGTERM after
- * the first line. */
-static int run_in_docker(const char *shell, const char *command, bool stop, char output[100])
+struct started {
+    pid_t pid;
+    int output;
+};
+
+static struct started start_in_docker(const char *shell, const char *command, struct api_metadata *options,
+                                      uint32_t n_options)
 {
     struct arena a = { 0 };
     struct api_task_config task = {
+        .metadata = options,
+        .n_metadata = n_options,
         .job = &(struct api_job_key){ .role = STR("www") },
         .container = &(struct api_container){ .docker = &(struct api_docker_container){ .image = STR("debian") } },
         .executor_config = &(struct api_executor_config){ COMMAND_EXECUTOR, str_c(command) }
@@ -29,7 +36,7 @@ static int run_in_docker(const char *shell, const char *command, bool stop, char
     struct str script =
         script_of_process(plan, &plan->processes[0], &(struct launch_policy){ 0 }, FORM_WHOLE_SCRIPT, &a);
 
-    int ends[2], status;
+    int ends[2];
     assert_int_equal(pipe(ends), 0);
     pid_t pid = fork();
     assert_true(pid >= 0);
@@ -42,18 +49,57 @@ static int run_in_docker(const char *shell, const char *command, bool stop, char
         _exit(127);
     }
     close(ends[1]);
+    arena_release(&a);
+    return (struct started){ pid, ends[0] };
+}
+
+static void collect_output(struct started first, char output[100])
+{
+    kill(-first.pid, SIGKILL); /* a container ends with its first process */
+    ssize_t n = read(first.output, output, 99);
+    output[n > 0 ? n : 0] = 0;
+    close(first.output);
+}
+
+/* Returns the shell's wait status, and what had been printed when it exited. With `stop`, the shell gets SIGTERM after
+ * the first line. */
+static int run_in_docker(const char *shell, const char *command, bool stop, char output[100])
+{
+    struct started first = start_in_docker(shell, command, NULL, 0);
     if (stop) {
-        assert_int_equal(read(ends[0], output, 3), 3);
-        kill(pid, SIGTERM);
+        assert_int_equal(read(first.output, output, 3), 3);
+        kill(first.pid, SIGTERM);
     }
 
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    kill(-pid, SIGKILL); /* a container ends with its first process */
-    ssize_t n = read(ends[0], output, 99);
-    output[n > 0 ? n : 0] = 0;
-    close(ends[0]);
-    arena_release(&a);
+    int status;
+    assert_int_equal(waitpid(first.pid, &status, 0), first.pid);
+    collect_output(first, output);
     return status;
+}
+
+/* In a task group, the launcher of Mesos shares the script's process group, and passes the script's signal back. */
+static void a_repeated_stop_arrives_once(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 12, PAUSE_US = 100 };
+    struct api_metadata options[] = { { STR(OPTION_PROCESS_GROUP), STR("0") },
+                                      { STR(OPTION_STOP_SIGNAL), STR("SIGINT") } };
+    const char *command = "sh -c 'trap \"echo got; n=1\" INT; echo up; until [ $n ]; do :; done; sleep 0.1'; :";
+    for (int i = 0; i < ROUNDS; i++) {
+        char output[100];
+        struct started first = start_in_docker(i % 3 ? "/bin/sh" : "/bin/bash", command, options, 2);
+        assert_int_equal(read(first.output, output, 3), 3);
+        kill(first.pid, SIGTERM);
+        assert_int_equal(read(first.output, output, 4), 4);
+        assert_memory_equal(output, "got\n", 4);
+
+        while (waitpid(first.pid, NULL, WNOHANG) == 0) {
+            kill(first.pid, i % 2 ? SIGINT : SIGTERM);
+            usleep(PAUSE_US);
+        }
+        collect_output(first, output);
+        assert_string_equal(output, "");
+    }
 }
 
 static void the_signal_is_forwarded(void **state)
@@ -155,7 +201,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_signal_is_forwarded),           cmocka_unit_test(the_exit_status_is_kept),
         cmocka_unit_test(a_final_exec_is_the_first_process), cmocka_unit_test(no_short_text_is_taken_for_an_exec),
-        cmocka_unit_test(interrupts_are_not_ignored),
+        cmocka_unit_test(interrupts_are_not_ignored),        cmocka_unit_test(a_repeated_stop_arrives_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
