@@ -242,12 +242,13 @@ static void add_stop_signal(struct buf *out, const struct launch_plan *plan)
     buf_addf(out, "aurora_stop=%d aurora_reach=%s\n", plan->stop_signal->number, reach);
 }
 
-/* Mesos suspends the processes that it signals. If the leader of a group without a session then exits before the others
- * are resumed, Linux sends them SIGHUP. */
+/* Mesos suspends the processes that it signals. If the leader or the parent of a group without a session then exits
+ * before the others are resumed, Linux sends them SIGHUP. */
 static bool risks_hangup(const struct launch_plan *plan, const struct launch_process *process)
 {
-    return plan->stop == STOP_SIGNALS_ALL && process->place == SHELL_IN_OUR_GROUP &&
-           shell_may_start_bare_group(&process->command);
+    if (plan->stop != STOP_SIGNALS_ALL) return false;
+    if (shell_uses_job_control(process->command.command)) return true;
+    return process->place == SHELL_IN_OUR_GROUP && shell_may_start_bare_group(&process->command);
 }
 
 /* Sends SIGTERM in the place of Mesos, if setsid(1) can hide the command from it. */

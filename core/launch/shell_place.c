@@ -30,13 +30,17 @@ static bool skip_if_background(struct str *text)
     return false;
 }
 
+/* Whether `name`, in the text at `start`, is not the end of an option or of a longer name. */
+static bool begins_word(const char *start, const char *name)
+{
+    return name == start || !(isalnum((unsigned char)name[-1]) || name[-1] == '-' || name[-1] == '_');
+}
+
 /* Whether the text uses one of the programs or system calls that go wrong in the leader of a session. */
 static bool starts_group(struct str text)
 {
     for (const char *start = text.p; (text = text_after(text, STR("set"))).p;) {
-        /* The end of an option, or of a longer name. */
-        const char *name = text.p - strlen("set");
-        if (name > start && (isalnum((unsigned char)name[-1]) || name[-1] == '-' || name[-1] == '_')) continue;
+        if (!begins_word(start, text.p - strlen("set"))) continue;
 
         if (str_has_prefix(text, "pgid") || str_has_prefix(text, "pgrp") || str_has_prefix(text, "sid(")) return true;
 
@@ -140,4 +144,19 @@ bool shell_may_start_bare_group(const struct api_command_task *process)
 {
     const struct api_task_file *file = file_that_starts_group(process);
     return text_after(process->command, STR("setpg")).p || (file && text_after(file->text, STR("setpg")).p);
+}
+
+/* `words` follows "set -". */
+static bool sets_monitor_mode(struct str words)
+{
+    for (uint32_t i = 0; i < words.n && isalpha((unsigned char)words.p[i]); i++)
+        if (words.p[i] == 'm') return true;
+    return str_has_prefix(words, "o monitor");
+}
+
+bool shell_uses_job_control(struct str command)
+{
+    for (struct str text = command; (text = text_after(text, STR("set -"))).p;)
+        if (begins_word(command.p, text.p - strlen("set -")) && sets_monitor_mode(text)) return true;
+    return false;
 }

@@ -26,4 +26,7 @@ struct shell_choice shell_choose_place(const struct api_task_config *task, const
 /* Whether it names setpgid or setpgrp, which start a process group without a session. */
 bool shell_may_start_bare_group(const struct api_command_task *process);
 
+/* Whether it has `set -m`, with which a shell starts such a group for each program. */
+bool shell_uses_job_control(struct str command);
+
 #endif

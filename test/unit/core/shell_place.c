@@ -59,12 +59,25 @@ static void a_program_that_starts_a_group_gets_none(void **state)
     expect("trap 'kill -- -$$' EXIT; setsid a", SHELL_LEADS_GROUP, true);
 }
 
+static void job_control_is_seen(void **state)
+{
+    (void)state;
+    assert_true(shell_uses_job_control(STR("set -m")));
+    assert_true(shell_uses_job_control(STR("set -e; bash -c 'set -umx; a & wait'")));
+    assert_true(shell_uses_job_control(STR("a\nset -o monitor\nb")));
+
+    assert_false(shell_uses_job_control(STR("set -")));
+    assert_false(shell_uses_job_control(STR("set -e; make; set +m; set -- m")));
+    assert_false(shell_uses_job_control(STR("reset -m; a --set -m")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_shell_that_may_remain_gets_the_init),
         cmocka_unit_test(a_shell_that_always_execs_is_process_1),
         cmocka_unit_test(a_program_that_starts_a_group_gets_none),
+        cmocka_unit_test(job_control_is_seen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
