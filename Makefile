@@ -398,6 +398,8 @@ PKGS_TEST := $(PKGS_BUILD) git libnss-wrapper libcmocka-dev python3-thrift pytho
 PKGS_TEST += docker-registry
 PKGS_TEST += acl bind9-dnsutils dnsmasq-base redis-server python3-redis slirp4netns uidmap
 PKGS_TEST += postgresql python3-psycopg2 restic
+# The simulations and the first releases cannot link with the runtime library alone, as the programs can (libraries.mk).
+PKGS_TEST += libzookeeper-st-dev
 PKGS_DEB := $(PKGS_BUILD) build-essential debhelper dpkg-dev lintian mmdebstrap unzip
 PKGS_BENCH := $(PKGS_TEST) etcd-server dnsperf valgrind
 PKGS_HA := $(PKGS_BUILD) zookeeper default-jre-headless
