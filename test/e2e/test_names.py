@@ -107,6 +107,9 @@ class Case(TaskClientTest):
         command = f"{CALLS}; exec sleep 999"
         for name, fields in launches.items():
             self.submit(f"prod/from-{name}", command, **fields)
+            # A guest has one slow CPU. Launches side by side starve the health check of db, which then loses its name.
+            if IS_REAL and os.cpu_count() == 1:
+                self.output(f"from-{name}")
         self.submit("prod/from-sidecar", "exec sleep 999", sidecars={"s": {"command": command}})
         for name in launches:
             self.assertEqual(RESULTS, self.output(f"from-{name}")[-len(RESULTS):], name)
