@@ -23,6 +23,7 @@ from replicas import directory, log_tool, set_flags, written
 
 JAVA, OURS = os.path.abspath(os.environ["AURORA_BIN"]), os.path.abspath(os.environ["BUILD"])
 DEADLINE_S = 300
+SYSTEMD_STOP_TIMEOUT_S = 90
 GROUP_PATH = "/aurora/log"
 THERMOS = {"name": "AuroraExecutor", "data": "{}"}
 QUOTA = {"4": {"set": ["rec", 3, {"1": {"dbl": 1}}, {"2": {"i64": 1}}, {"3": {"i64": 1}}]}}
@@ -34,6 +35,20 @@ def kind_of(s):
 
 def wait(condition, what):
     return wait_until(condition, DEADLINE_S, pause=0.5, what=what)
+
+
+def stop(s):
+    """Ours must exit on SIGTERM. Java Aurora can hang in its shutdown, and `systemctl stop` then kills it."""
+    if kind_of(s) == OURS:
+        s.stop(DEADLINE_S)
+        return
+
+    s.popen.terminate()
+    try:
+        s.popen.wait(SYSTEMD_STOP_TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        print(f"{s.name}: Java Aurora did not exit on SIGTERM, and is killed", flush=True)
+        s.kill9()
 
 
 def set_quota(s, role):
@@ -177,7 +192,7 @@ class MoveTest(unittest.TestCase):
         self.admin("scheduler_snapshot")
         if s is self.leader():
             self.assertIn("ROLLING_FORWARD", self.update_states())
-        s.stop(DEADLINE_S)
+        stop(s)
         shutil.rmtree(directory(s))
         self.wait_unregistered()
         earlier = os.path.getsize(s.log_path)
@@ -212,7 +227,7 @@ class MoveTest(unittest.TestCase):
         with self.writing:  # changes after the backup are lost
             self.admin("scheduler_backup_now")
             self.assertEqual("ROLLING_FORWARD" in self.update_states(), self.updates > 0)
-            s.stop(DEADLINE_S)
+            stop(s)
         shutil.rmtree(directory(s))
         self.wait_unregistered()
         backup = max(pathlib.Path(self.c.dir).glob("backups*/scheduler-backup-*"))
