@@ -69,6 +69,8 @@ void log_truncate(struct log *l, struct log_req *r, uint64_t to);
 /* A quorum has just confirmed this writer, so a write that is under way waits for slow disks, which another writer
  * would meet too. Its timeout begins again, a few times at most. */
 void log_extend_write(struct log *l);
+/* Sends each peer a request that changes nothing, so that the transport sees who responds. */
+void log_ping_peers(struct log *l);
 /* A replica has promised this ballot, so the next election begins above it. */
 void log_outbid(struct log *l, uint64_t ballot);
 /* The ballot (proposal number) of this process's latest election. */

@@ -27,7 +27,7 @@
 #define LOG_LATE_MS 20
 
 /* Whose request a message answers: the upper bits of its number. */
-enum log_role { LOG_ROLE_WRITER, LOG_ROLE_RECOVERY, LOG_ROLE_CATCHUP };
+enum log_role { LOG_ROLE_WRITER, LOG_ROLE_RECOVERY, LOG_ROLE_CATCHUP, LOG_ROLE_PING };
 
 /* Statistics of one kind of request; zeroed: none are kept. */
 struct log_timing {

@@ -131,13 +131,19 @@ void log_peers_send(struct log *l, enum log_role role, const struct coordinator_
     }
 }
 
+void log_ping_peers(struct log *l)
+{
+    struct message m = { .kind = MESSAGE_RECOVER_REQUEST };
+    send_to_peers(l, UINT64_MAX, (uint64_t)LOG_ROLE_PING << ROLE_SHIFT, &m);
+}
+
 /* ---- receiving ---- */
 
 static void take_answer(struct log *l, uint64_t request, unsigned member, const struct message *m)
 {
     enum log_role role = (enum log_role)(request >> ROLE_SHIFT);
     uint64_t number = request & (((uint64_t)1 << ROLE_SHIFT) - 1);
-    if (l->closing) return;
+    if (l->closing || role == LOG_ROLE_PING) return;
     if (m->kind == MESSAGE_WRITE_RESPONSE && m->answer == ANSWER_ACCEPT && m->position > l->peers.acknowledged[member])
         l->peers.acknowledged[member] = m->position;
     if (!membership_counts(log_membership(l), m->replica)) return;

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 import subprocess
+import time
 import unittest
 from pathlib import Path
 
@@ -121,6 +122,24 @@ class Problems(CheckTest):
         self.expect(status=0)
         (disk / "other").write_bytes(bytes(shutil.disk_usage(disk).free - (8 << 20)))
         self.expect("disk_nearly_full", status=1)
+
+    @extended
+    def test_an_idle_leader_without_heartbeats_misses_only_a_silent_scheduler(self):
+        c = self.cluster(schedulers=3, session_ms=60000, flags=["-fast_failover=false"])
+        self.expect(status=0)
+        for _ in range(20):  # far longer than the response to a write counts
+            time.sleep(0.5)
+            self.assertEqual(self.problems(), [])
+            self.assertEqual(c.scheduler.var("log_members_reachable"), 3)
+
+        standby = c.followers()[0]
+        os.kill(standby.pid, signal.SIGSTOP)
+        try:
+            (problem,) = self.expect("scheduler_missing", status=1)
+        finally:
+            os.kill(standby.pid, signal.SIGCONT)
+        self.assertIn("Only 2 of 3 voters", problem["reason"])
+        self.expect(status=0)
 
     @extended
     def test_the_key_and_the_certificate_of_a_standby(self):

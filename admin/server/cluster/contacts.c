@@ -5,7 +5,7 @@ enum {
     REDIAL_MS = 2000,
     FORGET_MS = 600000,     /* how long a silent former member is still sent heartbeats */
     RESPONSE_GAP_MS = 400,  /* responses closer together count as one */
-    RESPONSE_AGE_MS = 3000, /* a standby queries all replicas once a second (log/paxos/catchup.h) */
+    RESPONSE_AGE_MS = 3000, /* all replicas are queried once a second (log/paxos/catchup.h, standby.c) */
     MUTE_RESPONSES = 4,
 };
 

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+enum { PING_INTERVAL_MS = 1000 };
+
 struct standby {
     struct standby_config c;
     struct leadership leadership;
@@ -25,6 +27,7 @@ struct standby {
     struct binding *binding;
     uv_timer_t timer;     /* the next step */
     struct buf waits_for; /* the reason that was logged last */
+    uint64_t next_ping_ms;
     unsigned open_parts;
     void (*leave_cb)(void *arg);
     void *leave_arg;
@@ -118,6 +121,16 @@ static void inform_log(struct standby *s)
     stream_set_cut_off(s->c.stream, !leadership_in_contact(l, l->now_ms));
 }
 
+/* Without heartbeats, only responses show who is reachable. A standby gets them as it catches up, but an idle leader
+ * would get none. */
+static void ping_peers(struct standby *s)
+{
+    const struct leadership *l = &s->leadership;
+    if (l->fast || !l->has_led || l->now_ms < s->next_ping_ms) return;
+    s->next_ping_ms = l->now_ms + PING_INTERVAL_MS;
+    log_ping_peers(s->c.log);
+}
+
 static void step_soon(void *arg);
 
 static void on_membership_changed(void *arg)
@@ -154,6 +167,7 @@ static void run_steps(uv_timer_t *t)
 
     if (l->fast != was_fast) logline(LOG_INFO, "fast-failover", "enabled=%s", l->fast ? "true" : "false");
     heartbeats_send(&s->heartbeats);
+    ping_peers(s);
     group_status_export(l, s->c.stats);
     inform_log(s);
     if (s->peers) s->c.on_features(peers_features(s->peers), s->c.arg);
