@@ -19,7 +19,7 @@ import time
 
 import recordings
 from cluster import wait_until
-from compare import IDS, LISTS_IN_ORDER, Comparison
+from compare import IDS, LISTS_IN_ORDER, PORT, Comparison
 from replayer import RACKS, START_S, add_agents, drop_field, new_cluster, without
 from thrift_tree import Set
 
@@ -38,7 +38,6 @@ PATIENCE_S = 120  # for one command
 POLL_S = 10       # how long an answer with "poll" may stay wrong: the recorded client was slower
 DEAF = "kill=-"   # ignores being killed
 WAITS = re.compile(r"(\bsleep |timeout --preserve-status -s INT )(\d+)")
-PORT = re.compile(r"\b31\d{3}\b")
 FAKES = ("browser", "ssh", "scp")
 # Writes down its arguments, and behaves like the recorded one. Several may run at a time.
 FAKE = """#!/bin/sh

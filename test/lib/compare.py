@@ -10,6 +10,7 @@ from thrift_tree import Set
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 IDS = re.compile(rf"{UUID.pattern}|scheduler-backup-\d{{4}}-\d\d-\d\d-\d\d-\d\d")
 JAVA = re.compile(r"[ :]*\b(org\.apache|org\.quartz|java)\..*", re.S)  # the name of a class and what it says
+PORT = re.compile(r"\b(?:31\d{3}|32000)\b")  # an agent's range includes its end
 TEXTS = [(re.compile(r"^(offer-\d+|[-\w]+-O\d+)$"), "<offer>"),
          (re.compile(r"^(framework-\d+|[-0-9a-f]{36}-\d{4})$"), "<framework>"),
          (IDS, "<id>"),
@@ -17,7 +18,7 @@ TEXTS = [(re.compile(r"^(offer-\d+|[-\w]+-O\d+)$"), "<offer>"),
          (re.compile(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d$"), "<time>"),
          (re.compile(r"(?<=^Latest failure: instance )\d+"), "<n>"),  # of several that failed at the same time
          (re.compile(r"penalized for \d+ ms"), "penalized for <n> ms"),
-         (re.compile(r"(?<=\.example:)31\d{3}\b"), "<port>"),
+         (re.compile(rf"(?<=\.example:){PORT.pattern}"), "<port>"),
          (re.compile(r"host-[1-4]\.example(?=:<port>)|(?<=@)host-[1-4]\.example"), "<agent>")]
 LISTS_IN_ORDER = {"taskEvents", "updateEvents", "instanceEvents", "details", "updateSummaries", "detailsList"}
 UNORDERED_LISTS = {"tasks"}  # of a Thrift list whose order comes from a hash table
