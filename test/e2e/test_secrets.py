@@ -16,7 +16,9 @@ DIGEST = 'printf %s "$TOKEN" | sha256sum; exec sleep 999'
 
 class SecretsTest(unittest.TestCase):
     def setUp(self):
-        self.c = self.enterContext(Cluster(start=False, flags=["-vlog=FINEST"]))
+        # By default, a new leader may delay a pending task for as long as these tests wait.
+        flags = ["-vlog=FINEST", "-max_reschedule_task_delay_on_startup=1secs"]
+        self.c = self.enterContext(Cluster(start=False, flags=flags))
         self.dir = pathlib.Path(self.c.dir, "secrets")
         (self.dir / "www-data").mkdir(parents=True)
         self.c.scheduler.argv.append(f"-secrets_dir={self.dir}")
