@@ -483,10 +483,26 @@
 /* Calls of the recovery methods that wait for each other. */
 #define LIMIT_RECOVERY_CALLS 64
 
+/* ---- off-site backups ---- */
+
+/* Restores in progress, and calls that wait for a list of copies. */
+#define LIMIT_OFFSITE_RESTORES 2
+#define LIMIT_OFFSITE_LISTINGS 16
+/* Copies in one list, and the output of restic from which it is made. */
+#define LIMIT_OFFSITE_COPIES 2000
+#define LIMIT_OFFSITE_LIST_BYTES (32u << 20)
+/* Locations of repositories that the cluster remembers. */
+#define LIMIT_OFFSITE_LOCATIONS 64
+#define LIMIT_OFFSITE_ERROR_BYTES 400
+#define LIMIT_STEP_OFFSITE_ITEMS 20
+
 /* ---- persistent volumes ---- */
 
 /* Records of persistent volumes, beyond which none is created. As many again may be adopted. */
 #define LIMIT_VOLUMES 5000
+/* Shared directories on record. The spares and partial copies of one. */
+#define LIMIT_SHARED_DIRECTORIES 1000
+#define LIMIT_DIRECTORY_COPIES 8
 /* Operations that stay on record after their end. */
 #define LIMIT_ENDED_OPERATIONS 56
 /* Exports, imports and moves of volumes in progress. One piece of an archive. */

@@ -190,6 +190,7 @@ static void handle(struct sched *s, const struct sched_event *ev)
     case EV_COORDINATOR:
     case EV_SECRETS:
     case EV_CERTIFICATE:
+    case EV_OFFSITE:
     case EV_TIERS:
     case EV_TRANSFER:
     case EV_VOLUME_USE:

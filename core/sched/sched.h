@@ -27,6 +27,8 @@ struct certificate_result;
 struct certificate_work;
 struct image;
 struct method;
+struct offsite_result;
+struct offsite_work;
 struct sched;
 struct store;
 struct task; /* core/store/store.h */
@@ -52,6 +54,7 @@ enum sched_event_type {
     EV_COORDINATOR,     /* the answer to an EFFECT_COORDINATOR */
     EV_SECRETS,         /* the response to an EFFECT_SECRETS */
     EV_CERTIFICATE,     /* the result of an EFFECT_CERTIFICATE */
+    EV_OFFSITE,         /* the result of an EFFECT_OFFSITE */
     EV_TIERS,           /* sched_set_tiers() was called */
     EV_NOTIFIED,        /* a notification was delivered: store_notified() changes */
     EV_RECORD,          /* the server saves a record: core/store/feature_records.h */
@@ -173,6 +176,7 @@ struct sched_event {
             struct str body;
         } coordinator;
         const struct certificate_result *certificate;
+        const struct offsite_result *offsite;
         const struct secret_read *secrets;
         struct api_notified_problems *notified;
         const struct api_feature_record *record;
@@ -194,6 +198,7 @@ enum effect_type {
     EFFECT_COORDINATOR,
     EFFECT_SECRETS,
     EFFECT_CERTIFICATE, /* core/certificates/certificates.h */
+    EFFECT_OFFSITE,     /* core/offsite/offsite.h */
     EFFECT_REPLY,
     EFFECT_TYPES
 };
@@ -277,6 +282,7 @@ struct effect {
             const struct api_response *response; /* complete; the update keeps references to its tasks */
         } reply;
         const struct certificate_work *certificate;
+        const struct offsite_work *offsite;
         const struct secret_read *secrets;
     };
 };

@@ -32,6 +32,8 @@ struct host_changed {
 
 /* ---------------- features ---------------- */
 
+struct command;
+
 /* A part of the scheduler that the engine does not need to know: placement, pruning, reconciliation, ...
  * core/features.c lists them all; they are called in its order. Any function may be NULL. */
 struct sched_feature {
@@ -50,6 +52,8 @@ struct sched_feature {
     /* These two are called immediately, and must not change tasks. See instances_created() and job_changed(). */
     void (*on_instances_created)(struct sched *s, const struct config *config, uint32_t n, int32_t version);
     void (*on_job_changed)(struct sched *s, const struct api_job_key *key);
+    /* A command is about to accept this valid config. The feature may warn, or fail the command and return false. */
+    bool (*accepts_config)(struct command *c, const struct api_task_config *task);
     /* All changes of the step have been announced: the last chance to add effects. Must not change tasks. */
     void (*on_step_end)(struct sched *s);
 };
@@ -145,6 +149,7 @@ struct sched {
     struct downloads *downloads;
     struct placement *placement;
     struct storage_checks *storage_checks;
+    struct directory_upkeep *directory_upkeep;
     struct reconcile *reconcile;
     struct history *history;
     struct gate *gate;
@@ -174,6 +179,7 @@ struct sched {
     struct host_checks *host_checks;
     struct notices *notices;
     struct route_certificates *certificates;
+    struct offsite *offsite;
     struct problems *problems;
     struct agent_problems *agent_problems;
     struct time_limits *time_limits;

@@ -10,6 +10,9 @@
 /* Where the volume appears in the sandbox. */
 #define DATA_DIRECTORY "data"
 
+/* In place of an instance's number: the job key is that of a shared directory (core/volumes/directories.h). */
+enum { SHARED_DIRECTORY = -1 };
+
 /* 0: the task, which may be NULL, has no volume. */
 static inline int32_t task_data_mb(const struct api_task_config *task)
 {

@@ -177,6 +177,7 @@ static void note_effect(struct rig *r, const struct effect *e)
         r->revives++;
         return;
     case EFFECT_CERTIFICATE:
+    case EFFECT_OFFSITE:
         buf_adds(&r->trace, "obtain a certificate\n");
         return;
     case EFFECT_SECRETS:

@@ -116,7 +116,7 @@ static enum status look(struct transfer_watch *w)
     struct api_response *r;
     struct api_job_key job = w->key->job;
     if (is_interrupted && !w->has_aborted) {
-        struct api_abort_volume_transfer_args args = { &job, true, w->transfer.instance };
+        struct api_abort_volume_transfer_args args = { .job = &job, true, w->transfer.instance };
         (void)rpc_ask(w->cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &a, &r);
         w->has_aborted = true;
     }

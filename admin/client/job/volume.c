@@ -142,7 +142,8 @@ static enum status select_volumes(struct cluster *c, struct api_volumes_result *
         const struct api_persistent_volume *v = &list->volumes[i];
         if (i && !o.all && v[-1].instance == v->instance)
             return fail(STATUS_PARAMETER, "%s has several volumes. Choose one with --id.", instance_text(c, v));
-        st = rpc_try(c, API_METHOD_DELETE_VOLUME, &(struct api_delete_volume_args){ &o.key.job, v->id });
+        st = rpc_try(c, API_METHOD_DELETE_VOLUME,
+                     &(struct api_delete_volume_args){ .job = &o.key.job, .volume_id = v->id });
     }
     return st;
 }
@@ -163,7 +164,8 @@ static enum status confirm_deletion(struct cluster *c, const struct api_volumes_
 
     for (const struct api_persistent_volume *v = chosen->volumes; v < chosen->volumes + chosen->n_volumes; v++) {
         rpc_resume_warnings(NULL);
-        rpc_preview(c, API_METHOD_DELETE_VOLUME, &(struct api_delete_volume_args){ &o.key.job, v->id });
+        rpc_preview(c, API_METHOD_DELETE_VOLUME,
+                    &(struct api_delete_volume_args){ .job = &o.key.job, .volume_id = v->id });
     }
     rpc_resume_warnings(NULL);
     const char *question = arena_strf(&client.arena, "Destroy %s of %s, with all data?",
@@ -188,7 +190,7 @@ static enum status delete_volumes(void)
     for (uint32_t i = 0; i < chosen.n_volumes && !st; i++) {
         struct api_persistent_volume *v = &chosen.volumes[i];
         struct api_response *r;
-        struct api_delete_volume_args args = { &o.key.job, v->id };
+        struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = v->id };
         if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
         if (!o.dry_run) v->state = API_VOLUME_STATE_DELETING;
         if (!st && !client.json)

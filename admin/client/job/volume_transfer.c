@@ -295,7 +295,7 @@ static enum status abort_transfer(void)
     enum status st = find_instance(&volume_abort);
     if (st) return st;
     struct api_response *r;
-    struct api_abort_volume_transfer_args args = { &o.key.job, true, o.key.instances[0] };
+    struct api_abort_volume_transfer_args args = { .job = &o.key.job, true, o.key.instances[0] };
     st = rpc_ask(watch.cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (client.json)

@@ -246,8 +246,8 @@ static enum status remove_job(struct runner *r, struct probe *p, const struct ta
     for (uint32_t i = 0; volumes && i < volumes->n_volumes && !st; i++)
         if (volumes->volumes[i].state != API_VOLUME_STATE_DELETING)
             st = rpc_call(r->cluster, API_METHOD_DELETE_VOLUME,
-                          &(struct api_delete_volume_args){ &p->job, volumes->volumes[i].id }, RPC_REPEAT, &r->arena,
-                          &response);
+                          &(struct api_delete_volume_args){ .job = &p->job, .volume_id = volumes->volumes[i].id },
+                          RPC_REPEAT, &r->arena, &response);
     if (st || (volumes && volumes->n_volumes)) return st;
 
     /* A rejection is retried, unless the scheduler does not know the job. */

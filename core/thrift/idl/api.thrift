@@ -812,6 +812,111 @@ struct PersistentVolume {
   17: optional bool notOffered
   /** Not stored: what its files took when its agent last measured them. Unset if that is not known. */
   37: optional i64 usedBytes
+  /** Its machine is gone. The instance waits for importVolume, or for deleteVolume. */
+  49: optional bool lost
+}
+
+/** Files beside a shared directory, which no task mounts. */
+struct DirectoryCopy {
+  1: string id
+  /** CREATING: an import fills it. READY: it is a spare. */
+  2: VolumeState state
+  3: i64 changedMs
+}
+
+/** A directory of `storage`. Methods for volumes take its key as `job`, with `shared` in place of `instance`. */
+struct SharedDirectory {
+  /** The role, the environment and the directory's name. */
+  1: JobKey key
+  /** Its files are gone. Its tasks wait for importVolume, or for deleteVolume. */
+  2: optional bool lost
+  /** It is not known to exist, and is on record only for its copies. */
+  3: optional bool absent
+  /** A job with an image has mounted it. */
+  4: optional bool forDocker
+  5: optional list<DirectoryCopy> copies
+  /** The path in -shared_storage when it was last seen. */
+  6: optional string site
+}
+
+/** What an instance does while its volume is copied off-site. */
+enum BackupMode {
+  /** The copy waits until no task uses the volume. */
+  IDLE = 0,
+  STOPPED = 1,
+  RUNNING = 2
+}
+
+/** The job field data.backup. */
+struct BackupPolicy {
+  /** Unset: after each successful run. */
+  1: optional string cron
+  2: BackupMode mode
+  /** The last copy of each of so many periods is kept. Only periods with a copy count. */
+  3: i32 keepHours
+  4: i32 keepDays
+  5: i32 keepWeeks
+  6: i32 keepMonths
+  7: i32 timeLimitSecs
+}
+
+enum OffsiteKind {
+  STATE = 0,
+  VOLUME = 1,
+  DIRECTORY = 2
+}
+
+/** What can be copied off-site: the scheduler's state, the volume of an instance, or a shared directory. */
+struct OffsiteItem {
+  1: OffsiteKind kind
+  /** Of a directory: its role, environment and name. */
+  2: optional JobKey job
+  3: optional i32 instance
+  /** False for a volume without data.backup. */
+  4: bool scheduled
+  /** A backup has been requested, or is in progress. */
+  5: bool pending
+  /** The newest copy. Unset if this cluster has made none. */
+  6: optional i64 copiedMs
+  7: optional string copyId
+  8: optional i64 bytes
+  /** What that copy lacks. */
+  9: optional string warning
+  /** Why the last attempt has failed. */
+  10: optional string error
+  /** When a copy was last read back whole, and why the last attempt has failed. */
+  11: optional i64 verifiedMs
+  12: optional string verifyError
+}
+
+struct OffsiteStatus {
+  1: bool readOnly
+  /** The tag of this cluster's copies. */
+  2: optional string clusterId
+  /** What backupOffsite has begun is not over. */
+  3: bool pending
+  4: list<OffsiteItem> items
+}
+
+/** A snapshot in the off-site repository. */
+struct OffsiteCopy {
+  1: string id
+  2: i64 timeMs
+  3: optional i32 instance
+  4: string clusterId
+  /** Of a volume: its id. */
+  5: string series
+  /** Roughly; 0: unknown. */
+  6: i64 bytes
+}
+
+struct OffsiteCopies {
+  /** Newest first. */
+  1: list<OffsiteCopy> copies
+  /** There are older ones. */
+  2: bool truncated
+  /** That of this cluster. */
+  3: optional string clusterId
 }
 
 enum TransferKind {
@@ -856,10 +961,18 @@ struct VolumeTransfer {
   14: optional string warning
   /** It has stopped the instance's task. */
   15: bool hasStopped
+  /** `job` is the key of a shared directory, and `instance` is -1. */
+  16: optional bool shared
+  /** The leader takes the client's side, for a backup or a restore. */
+  17: optional bool offsite
 }
 
 struct VolumesResult {
   1: list<PersistentVolume> volumes
+  /** Unset without -offsite_file. */
+  40: optional OffsiteStatus offsite
+  /** Unset if there are none. With `job`: those that it mounts, and the one with that key. */
+  45: optional list<SharedDirectory> directories
   /** Those in progress and the latest others, oldest first. Unset if there are none. */
   31: optional list<VolumeTransfer> transfers
 }
@@ -1013,6 +1126,8 @@ struct DeployRequest {
   7: optional bool followsUpdate
   /** Takes routes over from other jobs of the role, as soon as this one has an available instance. */
   20: optional bool takeRoutes
+  /** Lets `storage` take the place of the job's volumes, whose files are not copied. */
+  21: optional bool startEmpty
   /** Kept with the version, also if nothing else changes. */
   8: optional JobSource source
   /** Kept with a new version. Jobs that are deployed together have the same; 0: none. */
@@ -1931,6 +2046,27 @@ struct RecoveryPlan {
   1: list<RecoveryDifference> differences
 }
 
+/** A restore onto new machines. Not in Aurora. */
+struct Restore {
+  /** The off-site copy of the state, and the id of the cluster that has made it. */
+  1: string copyId
+  2: string cluster
+  /** Copies of data that are newer than this are not used. */
+  3: optional i64 untilMs
+  /** The original cluster still runs, so this one starts no scheduled cron run and writes no off-site copy. */
+  4: optional bool rehearsal
+  /** Data that is not back: ROLE/ENV/JOB/INSTANCE for a volume, and ROLE/ENV/NAME for a shared directory. */
+  5: optional list<string> awaited
+}
+
+/** Not in Aurora. */
+struct RestoreResult {
+  /** Unset: the cluster was not restored onto new machines. */
+  1: optional Restore restore
+  /** Why such a restore must not replace the present state. Unset: it may. */
+  2: optional string obstacle
+}
+
 struct StartMaintenanceResult {
   1: set<HostStatus> statuses
 }
@@ -2201,6 +2337,7 @@ union Result {
   50: VolumesResult volumesResult
   51: PinnedInstancesResult pinnedInstancesResult
   100: JobTrafficResult jobTrafficResult
+  105: OffsiteCopies offsiteCopies
   55: SecretsResult secretsResult
   56: ReencryptSecretsResult reencryptSecretsResult
   85: TokensResult tokensResult
@@ -2212,6 +2349,7 @@ union Result {
   65: WrittenBackup writtenBackup
   66: BackupPart backupPart
   67: RecoveryPlan recoveryPlan
+  120: RestoreResult restoreResult
 }
 
 struct ResponseDetail {
@@ -2352,18 +2490,24 @@ service AuroraSchedulerManager extends ReadOnlyScheduler {
   Response startJob(1: JobKey job)
   /** Removes all that is stored of a job without active tasks or a schedule. */
   Response forgetJob(1: JobKey job)
+  /** Requests an off-site copy of the instance's volume, or with `shared` of the directory `job`. listVolumes shows the outcome. */
+  Response backupVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: bool stop, 5: bool live)
+  /** The off-site copies of one instance, of all instances, or of a shared directory. The job need not exist. */
+  Response listVolumeBackups(1: JobKey job, 2: i32 instance, 3: bool shared)
+  /** Like importVolume, from an off-site copy of `source` and `sourceInstance`, which are the target by default. */
+  Response restoreVolume(1: JobKey job, 2: i32 instance, 3: bool shared, 4: string copyId, 5: JobKey source, 6: i32 sourceInstance, 7: bool stop, 8: JobConfiguration description)
   /** Destroys a volume of the job, with its data, unless a task uses it. The id is that of listVolumes. */
-  Response deleteVolume(1: JobKey job, 2: string volumeId)
+  Response deleteVolume(1: JobKey job, 2: string volumeId, 3: bool shared)
   /** Begins to send the instance's volume, or the spare volumeId, to /api/v1/transfer. One in use needs `stop` or `live`. */
-  Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live)
+  Response exportVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool live, 6: bool shared)
   /** Begins to fill a new volume for the instance from /api/v1/transfer. A job that does not exist yet needs `description`. */
-  Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description)
+  Response importVolume(1: JobKey job, 2: i32 instance, 3: bool stop, 4: JobConfiguration description, 5: bool shared)
   /** Begins to copy the instance's volume to the host, or to any other, and to restart the instance there. */
   Response moveVolume(1: JobKey job, 2: i32 instance, 3: string host)
   /** Begins to give the instance this one of its volumes. An incomplete one needs `force`. */
-  Response useVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool force)
+  Response useVolume(1: JobKey job, 2: i32 instance, 3: string volumeId, 4: bool stop, 5: bool force, 6: bool shared)
   /** Ends what one of these four methods has begun. The instance keeps its volume. */
-  Response abortVolumeTransfer(1: JobKey job, 2: i32 instance)
+  Response abortVolumeTransfer(1: JobKey job, 2: i32 instance, 3: bool shared)
   /** Stores a secret of the role or of one environment, encrypted. Takes the value as text, or else as bytes. */
   Response setSecret(1: string role, 2: string name, 3: string value, 4: binary bytes, 5: string environment)
   /** Deletes a stored secret. One that a job uses needs `force`. */
@@ -2409,6 +2553,8 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response forceTaskState(1: string taskId, 2: ScheduleStatus status)
   /** Writes a backup. In /api/v1, the response names it, and a failure is an error. */
   Response performBackup()
+  /** Requests an off-site copy of all that has a schedule, and then of the state. listVolumes shows the outcome. */
+  Response backupOffsite()
   /** Up to 1 MiB of the leader's newest backup file. */
   Response downloadBackup(1: i64 offset)
   /** The names of the backups. */
@@ -2421,6 +2567,10 @@ service AuroraAdmin extends AuroraSchedulerManager {
   Response compareRecovery()
   /** Deletes tasks of the loaded backup. */
   Response deleteRecoveryTasks(1: TaskQuery query)
+  /** Prepares the loaded backup for new machines. Its tasks will wait until their data has been imported. */
+  Response relocateRecovery(1: Restore restore)
+  /** The restore onto new machines that this cluster began with, and the data that is not back. */
+  Response getRestore()
   /** Saves the current state to a file and replaces it with the loaded backup; the scheduler then exits. */
   Response commitRecovery()
   /** Discards the loaded backup. */

@@ -162,6 +162,47 @@ struct StoredToken {
   3: list<string> earlierHashes
 }
 
+/** See core/offsite/README.md. */
+struct StoredRepository {
+  1: string clusterId
+  /** restic's id of the repository that was last opened. */
+  3: optional string id
+  /** Digests of the locations at which a repository has existed, oldest first. */
+  4: list<string> locations
+  /** By backupOffsite, until each item has its own request. */
+  5: optional bool requested
+  6: optional i64 prunedMs
+  /** Of removing old copies or their data. */
+  7: optional string cleanupError
+  8: optional i64 cleanupFailedMs
+  9: optional i64 cleanupFailingSinceMs
+}
+
+struct StoredOffsiteItem {
+  1: api.OffsiteItem item
+  /** The schedule, which is "" after each run and unset without one, and since when it has applied. */
+  2: optional string cron
+  3: optional i64 scheduledSinceMs
+  /** Scheduled times up to this one need no further attempt. */
+  4: optional i64 servedMs
+  /** A user wants a backup now. */
+  5: optional api.BackupMode request
+  6: optional i64 requestedMs
+  7: optional bool isRunning
+  /** Attempts since the last success. */
+  8: optional i32 failures
+  9: optional i64 failedMs
+  10: optional i64 failingSinceMs
+  /** Of the newest copy. */
+  11: optional string series
+  12: optional string repositoryId
+  /** Older copies have not been looked at since. */
+  13: optional bool needsRetention
+  14: optional i64 verifyAttemptMs
+  /** The end of the first successful run that no copy has followed. */
+  15: optional i64 uncopiedRunMs
+}
+
 /** See core/certificates/README.md. */
 struct StoredCertificate {
   // What has been obtained.
@@ -279,6 +320,9 @@ enum RecordKind {
   TOKEN = 4,
   ENVIRONMENT_SECRET = 5,
 
+  SHARED_DIRECTORY = 13,
+  RESTORE = 14,
+
   ROUTE_HOST = 7,
   EDGE = 8,
   CERTIFICATE = 9,
@@ -304,6 +348,11 @@ struct FeatureRecord {
   20: optional StoredToken token
   21: optional StoredSecret environmentSecret
 
+  // 50 to 54: core/volumes/restore.h.
+  50: optional api.Restore restore
+  // 45 to 49: shared directories.
+  45: optional api.SharedDirectory sharedDirectory
+
   // 30 to 39: routes.
   30: optional RouteHost routeHost
   31: optional api.Edge edge
@@ -312,6 +361,8 @@ struct FeatureRecord {
   36: optional StoredSecret sealed
 
   // 40 to 49: off-site copies.
+  40: optional StoredRepository repository
+  41: optional StoredOffsiteItem offsiteItem
 }
 
 struct RemoveTasks {

@@ -641,6 +641,7 @@ void mesos_effect(struct mesos_link *l, const struct effect *e)
     case EFFECT_REVIVE:
     case EFFECT_SECRETS:
     case EFFECT_CERTIFICATE:
+    case EFFECT_OFFSITE:
     case EFFECT_COORDINATOR:
     case EFFECT_REPLY:
     case EFFECT_TYPES:
