@@ -127,7 +127,10 @@ static bool stop_through_gate(struct sched *s, struct cron_job *j, bool even_if_
 static void replace_run(struct sched *s, struct cron_job *j, bool even_if_blocked)
 {
     j->is_at_gate = !stop_through_gate(s, j, even_if_blocked);
-    if (j->is_at_gate) return;
+    if (j->is_at_gate) {
+        record_run_waits(s, &j->job->key);
+        return;
+    }
 
     gate_withdraw_all(s, j->job->text, PARTY_CRON);
     record_run_replaced(s, &j->job->key);
@@ -215,16 +218,17 @@ static void hold_places(struct sched *s, const struct job *job, const struct tas
     }
 }
 
-/* The wait itself is not stored, but the verdict that it has caused is: PENDING, although no task is. That tells it
- * from a run that was due while there was no leader, which is skipped. */
+/* A run that was waiting goes on, unlike one that was due while there was no leader. */
 static bool run_was_at_gate(const struct sched *s, const struct cron_job *j)
 {
     const struct job *job = j->job;
-    if (!job->record || job->record->reason != API_JOB_REASON_PENDING) return false;
-    if (job->n_in[API_SCHEDULE_STATUS_PENDING]) return false;
+    const struct api_stored_run *run = job->record ? run_in_progress(job->record) : NULL;
+    if (!run) return false;
+    if (run->successor_waits) return true;
 
-    const struct api_stored_run *run = run_in_progress(job->record);
-    if (!run || !j->zone) return false;
+    /* Releases before 0.7 store only the verdict that the wait has caused: PENDING, although no task is. */
+    if (job->record->reason != API_JOB_REASON_PENDING || job->n_in[API_SCHEDULE_STATUS_PENDING] || !j->zone)
+        return false;
     int64_t due_ms = schedule_next(&j->schedule, j->zone, run->started_ms);
     return due_ms >= 0 && due_ms <= s->wall_ms;
 }

@@ -329,6 +329,24 @@ bool deployment_may_begin(struct command *c, const struct api_job_key *key)
     return job_not_updating(c, key) && (store_cron_job(c->s->store, key) || job_is_settled(c, key));
 }
 
+static struct surge_change surge_change_of(const struct deployment *d)
+{
+    return (struct surge_change){ .config = d->update.config,
+                                  .replaced = d->update.diff.changed,
+                                  .extras = deployment_count_extras(d),
+                                  .is_default = deployment_surge(d).is_default,
+                                  .added = (int32_t)ranges_count(&d->update.diff.added),
+                                  .size =
+                                      d->update.diff.removed.n ? d->update.diff.removed.v[0]->instance_id : INT32_MAX };
+}
+
+/* The update must keep what its plan has promised: core/gate/surge.h. */
+static void note_promised_size(struct sched *s, const struct deployment *d)
+{
+    struct surge_change change = surge_change_of(d);
+    if (change.extras && !change.is_default && surge_keeps_size(s, change)) record_update_keeps_size(s, d->job->key);
+}
+
 struct api_job_update_key *deployment_execute(const struct deployment *d, struct command *c)
 {
     if (d->under_way && d->request->even_if_blocked) update_unblock(c, d->under_way);
@@ -345,6 +363,7 @@ struct api_job_update_key *deployment_execute(const struct deployment *d, struct
         break;
     case API_DEPLOY_ACTION_UPDATE:
         if (update_settings_ok(c, &d->update)) started = update_start(c, d->update, terms->message);
+        if (started && !c->ev->command.options.dry_run) note_promised_size(c->s, d);
         break;
     case API_DEPLOY_ACTION_NONE:
         if (d->settings_version && !command_is_dry(c, "change the update settings."))
@@ -369,13 +388,7 @@ int32_t deployment_count_extras(const struct deployment *d)
 
 static void preview_surge(const struct deployment *d, struct command *c)
 {
-    struct surge_change change = { .config = d->update.config,
-                                   .replaced = d->update.diff.changed,
-                                   .extras = deployment_count_extras(d),
-                                   .is_default = deployment_surge(d).is_default,
-                                   .added = (int32_t)ranges_count(&d->update.diff.added),
-                                   .size = d->update.diff.removed.n ? d->update.diff.removed.v[0]->instance_id
-                                                                    : INT32_MAX };
+    struct surge_change change = surge_change_of(d);
     if (change.extras && !d->under_way) surge_preview(c, change);
 }
 

@@ -18,13 +18,15 @@
 #include "core/thrift/job_options.h"
 #include "core/thrift/task_data.h"
 #include "core/thrift/task_routes.h"
+#include "core/tasks/update_configs.h"
 
 #include <assert.h>
 
 enum {
     REVIEW_MS = 1000,
-    PATIENCE_MS = 5 * 60 * 1000, /* with an instance that has an agent, but does not become available */
-    TAKEOVER_MS = 15 * 1000,     /* after a registration, until drains have asked for their extras again */
+    PATIENCE_MS = 5 * 60 * 1000,   /* with an instance that has an agent, but does not become available */
+    FULL_SIZE_MS = 15 * 60 * 1000, /* for which an update waits for room that it has lost since its plan */
+    TAKEOVER_MS = 15 * 1000,       /* after a registration, until drains have asked for their extras again */
 };
 
 /* A job that has extras. */
@@ -275,12 +277,21 @@ bool surge_is_hopeless(struct sched *s, const struct wish *w)
     return false;
 }
 
+/* An update whose plan has promised the full size waits for lost room to return. In the end it must complete. */
+static bool update_keeps_size(const struct sched *s, const struct job *j)
+{
+    const struct api_job_update_details *d = j->active_update;
+    if (!d || !j->record || !j->record->update_keeps_size || update_turned_back(d)) return false;
+    return update_idle_ms(s, d) < FULL_SIZE_MS;
+}
+
 bool surge_would_give_way(struct sched *s, const struct wish *w)
 {
     enum { TASK_AND_EXTRA = 2 };
     const struct job *j = store_job_of(w->task);
     if (!j->n_extra || (!w->has_own_surge && !surge_may_never_end(w->successor))) return false;
     if (party_of(w) == PARTY_UPDATE && update_has_default_surge(j)) return true;
+    if (party_of(w) == PARTY_UPDATE && update_keeps_size(s, j)) return false;
     return job_has_available(s, j, TASK_AND_EXTRA + 1, -1);
 }
 
@@ -432,6 +443,14 @@ bool surge_may_never_end(const struct config *config)
     return config_fixed_ports(config) || config_has_limit_constraint(config->api);
 }
 
+/* Whether an update has stopped the instance after a plan that did not promise the full size. */
+static bool may_count_on_extra(struct sched *s, const struct job *j, const struct task *pending)
+{
+    if (j->record && j->record->update_keeps_size) return false;
+    const struct hold *h = hold_of(s, &j->key, pending->instance_id);
+    return h && h->was_found && h->predecessor && task_killing_update(h->predecessor).p;
+}
+
 /* Whether an extra that serves must give up the only place where the pending instance fits. */
 static bool must_give_way(struct sched *s, const struct job *j, const struct task *pending)
 {
@@ -445,6 +464,10 @@ static bool must_give_way(struct sched *s, const struct job *j, const struct tas
     /* The last task that serves stays, unless the user has accepted the outage. */
     bool has_consent = r && (r->wish.even_if_blocked || r->wish.cause == GATE_AURORA_UPDATE);
     if (!has_consent && !job_has_available(s, j, 2, -1)) return false;
+    if (!has_consent && update_keeps_size(s, j)) return false;
+
+    /* A replacement that has begun is completed, even if its update is over. */
+    if (may_count_on_extra(s, j, pending)) return true;
 
     /* An update or a restart that is waiting for the instance could not complete otherwise. */
     return r || surge_may_never_end(pending->config);

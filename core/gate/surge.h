@@ -7,7 +7,8 @@
  * Extras are removed in one place, whatever became of their update or drain: when nothing wants them any more, and no
  * regular instance that may still become available depends on them. So an extra stands in until its instance has a
  * place. It gives up the only place that there is just for an update or a restart, which could not complete otherwise,
- * and if surge_may_never_end(); but not while it is the last task that serves. */
+ * and if surge_may_never_end(); but not while it is the last task that serves. An update whose plan has not
+ * warned of that first waits for other room. */
 #ifndef AURORA_CORE_GATE_SURGE_H
 #define AURORA_CORE_GATE_SURGE_H
 

@@ -138,12 +138,18 @@ static int64_t places_gained(const struct preview *x, uint32_t i)
     return (int64_t)x->freed[i] - 1 + (i ? 0 : x->freed_by_removals);
 }
 
-/* Until all agents have made their offers, a new leader takes them for full. So it can only confirm enough room. */
-static void warn_of_unknown_places(struct command *c, const struct preview *x)
+/* Whether the places found so far leave room for the extras before and after each stop. */
+static bool has_enough_places(const struct preview *x)
 {
     int64_t places = (int64_t)x->free_now - x->change.added;
     for (uint32_t i = 0; i < x->n && places >= x->change.extras; i++) places += places_gained(x, i);
-    if (!x->n || places >= x->change.extras) return;
+    return !x->n || places >= x->change.extras;
+}
+
+/* Until all agents have made their offers, a new leader takes them for full. So it can only confirm enough room. */
+static void warn_of_unknown_places(struct command *c, const struct preview *x)
+{
+    if (has_enough_places(x)) return;
     command_warn(c, STR("update.surge: the leader is new, and does not know yet whether an extra instance fits"));
 }
 
@@ -191,12 +197,9 @@ static void release_preview(struct sched *s, struct long_command *l)
     free(x);
 }
 
-void surge_preview(struct command *c, struct surge_change change)
+static struct preview *new_preview(struct sched *s, struct surge_change change)
 {
-    static const struct long_command_kind kind = { examine_next_agents, finish_preview, release_preview };
     assert(change.extras > 0);
-    if (!long_commands_have_room(c->s)) return;
-
     struct preview *x = xcalloc(1, sizeof(*x));
     x->change = change;
     x->change.config = config_ref(change.config);
@@ -208,8 +211,23 @@ void surge_preview(struct command *c, struct surge_change change)
         x->freed[x->n] = 1;
     }
 
-    struct fit_question q = fit_question_for(c->s, change.config, -1);
-    (void)fit_count_siblings(c->s, &q, &x->siblings);
+    struct fit_question q = fit_question_for(s, change.config, -1);
+    (void)fit_count_siblings(s, &q, &x->siblings);
+    return x;
+}
+
+void surge_preview(struct command *c, struct surge_change change)
+{
+    static const struct long_command_kind kind = { examine_next_agents, finish_preview, release_preview };
+    if (!long_commands_have_room(c->s)) return;
     command_fix_revision(c);
-    long_command_start(c, &x->command, &kind);
+    long_command_start(c, &new_preview(c->s, change)->command, &kind);
+}
+
+bool surge_keeps_size(struct sched *s, struct surge_change change)
+{
+    struct preview *x = new_preview(s, change);
+    bool keeps_size = examine_next_agents(s, &x->command) == SLICE_LAST && has_enough_places(x);
+    release_preview(s, &x->command);
+    return keeps_size;
 }

@@ -16,5 +16,7 @@ struct surge_change {
 
 /* Must be the command's last call, and may respond in a later step. */
 void surge_preview(struct command *c, struct surge_change change);
+/* Whether that preview finds all its places. It is false if that takes more than one step. */
+bool surge_keeps_size(struct sched *s, struct surge_change change);
 
 #endif

@@ -193,7 +193,15 @@ void record_update_began(struct sched *s, const struct api_job_key *key, int32_t
                                  .instance_ids = r->instance_ids,
                                  .stopped = r->stopped };
     r->before_update = r->has_goal && r->goal != API_JOB_GOAL_RUNNING ? &idle : NULL;
+    r->has_update_keeps_size = r->update_keeps_size = false;
     adopt_service(s, r, instances, kept, version);
+    record_store(s, r);
+}
+
+void record_update_keeps_size(struct sched *s, const struct api_job_key *key)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    THRIFT_SET(r, update_keeps_size, true);
     record_store(s, r);
 }
 

@@ -85,6 +85,8 @@ void record_settings_changed(struct sched *s, const struct api_job_key *key, str
 /* Precedes the update's first event. */
 void record_update_began(struct sched *s, const struct api_job_key *key, int32_t instances,
                          const struct instance_set *kept, struct deployed_version version);
+/* The plan of that update has not warned that the job will be short of instances. */
+void record_update_keeps_size(struct sched *s, const struct api_job_key *key);
 void record_update_changed(struct sched *s, const struct api_job_update_details *d);
 
 /* ---------------- versions: versions.c ---------------- */
@@ -146,8 +148,9 @@ enum api_job_state state_after_run(enum api_job_reason outcome);
 /* As clients see it, in `a`. */
 struct api_job_run run_describe(const struct api_stored_run *run, struct arena *a);
 
-/* What cron reports when a run is due: it is skipped, it replaces the one in progress, or it cannot be created. */
+/* What cron reports when a run is due: it is skipped, waits, replaces the one in progress, or cannot be created. */
 void record_run_skipped(struct sched *s, const struct api_job_key *key);
+void record_run_waits(struct sched *s, const struct api_job_key *key);
 void record_run_replaced(struct sched *s, const struct api_job_key *key);
 void record_run_not_created(struct sched *s, const struct api_job_key *key, struct str why);
 

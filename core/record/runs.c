@@ -170,6 +170,15 @@ void record_run_skipped(struct sched *s, const struct api_job_key *key)
     record_store(s, r);
 }
 
+void record_run_waits(struct sched *s, const struct api_job_key *key)
+{
+    struct api_job_record *r = record_load(s, key, &s->step.scratch);
+    struct api_stored_run *run = run_in_progress(r);
+    if (!run || run->successor_waits) return;
+    THRIFT_SET(run, successor_waits, true);
+    record_store(s, r);
+}
+
 void record_run_replaced(struct sched *s, const struct api_job_key *key)
 {
     struct api_job_record *r = record_load(s, key, &s->step.scratch);

@@ -44,3 +44,14 @@ const struct api_task_config *replacement_config(const struct sched *s, const st
     const struct api_task_config *after = update_config_after(d, t->instance_id);
     return !after || update_is_active(d) ? after : t->config->api;
 }
+
+int64_t update_idle_ms(const struct sched *s, const struct api_job_update_details *d)
+{
+    int64_t progress_ms = d->update_events[d->n_update_events - 1].timestamp_ms;
+    if (d->n_instance_events && d->instance_events[d->n_instance_events - 1].timestamp_ms > progress_ms)
+        progress_ms = d->instance_events[d->n_instance_events - 1].timestamp_ms;
+
+    /* The clock of an earlier leader may have been ahead of ours. */
+    if (progress_ms > s->wall_ms) return s->mono_ms - s->leading_ms;
+    return s->wall_ms - progress_ms;
+}

@@ -10,6 +10,8 @@ const struct api_task_config *update_config_after(const struct api_job_update_de
 
 /* Whether the update has been turned back, whatever its state is now. */
 bool update_turned_back(const struct api_job_update_details *d);
+/* The time since its last event. */
+int64_t update_idle_ms(const struct sched *s, const struct api_job_update_details *d);
 /* The configuration that replaces a task that an update has killed. NULL if the update removes the instance, or if no
  * update has killed the task. */
 const struct api_task_config *replacement_config(const struct sched *s, const struct task *t);

@@ -80,6 +80,8 @@ struct StoredRun {
   5: i32 release
   6: i32 skipped
   7: optional api.TaskExit lastExit
+  /** The next run is due, and waits until it can replace this one. */
+  8: optional bool successorWaits
 }
 
 /** The fields of JobRecord that an update replaces, for a job that was stopped or had ended. */
@@ -131,6 +133,8 @@ struct JobRecord {
   22: optional i64 killedMs
   /** Newest first. */
   23: optional list<api.JobRestart> restarts
+  /** The plan of its last update found room for the extras beside all instances. */
+  24: optional bool updateKeepsSize
 }
 
 struct SaveJobRecord {
