@@ -438,9 +438,7 @@ bool drain_plan_hold(struct sched *s, struct drain_plan *plan, struct planned_pl
         if (!step_has_capacity(&s->step)) return false;
         s->step.sla_looks += FIT_LOOKS;
 
-        /* A place that is not free yet would keep the others from the host. */
         const struct place *p = plan->places;
-        if (p->needs_preemption) continue;
 
         const struct job *j = store_job(s->store, p->group->config->api->job);
         const struct task *t = j ? store_job_instance(j, p->group->tasks->instance) : NULL;

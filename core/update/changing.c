@@ -303,9 +303,12 @@ static bool was_pending_at(const struct task *t, int64_t ms)
 static bool is_displaced(struct sched *s, const struct instance *i, const struct job *j)
 {
     int64_t began_ms = i->updater->details->update->summary->state->created_timestamp_ms, gained = 0, lost = 0;
+    struct fit_agent home = { 0 };
+    (void)fit_home(s, i->target, i->id, &home);
     for (const struct task *t = store_job_previous(j, NULL); t; t = store_job_previous(j, t)) {
         s->step.sla_looks++;
-        gained += task_is_available(s, t) && was_pending_at(t, began_ms);
+        bool may_have_its_place = !home.host || str_eq(t->slave_host, home.host->host);
+        gained += may_have_its_place && task_is_available(s, t) && was_pending_at(t, began_ms);
         lost += t->status == API_SCHEDULE_STATUS_PENDING && task_last_event_ms(t) > began_ms;
     }
     return gained > 0 && gained >= lost;

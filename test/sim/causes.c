@@ -89,6 +89,14 @@ static void rare_coincidences_break_no_rule(void **state)
         7300062, /* the leader fails after a drain has preempted */
         8120040, /* an instance takes its place back beside a task in doubt */
         8110449, /* an instance grows where another one ran long ago */
+        9200005, /* a drain takes the room on which the plan of a surge has counted */
+        9200106, /* the agent of a stopping instance dies, and the extra has the only place */
+        9200528, /* an update is aborted while an instance counts on the place of its extra */
+        9200177, /* a drained task has lost its room, and a neighbor is replaced in place */
+        8120599, /* the leader fails after a cron run has preempted */
+        8400721, /* an instance that has lost its place is exported */
+        8410519, /* a version that fits nowhere is forced, and rolled back */
+        8420158, /* a drain has planned places that need a preemption */
     };
     for (size_t i = 0; i < sizeof(seeds) / sizeof(*seeds); i++) {
         char why[256] = "";

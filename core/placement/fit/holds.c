@@ -448,7 +448,8 @@ static bool returns_before(const struct hold *place, const struct hold *other)
     bool is_newcomer = other->wait || other->state == HOLD_RETAINED;
     if (other->state == HOLD_COMMITTED)
         is_newcomer = other->predecessor && (!is_on_old_host(other) || has_grown(other));
-    if (!is_newcomer || place->state != HOLD_PLACE || !is_on_old_host(place) || has_grown(place)) return false;
+    bool is_place = place->state == HOLD_PLACE || (place->state == HOLD_COMMITTED && other->state == HOLD_COMMITTED);
+    if (!is_newcomer || !is_place || !is_on_old_host(place) || has_grown(place)) return false;
 
     /* A place that was lost long before the stop has no right to the room that the stop frees. */
     if (other->was_found && !place->is_claim &&
@@ -549,7 +550,8 @@ milli holds_leave_to_transfer(const struct sched *s, struct fit_agent agent, con
 {
     const struct held_host *host = find_host(s, agent.host->host);
     const struct listed_transfer *t = transfer_of_instance(s, v->job, v->instance);
-    milli left = host && host->is_awaited ? 0 : offered, own = 0;
+    milli left = host && host->is_awaited ? 0 : offered, own = 0, unpromised = offered;
+    bool has_promise = false;
     for (const struct hold *h = holds_on(s, agent.host->host); h; h = h->next) {
         if (!hold_is_on(h, &agent) || (h->task && h->task->group->secrets.error.p)) continue;
         milli kept = h->request.total[kind] - h->occupied.total[kind] - hold_lent_to_transfer(s, h, kind);
@@ -557,14 +559,18 @@ milli holds_leave_to_transfer(const struct sched *s, struct fit_agent agent, con
 
         /* Room that is still being collected may never be complete, so it delays no transfer. */
         bool is_complete = h->state == HOLD_PLACE && h->prospect != PROSPECT_NONE && kept <= offered;
-        if (t && t->blocks_launch && h->instance == v->instance && job_key_eq(h->config->api->job, v->job))
+        if (t && t->blocks_launch && h->instance == v->instance && job_key_eq(h->config->api->job, v->job)) {
             own += kept;
-        else if (hold_is_promise(h) || h->state == HOLD_READY || h->state == HOLD_CLEARING || is_complete)
+            has_promise |= hold_is_promise(h);
+        } else if (hold_is_promise(h) || h->state == HOLD_READY || h->state == HOLD_CLEARING || is_complete) {
             left -= kept;
+            if (hold_is_promise(h)) unpromised -= kept;
+        }
     }
 
-    /* The place of the instance itself is there for a transfer that keeps it stopped. */
-    if (own > offered) own = offered;
+    /* The place of the instance itself is there for a transfer that keeps it stopped, unless it has lost that place. */
+    milli most = has_promise ? offered : unpromised;
+    if (own > most) own = most > 0 ? most : 0;
     return left > own ? left : own;
 }
 

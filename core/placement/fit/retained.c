@@ -7,6 +7,7 @@
 #include "core/tasks/tasks.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
+#include "core/placement/fit/filter.h"
 
 #include <assert.h>
 
@@ -46,6 +47,13 @@ static bool gives_room_back(const struct retention *r, int32_t instance)
     return !update_config_before(r->update, instance) && update_config_after(r->update, instance);
 }
 
+/* The hold of a version that may not run on its agent keeps nothing there. */
+static bool suits_its_agent(const struct sched *s, const struct hold *h)
+{
+    const struct api_host_attributes *host = h->config->api->n_constraints ? hold_agent(s, h).host : NULL;
+    return !host || filter_host(host, h->config->api);
+}
+
 static void deduct(const struct sched *s, struct hold *first, const struct job *j, struct request used)
 {
     for (struct hold *h = first; h; h = h->next)
@@ -74,7 +82,7 @@ static void resize(struct sched *s, const struct retention *r, const struct job 
     }
     for (const struct hold *h = all; h; h = h->next) {
         if ((h->state != HOLD_COMMITTED && h->state != HOLD_THROTTLED) || !str_eq(h->agent_id, agent.id)) continue;
-        if (job_key_eq(h->config->api->job, &j->key) && gives_room_back(r, h->instance))
+        if (job_key_eq(h->config->api->job, &j->key) && gives_room_back(r, h->instance) && suits_its_agent(s, h))
             deduct(s, first, j, h->request);
     }
     s->step.sla_looks += ROOM_LOOKS * tasks.n;
@@ -116,13 +124,7 @@ void retained_on_host_changed(struct sched *s, struct str host)
 
 static int64_t time_left_ms(const struct sched *s, const struct api_job_update_details *d)
 {
-    int64_t progress_ms = d->update_events[d->n_update_events - 1].timestamp_ms;
-    if (d->n_instance_events && d->instance_events[d->n_instance_events - 1].timestamp_ms > progress_ms)
-        progress_ms = d->instance_events[d->n_instance_events - 1].timestamp_ms;
-
-    /* The clock of an earlier leader may have been ahead of ours. */
-    if (progress_ms > s->wall_ms) return PATIENCE_MS - (s->mono_ms - s->leading_ms);
-    return PATIENCE_MS - (s->wall_ms - progress_ms);
+    return PATIENCE_MS - update_idle_ms(s, d);
 }
 
 static void on_lapse(struct sched *s, struct sched_timer *t)
@@ -191,7 +193,7 @@ static struct hold *review(struct sched *s, struct retention *r, const struct ta
     if (t->status != API_SCHEDULE_STATUS_KILLING) return NULL;
 
     const struct hold *next = hold_of(s, task_job(t), t->instance_id);
-    if (next && covers(s, next->config, t->config)) return NULL;
+    if (next && suits_its_agent(s, next) && covers(s, next->config, t->config)) return NULL;
     if (!was_killed_by(r, t) || update_turned_back(r->update)) return NULL;
 
     /* A stop is progress too, however long the instance has waited for it. */

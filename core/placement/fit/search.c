@@ -295,7 +295,8 @@ bool fit_has_sibling_with_room(struct sched *s, const struct room_wait *w, fit_l
         aggregate_release(&siblings);
 
         /* While the wait itself collects, a second hold would only keep more room idle. */
-        if (a.verdict == FIT_YES || (a.can_collect && w->hold->state != HOLD_COLLECTING)) return true;
+        bool may_collect = a.can_collect || (a.port.is_unseen && store_batch_tasks_on_agents(s->store));
+        if (a.verdict == FIT_YES || (may_collect && w->hold->state != HOLD_COLLECTING)) return true;
     }
     return false;
 }
