@@ -30,6 +30,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar
 
+
+def shared_flags(program: str) -> list[str]:
+    """Those that the trial has in common with a server."""
+    lines = Path(__file__).resolve().with_name(f"{program}.flags").read_text(encoding="utf-8").splitlines()
+    return [line for line in lines if line.startswith("-")]
+
+
 T = TypeVar("T")
 HELLO = Path(__file__).with_name("hello.json").resolve()
 JOB = json.loads(HELLO.read_bytes())["description"]["key"]
@@ -39,10 +46,9 @@ WAIT_S, PROGRESS_S = 120, 5
 FIXED_PORTS = "1024-9999"
 EDGE_PORTS = 18080, 18443  # outside FIXED_PORTS, which jobs may need
 EDGE_CALLED = rb"INFO following |WARNING no changes from a scheduler"
-# Loopback addresses as host names: they are distinct, and links to the ports of tasks work.
-ATTRIBUTES = "--attributes=host:127.0.0.%d;rack:r%d;zone:a"
-AGENTS = ["--agents=2", "--agent-hostname=127.0.0.%d", f"--shared-ports=[{FIXED_PORTS}]", "--stop-gracefully",
-          "--gc-delay=7days", ATTRIBUTES]
+STEADY_S, MAX_EARLY_EXITS = 10, 5  # a program that keeps exiting sooner than that is not started again
+NAMED_AGENTS = [*shared_flags("mesos-local"), "--agents=2", f"--shared-ports=[{FIXED_PORTS}]"]
+AGENTS = [option.partition(";aurora_dns:")[0] for option in NAMED_AGENTS]
 # mesos-local --private refuses the parameters and volumes that would give a job root.
 CONTAINERS = ["-allowed_container_types=MESOS,DOCKER", "-allow_docker_parameters=true", "-allow_container_volumes=true"]
 
@@ -117,12 +123,25 @@ class Process:
     def __init__(self, name: str, argv: list[str], folder: str, env: dict[str, str] | None = None) -> None:
         self.name, self.log = name, os.path.join(folder, f"{name}.log")
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("LIBPROCESS_")}
+        self.argv, self.env, self.early_exits = argv, inherited | (env or {}), 0
+        self.spawn()
+
+    def spawn(self) -> None:
+        self.started = time.monotonic()
         with open(self.log, "ab") as log:
             os.fchmod(log.fileno(), 0o600)
             self.shown_bytes = log.tell()
-            self.popen = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                          start_new_session=True, preexec_fn=die_with_parent,
-                                          env=inherited | (env or {}))
+            self.popen = subprocess.Popen(self.argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                          start_new_session=True, preexec_fn=die_with_parent, env=self.env)
+
+    def restart_if_exited(self) -> None:
+        if self.popen.poll() is None:
+            return
+        self.early_exits = self.early_exits + 1 if time.monotonic() < self.started + STEADY_S else 0
+        if self.early_exits > MAX_EARLY_EXITS:
+            self.check()
+        say(f"warning: {self.name} exited with status {self.popen.returncode}, and starts again; see {self.log}")
+        self.spawn()
 
     def check(self) -> None:
         if self.popen.poll() is not None:
@@ -194,9 +213,12 @@ class Run:
         self.processes.append(p)
         return p
 
-    def check(self) -> None:
+    def check(self, restarts: bool = False) -> None:
         for p in self.processes:
-            p.check()
+            if restarts:
+                p.restart_if_exited()
+            else:
+                p.check()
             p.show_warnings()
         if self.edge and self.edge.popen.poll() is not None:
             say(f"warning: the edge has ended, so nothing serves routes; see {self.edge.log}")
@@ -260,23 +282,19 @@ class Run:
         if not scheduler:
             raise SystemExit(f"{self.build} has no aurora-scheduler; name its directory with --build")
         ports = ",".join([FIXED_PORTS, *(f"{port}-{port}" for port in more_ports)])
-        names = [f"{ATTRIBUTES};aurora_dns:127.0.0.%d", f"--dns-port={self.dns}"] if has_names else []
-        environment = self.start_mesos([*AGENTS, *names, f"--shared-ports=[{ports}]"])
+        agents = [*NAMED_AGENTS, f"--dns-port={self.dns}"] if has_names else AGENTS
+        environment = self.start_mesos([*agents, f"--shared-ports=[{ports}]"])
         logins = self.prepare_logins() if has_logins else []
         self.start("aurora-scheduler", self.with_user_flags(
                    [scheduler, "-cluster_name=local", "-ip=127.0.0.1", "-hostname=127.0.0.1",
-                    "-allowed_hosts=localhost", "-enable_task_exec", *logins,
+                    "-allowed_hosts=localhost", *shared_flags("scheduler"), *logins,
                     f"-http_port={self.http}", f"-mesos_master_address=127.0.0.1:{self.mesos}",
-                    f"-native_log_file_path={self.folder}/log", "-enable_mesos_fetcher=true",
-                    "-mesos_role=aurora", *CONTAINERS, *self.prepare_storage(),
+                    f"-native_log_file_path={self.folder}/log", *CONTAINERS, *self.prepare_storage(),
                     "-thermos_executor_path=/dev/null",  # for .aurora files; mesos-local simulates their tasks
                     f"-secrets_key_file={self.folder}/secrets.key",
                     f"-secrets_dir={self.folder}/secrets", f"-dns_port={self.dns}",
-                    # The new master knows nothing of the last run's tasks: ask soon, and do not hold it against
-                    # them that they were lost.
-                    "-reconciliation_initial_delay=1secs", "-mass_failure_max_tasks=0",
-                    "-flapping_task_threshold=1secs",
-                    "-initial_flapping_task_delay=1secs", "-max_flapping_task_delay=5secs"]),
+                    # Someone who tries jobs out should not wait for a restart.
+                    "-flapping_task_threshold=1secs", "-max_flapping_task_delay=5secs"]),
                    environment)
         self.wait_for("the scheduler is registered", lambda: get(self.http, "/leaderhealth"))
 
@@ -495,7 +513,7 @@ def main() -> None:
         say("Ctrl-C stops everything. The next run finds the job again.")
         while not a.once:
             time.sleep(0.5)
-            run.check()
+            run.check(restarts=True)
     finally:
         say("\nstopping")
         run.stop_all()

@@ -84,7 +84,8 @@ static void review_parameters(struct review *r)
         /* The scheduler accepts a parameter without a name. */
         const char *name = arena_str(r->arena, docker->parameters[i].name).p;
         const char *value = arena_str(r->arena, docker->parameters[i].value).p;
-        if (!options_confined_allows(name ? name : "", value ? value : "", &r->why)) refuse(r);
+        if (!options_confined_allows(runner_config(r->advisor->runner), name ? name : "", value ? value : "", &r->why))
+            refuse(r);
     }
 }
 

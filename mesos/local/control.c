@@ -480,6 +480,7 @@ static int dispatch(struct control *c)
 {
     bool known = false;
     struct str path = c->r->path;
+    if (!c->w->options.control && str_has_prefix(path, "/control/")) return refuse(c, 404, "no such endpoint");
     if (str_eq(c->r->method, STR("GET")) && add_given_response(c)) return 200;
     if (path.n > 9 && memcmp(path.p, "/sandbox/", 9) == 0 && str_eq(c->r->method, STR("GET"))) return get_sandbox(c);
     for (size_t i = 0; i < sizeof(endpoints) / sizeof(*endpoints); i++) {

@@ -3,8 +3,10 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/quantity.h"
+#include "mesos/local/agent/network/port_list.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 enum kind { TEXT, PORT, COUNT, SEED, DURATION, SWITCH, SCRIPT };
 
@@ -63,6 +65,18 @@ static const struct option options[] = {
     { "authenticate", SWITCH, AT(authenticate), NULL, "frameworks must authenticate" },
     { "private", TEXT, AT(private_file), NULL,
       "file to which a new TLS key and certificate are written; only their holders may connect" },
+    { "keep-key", SWITCH, AT(keep_key), NULL, "use the file of --private as it is, if it exists" },
+    { "control", SWITCH, AT(control), "true", "serve /control/, with which tests inject faults" },
+    { "server", SWITCH, AT(server), NULL,
+      "isolate tasks, and offer the machine's cpus, mem and disk where --agent-resources omits them; needs root and "
+      "--private" },
+    { "max-processes", COUNT, AT(max_processes), "0",
+      "processes and threads of a container, and with --server of a command; 0: any number" },
+    { "reserved-accounts", TEXT, AT(reserved_accounts), "",
+      "users and groups as which no task runs, like \"aurora,docker\"; needs --private" },
+    { "public-ports", TEXT, AT(public_ports), "",
+      "ports that containers publish on all addresses, like \"5432,8000-8010\"" },
+    { "fetch-ca", TEXT, AT(fetch_ca), NULL, "file with CAs that the fetcher trusts besides those in /etc/ssl/certs" },
     { "calls", TEXT, AT(calls), NULL, "file to which each message of a scheduler is appended: its name, and base64" },
     { "seed", SEED, AT(seed), NULL, "seed of all random numbers; by default from the clock" },
     { "verbose", SWITCH, AT(verbose), NULL, "log each task and offer" },
@@ -172,6 +186,18 @@ static bool check(const struct options *o, struct buf *err_text)
     if (strcmp(engine, "auto") != 0 && strcmp(engine, "docker") != 0 && strcmp(engine, "podman") != 0 &&
         strcmp(engine, "none") != 0) {
         buf_adds(err_text, "--container-engine must be auto, docker, podman or none");
+        return false;
+    }
+    if ((o->server || o->keep_key || *o->reserved_accounts) && !o->private_file) {
+        buf_adds(err_text, "--server, --keep-key and --reserved-accounts need --private");
+        return false;
+    }
+    if (o->server && (geteuid() != 0 || !o->switch_user || !o->work_dir)) {
+        buf_adds(err_text, "--server needs root, --switch-user and --work-dir");
+        return false;
+    }
+    if (port_list_find(o->public_ports, 0) == PORT_LIST_MALFORMED) {
+        buf_addf(err_text, "--public-ports must be like 5432,8000-8010 (got '%s')", o->public_ports);
         return false;
     }
     if (o->authenticate && !o->credentials) {

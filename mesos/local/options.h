@@ -8,9 +8,10 @@
 struct options {
     const char *ip, *advertise_ip, *hostname, *work_dir, *credentials, *agent_resources, *attributes;
     const char *agent_hostname, *calls, *private_file, *container_engine, *cni_network, *shared_ports;
+    const char *reserved_accounts, *public_ports, *fetch_ca;
     uint16_t port, advertise_port, dns_port;
-    uint32_t agents, burst_limit;
-    bool switch_user, simulate, authenticate, help, verbose;
+    uint32_t agents, burst_limit, max_processes;
+    bool switch_user, simulate, authenticate, help, verbose, server, keep_key, control;
     bool enforce_memory, enforce_disk, trim_output, http_command_executor, stop_gracefully;
     uint64_t seed;
     int64_t allocation_interval_ms, offer_timeout_ms, agent_reregister_ms, authentication_timeout_ms, gc_delay_ms;

@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* The certificate is valid this long before and after the start, so that setting the clock breaks nothing. */
@@ -46,12 +47,12 @@ static bool write_key_file(const char *path, EVP_PKEY *key, X509 *certificate)
     bool ok =
         out && PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL) && PEM_write_bio_X509(out, certificate);
     BIO_free(out);
+    ok = ok && fsync(fd) == 0;
     return close(fd) == 0 && ok;
 }
 
-int private_tls_new(const char *path, const char *ip, struct tls **ret, struct buf *err_text)
+static bool create_key(const char *path, const char *ip, struct buf *err_text)
 {
-    assert(path);
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *certificate = key ? new_certificate(key, ip) : NULL;
     bool written = certificate && write_key_file(path, key, certificate);
@@ -61,7 +62,19 @@ int private_tls_new(const char *path, const char *ip, struct tls **ret, struct b
         buf_addf(err_text, "--private: cannot write %s: %s", path, strerror(errno));
     X509_free(certificate);
     EVP_PKEY_free(key);
-    if (!written) return ERR_IO;
+    return written;
+}
+
+int private_tls_new(const char *path, bool keeps_file, const char *ip, struct tls **ret, struct buf *err_text)
+{
+    assert(path);
+    struct stat st;
+    bool is_kept = keeps_file && stat(path, &st) == 0 && st.st_size > 0;
+    if (is_kept && (st.st_mode & (S_IROTH | S_IWOTH))) {
+        buf_addf(err_text, "--private: every user has access to %s, and could run any command with it", path);
+        return ERR_INVALID;
+    }
+    if (!is_kept && !create_key(path, ip, err_text)) return ERR_IO;
 
     struct tls_config c = {
         .cert_file = path, .key_file = path, .ca_file = path, .verify_server = true, .require_client_cert = true

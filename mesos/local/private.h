@@ -7,8 +7,9 @@
 
 struct tls;
 
-/* Replaces the file with a new key and a certificate for `ip`, readable only by this user. *ret accepts only peers that
- * present this certificate. ERR_IO or ERR_INVALID, with a message in err_text. */
-int private_tls_new(const char *path, const char *ip, struct tls **ret, struct buf *err_text);
+/* Replaces the file with a new key and a certificate for `ip`, readable only by this user. With `keeps_file`, one that
+ * exists stays. *ret accepts only peers whose certificate is in the file, or is signed by one there. ERR_IO or
+ * ERR_INVALID, with a message in err_text. */
+int private_tls_new(const char *path, bool keeps_file, const char *ip, struct tls **ret, struct buf *err_text);
 
 #endif

@@ -8,6 +8,7 @@
 #include "mesos/local/advice.h"
 #include "mesos/local/agent_api.h"
 #include "mesos/local/control.h"
+#include "mesos/local/machine.h"
 #include "mesos/local/private.h"
 #include "net/tls.h"
 
@@ -314,8 +315,21 @@ static void make_parts(struct wire *w)
 static int add_agents(struct wire *w, struct buf *err_text)
 {
     const struct options *o = &w->options;
-    struct agent_spec spec = { str_c(o->agent_resources), str_c(o->attributes), str_c(o->agent_hostname) };
-    return master_add_agents(w->m, &spec, o->agents, wire_now(w), err_text);
+    struct machine machine;
+    if (o->server && !machine_measure(w->work_dir, &machine)) {
+        buf_addf(err_text, "cannot measure the file system of %s: %s", w->work_dir, strerror(errno));
+        return ERR_IO;
+    }
+
+    struct buf resources = { 0 };
+    if (o->server)
+        machine_write_resources(&machine, o->agents, o->agent_resources, &resources);
+    else
+        buf_adds(&resources, o->agent_resources);
+    struct agent_spec spec = { str_c(buf_cstr(&resources)), str_c(o->attributes), str_c(o->agent_hostname) };
+    int err = master_add_agents(w->m, &spec, o->agents, wire_now(w), err_text);
+    buf_release(&resources);
+    return err;
 }
 
 static void start_handles(struct wire *w)
@@ -365,13 +379,18 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
     make_parts(w);
     int err = credentials.p ? authn_load(w->authn, credentials, err_text) : 0;
     if (!err) err = open_work_dir(w, err_text);
-    if (!err && o->stop_gracefully && o->work_dir) err = lock_work_dir(w, err_text);
+    if (!err && (o->stop_gracefully || o->server) && o->work_dir) err = lock_work_dir(w, err_text);
     if (!err) err = add_agents(w, err_text);
     if (!err) err = open_calls(w, err_text);
     struct runner_config rcfg = { .loop = loop,
                                   .work_dir = w->work_dir,
                                   .switch_user = o->switch_user && geteuid() == 0,
                                   .is_private = o->private_file != NULL,
+                                  .is_server = o->server,
+                                  .max_processes = o->max_processes,
+                                  .reserved_accounts = o->reserved_accounts,
+                                  .public_ports = o->public_ports,
+                                  .fetch_ca = o->fetch_ca,
                                   .seed = o->seed,
                                   .enforce_memory = o->enforce_memory,
                                   .enforce_disk = o->enforce_disk,
@@ -387,7 +406,8 @@ int wire_start(struct wire *w, uv_loop_t *loop, const struct options *o, struct 
                                   .arg = w };
     if (!err && !o->simulate) err = runner_new(&rcfg, &w->runner);
     if (!err && o->private_file)
-        err = private_tls_new(o->private_file, o->advertise_ip ? o->advertise_ip : o->ip, &w->tls, err_text);
+        err =
+            private_tls_new(o->private_file, o->keep_key, o->advertise_ip ? o->advertise_ip : o->ip, &w->tls, err_text);
     if (!err && !o->private_file) err = libprocess_tls(&w->tls, err_text);
     if (!err) err = open_port(w, err_text);
     if (err) {

@@ -24,7 +24,7 @@ class Trial(Process):
         argv = [sys.executable, "-B", f"{ROOT}/docs/examples/run.py", "--build", self.build]
         if user is not None:
             for path in (f"{self.build}/mesos-local", f"{self.build}/aurora-scheduler", argv[2],
-                         f"{ROOT}/docs/examples/hello.json"):
+                         f"{ROOT}/docs/examples/hello.json", *Path(ROOT, "admin/trial").glob("*.flags")):
                 shutil.copy(path, home)
             os.chown(home, user, user)
             argv = ["setpriv", f"--reuid={user}", f"--regid={user}", "--init-groups", "--pdeathsig=TERM",

@@ -5,6 +5,7 @@
 
 #include "core/launch/task_members.h"
 
+#include <grp.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -21,19 +22,42 @@ static bool is_unprivileged(const struct passwd *account)
     return !can_log_in && account->pw_uid != 0 && account->pw_gid != 0;
 }
 
+/* Compares ids, since an account may have several names. */
+static bool is_reserved(const struct runner_config *config, uid_t uid, gid_t gid)
+{
+    bool found = false;
+    for (struct str rest = str_c(config->reserved_accounts); rest.n && !found;) {
+        struct str word = str_trim(str_cut(&rest, ','));
+        char *name = xstrndup(word.p, word.n);
+        const struct passwd *user = getpwnam(name);
+        const struct group *group = getgrnam(name);
+        found = (user && user->pw_uid == uid) || (group && group->gr_gid == gid);
+        free(name);
+    }
+    return found;
+}
+
 /* An unknown user is allowed here, and fails as on a real agent. */
-static bool allows_user(const char *user, struct buf *why)
+static bool allows_user(const struct runner_config *config, const char *user, struct buf *why)
 {
     const struct passwd *account = getpwnam(user);
-    if (!account || is_unprivileged(account)) return true;
-    buf_addf(why, "The role must be an unprivileged account without a login shell, such as www-data (got '%s')", user);
-    return false;
+    if (!account) return true;
+    if (!is_unprivileged(account)) {
+        buf_addf(why, "The role must be an unprivileged account without a login shell, such as www-data (got '%s')",
+                 user);
+        return false;
+    }
+    if (is_reserved(config, account->pw_uid, account->pw_gid)) {
+        buf_addf(why, "The account '%s' is reserved for the server itself. Choose another role", user);
+        return false;
+    }
+    return true;
 }
 
 bool confinement_allows_role(const struct runner_config *config, const char *role, struct buf *why)
 {
     if (!config->switch_user) return true;
-    if (config->is_private && !allows_user(role, why)) return false;
+    if (config->is_private && !allows_user(config, role, why)) return false;
     if (getpwnam(role)) return true;
     buf_addf(why,
              "This machine has no account '%s'. Use the role www-data, or add one: useradd --system --shell "
@@ -108,5 +132,5 @@ bool confinement_choose(const struct runner_config *config, const struct task *t
         return true;
     }
     if (!named && is_docker) choose_stand_in(info, ret);
-    return allows_user(ret->owner, why);
+    return allows_user(config, ret->owner, why);
 }

@@ -42,7 +42,8 @@ static struct group *group_new(struct group **list, const struct group_config *c
     g->has_network = config->network != NULL;
     for (size_t i = 0; config->network && i < config->network->n_port_mappings; i++) {
         const Mesos__NetworkInfo__PortMapping *p = config->network->port_mappings[i];
-        options_publish(&g->published, config->address, p->host_port, p->container_port, p->protocol);
+        options_publish(&g->published, config->address, config->public_ports, p->host_port, p->container_port,
+                        p->protocol);
     }
     DL_APPEND(*list, g);
     return g;

@@ -27,6 +27,7 @@ struct group_config {
     const char *sandbox;               /* of the executor */
     const Mesos__NetworkInfo *network; /* NULL: that of the host */
     const char *address;               /* on which ports are published */
+    const char *public_ports;          /* port_list.h: those that are published on all addresses */
 };
 
 /* Adds the member to the group with this id in the list, or to a new one. Copies what it needs. */

@@ -488,13 +488,16 @@ static void on_fetched(uv_process_t *p, int64_t exit_status, int term_signal)
 /* Returns whether on_fetched() will follow. */
 static bool start_fetcher(struct run *run)
 {
-    uv_process_options_t o = { .exit_cb = on_fetched,
-                               .file = "/bin/sh",
-                               .args = fetcher_arguments(run->info->command),
-                               .env = (char *[]){ "PATH=" ENVIRONMENT_PATH, NULL } };
+    struct words env = { 0 };
+    WORDS_ADD(&env, "PATH=" ENVIRONMENT_PATH);
+    if (run->config->fetch_ca) words_set_variable(&env, "CURL_CA_BUNDLE", run->config->fetch_ca);
+    uv_process_options_t o = {
+        .exit_cb = on_fetched, .file = "/bin/sh", .args = fetcher_arguments(run->info->command), .env = env.v
+    };
     bool opened = false;
     run->fetching = spawn(run, &run->fetcher, o, &opened) == 0;
     words_free(o.args);
+    words_release(&env);
 
     if (run->fetching) {
         guard_add(run->config->guard, run->fetcher.pid);
@@ -549,7 +552,8 @@ static void join_group(struct run *run)
                               .id = s->parent ? task_parent_container_id(run->task) : run_container_id(run),
                               .sandbox = s->parent ? s->parent : s->path,
                               .network = cni_network(run->info),
-                              .address = run_agent_address(run) };
+                              .address = run_agent_address(run),
+                              .public_ports = run->config->public_ports };
     run->member =
         (struct group_member){ .on_network = on_network, .on_left = report_outcome, .arg = run, .names = run->names };
     if (s->parent || c.network) group_join(&run->r->groups, &c, &run->member);

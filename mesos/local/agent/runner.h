@@ -25,6 +25,12 @@ struct runner_config {
     uint16_t dns_port;       /* of the scheduler, at `ip`; 0: tasks get no names (names.h) */
     uint64_t seed;           /* of container ids */
     struct guard *guard;     /* outlives the runner */
+
+    bool is_server;         /* isolate tasks; needs switch_user and is_private */
+    uint32_t max_processes; /* of a task; 0: any number */
+    /* The options with these names, which outlive the runner. */
+    const char *reserved_accounts, *public_ports, *fetch_ca;
+
     void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);
     /* A result of the task's health checks. With `kill`, runner_kill() must follow. */
     void (*on_health)(struct task *t, bool healthy, bool kill, void *arg);

@@ -4,6 +4,7 @@
 #include "mesos/local/agent/disk/mounts.h"
 #include "mesos/local/agent/disk/storage.h"
 #include "mesos/local/agent/disk/volumes.h"
+#include "mesos/local/agent/network/port_list.h"
 
 #include "core/launch/docker_parameters.h"
 
@@ -53,9 +54,10 @@ const char *run_agent_address(const struct run *run)
     return inet_pton(AF_INET, hostname, &parsed) == 1 ? hostname : run->config->ip;
 }
 
-void options_publish(struct words *out, const char *address, uint32_t host_port, uint32_t container_port,
-                     const char *protocol)
+void options_publish(struct words *out, const char *address, const char *public_ports, uint32_t host_port,
+                     uint32_t container_port, const char *protocol)
 {
+    if (port_list_find(public_ports, host_port) == PORT_LIST_HAS) address = "0.0.0.0";
     words_addf(out, "--publish=%s:%u:%u/%s", address, host_port, container_port,
                protocol && strcasecmp(protocol, "udp") == 0 ? "udp" : "tcp");
 }
@@ -81,6 +83,7 @@ static void add_limits(const struct translation *t)
         words_addf(options, "--memory=%llu", bytes);
         words_addf(options, "--memory-swap=%llu", bytes);
     }
+    if (t->run->config->max_processes) words_addf(options, "--pids-limit=%u", t->run->config->max_processes);
     /* Unlike --cpus, a quota may exceed what the machine has. */
     if (limits->cpus > 0) {
         words_addf(options, "--cpu-period=%d", CPU_PERIOD_US);
@@ -196,8 +199,17 @@ static bool refuse_confined(const struct translation *t, const char *what, const
     return false;
 }
 
-bool options_confined_allows(const char *key, const char *value, struct buf *err_text)
+bool options_confined_allows(const struct runner_config *config, const char *key, const char *value,
+                             struct buf *err_text)
 {
+    /* A job may lower its limit of processes, but not lift it. */
+    long long count = strtoll(value, NULL, 10);
+    if (config->max_processes && strcmp(key, "pids-limit") == 0 && (count < 1 || count > config->max_processes)) {
+        buf_addf(err_text,
+                 "The Docker parameter pids-limit must be from 1 to %u, the --max-processes of mesos-local (got %lld)",
+                 config->max_processes, count);
+        return false;
+    }
     if (docker_parameter_is_harmless(str_c(key), str_c(value))) return true;
 
     /* The trial also accepts these, with values that it checks less. container_variables.c confines the variables. */
@@ -237,7 +249,8 @@ static bool add_parameters(const struct translation *t, bool as_role)
             if (!as_role) words_addf(&t->out->options, "--group-add=%u", volume_group(t));
             continue;
         }
-        if (t->is_confined && !options_confined_allows(key, d->parameters[i]->value, t->err_text)) return false;
+        if (t->is_confined && !options_confined_allows(t->run->config, key, d->parameters[i]->value, t->err_text))
+            return false;
         if (as_role && (strcmp(key, "user") == 0 || strcmp(key, "cap-add") == 0))
             return refuse_confined(t, "a directory of the host with the Docker parameter ", key);
         words_addf(&t->out->options, "--%s=%s", key, d->parameters[i]->value);
@@ -277,7 +290,8 @@ static bool add_port_mappings(const struct translation *t)
             buf_addf(t->err_text, "Port [%u] not included in resources", p->host_port);
             return false;
         }
-        options_publish(&t->out->options, run_agent_address(t->run), p->host_port, p->container_port, p->protocol);
+        options_publish(&t->out->options, run_agent_address(t->run), t->run->config->public_ports, p->host_port,
+                        p->container_port, p->protocol);
     }
     return true;
 }
@@ -287,8 +301,8 @@ static void publish_own_ports(const struct translation *t)
 {
     uint32_t port;
     for (uint64_t n = 0; n < SAME_PORTS_MAX && (port = (uint32_t)nth_port(t->info, n)); n++) {
-        options_publish(&t->out->options, run_agent_address(t->run), port, port, "tcp");
-        options_publish(&t->out->options, run_agent_address(t->run), port, port, "udp");
+        options_publish(&t->out->options, run_agent_address(t->run), t->run->config->public_ports, port, port, "tcp");
+        options_publish(&t->out->options, run_agent_address(t->run), t->run->config->public_ports, port, port, "udp");
     }
 }
 

@@ -24,11 +24,12 @@ bool options_of_run(const struct run *run, const struct engine *engine, const cJ
 
 bool options_are_confined(const struct runner_config *config, const struct engine *engine);
 /* False, with a reason in err_text, if a confined container cannot have the Docker parameter with this key. */
-bool options_confined_allows(const char *key, const char *value, struct buf *err_text);
+bool options_confined_allows(const struct runner_config *config, const char *key, const char *value,
+                             struct buf *err_text);
 
-/* A NULL protocol is TCP. */
-void options_publish(struct words *out, const char *address, uint32_t host_port, uint32_t container_port,
-                     const char *protocol);
+/* Publishes a port on the address, or on all if it is among public_ports. A NULL protocol is TCP. */
+void options_publish(struct words *out, const char *address, const char *public_ports, uint32_t host_port,
+                     uint32_t container_port, const char *protocol);
 /* Shows the host's programs and libraries in an empty image. With `all`, also its other files, and writable. */
 void options_host_files(struct words *out, bool all);
 
