@@ -94,7 +94,7 @@ module_gen = $(if $(filter core,$(1)),$(GEN)/api.gen.c) $(if $(filter admin,$(1)
 module_obj = $(patsubst %.c,$(OBJ)/%.o,$(call module_src,$(1))) $(patsubst $(GEN)/%.c,$(OBJ)/gen/%.o,$(call module_gen,$(1)))
 
 PROGRAMS := $(B)/aurora-scheduler $(B)/mesos-local $(B)/aurora $(B)/aurora_admin $(B)/aurora-output $(B)/aurora-volume \
-    $(B)/aurora-edge $(B)/aurora-names
+    $(B)/aurora-edge $(B)/aurora-names $(B)/aurora-setup
 UNIT_SRC := $(wildcard test/unit/*/*.c)
 # test/unit/core/store.c becomes the program core_store.
 unit_name = $(subst /,_,$(patsubst test/unit/%.c,%,$(1)))
@@ -209,8 +209,10 @@ $(B)/aurora-volume: $(VOLUME_PARTS)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_volume) -o $@
 # One executable zip file of the Python package.
 $(B)/aurora-edge: $(wildcard admin/edge/*.py)
-	@rm -rf $(OBJ)/edge && mkdir -p $(OBJ)/edge/edge && cp $^ $(OBJ)/edge/edge
-	@$(PYTHON) -m zipapp $(OBJ)/edge --main edge.main:main --python '/usr/bin/env python3' --output $@.new
+$(B)/aurora-setup: $(wildcard admin/setup/*.py)
+$(B)/aurora-edge $(B)/aurora-setup: $(B)/aurora-%:
+	@rm -rf $(OBJ)/$* && mkdir -p $(OBJ)/$*/$* && cp $^ $(OBJ)/$*/$*
+	@$(PYTHON) -m zipapp $(OBJ)/$* --main $*.main:main --python '/usr/bin/env python3' --output $@.new
 	@chmod 755 $@.new && mv $@.new $@
 $(B)/aurora: $(OBJ)/admin/client/main.o $(LIBS_client)
 	@$(CC) $(CFLAGS) $(LDFLAGS) $^ $(LDLIBS_client) -o $@
@@ -480,7 +482,7 @@ dist: all ## build/aurora-scheduler.zip: programs, libraries and manual, laid ou
 	@$(PYTHON) -B admin/packaging/dist.py $(B)/dist/usr $(B)/aurora-scheduler.zip
 DEB := $(B)/deb
 MAINTAINER = $(shell git log -1 --format='%an <%ae>')
-deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos and aurora-edge, in build/
+deb: deps-deb ## the packages aurora-scheduler, aurora-tools, aurora-mesos, aurora-edge and aurora-setup, in build/
 	+@$(SUBMAKE) all
 	@test -d $(B)/python/pystachio || { echo "the package must contain pystachio" >&2; exit 1; }
 	@rm -rf $(DEB) $(B)/aurora-*.deb && mkdir -p $(DEB)

@@ -1,0 +1,1 @@
+"""aurora-setup: see README.md."""

@@ -1,0 +1,59 @@
+"""Runs the clients on a scheduler's machine, as `operator`."""
+import subprocess
+
+from .credentials import PASSWORD
+from .machine import TIMEOUT_S, Failure, Machine, bash, text_of
+from .paths import CA, HTTP_PORT
+from .steps import Step, say, wait_until
+
+CHECK_WARNING = 1  # an exit status of `aurora_admin check`
+
+# A home of its own keeps out root's other clusters. The login is for any host, since a standby redirects to the leader.
+AS_OPERATOR = f"""
+HOME=$(mktemp -d /run/aurora-setup.XXXXXX)
+trap 'rm -rf "$HOME"' EXIT
+password=$({PASSWORD})
+echo "default login operator password $password" >"$HOME/.netrc"
+[[ ! -e {CA} ]] || export SSL_CERT_FILE={CA}
+AURORA_CONFIG_ROOT=$HOME AURORA_URL=http://127.0.0.1:{HTTP_PORT} "$@"
+"""
+
+
+def attempt(machine: Machine, *argv: str, input: bytes = b"",
+            timeout: float = TIMEOUT_S) -> subprocess.CompletedProcess[bytes]:
+    return machine.attempt(*bash(AS_OPERATOR, *argv), input=input, timeout=timeout)
+
+
+def run(machine: Machine, *argv: str, timeout: float = TIMEOUT_S) -> str:
+    return text_of(machine.checked(f"`{' '.join(argv)}`", attempt(machine, *argv, timeout=timeout)))
+
+
+def aurora(machine: Machine, *args: str, timeout: float = TIMEOUT_S) -> str:
+    return run(machine, "aurora", *args, timeout=timeout)
+
+
+def admin(machine: Machine, *args: str, timeout: float = TIMEOUT_S) -> str:
+    return run(machine, "aurora_admin", *args, timeout=timeout)
+
+
+def is_ready(machine: Machine) -> bool:
+    """Whether this scheduler, or the leader that it knows, serves requests."""
+    p = attempt(machine, "curl", "-sfL", "--netrc", "--max-time", "10",
+                f"http://127.0.0.1:{HTTP_PORT}/api/v1/getRoleSummary")
+    return b'"responseCode":"OK"' in p.stdout
+
+
+def ready_step(machine: Machine) -> Step:
+    return Step(machine, "wait for the scheduler", lambda: wait_until(
+        "the scheduler responds", lambda: is_ready(machine), advice="See `journalctl -u 'aurora-*'`."))
+
+
+def probe_step(machine: Machine, *options: str) -> Step:
+    """A warning is shown and is no failure, since it may be about a job or another machine."""
+    def probe() -> None:
+        p = attempt(machine, "aurora_admin", "check", "--probe", *options)
+        say(text_of(p.stdout + p.stderr))
+        if p.returncode not in (0, CHECK_WARNING):
+            raise Failure("the check has failed. Correct what it names, and run this command again.")
+
+    return Step(machine, "try each feature, with `aurora_admin check --probe`", probe)

@@ -1,0 +1,70 @@
+"""The cluster's keys, and the caller's login. A key that exists is never replaced."""
+import base64
+import os
+import re
+from collections.abc import Iterator, Sequence
+
+from . import settings
+from .machine import Failure, Home, Machine, caller
+from .paths import BUNDLES, CA, MAKE_BUNDLES, SCHEDULER_BUNDLE, SCHEDULER_SETTINGS, SECRETS_KEY
+from .steps import Step
+
+# Prints the operator's password. Running make-bundles for that could change files.
+PASSWORD = rf"tar -xzOf {SCHEDULER_BUNDLE} shiro.ini | sed -n 's/^operator = \([^, ]*\).*/\1/p'"
+
+
+def configured_key(machine: Machine) -> str | None:
+    named = settings.read(machine, SCHEDULER_SETTINGS).get("SECRETS_KEY_FILE")
+    return named or settings.flags(machine).get("secrets_key_file")
+
+
+def problems(machine: Machine) -> Iterator[str]:
+    """New keys must not hide that the old ones are lost."""
+    key = configured_key(machine)
+    if key and not machine.exists(key):
+        yield f"{key} is missing, and a new key could not decrypt the stored secrets. Put your copy back."
+    if machine.exists("/var/lib/aurora/locked") and not machine.exists(SCHEDULER_BUNDLE):
+        yield f"{SCHEDULER_BUNDLE} is missing. Put your copy back, or remove /var/lib/aurora/locked to get new logins."
+    if not Home().succeeds("test", "-w", caller().pw_dir):
+        yield f"{caller().pw_name} needs a home directory for the login. Create {caller().pw_dir}."
+
+
+def key_steps(machine: Machine) -> Iterator[Step]:
+    yield Step(machine, f"create the certificates and passwords in {BUNDLES}",
+               lambda: machine.run(MAKE_BUNDLES, "--strict", BUNDLES),
+               lambda: machine.exists(SCHEDULER_BUNDLE) and machine.exists(CA), writes=[SCHEDULER_BUNDLE])
+
+    configured = configured_key(machine)
+    key = configured or SECRETS_KEY
+    yield Step(machine, f"create {key}",
+               lambda: machine.write(key, base64.b64encode(os.urandom(32)) + b"\n", owner="aurora"),
+               lambda: machine.exists(key))
+    if "secrets_key_file" not in settings.flags(machine):
+        yield settings.step(machine, SCHEDULER_SETTINGS, {"SECRETS_KEY_FILE": key})
+
+
+def operator_password(machine: Machine) -> str:
+    password = machine.sh(PASSWORD)
+    if not password:
+        raise Failure(f"{SCHEDULER_BUNDLE} on {machine.name} has no user operator")
+    return password
+
+
+def with_logins(netrc: bytes, hosts: Sequence[str], password: str) -> bytes:
+    """Ours come first, since only the first entry for a host counts. They replace only earlier ones of operator."""
+    prefixes = [f"machine {host} login operator password ".encode() for host in dict.fromkeys(hosts)]
+    for prefix in prefixes:
+        netrc = re.sub(rb"(?m)^" + re.escape(prefix) + rb"\S+\r?(\n|\Z)", b"", netrc)
+    return b"".join(prefix + password.encode() + b"\n" for prefix in prefixes) + netrc
+
+
+def login_step(hosts: Sequence[str]) -> Step:
+    """The caller becomes `operator` at 127.0.0.1 and the hosts. Unlike a token, that user can create tokens."""
+    home, user = Home(), caller()
+    path = os.path.realpath(f"{user.pw_dir}/.netrc")
+
+    def wanted() -> bytes:
+        return with_logins(home.read(path) or b"", ["127.0.0.1", *hosts], operator_password(Machine()))
+
+    return Step(home, f"log {user.pw_name} in, with {path}", lambda: home.write(path, wanted(), owner=user.pw_name),
+                lambda: home.read(path) == wanted())

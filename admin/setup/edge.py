@@ -1,0 +1,52 @@
+"""Sets up the edge on a scheduler's machine."""
+from collections.abc import Iterator, Sequence
+
+from . import checks, client, services, settings
+from .machine import Machine
+from .paths import EDGE_SETTINGS, EDGE_TOKEN
+from .steps import Step, wait_until
+
+UNIT = "aurora-edge"
+
+
+def has_default_ports(machine: Machine) -> bool:
+    """The operator may have moved the edge behind another proxy."""
+    flags = settings.read(machine, EDGE_SETTINGS).get("EDGE_FLAGS", "")
+    return not any(option in flags for option in ("--listen", "--http-port", "--https-port", "--proxy-protocol-from"))
+
+
+def problems(machine: Machine) -> Iterator[str]:
+    yield from checks.programs(machine, {"aurora-edge": "aurora-edge", "haproxy": "haproxy", "curl": "curl"})
+    if has_default_ports(machine):
+        yield from checks.free_ports(machine, {80: UNIT, 443: UNIT})
+
+
+def has_valid_token(machine: Machine, path: str) -> bool:
+    token = machine.read(path)
+    if not token or not client.is_ready(machine):
+        return False
+    return client.attempt(machine, "aurora", "login", input=token).returncode == 0
+
+
+def create_token(machine: Machine, path: str) -> None:
+    name = f"edge-{machine.run('uname', '-n')}"[:64]
+
+    # Revoke one of that name first: an interrupted run may have created it and lost its value.
+    client.attempt(machine, "aurora", "token", "revoke", name)
+    token = client.aurora(machine, "token", "create", "--edge", "--expires", "never", name)
+    machine.write(path, f"{token}\n".encode(), 0o640, "root:aurora-edge")
+
+
+def steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:
+    path = settings.read(machine, EDGE_SETTINGS).get("TOKEN_FILE") or EDGE_TOKEN
+    yield Step(machine, f"create the edge's token in {path}", lambda: create_token(machine, path),
+               lambda: has_valid_token(machine, path))
+    yield settings.step(machine, EDGE_SETTINGS, {"SCHEDULERS": ",".join(scheduler_urls), "TOKEN_FILE": path})
+    yield services.start_step(machine, UNIT, reads=[EDGE_SETTINGS])
+
+    def is_healthy() -> bool:
+        return machine.succeeds("curl", "-sf", "--max-time", "10", "http://127.0.0.1/.aurora/health")
+
+    if has_default_ports(machine):
+        yield Step(machine, "wait for the edge", lambda: wait_until(
+            "the edge has reached a scheduler", is_healthy, advice=f"See `journalctl -u {UNIT}`."))

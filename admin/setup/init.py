@@ -1,0 +1,27 @@
+"""Set up this machine as a server."""
+import argparse
+from collections.abc import Iterator
+
+from . import checks, client, features, server
+from .machine import Machine
+from .steps import Step, perform
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    features.add_options(parser)
+
+
+def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
+    yield from server.configure_steps(machine)
+    yield from features.steps(machine, options)
+    yield from server.start_steps(machine)
+    yield from features.backup_steps(machine, options)
+    yield client.probe_step(machine)
+
+
+def run(options: argparse.Namespace) -> None:
+    machine = Machine()
+    checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
+    perform(server_steps(machine, options), options.dry_run)
+    if not options.dry_run:
+        features.print_summary(machine)
