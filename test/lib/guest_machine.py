@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import die_with_parent, wait_until
-from machines import BOOT, ENVIRONMENT, Machine, Machines
+from machines import ENVIRONMENT, Machine, Machines, lasting_boot
 
 KERNEL, MODULES = "linux.uml", "/usr/lib/uml/modules"
 MEMORY = "4G"
@@ -40,40 +40,20 @@ ip link set vec0 up
 mount -t hostfs -o {directory}/commands hostfs {directory}/commands
 cd {directory}/commands
 python3 -c {server} {shell} &
-exec sh -c {boot} sh {directory}/root {name}
+exec sh -c {boot} sh {directory}/root {name} {image}
 """
 # What a real machine has by itself. The guest's kernel has no nftables for IPv4 and IPv6.
 COMPLETE = f"""set -e
 rm -rf /lib/modules
-ln -s {MODULES} /lib/modules
+ln -s "$(ls -d /host 2>/dev/null){MODULES}" /lib/modules
 for name in iptables ip6tables; do update-alternatives --quiet --set $name /usr/sbin/$name-legacy; done
 """
-# Changes of BOOT. The guest keeps its files on a disk, and starts the enabled units. Overlays cannot be stacked on its
-# root, which is one.
-ON_DISK = {
-    'mount -t tmpfs tmpfs "$1"': 'mount -o nobarrier /dev/ubda "$1"',
-    'mkdir "$1/changes"': 'mkdir -p "$1/changes"',
-    "rm -rf etc/systemd/system/*": """if mkdir ../lib; then rm -rf etc/systemd/system/*; fi
-        for d in lib/docker lib/containerd lib/aurora-mesos; do mkdir -p ../$d var/$d; mount --bind ../$d var/$d; done
-        ln -sf /dev/null etc/systemd/system/getty.target""",
-    "ln -s /dev/null": "ln -sf /dev/null",
-    "exec chroot": "mount --make-rshared /\nexec chroot",
-    "--unit=basic.target": "--unit=multi-user.target",
-}
-
-
-def boot_script() -> str:
-    script = BOOT
-    for old, new in ON_DISK.items():
-        assert old in script, old
-        script = script.replace(old, new)
-    return script
 
 
 class Guest(Machine):
     boot_s = COMMAND_S
 
-    def __init__(self, name: str, address: str, switch: int) -> None:
+    def __init__(self, name: str, address: str, switch: int, image: str = "") -> None:
         """switch: a process in the network namespace of the bridge br0."""
         assert shutil.which(KERNEL) and shutil.which("modprobe"), "install the packages user-mode-linux and kmod"
         self.name, self.address, self.allowed_crashes = name, address, 0
@@ -84,7 +64,8 @@ class Guest(Machine):
         init = Path(self.dir, "init")
         init.write_text(INIT.format(directory=self.dir, name=name, address=address, server=shlex.quote(SERVER),
                                     shell=shlex.join([*ENVIRONMENT, "bash", "-c"]),
-                                    boot=shlex.quote(boot_script())))
+                                    image=shlex.quote(image),
+                                    boot=shlex.quote(lasting_boot('mount -o nobarrier /dev/ubda "$1"'))))
         init.chmod(0o755)
         subprocess.run(["mkfs.ext4", "-q", f"{self.dir}/disk", DISK], check=True, capture_output=True)
 
@@ -136,8 +117,8 @@ class Guest(Machine):
         os.unlink(f"{self.dir}.log")
 
 
-def add_guest(machines: Machines, name: str, address: str) -> Guest:
-    guest = Guest(name, address, machines.switch.pid)
+def add_guest(machines: Machines, name: str, address: str, image: str = "") -> Guest:
+    guest = Guest(name, address, machines.switch.pid, image)
     machines.all.append(guest)
     machines.introduce(guest)
     guest.run(COMPLETE)

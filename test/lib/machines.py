@@ -6,10 +6,12 @@
         a.run("systemctl start cron")
 
 They are namespaces on this machine, so all programs of this one are there. Files begin as they are here, but changes stay in the memory
-of the machine. When the test ends, however it ends, so do all processes.
+of the machine. One with an `image` of debian_image.py has that system instead, finds this one in /host, and can reboot.
+When the test ends, however it ends, so do all processes.
 """
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -17,13 +19,13 @@ import unittest
 from cluster import die_with_parent, wait_until
 from tree import make
 
-# $1: an empty folder, $2: the name. A shell that becomes systemd, in new namespaces.
+# $1: an empty folder, $2: the name, $3: the layers of its files. A shell that becomes systemd, in new namespaces.
 BOOT = r"""
 set -e
 mount --make-rprivate /
 mount -t tmpfs tmpfs "$1"
 mkdir "$1/changes" "$1/work" "$1/all"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$1/changes,workdir=$1/work" "$1/all"
+mount -t overlay overlay -o "lowerdir=${3:-/},upperdir=$1/changes,workdir=$1/work" "$1/all"
 cd "$1/all"
 mount -t proc proc proc
 mount -t sysfs sysfs sys
@@ -44,6 +46,19 @@ done
 pivot_root . . && umount -l .  # chroot alone would forbid the services user namespaces
 exec chroot . env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin container=test /lib/systemd/systemd --unit=basic.target --log-target=journal
 """
+# Changes of BOOT for a machine that keeps its files, and starts the enabled units. Overlays cannot be stacked on its root,
+# which is one.
+LASTING = {
+    'mkdir "$1/changes"': 'mkdir -p "$1/changes"',
+    "rm -rf etc/systemd/system/*": """if [ "$3" ]; then mkdir -p host; mount --bind -o ro / host
+        elif mkdir ../lib; then rm -rf etc/systemd/system/*; fi
+        for d in lib/docker lib/containerd lib/aurora-mesos lib/aurora-local; do mkdir -p ../$d var/$d; mount --bind ../$d var/$d; done
+        mount -t devpts -o newinstance,ptmxmode=666 devpts dev/pts
+        ln -sf /dev/null etc/systemd/system/getty.target""",
+    "ln -s /dev/null": "ln -sf /dev/null",
+    "exec chroot": "mount --make-rshared /\nexec chroot",
+    "--unit=basic.target": "--unit=multi-user.target",
+}
 # A control group of its own: two systemds must not share one.
 GROUP = 'mount -t cgroup2 cgroup2 "$1" && mkdir "$1/$2" && echo $$ >"$1/$2/cgroup.procs" && umount "$1" && shift 2 && exec "$@"'
 UNGROUP = 'mount -t cgroup2 cgroup2 "$1" && find "$1/$2" -depth -type d -exec rmdir {} +'
@@ -51,19 +66,41 @@ ENVIRONMENT = ["env", "-i", "HOME=/tmp", "LANG=C.UTF-8", "PATH=/usr/local/sbin:/
 CRASH = re.compile(r"Main process exited, code=\w+, status=\d+/(?:ABRT|BUS|FPE|ILL|SEGV|SYS|TRAP)")
 
 
+def lasting_boot(mount):
+    """mount: the command that puts a disk on $1."""
+    script = BOOT
+    for old, new in (LASTING | {'mount -t tmpfs tmpfs "$1"': mount}).items():
+        assert old in script, old
+        script = script.replace(old, new)
+    return script
+
+
 class Machine:
     boot_s = 60
 
-    def __init__(self, name, address):
-        self.name, self.address, self.allowed_crashes = name, address, 0
+    def __init__(self, name, address, switch, image=""):
+        """switch: a process in the network namespace of the bridge br0."""
+        self.name, self.address, self.allowed_crashes, self.switch, self.image = name, address, 0, switch, image
         self.dir = tempfile.mkdtemp(prefix="aurora-machine-")
         self.group = os.path.basename(self.dir)
+        self.power_on()
+
+    def power_on(self):
+        boot = lasting_boot(":") if self.image else BOOT
         with open(f"{self.dir}.log", "wb") as log:
             self.popen = subprocess.Popen(
                 ["unshare", "--mount", "sh", "-c", GROUP, "sh", self.dir, self.group,
                  "unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--cgroup", "--fork", "--kill-child",
-                 "sh", "-c", BOOT, "sh", self.dir, name], stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=die_with_parent)
+                 "sh", "-c", boot, "sh", self.dir, self.name, self.image], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                preexec_fn=die_with_parent)
         self.pid = wait_until(self.child, 30, pause=0.01, what="the first process of the machine")
+
+        # The same address gets the same MAC, so that the others reach a machine at once after its reboot.
+        port, mac = f"port{self.pid}", "02:00:" + bytes(map(int, self.address.split("."))).hex(":")
+        plug = f"ip link add {port} type veth peer name eth0 address {mac} netns {self.pid} && ip link set {port} master br0 up"
+        subprocess.run(["nsenter", "--target", str(self.switch), "--net", "sh", "-c", plug], check=True)
+        subprocess.run(["nsenter", "--target", str(self.pid), "--net", "sh", "-c",
+                        f"ip link set lo up && ip addr add {self.address}/24 dev eth0 && ip link set eth0 up"], check=True)
 
     def child(self):
         """The first process of the machine: the only child that has left this machine's network."""
@@ -98,12 +135,23 @@ class Machine:
         found = list(CRASH.finditer(journal))[self.allowed_crashes:]
         return "".join(f"{self.name}:\n{journal[:m.end()][-3000:]}\n" for m in found[:1])
 
-    def close(self):
+    def power_off(self):
         self.popen.kill()  # and with it the machine's first process, and so all others
         self.popen.wait()
         wait_until(lambda: not os.path.exists(f"/proc/{self.pid}"), 30, what=f"the processes of {self.name} end")
         subprocess.run(["unshare", "--mount", "sh", "-c", UNGROUP, "sh", self.dir, self.group], check=False)
-        os.rmdir(self.dir)
+
+    def reboot(self):
+        """As after a power failure: no process is asked to stop."""
+        assert self.image, "other machines lose their files"
+        self.run("ip link delete eth0")
+        self.power_off()
+        self.power_on()
+        self.wait_booted()
+
+    def close(self):
+        self.power_off()
+        shutil.rmtree(self.dir)
         os.unlink(f"{self.dir}.log")
 
 
@@ -139,14 +187,9 @@ class Machines:
         self.switch.communicate()
         assert not crashes, crashes
 
-    def add(self, name, address):
-        m = Machine(name, address)
+    def add(self, name, address, image=""):
+        m = Machine(name, address, self.switch.pid, image)
         self.all.append(m)
-        port = f"port{len(self.all)}"
-        plug = (f"ip link add {port} type veth peer name eth0 netns {m.pid} && ip link set {port} master br0 up")
-        subprocess.run(["nsenter", "--target", str(self.switch.pid), "--net", "sh", "-c", plug], check=True)
-        subprocess.run(["nsenter", "--target", str(m.pid), "--net", "sh", "-c",
-                        f"ip link set lo up && ip addr add {address}/24 dev eth0 && ip link set eth0 up"], check=True)
         self.introduce(m)
         return m
 
