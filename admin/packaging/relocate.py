@@ -30,6 +30,16 @@ def write_mesos_units(prefix: str, settings: str, out: Path) -> None:
         copy_replacing(f"mesos/{unit.name}", out, in_unit)
 
 
+def write_server_units(prefix: str, settings: str, out: Path) -> None:
+    def script(name: str) -> dict[str, str]:
+        path = f"/share/aurora-scheduler/local/{name}"
+        return {"/usr/local" + path: systemd_quote(prefix + path)}
+
+    in_both = {"/etc/default/aurora-local": settings.replace("%", "%%")} | script("firewall")
+    copy_replacing("local/aurora-firewall.service", out, in_both)
+    copy_replacing("local/aurora-local.service", out, in_both | script("start"))
+
+
 def main(prefix: str, settings: str, out: str) -> None:
     program, start = "/sbin/aurora-scheduler", "/share/aurora-scheduler/start"
     in_script = {
@@ -39,6 +49,7 @@ def main(prefix: str, settings: str, out: str) -> None:
     copy_replacing("start", Path(out), in_script)
     copy_replacing("aurora-scheduler.service", Path(out), {"/usr/local" + start: systemd_quote(prefix + start)})
     write_mesos_units(prefix, str(Path(settings).with_name("aurora-mesos")), Path(out))
+    write_server_units(prefix, str(Path(settings).with_name("aurora-local")), Path(out))
     in_edge_unit = {"/etc/default/aurora-edge": str(Path(settings).with_name("aurora-edge")).replace("%", "%%"),
                     "/usr/local/bin/aurora-edge": systemd_quote(prefix + "/bin/aurora-edge")}
     copy_replacing("aurora-edge.service", Path(out), in_edge_unit)

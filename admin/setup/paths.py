@@ -1,8 +1,16 @@
 """Where the packages keep their files, and the ports of their services."""
+import os
+import sys
+
+# The program is PREFIX/sbin/aurora-setup. In a build, it uses the packages' files.
+DIRECTORY = os.path.dirname(os.path.realpath(sys.argv[0]))
+PREFIX = DIRECTORY.removesuffix("/sbin") if DIRECTORY.endswith("/sbin") else "/usr"
+FIREWALL = f"{PREFIX}/share/aurora-scheduler/local/firewall"
+
 BUNDLES = "/etc/aurora-bundles"
 SCHEDULER_BUNDLE = f"{BUNDLES}/scheduler"
 CA = f"{BUNDLES}/ca.pem"
-MAKE_BUNDLES = "/usr/share/aurora-mesos/make-bundles"
+MAKE_BUNDLES = f"{PREFIX}/share/aurora-mesos/make-bundles"
 
 SCHEDULER_SETTINGS = "/etc/default/aurora-scheduler"
 MESOS_SETTINGS = "/etc/default/aurora-mesos"

@@ -2,7 +2,7 @@
 from collections.abc import Iterator
 
 from . import checks, client, credentials, edge, features, paths, services, settings
-from .machine import Machine
+from .machine import Machine, text_of
 from .steps import Step
 
 SETTINGS = {
@@ -20,10 +20,47 @@ def is_server(machine: Machine) -> bool:
     return settings.read(machine, paths.SCHEDULER_SETTINGS).get("MESOS_LOCAL") == "true"
 
 
+def other_cluster(machine: Machine) -> Iterator[str]:
+    """With another master, a scheduler would lose the tasks and volumes that it has."""
+    values = settings.read(machine, paths.SCHEDULER_SETTINGS)
+    if values.get("HTTP_PORT") != str(paths.HTTP_PORT) or values.get("LIBPROCESS_PORT") != str(paths.LIBPROCESS_PORT):
+        yield (f"the scheduler must have its usual ports. Set HTTP_PORT={paths.HTTP_PORT} and "
+               f"LIBPROCESS_PORT={paths.LIBPROCESS_PORT} in {paths.SCHEDULER_SETTINGS}.")
+    if is_server(machine):
+        return
+
+    names_cluster = values.get("MESOS_MASTER") != "localhost:5050" or values.get("ZK_ENDPOINTS")
+    units = "aurora-mesos-master", "aurora-mesos-agent", "mesos-master"
+    if names_cluster or any(services.is_enabled(machine, unit) for unit in units):
+        yield "it is set up for a cluster on Mesos. Use `init --mesos`, or a new machine."
+        return
+
+    # After a reboot, the package's scheduler runs without logins. Jobs from that time may be anyone's.
+    log = values.get("LOGDB_FILE_PATH", "")
+    roles = machine.attempt("curl", "-s", "-m", "10", f"http://127.0.0.1:{paths.HTTP_PORT}/api/v1/getRoleSummary")
+    if machine.exists(log) and b'"summaries":[]' not in roles.stdout:
+        yield f"its scheduler may have jobs from before, which would start. Stop aurora-scheduler, and move {log} away."
+
+
+def kernel(machine: Machine) -> Iterator[str]:
+    if not machine.exists("/sys/fs/cgroup/cgroup.controllers"):
+        yield "the limits of tasks need cgroups v2. Boot with systemd.unified_cgroup_hierarchy=1."
+        return
+
+    values = settings.read(machine, paths.LOCAL_SETTINGS)
+    variables = [f"{name}={values.get(name, '')}" for name in ("OPEN_PORTS", "FIREWALL")]
+    p = machine.attempt("env", *variables, paths.FIREWALL, "check")
+    if p.returncode:
+        error = text_of(p.stderr).partition("\n")[0]
+        yield (f"the firewall's rules cannot be loaded: {error}. Check {paths.LOCAL_SETTINGS}. After an upgrade of "
+               "the kernel, reboot. If it has no nftables, set FIREWALL=false, and close the ports yourself.")
+
+
 def problems(machine: Machine) -> Iterator[str]:
     yield from checks.systemd(machine)
     yield from checks.programs(machine, PROGRAMS)
-    yield from checks.own_name(machine)
+    yield from other_cluster(machine)
+    yield from kernel(machine)
     yield from checks.free_ports(machine, dict.fromkeys(SCHEDULER_PORTS, "aurora-scheduler")
                                  | {paths.MASTER_PORT: "aurora-local"})
     yield from credentials.problems(machine)
@@ -36,6 +73,7 @@ def configure_steps(machine: Machine) -> Iterator[Step]:
 
 
 def start_steps(machine: Machine) -> Iterator[Step]:
+    yield services.start_step(machine, "aurora-firewall")
     # A running mesos-local is never restarted here, because that restarts every task.
     yield services.start_step(machine, "aurora-local")
     yield services.start_step(machine, "aurora-scheduler", features.SCHEDULER_READS)
