@@ -235,8 +235,8 @@ void container_add_storage(Mesos__ContainerInfo *m, const struct launch_plan *pl
 void container_share_directory(Mesos__ContainerInfo *m, struct arena *a)
 {
     if (!m || !m->mesos->image) return;
-    Mesos__Volume *v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR(SHARED_DIRECTORY),
-                                      STR(SHARED_DIRECTORY), a);
+    Mesos__Volume *v = sandbox_volume(MESOS__VOLUME__SOURCE__SANDBOX_PATH__TYPE__PARENT, STR(GROUP_DIRECTORY),
+                                      STR(GROUP_DIRECTORY), a);
     v->mode = MESOS__VOLUME__MODE__RW;
     make_room_for_volumes(m, 1, a);
     m->volumes[m->n_volumes++] = v;

@@ -17,8 +17,7 @@ const char *sandbox_path_user(const struct checked_task *t, struct str path)
     if (paths_overlap(path, STR("stdout")) || paths_overlap(path, STR("stderr"))) return "the output of the task";
     if (str_has_prefix(path, HIDDEN_FILE_PREFIX)) return "the scheduler's own files";
     if (paths_overlap(path, STR("containers"))) return "the directory of Mesos's nested containers";
-    if (t->command->n_sidecars && paths_overlap(path, STR(SHARED_DIRECTORY)))
-        return "the directory that sidecars share";
+    if (t->command->n_sidecars && paths_overlap(path, STR(GROUP_DIRECTORY))) return "the directory that sidecars share";
     if (t->plan->has_data && paths_overlap(path, STR(DATA_DIRECTORY))) return "the volume of \"data\"";
     if (t->plan->registry_secret.p && paths_overlap(path, STR(REGISTRY_LOGIN_DIRECTORY)))
         return "the login of \"registry\"";

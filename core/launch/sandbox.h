@@ -12,7 +12,7 @@
 /* Those of the command executor, as shell code: scripts/secrets.sh. */
 #define SCRIPT_SECRETS_FILE HIDDEN_FILE_PREFIX "variables"
 /* What the members of a task group share. */
-#define SHARED_DIRECTORY "shared"
+#define GROUP_DIRECTORY "shared"
 /* The group that may write the volumes of Docker tasks, whatever their user. No host should have an account in it. */
 #define VOLUME_GROUP_ID "64997"
 

@@ -72,7 +72,7 @@ static struct str kept_paths(const struct launch_plan *plan, struct arena *a)
     struct buf kept = { 0 };
     buf_adds(&kept, "//stdout//stderr//");
     if (plan->has_data) add_kept_path(&kept, STR(DATA_DIRECTORY));
-    if (launch_has_sidecars(plan)) add_kept_path(&kept, STR(SHARED_DIRECTORY));
+    if (launch_has_sidecars(plan)) add_kept_path(&kept, STR(GROUP_DIRECTORY));
     if (plan->registry_secret.p) add_kept_path(&kept, STR(REGISTRY_LOGIN_DIRECTORY));
     for (uint32_t i = 0; i < plan->n_files; i++) add_kept_path(&kept, plan->files[i].file->path);
     for (uint32_t i = 0; !plan->has_image && i < storage_count(plan); i++)

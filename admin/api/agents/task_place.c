@@ -77,7 +77,7 @@ struct str task_place_file(const struct task_place *p, struct str framework_id, 
 {
     struct str rest = path, first = next_name(&rest);
     bool is_data = p->plan->has_data && !p->process->sidecar.p && str_eq(first, STR(DATA_DIRECTORY));
-    bool is_shared = launch_has_sidecars(p->plan) && str_eq(first, STR(SHARED_DIRECTORY));
+    bool is_shared = launch_has_sidecars(p->plan) && str_eq(first, STR(GROUP_DIRECTORY));
 
     /* A member of a group has these as mounts or links, through which the agent serves nothing. It attaches a volume
      * to the member only if the executor has the type DEFAULT (mesos/group.c). */

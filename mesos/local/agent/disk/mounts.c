@@ -94,7 +94,7 @@ bool mounts_prepare(const struct run *run, struct buf *err_text)
     const Mesos__TaskInfo *info = run->info;
 
     /* The scheduler's commands without an image link to this directory, with no volume. */
-    if (s->parent) (void)make_in_parent(s, SHARED_DIRECTORY);
+    if (s->parent) (void)make_in_parent(s, GROUP_DIRECTORY);
     for (size_t i = 0; info->container && i < info->container->n_volumes; i++) {
         const Mesos__Volume *v = info->container->volumes[i];
         if (is_placeholder(v)) continue;

@@ -33,9 +33,9 @@ bool attachments_record(const struct run *run, struct buf *err_text)
         buf_addf(&member, "tasks/%s", task_id(run->task));
         buf_addf(&records, "%c%s%c%s%c", LINKED, buf_cstr(&member), 0, s->path, 0);
         buf_addc(&member, '/');
-        buf_addf(&records, "%c%s" SHARED_DIRECTORY "%c%s/" SHARED_DIRECTORY "%c", LINKED, buf_cstr(&member), 0,
-                 s->parent, 0);
-        buf_addf(&records, "%c" SHARED_DIRECTORY "%c%s/" SHARED_DIRECTORY "%c", MOUNTED, 0, s->parent, 0);
+        buf_addf(&records, "%c%s" GROUP_DIRECTORY "%c%s/" GROUP_DIRECTORY "%c", LINKED, buf_cstr(&member), 0, s->parent,
+                 0);
+        buf_addf(&records, "%c" GROUP_DIRECTORY "%c%s/" GROUP_DIRECTORY "%c", MOUNTED, 0, s->parent, 0);
 
         /* An agent mounts the volumes of all members in the executor's sandbox. */
         for (size_t i = 0; i < run->volumes.n; i += 2)
