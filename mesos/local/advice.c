@@ -34,6 +34,7 @@ struct review {
     const struct api_job_configuration *job;
     const struct launch_plan *plan;
     const struct engine *engine;
+    const struct runner_config *config;
     struct arena *arena;
     bool has_multiline_secret;
     struct buf why; /* the reason that is being written */
@@ -49,9 +50,14 @@ static void add_line(struct review *r, const char *consequence)
     buf_reset(&r->why);
 }
 
+static const char *cluster_kind(const struct review *r)
+{
+    return r->config->is_server ? "server" : "trial";
+}
+
 static void refuse(struct review *r)
 {
-    add_line(r, "the trial will not start the tasks");
+    add_line(r, arena_strf(r->arena, "the %s will not start the tasks", cluster_kind(r)).p);
 }
 
 /* ---------------- accounts and containers ---------------- */
@@ -74,7 +80,7 @@ static void review_account(struct review *r)
     if (r->plan->in_docker && !r->plan->task->n_mesos_fetcher_uris) return;
 
     const char *role = arena_str(r->arena, r->job->key->role).p;
-    if (!confinement_allows_role(runner_config(r->advisor->runner), role, &r->why)) refuse(r);
+    if (!confinement_allows_role(r->config, role, &r->why)) refuse(r);
 }
 
 static void review_parameters(struct review *r)
@@ -84,8 +90,7 @@ static void review_parameters(struct review *r)
         /* The scheduler accepts a parameter without a name. */
         const char *name = arena_str(r->arena, docker->parameters[i].name).p;
         const char *value = arena_str(r->arena, docker->parameters[i].value).p;
-        if (!options_confined_allows(runner_config(r->advisor->runner), name ? name : "", value ? value : "", &r->why))
-            refuse(r);
+        if (!options_confined_allows(r->config, name ? name : "", value ? value : "", &r->why)) refuse(r);
     }
 }
 
@@ -97,7 +102,7 @@ static void review_user_of_mount(struct review *r, const char *path, const struc
 
     buf_addf(&r->why, "It keeps the image's user only with public files that are mounted read-only, and '%s' is none",
              path);
-    add_line(r, "the trial will run the container as the role");
+    add_line(r, arena_strf(r->arena, "the %s will run the container as the role", cluster_kind(r)).p);
 }
 
 static void review_volumes(struct review *r, const struct api_volume *volumes, uint32_t n, bool is_confined)
@@ -123,7 +128,7 @@ static void review_container(struct review *r)
     const struct api_command_task *command = launch_command(r->plan);
     if (r->plan->kind == LAUNCH_EXECUTOR || !container) return;
 
-    bool is_confined = r->engine->program && options_are_confined(runner_config(r->advisor->runner), r->engine);
+    bool is_confined = r->engine->program && options_are_confined(r->config, r->engine);
     if (is_confined && container->docker) review_parameters(r);
     if (container->mesos) review_volumes(r, container->mesos->volumes, container->mesos->n_volumes, is_confined);
     review_volumes(r, command->volumes, command->n_volumes, is_confined);
@@ -131,13 +136,21 @@ static void review_container(struct review *r)
     bool has_port = false;
     for (uint32_t i = 0; i < r->plan->task->n_resources; i++) has_port |= r->plan->task->resources[i].named_port.n > 0;
     if (is_confined && container->docker && r->plan->task->is_service && !has_port && !r->lines.len)
-        buf_adds(&r->lines, "on the trial, nothing can connect to a \"docker\" job without \"ports\"\n");
+        buf_addf(&r->lines, "on the %s, nothing can connect to a \"docker\" job without \"ports\"\n", cluster_kind(r));
 
     if (r->has_multiline_secret && !variables_allow_multiline_secrets(is_confined)) {
-        buf_adds(&r->why, "A secret variable has several lines, which a trial that runs as root cannot pass to an "
-                          "image safely. Put the secret into a template in \"files\"");
+        buf_adds(&r->why,
+                 "A secret variable has several lines, which a mesos-local that runs as root cannot pass to an "
+                 "image safely. Put the secret into a template in \"files\"");
         refuse(r);
     }
+}
+
+static void review_limits(struct review *r)
+{
+    if (r->config->cgroup_root || needs_engine(r->plan)) return;
+    buf_adds(&r->why, "mesos-local has no cgroups v2; see \"no-cgroups\" in its log");
+    add_line(r, "the server will not limit the processes of the tasks, and only polls their memory");
 }
 
 /* The trial's scheduler allows all parameters and paths. */
@@ -177,7 +190,7 @@ static int try_port(const struct api_port_details *port)
 static bool listens_everywhere(const struct review *r)
 {
     if (command_task_maps_ports(launch_command(r->plan))) return false;
-    if (r->plan->in_docker && options_are_confined(runner_config(r->advisor->runner), r->engine)) return false;
+    if (r->plan->in_docker && options_are_confined(r->config, r->engine)) return false;
 
     struct str data = r->plan->task->executor_config->data;
     return !memmem(data.p, data.n, "%host%", strlen("%host%")) &&
@@ -197,10 +210,14 @@ static const struct run *find_holder(const struct review *r, uint16_t port, cons
 static void review_port(struct review *r, const struct api_port_details *port)
 {
     if (!master_offers_port(r->advisor->master, (uint16_t)port->host)) {
-        buf_addf(&r->why,
-                 "It does not offer port %d. Use a \"host\" port from 1024 to 9999 (a \"container\" port can stay), or "
-                 "start it with `aurora-trial --ports %d` or `make run PORTS=%d`",
-                 port->host, port->host, port->host);
+        buf_addf(
+            &r->why,
+            "It does not offer port %d. Use a \"host\" port from 1024 to 9999 (a \"container\" port can stay), or ",
+            port->host);
+        if (r->config->is_server)
+            buf_adds(&r->why, "\"routes\" for HTTP. The ports of the scheduler and mesos-local are not offered");
+        else
+            buf_addf(&r->why, "start it with `aurora-trial --ports %d` or `make run PORTS=%d`", port->host, port->host);
         refuse(r);
         return;
     }
@@ -227,7 +244,7 @@ static void review_port(struct review *r, const struct api_port_details *port)
     else if (has_several && listens_everywhere(r))
         buf_addf(&r->why, "Its agents share one machine, so each instance must listen on port %d only at $AURORA_HOST",
                  port->host);
-    if (r->why.len) add_line(r, "tasks may fail to listen on the trial");
+    if (r->why.len) add_line(r, arena_strf(r->arena, "tasks may fail to listen on the %s", cluster_kind(r)).p);
 }
 
 /* ---------------- requests ---------------- */
@@ -247,6 +264,7 @@ static bool respond(const struct advisor *a, struct http_request *request, const
 {
     struct arena arena = { 0 };
     struct review r = { a, read_job(request, &arena), .engine = runner_engine(a->runner), .arena = &arena };
+    r.config = runner_config(a->runner);
     r.has_multiline_secret = str_eq(request->query, STR("multiline-secret"));
     if (r.job) r.plan = launch_plan_make(r.job->task_config, &arena);
     bool lacks_engine = r.job && needs_engine(r.plan) && !r.engine->program;
@@ -265,7 +283,10 @@ static bool respond(const struct advisor *a, struct http_request *request, const
         review_container(&r);
         for (uint32_t i = 0; i < command->n_ports; i++)
             if (command->ports[i].has_host) review_port(&r, &command->ports[i]);
-        review_ready_settings(&r);
+        if (r.config->is_server)
+            review_limits(&r);
+        else
+            review_ready_settings(&r);
     }
     http_respond_buf(request, r.job ? 200 : 400, "text/plain; charset=utf-8", NULL, 0, &r.lines);
     buf_release(&r.lines);

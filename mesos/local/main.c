@@ -8,6 +8,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/disk/upkeep.h"
+#include "mesos/local/agent/process/cgroups.h"
 #include "mesos/output/program.h"
 #include "mesos/transfer/program.h"
 
@@ -159,5 +160,13 @@ int main(int argc, char **argv)
     }
     logline_set_sink(log_line, NULL);
     if (o.verbose) logline_set_level(LOG_DEBUG);
-    return serve(&p, &o);
+
+    /* Without cgroups, services still run: their memory is polled, and `job plan` warns. */
+    char *cgroup_root = o.server ? cgroups_take_over(&err_text) : NULL;
+    if (err_text.len) logline(LOG_ERROR, "no-cgroups", "why=%s", log_value(str_c(buf_cstr(&err_text))).text);
+    buf_release(&err_text);
+    o.cgroup_root = cgroup_root;
+    int status = serve(&p, &o);
+    free(cgroup_root);
+    return status;
 }

@@ -7,8 +7,13 @@ import unittest
 import urllib.error
 
 from cluster import wait_until
-from local_server import Server
-from task_client import DEADLINE_S, TaskClientTest
+from local_server import CGROUPS, HAS_CGROUPS_V2, Server
+from task_client import DEADLINE_S, TaskClientTest, processes_with, unique_sleep
+from tiers import extended
+
+SANDBOX = 'cd "$MESOS_SANDBOX"; '
+# Prints what a process can do and see.
+REPORT = "grep NoNewPrivs /proc/self/status; cat /proc/self/cgroup; cat /proc/[0-9]*/cmdline | xargs -0"
 
 
 class Case(TaskClientTest):
@@ -37,6 +42,36 @@ class Case(TaskClientTest):
     def await_successor(self, name, task):
         return wait_until(lambda: self.running(name) - {task}, DEADLINE_S, pause=0.2).pop()
 
+    def assert_isolated(self, name, **fields):
+        """The command, its check and `task exec` see one another and their volume, but no other task."""
+        other, own = unique_sleep(), unique_sleep()
+        self.deploy(f"{name}-other", f"exec sleep {other}")
+        wait_until(lambda: processes_with(other), DEADLINE_S)
+        save = SANDBOX + "cd data; (" + REPORT + ") >{0}.new 2>&1; mv {0}.new {0}"
+        health = {"command": save.format("check"), "every": "2s", "timeout": "1m"}
+        self.deploy(name, f"{save.format('main')}; exec sleep {own}", data={"size": 10}, health=health, **fields)
+
+        self.inside(name, save.format("exec") + "; until [ -e main -a -e check ]; do sleep 0.1; done")
+        self.inside(name, SANDBOX + "test ! -L data && grep '/data ' /proc/mounts")
+        cgroups = set()
+        for who in "main", "check", "exec":
+            report = self.aurora("task", "download", f"{self.ROLE}/prod/{name}/0", f"data/{who}", "-").stdout.decode()
+            self.assertIn("NoNewPrivs:\t1", report)
+            self.assertIn(own, report)
+            self.assertNotIn(other, report)
+            cgroups.add(report.partition("\n0::")[2].split()[0])
+        self.assertEqual(len(cgroups), 1, cgroups)
+        for job in name, f"{name}-other":
+            self.aurora("job", "killall", f"{self.ROLE}/prod/{job}")
+
+    def assert_stops_gracefully(self, name, **fields):
+        on_stop = f"trap 'sleep 0.5; echo saved; exit' {fields.get('stop_signal', 'SIGTERM')[3:]}"
+        script = f"{on_stop}; touch ready; while :; do sleep 0.2; done"
+        self.deploy(name, f'sh -c "{script}"; true', stop="1m", **fields)
+        self.inside(name, "until [ -e ready ]; do sleep 0.1; done")
+        self.aurora("job", "killall", f"{self.ROLE}/prod/{name}")
+        self.assertIn(b"saved", self.aurora("task", "logs", f"{self.ROLE}/prod/{name}/0").stdout)
+
 
 class Commands(Case):
     OPTIONS = ("--reserved-accounts=aurora,daemon", "--max-processes=50")
@@ -54,6 +89,44 @@ class Commands(Case):
         output = self.batch("daemon/production/reserved", "echo ran as $(id -u)")
         self.assertIn("'daemon' is reserved", output)
         self.assertNotIn("ran as 1", output)
+
+    def test_a_command_is_isolated(self):
+        self.assert_isolated("alone")
+
+    @extended
+    def test_sidecars_share_the_processes_of_their_task(self):
+        side = unique_sleep()
+        self.assert_isolated("group", sidecars={"s": {"command": "exec sleep 999"}})
+        self.deploy("pair", sidecars={"s": {"command": f"exec sleep {side}"}})
+        wait_until(lambda: side in self.inside("pair", REPORT), DEADLINE_S)
+
+    @extended
+    def test_stop_signals(self):
+        self.assert_stops_gracefully("term")
+        self.assert_stops_gracefully("int", stop_signal="SIGINT")
+        self.assert_stops_gracefully("member", sidecars={"s": {"command": "exec sleep 999"}})
+
+    @extended
+    def test_no_daemon_outlasts_its_task_and_no_orphan_stays_a_zombie(self):
+        word = unique_sleep()
+        command = f"(setsid prlimit --locks=5 sleep {word} &); sleep 1; orphan=$(sleep 0.1 & echo $!); "
+        command += "while [ -e /proc/$orphan ]; do sleep 0.1; done; echo reaped $(id -u)"
+        self.assertIn("reaped 33", self.batch("daemon", command))
+        self.assertEqual(processes_with(word), [])
+
+    @extended
+    def test_memory(self):
+        command = "python3 -c 'import time; x = b\"x\" * (300 << 20); time.sleep(999)'; sleep 999"
+        self.deploy("large", command, until="FAILED", service=False)
+        self.assertRegex(self.c.tasks(jobName="large")[0]["taskEvents"][-1]["message"], "(?i)memory")
+
+    @extended
+    def test_processes_are_limited_or_the_plan_warns(self):
+        command = "cat /proc/self/cgroup; for n in $(seq 60); do sleep 99 & done"
+        output = self.batch("many", command)
+        self.assertEqual("will not limit the processes" in output, not HAS_CGROUPS_V2, output)
+        self.assertEqual("Cannot fork" in output, HAS_CGROUPS_V2, output)
+        self.assertEqual([path for path in CGROUPS.glob("*/task-*") if path.name in output], [])
 
     def test_tasks_return_with_their_data(self):
         task = self.deploy("db", "echo start >>data/log; exec sleep 999", job="www-data/pr-12/db", data={"size": 10})

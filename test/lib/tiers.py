@@ -151,6 +151,9 @@ TABLE = {
     # mesos-local and the trial.
     "test_demo": [FULL],
     "test_local_containers": [CI, "Docker.test_commands_users_and_variables"],
+    "test_local_server": [CI, "Commands.test_a_command_is_isolated", "Commands.test_no_control_over_the_server",
+                          "Commands.test_tasks_return_with_their_data"],
+    "test_local_server_containers": [CI, "Isolation.test_processes_are_limited"],
     "test_mesos_local": [CI, "CommandLine", "Commands.test_kill"],
     "test_run": [CI, "RunTest.test_twice"],
     "test_trial_containers": [CI, "Trial.test_root_stays_in_its_container"],

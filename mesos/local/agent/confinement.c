@@ -122,6 +122,7 @@ bool confinement_choose(const struct runner_config *config, const struct task *t
     /* The scheduler's own script on a volume. The id of a job's task has no dot. */
     bool is_schedulers = !named && str_has_prefix(str_c(info->task_id->value), VOLUME_OPENER_PREFIX);
     bool is_docker = task_info_is_docker(info);
+    ret->is_isolated = config->is_server && !is_schedulers;
     ret->seals_volumes = is_schedulers || task_info_image(info);
     ret->keeps_image_user =
         is_docker && !mounts_open_path(info->container) && !volumes_any_open(config->work_dir, t, info);

@@ -14,6 +14,7 @@ struct confinement {
     char role[256];        /* storage for `owner` */
     bool keeps_image_user; /* a Docker task, all of whose directories are sealed */
     bool seals_volumes;    /* a new volume is sealed, and a sealed one stays so */
+    bool is_isolated;      /* a job's task on a server: it sees only its own processes, and its volume is a mount */
 };
 
 /* Also without --private. False, with a message in `why`, if the task must not run. */

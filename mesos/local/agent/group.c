@@ -16,7 +16,7 @@ struct group {
     struct group_member *members;
     struct group_member *leaving; /* the last member, which waits for the removal of the holder */
 
-    bool has_network, network_ready;
+    bool has_network, holds_processes, network_ready;
     struct words published; /* options of the holder */
     struct container *holder;
     struct group *prev, *next;
@@ -39,6 +39,7 @@ static struct group *group_new(struct group **list, const struct group_config *c
     g->engine = config->engine;
     g->id = xstrdup(config->id);
     g->sandbox.path = xstrdup(config->sandbox);
+    g->holds_processes = config->holds_processes;
     g->has_network = config->network != NULL;
     for (size_t i = 0; config->network && i < config->network->n_port_mappings; i++) {
         const Mesos__NetworkInfo__PortMapping *p = config->network->port_mappings[i];
@@ -67,9 +68,14 @@ bool group_has_network(const struct group *g)
     return g && g->has_network;
 }
 
-const struct container *group_network(const struct group *g)
+const struct container *group_holder(const struct group *g)
 {
     return g && g->network_ready ? g->holder : NULL;
+}
+
+const struct container *group_network(const struct group *g)
+{
+    return group_has_network(g) ? group_holder(g) : NULL;
 }
 
 static bool describe_holder(const cJSON *image, struct container_request *out, struct buf *err_text, void *arg)
@@ -81,8 +87,13 @@ static bool describe_holder(const cJSON *image, struct container_request *out, s
     words_add_list(&out->options, (const char *const *)g->published.v, g->published.n);
     /* As in a CNI network, only root can bind a port below 1024. */
     WORDS_ADD(&out->options, "--hostname", g->id, "--sysctl=net.ipv4.ip_unprivileged_port_start=1024", "--cap-drop=ALL",
-              "--entrypoint=/bin/sleep");
-    WORDS_ADD(&out->arguments, "infinity");
+              "--entrypoint=/usr/bin/env");
+    if (g->holds_processes) WORDS_ADD(&out->arguments, "--ignore-signal=CHLD"); /* the kernel then reaps orphans */
+    WORDS_ADD(&out->arguments, "/bin/sleep", "infinity");
+    if (!g->has_network) {
+        WORDS_ADD(&out->options, "--network=none");
+        return true;
+    }
 
     /* The members' containers share its resolver. */
     out->network = CONTAINER_ON_BRIDGE;
@@ -132,7 +143,6 @@ static void on_holder_end(const struct container_end *end, void *arg)
 bool group_await_network(struct group_member *m)
 {
     struct group *g = m->group;
-    assert(g->has_network);
     m->wants_network = true;
     if (g->holder) return g->network_ready;
 

@@ -1,6 +1,8 @@
 /* What the tasks of one executor have in common: the executor's sandbox and, if it names a CNI network, a network of
  * their own. An idle container holds that network and publishes its ports, and the tasks' containers join it. A single
- * task with a CNI network is treated as a group of one. */
+ * task with a CNI network is treated as a group of one.
+ *
+ * On a server, that container also holds the PID namespace of the others, so a task with an `image` always has one. */
 #ifndef AURORA_MESOS_LOCAL_GROUP_H
 #define AURORA_MESOS_LOCAL_GROUP_H
 
@@ -28,6 +30,7 @@ struct group_config {
     const Mesos__NetworkInfo *network; /* NULL: that of the host */
     const char *address;               /* on which ports are published */
     const char *public_ports;          /* port_list.h: those that are published on all addresses */
+    bool holds_processes;
 };
 
 /* Adds the member to the group with this id in the list, or to a new one. Copies what it needs. */
@@ -35,10 +38,12 @@ void group_join(struct group **list, const struct group_config *config, struct g
 /* Whether no member that has joined earlier is left. Also true for a task without a group. */
 bool group_is_first(const struct group_member *m);
 bool group_has_network(const struct group *g);
-/* Returns true if the network is ready. Otherwise on_network follows. */
+/* Returns true if the holder runs. Otherwise on_network follows. */
 bool group_await_network(struct group_member *m);
 /* The container that holds the network; NULL unless it runs. */
 const struct container *group_network(const struct group *g);
+/* The same, also if it holds no network. */
+const struct container *group_holder(const struct group *g);
 /* Returns true if that is all. The last member first has the network removed, so that its ports are free again; on_left
  * then follows. */
 bool group_leave(struct group_member *m);

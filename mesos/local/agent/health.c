@@ -216,7 +216,7 @@ static void begin_check(struct health *h)
     o.stdio_count = 3;
     process_marks_begin(h->config.mark);
     int err = own_hosts_spawn(h->config.loop, &h->process, &o, h->is_command ? h->config.hosts_file : NULL,
-                              h->is_command ? h->config.binds : &(struct words){ 0 });
+                              h->is_command ? h->config.binds : &(struct words){ 0 }, h->config.isolation);
     process_marks_end();
     if (fd >= 0) close(fd);
     if (err) {

@@ -4,6 +4,7 @@
 #define AURORA_MESOS_LOCAL_HEALTH_H
 
 #include "mesos/local/agent/container/container.h"
+#include "mesos/local/agent/process/isolation.h"
 
 #include "mesos/mesos.pb-c.h"
 
@@ -19,6 +20,7 @@ struct health_config {
     char **env;
     const char *hosts_file;            /* for a command on the host (own_hosts.h) */
     const struct words *binds;         /* for such a command too */
+    const struct isolation *isolation; /* for probes too, which the task's variables can steer */
     const struct container *container; /* in which a command runs; NULL: on the host */
     const struct container *network;   /* whose ports are probed; NULL: those of the host */
     struct guard *guard;

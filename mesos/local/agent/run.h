@@ -6,7 +6,7 @@
 #include "mesos/local/agent/confinement.h"
 #include "mesos/local/agent/group.h"
 #include "mesos/local/agent/runner.h"
-#include "mesos/local/agent/process/task_limits.h"
+#include "mesos/local/agent/process/isolation.h"
 
 /* The last status of a task. */
 struct outcome {
@@ -35,9 +35,10 @@ struct run {
     struct run_disk disk;
     bool was_warned_of_disk;
 
-    struct named_task *names; /* NULL without --dns-port, and after the end */
-    const char *hosts_file;   /* of a process of the host; NULL: it has the host's */
-    struct words binds;       /* of a process of the host: own_hosts.h */
+    struct named_task *names;   /* NULL without --dns-port, and after the end */
+    const char *hosts_file;     /* of a process of the host; NULL: it has the host's */
+    struct words binds;         /* of a process of the host: own_hosts.h */
+    struct isolation isolation; /* of a process of the host */
     struct group_member member;
     struct container *container; /* NULL for a process of the host, and before and after */
     uv_process_t process;
@@ -74,5 +75,7 @@ void run_complain(const struct run *run, const char *what, const char *detail);
 
 /* statistics.c: the session whose processes, and those of the sessions that it has started, count as the task's. */
 int run_session(struct run *run);
+/* statistics.c: the limits of the executor of a task group. */
+struct task_limits run_group_limits(const struct run *run);
 
 #endif

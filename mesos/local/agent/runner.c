@@ -10,6 +10,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 #include "mesos/local/agent/disk/records.h"
 #include "mesos/local/agent/container/registry_login.h"
+#include "mesos/local/agent/process/cgroups.h"
 #include "mesos/local/agent/run.h"
 #include "mesos/local/agent/disk/transfer.h"
 #include "mesos/local/agent/disk/upkeep.h"
@@ -136,6 +137,12 @@ static void report_outcome(void *arg)
     if (run->spawned) uv_close((uv_handle_t *)&run->process, on_closed);
 }
 
+static void leave_group(void *arg)
+{
+    struct run *run = arg;
+    if (group_leave(&run->member)) report_outcome(run);
+}
+
 /* Nothing of the task runs any more. Without an outcome, it was killed before it started. */
 static void finish(struct run *run)
 {
@@ -151,7 +158,9 @@ static void finish(struct run *run)
     if (run->records) records_end(run);
     free(run->records);
     run->records = NULL;
-    if (group_leave(&run->member)) report_outcome(run);
+
+    /* The end is reported only when the last process has exited, since a successor may get the same volume. */
+    if (isolation_end(&run->isolation, leave_group, run)) leave_group(run);
 }
 
 void exit_text(int64_t exit_status, int term_signal, struct buf *out)
@@ -215,6 +224,7 @@ static void start_checks(struct run *run)
                                .env = run->env,
                                .hosts_file = run->hosts_file,
                                .binds = &run->binds,
+                               .isolation = &run->isolation,
                                .container = run->container,
                                .network = holder ? holder : run->container,
                                .guard = run->config->guard,
@@ -279,7 +289,7 @@ static int spawn(struct run *run, uv_process_t *process, uv_process_options_t o,
         *ret_opened = true;
         run->open_parts++;
         records_link_output(run);
-        err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file, &run->binds);
+        err = own_hosts_spawn(run->config->loop, process, &o, run->hosts_file, &run->binds, &run->isolation);
     }
     if (stdout_fd >= 0) close(stdout_fd);
     if (stderr_fd >= 0) close(stderr_fd);
@@ -293,6 +303,8 @@ static void on_exit_of(uv_process_t *p, int64_t exit_status, int term_signal)
     session_signal(p->pid, SIGKILL);
     process_marks_kill(run->mark);
     guard_remove(run->config->guard, p->pid);
+    if (run->isolation.cgroup && cgroup_is_out_of_memory(run->isolation.cgroup))
+        set_out_of_memory(run, run->limits.memory_bytes);
     finish_exited(run, exit_status, term_signal);
 }
 
@@ -318,6 +330,31 @@ static void on_memory_poll(uv_timer_t *timer)
     set_out_of_memory(run, used);
     uv_timer_stop(timer);
     kill_now(run);
+}
+
+/* Sets the outcome if that fails. */
+static bool isolate(struct run *run)
+{
+    struct isolation_config c = { .loop = run->config->loop,
+                                  .guard = run->config->guard,
+                                  .cgroup_root = run->config->cgroup_root,
+                                  .container_id = run_container_id(run),
+                                  .limits = run->limits,
+                                  .max_processes = run->config->max_processes };
+    for (const struct run *other = run->r->runs; other && !c.shared; other = other->next)
+        if (run_has_executor(other, run->records)) c.shared = other->isolation.pids;
+
+    /* The tasks of a group that share their memory share one cgroup. */
+    if (task_group_memory(run->task)) {
+        c.container_id = task_parent_container_id(run->task);
+        c.limits = run_group_limits(run);
+    }
+
+    struct buf why = { 0 };
+    bool ok = isolation_begin(&run->isolation, &c, &why);
+    if (!ok) set_launch_failure(run, buf_cstr(&why));
+    buf_release(&why);
+    return ok;
 }
 
 static void start_process(struct run *run)
@@ -419,6 +456,7 @@ static void start_container(struct run *run)
     enum container_stop stop = run->sandbox.parent ? CONTAINER_STOP_FIRST : CONTAINER_STOP_ALL;
     if (is_docker) stop = CONTAINER_STOP_AS_IMAGE;
 
+    words_release(&run->binds); /* they were for the fetcher */
     run->container = container_start(&(struct container_config){
         .engine = &run->r->engine,
         .id = run_container_id(run),
@@ -449,17 +487,26 @@ static void on_network(const char *failure, void *arg)
 
 /* ---------------- the start ---------------- */
 
+/* An engine gives a Docker task its own processes. The program of an `image` must not be process 1, so it joins those of
+ * its group's holder. */
+static bool joins_processes_of_holder(const struct run *run)
+{
+    return run->confinement.is_isolated && task_info_image(run->info) && !task_info_is_docker(run->info);
+}
+
 static void start_fetched(struct run *run)
 {
     if (has_outcome(run) || run->killed) {
         finish(run);
-    } else if (group_has_network(run->member.group)) {
+    } else if (group_has_network(run->member.group) || joins_processes_of_holder(run)) {
         run->awaits_network = !group_await_network(&run->member);
         if (!run->awaits_network) start_container(run);
     } else if (task_info_image(run->info)) {
         start_container(run);
     } else if (!storage_prepare_binds(run, &run->binds)) {
         set_launch_failure(run, "Failed to create the mount point of a shared directory");
+        finish(run);
+    } else if (run->confinement.is_isolated && !isolate(run)) {
         finish(run);
     } else {
         start_process(run);
@@ -553,10 +600,11 @@ static void join_group(struct run *run)
                               .sandbox = s->parent ? s->parent : s->path,
                               .network = cni_network(run->info),
                               .address = run_agent_address(run),
-                              .public_ports = run->config->public_ports };
+                              .public_ports = run->config->public_ports,
+                              .holds_processes = run->confinement.is_isolated };
     run->member =
         (struct group_member){ .on_network = on_network, .on_left = report_outcome, .arg = run, .names = run->names };
-    if (s->parent || c.network) group_join(&run->r->groups, &c, &run->member);
+    if (s->parent || c.network || joins_processes_of_holder(run)) group_join(&run->r->groups, &c, &run->member);
 }
 
 /* From the loop, since the master may still be handling the launch. */
@@ -587,7 +635,9 @@ static void prepare(struct run *run, struct buf *why)
                     buf_cstr(why));
         return;
     }
-    run->sandbox.is_sealed = confinement->keeps_image_user;
+    /* A server seals the sandbox of every Docker task, since those of several roles may belong to nobody. */
+    run->sandbox.is_sealed =
+        confinement->keeps_image_user || (confinement->is_isolated && task_info_is_docker(run->info));
     if (sandbox_make(&run->sandbox, r->work_dir, run->task, confinement->owner, &r->rng, why)) {
         set_outcome(run, MESOS__TASK_STATE__TASK_DROPPED, MESOS__TASK_STATUS__REASON__REASON_EXECUTOR_TERMINATED,
                     buf_cstr(why));
@@ -602,6 +652,8 @@ static void prepare(struct run *run, struct buf *why)
         set_launch_failure(run, buf_cstr(why));
         return;
     }
+    for (size_t i = 0; confinement->is_isolated && !task_info_image(run->info) && i < run->volumes.n; i += 2)
+        WORDS_ADD(&run->binds, run->volumes.v[i + 1], run->volumes.v[i], "rw");
     run->env = environment_new(run->task, run->info, run->sandbox.path);
     run->limits = task_limits_of(run->task, run->info);
     join_group(run);
@@ -658,7 +710,7 @@ static void list_processes(const struct run *run)
 
 static void terminate(struct run *run)
 {
-    if (!run->container) list_processes(run);
+    if (!run->container && !run->isolation.pids) list_processes(run);
     if (run->container) {
         container_terminate(run->container);
     } else if (run->sandbox.parent) {

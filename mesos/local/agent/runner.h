@@ -26,10 +26,11 @@ struct runner_config {
     uint64_t seed;           /* of container ids */
     struct guard *guard;     /* outlives the runner */
 
-    bool is_server;         /* isolate tasks; needs switch_user and is_private */
-    uint32_t max_processes; /* of a task; 0: any number */
+    bool is_server;          /* isolate tasks; needs switch_user and is_private */
+    const char *cgroup_root; /* cgroups.h; NULL: commands get no cgroups */
+    uint32_t max_processes;  /* of a task; 0: any number */
     /* The options with these names, which outlive the runner. */
-    const char *reserved_accounts, *public_ports, *fetch_ca;
+    const char *reserved_accounts, *public_ports, *fetch_ca, *cgroup_parent;
 
     void (*on_event)(struct task *t, Mesos__TaskState state, int reason, const char *message, void *arg);
     /* A result of the task's health checks. With `kill`, runner_kill() must follow. */

@@ -225,7 +225,7 @@ static int spawn(struct session *s, const struct descriptors *d)
     s->process.data = s;
     s->open_handles++;
     process_marks_begin(run->mark);
-    int err = own_hosts_spawn(s->c.loop, &s->process, &o, run->hosts_file, &run->binds);
+    int err = own_hosts_spawn(s->c.loop, &s->process, &o, run->hosts_file, &run->binds, &run->isolation);
     process_marks_end();
     if (err) uv_close((uv_handle_t *)&s->process, on_closed);
     words_release(&argv);

@@ -57,7 +57,7 @@ static double executor_resource(const struct run *run, const char *name)
 }
 
 /* The cgroup of a group holds its executor and all of its tasks, also those that are still starting. */
-static struct task_limits group_limits(const struct run *run)
+struct task_limits run_group_limits(const struct run *run)
 {
     double cpus = executor_resource(run, "cpus");
     struct task_limits sum = { (uint64_t)executor_resource(run, "mem") << 20, cpus, cpus };
@@ -90,7 +90,7 @@ static void write_disk(const struct run_disk *disk, struct buf *out)
 static void write_executor(const struct run *run, double now_secs, struct buf *out)
 {
     struct session_process used = run->used;
-    struct task_limits limits = run->sandbox.parent ? group_limits(run) : run->limits;
+    struct task_limits limits = run->sandbox.parent ? run_group_limits(run) : run->limits;
     for (const struct run *other = run->next; run->member.group && other; other = other->next)
         if (other->member.group == run->member.group && is_listed(other)) add_usage(&used, &other->used);
 
@@ -105,7 +105,8 @@ static void write_executor(const struct run *run, double now_secs, struct buf *o
     json_add_raw_field(out, "cpus_soft_limit", "%g", limits.requested_cpus);
     json_add_int_field(out, "mem_rss_bytes", (int64_t)used.memory_bytes);
     if (limits.memory_bytes) json_add_int_field(out, "mem_limit_bytes", (int64_t)limits.memory_bytes);
-    if (limits.cpus > 0 && run->container) json_add_raw_field(out, "cpus_limit", "%g", limits.cpus);
+    if (limits.cpus > 0 && (run->container || run->isolation.cgroup))
+        json_add_raw_field(out, "cpus_limit", "%g", limits.cpus);
     write_disk(&run->disk, out);
     json_end_objects(out, 2);
 }

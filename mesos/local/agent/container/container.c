@@ -118,13 +118,26 @@ static void on_group_signalled(const struct child_result *result, void *arg)
     close_if_idle(c);
 }
 
+/* The id that a process has in its own PID namespace. */
+static int own_pid_of(pid_t pid)
+{
+    char line[256];
+    (void)snprintf(line, sizeof(line), "/proc/%d/status", (int)pid);
+    FILE *status = fopen(line, "re");
+    if (!status) return pid;
+    while (fgets(line, sizeof(line), status))
+        if (str_has_prefix(str_c(line), "NSpid:\t")) pid = (pid_t)strtol(strrchr(line, '\t'), NULL, 10);
+    (void)fclose(status);
+    return pid;
+}
+
 /* An engine signals only the first process, so a shell in the container signals the group. */
 static void signal_group(struct container *c)
 {
     char command[48];
     pid_t inner = session_of_command(c->pid);
-    int n = snprintf(command, sizeof(command), "kill -TERM -%d", (int)c->pid);
-    if (inner != c->pid) (void)snprintf(command + n, sizeof(command) - (size_t)n, " -%d", (int)inner);
+    int n = snprintf(command, sizeof(command), "kill -TERM -%d", own_pid_of(c->pid));
+    if (inner != c->pid) (void)snprintf(command + n, sizeof(command) - (size_t)n, " -%d", own_pid_of(inner));
     char *argv[] = { (char *)c->config.engine->program, "exec", c->name, "/bin/sh", "-c", command, NULL };
     struct child_config config = engine_call(c->config.engine, argv, on_group_signalled, c);
     c->signal = child_start(&config);

@@ -37,7 +37,7 @@ struct container_end {
 
 enum container_stop {
     CONTAINER_STOP_FIRST,    /* SIGTERM to the first process, as from Mesos's default executor */
-    CONTAINER_STOP_ALL,      /* SIGTERM to its process group, as from the command executor; needs the host's pids */
+    CONTAINER_STOP_ALL,      /* SIGTERM to its process group, as from the command executor */
     CONTAINER_STOP_AS_IMAGE, /* the image's STOPSIGNAL to the first process, as from Docker */
 };
 

@@ -15,7 +15,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-#define NOT_ALLOWED "A trial cluster (mesos-local --private) does not allow "
+#define NOT_ALLOWED "A trial or single server (mesos-local --private) does not allow "
 
 enum {
     CPU_PERIOD_US = 100000,
@@ -84,6 +84,7 @@ static void add_limits(const struct translation *t)
         words_addf(options, "--memory-swap=%llu", bytes);
     }
     if (t->run->config->max_processes) words_addf(options, "--pids-limit=%u", t->run->config->max_processes);
+    if (t->run->config->cgroup_parent) words_addf(options, "--cgroup-parent=%s", t->run->config->cgroup_parent);
     /* Unlike --cpus, a quota may exceed what the machine has. */
     if (limits->cpus > 0) {
         words_addf(options, "--cpu-period=%d", CPU_PERIOD_US);
@@ -157,7 +158,9 @@ static bool translate_mesos(const struct translation *t, const cJSON *image)
 {
     struct words *options = &t->out->options;
     const struct container *network = group_network(t->run->member.group);
-    if (group_has_network(t->run->member.group) && !network) {
+    const struct container *holder = group_holder(t->run->member.group);
+    bool is_isolated = t->run->confinement.is_isolated;
+    if ((is_isolated || group_has_network(t->run->member.group)) && !holder) {
         buf_adds(t->err_text, "The task's network no longer exists");
         return false;
     }
@@ -166,13 +169,19 @@ static bool translate_mesos(const struct translation *t, const cJSON *image)
     else
         use_host_network(t);
     /* As under Mesos, the program is not process 1, so it needs no handler for SIGTERM. */
-    WORDS_ADD(options, "--pid=host");
+    if (is_isolated)
+        words_addf(options, "--pid=container:%s", container_name(holder));
+    else
+        WORDS_ADD(options, "--pid=host");
     add_sandbox_user(t);
 
     const char *own_directory = cJSON_GetStringValue(cJSON_GetObjectItem(image, "WorkingDir"));
     if (!task_info_image(t->info)) {
         options_host_files(options, true);
         words_addf(options, "--volume=%s:%s", t->run->config->work_dir, t->run->config->work_dir);
+        const struct words *volumes = &t->run->volumes;
+        for (size_t i = 0; is_isolated && i < volumes->n; i += 2)
+            words_addf(options, "--volume=%s:%s/%s", volumes->v[i + 1], t->run->sandbox.path, volumes->v[i]);
         if (!storage_add_options(t->run, options)) {
             buf_adds(t->err_text, "Failed to link a shared directory");
             return false;
@@ -350,10 +359,10 @@ static bool translate_docker(const struct translation *t)
     }
     if (as_role) {
         add_sandbox_user(t);
-        run_complain(
-            t->run, "mesos-local",
-            "a trial runs this container as the job's role, or as nobody, because other users can reach one of "
-            "its directories; a real agent runs it as the image's USER, or as root");
+        run_complain(t->run, "mesos-local",
+                     "a trial or server runs this container as the job's role, or as nobody, because other users can "
+                     "reach one of "
+                     "its directories; a real agent runs it as the image's USER, or as root");
     }
     if (t->is_confined && !as_role) confine_image_user(t);
     if (c->shell) {

@@ -140,10 +140,11 @@ static bool is_public_and_fixed(char *path)
 static bool allows_resolved(const char *path, char *resolved, struct buf *err_text)
 {
     if (resolved && is_public_and_fixed(resolved)) return true;
-    buf_addf(err_text,
-             "A trial cluster (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
-             "no other user can replace it",
-             path);
+    buf_addf(
+        err_text,
+        "A trial or single server (mesos-local --private) mounts '%s' only if it exists, all users can reach it, and "
+        "no other user can replace it",
+        path);
     return false;
 }
 
@@ -205,7 +206,8 @@ static bool subdirectory_source(const struct mounting *m, const char *volume, co
     const struct sandbox *s = &m->run->sandbox;
     if (m->is_confined && !volumes_is_sealed(m->run, volume)) {
         buf_addf(m->err_text,
-                 "A trial cluster (mesos-local --private) cannot mount '%s': processes of the host may have used this "
+                 "A trial or single server (mesos-local --private) cannot mount '%s': processes of the host may have "
+                 "used this "
                  "volume, and could replace the directory. Use \"data.mount\", or a new volume",
                  path);
         return false;

@@ -197,6 +197,16 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
     return path;
 }
 
+static bool add_to_sandbox(const struct run *run, const char *name, const char *directory, struct arena *a)
+{
+    /* An engine creates the mount point itself. */
+    if (task_info_image(run->info)) return true;
+
+    const char *path = arena_strf(a, "%s/%s", run->sandbox.path, name).p;
+    if (run->confinement.is_isolated) return mkdir(path, 0555) == 0;
+    return symlink(directory, path) == 0;
+}
+
 int volumes_link(const struct run *run, struct words *found, struct buf *err_text)
 {
     struct arena a = { 0 };
@@ -207,8 +217,7 @@ int volumes_link(const struct run *run, struct words *found, struct buf *err_tex
         if (!name || strchr(name, '/')) continue; /* Mesos skips such a volume, too */
 
         const char *path = prepare_volume(run, r, &a);
-        if (path &&
-            (task_info_image(run->info) || !symlink(path, arena_strf(&a, "%s/%s", run->sandbox.path, name).p))) {
+        if (path && add_to_sandbox(run, name, path, &a)) {
             WORDS_ADD(found, name, path);
             continue;
         }

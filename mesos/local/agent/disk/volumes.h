@@ -19,8 +19,8 @@ void volumes_checkpoint(const char *work_dir, uint32_t agent, const Mesos__Offer
 Mesos__Offer__Operation__Reserve *volumes_recover(const char *work_dir, uint32_t agent, struct arena *a);
 
 /* Links the volumes among the task's resources into its sandbox, and gives them to its user, as Mesos's POSIX
- * filesystem isolator does. Appends the name and the directory of each to `found`. A task with an image gets no links,
- * since its volumes are mounted. ERR_IO, with a message in err_text. */
+ * filesystem isolator does. Appends the name and the directory of each to `found`. A task with an image or on a server
+ * gets no links, since its volumes are mounted. ERR_IO, with a message in err_text. */
 int volumes_link(const struct run *run, struct words *found, struct buf *err_text);
 /* Whether the task has a volume that exists and is not sealed. */
 bool volumes_any_open(const char *work_dir, const struct task *t, const Mesos__TaskInfo *info);

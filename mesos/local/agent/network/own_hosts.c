@@ -1,5 +1,7 @@
 #include "mesos/local/agent/network/own_hosts.h"
 
+#include "mesos/local/agent/process/cgroups.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,32 +18,17 @@
 #define HOSTS "/etc/hosts"
 #define PREFIX "TASK_"
 
-/* The program and its argv follow the binds. An empty hosts file stands for none. */
-enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_N_BIND_WORDS, ARG_BINDS };
+/* The program and its argv follow the binds. An empty hosts file, isolation or cgroup stands for none. */
+enum { ARG_HOSTS_FILE = 2, ARG_UID, ARG_GID, ARG_ISOLATION, ARG_CGROUP, ARG_N_BIND_WORDS, ARG_BINDS };
 enum { BIND_SOURCE, BIND_NAME, BIND_MODE, BIND_WORDS };
-
-static bool write_text(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    if (fd < 0) return false;
-    bool ok = write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    close(fd);
-    return ok;
-}
-
-static bool keep_id(const char *map, unsigned id)
-{
-    char line[32];
-    (void)snprintf(line, sizeof(line), "%u %u 1", id, id);
-    return write_text(map, line);
-}
 
 /* The process has the same ids in it, and loses its capabilities with the next exec. */
 static bool enter_user_namespace(void)
 {
     unsigned uid = geteuid(), gid = getegid();
-    return unshare(CLONE_NEWUSER) == 0 && write_text("/proc/self/setgroups", "deny") &&
-           keep_id("/proc/self/uid_map", uid) && keep_id("/proc/self/gid_map", gid);
+    return unshare(CLONE_NEWUSER) == 0 && kernel_file_write("/proc/self", "setgroups", "deny") &&
+           kernel_file_write("/proc/self", "uid_map", "%u %u 1", uid, uid) &&
+           kernel_file_write("/proc/self", "gid_map", "%u %u 1", gid, gid);
 }
 
 static bool mount_hosts(const char *file)
@@ -84,9 +71,9 @@ bool own_hosts_are_possible(void)
 }
 
 int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_options_t *o, const char *hosts_file,
-                    const struct words *binds)
+                    const struct words *binds, const struct isolation *isolation)
 {
-    if (!hosts_file && !binds->n) return uv_spawn(loop, process, o);
+    if (!hosts_file && !binds->n && !isolation->pids) return uv_spawn(loop, process, o);
     assert(o->env);
 
     struct words argv = { 0 }, env = { 0 };
@@ -94,6 +81,7 @@ int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_opt
     WORDS_ADD(&argv, "mesos-local", OWN_HOSTS_MODE, hosts_file ? hosts_file : "");
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->uid : geteuid()));
     words_addf(&argv, "%u", (unsigned)(switches_user ? o->gid : getegid()));
+    WORDS_ADD(&argv, isolation->pids ? "isolated" : "", isolation->cgroup ? isolation->cgroup : "");
     words_addf(&argv, "%zu", binds->n);
     for (size_t i = 0; i < binds->n; i++) WORDS_ADD(&argv, binds->v[i]);
     WORDS_ADD(&argv, o->file);
@@ -105,7 +93,7 @@ int own_hosts_spawn(uv_loop_t *loop, uv_process_t *process, const uv_process_opt
     through_us.args = argv.v;
     through_us.env = env.v;
     through_us.flags &= ~(unsigned)(UV_PROCESS_SETUID | UV_PROCESS_SETGID);
-    int err = uv_spawn(loop, process, &through_us);
+    int err = isolation_spawn(isolation, loop, process, &through_us);
     words_release(&argv);
     words_release(&env);
     return err;
@@ -127,6 +115,7 @@ int own_hosts_main(int argc, char **argv)
 
     bool is_mounted = mount_hosts(argv[ARG_HOSTS_FILE]);
     for (long i = ARG_BINDS; is_mounted && i < program; i += BIND_WORDS) is_mounted = mount_bind(argv + i);
+    if (is_mounted && *argv[ARG_ISOLATION]) is_mounted = isolation_enter(argv[ARG_CGROUP]);
     if (is_mounted && become(uid, gid)) {
         for (char **word = environ; *word; word++)
             if (strncmp(*word, PREFIX, strlen(PREFIX)) == 0) *word += strlen(PREFIX);

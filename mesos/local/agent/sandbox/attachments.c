@@ -41,9 +41,10 @@ bool attachments_record(const struct run *run, struct buf *err_text)
         for (size_t i = 0; i < run->volumes.n; i += 2)
             buf_addf(&records, "%c%s%c%s%c", MOUNTED, run->volumes.v[i], 0, run->volumes.v[i + 1], 0);
     }
+    bool has_mounts = task_info_image(run->info) || run->confinement.is_isolated;
     for (size_t i = 0; i < run->volumes.n; i += 2)
-        buf_addf(&records, "%c%s%s%c%s%c", task_info_image(run->info) ? MOUNTED : LINKED, buf_cstr(&member),
-                 run->volumes.v[i], 0, run->volumes.v[i + 1], 0);
+        buf_addf(&records, "%c%s%s%c%s%c", has_mounts ? MOUNTED : LINKED, buf_cstr(&member), run->volumes.v[i], 0,
+                 run->volumes.v[i + 1], 0);
 
     FILE *f = open_records(s->parent ? s->parent : s->path, "ae");
     bool ok = f && fwrite(records.data, 1, records.len, f) == records.len;

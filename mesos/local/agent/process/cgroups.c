@@ -1,0 +1,134 @@
+#include "mesos/local/agent/process/cgroups.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MOUNT_POINT "/sys/fs/cgroup"
+#define UNIFIED_PREFIX "0::"
+
+enum { CPU_PERIOD_US = 100000, WEIGHT_PER_CPU = 100, MAX_WEIGHT = 10000 };
+
+static int open_in(const char *directory, const char *name, int flags)
+{
+    char path[PATH_MAX];
+    if (snprintf(path, sizeof(path), "%s/%s", directory, name) >= PATH_MAX) return -1;
+    return open(path, flags | O_CLOEXEC);
+}
+
+bool kernel_file_write(const char *directory, const char *name, const char *format, ...)
+{
+    int fd = open_in(directory, name, O_WRONLY);
+    if (fd < 0) return false;
+
+    va_list ap;
+    va_start(ap, format);
+    bool ok = vdprintf(fd, format, ap) > 0;
+    va_end(ap);
+    close(fd);
+    return ok;
+}
+
+/* Returns the text, which is empty on failure. */
+static const char *read_kernel_file(const char *directory, const char *name, char text[PATH_MAX])
+{
+    int fd = open_in(directory, name, O_RDONLY);
+    ssize_t n = fd < 0 ? 0 : read(fd, text, PATH_MAX - 1);
+    if (fd >= 0) close(fd);
+    text[n > 0 ? n : 0] = 0;
+    return text;
+}
+
+/* ---------------- the cgroup of mesos-local ---------------- */
+
+static bool find_own_cgroup(struct buf *path)
+{
+    if (access(MOUNT_POINT "/cgroup.controllers", F_OK) != 0) return false;
+
+    char text[PATH_MAX];
+    for (struct str rest = str_c(read_kernel_file("/proc/self", "cgroup", text)); rest.n;) {
+        struct str line = str_cut(&rest, '\n');
+        if (!str_has_prefix(line, UNIFIED_PREFIX)) continue;
+        buf_adds(path, MOUNT_POINT);
+        buf_add(path, line.p + strlen(UNIFIED_PREFIX), line.n - strlen(UNIFIED_PREFIX));
+        return true;
+    }
+    return false;
+}
+
+static bool is_alone_in(const char *cgroup)
+{
+    char text[PATH_MAX], *end;
+    return strtol(read_kernel_file(cgroup, "cgroup.procs", text), &end, 10) == getpid() && strcmp(end, "\n") == 0;
+}
+
+/* Leaves the root first, because only a cgroup without processes can give controllers to its children. */
+static bool enable_controllers(const char *root)
+{
+    struct buf path = { 0 };
+    buf_addf(&path, "%s/agent", root);
+    const char *agent = buf_cstr(&path);
+    bool ok = (mkdir(agent, 0755) == 0 || errno == EEXIST) && cgroup_enter(agent) &&
+              kernel_file_write(root, "cgroup.subtree_control", "+memory +pids");
+
+    /* mesos-local gets the CPU before busy commands do, since it relays the calls between containers. */
+    if (ok && kernel_file_write(root, "cgroup.subtree_control", "+cpu"))
+        (void)kernel_file_write(agent, "cpu.weight", "%d", MAX_WEIGHT);
+    buf_release(&path);
+    return ok;
+}
+
+char *cgroups_take_over(struct buf *why)
+{
+    struct buf path = { 0 };
+    char *root = NULL;
+    if (!find_own_cgroup(&path))
+        buf_adds(why, "this machine has no cgroups v2");
+    else if (!is_alone_in(buf_cstr(&path)))
+        buf_addf(why, "%s has other processes; start mesos-local in a unit with Delegate=yes", buf_cstr(&path));
+    else if (!enable_controllers(buf_cstr(&path)))
+        buf_addf(why, "cannot enable the controllers memory and pids in %s: %s", buf_cstr(&path), strerror(errno));
+    else
+        root = xstrdup(buf_cstr(&path));
+    buf_release(&path);
+    return root;
+}
+
+/* ---------------- the cgroups of tasks ---------------- */
+
+bool cgroup_create(const char *path, const struct task_limits *limits, uint32_t max_processes)
+{
+    if (mkdir(path, 0755) != 0 && errno != EEXIST) return false;
+    if (max_processes && !kernel_file_write(path, "pids.max", "%u", max_processes)) return false;
+    if (limits->memory_bytes &&
+        !kernel_file_write(path, "memory.max", "%llu", (unsigned long long)limits->memory_bytes))
+        return false;
+
+    /* These files are optional: a kernel may be built without swap, or without control of the CPU. */
+    (void)kernel_file_write(path, "memory.swap.max", "0");
+    (void)kernel_file_write(path, "cpu.weight", "%.0f",
+                            fmin(ceil(limits->requested_cpus * WEIGHT_PER_CPU), MAX_WEIGHT));
+    if (limits->cpus > 0)
+        (void)kernel_file_write(path, "cpu.max", "%.0f %d", fmax(limits->cpus, 0.01) * CPU_PERIOD_US, CPU_PERIOD_US);
+
+    /* As on an agent, the whole task ends when it runs out of memory. */
+    return kernel_file_write(path, "memory.oom.group", "1");
+}
+
+bool cgroup_enter(const char *path)
+{
+    return kernel_file_write(path, "cgroup.procs", "0");
+}
+
+bool cgroup_is_out_of_memory(const char *path)
+{
+    /* A kill without an event `oom` means that the machine has run out, and not this cgroup. */
+    char text[PATH_MAX];
+    const char *events = read_kernel_file(path, "memory.events", text);
+    return *events && !strstr(events, "\noom 0\n") && !strstr(events, "\noom_kill 0\n");
+}
