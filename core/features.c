@@ -13,6 +13,7 @@
 #include "core/placement/agents/black_holes.h"
 #include "core/placement/agents/host_check.h"
 #include "core/placement/placement.h"
+#include "core/placement/volumes/directory_upkeep.h"
 #include "core/placement/volumes/storage_checks.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
@@ -49,6 +50,7 @@ const struct sched_feature *const sched_features[] = {
     &black_holes_feature,
     &host_check_feature,
     &storage_checks_feature,
+    &directory_upkeep_feature,
     &task_timers_feature,
     &kills_feature,
     &members_feature,

@@ -237,9 +237,21 @@ struct str method_role(const struct method *m, const void *args)
     return job ? job->role : role ? *role : (struct str){ 0 };
 }
 
+bool method_is_for_directory(const struct method *m, const void *args)
+{
+    const struct tdesc *d = m->idl->args;
+    for (const struct tfield *f = d->fields; f < d->fields + d->n_fields; f++)
+        if (f->type.type == TT_BOOL && strcmp(f->name, "shared") == 0) return *(const bool *)tfield_value(f, args);
+    return false;
+}
+
 struct api_job_key method_scope(const struct method *m, const void *args)
 {
     const struct api_job_key *job = method_job(m, args);
+
+    /* Any job of its environment may use a shared directory. */
+    if (job && method_is_for_directory(m, args))
+        return (struct api_job_key){ .role = job->role, .environment = job->environment };
     if (job) return *job;
 
     struct api_job_key scope = { .role = method_role(m, args) };

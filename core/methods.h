@@ -28,6 +28,8 @@ void method_permission(const struct method *m, struct buf *out);
 const struct api_job_key *method_job(const struct method *m, const void *args);
 /* The role of the job key, or the role itself. Unset: as above. */
 struct str method_role(const struct method *m, const void *args);
+/* Whether its argument `shared` makes the job key that of a shared directory. */
+bool method_is_for_directory(const struct method *m, const void *args);
 /* The jobs for which the caller needs a permission. An unset part stands for all. */
 struct api_job_key method_scope(const struct method *m, const void *args);
 /* The job that the call is about: its job key, or the only job of its query, which is put into `space`. NULL: none. */

@@ -9,7 +9,10 @@
 
 #include <assert.h>
 
-enum { MAX_VARIABLES = 8 };
+#define TRANSFER_DIRECTORY "AURORA_TRANSFER_DIRECTORY"
+
+enum { MAX_VARIABLES = 9 };
+enum { UNLIMITED_MB = 1 << 30 }; /* shared directories have no quota */
 
 struct str transfer_ticket(struct str key, struct str transfer_id, enum transfer_side side, struct arena *a)
 {
@@ -41,7 +44,7 @@ static struct str roots_of_disks(const Mesos__Offer *offer, struct arena *a)
 Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resource *volume, const Mesos__Offer *offer,
                                     struct task_files_source scheduler, struct arena *a)
 {
-    assert((volume != NULL) == (t->side == SIDE_RECEIVER));
+    assert((volume != NULL) == (t->side == SIDE_RECEIVER && !t->directory.p));
     Mesos__TaskInfo *info = proto_new(&mesos__task_info__descriptor, a);
     info->task_id = proto_new(&mesos__task_id__descriptor, a);
     info->name = info->task_id->value = proto_str(transfer_task_id(t->transfer_id, t->side, a), a);
@@ -53,7 +56,8 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
 
     info->command = proto_new(&mesos__command_info__descriptor, a);
     struct str opener = volume && t->for_docker ? script_of_volume_opener() : STR("");
-    info->command->value = proto_str(arena_strf(a, "%.*s\n" TRANSFER_COMMAND, STR_ARG(opener)), a);
+    const char *argument = t->directory.p ? " \"$" TRANSFER_DIRECTORY "\"" : "";
+    info->command->value = proto_str(arena_strf(a, "%.*s\n" TRANSFER_COMMAND "%s", STR_ARG(opener), argument), a);
 
     Mesos__Environment *e = info->command->environment = proto_new(&mesos__environment__descriptor, a);
     e->variables = ARENA_ARRAY(a, Mesos__Environment__Variable *, MAX_VARIABLES);
@@ -63,6 +67,9 @@ Mesos__TaskInfo *transfer_task_info(const struct transfer_task *t, Mesos__Resour
     set_variable(e, TRANSFER_VOLUME, t->volume_id, a);
     if (volume) set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%.0f", volume->scalar->value), a);
     if (!volume) set_variable(e, TRANSFER_DISKS, roots_of_disks(offer, a), a);
+    if (t->directory.p) set_variable(e, TRANSFER_DIRECTORY, t->directory, a);
+    if (t->directory.p && t->side == SIDE_RECEIVER)
+        set_variable(e, TRANSFER_FILL_MB, arena_strf(a, "%d", UNLIMITED_MB), a);
     if (t->is_live) set_variable(e, TRANSFER_LIVE, STR("1"), a);
     if (t->verifies) set_variable(e, TRANSFER_VERIFY, STR("1"), a);
     if (t->for_docker) set_variable(e, TRANSFER_DOCKER, STR("1"), a);

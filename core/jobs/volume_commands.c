@@ -5,8 +5,10 @@
 #include "core/jobs/data_warnings.h"
 #include "core/launch/sandbox.h"
 #include "core/placement/placement.h"
+#include "core/placement/volumes/directory_upkeep.h"
 #include "core/sched/group_support.h"
 #include "core/sched/read.h"
+#include "core/store/feature_records.h"
 #include "core/tasks/unreachable.h"
 #include "core/thrift/job_key.h"
 #include "core/volumes/copies.h"
@@ -86,6 +88,23 @@ static bool is_listed(const struct api_persistent_volume *v, const struct api_jo
     return v->state != API_VOLUME_STATE_DELETED && (!job || job_key_eq(v->job, job));
 }
 
+/* Both `role` and `job` may be unset. */
+static void list_directories(struct command *c, struct str role, const struct api_job_key *job,
+                             struct api_volumes_result *r)
+{
+    const struct store *store = c->s->store;
+    uint32_t n_all = store_record_count(store, API_RECORD_KIND_SHARED_DIRECTORY);
+    const struct api_task_config *task = job && n_all ? volumes_last_config(store, job) : NULL;
+    const struct launch_plan *plan = task ? launch_plan_make(task, c->a) : NULL;
+    for (const struct api_shared_directory *d = NULL; (d = directory_next(store, d));) {
+        if (role.p && !str_eq(role, d->key->role)) continue;
+        if (job && !job_key_eq(job, d->key) && !(plan && storage_is_mounted(plan, d->key))) continue;
+        if (!r->has_directories) THRIFT_SET(r, directories, ARENA_ARRAY(c->a, struct api_shared_directory, n_all));
+        const struct api_shared_directory *copy = thrift_clone(&api_shared_directory_desc, d, c->a);
+        r->directories[r->n_directories++] = *copy;
+    }
+}
+
 void cmd_list_volumes(struct command *c)
 {
     const struct api_list_volumes_args *args = c->args;
@@ -105,6 +124,7 @@ void cmd_list_volumes(struct command *c)
     /* The copies are shallow: an image keeps the records and the tasks that they point to. */
     struct api_volumes_result *r = ARENA_NEW(c->a, struct api_volumes_result);
     THRIFT_SET(r, volumes, ARENA_ARRAY(c->a, struct api_persistent_volume, n));
+    list_directories(c, role, args->job, r);
     if (n) (void)step_image(&c->s->step, 0);
     for (v = first; v; v = store_next_volume(store, index, v)) {
         if (!is_listed(v, args->job)) continue;
@@ -147,14 +167,36 @@ static void warn_of_deletion(struct command *c, const struct api_persistent_volu
                           v->instance));
 }
 
+/* Deletes a spare, or without an id gives up a lost directory. The files that jobs mount are never deleted. */
+static bool delete_of_directory(struct command *c, const struct api_job_key *key, struct str id)
+{
+    const struct api_shared_directory *d = directory_find(c->s->store, key);
+    if (!d) return REJECT(c, "There is no such directory. See 'aurora volume list --shared'.");
+    if (transfer_of_instance(c->s, key, SHARED_DIRECTORY))
+        return REJECT(c, "A transfer of the directory is in progress. Wait, or run 'aurora volume abort --shared'.");
+
+    if (!id.n) {
+        if (!d->lost) return REJECT(c, "The directory is not lost, so only its spares can be deleted. Give --id.");
+        if (!command_is_dry(c, "let jobs start without the directory's files.")) directory_note_absent(c->s, key);
+        return true;
+    }
+    if (!directory_find_copy(d, id)) return REJECT(c, "The directory has no spare with this id.");
+    if (!command_is_dry(c, "delete the spare, with its files.")) directory_delete_copy(c->s, key, id);
+    return true;
+}
+
 void cmd_delete_volume(struct command *c)
 {
     const struct api_delete_volume_args *args = c->args;
-    if (!job_key_valid(args->job) || !args->volume_id.n) {
+    if (!job_key_valid(args->job) || (!args->volume_id.n && !args->shared)) {
         REJECT(c, "job (role/environment/name) and volumeId are required.");
         return;
     }
     if (!command_ready(c)) return;
+    if (args->shared) {
+        (void)delete_of_directory(c, args->job, args->volume_id);
+        return;
+    }
 
     /* Permissions are checked for the job, so the id alone must not select a volume. */
     const struct api_persistent_volume *v = store_volume(c->s->store, args->volume_id);
@@ -200,10 +242,10 @@ static struct str drain_warning(struct command *c, const struct api_persistent_v
     const struct api_persistent_volume *present = store_instance_volume(c->s->store, v->job, v->instance);
     if (t && str_eq(t->api.target_id, v->id) && present && !str_eq(present->host, v->host))
         return arena_strf(c->a, "%s is getting a volume on %.*s, and could not start there, so the drain ends the %s",
-                          instance, STR_ARG(v->host), transfer_noun(t->api.kind));
+                          instance, STR_ARG(v->host), transfer_noun(&t->api));
     if (t && str_eq(t->api.target_id, v->id))
         return arena_strf(c->a, "%s is getting a volume on %.*s; the drain waits for the %s", instance,
-                          STR_ARG(v->host), transfer_noun(t->api.kind));
+                          STR_ARG(v->host), transfer_noun(&t->api));
     if (v == present && transfer_is_moving(c->s, v->job, v->instance))
         return arena_strf(c->a, "%s is moving away from %.*s with its volume; the drain waits for the move", instance,
                           STR_ARG(v->host));

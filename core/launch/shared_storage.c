@@ -1,6 +1,9 @@
 #include "core/launch/shared_storage.h"
 
+#include "core/base/limits.h"
 #include "core/launch/script.h"
+#include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
 
 #include "scripts.gen.h"
 
@@ -10,7 +13,8 @@ struct storage_site storage_site_of(struct str flag)
 {
     /* An @ in the name of a parent directory begins no host. */
     for (uint32_t i = flag.n; i > 0 && flag.p[i - 1] != '/'; i--)
-        if (flag.p[i - 1] == '@') return (struct storage_site){ { flag.p, i - 1 }, { flag.p + i, flag.n - i } };
+        if (flag.p[i - 1] == '@')
+            return (struct storage_site){ .directory = { flag.p, i - 1 }, .host = { flag.p + i, flag.n - i } };
     return (struct storage_site){ .directory = flag };
 }
 
@@ -47,19 +51,79 @@ struct str storage_source(struct storage_site site, const struct api_job_key *jo
                       STR_ARG(job->environment), STR_ARG(name));
 }
 
-struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, struct arena *a)
+bool storage_is_mounted(const struct launch_plan *plan, const struct api_job_key *directory)
 {
     const struct api_job_key *job = plan->task->job;
+    if (!str_eq(job->role, directory->role) || !str_eq(job->environment, directory->environment)) return false;
+    for (uint32_t i = 0; i < storage_count(plan); i++)
+        if (str_eq(storage_mount_at(plan, i).name, directory->name)) return true;
+    return false;
+}
+
+bool storage_key_valid(const struct api_job_key *directory)
+{
+    if (!job_key_valid(directory)) return false;
+    if (str_has_prefix(directory->role, ".") || str_has_prefix(directory->environment, ".")) return false;
+    return secret_name_valid(directory->name) && directory->name.n <= LIMIT_DATA_MOUNT_NAME_BYTES;
+}
+
+struct str storage_copy_name(struct str name, struct str copy_id, struct arena *a)
+{
+    return copy_id.n ? arena_strf(a, ".%.*s@%.*s", STR_ARG(name), STR_ARG(copy_id)) : name;
+}
+
+/* ---------------- scripts ---------------- */
+
+enum storage_outcome storage_outcome_of(struct str message)
+{
+    struct str prefix = STR("Command exited with status ");
+    if (!str_has_prefix(message, prefix.p)) return OUTCOME_UNKNOWN;
+    int32_t status = option_positive((struct str){ message.p + prefix.n, message.n - prefix.n });
+    if (status < OUTCOME_NOT_MOUNTED || status > OUTCOME_UNCHANGED) return OUTCOME_UNKNOWN;
+    return (enum storage_outcome)status;
+}
+
+static const char *kind_of(struct storage_site site)
+{
+    if (!site.host.p) return "network";
+    return site.must_exist ? "used" : "local";
+}
+
+/* Runs the body with these arguments in the directory of the scope's role and environment. */
+static struct str script_in_scope(struct storage_site site, const struct api_job_key *scope, int seconds,
+                                  const char *body, const struct str *arguments, uint32_t n, struct arena *a)
+{
     struct buf script = { 0 };
 
     /* A process that waits for a network file system obeys no other signal. */
-    add_shell_word(&script, "exec timeout -s KILL 20 sh -c ", STR(SCRIPT_CHECK_STORAGE));
-    buf_addf(&script, " sh " STORAGE_MISSING_STATUS " " STORAGE_ROOT " %s", site.host.p ? "local" : "network");
+    buf_addf(&script, "exec timeout -s KILL %d sh -c", seconds);
+    add_shell_word(&script, " ", arena_strf(a, "%s%s", SCRIPT_OPEN_STORAGE, body));
+    buf_addf(&script, " sh " STORAGE_ROOT " %s", kind_of(site));
     add_shell_word(&script, " ", site.directory);
-    add_shell_word(&script, " ", arena_strf(a, "%.*s/%.*s", STR_ARG(job->role), STR_ARG(job->environment)));
-    for (uint32_t i = 0; i < storage_count(plan); i++) add_shell_word(&script, " ", storage_mount_at(plan, i).name);
+    add_shell_word(&script, " ", arena_strf(a, "%.*s/%.*s", STR_ARG(scope->role), STR_ARG(scope->environment)));
+    for (uint32_t i = 0; i < n; i++) add_shell_word(&script, " ", arguments[i]);
 
     struct str text = arena_str(a, str_c(buf_cstr(&script)));
     buf_release(&script);
     return text;
+}
+
+struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, struct arena *a)
+{
+    return script_in_scope(site, plan->task->job, STORAGE_SCRIPT_SECONDS, SCRIPT_CHECK_STORAGE,
+                           launch_command(plan)->storage_keys, storage_count(plan), a);
+}
+
+struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a)
+{
+    static const char *const actions[] = { [DIRECTORY_FIND] = "find",
+                                           [DIRECTORY_CREATE] = "create",
+                                           [DIRECTORY_SWITCH] = "switch",
+                                           [DIRECTORY_DISCARD] = "discard" };
+    assert(storage_key_valid(c->key) && (c->copy_id.n || c->action == DIRECTORY_FIND));
+    struct str name = c->key->name;
+    struct str words[] = { str_c(actions[c->action]), name, storage_copy_name(name, c->copy_id, a),
+                           storage_copy_name(name, c->spare_id, a) };
+    int seconds = c->action == DIRECTORY_DISCARD ? STORAGE_DISCARD_SECONDS : STORAGE_SCRIPT_SECONDS;
+    return script_in_scope(site, c->key, seconds, SCRIPT_CHANGE_DIRECTORY, words, sizeof(words) / sizeof(*words), a);
 }

@@ -9,13 +9,12 @@
 #include "core/launch/plan.h"
 
 #define STORAGE_ROOT "aurora-storage"
-/* The exit status of a check that does not find STORAGE_ROOT. */
-#define STORAGE_MISSING_STATUS "66"
 
 /* The value of -shared_storage, DIR or DIR@HOST. */
 struct storage_site {
     struct str directory; /* empty: the cluster has no shared storage */
     struct str host;      /* the only one that has it; unset: any agent may have mounted it */
+    bool must_exist;      /* scripts do not create it */
 };
 struct storage_site storage_site_of(struct str flag);
 /* The rule that the flag's value breaks, or NULL. */
@@ -35,7 +34,43 @@ static inline uint32_t storage_count(const struct launch_plan *plan)
 struct storage_mount storage_mount_at(const struct launch_plan *plan, uint32_t index);
 /* The path on the agent. */
 struct str storage_source(struct storage_site site, const struct api_job_key *job, struct str name, struct arena *a);
+/* Whether the plan mounts the directory with this role, environment and name. */
+bool storage_is_mounted(const struct launch_plan *plan, const struct api_job_key *directory);
+/* Whether a job could mount it. Each part of the key becomes a component of a path. */
+bool storage_key_valid(const struct api_job_key *directory);
+/* The name of a copy beside the directory, which no job can mount. Without an id, that of the directory itself. */
+struct str storage_copy_name(struct str name, struct str copy_id, struct arena *a);
+
+/* ---- scripts ---- */
+
+/* Their exit statuses. */
+enum storage_outcome {
+    OUTCOME_DONE = 0,
+    OUTCOME_UNKNOWN = 1,
+    OUTCOME_NOT_MOUNTED = 66,
+    OUTCOME_WIPED = 67,     /* the agent has no trace of a local storage that `must_exist` */
+    OUTCOME_NO_FILES = 68,  /* nothing was found, or a switch that has succeeded had nothing to keep */
+    OUTCOME_UNCHANGED = 69, /* a switch has failed */
+};
+/* From the message of a task that has not finished. */
+enum storage_outcome storage_outcome_of(struct str message);
+
+struct directory_change {
+    enum {
+        DIRECTORY_FIND,
+        DIRECTORY_CREATE,
+        DIRECTORY_SWITCH, /* the directory becomes the spare, and the copy takes its name */
+        DIRECTORY_DISCARD,
+    } action;
+    const struct api_job_key *key;
+    struct str copy_id; /* what the action applies to; unset: DIRECTORY_FIND looks for the directory itself */
+    struct str spare_id;
+};
+
+enum { STORAGE_SCRIPT_SECONDS = 20, STORAGE_DISCARD_SECONDS = 300 };
+
 /* Succeeds if the agent has the storage, and creates the plan's directories there. */
 struct str script_of_storage_check(struct storage_site site, const struct launch_plan *plan, struct arena *a);
+struct str script_of_directory_change(struct storage_site site, const struct directory_change *c, struct arena *a);
 
 #endif

@@ -12,6 +12,7 @@ enum transfer_side { SIDE_SENDER, SIDE_RECEIVER, TRANSFER_SIDES };
 
 struct transfer_task {
     struct str transfer_id, volume_id;
+    struct str directory; /* on the agent, in place of a volume; may be unset */
     const struct carve *resources;
     uint32_t n_resources;
     enum transfer_side side;

@@ -96,7 +96,7 @@ static struct finding find_crashing(const struct inquiry *q)
 /* Whether the task is pending on purpose: for a transfer of its volume, or just after one. */
 static bool awaits_transfer(const struct inquiry *q, const struct task *t)
 {
-    if (t->status != API_SCHEDULE_STATUS_PENDING || !task_data_mb(t->config->api)) return false;
+    if (t->status != API_SCHEDULE_STATUS_PENDING) return false;
     int64_t held_ms = transfer_held_until_ms(q->s, task_job(t), t->instance_id);
     return held_ms && !has_reached(q, q->s->mono_ms - held_ms, PENDING_MS + q->s->config.volume_reuse_delay);
 }

@@ -5,12 +5,14 @@
 #include "core/base/uuid.h"
 #include "core/gate/gate.h"
 #include "core/placement/agents/agent_roster.h"
+#include "core/placement/fit/fit.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
 #include "core/record/record.h"
 #include "core/store/operation_records.h"
 #include "core/tasks/downloads.h"
 #include "core/tasks/kills.h"
+#include "core/tasks/status.h"
 #include "core/tasks/update_configs.h"
 #include "core/thrift/job_key.h"
 #include "core/transfer/transfer_impl.h"
@@ -26,25 +28,6 @@ enum {
     STALL_MS = 10 * 60 * 1000,
     VERIFY_MS = 24 * 3600 * 1000,
 };
-
-struct side {
-    enum { SIDE_ABSENT, SIDE_CONNECTED, SIDE_DONE } state;
-    int64_t heard_ms, stream_sum, files_sum;
-};
-
-struct transfer {
-    struct listed_transfer listed; /* first member */
-    struct copy_wish wish;
-    struct side sides[TRANSFER_SIDES];
-    int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
-    bool is_live, spares_instance, is_delivered;
-};
-
-static struct transfer *transfer_of(struct operation *op)
-{
-    assert(op->record.transfer);
-    return (struct transfer *)op;
-}
 
 const struct api_volume_transfer *transfer_find(const struct sched *s, struct str id)
 {
@@ -86,6 +69,12 @@ const char *transfer_creation_obstacle(const struct sched *s, const struct api_p
     if (class != QUOTA_PROD_SHARED && !volume_needs_quota(s, class)) return NULL;
 
     int64_t needed_mb = quota_used(s, v->job->role, QUOTA_PROD_SHARED).disk_mb + v->size_mb;
+
+    /* The new volume takes the place of a lost one. */
+    const struct api_persistent_volume *present = store_instance_volume(s->store, v->job, v->instance);
+    if (present && present->lost && v->size_mb <= present->size_mb) return NULL;
+    if (present && present->lost) needed_mb -= present->size_mb;
+
     if (needed_mb <= quota_amount(store_quota(s->store, v->job->role)).disk_mb) return NULL;
     return "the role's disk quota has no room for a further volume; raise it, or delete a spare";
 }
@@ -109,7 +98,7 @@ static const struct api_persistent_volume *remote_target(const struct sched *s, 
 {
     const struct api_persistent_volume *target = api->target_id.p ? store_volume(s->store, api->target_id) : NULL;
     const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
-    if (!target || !present || str_eq(present->host, target->host)) return NULL;
+    if (!target || !present || present->lost || str_eq(present->host, target->host)) return NULL;
 
     /* An instance that is not running may be switched to any spare. */
     bool stops = api->has_stopped || transfer_writer(s, api->job, api->instance);
@@ -118,14 +107,15 @@ static const struct api_persistent_volume *remote_target(const struct sched *s, 
 
 static const char *side_name(const struct api_volume_transfer *api, enum transfer_side side)
 {
-    if (transfer_side_is_client(api, side)) return "the client";
+    if (transfer_side_is_client(api, side)) return api->offsite ? "restic" : "the client";
+    if (api->shared) return "the task on the agent of the shared storage";
     return side == SIDE_SENDER ? "the task on the volume's agent" : "the task on the new volume's agent";
 }
 
-/* A receiver stays after its work, because it holds the instance's room. */
+/* The receiver of a volume stays after its work, because it holds the instance's room. */
 static bool side_is_needed(const struct transfer *t, enum transfer_side side)
 {
-    if (side == SIDE_RECEIVER) return !t->listed.op.killed_ms;
+    if (side == SIDE_RECEIVER && !t->listed.api.shared) return !t->listed.op.killed_ms;
     return t->sides[side].state != SIDE_DONE;
 }
 
@@ -140,6 +130,8 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
             s->mono_ms - t->sides[side].heard_ms > SILENCE_MS)
             return arena_strf(a, "%s has been silent for %d seconds", side_name(api, side), SILENCE_MS / 1000).p;
 
+    if (api->shared) return NULL;
+
     /* An unreachable volume cannot be read, and its task may be serving. */
     const struct task *writer = transfer_writer(s, api->job, api->instance);
     if (api->source_id.p && !t->spares_instance && writer && writer->status == API_SCHEDULE_STATUS_PARTITIONED)
@@ -150,8 +142,14 @@ static const char *find_obstacle(struct sched *s, struct operation *op)
     if (excess) return excess;
 
     const struct api_persistent_volume *target = remote_target(s, api);
-    const char *misfit =
-        target ? copy_host_obstacle(s, target, transfer_next_config(s, api->job, api->instance)) : NULL;
+    if (!target) return NULL;
+
+    /* The target keeps room only for the config with which the copy began. */
+    const struct api_task_config *next = transfer_next_config(s, api->job, api->instance);
+    if (next && t->wish.config && config_is_larger(&(struct config){ .usage = config_usage(next) }, t->wish.config))
+        return "an update has made the instance larger than its room on the new volume's agent";
+
+    const char *misfit = copy_host_obstacle(s, target, next);
     return misfit ? arena_strf(a, "the instance could not start on %.*s (%s)", STR_ARG(target->host), misfit).p : NULL;
 }
 
@@ -255,7 +253,7 @@ static bool stop_instance(struct sched *s, struct operation *op)
     if (!r) {
         struct wish w = { .cause = api->kind == API_TRANSFER_KIND_MOVE ? GATE_MOVE : GATE_TRANSFER,
                           .task = writer,
-                          .message = arena_strf(a, "Stopped for the %s of its volume by %.*s", transfer_noun(api->kind),
+                          .message = arena_strf(a, "Stopped for the %s of its volume by %.*s", transfer_noun(api),
                                                 STR_ARG(api->user)),
                           .batch = 1,
                           .hooks = &hooks,
@@ -360,6 +358,37 @@ static const struct operation_step steps[][10] = {
         STEP(switch_volume, STOPPING, 0),
     },
 };
+
+static const struct operation_step directory_steps[][11] = {
+    [API_TRANSFER_KIND_EXPORT] = {
+        STEP(directory_check_users, PREPARING, STALL_MS),
+        STEP(await_receiver, PREPARING, SILENCE_MS),
+        STEP(directory_prepare, PREPARING, START_MS),
+        STEP(directory_stop_users, STOPPING, STALL_MS),
+        STEP(directory_launch_side, COPYING, OFFER_MS),
+        STEP(await_sender, COPYING, START_MS),
+        STEP(await_delivery, COPYING, STALL_MS),
+        STEP(verify, VERIFYING, STALL_MS),
+    },
+    [API_TRANSFER_KIND_IMPORT] = {
+        STEP(directory_check_users, PREPARING, STALL_MS),
+        STEP(await_sender, PREPARING, SILENCE_MS),
+        STEP(directory_prepare, PREPARING, START_MS),
+        STEP(directory_launch_side, PREPARING, OFFER_MS),
+        STEP(await_receiver, PREPARING, START_MS),
+        STEP(await_delivery, COPYING, STALL_MS),
+        STEP(verify, VERIFYING, VERIFY_MS),
+        STEP(directory_dismiss_receiver, VERIFYING, START_MS),
+        STEP(directory_stop_users, STOPPING, STALL_MS),
+        STEP(directory_switch, STOPPING, OFFER_MS),
+    },
+    [API_TRANSFER_KIND_USE] = {
+        STEP(directory_check_users, PREPARING, STALL_MS),
+        STEP(directory_prepare, PREPARING, START_MS),
+        STEP(directory_stop_users, STOPPING, STALL_MS),
+        STEP(directory_switch, STOPPING, OFFER_MS),
+    },
+};
 /* clang-format on */
 
 /* ---------------- the operation ---------------- */
@@ -380,13 +409,13 @@ static void report(struct sched *s, struct operation *op)
 
     THRIFT_SET(api, phase, phase);
     logline(phase == API_TRANSFER_PHASE_FAILED ? LOG_WARN : LOG_INFO, "volume-transfer",
-            "id=%s kind=%s instance=%s/%d user=%s phase=%s bytes=%lld why=%s", api->id.p, transfer_noun(api->kind),
+            "id=%s kind=%s instance=%s/%d user=%s phase=%s bytes=%lld why=%s", api->id.p, transfer_noun(api),
             job_key_text(api->job, &s->step.scratch).p, api->instance, log_value(api->user).text,
             tenum_name(&api_transfer_phase_enum, phase), (long long)api->bytes,
             log_value(str_c(buf_cstr(&op->message))).text);
 }
 
-static bool target_is_worthless(const struct operation *op, const struct api_persistent_volume *target)
+static bool target_is_worthless(struct operation *op, const struct api_persistent_volume *target)
 {
     const struct api_volume_transfer *api = op->record.transfer;
     if (!target || !target->incomplete || api->kind == API_TRANSFER_KIND_USE) return false;
@@ -394,6 +423,9 @@ static bool target_is_worthless(const struct operation *op, const struct api_per
     /* Keep what an inherited transfer has left. Its record may come from a backup, and the instance may have run on
      * that volume since. */
     if (!op->step) return false;
+
+    /* A failure of the receiver casts no doubt on the source, and the part may have filled the target's disk. */
+    if (transfer_of(op)->receiver_has_failed) return true;
 
     /* If the source's disk has failed, a part of a move is all that is left. */
     return api->kind == API_TRANSFER_KIND_IMPORT || api->bytes == 0;
@@ -410,6 +442,8 @@ static void on_end(struct sched *s, struct operation *op)
 
     const struct api_persistent_volume *target = store_volume(s->store, api->id);
     if (target_is_worthless(op, target)) placement_delete_volume(s, target);
+    if (api->shared) directory_on_end(s, op);
+    if (t->on_end) t->on_end(s, api);
 }
 
 /* A task reports its own errors before it exits, unless it cannot. */
@@ -424,11 +458,17 @@ static const char *explain_exit(const struct status_update *u, struct arena *a)
 
 static void on_task_exit(struct sched *s, struct operation *op, const struct status_update *u)
 {
+    if (!str_has_prefix(u->task_id, TRANSFER_TASK_PREFIX)) {
+        directory_on_script_exit(s, op, u);
+        return;
+    }
+
     struct arena *a = &s->step.scratch;
     bool is_sender = str_eq(u->task_id, transfer_task_id(op->record.id, SIDE_SENDER, a));
     enum transfer_side side = is_sender ? SIDE_SENDER : SIDE_RECEIVER;
     if (!side_is_needed(transfer_of(op), side)) return;
 
+    transfer_of(op)->receiver_has_failed = !is_sender && u->state == MESOS_FAILED;
     const char *name = side_name(op->record.transfer, side);
     (void)operation_fail(s, op, arena_strf(a, "%s has terminated: %s", name, explain_exit(u, a)).p);
 }
@@ -436,13 +476,16 @@ static void on_task_exit(struct sched *s, struct operation *op, const struct sta
 static struct str describe(const struct operation *op, struct arena *a)
 {
     const struct api_volume_transfer *api = op->record.transfer;
-    return arena_strf(a, "the %s of the volume of %s/%d", transfer_noun(api->kind), job_key_text(api->job, a).p,
+    if (api->shared)
+        return arena_strf(a, "the %s of the shared directory %s", transfer_noun(api), job_key_text(api->job, a).p);
+    return arena_strf(a, "the %s of the volume of %s/%d", transfer_noun(api), job_key_text(api->job, a).p,
                       api->instance);
 }
 
 static void free_transfer(struct operation *op)
 {
     config_unref(transfer_of(op)->wish.config);
+    directory_end_search(&transfer_of(op)->directory);
     free(op);
 }
 
@@ -485,14 +528,24 @@ const struct api_volume_transfer *transfer_begin(struct sched *s, const struct t
     if (t->wish.config) (void)config_ref(t->wish.config);
     t->is_live = order->is_live;
     t->spares_instance = order->spares_instance;
+    t->may_stop = order->may_stop;
+    t->on_end = order->on_end;
 
     /* Without this, a task could start that the user has not agreed to stop. */
-    t->listed.blocks_launch = !t->spares_instance && !transfer_writer(s, api->job, api->instance);
+    bool must_stay_idle = api->shared ? !t->may_stop : !transfer_writer(s, api->job, api->instance);
+    t->listed.blocks_launch = !t->spares_instance && must_stay_idle;
 
-    if (api->source_id.p) op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);
-    op->step = steps[api->kind];
+    if (api->source_id.p && !api->shared)
+        op->needed_host = arena_str(&op->arena, store_volume(s->store, api->source_id)->host);
+    op->step = api->shared ? directory_steps[api->kind] : steps[api->kind];
     operation_begin(s, op);
     return api;
+}
+
+void transfer_abort(struct sched *s, struct str id, const char *why)
+{
+    struct operation *op = operation_find(s, id);
+    if (transfer_of_operation(op) && operation_is_active(op)) (void)operation_fail(s, op, why);
 }
 
 /* ---------------- a new leader ---------------- */
@@ -503,7 +556,7 @@ static bool continue_transfer(struct sched *s, struct transfer *t)
 {
     const struct api_volume_transfer *api = &t->listed.api;
     const struct task *writer = transfer_writer(s, api->job, api->instance);
-    if (api->kind != API_TRANSFER_KIND_USE || !api->has_stopped) return false;
+    if (api->kind != API_TRANSFER_KIND_USE || api->shared || !api->has_stopped) return false;
     if (writer && writer->status != API_SCHEDULE_STATUS_RESTARTING) return false;
 
     return operation_continue(s, &t->listed.op, steps[api->kind]);
@@ -535,8 +588,10 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     struct str text = utf8_cut(r->text, LIMIT_STATUS_MESSAGE_BYTES);
 
     /* A receiver that is being killed has done its work, whatever it says now. */
-    if (op->killed_ms) return;
+    bool is_dismissed = api->shared && !transfer_side_is_client(api, r->side) && !side_is_needed(t, r->side);
+    if (op->killed_ms || is_dismissed) return;
     if (r->kind == REPORT_FAILED) {
+        t->receiver_has_failed = r->side == SIDE_RECEIVER;
         (void)operation_fail(s, op, arena_strf(&s->step.scratch, "%.*s", STR_ARG(text)).p);
         return;
     }
@@ -553,6 +608,7 @@ static void on_report(struct sched *s, const struct transfer_report *r)
     side->state = r->kind == REPORT_DONE ? SIDE_DONE : SIDE_CONNECTED;
     side->stream_sum = r->stream_sum;
     side->files_sum = r->files_sum;
+    if (text.n && api->warning.n) text = arena_strf(&s->step.scratch, "%s; %.*s", api->warning.p, STR_ARG(text));
     if (text.n) api->warning = arena_str(&op->arena, text);
     operation_wake(s, op);
 }

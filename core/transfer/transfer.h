@@ -1,8 +1,9 @@
-/* Exports, imports and moves of volumes: see README.md. */
+/* Exports, imports and moves of volumes and shared directories: see README.md. */
 #ifndef AURORA_CORE_TRANSFER_TRANSFER_H
 #define AURORA_CORE_TRANSFER_TRANSFER_H
 
 #include "core/launch/transfer_task.h"
+#include "core/thrift/task_data.h"
 
 #include "api.gen.h"
 
@@ -37,6 +38,59 @@ static inline bool transfer_side_is_client(const struct api_volume_transfer *t, 
 {
     return t->kind == (side == SIDE_SENDER ? API_TRANSFER_KIND_IMPORT : API_TRANSFER_KIND_EXPORT);
 }
+
+/* The config with which the instance will start next, if that has `data`; else NULL. */
+const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
+
+/* ---- beginning and ending one ---- */
+
+/* What becomes of the tasks that use the data. */
+enum transfer_access {
+    ACCESS_IDLE, /* there must be none */
+    ACCESS_STOP,
+    ACCESS_LIVE, /* they keep running; only for an export */
+};
+
+struct transfer_request {
+    enum api_transfer_kind kind;
+    const struct api_job_key *job;
+    int32_t instance; /* or SHARED_DIRECTORY */
+    enum transfer_access access;
+    struct str user;
+
+    /* The rest is optional. */
+    bool is_offsite; /* the leader reports for the client's side */
+    /* Called once, in the step of the outcome, and only under this leader. It must not begin or end an operation. */
+    void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
+    struct str volume_id;               /* the spare that is exported or used */
+    bool accepts_incomplete;            /* of a switch */
+    struct str host;                    /* the target of a move */
+    const struct api_task_config *task; /* of an import: a validated config in place of the stored one */
+};
+
+struct transfer_refusal {
+    enum refusal_kind { REFUSED_INVALID, REFUSED_BUSY, REFUSED_UPDATING } kind; /* the last two pass by themselves */
+    struct str why; /* sentences, in the step's scratch memory */
+};
+
+bool transfer_is_possible(struct sched *s, const struct transfer_request *r, struct transfer_refusal *ret);
+/* Copies the request. The first step runs later. NULL: it was refused. */
+const struct api_volume_transfer *transfer_start(struct sched *s, const struct transfer_request *r,
+                                                 struct transfer_refusal *ret);
+/* Fails it, unless it has ended. `why` completes "The transfer has failed: ". */
+void transfer_abort(struct sched *s, struct str id, const char *why);
+
+/* ---- commands ---- */
+
+/* transfer_start() as the command's user, with the response. `description`, which may be NULL, is the job of an import.
+ * NULL after a rejection or a dry run. */
+const struct api_volume_transfer *transfer_start_for(struct command *c, const struct transfer_request *r,
+                                                     const struct api_job_configuration *description);
+/* A request's `instance` from these two arguments. If they conflict, a value that is refused. */
+int32_t transfer_instance_of(int32_t instance, bool shared);
+/* The one that this call, whose job is valid, would end; NULL: none. */
+const struct api_volume_transfer *transfer_to_abort(const struct sched *s,
+                                                    const struct api_abort_volume_transfer_args *args);
 
 void cmd_export_volume(struct command *c);
 void cmd_import_volume(struct command *c);

@@ -6,21 +6,81 @@
 #include "core/transfer/transfer.h"
 #include "core/volumes/copies.h"
 
-/* What a command has asked for, and checked. */
+#include <assert.h>
+
+/* A request that has been checked. */
 struct transfer_order {
     struct api_volume_transfer api; /* job, instance, kind, user, the source, and for a switch the target */
     struct copy_wish wish;          /* of an import or a move; its volume has no id yet */
     bool is_live;
     bool spares_instance; /* it is live, reads a spare, or chooses the volume in use */
+    bool may_stop;
+    void (*on_end)(struct sched *s, const struct api_volume_transfer *t);
 };
+
+struct side {
+    enum { SIDE_ABSENT, SIDE_CONNECTED, SIDE_DONE } state;
+    int64_t heard_ms, stream_sum, files_sum;
+};
+
+/* What only the transfer of a shared directory has. */
+struct directory_work {
+    struct str agent_id; /* that runs its tasks */
+    uint32_t agent_cursor, n_scripts, n_failed_agents;
+    enum { SCRIPT_NONE, SCRIPT_RUNNING, SCRIPT_ENDED } script;
+    enum storage_outcome outcome; /* with SCRIPT_ENDED */
+    struct str spare_id;          /* of the files that are replaced */
+    struct str copy_warning;      /* the transfer's warning before the switch */
+
+    /* The search for the tasks that mount it. */
+    struct store *walked; /* NULL: none is under way */
+    struct store_walk walk;
+    uint32_t n_users;
+};
+
+struct transfer {
+    struct listed_transfer listed; /* first member */
+    struct copy_wish wish;
+    struct side sides[TRANSFER_SIDES];
+    struct directory_work directory;
+    void (*on_end)(struct sched *s, const struct api_volume_transfer *t); /* may be NULL */
+    int64_t missed_ms; /* since when only the new volume's agent has been missing; 0: it has not */
+    bool is_live, spares_instance, may_stop, is_delivered;
+    bool receiver_has_failed;
+};
+
+static inline struct transfer *transfer_of(struct operation *op)
+{
+    assert(op->record.transfer);
+    return (struct transfer *)op;
+}
+
+/* ---- admission.c ---- */
+
+/* The order is in the step's scratch memory. In any case the caller must release its wish.config. */
+bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
+                    struct transfer_refusal *ret_refusal);
+
+/* ---- directory_steps.c ---- */
+
+bool directory_check_users(struct sched *s, struct operation *op);
+bool directory_prepare(struct sched *s, struct operation *op);
+bool directory_launch_side(struct sched *s, struct operation *op);
+bool directory_dismiss_receiver(struct sched *s, struct operation *op);
+bool directory_stop_users(struct sched *s, struct operation *op);
+bool directory_switch(struct sched *s, struct operation *op);
+
+void directory_on_script_exit(struct sched *s, struct operation *op, const struct status_update *u);
+void directory_on_end(struct sched *s, struct operation *op);
+void directory_end_search(struct directory_work *w);
+
+/* ---- transfer.c ---- */
 
 /* Copies the order, and takes a reference of its own to the config. */
 const struct api_volume_transfer *transfer_begin(struct sched *s, const struct transfer_order *order);
 
 /* The instance's task, if that is on its volume; else NULL. */
 const struct task *transfer_writer(const struct sched *s, const struct api_job_key *job, int32_t instance);
-/* The config with which the instance will start next, if that has `data`; else NULL. */
-const struct api_task_config *transfer_next_config(struct sched *s, const struct api_job_key *job, int32_t instance);
 /* Why the role may not have this further volume; NULL: it may. */
 const char *transfer_creation_obstacle(const struct sched *s, const struct api_persistent_volume *v);
 /* Why the files of a move's source are known not to fit a volume of this size; NULL: they may fit, or it is no move. */

@@ -22,28 +22,38 @@ bool transfer_is_moving(const struct sched *s, const struct api_job_key *job, in
     return t && t->api.kind == API_TRANSFER_KIND_MOVE;
 }
 
+static bool concerns(const struct sched *s, const struct api_volume_transfer *t, const struct api_job_key *job,
+                     int32_t instance)
+{
+    if (!t->shared) return (instance == ANY_INSTANCE || t->instance == instance) && job_key_eq(t->job, job);
+    const struct job *j = store_job(s->store, job);
+    return j && j->n_tasks && config_mounts(store_job_latest_task(j)->config, t->job);
+}
+
 int64_t transfer_held_until_ms(const struct sched *s, const struct api_job_key *job, int32_t instance)
 {
     int64_t until_ms = 0;
     for (struct operation *op = NULL; (op = operation_next(s, op));) {
         const struct listed_transfer *t = transfer_of_operation(op);
-        if (!t || (instance != ANY_INSTANCE && t->api.instance != instance) || !job_key_eq(t->api.job, job)) continue;
+        if (!t) continue;
 
         /* A move counts from its beginning, since an update with a new `where` waits for all of it. */
         if (!t->blocks_launch && t->api.kind != API_TRANSFER_KIND_MOVE) continue;
+        if (!concerns(s, &t->api, job, instance)) continue;
         if (operation_is_active(op)) return s->mono_ms;
         if (op->ended_ms > until_ms) until_ms = op->ended_ms;
     }
     return until_ms;
 }
 
-const char *transfer_noun(enum api_transfer_kind kind)
+const char *transfer_noun(const struct api_volume_transfer *t)
 {
     static const char *const nouns[] = { [API_TRANSFER_KIND_EXPORT] = "export",
                                          [API_TRANSFER_KIND_IMPORT] = "import",
                                          [API_TRANSFER_KIND_MOVE] = "move",
                                          [API_TRANSFER_KIND_USE] = "switch" };
-    return nouns[kind];
+    if (t->offsite) return t->kind == API_TRANSFER_KIND_EXPORT ? "backup" : "restore";
+    return nouns[t->kind];
 }
 
 void transfers_list(const struct sched *s, struct str role, const struct api_job_key *job, struct api_volumes_result *r,
@@ -68,7 +78,12 @@ struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *j
     const struct listed_transfer *t = transfer_of_instance(s, job, instance);
     if (t && t->blocks_launch)
         return arena_strf(&s->step.scratch, "Waiting for the %s of its volume, which 'aurora volume abort' ends",
-                          transfer_noun(t->api.kind));
+                          transfer_noun(&t->api));
+
+    const struct api_persistent_volume *present = store_instance_volume(s->store, job, instance);
+    if (present && present->lost)
+        return STR("Waiting for its data to be restored. Run 'aurora volume restore' or 'aurora volume import', or "
+                   "give the data up with 'aurora volume delete'");
 
     for (const struct api_persistent_volume *v = store_first_instance_volume(s->store, job, instance); v;
          v = store_next_volume(s->store, VOLUMES_OF_INSTANCE, v))
@@ -77,6 +92,44 @@ struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *j
                               "An import or a move that is not on record has left a volume on %.*s. Choose the "
                               "instance's volume with 'aurora volume use'",
                               STR_ARG(v->host));
+    return (struct str){ 0 };
+}
+
+/* A transfer that has failed may still rename its directory, until that task has terminated. */
+static bool keeps_directory_closed(const struct listed_transfer *t)
+{
+    if (operation_is_active(&t->op)) return t->blocks_launch;
+    for (uint32_t i = 0; i < t->op.record.n_tasks; i++)
+        if (str_has_prefix(t->op.record.tasks[i].id, SWITCH_TASK_PREFIX)) return true;
+    return false;
+}
+
+const struct listed_transfer *transfer_blocking_config(const struct sched *s, const struct config *config)
+{
+    for (struct operation *op = NULL; (op = operation_next(s, op));) {
+        const struct listed_transfer *t = transfer_of_operation(op);
+        if (t && t->api.shared && keeps_directory_closed(t) && config_mounts(config, t->api.job)) return t;
+    }
+    return NULL;
+}
+
+struct str directories_obstacle(struct sched *s, const struct config *config)
+{
+    struct arena *a = &s->step.scratch;
+    const struct listed_transfer *t = transfer_blocking_config(s, config);
+    if (t)
+        return arena_strf(a, "Waiting for the %s of a shared directory, which 'aurora volume abort --shared %s' ends",
+                          transfer_noun(&t->api), job_key_text(t->api.job, a).p);
+
+    for (uint32_t i = 0; i < storage_count(config_plan(config)); i++) {
+        struct api_job_key key = directory_key_at(config_plan(config), i);
+        const struct api_shared_directory *d = directory_find(s->store, &key);
+        if (d && d->lost)
+            return arena_strf(a,
+                              "Waiting for its data to be restored. Restore or import the shared directory, or give "
+                              "its files up with 'aurora volume delete --shared %s'",
+                              job_key_text(&key, a).p);
+    }
     return (struct str){ 0 };
 }
 
@@ -116,6 +169,7 @@ void volume_put_first(struct sched *s, const struct api_persistent_volume *v)
         bool is_offered = volume_was_offered(s, spare);
         int64_t busy_ms = volume_busy_ms(s, spare);
         volume_forget(s, other);
+        if (spare->lost) continue;
         volume_save(s, *spare);
         if (is_offered) volume_note_idle(s, spare->id, busy_ms);
     }

@@ -3,14 +3,16 @@
 #ifndef AURORA_CORE_VOLUMES_COPIES_H
 #define AURORA_CORE_VOLUMES_COPIES_H
 
+#include "core/launch/task_members.h"
 #include "core/operation/operation.h"
+#include "core/volumes/directories.h"
 #include "core/volumes/volumes.h"
 
 /* The first member of each operation whose record has a `transfer`. */
 struct listed_transfer {
     struct operation op;            /* first member */
     struct api_volume_transfer api; /* op.record.transfer */
-    bool blocks_launch;             /* of its instance */
+    bool blocks_launch;             /* of its instance, or of all tasks that mount its directory */
 };
 
 /* NULL if the operation is NULL, or no transfer. */
@@ -23,24 +25,30 @@ struct listed_transfer *transfer_of_instance(const struct sched *s, const struct
 /* Whether a move of the instance's volume is in progress. */
 bool transfer_is_moving(const struct sched *s, const struct api_job_key *job, int32_t instance);
 
-enum { ANY_INSTANCE = -1 };
+enum { ANY_INSTANCE = -2 };
 /* Until when a transfer has held the instance back, on the monotonic clock: now, if one still does; 0: none has. That
  * time is planned, so it counts toward no deadline and no problem. */
 int64_t transfer_held_until_ms(const struct sched *s, const struct api_job_key *job, int32_t instance);
-/* "export", "import", "move" or "switch". */
-const char *transfer_noun(enum api_transfer_kind kind);
+/* "export", "import", "move", "switch", "backup" or "restore". */
+const char *transfer_noun(const struct api_volume_transfer *t);
 /* Sets r->transfers to copies of those of the job or the role. Both may be unset. */
 void transfers_list(const struct sched *s, struct str role, const struct api_job_key *job, struct api_volumes_result *r,
                     struct arena *a);
 
 /* Why the instance may neither start nor get a volume, in the step's scratch memory; unset: it may. */
 struct str volume_transfer_obstacle(struct sched *s, const struct api_job_key *job, int32_t instance);
+/* The same for the shared directories of a config that has some. */
+struct str directories_obstacle(struct sched *s, const struct config *config);
+/* The transfer of a shared directory that keeps tasks with this config from running; NULL: none. */
+const struct listed_transfer *transfer_blocking_config(const struct sched *s, const struct config *config);
+/* The id of the task that renames a shared directory begins with this. */
+#define SWITCH_TASK_PREFIX VOLUME_OPENER_PREFIX "switch."
 
 /* Stores the intent to create a further, incomplete volume on the offer's agent. */
 void volume_begin_copy(struct sched *s, struct api_persistent_volume draft, const struct offer *o);
 /* It becomes a spare, or the instance's volume if that has none. */
 void volume_complete_copy(struct sched *s, const struct api_persistent_volume *v);
-/* The instance, which has no task on a volume, gets this one. Its others become spares. */
+/* The instance, which has no task on a volume, gets this one. Its others become spares, unless they are lost. */
 void volume_put_first(struct sched *s, const struct api_persistent_volume *v);
 
 #endif

@@ -177,7 +177,7 @@ void volume_on_task_started(struct sched *s, const struct task *t)
 /* Mesos knows an inferred volume by another id. If it is ever offered, it is adopted, and can be deleted then. */
 void volume_mark_deleted(struct sched *s, const struct api_persistent_volume *v)
 {
-    set_state(s, v, v->inferred ? API_VOLUME_STATE_DELETED : API_VOLUME_STATE_DELETING);
+    set_state(s, v, v->inferred || v->lost ? API_VOLUME_STATE_DELETED : API_VOLUME_STATE_DELETING);
     sweep_later(s);
 }
 
@@ -210,7 +210,8 @@ const struct api_task_config *volumes_last_config(const struct store *s, const s
 
 bool volume_may_be_taken(const struct sched *s, const struct api_persistent_volume *v)
 {
-    if (v->state != API_VOLUME_STATE_READY || volume_has_other_role(s, v) || volume_user(s->store, v)) return false;
+    if (v->state != API_VOLUME_STATE_READY || v->lost || volume_has_other_role(s, v) || volume_user(s->store, v))
+        return false;
     if (volume_was_offered(s, v)) return false;
 
     /* Java Aurora launches no commands. A host with too many tasks to examine is suspect too. */
@@ -302,11 +303,12 @@ static void confirm(struct sched *s, const struct api_persistent_volume *v, cons
     struct api_persistent_volume seen = *v;
     if (!volume_is_kept(v)) seen.state = API_VOLUME_STATE_DELETING;
     seen.size_mb = offered->size / 1000;
+    seen.lost = seen.has_lost = false;
     seen.host = o->hostname;
     seen.agent_id = o->agent_id;
     seen.mesos_role = s->config.mesos_role;
     if (seen.state != v->state || !str_eq(seen.host, v->host) || !str_eq(seen.agent_id, v->agent_id) ||
-        seen.size_mb != v->size_mb || volume_has_other_role(s, v))
+        seen.size_mb != v->size_mb || v->lost || volume_has_other_role(s, v))
         volume_save(s, seen);
 }
 

@@ -29,6 +29,7 @@ static const char *audit_key(const struct tfield *f)
         { "statuses", "statuses" },
         { "backupId", "backup" },
         { "volumeId", "volume" },
+        { "shared", "shared" },
         { "instance", "instances" },
         { "host", "hosts" },
         { "name", "secret" },
@@ -56,6 +57,7 @@ static struct str value_text(const struct ttypedesc *t, const void *value, struc
     if (t->type == TT_STRING) return token_value_hide(*(const struct str *)value);
     if (t->st == &api_grant_desc) return grant_text(value, a);
     if (t->st == &api_job_key_desc) return job_key_text(value, a);
+    if (t->type == TT_BOOL) return str_c(*(const bool *)value ? "true" : "false");
     if (t->type != TT_I32) return STR("");
 
     int32_t number = *(const int32_t *)value;

@@ -180,7 +180,7 @@ static enum auth_verdict deny_call(struct auth *a, const struct subject *who, co
 
     /* These two messages are Aurora's. */
     struct arena scratch = { 0 };
-    if (is_for_jobs(m) && m->job)
+    if (is_for_jobs(m) && m->job && scope.name.p)
         buf_addf(&why->message, "Subject %.*s is not permitted to JobScopedRpcPermission{rpc=%s, permittedJob=%s}.",
                  STR_ARG(who->name), m->idl->name, job_key_java(&scope, &scratch).p);
     else if (!is_for_jobs(m) && !is_read(m))

@@ -50,8 +50,10 @@ static bool find_missing(const struct method *m, const void *args, struct buf *n
         return name->len > 0;
     }
 
-    for (uint32_t i = 0; i < d->n_fields; i++)
+    for (uint32_t i = 0; i < d->n_fields; i++) {
+        if (strcmp(d->fields[i].name, "instance") == 0 && method_is_for_directory(m, args)) continue;
         if (!is_optional(m, d->fields[i].name) && add_missing(&d->fields[i], args, name)) return true;
+    }
     return false;
 }
 

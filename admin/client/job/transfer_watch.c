@@ -30,12 +30,20 @@ const char *transfer_bytes_text(int64_t bytes)
     return arena_strf(&client.arena, "%.2f GB", (double)bytes / (1 << 30)).p;
 }
 
-static const char *phase_text(enum api_transfer_phase phase)
+static const char *phase_text(const struct api_volume_transfer *t)
 {
+    enum api_transfer_phase phase = t->phase;
+    if (phase == API_TRANSFER_PHASE_STOPPING && t->shared) return "Stopping any tasks that mount it";
     if (phase == API_TRANSFER_PHASE_STOPPING) return "Stopping the instance";
     if (phase == API_TRANSFER_PHASE_COPYING) return "Copying";
     if (phase == API_TRANSFER_PHASE_VERIFYING) return "Verifying";
     return "Preparing";
+}
+
+const char *data_name(const struct cluster *c, const struct api_job_key *job, int32_t instance)
+{
+    if (instance == SHARED_DIRECTORY) return arena_strf(&client.arena, "%s (shared)", job_text(c->name, job)).p;
+    return arena_strf(&client.arena, "%s/%d", job_text(c->name, job), instance).p;
 }
 
 void transfers_select(const struct job_pattern *jobs, struct api_volumes_result *r)
@@ -51,8 +59,8 @@ void transfers_print(const struct cluster *c, const struct api_volumes_result *r
     for (uint32_t i = 0; i < r->n_transfers; i++) {
         const struct api_volume_transfer *t = &r->transfers[i];
         if (transfer_has_ended(t)) continue;
-        say("%s/%d: %s by %s. %s, %s so far.", job_text(c->name, t->job), t->instance,
-            one_line(str_c(tenum_name(&api_transfer_kind_enum, t->kind))), one_line(t->user), phase_text(t->phase),
+        say("%s: %s by %s. %s, %s so far.", data_name(c, t->job, t->instance),
+            one_line(str_c(tenum_name(&api_transfer_kind_enum, t->kind))), one_line(t->user), phase_text(t),
             transfer_bytes_text(t->bytes));
     }
 }
@@ -79,7 +87,7 @@ static void show_progress(struct transfer_watch *w, const struct api_volume_tran
 {
     bool wants_bar = now->phase == API_TRANSFER_PHASE_COPYING && now->bytes > 0 && isatty(STDERR_FILENO);
     if (w->has_bar && !wants_bar) draw_bar(now, true);
-    if (now->phase != w->transfer.phase && !transfer_has_ended(now)) say("%s.", phase_text(now->phase));
+    if (now->phase != w->transfer.phase && !transfer_has_ended(now)) say("%s.", phase_text(now));
     if (wants_bar) draw_bar(now, false);
     w->has_bar = wants_bar;
 
@@ -116,7 +124,10 @@ static enum status look(struct transfer_watch *w)
     struct api_response *r;
     struct api_job_key job = w->key->job;
     if (is_interrupted && !w->has_aborted) {
-        struct api_abort_volume_transfer_args args = { .job = &job, true, w->transfer.instance };
+        struct api_abort_volume_transfer_args args = { .job = &job,
+                                                       .has_shared = w->is_shared,
+                                                       .shared = w->is_shared };
+        THRIFT_SET(&args, instance, w->transfer.instance);
         (void)rpc_ask(w->cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &a, &r);
         w->has_aborted = true;
     }
@@ -135,6 +146,10 @@ static enum status look(struct transfer_watch *w)
         now = thrift_clone(&api_volume_transfer_desc, &w->transfer, &a);
         infer_outcome(now, all);
     }
+    w->has_target = false;
+    for (uint32_t i = 0; i < all->n_volumes; i++)
+        w->has_target |= str_eq(all->volumes[i].id, now->id) && all->volumes[i].state != API_VOLUME_STATE_DELETING;
+
     show_progress(w, now);
     arena_release(&w->arena);
     w->arena = a;
@@ -169,11 +184,17 @@ enum status transfer_watch_end(struct transfer_watch *w)
     (void)signal(SIGTERM, SIG_DFL);
     if (st) return st;
 
-    if (t->phase == API_TRANSFER_PHASE_FAILED)
-        return fail(is_interrupted ? STATUS_INTERRUPTED : STATUS_FAILED,
-                    "The transfer has failed: %s. The instance's data is unchanged.", one_line(t->message));
-    if (t->warning.n) warn("%s.", one_line(t->warning));
-    return STATUS_OK;
+    if (t->phase != API_TRANSFER_PHASE_FAILED) {
+        if (t->warning.n) warn("%s.", one_line(t->warning));
+        return STATUS_OK;
+    }
+
+    /* A directory has a target host once its renaming has begun. The warning then says where its files may be. */
+    st = is_interrupted ? STATUS_INTERRUPTED : STATUS_FAILED;
+    if (t->shared && t->target_host.p)
+        return fail(st, "The transfer has failed: %s. However, %s.", one_line(t->message), one_line(t->warning));
+    return fail(st, "The transfer has failed: %s. The %s is unchanged.", one_line(t->message),
+                t->shared ? "directory" : "instance's data");
 }
 
 /* ---------------- the archive ---------------- */

@@ -6,7 +6,9 @@
 
 struct transfer_watch {
     struct cluster *cluster;
-    const struct job_key *key; /* with one instance */
+    const struct job_key *key; /* with one instance, unless it is that of a shared directory */
+    bool is_shared;
+    bool has_target; /* the transfer's new volume exists */
     struct api_volume_transfer transfer;
     struct arena arena; /* of `transfer` */
     int64_t looked_ms, changed_ms;
@@ -22,6 +24,8 @@ enum status transfer_watch_end(struct transfer_watch *w);
 
 /* "12.5 MB", in client.arena. */
 const char *transfer_bytes_text(int64_t bytes);
+/* "CLUSTER/ROLE/ENV/NAME/0", or "CLUSTER/ROLE/ENV/NAME (shared)" for SHARED_DIRECTORY, in client.arena. */
+const char *data_name(const struct cluster *c, const struct api_job_key *job, int32_t instance);
 /* Drops the transfers of other jobs. */
 void transfers_select(const struct job_pattern *jobs, struct api_volumes_result *r);
 /* A line for each transfer that is in progress. */

@@ -12,7 +12,7 @@ static struct {
     struct job_pattern pattern;
     struct job_key key;
     const char *id;
-    bool all, dry_run, ask, yes;
+    bool all, dry_run, ask, yes, shared;
 } o;
 
 static enum status fetch_volumes(struct cluster *c, const struct api_list_volumes_args *args,
@@ -28,7 +28,7 @@ static enum status fetch_volumes(struct cluster *c, const struct api_list_volume
 
 static const char *instance_text(const struct cluster *c, const struct api_persistent_volume *v)
 {
-    return arena_strf(&client.arena, "%s/%d", job_text(c->name, v->job), v->instance).p;
+    return data_name(c, v->job, v->instance);
 }
 
 /* ---- list ---- */
@@ -50,6 +50,7 @@ static bool has_spare(const struct api_volumes_result *all, const struct api_per
 
 static const char *state_text(const struct api_volumes_result *all, const struct api_persistent_volume *v)
 {
+    if (v->lost) return "lost";
     if (v->incomplete && v->state != API_VOLUME_STATE_DELETING) return "incomplete";
     if (v->undecided && v->state != API_VOLUME_STATE_DELETING) return "undecided";
     if (v->state == API_VOLUME_STATE_CREATING) return "creating";
@@ -70,6 +71,60 @@ static const char *use_text(const struct api_persistent_volume *v)
     return arena_strf(&client.arena, "%lld%%", (long long)data_percent(v->used_bytes, v->size_mb)).p;
 }
 
+static void print_volumes(const struct cluster *c, const struct api_volumes_result *all)
+{
+    if (!all->n_volumes) {
+        say("No volumes.");
+        return;
+    }
+
+    struct table_out table = { 0 };
+    table_row(&table, "INSTANCE", "STATE", "SIZE", "HOST", "USED", "ID", NULL);
+    for (const struct api_persistent_volume *v = all->volumes; v < all->volumes + all->n_volumes; v++)
+        table_row(&table, instance_text(c, v), state_text(all, v), size_text(v->size_mb), one_line(v->host),
+                  use_text(v), one_line(v->id), NULL);
+    table_print(&table);
+}
+
+static const char *copy_state_text(const struct api_directory_copy *copy)
+{
+    if (copy->state == API_VOLUME_STATE_READY) return "spare";
+    return copy->state == API_VOLUME_STATE_CREATING ? "incomplete" : "deleting";
+}
+
+static void print_directories(const struct cluster *c, const struct api_volumes_result *all)
+{
+    if (!all->n_directories) {
+        say("No shared directories.");
+        return;
+    }
+
+    struct table_out table = { 0 };
+    table_row(&table, "DIRECTORY", "STATE", "SINCE", "ID", NULL);
+    for (const struct api_shared_directory *d = all->directories; d < all->directories + all->n_directories; d++) {
+        const char *name = job_text(c->name, d->key);
+        if (!d->absent) table_row(&table, name, d->lost ? "lost" : "current", "-", "-", NULL);
+        for (uint32_t i = 0; i < d->n_copies; i++)
+            table_row(&table, name, copy_state_text(&d->copies[i]), time_text(d->copies[i].changed_ms),
+                      one_line(d->copies[i].id), NULL);
+    }
+    table_print(&table);
+}
+
+static void select_listed(struct api_volumes_result *all)
+{
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < all->n_volumes && !o.shared; i++)
+        if (job_pattern_fits(&o.pattern, all->volumes[i].job)) all->volumes[n++] = all->volumes[i];
+    all->n_volumes = n;
+
+    n = 0;
+    for (uint32_t i = 0; i < all->n_directories; i++)
+        if (job_pattern_fits(&o.pattern, all->directories[i].key)) all->directories[n++] = all->directories[i];
+    all->n_directories = n;
+    transfers_select(&o.pattern, all);
+}
+
 static enum status list(void)
 {
     struct cluster *c = NULL;
@@ -81,32 +136,26 @@ static enum status list(void)
     st = fetch_volumes(c, &args, &all);
     if (st) return st;
 
-    uint32_t n = 0;
-    for (uint32_t i = 0; i < all.n_volumes; i++)
-        if (job_pattern_fits(&o.pattern, all.volumes[i].job)) all.volumes[n++] = all.volumes[i];
-    all.n_volumes = n;
-    transfers_select(&o.pattern, &all);
+    select_listed(&all);
     if (client.json) {
         print_json(&api_volumes_result_desc, &all);
         return STATUS_OK;
     }
-    if (!n) {
-        say("No volumes.");
-        return STATUS_OK;
-    }
+    if (o.shared)
+        print_directories(c, &all);
+    else
+        print_volumes(c, &all);
 
-    struct table_out table = { 0 };
-    table_row(&table, "INSTANCE", "STATE", "SIZE", "HOST", "USED", "ID", NULL);
-    for (const struct api_persistent_volume *v = all.volumes; v < all.volumes + n; v++)
-        table_row(&table, instance_text(c, v), state_text(&all, v), size_text(v->size_mb), one_line(v->host),
-                  use_text(v), one_line(v->id), NULL);
-    table_print(&table);
+    /* Scripts read the table, so all else goes to standard error. */
+    (void)fflush(stdout);
+    if (!o.shared && all.n_directories) say("Shared directories: %u. --shared lists them.", all.n_directories);
     transfers_print(c, &all);
     return STATUS_OK;
 }
 
 static const struct option list_options[] = {
     OPTIONAL_ARGUMENT("CLUSTER[/ROLE[/ENV[/NAME]]]", parse_job_pattern, &o.pattern, "the jobs; '*' is a wildcard"),
+    FLAG("shared", 0, &o.shared, "list shared directories and their spares instead"),
     OPTIONS_END,
 };
 
@@ -175,8 +224,37 @@ static enum status confirm_deletion(struct cluster *c, const struct api_volumes_
     return STATUS_OK;
 }
 
+static enum status delete_of_directory(void)
+{
+    if (o.all || o.key.has_instances) return usage_error(&volume_delete, "--shared excludes instances and --all");
+
+    struct cluster *c = NULL;
+    struct api_delete_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id ? o.id : "") };
+    THRIFT_SET(&args, shared, true);
+    enum status st = cluster_find(o.key.cluster, &c);
+    if (!st) st = rpc_try(c, API_METHOD_DELETE_VOLUME, &args);
+    if (st) return st;
+
+    const char *what = arena_strf(&client.arena, "the %s of %s", o.id ? "spare" : "lost files", o.key.text).p;
+    if (o.ask && !o.yes && !o.dry_run) {
+        if (!user_can_be_asked()) return fail(STATUS_USAGE, "--ask needs a terminal, or else --yes.");
+        if (!user_agrees(arena_strf(&client.arena, "Give up %s?", what).p))
+            return fail(STATUS_FAILED, "Nothing was deleted.");
+    }
+
+    struct api_response *r;
+    if (!o.dry_run) st = rpc_ask(c, API_METHOD_DELETE_VOLUME, &args, RPC_ONCE, &client.arena, &r);
+    if (st) return st;
+    if (client.json)
+        print_json(&api_delete_volume_args_desc, &args);
+    else
+        printf("%s %s.\n", o.dry_run ? "Would delete" : "Deleted", what);
+    return STATUS_OK;
+}
+
 static enum status delete_volumes(void)
 {
+    if (o.shared) return delete_of_directory();
     if (o.all == (o.key.has_instances || o.id))
         return usage_error(&volume_delete, "name the instances (JOB/0-2) or a volume (--id), or else give --all");
 
@@ -205,6 +283,7 @@ static const struct option delete_options[] = {
     ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCES]", parse_instances_key, &o.key, "the instances, such as 0 or 2-4"),
     VALUE("id", 0, "ID", parse_text, &o.id, "only the volume with this id"),
     FLAG("all", 0, &o.all, "all volumes of the job"),
+    FLAG("shared", 0, &o.shared, "delete the spare --id of the shared directory ROLE/ENV/NAME, or give up a lost one"),
     FLAG("dry-run", 0, &o.dry_run, "show what would be deleted"),
     FLAG("ask", 0, &o.ask, "ask at the terminal first"),
     FLAG("yes", 'y', &o.yes, "do not ask, even with --ask"),

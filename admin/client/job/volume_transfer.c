@@ -1,8 +1,7 @@
 /* aurora volume export, import, move, use and abort */
-#include "admin/client/job/transfer_watch.h"
+#include "admin/client/job/volume_target.h"
 #include "admin/client/jobfile/jobfile.h"
 #include "admin/client/lib/output.h"
-#include "admin/client/lib/wait.h"
 #include "admin/client/verbs.h"
 
 #include <errno.h>
@@ -16,25 +15,12 @@
 
 #define INSTANCE_ARGUMENT ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instances_key, &o.key, "the instance")
 
-enum { POLL_MS = 250, RESTART_MS = 2 * 60 * 1000 };
-
 static struct {
     struct job_key key;
     const char *file, *job_file, *id, *host;
     bool stop, live, yes, force, dry_run;
 } o;
 static struct transfer_watch watch = { .key = &o.key };
-
-static enum status find_instance(const struct verb *v)
-{
-    if (o.key.n_instances != 1) return usage_error(v, "name one instance, as in %s/0", o.key.text);
-    return cluster_find(o.key.cluster, &watch.cluster);
-}
-
-static const char *instance_name(void)
-{
-    return arena_strf(&client.arena, "%s/%d", o.key.text, o.key.instances[0]).p;
-}
 
 static bool uses_standard_stream(void)
 {
@@ -44,50 +30,6 @@ static bool uses_standard_stream(void)
 static enum status fail_on_file(const char *action)
 {
     return fail(STATUS_FAILED, "Cannot %s %s: %s", action, o.file, strerror(errno));
-}
-
-static enum status confirm(const struct verb *v, const char *action)
-{
-    if (o.yes) return STATUS_OK;
-    if (!user_can_be_asked()) return usage_error(v, "without a terminal, give --yes");
-    if (user_agrees(arena_strf(&client.arena, "%s %s?", action, instance_name()).p)) return STATUS_OK;
-    return fail(STATUS_FAILED, "Nothing was changed.");
-}
-
-static bool instance_runs_again(void)
-{
-    for (struct wait w = { .pause_ms = POLL_MS, .limit_ms = RESTART_MS }; wait_round(&w);) {
-        struct tasks active = { 0 };
-        if (tasks_of_job(watch.cluster, &o.key, true, false, &client.arena, &active)) return false;
-        if (!active.n || active.v[0].status == API_SCHEDULE_STATUS_RUNNING) return true;
-        if (active.v[0].status == API_SCHEDULE_STATUS_THROTTLED) return false;
-    }
-    return false;
-}
-
-/* For all that give the instance another volume. */
-static enum status await_switch(void)
-{
-    const struct api_volume_transfer *t = &watch.transfer;
-    enum status st = transfer_watch_end(&watch);
-    if (t->phase == API_TRANSFER_PHASE_FAILED && t->kind == API_TRANSFER_KIND_MOVE && t->bytes > 0)
-        say("What was copied stays on %s, until 'aurora volume delete --id %s %s'.", one_line(t->target_host),
-            one_line(t->target_id), o.key.text);
-    if (st) return st;
-    if (client.json)
-        print_json(&api_volume_transfer_desc, t);
-    else
-        printf("%s now has the volume %s on %s.\n", instance_name(), one_line(t->target_id), one_line(t->target_host));
-    (void)fflush(stdout);
-    if (t->source_id.p)
-        say("The source stays as a spare, until 'aurora volume delete --id %s %s'.", one_line(t->source_id),
-            o.key.text);
-    else
-        say("Any earlier volume stays as a spare, until 'aurora volume delete --id'.");
-
-    if (!t->has_stopped || instance_runs_again()) return STATUS_OK;
-    return fail(STATUS_TIMEOUT, "The instance is not running yet. See 'aurora job status'; 'aurora volume use' returns "
-                                "to the earlier volume.");
 }
 
 /* ---- export ---- */
@@ -120,7 +62,7 @@ static bool publish_draft(int fd, const char *draft)
 
 static enum status export_volume(void)
 {
-    enum status st = find_instance(&volume_export);
+    enum status st = target_find(&volume_export, &watch);
     if (st) return st;
     if (o.stop && o.live) return usage_error(&volume_export, "--stop and --live exclude each other");
     if (uses_standard_stream() && (client.json || isatty(STDOUT_FILENO)))
@@ -131,7 +73,7 @@ static enum status export_volume(void)
     if (fd < 0) return fail_on_file("write");
 
     struct api_export_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id) };
-    THRIFT_SET(&args, instance, o.key.instances[0]);
+    TARGET_SET(&args, &watch);
     THRIFT_SET(&args, stop, o.stop);
     THRIFT_SET(&args, live, o.live);
     st = transfer_watch_begin(&watch, API_METHOD_EXPORT_VOLUME, &args);
@@ -144,17 +86,17 @@ static enum status export_volume(void)
     if (st) return st;
 
     if (client.json) print_json(&api_volume_transfer_desc, &watch.transfer);
-    say("Exported %s of %s.", transfer_bytes_text(watch.transfer.bytes), instance_name());
+    say("Exported %s of %s.", transfer_bytes_text(watch.transfer.bytes), target_name(&watch));
 
     /* A backup program would discard the archive after an exit status other than 0. */
-    if (watch.transfer.has_stopped && !instance_runs_again())
-        warn("The instance is not running yet. See 'aurora job status'.");
+    if (!target_runs_again(&watch)) warn("The instance is not running yet. See 'aurora job status'.");
     return STATUS_OK;
 }
 
 static const struct option export_options[] = {
     INSTANCE_ARGUMENT,
     ARGUMENT("FILE", parse_text, &o.file, "the archive; '-' is standard output"),
+    SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "stop the instance during the copy"),
     FLAG("live", 0, &o.live, "let the instance run; files that it changes may be inconsistent"),
     VALUE("id", 0, "ID", parse_text, &o.id, "export this spare instead"),
@@ -174,10 +116,12 @@ const struct verb volume_export = {
 
 static enum status import_volume(void)
 {
-    enum status st = find_instance(&volume_import);
+    enum status st = target_find(&volume_import, &watch);
     if (st) return st;
     if (uses_standard_stream() && (isatty(STDIN_FILENO) || (o.job_file && strcmp(o.job_file, "-") == 0)))
         return usage_error(&volume_import, "with '-', standard input must be the archive");
+
+    if (watch.is_shared && o.job_file) return usage_error(&volume_import, "a shared directory needs no --job-file");
 
     struct job job = { 0 };
     struct job_key key = o.key;
@@ -189,18 +133,19 @@ static enum status import_volume(void)
     if (fd < 0 || fstat(fd, &file) != 0) return fail_on_file("read");
 
     struct api_import_volume_args args = { .job = &o.key.job, .description = job.description };
-    THRIFT_SET(&args, instance, o.key.instances[0]);
+    TARGET_SET(&args, &watch);
     THRIFT_SET(&args, stop, o.stop);
-    st = confirm(&volume_import, "Use the archive in place of the present data of");
+    st = target_confirm(&volume_import, &watch, o.yes, "Use the archive in place of the present data of");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_IMPORT_VOLUME, &args);
     if (st) return st;
     transfer_watch_relay(&watch, fd, uses_standard_stream() ? "standard input" : o.file, file.st_size);
-    return await_switch();
+    return target_await_switch(&watch);
 }
 
 static const struct option import_options[] = {
     INSTANCE_ARGUMENT,
     ARGUMENT("FILE", parse_text, &o.file, "an uncompressed tar archive; '-' is standard input"),
+    SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
     FLAG("yes", 'y', &o.yes, "do not ask"),
     VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
@@ -221,7 +166,7 @@ const struct verb volume_import = {
 
 static enum status move_volume(void)
 {
-    enum status st = find_instance(&volume_move);
+    enum status st = target_find(&volume_move, &watch);
     if (st) return st;
     struct api_move_volume_args args = { .job = &o.key.job, .host = str_c(o.host) };
     THRIFT_SET(&args, instance, o.key.instances[0]);
@@ -229,14 +174,14 @@ static enum status move_volume(void)
         st = rpc_try(watch.cluster, API_METHOD_MOVE_VOLUME, &args);
         if (!st && client.json) print_json(&api_move_volume_args_desc, &args);
         if (!st && !client.json)
-            printf("Would move the volume of %s to %s, which has room.\n", instance_name(),
+            printf("Would move the volume of %s to %s, which has room.\n", target_name(&watch),
                    o.host ? o.host : "another agent");
         return st;
     }
 
-    st = confirm(&volume_move, "The instance is down during the copy. Move");
+    st = target_confirm(&volume_move, &watch, o.yes, "The instance is down during the copy. Move");
     if (!st) st = transfer_watch_begin(&watch, API_METHOD_MOVE_VOLUME, &args);
-    return st ? st : await_switch();
+    return st ? st : target_await_switch(&watch);
 }
 
 static const struct option move_options[] = {
@@ -260,20 +205,21 @@ const struct verb volume_move = {
 
 static enum status use_volume(void)
 {
-    enum status st = find_instance(&volume_use);
+    enum status st = target_find(&volume_use, &watch);
     if (st) return st;
     if (!o.id) return usage_error(&volume_use, "name the volume with --id; 'aurora volume list' shows the ids");
     struct api_use_volume_args args = { .job = &o.key.job, .volume_id = str_c(o.id) };
-    THRIFT_SET(&args, instance, o.key.instances[0]);
+    TARGET_SET(&args, &watch);
     THRIFT_SET(&args, stop, o.stop);
     THRIFT_SET(&args, force, o.force);
     st = transfer_watch_begin(&watch, API_METHOD_USE_VOLUME, &args);
-    return st ? st : await_switch();
+    return st ? st : target_await_switch(&watch);
 }
 
 static const struct option use_options[] = {
     INSTANCE_ARGUMENT,
     VALUE("id", 0, "ID", parse_text, &o.id, "the volume"),
+    SHARED_OPTION(watch),
     FLAG("stop", 0, &o.stop, "restart the instance if it is running"),
     FLAG("force", 0, &o.force, "accept a volume that is listed as incomplete"),
     OPTIONS_END,
@@ -292,10 +238,11 @@ const struct verb volume_use = {
 
 static enum status abort_transfer(void)
 {
-    enum status st = find_instance(&volume_abort);
+    enum status st = target_find(&volume_abort, &watch);
     if (st) return st;
     struct api_response *r;
-    struct api_abort_volume_transfer_args args = { .job = &o.key.job, true, o.key.instances[0] };
+    struct api_abort_volume_transfer_args args = { .job = &o.key.job };
+    TARGET_SET(&args, &watch);
     st = rpc_ask(watch.cluster, API_METHOD_ABORT_VOLUME_TRANSFER, &args, RPC_REPEAT, &client.arena, &r);
     if (st) return st;
     if (client.json)
@@ -305,7 +252,7 @@ static enum status abort_transfer(void)
     return STATUS_OK;
 }
 
-static const struct option abort_options[] = { INSTANCE_ARGUMENT, OPTIONS_END };
+static const struct option abort_options[] = { INSTANCE_ARGUMENT, SHARED_OPTION(watch), OPTIONS_END };
 
 const struct verb volume_abort = {
     .name = "abort",

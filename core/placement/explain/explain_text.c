@@ -263,7 +263,7 @@ static void overcome(struct api_explain_result *r, const struct explanation *e, 
     if (o->type == OBSTACLE_LACKS) remedy(r, STR("Give the agents the flags that 'aurora_admin check' names."));
     if (o->type == OBSTACLE_STORAGE_MISSING)
         remedy(r, STR("Mount the directory of -shared_storage on the agents. If it is mounted and new, create "
-                      "'aurora-storage' in it."));
+                      "'aurora-storage' in it. If its files are gone, run 'aurora volume restore --shared'."));
     if (o->type == OBSTACLE_CLAIMED)
         remedy(r, arena_strf(a, "Add agents, or stop an instance that has a claim: %s.", list_values(o, a)));
     if (o->type == OBSTACLE_AWAITED)

@@ -7,6 +7,7 @@
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/fit/bookings.h"
 #include "core/placement/placement_impl.h"
+#include "core/volumes/copies.h"
 
 #include <utlist.h>
 
@@ -98,6 +99,12 @@ static void serve_booking(struct sched *s, struct hold *b)
 
     /* A task that is launched after a secret was set must get the new value. */
     if (secrets_are_outdated(s, g)) {
+        booking_cancel(s, b);
+        return;
+    }
+
+    /* A transfer may have closed one of its shared directories since it booked the agent. */
+    if (config_has_storage(g->config) && directories_obstacle(s, g->config).p) {
         booking_cancel(s, b);
         return;
     }

@@ -16,6 +16,7 @@
 #include "core/placement/assign/job_hosts.h"
 #include "core/placement/fit/bookings.h"
 #include "core/placement/fit/planned.h"
+#include "core/placement/volumes/storage_checks.h"
 #include "core/thrift/job_key.h"
 #include "core/thrift/task_data.h"
 
@@ -247,7 +248,7 @@ void group_reason(const struct group *g, const char *separator, struct buf *out)
         buf_add_str(out, g->secrets.error);
         return;
     }
-    if (g->data.size && !data_reason(g, out)) return;
+    if ((g->data.size || g->data.obstacle.len) && !data_reason(g, out)) return;
     if (!g->unbooked) {
         buf_adds(out, "Waiting for the next offer of the chosen agent");
         return;
@@ -380,7 +381,8 @@ static void evaluate(struct sched *s, struct group *g)
 {
     struct pending *p = &s->placement->pending;
     assert(g->n_tasks > 0);
-    if ((g->data.size && !data_ready(s, g)) || !secrets_ready(s, g)) {
+    bool awaits_storage = config_has_storage(g->config) && !storage_ready(s, g);
+    if (awaits_storage || (g->data.size && !data_ready(s, g)) || !secrets_ready(s, g)) {
         if (g->data.obstacle.len) pending_wait_end(s, g);
         set_state(s, g, GROUP_WAITING);
         return;

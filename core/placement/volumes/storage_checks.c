@@ -1,11 +1,14 @@
 #include "core/placement/volumes/storage_checks.h"
 
+#include "core/base/limits.h"
 #include "core/base/logline.h"
 #include "core/base/uuid.h"
 #include "core/launch/task_members.h"
+#include "core/placement/agents/agent_roster.h"
 #include "core/placement/placement_impl.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_key.h"
+#include "core/volumes/copies.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -22,7 +25,8 @@ enum {
     LONGEST_RETRY_MS = 30000,
     IDLE_MS = 300000, /* a failure that has not been retried for so long is forgotten */
     KEY_BYTES = 16,
-    DISK_AMOUNT = MILLI, /* a task must have some resource */
+    DISK_AMOUNT = SCRIPT_DISK_MB * MILLI,
+    OBSTACLE_POLL_MS = 500,
 };
 
 enum storage_state {
@@ -50,6 +54,7 @@ struct storage_check {
 
 struct storage_checks {
     struct map by_key;
+    struct buf passed_agent; /* the id of the last one */
 };
 
 /* ---------------- the table ---------------- */
@@ -84,7 +89,7 @@ static void remove_check(struct sched *s, struct storage_check *check)
     free(check);
 }
 
-/* ---------------- attempts ---------------- */
+/* ---------------- scripts ---------------- */
 
 /* NULL unless the agent's offer is held, and has the disk for a check. */
 static const struct bag_entry *find_disk(const struct held_offer *o)
@@ -94,24 +99,74 @@ static const struct bag_entry *find_disk(const struct held_offer *o)
     return NULL;
 }
 
+bool storage_script_fits(const struct held_offer *o)
+{
+    return find_disk(o) != NULL;
+}
+
+void storage_script_launch(struct sched *s, struct held_offer *o, struct str task_id, struct str script)
+{
+    const struct bag_entry *disk = find_disk(o);
+    assert(disk);
+    struct arena *a = &s->step.update->arena;
+    struct volume_operation *op = ARENA_NEW(a, struct volume_operation);
+    op->volume.index = disk->res.index;
+    op->check.disk = DISK_AMOUNT;
+    op->check.task_id = arena_str(a, task_id);
+    op->check.script = arena_str(a, script);
+    offer_accept(s, o, op, 1);
+}
+
+enum storage_outcome storage_script_outcome(const struct status_update *u)
+{
+    return u->state == MESOS_FINISHED ? OUTCOME_DONE : storage_outcome_of(u->message);
+}
+
+static bool is_candidate(const struct sched *s, const struct held_offer *o)
+{
+    const struct api_host_attributes *host = find_disk(o) ? store_host(s->store, o->offer.hostname) : NULL;
+    return host && host_is_in_service(host);
+}
+
+struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor)
+{
+    /* A local storage has only one agent, which is used even if it is drained. */
+    struct storage_site site = storage_site_of(s->config.shared_storage);
+    if (site.host.p) {
+        const struct api_host_attributes *host = store_host(s->store, site.host);
+        struct held_offer *own = host ? offer_of_agent(s, host->slave_id) : NULL;
+        return find_disk(own) ? own : NULL;
+    }
+
+    /* Perhaps only a few agents have mounted it, so one that has passed a check comes first. */
+    if (*cursor == 0) {
+        (*cursor)++;
+        struct held_offer *proven = offer_of_agent(s, str_c(buf_cstr(&s->storage_checks->passed_agent)));
+        if (is_candidate(s, proven)) return proven;
+    }
+
+    const struct offers *all = &s->placement->offers;
+    for (uint32_t i = 0, n = offers_end(all); i < n && i < LIMIT_READ_ROWS; i++) {
+        struct held_offer *o = offers_at(all, (*cursor)++ % n);
+        if (is_candidate(s, o)) return o;
+    }
+    return NULL;
+}
+
+/* ---------------- attempts ---------------- */
+
 /* Uses the offer up, if there is one with disk. */
 static void launch_attempt(struct sched *s, struct storage_check *check, struct held_offer *o)
 {
-    const struct bag_entry *disk = find_disk(o);
-    if (!disk) return;
+    if (!find_disk(o)) return;
 
     uuid_random(check->attempt, &s->rng);
     check->launched_ms = s->mono_ms;
     check->is_wanted = false;
 
-    struct arena *a = &s->step.update->arena;
-    struct volume_operation *op = ARENA_NEW(a, struct volume_operation);
-    op->volume.index = disk->res.index;
-    op->check.disk = DISK_AMOUNT;
-    op->check.task_id = arena_strf(a, TASK_PREFIX "%s.%s", check->key, check->attempt);
-    op->check.script =
-        script_of_storage_check(storage_site_of(s->config.shared_storage), config_plan(check->config), a);
-    offer_accept(s, o, op, 1);
+    struct arena *a = &s->step.scratch;
+    storage_script_launch(s, o, arena_strf(a, TASK_PREFIX "%s.%s", check->key, check->attempt),
+                          script_of_storage_check(directories_site(s), config_plan(check->config), a));
 }
 
 static void on_expired(struct sched *s, struct sched_timer *t)
@@ -187,11 +242,17 @@ static void on_status(struct sched *s, const struct status_update *u)
     if (!check || !str_eq(attempt, str_c(check->attempt))) return;
 
     check->attempt[0] = '\0';
-    if (u->state == MESOS_FINISHED) {
+    enum storage_outcome outcome = storage_script_outcome(u);
+    if (outcome == OUTCOME_DONE) {
+        directories_note_mounted(s, check->config);
+        buf_reset(&s->storage_checks->passed_agent);
+        buf_adds(&s->storage_checks->passed_agent, check->agent_id);
         check->state = STORAGE_PRESENT;
         check->passed_wall_ms = s->wall_ms;
         sched_timer_set(s, &check->timer, TIMER_NEEDS_NOTHING, PASS_MS, on_expired);
-    } else if (str_eq(u->message, STR("Command exited with status " STORAGE_MISSING_STATUS))) {
+    } else if (outcome == OUTCOME_WIPED) {
+        record_failure(s, check, STR("shared storage is gone from its agent"), u->message);
+    } else if (outcome == OUTCOME_NOT_MOUNTED) {
         record_failure(s, check, STR("shared storage is not mounted"), u->message);
     } else {
         record_failure(s, check, STR("shared storage has failed its check"), u->message);
@@ -199,6 +260,14 @@ static void on_status(struct sched *s, const struct status_update *u)
 }
 
 /* ---------------- placement ---------------- */
+
+bool storage_ready(struct sched *s, struct group *g)
+{
+    buf_reset(&g->data.obstacle);
+    buf_add_str(&g->data.obstacle, directories_obstacle(s, g->config));
+    if (g->data.obstacle.len) pending_try_after(s, g, OBSTACLE_POLL_MS);
+    return !g->data.obstacle.len;
+}
 
 static struct vetoes veto_of(struct str what, int32_t score)
 {
@@ -249,6 +318,8 @@ bool storage_delays_launch(struct sched *s, const struct task *t, struct held_of
 bool storage_delays_stop(struct sched *s, const struct room_wait *w)
 {
     assert(w->status == ROOM_READY);
+    if (directories_obstacle(s, w->request.config).p) return true;
+
     struct str agent_id = w->hold->agent_id;
     const struct storage_check *check = find_check(s, w->request.config, agent_id);
     if (check && check->state == STORAGE_PRESENT && check->launched_ms >= w->began_ms) return false;
@@ -274,6 +345,7 @@ static void init(struct sched *s)
 static void release(struct sched *s)
 {
     while (s->storage_checks->by_key.first) remove_check(s, (struct storage_check *)s->storage_checks->by_key.first);
+    buf_release(&s->storage_checks->passed_agent);
     free(s->storage_checks);
 }
 

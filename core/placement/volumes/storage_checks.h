@@ -2,21 +2,34 @@
  *
  * The task chooses an agent like any other, and books it while a short Mesos task checks the storage there and creates
  * the job's directories. After a failure the config does not fit that agent, and so preempts nothing there. The check
- * is retried while anything still asks for the agent. Nothing is stored: a new leader checks again. */
+ * is retried while anything still asks for the agent. No result is stored: a new leader checks again. */
 #ifndef AURORA_CORE_PLACEMENT_VOLUMES_STORAGE_CHECKS_H
 #define AURORA_CORE_PLACEMENT_VOLUMES_STORAGE_CHECKS_H
 
-#include "core/launch/shared_storage.h"
 #include "core/placement/fit/room_wait.h"
+#include "core/volumes/directories.h"
 
 extern const struct sched_feature storage_checks_feature;
 
-/* The other functions are only for such a config. */
-static inline bool config_has_storage(const struct config *config)
-{
-    return task_is_extended(config->api) && storage_count(config_plan(config));
-}
+struct group;
+struct status_update;
 
+/* The disk that the task of a script takes, since a task must have some resource. */
+enum { SCRIPT_DISK_MB = 1 };
+/* Whether the offer, which may be NULL, is held and has that disk. */
+bool storage_script_fits(const struct held_offer *o);
+/* Uses such an offer up. Copies the strings. */
+void storage_script_launch(struct sched *s, struct held_offer *o, struct str task_id, struct str script);
+/* From the last update of its task. */
+enum storage_outcome storage_script_outcome(const struct status_update *u);
+/* The offer of an agent that may have the storage, and fits a script; NULL: none. *cursor starts as 0, and each call
+ * moves it on to another agent. */
+struct held_offer *storage_next_agent(const struct sched *s, uint32_t *cursor);
+
+/* ---- only for a config with storage ---- */
+
+/* False while a directory is lost or being transferred. The group then has the reason, and is tried again. */
+bool storage_ready(struct sched *s, struct group *g);
 /* What keeps the config from a->agent. Sets a->vetoes if anything does. */
 enum obstacle_type storage_obstacle(const struct sched *s, const struct config *config, struct fit_answer *a);
 /* For a pending task that fits the offer. True: a check runs, the offer is gone, and the task must book the agent. */

@@ -40,7 +40,7 @@ struct copy_search {
 static bool pins_sibling(const struct sched *s, const struct api_persistent_volume *v,
                          const struct api_persistent_volume *own)
 {
-    if (v->instance == own->instance || !job_key_eq(v->job, own->job)) return false;
+    if (v->lost || v->instance == own->instance || !job_key_eq(v->job, own->job)) return false;
     const struct listed_transfer *t = transfer_of_instance(s, v->job, v->instance);
     return (t && str_eq(t->api.target_id, v->id)) || store_instance_volume(s->store, v->job, v->instance) == v;
 }
@@ -122,6 +122,7 @@ static struct held_offer *search_agents(struct sched *s, const struct copy_searc
 {
     const struct copy_wish *w = search->wish;
     const struct api_persistent_volume *present = store_instance_volume(s->store, w->volume.job, w->volume.instance);
+    if (present && present->lost) present = NULL;
     struct held_offer *own = present ? data_agent(s, present) : NULL;
     if (present && !w->leaves_agent) {
         if (w->awaits_own_offer && !(own && own->is_held)) return NULL;
@@ -231,6 +232,7 @@ static void launch(struct sched *s, struct operation *owner, struct held_offer *
     task.n_resources = taken.n;
     task.transfer_id = arena_str(a, task.transfer_id);
     task.volume_id = arena_str(a, task.volume_id);
+    task.directory = arena_str(a, task.directory);
     op->transfer = memcpy(ARENA_NEW(a, struct transfer_task), &task, sizeof(task));
 
     struct api_operation_task stored = { .id = transfer_task_id(task.transfer_id, task.side, a),
@@ -279,6 +281,24 @@ const char *copy_launch_sender(struct sched *s, struct operation *op, const stru
 
     launch(s, op, o, ARENA_NEW(&s->step.update->arena, struct volume_operation), task, v, NULL);
     return NULL;
+}
+
+/* No hold belongs to this, so the task takes only what all of them leave. */
+static struct api_persistent_volume directory_as_volume(const struct operation *op)
+{
+    return (struct api_persistent_volume){ .job = op->record.transfer->job, .instance = SHARED_DIRECTORY };
+}
+
+bool copy_fits_offer(const struct sched *s, const struct operation *op, struct held_offer *o)
+{
+    struct api_persistent_volume v = directory_as_volume(op);
+    return has_room_for_task(s, o, &v, false);
+}
+
+void copy_launch_on(struct sched *s, struct operation *op, struct held_offer *o, struct transfer_task task)
+{
+    struct api_persistent_volume v = directory_as_volume(op);
+    launch(s, op, o, ARENA_NEW(&s->step.update->arena, struct volume_operation), task, &v, NULL);
 }
 
 void placement_follow_volume(struct sched *s, const struct api_job_key *job, int32_t instance)

@@ -8,6 +8,7 @@ aurora_transfer() {
     program=$1 volumes=$2 engines=$3 name=$4 image=$5
     shift 5
     for directory in "$volumes"/roles/*/"$AURORA_TRANSFER_VOLUME"; do :; done
+    directory=${AURORA_TRANSFER_DIRECTORY:-$directory}
     if [ "$(id -u)" = 0 ] || [ -z "$AURORA_TRANSFER_DOCKER" ] || [ ! -d "$directory" ]; then engines=; fi
 
     for engine in $engines; do

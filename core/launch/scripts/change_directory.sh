@@ -1,0 +1,34 @@
+# shellcheck shell=sh
+# Follows open_storage.sh. Carries out a struct directory_change.
+action=$1 name=$2 copy=./$3 spare=./$4
+
+# NFS cannot exchange two names atomically, so a link says meanwhile where the files are.
+switch() {
+    [ -d "$copy" ] && mkdir -p "./$name" && ln -sfT "$spare" ".$name@replaced" || exit 69
+
+    # Every user may write a shared directory, unless the archive has given it to one of them.
+    if [ "$(stat -c %u "$copy")" = "$(id -u)" ]; then chmod a+rwx "$copy"; fi
+
+    if ! { mv -T "./$name" "$spare" && mv -T "$copy" "./$name"; }; then
+        undo_switch "$name" && [ ! -e "$spare" ] && exit 69
+        exit 1
+    fi
+    rm ".$name@replaced" && sync . || exit
+    if rmdir "$spare" 2>/dev/null; then exit 68; fi
+}
+
+# The copy is renamed first, so that a late switch cannot take a part of it.
+discard() {
+    [ ! -e "$copy" ] || mv -T "$copy" "$copy.deleted" || exit
+
+    # Only root can empty a read-only directory.
+    rm -rf "$copy.deleted" || { chmod -R u+rwX "$copy.deleted" && rm -rf "$copy.deleted"; }
+}
+
+undo_switch "$name" || exit
+case $action in
+find) [ -d "$copy" ] || exit 68 ;;
+create) mkdir -p "$copy" ;;
+switch) switch ;;
+discard) discard ;;
+esac

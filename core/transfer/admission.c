@@ -1,0 +1,284 @@
+/* Whether a transfer may begin, whoever asks for it. */
+#include "core/base/limits.h"
+#include "core/gate/gate.h"
+#include "core/launch/sandbox.h"
+#include "core/placement/fit/filter.h"
+#include "core/sched/group_support.h"
+#include "core/tasks/creation.h"
+#include "core/tasks/unreachable.h"
+#include "core/thrift/job_key.h"
+#include "core/transfer/transfer_impl.h"
+
+struct admission {
+    struct sched *s;
+    struct arena *a;
+    const struct transfer_request *request;
+    struct transfer_order *order;
+    struct transfer_refusal *refusal;
+};
+
+static bool refuse(struct admission *q, enum refusal_kind kind, struct str why)
+{
+    *q->refusal = (struct transfer_refusal){ kind, why };
+    return false;
+}
+
+#define REJECT(q, ...) refuse(q, REFUSED_INVALID, arena_strf((q)->a, __VA_ARGS__))
+#define POSTPONE(q, ...) refuse(q, REFUSED_BUSY, arena_strf((q)->a, __VA_ARGS__))
+
+/* ---------------- checks ---------------- */
+
+static bool has_turn(struct admission *q)
+{
+    const struct api_volume_transfer *api = &q->order->api;
+    if (api->shared && !sched_group_supports(q->s, GROUP_FEATURES_0_7))
+        return REJECT(q, "The %s of a shared directory needs release 0.7.0 or later on all schedulers.",
+                      transfer_noun(api));
+    if (!sched_group_supports(q->s, GROUP_FEATURES_0_6))
+        return REJECT(q, "The %s of a volume needs release 0.6.0 or later on all schedulers.", transfer_noun(api));
+
+    const struct listed_transfer *other = transfer_of_instance(q->s, api->job, api->instance);
+    if (other)
+        return POSTPONE(q, "The %s of this %s is in progress. Wait, or run 'aurora volume abort'.",
+                        transfer_noun(&other->api), api->shared ? "directory" : "instance's volume");
+
+    int n = 0;
+    for (const struct operation *op = q->s->operations->active; op; op = op->next) n += op->record.transfer != NULL;
+    return n < LIMIT_TRANSFERS || POSTPONE(q, "%d transfers are in progress, which is the limit. Retry later.", n);
+}
+
+/* The one that the request names, or else the one that the instance uses. NULL after a refusal. */
+static const struct api_persistent_volume *find_volume(struct admission *q)
+{
+    const struct transfer_request *r = q->request;
+    const struct api_persistent_volume *v = r->volume_id.n ? store_volume(q->s->store, r->volume_id)
+                                                           : store_instance_volume(q->s->store, r->job, r->instance);
+
+    /* Permissions are checked for the job, so the id alone must not select a volume. */
+    if (!v || !job_key_eq(v->job, r->job) || v->instance != r->instance || !volume_is_kept(v))
+        REJECT(q, "%s/%d has no %s. See 'aurora volume list'.", job_key_text(r->job, q->a).p, r->instance,
+               r->volume_id.n ? "volume with this id" : "volume");
+    else if (v->lost)
+        REJECT(q, "The volume is lost. Restore or import a copy.");
+    else if (volume_has_other_role(q->s, v))
+        REJECT(q, "The volume is reserved for the Mesos role %.*s, which is not -mesos_role.", STR_ARG(v->mesos_role));
+    else
+        return v;
+    return NULL;
+}
+
+static bool source_ok(struct admission *q, const struct api_persistent_volume *v)
+{
+    if (v->inferred) return REJECT(q, "The volume's id is unknown until Mesos offers it. Restart the instance first.");
+    if (v->state == API_VOLUME_STATE_CREATING && !v->incomplete)
+        return REJECT(q, "The volume is empty: no task has started on it yet.");
+    return true;
+}
+
+/* Whether an update is waiting to give the task a `where` that excludes its host. */
+static bool update_needs_move(const struct sched *s, const struct task *t)
+{
+    const struct replacement *r = gate_waiting(s, t, PARTY_UPDATE);
+    const struct api_host_attributes *host = store_host(s->store, t->slave_host);
+    if (!r || !r->wish.successor || !host) return false;
+    return task_data_mb(r->wish.successor->api) && !filter_host(host, r->wish.successor->api);
+}
+
+static bool may_stop(struct admission *q)
+{
+    const struct api_volume_transfer *api = &q->order->api;
+    const struct task *writer = transfer_writer(q->s, api->job, api->instance);
+    if (!writer || q->order->spares_instance) return true;
+
+    /* Replacing the volume of an unreachable agent needs no consent: the user has given that agent up. */
+    if (task_awaits_agent(q->s, writer) && !api->source_id.p) return true;
+    if (!q->order->may_stop)
+        return REJECT(q, "The volume is in use: instance %d is %s on %.*s. Give --stop to restart it%s.", api->instance,
+                      status_name(writer->status), STR_ARG(writer->slave_host),
+                      api->kind == API_TRANSFER_KIND_EXPORT ? ", or --live to copy files while they change" : "");
+
+    /* The stop would disturb an update's watch, unless the update cannot go on without it. */
+    if (api->kind == API_TRANSFER_KIND_MOVE && update_needs_move(q->s, writer)) return true;
+    if (!creation_of(q->s, api->job) && !store_job_of(writer)->active_update) return true;
+    return refuse(q, REFUSED_UPDATING, STR("The job is being updated."));
+}
+
+/* ---------------- a new volume ---------------- */
+
+/* It has what the present volume has, and what the config, which may be NULL, asks for. */
+static struct api_persistent_volume describe_copy(const struct sched *s, const struct api_volume_transfer *api,
+                                                  const struct config *config)
+{
+    struct api_persistent_volume v = { .job = api->job, .instance = api->instance };
+    const struct api_persistent_volume *present = store_instance_volume(s->store, api->job, api->instance);
+    if (present) {
+        v.size_mb = present->size_mb;
+        v.for_docker = v.has_for_docker = present->for_docker;
+        volume_set_quota_class(&v, volume_quota_class(present));
+    }
+    if (config) {
+        if (v.size_mb < task_data_mb(config->api)) v.size_mb = task_data_mb(config->api);
+        v.for_docker = v.has_for_docker = launch_needs_volume_group(config_plan(config));
+        volume_set_quota_class(&v, config->quota_class);
+    }
+    return v;
+}
+
+/* `task` may be NULL. */
+static bool admit_copy(struct admission *q, const struct api_task_config *task)
+{
+    struct copy_wish *w = &q->order->wish;
+    if (task) w->config = store_intern_config(q->s->store, task);
+    if (task && !w->config) return REJECT(q, "The job's configuration cannot be stored.");
+    w->volume = describe_copy(q->s, &q->order->api, w->config);
+
+    const char *obstacle = transfer_creation_obstacle(q->s, &w->volume);
+    if (obstacle) return REJECT(q, "Cannot create a volume of %lld MB: %s.", (long long)w->volume.size_mb, obstacle);
+    const char *excess = transfer_size_obstacle(q->s, &q->order->api, w->volume.size_mb);
+    return !excess || REJECT(q, "Cannot move the volume: %s.", excess);
+}
+
+/* ---------------- the kinds ---------------- */
+
+static bool admit_export(struct admission *q)
+{
+    const struct api_persistent_volume *v = find_volume(q);
+    if (!v || !source_ok(q, v)) return false;
+
+    q->order->api.source_id = v->id;
+    q->order->spares_instance = q->order->is_live || v != store_instance_volume(q->s->store, v->job, v->instance);
+    return may_stop(q);
+}
+
+static bool admit_import(struct admission *q)
+{
+    const struct transfer_request *r = q->request;
+    const struct api_task_config *task = r->task ? r->task : transfer_next_config(q->s, r->job, r->instance);
+    if (!task || !task_data_mb(task) || !job_key_eq(task->job, r->job))
+        return REJECT(q, "%s is no job with \"data\". Before its first start, give its file with --job-file.",
+                      job_key_text(r->job, q->a).p);
+    return may_stop(q) && admit_copy(q, task);
+}
+
+static bool host_ok(struct admission *q, const struct api_persistent_volume *v, struct str name)
+{
+    const struct api_host_attributes *host = store_host(q->s->store, name);
+    if (!host) return REJECT(q, "No agent has the host name \"%.*s\". See 'aurora agent list'.", STR_ARG(name));
+    return !str_eq(name, v->host) || REJECT(q, "The volume is on %.*s already.", STR_ARG(name));
+}
+
+static bool admit_move(struct admission *q)
+{
+    struct str host = q->request->host;
+    const struct api_persistent_volume *v = find_volume(q);
+    if (!v || !source_ok(q, v) || (host.n && !host_ok(q, v, host))) return false;
+
+    /* A move would settle the choice, perhaps for the older data. */
+    struct str undecided = volume_transfer_obstacle(q->s, v->job, v->instance);
+    if (undecided.p) return REJECT(q, "%s.", undecided.p);
+
+    q->order->api.source_id = v->id;
+    q->order->wish.leaves_agent = true;
+    if (host.n) q->order->wish.host = host;
+    return may_stop(q) && admit_copy(q, transfer_next_config(q->s, v->job, v->instance));
+}
+
+static bool spare_ok(struct admission *q, const struct api_persistent_volume *v)
+{
+    if (v->incomplete && !q->request->accepts_incomplete)
+        return REJECT(q, "The volume is an incomplete copy. If you know that it is whole, as after the restore of a "
+                         "backup, give --force.");
+
+    const struct task *writer = transfer_writer(q->s, v->job, v->instance);
+    struct buf why = { 0 };
+    bool fits = !writer || spare_has_room(q->s, v, writer, &why) ||
+                REJECT(q, "The instance could not start on %.*s (%s). To switch anyway, stop the job first.",
+                       STR_ARG(v->host), buf_cstr(&why));
+    buf_release(&why);
+    return fits;
+}
+
+static bool admit_use(struct admission *q)
+{
+    const struct api_persistent_volume *v = find_volume(q);
+    if (!v) return false;
+
+    q->order->api.target_id = v->id;
+    q->order->api.target_host = v->host;
+    q->order->spares_instance = v == store_instance_volume(q->s->store, v->job, v->instance);
+    return (q->order->spares_instance || spare_ok(q, v)) && may_stop(q);
+}
+
+/* Whether it exists and is in use takes longer to find out, so the first steps check that. */
+static bool admit_directory(struct admission *q)
+{
+    const struct transfer_request *r = q->request;
+    assert(r->kind != API_TRANSFER_KIND_MOVE);
+    if (!q->s->config.shared_storage.n) return REJECT(q, "The scheduler runs without -shared_storage.");
+    if (!storage_key_valid(r->job))
+        return REJECT(q, "No part of a shared directory's key may start with a dot, and its name has at most %d bytes.",
+                      LIMIT_DATA_MOUNT_NAME_BYTES);
+    if (r->accepts_incomplete) return REJECT(q, "force and shared exclude each other.");
+
+    const struct api_shared_directory *d = directory_find(q->s->store, r->job);
+    const struct api_directory_copy *spare = directory_find_copy(d, r->volume_id);
+    if (r->volume_id.n && (!spare || spare->state != API_VOLUME_STATE_READY))
+        return REJECT(q, "The directory has no spare with this id. See 'aurora volume list --shared'.");
+
+    if (r->kind == API_TRANSFER_KIND_EXPORT) {
+        if (d && d->lost && !spare) return REJECT(q, "The directory is lost. Restore or import a copy.");
+        if (spare) q->order->api.source_id = spare->id;
+        q->order->spares_instance = q->order->is_live || spare;
+        return true;
+    }
+
+    /* A switch replaces one spare with another, so it is still allowed at the limit. */
+    if (spare) q->order->api.target_id = spare->id;
+    uint32_t n_added = spare ? 0 : 1;
+    if (d && d->n_copies + n_added > LIMIT_DIRECTORY_COPIES)
+        return REJECT(q, "A directory may have %d spares. Run 'aurora volume delete --shared --id'.",
+                      LIMIT_DIRECTORY_COPIES);
+    return directory_fits(q->s->store, r->job) ||
+           REJECT(q, "The cluster has %d shared directories, which is the limit.", LIMIT_SHARED_DIRECTORIES);
+}
+
+bool transfer_admit(struct sched *s, const struct transfer_request *r, struct transfer_order *ret,
+                    struct transfer_refusal *ret_refusal)
+{
+    assert(job_key_valid(r->job) && r->instance >= SHARED_DIRECTORY);
+    assert(r->access != ACCESS_LIVE || r->kind == API_TRANSFER_KIND_EXPORT);
+    struct admission q = { s, &s->step.scratch, r, ret, ret_refusal };
+    *ret = (struct transfer_order){ .api = { .job = thrift_clone(&api_job_key_desc, r->job, q.a), .user = r->user },
+                                    .is_live = r->access == ACCESS_LIVE,
+                                    .may_stop = r->access == ACCESS_STOP,
+                                    .on_end = r->on_end };
+    THRIFT_SET(&ret->api, instance, r->instance);
+    THRIFT_SET(&ret->api, kind, r->kind);
+    if (r->instance == SHARED_DIRECTORY) THRIFT_SET(&ret->api, shared, true);
+    if (r->is_offsite) THRIFT_SET(&ret->api, offsite, true);
+
+    if (!has_turn(&q)) return false;
+    if (r->kind == API_TRANSFER_KIND_USE && !r->volume_id.n) return REJECT(&q, "volumeId is required.");
+    if (ret->api.shared) return admit_directory(&q);
+    if (r->kind == API_TRANSFER_KIND_EXPORT) return admit_export(&q);
+    if (r->kind == API_TRANSFER_KIND_IMPORT) return admit_import(&q);
+    if (r->kind == API_TRANSFER_KIND_MOVE) return admit_move(&q);
+    return admit_use(&q);
+}
+
+bool transfer_is_possible(struct sched *s, const struct transfer_request *r, struct transfer_refusal *ret)
+{
+    struct transfer_order order;
+    bool is_admitted = transfer_admit(s, r, &order, ret);
+    config_unref(order.wish.config);
+    return is_admitted;
+}
+
+const struct api_volume_transfer *transfer_start(struct sched *s, const struct transfer_request *r,
+                                                 struct transfer_refusal *ret)
+{
+    struct transfer_order order;
+    const struct api_volume_transfer *t = transfer_admit(s, r, &order, ret) ? transfer_begin(s, &order) : NULL;
+    config_unref(order.wish.config);
+    return t;
+}
