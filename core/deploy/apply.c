@@ -8,6 +8,7 @@
 #include "core/jobs/commands.h"
 #include "core/jobs/docker_owner.h"
 #include "core/jobs/per_agent_jobs.h"
+#include "core/jobs/storage_changes.h"
 #include "core/jobs/surge_preview.h"
 #include "core/jobspec/jobspec.h"
 #include "core/launch/names.h"
@@ -319,6 +320,11 @@ static bool deployment_is_possible(const struct deployment *d, struct command *c
     if (obstacle)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, "Job %s %s.", job_key_text(d->job->key, c->a).p,
                             obstacle);
+
+    /* An earlier version returns to the files that it had. */
+    bool is_known_version = d->update.terms.kept_version || d->update.terms.reverts_to;
+    if (!d->request->start_empty && !is_known_version && !storage_keeps_files(c, d->job->task_config)) return false;
+
     if (!routes_admit(c, d->job->task_config, claim_of_routes(d))) return false;
     return audit_message_ok(c, d->request->message) && deployment_may_begin(c, d->job->key);
 }

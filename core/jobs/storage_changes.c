@@ -1,7 +1,10 @@
 #include "core/jobs/storage_changes.h"
 
+#include "core/base/limits.h"
 #include "core/launch/sandbox.h"
-#include "core/launch/shared_storage.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/directories.h"
+#include "core/volumes/volumes.h"
 
 /* Unset if the plan does not mount the directory. */
 static struct str path_of(const struct launch_plan *plan, struct str name)
@@ -48,8 +51,77 @@ static void warn_of_changes(struct command *c, const struct launch_plan *before,
     }
 }
 
+static bool overlaps_data(const struct launch_plan *plan, struct str path)
+{
+    for (uint32_t i = 0; i < plan->n_data_mounts; i++)
+        if (paths_overlap(path, plan->data_mounts[i].path)) return true;
+    return paths_overlap(path, plan->data_mount.p ? plan->data_mount : STR(DATA_DIRECTORY));
+}
+
+/* The directory of `sharing` that stands for the volume of `owning`; unset: none. */
+static struct str directory_in_place_of_volume(const struct launch_plan *sharing, const struct launch_plan *owning)
+{
+    for (uint32_t i = 0; i < storage_count(sharing) && owning->has_data; i++) {
+        struct storage_mount mount = storage_mount_at(sharing, i);
+        if (str_eq(path_of(owning, mount.name), mount.path)) continue;
+
+        /* If one field replaces the other, the job may have been told the new path. */
+        if (!sharing->has_data || overlaps_data(owning, mount.path)) return mount.name;
+    }
+    return (struct str){ 0 };
+}
+
+static bool has_used_volume(const struct store *store, const struct api_job_key *job)
+{
+    const struct api_persistent_volume *v = store_first_job_volume(store, job);
+    while (v && v->state != API_VOLUME_STATE_READY) v = store_next_volume(store, VOLUMES_OF_JOB, v);
+    return v != NULL;
+}
+
+bool storage_keeps_files(struct command *c, const struct api_task_config *task)
+{
+    const struct api_task_config *last = volumes_last_config(c->s->store, task->job);
+    if (!last || (!task_data_mb(last) && !task_data_mb(task))) return true;
+
+    const struct launch_plan *before = launch_plan_make(last, c->a), *after = launch_plan_make(task, c->a);
+    bool has_volume = has_used_volume(c->s->store, task->job);
+    struct str name =
+        has_volume ? directory_in_place_of_volume(after, before) : directory_in_place_of_volume(before, after);
+    if (!name.p) return true;
+
+    return command_fail(
+        c, API_RESPONSE_CODE_INVALID_REQUEST,
+        "Job %s would start without its files: the shared directory \"%.*s\" %s, and nothing is copied. "
+        "Copy them with 'aurora volume export' and 'import', and confirm with 'aurora job run --start-empty'.",
+        job_key_text(task->job, c->a).p, STR_ARG(name),
+        has_volume ? "takes the place of its volume" : "gives way to a new volume");
+}
+
+/* These methods have no way to confirm a loss. applyJob has, and so makes the check itself. */
+static bool deploys_without_options(const struct command *c)
+{
+    static const enum api_method methods[] = { API_METHOD_CREATE_JOB, API_METHOD_START_JOB_UPDATE,
+                                               API_METHOD_SCHEDULE_CRON_JOB, API_METHOD_REPLACE_CRON_TEMPLATE };
+    for (size_t i = 0; i < sizeof(methods) / sizeof(*methods); i++)
+        if (c->method->idl == &api_methods[methods[i]]) return true;
+    return false;
+}
+
+static void warn_of_limit(struct command *c, const struct launch_plan *plan)
+{
+    for (uint32_t i = 0; i < storage_count(plan); i++) {
+        struct api_job_key key = directory_key_at(plan, i);
+        if (directory_fits(c->s->store, &key)) continue;
+        command_warn(c, arena_strf(c->a,
+                                   "the cluster has %d shared directories, so \"%.*s\" is neither listed nor backed up",
+                                   LIMIT_SHARED_DIRECTORIES, STR_ARG(key.name)));
+    }
+}
+
 bool storage_accept(struct command *c, const struct api_task_config *task)
 {
+    if (deploys_without_options(c) && !storage_keeps_files(c, task)) return false;
+
     const struct job *j = store_job(c->s->store, task->job);
     const struct config *before = j && j->n_tasks ? store_job_latest_task(j)->config : NULL;
     if (!task_is_extended(task) && !(before && task_is_extended(before->api))) return true;
@@ -58,6 +130,7 @@ bool storage_accept(struct command *c, const struct api_task_config *task)
     if (storage_count(plan) && !c->s->config.shared_storage.n)
         return command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST,
                             "Field \"storage\" requires the scheduler's flag -shared_storage.");
+    warn_of_limit(c, plan);
     if (before) warn_of_changes(c, config_plan(before), plan);
     return true;
 }

@@ -6,5 +6,8 @@
 
 /* The task must be valid. False if the command has failed. */
 bool storage_accept(struct command *c, const struct api_task_config *task);
+/* Fails the command if `storage` would take the place of the job's volumes, or a new volume that of a shared directory,
+ * so that the job would start without its files. */
+bool storage_keeps_files(struct command *c, const struct api_task_config *task);
 
 #endif

@@ -75,6 +75,7 @@ static struct api_release_request revert_request(struct command *c, const struct
     for (uint32_t i = 0; i < request.n_jobs; i++) {
         request.jobs[i] = original->jobs[i];
         request.jobs[i].take_routes = false;
+        THRIFT_SET(&request.jobs[i], start_empty, true); /* it returns to the files that it had */
         THRIFT_SET(&request.jobs[i], even_if_blocked, args->even_if_blocked);
     }
     return request;

@@ -18,7 +18,7 @@
 static struct {
     struct job_key key;
     const char *file, *message;
-    bool exit_code, keep_instances, take_routes, prune, adopt;
+    bool exit_code, keep_instances, take_routes, start_empty, prune, adopt;
 } o;
 
 static const struct option file_options[] = {
@@ -26,6 +26,7 @@ static const struct option file_options[] = {
     ARGUMENT("FILE", parse_text, &o.file, "the job file; '-' is standard input"),
     FLAG("keep-instances", 0, &o.keep_instances, "services and cron jobs that exist keep their number of instances"),
     FLAG("take-routes", 0, &o.take_routes, "move routes here from other jobs of the role"),
+    FLAG("start-empty", 0, &o.start_empty, "accept a change between \"data\" and \"storage\", which copies no files"),
     GROUP(jobfile_options),
     FLAG("prune", 0, &o.prune, "at the end, stop the application's jobs that the file lacks"),
     FLAG("adopt", 0, &o.adopt, "take jobs over from other applications"),
@@ -105,6 +106,7 @@ static enum status read_jobs(struct job_set *set)
     enum status st = job_set_read(o.file, &o.key, o.message, set);
     if (st) return st;
     for (uint32_t i = 0; i < set->n && o.take_routes; i++) THRIFT_SET(&set->v[i].request, take_routes, true);
+    for (uint32_t i = 0; i < set->n && o.start_empty; i++) THRIFT_SET(&set->v[i].request, start_empty, true);
     if (set->release)
         complete_release(set);
     else if (o.prune || o.adopt)
