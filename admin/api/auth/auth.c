@@ -155,6 +155,8 @@ int auth_new(uv_loop_t *loop, const struct flags *flags, struct stats *stats, st
     a->bad_requests = stats_int(stats, "shiro_bad_requests");
     a->private_reads = flag_bool(flags, FLAG_private_reads);
     if (a->private_reads && !a->on) return refuse(FLAG_private_reads, "needs -http_authentication_mechanism", err_text);
+    a->private_data = flag_bool(flags, FLAG_private_data);
+    if (a->private_data && !a->private_reads) return refuse(FLAG_private_data, "needs -private_reads", err_text);
     int err = open_audit(a, flags, stats, err_text);
     if (err || !a->on) return err;
     int rv = uv_random(NULL, NULL, a->secret, sizeof(a->secret), 0, NULL);

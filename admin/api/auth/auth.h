@@ -111,7 +111,7 @@ enum auth_verdict auth_exec(struct auth *a, struct str user, const struct api_jo
 enum auth_verdict auth_read(struct auth *a, struct str user, struct denial *why);
 /* Whether the user may read the files, output and executor data of the job; with NULL, of all jobs. */
 enum auth_verdict auth_read_job(struct auth *a, struct str user, const struct api_job_key *job, struct denial *why);
-/* The same for files that may have the job's data or secrets, which the grant READ does not allow. */
+/* The same for files that may have the job's data or secrets: see subject_reads_data(). */
 enum auth_verdict auth_read_data(struct auth *a, struct str user, const struct api_job_key *job, struct denial *why);
 
 /* The result of getLogin, without the fingerprint. An unset part of the scope stands for all. */

@@ -14,7 +14,7 @@ struct kept_login;
 
 struct auth {
     uv_loop_t *loop;
-    bool on, private_reads;
+    bool on, private_reads, private_data;
     struct proxies proxies;
     struct audit *audit;
     const char *path; /* of the shiro.ini */

@@ -4,6 +4,7 @@
 #include "core/thrift/job_key.h"
 #include "core/tokens/token_text.h"
 #include "core/tokens/tokens.h"
+#include "core/transfer/transfer.h"
 
 #include <assert.h>
 
@@ -112,8 +113,13 @@ enum auth_verdict auth_read_data(struct auth *a, struct str user, const struct a
     if (verdict != AUTH_ALLOWED || !auth_reads_are_private(a)) return verdict;
 
     struct subject who = auth_subject(a, user);
-    who.ignores_read_grants = true;
-    if (subject_reads_job(&who, job) || subject_has(&who, permission_for("task", "exec", *job))) return AUTH_ALLOWED;
+    if (subject_reads_data(&who, job, a->private_data)) return AUTH_ALLOWED;
+    if (!who.token) {
+        buf_adds(&why->message,
+                 "The task has a volume, a shared directory or secrets, so readJob shows only its stdout "
+                 "and stderr (-private_data). Other files need the permission to deploy it, or task:exec");
+        return deny(a, why);
+    }
     buf_addf(&why->message,
              "The task has a volume, a shared directory or secrets, so --read shows only its stdout and stderr. "
              "For other files, the token %.*s also needs --deploy or --exec",
@@ -168,6 +174,17 @@ static bool is_implied_drain(const struct subject *who, const struct method *m, 
     const struct api_sla_policy *policy = ((const struct api_sla_drain_hosts_args *)args)->default_sla_policy;
     if (!policy || policy->coordinator_sla_policy) return false;
     return subject_has(who, permission_for(PERMISSION_ADMIN, "drainHosts", ALL_JOBS));
+}
+
+/* Whoever has begun a transfer may end it. A backup has no such user, so whoever may request one may end it. */
+static bool is_own_abort(const struct auth *a, const struct subject *who, const struct method *m, const void *args)
+{
+    if (method_id(m) != API_METHOD_ABORT_VOLUME_TRANSFER || !a->tokens.sched) return false;
+    const struct api_volume_transfer *t = transfer_to_abort(a->tokens.sched, args);
+    if (!t) return false;
+    if (t->offsite && t->kind == API_TRANSFER_KIND_EXPORT)
+        return subject_has(who, permission_for(PERMISSION_JOBS, "backupVolume", method_scope(m, args)));
+    return str_eq(t->user, who->name);
 }
 
 static enum auth_verdict deny_call(struct auth *a, const struct subject *who, const struct method *m,
@@ -232,6 +249,8 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
     }
 
     struct subject who = auth_subject(a, user);
+    if (is_own_abort(a, &who, m, args)) return AUTH_ALLOWED;
+
     struct api_job_key scope = method_scope(m, args);
     if (!may_call(a, &who, m, scope) && !is_implied_drain(&who, m, args)) return deny_call(a, &who, m, scope, why);
     if (method_id(m) != API_METHOD_CREATE_TOKEN) return AUTH_ALLOWED;

@@ -13,20 +13,23 @@ static bool has_action(const struct subject *who, struct permission wanted, stru
     return false;
 }
 
-bool subject_has(const struct subject *who, struct permission wanted)
+static bool deploys(const struct subject *who, struct permission wanted)
 {
     static const char *const deploying[] = { "applyJob",        "createJob",           "startJobUpdate",
                                              "scheduleCronJob", "replaceCronTemplate", "startRelease" };
+    for (size_t i = 0; i < sizeof(deploying) / sizeof(*deploying); i++)
+        if (has_action(who, wanted, str_c(deploying[i]))) return true;
+    return false;
+}
+
+bool subject_has(const struct subject *who, struct permission wanted)
+{
     struct str action = wanted.parts[PART_ACTION];
     if (has_action(who, wanted, action)) return true;
 
     /* A user who may deploy a job may read it. That user can already run commands in its name, and hiding its data
      * would let a client write back an incomplete config. */
-    if (str_eq(action, STR("readJob"))) {
-        for (size_t i = 0; i < sizeof(deploying) / sizeof(*deploying); i++)
-            if (has_action(who, wanted, str_c(deploying[i]))) return true;
-        return false;
-    }
+    if (str_eq(action, STR("readJob"))) return deploys(who, wanted);
 
     const struct method *m = method_find(action);
     return m && m->also_for && has_action(who, wanted, str_c(m->also_for));
@@ -35,6 +38,17 @@ bool subject_has(const struct subject *who, struct permission wanted)
 bool subject_reads_job(const struct subject *who, const struct api_job_key *job)
 {
     return subject_has(who, permission_for(PERMISSION_JOBS, "readJob", job ? *job : (struct api_job_key){ 0 }));
+}
+
+bool subject_reads_data(const struct subject *who, const struct api_job_key *job, bool is_private)
+{
+    /* A user who can run commands in the job's name reaches its files anyway. */
+    if (deploys(who, permission_for(PERMISSION_JOBS, "applyJob", *job))) return true;
+    if (subject_has(who, permission_for("task", "exec", *job))) return true;
+
+    struct subject without_read_grants = *who;
+    without_read_grants.ignores_read_grants = true;
+    return !is_private && subject_reads_job(&without_read_grants, job);
 }
 
 bool subject_reads_cluster(const struct subject *who)
