@@ -1,4 +1,5 @@
 /* aurora volume list and delete */
+#include "admin/client/job/backup_ages.h"
 #include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/tasks.h"
@@ -123,6 +124,15 @@ static void select_listed(struct api_volumes_result *all)
         if (job_pattern_fits(&o.pattern, all->directories[i].key)) all->directories[n++] = all->directories[i];
     all->n_directories = n;
     transfers_select(&o.pattern, all);
+    if (!all->offsite) return;
+
+    n = 0;
+    for (uint32_t i = 0; i < all->offsite->n_items; i++) {
+        const struct api_offsite_item *item = &all->offsite->items[i];
+        if (o.shared && item->kind != API_OFFSITE_KIND_DIRECTORY) continue;
+        if (!item->job || job_pattern_fits(&o.pattern, item->job)) all->offsite->items[n++] = *item;
+    }
+    all->offsite->n_items = n;
 }
 
 static enum status list(void)
@@ -148,6 +158,8 @@ static enum status list(void)
 
     /* Scripts read the table, so all else goes to standard error. */
     (void)fflush(stdout);
+    struct texts ages = backup_ages(c, &all);
+    for (uint32_t i = 0; i < ages.n; i++) say("%s", ages.v[i]);
     if (!o.shared && all.n_directories) say("Shared directories: %u. --shared lists them.", all.n_directories);
     transfers_print(c, &all);
     return STATUS_OK;
@@ -162,7 +174,8 @@ static const struct option list_options[] = {
 const struct verb volume_list = {
     .name = "list",
     .summary = "List the persistent volumes of jobs with \"data\"",
-    .description = "It includes those of jobs that were stopped, scaled down or forgotten.",
+    .description = "It includes those of jobs that were stopped, scaled down or forgotten. The age of each off-site "
+                   "backup follows on standard error.",
     .options = list_options,
     .run = list,
 };

@@ -1,6 +1,7 @@
 /* aurora_admin check: the subcommand, and the findings that follow from the table of features. */
 #include "admin/client/operator/check.h"
 
+#include "admin/client/job/backup_ages.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/lib/timeout.h"
 #include "admin/client/operator/check_rollback.h"
@@ -154,6 +155,22 @@ static void find_in_access(struct check *c)
     }
 }
 
+/* These are notes too. A backup that fails or is overdue is among the leader's problems. */
+static void find_in_backups(struct check *c)
+{
+    enum { MOST_SHOWN = 50 };
+    struct api_response *r;
+    struct api_list_volumes_args all = { 0 };
+    if (rpc_ask(c->cluster, API_METHOD_LIST_VOLUMES, &all, RPC_REPEAT, &client.arena, &r)) return;
+    if (!r->result || !r->result->volumes_result) return;
+
+    struct texts ages = backup_ages(c->cluster, r->result->volumes_result);
+    for (uint32_t i = 0; i < ages.n && i < MOST_SHOWN; i++)
+        check_add_finding(c, LEVEL_NOTE, NULL, "off-site: %s", ages.v[i]);
+    if (ages.n > MOST_SHOWN)
+        check_add_finding(c, LEVEL_NOTE, NULL, "off-site: 'aurora volume list' shows %u more.", ages.n - MOST_SHOWN);
+}
+
 /* ---- the subcommand ---- */
 
 static enum status run(void)
@@ -183,6 +200,7 @@ static enum status run(void)
     if (has_agents) {
         find_in_agents(&c);
         find_in_access(&c);
+        if (!hosts.n) find_in_backups(&c);
         if (!o.probe)
             check_add_finding(&c, LEVEL_NOTE, NULL,
                               "Only versions, flags and addresses were checked. --probe runs tasks, which also shows "

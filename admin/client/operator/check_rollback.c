@@ -1,5 +1,6 @@
 #include "admin/client/operator/check_rollback.h"
 
+#include "admin/client/job/transfer_watch.h"
 #include "admin/client/lib/keys.h"
 #include "admin/client/lib/output.h"
 #include "admin/client/update/updates.h"
@@ -133,8 +134,16 @@ static void find_in_transfers(struct check *c, enum target target)
         ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ 0 }).volumes_result;
     for (uint32_t i = 0; all && i < all->n_transfers; i++)
         if (!transfer_has_ended(&all->transfers[i]))
-            check_add_finding(c, LEVEL_WARNING, NULL, "The transfer of the volume of %s/%d would fail.",
-                              job_text(c->cluster->name, all->transfers[i].job), all->transfers[i].instance);
+            check_add_finding(c, LEVEL_WARNING, NULL, "The transfer of the volume of %s would fail.",
+                              data_name(c->cluster, all->transfers[i].job, all->transfers[i].instance));
+    for (uint32_t i = 0; all && i < all->n_directories; i++) {
+        const struct api_shared_directory *d = &all->directories[i];
+        const char *name = job_text(c->cluster->name, d->key);
+        if (d->lost)
+            check_add_finding(c, LEVEL_WARNING, NULL, "Jobs would start without the lost shared directory %s.", name);
+        if (d->n_copies)
+            check_add_finding(c, LEVEL_NOTE, NULL, "The spares of the shared directory %s would stay, unlisted.", name);
+    }
     if (target >= TARGET_0_6) return;
 
     /* Earlier releases take every copy for a whole spare, which an instance gets when it has no other volume. */

@@ -7,6 +7,7 @@ import { useCluster, useEvents, useNow, useRead } from "../lib/live.js";
 import { family, FAMILY_WORD } from "../lib/states.js";
 import { useClusterStatus } from "../lib/status";
 import { ApplicationTable } from "../parts/applications";
+import { ClusterBackups } from "../parts/backups";
 import { Panel, ReadError } from "../parts/basics.jsx";
 import { Head } from "../parts/frame.jsx";
 import { Heat } from "../parts/heat.jsx";
@@ -140,6 +141,7 @@ export function ClusterPage() {
                     <TasksPanel />
                     <Heat agents={c.agents} />
                     <WaitingPanel waiting={c.waiting} now={now} />
+                    <ClusterBackups />
                 </div>
                 <div className="stack">
                     <Changes changes={c.changes.filter(isNews)} />

@@ -5,6 +5,7 @@ import type { JobKey } from "../lib/deploy";
 import { count, megabytes } from "../lib/format.js";
 import { agentUrl, jobKey, jobName } from "../lib/jobs.js";
 import { useEvents, usePoll, useRead } from "../lib/live.js";
+import { BackupsPanel, type StoredData } from "../parts/backups";
 import { Name, Panel } from "../parts/basics.jsx";
 import { Meter } from "./job-resources";
 
@@ -25,9 +26,11 @@ interface Volume {
     spare?: boolean;
     incomplete?: boolean;
     undecided?: boolean;
+    lost?: boolean;
 }
 
 const KINDS = { EXPORT: "Export", IMPORT: "Import", MOVE: "Move", USE: "Switch" };
+const OFFSITE_KINDS = { ...KINDS, EXPORT: "Backup", IMPORT: "Restore" };
 
 interface Transfer {
     id: string;
@@ -39,10 +42,13 @@ interface Transfer {
     expectedBytes: number;
     message?: string;
     warning?: string;
+    shared?: boolean;
+    offsite?: boolean;
 }
 
-function volumeState({ state, incomplete, undecided, spare, taskId }: Volume) {
+function volumeState({ state, lost, incomplete, undecided, spare, taskId }: Volume) {
     if (state === "DELETING") return "deleting";
+    if (lost) return "lost";
     if (incomplete) return "incomplete";
     if (undecided) return "undecided";
     if (state === "CREATING") return "creating";
@@ -72,7 +78,7 @@ const VolumeTable = ({ volumes }: { volumes: Volume[] }) => (
                 <tr key={volume.id} title={volume.id}>
                     <td>{volume.instance}</td>
                     <td>
-                        <Name text={volume.host} href={agentUrl(volume.host)} />
+                        {!volume.lost && <Name text={volume.host} href={agentUrl(volume.host)} />}
                         <Use {...volume} />
                     </td>
                     <td>{volumeState(volume)}</td>
@@ -84,13 +90,13 @@ const VolumeTable = ({ volumes }: { volumes: Volume[] }) => (
 
 const hasEnded = ({ phase }: Transfer) => phase === "SUCCEEDED" || phase === "FAILED";
 
-function TransferRow({ instance, kind, phase, targetHost, bytes, expectedBytes, message, warning }: Transfer) {
+function TransferRow({ instance, kind, offsite, phase, targetHost, bytes, expectedBytes, message, warning }: Transfer) {
     const hasBar = phase === "COPYING" && expectedBytes > 0;
     return (
         <tr>
             <td>{instance}</td>
             <td>
-                {KINDS[kind]}
+                {(offsite ? OFFSITE_KINDS : KINDS)[kind]}
                 {targetHost && ` to ${targetHost}`}
                 {hasBar && <Meter used={bytes / MB} request={expectedBytes / MB} text={megabytes} unlimited="" />}
                 {!hasBar && bytes > 0 && <span className="dim">, {megabytes(bytes / MB)}</span>}
@@ -122,13 +128,8 @@ function TransferTable({ transfers }: { transfers: Transfer[] }) {
     );
 }
 
-/** Volumes outlive the instances and the field `data`, so every job is asked for them. */
-export function VolumesPanel({ job }: { job: JobKey }) {
-    const read = useRead(() => call("listVolumes", { role: job.role, job: jobKey(job) }), [jobName(job)], 5000);
+function Volumes({ volumes, transfers }: { volumes: Volume[]; transfers: Transfer[] }) {
     const [showsAll, setShowsAll] = useState(false);
-    useEvents({ job: jobName(job) }, read.reload);
-    usePoll(read.reload);
-    const { volumes = [], transfers = [] } = (read.data ?? {}) as { volumes?: Volume[]; transfers?: Transfer[] };
     if (!volumes.length) return null;
     return (
         <Panel
@@ -144,5 +145,19 @@ export function VolumesPanel({ job }: { job: JobKey }) {
             <VolumeTable volumes={volumes.slice(0, showsAll ? undefined : FEW)} />
             {transfers.length > 0 && <TransferTable transfers={transfers} />}
         </Panel>
+    );
+}
+
+/** Volumes outlive the instances and the field `data`, so every job is asked for them. */
+export function VolumesPanel({ job }: { job: JobKey }) {
+    const read = useRead(() => call("listVolumes", { role: job.role, job: jobKey(job) }), [jobName(job)], 5000);
+    useEvents({ job: jobName(job) }, read.reload);
+    usePoll(read.reload);
+    const { volumes = [], transfers = [] } = (read.data ?? {}) as { volumes?: Volume[]; transfers?: Transfer[] };
+    return (
+        <>
+            <Volumes volumes={volumes} transfers={transfers.filter((transfer) => !transfer.shared)} />
+            <BackupsPanel data={(read.data ?? {}) as StoredData} />
+        </>
     );
 }

@@ -1,0 +1,110 @@
+// The age of each off-site backup, and the data that has none.
+import { useState } from "react";
+import { call } from "../lib/api.js";
+import type { JobKey } from "../lib/deploy";
+import { duration, fullTime } from "../lib/format.js";
+import { jobName } from "../lib/jobs.js";
+import { useNow, usePoll, useRead } from "../lib/live.js";
+import { Panel } from "./basics.jsx";
+
+const FEW = 8;
+
+interface Item {
+    kind: "STATE" | "VOLUME" | "DIRECTORY";
+    job?: JobKey;
+    instance?: number;
+    scheduled?: boolean;
+    pending?: boolean;
+    copiedMs?: number;
+    error?: string;
+    verifyError?: string;
+    lost?: boolean;
+}
+
+/** The result of listVolumes. */
+export interface StoredData {
+    volumes?: { job: JobKey; instance: number; state: string; spare?: boolean; lost?: boolean }[];
+    directories?: { key: JobKey; lost?: boolean; absent?: boolean }[];
+    offsite?: { readOnly: boolean; items: Item[] };
+}
+
+function nameOf({ kind, job, instance }: Item) {
+    if (!job) return "The scheduler's state";
+    return kind === "DIRECTORY" ? `${jobName(job)} (shared)` : `${jobName(job)}/${instance}`;
+}
+
+/** What has no backup comes first, and then the oldest. */
+function listItems({ volumes = [], directories = [], offsite }: StoredData, withState: boolean) {
+    const copies = new Map(offsite?.items.map((item) => [nameOf(item), item]));
+    const items: Item[] = offsite && withState ? [{ kind: "STATE" }] : [];
+    for (const { job, instance, state, spare, lost } of volumes)
+        if (state === "READY" && !spare) items.push({ kind: "VOLUME", job, instance, lost });
+    for (const { key, lost, absent } of directories) if (!absent) items.push({ kind: "DIRECTORY", job: key, lost });
+    return items
+        .map((item) => ({ ...item, ...copies.get(nameOf(item)) }))
+        .sort((a, b) => (a.copiedMs ?? 0) - (b.copiedMs ?? 0));
+}
+
+function remarkOn({ lost, error, verifyError, pending, scheduled }: Item) {
+    if (lost) return "It is lost, and its tasks wait for a restore.";
+    if (error) return `The last attempt has failed: ${error}`;
+    if (verifyError) return `It could not be read back: ${verifyError}`;
+    if (pending) return "A backup is in progress.";
+    return scheduled === false ? "Its job has no data.backup." : "";
+}
+
+function noteOn({ offsite }: StoredData) {
+    if (!offsite) return "need -offsite_file";
+    return offsite.readOnly ? "read-only" : undefined;
+}
+
+const Row = ({ item, now }: { item: Item; now: number }) => (
+    <tr>
+        <td title={nameOf(item)}>
+            {nameOf(item)}
+            <div className="dim small" title={remarkOn(item)}>
+                {remarkOn(item)}
+            </div>
+        </td>
+        {item.copiedMs ? (
+            <td title={fullTime(item.copiedMs)}>{duration(Math.max(0, now - item.copiedMs), true)} ago</td>
+        ) : (
+            <td>no backup</td>
+        )}
+    </tr>
+);
+
+export function BackupsPanel({ data, withState = false }: { data: StoredData; withState?: boolean }) {
+    const now = useNow();
+    const [showsAll, setShowsAll] = useState(false);
+    const items = listItems(data, withState);
+    if (!items.length) return null;
+    const toggle = (
+        <button className="link small" onClick={() => setShowsAll(!showsAll)}>
+            {showsAll ? "Fewer" : "All"}
+        </button>
+    );
+    return (
+        <Panel title="Off-site backups" note={noteOn(data)} right={items.length > FEW && toggle}>
+            <table aria-label="Off-site backups">
+                <thead>
+                    <tr>
+                        <th>Data</th>
+                        <th className="w100">Newest</th>
+                    </tr>
+                </thead>
+                <tbody>
+                    {items.slice(0, showsAll ? undefined : FEW).map((item) => (
+                        <Row key={nameOf(item)} item={item} now={now} />
+                    ))}
+                </tbody>
+            </table>
+        </Panel>
+    );
+}
+
+export function ClusterBackups() {
+    const read = useRead(() => call("listVolumes", {}), [], 60000);
+    usePoll(read.reload);
+    return <BackupsPanel data={(read.data ?? {}) as StoredData} withState />;
+}
