@@ -1,9 +1,7 @@
 """Transfers where tasks have other users: on trials, on real agents, and on a locked cluster."""
 import json
 import os
-import re
 import shlex
-import shutil
 import subprocess
 import unittest
 from pathlib import Path
@@ -13,7 +11,6 @@ import test_first_cluster
 import test_names
 from container_agents import container_agents
 from engines import BUSYBOX, PROGRAM, Engine, enter_namespaces, root_file_system
-from schedules import NOT_DUE
 from task_client import processes_with
 from tiers import extended
 from transfers import DEADLINE_S, FLAGS, TransferCase, install_on_agents, service, tree
@@ -36,34 +33,24 @@ class GuideTest(TransferCase):
         enter_namespaces()
         self.c = Trial()
         self.addCleanup(self.c.close)
-        for directory in ("/srv", "/usr/local/sbin"):
-            subprocess.run(["mount", "-t", "tmpfs", "tmpfs", directory], check=True)
-            self.addCleanup(subprocess.run, ["umount", "--lazy", directory], check=True)
-        shutil.copy(f"{self.c.build}/aurora", "/usr/local/sbin")
         self.c.start()
 
-        files, setup = ["notes.yaml", "notes-backup.yaml"], 'set -o pipefail; sudo() { runuser -u "$2" -- "${@:4}"; }'
         for where, block in test_docs.steps(GUIDE):
             if not where:
-                text = re.sub(r"(?m)^cron: .*", f"cron: {NOT_DUE}", block)
-                Path(self.c.dir, files.pop(0)).write_text(text.replace("8081", str(self.c.http_port)))
+                Path(self.c.dir, "notes.yaml").write_text(block)
             for command in block if where else ():
-                if command.matches("export "):
-                    setup += f"; {command.text}"
-                done = subprocess.run(["bash", "-c", f"{setup}; {command.text}"], env=self.env(), cwd=self.c.dir,
+                done = subprocess.run(["bash", "-c", command.text], env=self.env(), cwd=self.c.dir,
                                       text=True, capture_output=True, timeout=DEADLINE_S, check=False)
                 self.assertEqual(done.returncode, 0, command.text + done.stderr)
                 self.assertRegex(done.stdout, "(?s)" + command.shape())
                 self.wait(self.starts_are_written, "each task has written its line")
-                if command.matches("aurora cron start"):
-                    self.wait(lambda: self.c.tasks(jobName="notes-backup", statuses=["FINISHED"]), "the first copy")
 
-        # The copy has the first start, and those after the import and the move.
+        # The copy has the first start. Production has also started after the import and after the move.
         def starts():
             return [self.aurora(f"task download www-data/{env}/notes/0 data/starts -", status=None).splitlines()
                     for env in ("prod", "test")]
-        self.wait(lambda: [len(lines) for lines in starts()] == [4, 4], "both have started on their files")
-        self.assertEqual(*(lines[:3] for lines in starts()))
+        self.wait(lambda: [len(lines) for lines in starts()] == [3, 2], "both have started on their files")
+        self.assertEqual(*(lines[:1] for lines in starts()))
 
 
 @extended

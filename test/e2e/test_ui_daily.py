@@ -253,7 +253,7 @@ class DailyTest(unittest.TestCase):
         self.b.open(path, "2 data volumes")
         for row in ("sidecars.shipper.ram\t\n32 MB", "limits.ram\t\n512 MB", "data.size\t\n16 MB", "\nram\t\n64 MB",
                     "ports.dns.protocol\t\nudp", "files.app.conf", "shutdown_delay\t\n2s", "failures\t\nunlimited",
-                    "0 v1: from main", "1 v1: warned 42"):
+                    "0 v1: from main", "1 v1: warned 42", "need -offsite_file", "no backup"):
             self.b.wait(row)
         usage = "return document.querySelector('table[aria-label=\"Resource use\"]')?.innerText ?? ''"
         measured = r"\d of 0\.04\s+limit per process\s+[\d.]+ MB of 128 MB\s+limit 576 MB"

@@ -203,7 +203,7 @@ static long post(const char *parameters, struct str body, struct buf *response, 
 {
     struct transfer_watch *w = watch;
     if (transfer_has_ended(&w->transfer)) return RELAY_FAILED;
-    if (client_now_ms() - w->looked_ms >= LOOK_MS && look(w) != STATUS_OK) return 0;
+    if ((is_interrupted || client_now_ms() - w->looked_ms >= LOOK_MS) && look(w) != STATUS_OK) return 0;
 
     struct buf path = { 0 };
     buf_addf(&path, RELAY_CLIENT_ROUTE "?id=%.*s%s", STR_ARG(w->transfer.id), parameters);

@@ -1,11 +1,11 @@
-/* Moves of volumes among drains, updates and failovers, and instances with a volume whose agent is away. */
+/* Transfers among drains, updates and failovers, and instances with a volume whose agent is away. */
 #include "core/transfer/transfer.h"
 
 #include "core/base/limits.h"
 #include "core/placement/offers/resources.h"
 #include "core/tasks/status.h"
 #include "core/thrift/job_options.h"
-#include "core/volumes/volumes.h"
+#include "core/volumes/copies.h"
 #include "test/lib/sched_rig.h"
 
 #include <setjmp.h>
@@ -21,7 +21,7 @@
 #define EACH_PROCESS(w, p) for (struct process * (p) = (w)->processes; (p) < (w)->processes + (w)->n_processes; (p)++)
 
 enum { A, B, AGENTS };
-enum { AGENT_CPUS = 4, DATA_MB = 100, TICK_MS = 250, MOST = 32, COPY_TICKS = 8 };
+enum { AGENT_CPUS = 4, DATA_MB = 100, TICK_MS = 250, MOST = 96, COPY_TICKS = 8 };
 
 /* ---------------- two agents and their master ---------------- */
 
@@ -38,7 +38,7 @@ struct process {
     struct str transfer_id;    /* unset: it is an instance */
     enum transfer_side side;
     int state;
-    bool is_reported, is_killed, is_done;
+    bool is_reported, is_killed, is_done, is_script;
 };
 
 struct world {
@@ -54,6 +54,8 @@ struct world {
     int64_t copied;
     bool is_slow;       /* the copy makes progress, but does not end */
     bool ignores_kills; /* until this is cleared */
+    bool switch_hangs;  /* the script that renames a shared directory */
+    bool has_client;    /* of the last transfer */
     bool is_asked;      /* for a reconciliation */
     struct str id;      /* of the last transfer */
 };
@@ -83,6 +85,11 @@ static bool is_held(struct world *w, const struct disk *d)
 
 static void take_operation(struct world *w, int agent, const struct volume_operation *op)
 {
+    if (op->check.disk) {
+        start_process(w, agent, op->check.task_id, NULL, 0)->is_script = true;
+        return;
+    }
+
     struct disk *created = NULL;
     if (op->creates) {
         created = &w->disks[w->n_disks];
@@ -205,6 +212,8 @@ static void run_side(struct world *w, struct process *p)
 
 static void run_process(struct world *w, struct process *p, bool is_asked)
 {
+    bool hangs = w->switch_hangs && str_has_prefix(p->id, SWITCH_TASK_PREFIX);
+    if (is_alive(p) && p->is_script && !hangs) end_process(p, RIG_FINISHED);
     if (is_alive(p) && p->transfer_id.p) run_side(w, p);
     if (is_asked && is_alive(p) && w->agents[p->agent].is_lost) report_loss(w, p, "REASON_RECONCILIATION");
     if (w->agents[p->agent].is_down) return;
@@ -217,12 +226,20 @@ static void run_process(struct world *w, struct process *p, bool is_asked)
     if (!is_alive(p)) rescind(w, p->agent);
 }
 
+static void run_client(struct world *w)
+{
+    const struct api_volume_transfer *t = transfer_find(w->rig.s, w->id);
+    enum transfer_side side = transfer_side_is_client(t, SIDE_SENDER) ? SIDE_SENDER : SIDE_RECEIVER;
+    if (!transfer_has_ended(t)) run_side(w, &(struct process){ .transfer_id = w->id, .side = side });
+}
+
 static void run(struct world *w, int64_t ms)
 {
     for (; ms > 0; ms -= TICK_MS) {
         rig_run(&w->rig, TICK_MS);
         bool is_asked = w->is_asked;
         w->is_asked = false;
+        if (w->has_client) run_client(w);
         EACH_PROCESS(w, p) run_process(w, p, is_asked);
         for (int agent = 0; agent < AGENTS; agent++) make_offer(w, agent);
     }
@@ -432,6 +449,7 @@ static int set_up(void **state)
     config.n_executors = 1;
     config.mesos_role = STR("aurora");
     config.has_mesos_role = true;
+    config.shared_storage = STR("/shared@a");
     config.min_required_instances_for_sla_check = 1;
 
     struct world *w = *state = xcalloc(1, sizeof(*w));
@@ -920,6 +938,266 @@ static void a_full_agent_is(void **state)
     assert_says(explain(w, 1), "1 has no free resources");
 }
 
+/* ---------------- failed moves ---------------- */
+
+static uint32_t count_volumes(struct world *w)
+{
+    return ask(w, "listVolumes", "{}")->volumes_result->n_volumes;
+}
+
+static void a_partial_move_stays_only_if_its_source_is_in_doubt(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    for (int side = SIDE_RECEIVER; side >= SIDE_SENDER; side--) {
+        begin_slow_copy(w);
+        struct transfer_report r = {
+            .id = w->id, .side = (enum transfer_side)side, .kind = REPORT_FAILED, .text = STR("disk")
+        };
+        rig_step(&w->rig, &(struct sched_event){ .type = EV_TRANSFER, .transfer = &r });
+        expect_end(w, "FAILED: disk", "RUNNING on a");
+        assert_int_equal(count_volumes(w), side == SIDE_SENDER ? 2 : 1);
+        assert_int_equal(w->disks[w->n_disks - 1].agent, side == SIDE_SENDER ? B : -1);
+    }
+}
+
+static void an_update_that_outgrows_the_target_ends_the_move(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    move(w);
+    assert_says(deploy(w, (struct file){ .cpus = 2 }), "OK");
+    expect_end(w, "FAILED: an update has made the instance larger", "RUNNING on a");
+    assert_string_equal(update_status(w), "ROLLED_FORWARD");
+}
+
+/* ---------------- transfers of the scheduler itself ---------------- */
+
+static int n_ends;
+
+static void count_end(struct sched *s, const struct api_volume_transfer *t)
+{
+    (void)s;
+    assert_true(transfer_has_ended(t) && t->offsite);
+    n_ends++;
+}
+
+struct action {
+    struct sched_timer timer; /* first member */
+    struct world *w;
+    void (*fn)(struct sched *s, struct world *w);
+};
+
+static void on_action(struct sched *s, struct sched_timer *t)
+{
+    struct action *action = (struct action *)t;
+    action->fn(s, action->w);
+}
+
+static void in_a_step(struct world *w, void (*fn)(struct sched *s, struct world *w))
+{
+    struct action action = { .w = w, .fn = fn };
+    sched_timer_set(w->rig.s, &action.timer, TIMER_NEEDS_NOTHING, 0, on_action);
+    rig_step(&w->rig, &(struct sched_event){ .type = EV_TIMER });
+    assert_false(sched_timer_is_set(&action.timer));
+}
+
+static void start_backup(struct sched *s, struct world *w)
+{
+    struct transfer_refusal refusal;
+    struct transfer_request r = { .kind = API_TRANSFER_KIND_EXPORT,
+                                  .job = &job_of(w)->key,
+                                  .user = STR("scheduler"),
+                                  .is_offsite = true,
+                                  .on_end = count_end };
+    assert_null(transfer_start(s, &r, &refusal));
+    assert_says(refusal.why.p, "in use");
+
+    r.access = ACCESS_STOP;
+    assert_true(transfer_is_possible(s, &r, &refusal));
+    w->id = arena_str(&w->arena, transfer_start(s, &r, &refusal)->id);
+    assert_false(transfer_is_possible(s, &r, &refusal));
+    assert_int_equal(refusal.kind, REFUSED_BUSY);
+}
+
+static void the_scheduler_hears_how_its_transfer_has_ended(void **state)
+{
+    struct world *w = *state;
+    create(w, (struct file){ 0 });
+    const char *first = task_id(w);
+    in_a_step(w, start_backup);
+    expect_end(w, "FAILED: after 20 seconds", "RUNNING on a");
+    assert_string_equal(task_id(w), first);
+    assert_int_equal(n_ends, 1);
+
+    in_a_step(w, start_backup);
+    w->has_client = true;
+    expect_end(w, "SUCCEEDED", "RUNNING on a");
+    assert_string_not_equal(task_id(w), first);
+    assert_int_equal(n_ends, 2);
+}
+
+/* ---------------- lost volumes ---------------- */
+
+/* As a restore onto new machines stores it. */
+static void store_lost_volume(struct sched *s, struct world *w)
+{
+    (void)w;
+    struct api_persistent_volume v = { .id = STR("old"),
+                                       .job = &(struct api_job_key){ STR("role"), STR("prod"), STR("db") },
+                                       .host = STR("-"),
+                                       .agent_id = STR("-"),
+                                       .has_instance = true };
+    THRIFT_SET(&v, state, API_VOLUME_STATE_READY);
+    THRIFT_SET(&v, size_mb, DATA_MB);
+    THRIFT_SET(&v, production, true);
+    THRIFT_SET(&v, lost, true);
+    step_record(&s->step,
+                &(struct api_op){ .remove_tasks = &(struct api_remove_tasks){ .has_task_ids = true, .volume = &v } });
+}
+
+static void await_lost_volume(struct world *w)
+{
+    stop_agent(w, A);
+    in_a_step(w, store_lost_volume);
+    (void)ask(w, "setQuota", "{'ownerRole':'role','quota':{'resources':[{'numCpus':9},{'ramMb':9},{'diskMb':101}]}}");
+    assert_says(deploy(w, (struct file){ 0 }), "OK");
+    run(w, MINUTE);
+    fail_over(w, 365 * 24 * 60 * MINUTE);
+    run(w, MINUTE);
+    assert_says(ask(w, "getPendingReason", "{'query':{}}")->get_pending_reason_result->reasons->reason.p, "restored");
+    assert_says(call(w, "exportVolume", "{'job':" DB ",'instance':0}"), "is lost");
+}
+
+static void an_import_replaces_a_lost_volume(void **state)
+{
+    struct world *w = *state;
+    await_lost_volume(w);
+    begin(w, "importVolume", "{'job':" DB ",'instance':0}");
+    w->has_client = true;
+    run(w, 5 * SECOND);
+    assert_says(progress(w), "SUCCEEDED");
+    expect_end(w, "SUCCEEDED", "RUNNING on b");
+    assert_int_equal(count_volumes(w), 1);
+}
+
+static void a_lost_volume_can_be_given_up(void **state)
+{
+    struct world *w = *state;
+    await_lost_volume(w);
+    (void)ask(w, "deleteVolume", "{'job':" DB ",'volumeId':'old'}");
+    run(w, MINUTE);
+    assert_string_equal(place_of(w, 0), "RUNNING on b");
+    assert_int_equal(count_volumes(w), 1);
+}
+
+/* ---------------- shared directories ---------------- */
+
+#define UPLOADS "'job':{'role':'role','environment':'prod','name':'up'},'shared':true"
+
+static void deploy_sharing(struct world *w, const char *command)
+{
+    (void)ask(w, "applyJob",
+              TEXT(w,
+                   "{'request':{'description':{'key':" DB ",'instanceCount':2,'taskConfig':{'job':" DB
+                   ",'isService':true,"
+                   "'resources':[{'numCpus':1},{'ramMb':1},{'diskMb':1}],'executorConfig':{'name':'%s','data':"
+                   "'{\\'command\\':\\'%s\\',\\'storage\\':{\\'up\\':\\'up\\'}}'}}}}}",
+                   COMMAND_EXECUTOR_V2.p, command));
+    run(w, 10 * SECOND);
+}
+
+static void import_directory(struct world *w)
+{
+    begin(w, "importVolume", "{" UPLOADS ",'stop':true}");
+    w->has_client = true;
+    run(w, 10 * SECOND);
+}
+
+static const struct api_shared_directory *directory_of(struct world *w)
+{
+    return ask(w, "listVolumes", "{'job':" DB "}")->volumes_result->directories;
+}
+
+static void no_task_starts_while_a_directory_may_be_renamed(void **state)
+{
+    struct world *w = *state;
+    deploy_sharing(w, "v1");
+    w->switch_hangs = true;
+    import_directory(w);
+    assert_says(progress(w), "has not responded");
+    assert_string_equal(place_of(w, 1), "PENDING");
+
+    w->ignores_kills = true;
+    fail_over(w, SECOND);
+    run(w, MINUTE);
+    assert_says(transfer_find(w->rig.s, w->id)->warning.p, "may have been replaced");
+    assert_string_equal(place_of(w, 0), "PENDING");
+
+    w->ignores_kills = false;
+    expect_end(w, "FAILED", "RUNNING on a");
+    assert_int_equal(directory_of(w)->n_copies, 1);
+    assert_int_equal(directory_of(w)->copies->state, API_VOLUME_STATE_READY);
+}
+
+static void an_update_admits_only_a_live_export_of_its_directory(void **state)
+{
+    struct world *w = *state;
+    deploy_sharing(w, "v1");
+    deploy_sharing(w, "v2");
+    import_directory(w);
+    assert_says(progress(w), "is being updated");
+    begin(w, "exportVolume", "{" UPLOADS ",'live':true}");
+    run(w, 2 * MINUTE);
+    assert_says(progress(w), "SUCCEEDED");
+    assert_string_equal(update_status(w), "ROLLED_FORWARD");
+}
+
+static void a_drain_waits_for_the_import_of_a_directory(void **state)
+{
+    struct world *w = *state;
+    w->is_slow = true;
+    import_directory(w);
+    assert_says(drain(w, "a", 3600), "OK");
+    run(w, 10 * SECOND);
+    assert_says(mode_of(w, "a"), "the import of the shared directory role/prod/up");
+    w->is_slow = false;
+    run(w, MINUTE);
+    assert_says(progress(w), "SUCCEEDED");
+    assert_says(mode_of(w, "a"), "DRAINED");
+}
+
+static void the_spares_of_a_directory_are_bounded(void **state)
+{
+    struct world *w = *state;
+    deploy_sharing(w, "v1");
+    for (int i = 0; i < LIMIT_DIRECTORY_COPIES; i++) import_directory(w);
+    assert_says(call(w, "importVolume", "{" UPLOADS "}"), "may have 8 spares");
+
+    (void)ask(w, "deleteVolume", TEXT(w, "{" UPLOADS ",'volumeId':'%s'}", directory_of(w)->copies->id.p));
+    fail_over(w, SECOND);
+    run(w, MINUTE);
+    import_directory(w);
+    expect_end(w, "SUCCEEDED", "RUNNING on a");
+}
+
+static void drop_directory_record(struct sched *s, struct world *w)
+{
+    (void)w;
+    step_remove_record(&s->step, API_RECORD_KIND_SHARED_DIRECTORY, STR("role/prod/up"));
+}
+
+static void a_new_leader_records_the_directories_of_an_older_release(void **state)
+{
+    struct world *w = *state;
+    deploy_sharing(w, "v1");
+    in_a_step(w, drop_directory_record);
+    assert_false(directories_site(w->rig.s).must_exist);
+    fail_over(w, SECOND);
+    run(w, SECOND);
+    assert_true(directories_site(w->rig.s).must_exist);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -956,6 +1234,16 @@ int main(void)
         CASE(the_volume_of_an_unreachable_agent_can_be_deleted),
         CASE(an_absent_agent_is_not_called_full),
         CASE(a_full_agent_is),
+        CASE(a_partial_move_stays_only_if_its_source_is_in_doubt),
+        CASE(an_update_that_outgrows_the_target_ends_the_move),
+        CASE(the_scheduler_hears_how_its_transfer_has_ended),
+        CASE(an_import_replaces_a_lost_volume),
+        CASE(a_lost_volume_can_be_given_up),
+        CASE(no_task_starts_while_a_directory_may_be_renamed),
+        CASE(an_update_admits_only_a_live_export_of_its_directory),
+        CASE(a_drain_waits_for_the_import_of_a_directory),
+        CASE(the_spares_of_a_directory_are_bounded),
+        CASE(a_new_leader_records_the_directories_of_an_older_release),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

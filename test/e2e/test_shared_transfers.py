@@ -1,0 +1,260 @@
+"""Exports and imports of shared directories, jobs whose files are gone, and who may reach data."""
+import json
+import os
+import shutil
+import signal
+import subprocess
+import unittest
+from pathlib import Path
+
+from command_line import run_aurora
+from container_agents import container_agents
+from engines import Engine
+from real_mesos import AGENT_IP
+from secured import require_logins
+from tiers import extended
+from transfers import DEADLINE_S, FLAGS, TransferCase, archive, install_on_agents, service, tree
+
+IS_REAL = bool(os.environ.get("TEST_MESOS_BIN"))
+IDLE = "exec sleep 9999"
+
+
+def sharing(name="up", command=IDLE, **fields):
+    job = service(command, storage={name: "up"}, stop="0s", **fields)
+    del job["data"]
+    return job
+
+
+@unittest.skipIf(os.geteuid(), "it needs root")
+class DirectoryCase(TransferCase):
+    def start(self, *flags, is_local=True, agents=1):
+        if IS_REAL:
+            engine = Engine("docker").start()
+            self.addCleanup(engine.stop)
+        self.prepare(agents=agents, flags=[*FLAGS, *flags])
+        self.site = Path(self.c.dir, "the site's disk")
+        self.scope = self.site / "aurora-storage/www-data/prod"
+        host = "host1"
+        if IS_REAL:
+            self.enterContext(container_agents(self.c, engine, []))
+            install_on_agents(self.c)
+            host = AGENT_IP
+        self.c.scheduler.argv.append(f"-shared_storage={self.site}" + f"@{host}" * is_local)
+        self.c.start()
+
+    def copies(self):
+        return [copy["id"] for directory in self.directories() for copy in directory.get("copies", [])]
+
+    def directories(self):
+        return self.c.rpc("listVolumes")["result"]["volumesResult"].get("directories", [])
+
+    def wait_reason(self, name, text):
+        self.wait(lambda: text in json.dumps(self.c.rpc("getPendingReason", query={"jobName": name})), text)
+
+    def wait_text(self, path, text):
+        self.wait(lambda: (self.scope / path).read_text() == text, f"{path} has {text!r}")
+
+    def wait_tidy(self):
+        self.wait(lambda: os.listdir(self.scope) == ["up"] and not self.copies(), "the copies are removed")
+
+
+class CopiesTest(DirectoryCase):
+    def test_an_import_keeps_what_it_replaces(self):
+        self.start()
+        for name in ("web", "worker"):
+            self.aurora(f"job run @{name}", sharing(command=f"printf x >>up/{name}; {IDLE}"))
+            self.wait_text(f"up/{name}", "x")
+        self.assertIn("in use by www-data/prod/web", self.aurora("volume export --shared @up up.tar", status=4))
+        self.aurora("volume export --shared --live @up up.tar")
+        self.assertIn("no backup of local/www-data/prod/up (shared)", self.aurora("volume list"))
+
+        (self.scope / "up/later").write_text("later")
+        self.assertIn("give --stop", self.aurora("volume import --shared --yes @up up.tar", status=4))
+        said = self.aurora("volume import --shared --stop --yes @up up.tar")
+        for name in ("web", "worker"):
+            self.wait_text(f"up/{name}", "xx")
+        self.assertFalse((self.scope / "up/later").exists())
+        spare, = self.copies()
+        self.assertIn(spare, said)
+        self.assertRegex(self.aurora("volume list --shared"), f"prod/up +spare .* {spare}")
+
+        self.aurora(f"volume use --shared --stop --id {spare} @up")
+        self.wait_text("up/web", "xx")
+        self.assertEqual((self.scope / "up/later").read_text(), "later")
+        self.assertIn("only its spares", self.aurora("volume delete --shared @up", status=10))
+        self.aurora(f"volume delete --shared --id {self.copies()[0]} @up")
+        self.wait_tidy()
+
+    @extended
+    def test_failed_imports_change_nothing_and_free_the_disk(self):
+        self.start(is_local=False, agents=2)
+        self.site.mkdir()
+        self.assertIn("not mounted", self.load("--shared @up", archive(("kept", b"kept")), status=4))
+        self.assertEqual(os.listdir(self.site), [])
+
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", self.site], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", self.site], check=True)
+        (self.site / "aurora-storage").mkdir()
+        self.assertNotIn("spare", self.load("--shared @up", archive(("kept", b"kept"))))
+        self.aurora("job run @web", sharing())
+        before = tree(self.scope / "up"), self.running("web")
+
+        large = archive(("large", b"x" * (16 << 20)))
+        for data, message in ((large, "No space left"), (large[:5000], "truncated"), (archive(("../up/x", b"")), "..")):
+            self.assertIn(message, self.load("--shared @up", data, status=4))
+            self.wait_tidy()
+
+        client = self.spawn("volume import --shared --stop --yes @up -")
+        client.stdin.write(large[:4 << 20])
+        self.wait(lambda: list(self.scope.glob(".up@*/large")), "the copy has begun")
+        self.c.scheduler.stop()
+        self.c.scheduler.start()
+        self.wait_tidy()
+        self.assertEqual((tree(self.scope / "up"), self.running("web")), before)
+
+    @extended
+    def test_an_export_with_stop_keeps_all_writers_away(self):
+        self.start()
+        self.aurora("job run @web", sharing(instances=2, max_unavailable=1))
+        self.aurora("job run @other", sharing("other"))
+        other = self.running("other")
+        (self.scope / "up/large").write_bytes(b"x" * (16 << 20))
+        client = self.spawn("volume export --shared --stop @up -")
+        self.assertTrue(client.stdout.read(1))
+        self.aurora("job run -d @late", sharing())
+        self.wait_reason("late", "the export of a shared directory")
+        self.assertEqual([task["assignedTask"] for task in self.c.tasks(statuses=["RUNNING"])], [other])
+
+        self.aurora("volume abort --shared @up")
+        self.wait(lambda: len(self.c.tasks(statuses=["RUNNING"])) == 4, "all run")
+
+    @extended
+    def test_mistakes(self):
+        self.start()
+        self.assertIn("no job has mounted", self.load("--shared @-up", archive(("file", b""))))
+        for line, status, message in (("export --shared @none x", 4, "no such directory"),
+                                      ("export --shared @-up/0 x", 2, "no instances"),
+                                      ("export --shared @.. x", 10, "dot"),
+                                      ("export --shared local/../prod/up x", 10, "dot"),
+                                      ("export --shared --id ../x @-up x", 10, "no spare"),
+                                      ("delete --shared --id x @-up", 10, "no spare")):
+            self.assertIn(message, self.aurora(f"volume {line}", status=status))
+
+        shutil.rmtree(self.scope / "-up")
+        self.aurora("volume export --shared @-up x", status=4)
+        self.assertEqual(self.directories(), [])
+
+
+@extended
+class EmptyDirectoryTest(DirectoryCase):
+    def test_after_a_reinstallation_each_job_waits_for_its_own_files(self):
+        self.start()
+        for name in "abc":
+            self.aurora(f"job run @{name}", sharing(name, f"cat up/file >up/seen; {IDLE}"))
+            self.aurora(f"job stop @{name}")
+        shutil.rmtree(self.site)
+        os.remove(f"{self.site}.used")
+        for name in "abc":
+            self.aurora(f"job start -d @{name}")
+        self.wait_reason("c", "gone from its agent")
+        self.aurora("volume export --shared @a a.tar", status=4)
+        self.assertFalse(self.site.exists())
+
+        self.load("--shared @a", archive(("file", b"a")))
+        self.wait_text("a/seen", "a")
+        self.c.scheduler.stop()
+        self.c.scheduler.start()
+        self.wait_reason("b", "to be restored")
+        self.assertRegex(self.aurora("volume list --shared"), "prod/b +lost")
+        self.assertEqual(list(self.scope.glob("*/seen")), [self.scope / "a/seen"])
+
+        self.load("--shared @b", archive(("file", b"b")))
+        self.wait_text("b/seen", "b")
+        self.aurora("volume delete --shared @c")
+        self.wait_text("c/seen", "")
+
+    def test_a_switch_that_was_cut_short_is_undone(self):
+        self.start()
+        self.load("--shared @up", archive(("file", b"kept")))
+        (self.scope / ".up@replaced").symlink_to("./.up@spare")
+        (self.scope / "up").rename(self.scope / ".up@spare")
+        self.aurora("job run @web", sharing(command=f"cat up/file >up/seen; {IDLE}"))
+        self.wait_text("up/seen", "kept")
+
+    def test_a_change_between_data_and_storage_needs_an_option(self):
+        self.start()
+        self.aurora("job run @db", service(f"printf rows >data/table; {IDLE}"))
+        before, changed = self.running("db"), sharing(command=f"cat up/table >up/seen; {IDLE}")
+        for verb in ("job plan", "job run", "update start"):
+            self.assertIn("--start-empty", self.aurora(f"{verb} @db", changed, status=None))
+        application = {"application": "www-data/prod/shop", "jobs": [changed | {"job": "www-data/prod/db"}]}
+        self.assertIn("--start-empty", self.aurora("job run", application, status=10))
+        self.assertEqual(self.running("db"), before)
+        self.aurora("job plan @db", service(storage={"more": "more"}))
+
+        self.aurora("job stop @db")
+        self.aurora("job run @db", changed, status=10)
+        self.aurora("volume export @db/0 db.tar")
+        self.aurora("volume import --shared --yes @up db.tar")
+        self.aurora("job run --start-empty @db", changed)
+        self.wait_text("up/seen", "rows")
+        self.aurora("job revert @db 1")
+        self.aurora("job revert @db 2")
+
+        self.aurora("job run @web", sharing())
+        self.assertIn("a new volume", self.aurora("job run @web", service(), status=10))
+
+
+@extended
+class PermissionsTest(DirectoryCase):
+    RIGHTS = (("reader", "readJob"), ("deployer", "applyJob:www-data"), ("namesake", "*:www-data:prod:up"),
+              ("exporter", "exportVolume:www-data:prod"), ("colleague", "exportVolume:www-data:prod"))
+
+    def log_in(self, user):
+        Path(self.c.dir, ".netrc").write_text(f"machine 127.0.0.1 login {user} password pw-{user}\n")
+
+    def restart(self, *flags):
+        self.c.scheduler.stop()
+        self.c.scheduler.argv += flags
+        self.c.scheduler.start()
+
+    def test_who_reaches_the_data(self):
+        self.start()
+        self.aurora("job run @web", sharing(command=f"echo printed; echo rows >copy; {IDLE}"))
+        (self.scope / "up/large").write_bytes(b"x" * (32 << 20))
+        self.load("--shared @up", archive(("../salaries", b"")), status=4)
+        users = "[users]\nroot = pw-root, root\n" + "".join(f"{u} = pw-{u}, {u}\n" for u, _ in self.RIGHTS)
+        users += "[roles]\nroot = *\n" + "".join(f"{u} = thrift.AuroraSchedulerManager:{r}\n" for u, r in self.RIGHTS)
+        require_logins(self.c, users=users)
+        self.restart("-private_reads=true")
+
+        def reached(user, **more):
+            self.log_in(user)
+            lines = {"printed": "task logs www-data/prod/web", "rows": "task download www-data/prod/web/0 copy -",
+                     "salaries": "volume list --json"}
+            return [word for word, line in lines.items()
+                    if word in run_aurora(*line.split(), env=self.env() | more, status=None).stdout]
+
+        self.wait(lambda: reached("root") == ["printed", "rows", "salaries"], "the agent is known again")
+        token = run_aurora("token", "create", "--read", "*", "support", env=self.env()).stdout.strip()
+        self.assertEqual(reached("nobody", AURORA_TOKEN=token), ["printed"])
+        self.assertEqual(reached("reader"), ["printed", "rows", "salaries"])
+        self.assertEqual(reached("namesake"), [])
+        self.assertIn("lacks permission", self.aurora("volume export --shared --live @up x", status=None))
+
+        self.restart("-private_data=true")
+        self.wait(lambda: reached("deployer") == ["printed", "rows", "salaries"], "the agent is known again")
+        self.assertEqual(reached("reader"), ["printed"])
+
+        self.log_in("exporter")
+        client = self.spawn("volume export --shared --live @up -")
+        self.assertTrue(client.stdout.read(1))
+        self.log_in("colleague")
+        self.assertIn("lacks permission", self.aurora("volume abort --shared @up", status=None))
+        self.log_in("exporter")
+        client.send_signal(signal.SIGINT)
+        self.assertIn(b"aborted by exporter", client.communicate(timeout=DEADLINE_S)[1])
+
+
+if __name__ == "__main__":
+    unittest.main()
