@@ -19,6 +19,7 @@
 #include "core/tokens/commands.h"
 #include "core/transfer/transfer.h"
 #include "core/update/update.h"
+#include "core/volumes/restore.h"
 
 #include <assert.h>
 
@@ -140,7 +141,7 @@ const struct method method_table[] = {
     READS(COMPARE_RECOVERY, .also_for = "queryRecovery"),
     REMOVES(DELETE_RECOVERY_TASKS, .query = "query"),
     WRITES(RELOCATE_RECOVERY),
-    READS(GET_RESTORE, .needs_leader = true),
+    READS(GET_RESTORE, .needs_leader = true, .run = cmd_get_restore),
     WRITES(COMMIT_RECOVERY),
     WRITES(UNLOAD_RECOVERY),
     WRITES(START_MAINTENANCE, .urgent = true, .run = cmd_start_maintenance),

@@ -8,6 +8,7 @@
 #include "core/base/err.h"
 #include "core/tasks/brake.h"
 #include "core/store/volume_records.h"
+#include "core/volumes/restore.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -57,6 +58,11 @@ static struct str find_mass_failure(const struct problem_watch *w, struct arena 
     if (!brake.waiting) return NO_PROBLEM;
     return arena_strf(a, "Many tasks failed at the same time, and the circuit breaker holds back %u. See /massfailure.",
                       brake.waiting);
+}
+
+static struct str find_awaited_data(const struct problem_watch *w, struct arena *a)
+{
+    return restore_problem(sched_store(w->app->sched), a);
 }
 
 static struct str find_missing_scheduler(const struct problem_watch *w, struct arena *a)
@@ -193,6 +199,7 @@ static void measure_disk(struct problem_watch *w)
 static struct str (*const finders[PROBLEM_KINDS])(const struct problem_watch *w, struct arena *a) = {
     [PROBLEM_NO_MASTER] = find_no_master,
     [PROBLEM_MASS_FAILURE] = find_mass_failure,
+    [PROBLEM_DATA_AWAITED] = find_awaited_data,
     [PROBLEM_SCHEDULER_MISSING] = find_missing_scheduler,
     [PROBLEM_BACKUP_FAILING] = find_failing_backup,
     [PROBLEM_BACKUP_OVERDUE] = find_overdue_backup,

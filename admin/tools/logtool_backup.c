@@ -2,10 +2,12 @@
 #include "admin/server/backup/backup_file.h"
 #include "admin/server/backup/backup_secrets.h"
 #include "admin/server/backup/inventory.h"
+#include "admin/server/backup/relocation.h"
 #include "admin/tools/logtool_impl.h"
 #include "core/base/err.h"
 #include "core/json/write.h"
 #include "core/store/task_status.h"
+#include "core/volumes/restore.h"
 
 #include <time.h>
 
@@ -36,6 +38,19 @@ static void add_contents(struct buf *out, const struct store *state)
     json_end_array(out);
 }
 
+/* What a restore onto new machines would wait for. It changes the state. */
+static void add_data(struct buf *out, struct store *state)
+{
+    struct arena a = { 0 };
+    uint32_t n;
+    relocation_await_data(state);
+    const struct str *names = restore_awaited(state, UINT32_MAX, &n, &a);
+    json_begin_array_field(out, "data");
+    for (uint32_t i = 0; i < n; i++) json_add_string_element(out, names[i]);
+    json_end_array(out);
+    arena_release(&a);
+}
+
 enum logtool_status logtool_verify_backup(struct logtool *t)
 {
     struct buf why = { 0 };
@@ -52,6 +67,7 @@ enum logtool_status logtool_verify_backup(struct logtool *t)
     json_add_string_field(&t->line, "checksum", str_c(head.is_sealed ? "correct" : "none"));
     add_time(&t->line, head.timestamp_ms);
     add_contents(&t->line, state);
+    add_data(&t->line, state);
     json_end_object(&t->line);
     logtool_print(t);
     store_free(state);

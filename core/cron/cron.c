@@ -10,6 +10,7 @@
 #include "core/base/logline.h"
 #include "core/sched/long_command.h"
 #include "core/store/task.h"
+#include "core/volumes/restore.h"
 
 enum {
     CLOCK_CHECK_MS = 10 * 1000,
@@ -88,7 +89,9 @@ static void on_due(struct sched *s, struct cron_job *j)
     int64_t latest = store_job_created_ms(j->job, s->wall_ms + CLOCK_DIFFERENCE_MS);
     bool due = next_after(j, latest) <= s->wall_ms;
     set_next(s, j, due ? s->wall_ms : latest);
-    if (due) cron_trigger(s, j, false);
+
+    /* A rehearsal starts no scheduled run, since the original cluster does. */
+    if (due && !restore_is_rehearsal(s->store)) cron_trigger(s, j, false);
 }
 
 static void on_tick(struct sched *s, struct sched_timer *t)

@@ -160,6 +160,8 @@ class MeteredCluster(Cluster):
             known["update_id"] = self.prepare_update(method, job_key)
         if method == "downloadBackup":
             self.rpc("performBackup")
+        if method == "relocateRecovery":
+            self.send("unloadRecovery", {})
         if "Recovery" in method:
             if not self.backup:
                 self.rpc("performBackup")

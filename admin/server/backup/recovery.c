@@ -6,6 +6,8 @@
 #include "core/base/err.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
+#include "core/sched/group_support.h"
+#include "core/volumes/restore.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -301,17 +303,29 @@ static void after_pool(uv_work_t *w, int status)
 
 static void run_staged(struct recovery *r)
 {
-    if (method_of(r->head) == API_METHOD_COMPARE_RECOVERY)
-        r->staged.present = image_open_all(sched_store(r->c.sched), 0);
+    if (method_of(r->head) == API_METHOD_COMPARE_RECOVERY || method_of(r->head) == API_METHOD_RELOCATE_RECOVERY)
+        r->staged.present = image_open_all(sched_store(r->c.sched), r->c.sched->wall_ms);
     int rv = uv_queue_work(r->c.loop, &r->work, in_pool, after_pool);
     assert(rv == 0);
+}
+
+/* NULL unless the first turn commits a relocated backup, and must not. It is asked again while changes are barred. */
+static const char *relocation_obstacle(const struct recovery *r)
+{
+    if (r->head->kind != KIND_COMMIT || !r->staged.is_relocated) return NULL;
+
+    /* An older leader would start the tasks without their data. */
+    if (!sched_group_supports(r->c.sched, GROUP_FEATURES_0_7))
+        return "A restore onto new machines needs release 0.7.0 or later on all schedulers.";
+    return restore_obstacle(sched_store(r->c.sched), &r->head->arena).p;
 }
 
 /* Why the first turn cannot be done now, or NULL. */
 static const char *obstacle(const struct recovery *r, enum api_response_code *ret_code)
 {
-    const char *why = NULL;
     *ret_code = API_RESPONSE_CODE_ERROR;
+    const char *why = relocation_obstacle(r);
+    if (why) return why;
     if (r->head->kind == KIND_COMMIT && !r->staged.store) return "No backup loaded.";
     if (r->head->kind == KIND_BACKUP && !snapshots_has_backups(r->c.snapshots)) return "Flag -backup_dir is not set.";
     *ret_code = API_RESPONSE_CODE_ERROR_TRANSIENT;

@@ -2,6 +2,7 @@
 
 #include "admin/server/backup/backup_series.h"
 #include "admin/server/backup/inventory.h"
+#include "admin/server/backup/relocation.h"
 #include "core/base/err.h"
 #include "core/release/release.h"
 
@@ -184,6 +185,38 @@ static void delete_tasks(struct query *q)
     (void)err;
 }
 
+static bool restore_ok(struct query *q, const struct api_restore *restore)
+{
+    if (!restore || !restore->copy_id.n || !restore->cluster.n) {
+        response_fail(q->r, q->a, API_RESPONSE_CODE_INVALID_REQUEST, "restore needs copyId and cluster.");
+        return false;
+    }
+    for (uint32_t i = 0; i < restore->n_awaited; i++) {
+        if (relocation_name_valid(restore->awaited[i])) continue;
+        q->is_invalid = true;
+        fail(q, "awaited must have ROLE/ENV/JOB/INSTANCE or ROLE/ENV/NAME (got \"", restore->awaited[i], "\")", "");
+        return false;
+    }
+    return true;
+}
+
+static void relocate_backup(struct query *q)
+{
+    const struct api_relocate_recovery_args *args = q->args;
+    assert(q->g->present);
+    if (!restore_ok(q, args->restore) || !is_loaded(q)) return;
+    if (q->g->is_relocated) {
+        response_fail(q->r, q->a, API_RESPONSE_CODE_ERROR, "The loaded backup is already relocated.");
+        return;
+    }
+    if (!q->g->present->rest.scheduler_metadata->framework_id.p) {
+        response_fail(q->r, q->a, API_RESPONSE_CODE_ERROR_TRANSIENT, "Mesos has not registered the scheduler yet.");
+        return;
+    }
+    relocate(q->g->store, q->g->present, args->restore);
+    q->g->is_relocated = true;
+}
+
 static void unload(struct query *q)
 {
     staged_release(q->g);
@@ -193,7 +226,7 @@ static void (*const handlers[API_METHODS])(struct query *q) = {
     [API_METHOD_LIST_BACKUPS] = list_backups,  [API_METHOD_STAGE_RECOVERY] = stage,
     [API_METHOD_QUERY_RECOVERY] = query_tasks, [API_METHOD_DELETE_RECOVERY_TASKS] = delete_tasks,
     [API_METHOD_UNLOAD_RECOVERY] = unload,     [API_METHOD_DOWNLOAD_BACKUP] = download,
-    [API_METHOD_COMPARE_RECOVERY] = compare,
+    [API_METHOD_COMPARE_RECOVERY] = compare,   [API_METHOD_RELOCATE_RECOVERY] = relocate_backup,
 };
 
 bool staged_serves(const struct method *m)

@@ -1,5 +1,5 @@
 /* A backup that is loaded to be restored, separate from the scheduler's state, and the methods that show and change it:
- * listBackups, downloadBackup, stageRecovery, queryRecovery, compareRecovery, deleteRecoveryTasks, unloadRecovery. They
+ * listBackups, downloadBackup, stageRecovery, queryRecovery, compareRecovery, deleteRecoveryTasks, relocateRecovery, unloadRecovery. They
  * block on files and on large stores, so they run in libuv's pool, one at a time. */
 #ifndef AURORA_ADMIN_SERVER_BACKUP_STAGED_H
 #define AURORA_ADMIN_SERVER_BACKUP_STAGED_H
@@ -12,7 +12,8 @@
 struct staged {
     struct store *store; /* NULL: none */
     int64_t timestamp_ms;
-    struct image *present; /* the scheduler's state, which the caller lends for compareRecovery */
+    struct image *present; /* the scheduler's state, which the caller lends for compareRecovery and relocateRecovery */
+    bool is_relocated;
 };
 
 bool staged_serves(const struct method *m);

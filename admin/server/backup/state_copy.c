@@ -171,6 +171,7 @@ int state_copy_write(const struct flags *flags, const char *backup_name, int fd,
     add_flags(&w, flags);
     for (size_t i = 0; i < sizeof(file_flags) / sizeof(*file_flags); i++) {
         struct str path = flag_str(flags, file_flags[i]);
+        if (file_flags[i] == FLAG_shiro_ini_path && str_has_prefix(path, "file:")) (void)str_cut(&path, ':');
         if (path.n) add_file(&w, arena_strf(&w.arena, "flags/%s", flag_name(file_flags[i])), path.p);
     }
     struct str secrets = flag_str(flags, FLAG_secrets_dir);

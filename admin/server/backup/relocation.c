@@ -1,0 +1,251 @@
+#include "admin/server/backup/relocation.h"
+
+#include "core/base/uuid.h"
+#include "core/store/volume_records.h"
+#include "core/tasks/tasks.h"
+#include "core/thrift/job_key.h"
+#include "core/thrift/job_options.h"
+#include "core/thrift/task_data.h"
+#include "core/thrift/task_messages.h"
+#include "core/volumes/directories.h"
+#include "core/volumes/restore.h"
+
+#include <assert.h>
+
+#define MESSAGE_RESTORED "Restored onto new machines"
+#define NO_MACHINE "-"
+
+/* Each op is made of values that a store has accepted. */
+static void apply(struct store *backup, struct api_op op)
+{
+    int err = store_apply(backup, &op);
+    assert(!err);
+    (void)err;
+}
+
+static void apply_carried(struct store *backup, struct api_remove_tasks carrier)
+{
+    apply(backup, (struct api_op){ .remove_tasks = &carrier });
+}
+
+static void save_record(struct store *backup, enum api_record_kind kind, struct api_feature_record r)
+{
+    THRIFT_SET(&r, kind, kind);
+    apply_carried(backup, (struct api_remove_tasks){ .feature_record = &r });
+}
+
+static void remove_record(struct store *backup, const struct api_feature_record *r)
+{
+    save_record(backup, r->kind, (struct api_feature_record){ .key = r->key, .has_removed = true, .removed = true });
+}
+
+/* ---------------- data ---------------- */
+
+/* The instance is SHARED_DIRECTORY for a name without one. */
+static bool parse_name(struct str name, struct api_job_key *key, int32_t *instance)
+{
+    if (!name.n || name.p[name.n - 1] == '/') return false;
+    key->role = str_cut(&name, '/');
+    key->environment = str_cut(&name, '/');
+    key->name = str_cut(&name, '/');
+
+    int64_t number = 0;
+    for (uint32_t i = 0; i < name.n; i++) {
+        number = number * 10 + (name.p[i] - '0');
+        if (name.p[i] < '0' || name.p[i] > '9' || number > INT32_MAX) return false;
+    }
+    *instance = name.n ? (int32_t)number : SHARED_DIRECTORY;
+    return job_key_valid(key);
+}
+
+bool relocation_name_valid(struct str name)
+{
+    return parse_name(name, &(struct api_job_key){ 0 }, &(int32_t){ 0 });
+}
+
+/* An instance gets one lost record, whatever spares and partial copies it had. */
+static void await_volume(struct store *backup, const struct api_persistent_volume *v)
+{
+    if (store_instance_volume(backup, v->job, v->instance)) return;
+    struct api_persistent_volume lost = *v;
+    lost.host = lost.agent_id = STR(NO_MACHINE);
+    lost.mesos_role = (struct str){ 0 };
+    lost.inferred = lost.has_inferred = lost.undecided = lost.has_undecided = false;
+    lost.incomplete = lost.has_incomplete = false;
+    THRIFT_SET(&lost, state, API_VOLUME_STATE_READY);
+    THRIFT_SET(&lost, lost, true);
+    apply_carried(backup, (struct api_remove_tasks){ .volume = &lost });
+}
+
+static void await_directory(struct store *backup, const struct api_shared_directory *d)
+{
+    struct arena a = { 0 };
+    struct api_shared_directory lost = { .key = d->key };
+    THRIFT_SET(&lost, for_docker, d->for_docker);
+    THRIFT_SET(&lost, lost, true);
+    save_record(backup, API_RECORD_KIND_SHARED_DIRECTORY,
+                (struct api_feature_record){ .key = job_key_text(d->key, &a), .shared_directory = &lost });
+    arena_release(&a);
+}
+
+void relocation_await_data(struct store *backup)
+{
+    /* The image keeps alive what is removed. */
+    struct image *old = image_open_all(backup, 0);
+    const struct record_row *row;
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_VOLUMES, &at));)
+        apply_carried(backup, (struct api_remove_tasks){ .volume = &(struct api_persistent_volume){ .id = row->key } });
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_VOLUMES, &at));)
+        if (volume_is_kept(row->value)) await_volume(backup, row->value);
+
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
+        const struct api_feature_record *r = row->value;
+        const struct api_shared_directory *d = r->shared_directory;
+        if (!d) continue;
+        remove_record(backup, r);
+        if (job_key_valid(d->key) && (d->lost || directory_has_files(d))) await_directory(backup, d);
+    }
+    image_unref(old);
+}
+
+static void await_named(struct store *backup, struct str name, struct rng *rng)
+{
+    struct api_job_key key = { 0 };
+    int32_t instance = 0;
+    bool is_valid = parse_name(name, &key, &instance);
+    assert(is_valid);
+
+    if (instance == SHARED_DIRECTORY) {
+        if (!directory_find(backup, &key)) await_directory(backup, &(struct api_shared_directory){ .key = &key });
+        return;
+    }
+    char id[UUID_SIZE];
+    uuid_random(id, rng);
+    await_volume(backup, &(struct api_persistent_volume){ .id = str_c(id), .job = &key, .instance = instance });
+}
+
+/* ---------------- tasks and updates ---------------- */
+
+static bool needs_successor(const struct task *t)
+{
+    if (status_in(t->status, TASKS_TERMINAL) || task_is_leaving(t)) return false;
+
+    /* These follow the new agents by themselves. */
+    if (t->config->is_per_agent) return false;
+
+    /* A one-off command is never repeated, and even a pending one may have run after the backup. */
+    return t->config->api->is_service || !task_is_one_off(t->config->api);
+}
+
+static void add_successor(struct store *backup, const struct task *t, int64_t now_ms, struct rng *rng)
+{
+    struct api_task_event_facts extra = { .has_is_extra = true, .is_extra = true };
+    struct api_task_event event = { .message = STR(MESSAGE_RESTORED) };
+    THRIFT_SET(&event, timestamp, now_ms);
+    THRIFT_SET(&event, status, API_SCHEDULE_STATUS_PENDING);
+    if (t->is_extra) {
+        event.message = STR(MESSAGE_EXTRA " " MESSAGE_RESTORED);
+        event.facts = &extra;
+    }
+
+    struct arena a = { 0 };
+    char uuid[UUID_SIZE];
+    uuid_random(uuid, rng);
+    struct api_assigned_task assigned = { .task = (struct api_task_config *)t->config->api };
+    assigned.task_id = arena_strf(&a, "%s%s", task_id_prefix(task_job(t), t->instance_id, &a).p, uuid);
+    THRIFT_SET(&assigned, instance_id, t->instance_id);
+
+    struct api_scheduled_task next = { .assigned_task = &assigned, .ancestor_id = t->id, .n_task_events = 1 };
+    THRIFT_SET(&next, status, API_SCHEDULE_STATUS_PENDING);
+    THRIFT_SET(&next, failure_count, t->failure_count);
+    THRIFT_SET(&next, task_events, &event);
+    struct api_save_tasks save = { .has_tasks = true, .n_tasks = 1, .tasks = &next };
+    apply(backup, (struct api_op){ .save_tasks = &save });
+    arena_release(&a);
+}
+
+static void replace_tasks(struct store *backup, const struct image *old, int64_t now_ms, struct rng *rng)
+{
+    for (uint32_t i = 0; i < old->n; i++) {
+        const struct task *t = old->tasks[i];
+        struct str id = t->id;
+        apply_carried(backup, (struct api_remove_tasks){ .has_task_ids = true, .n_task_ids = 1, .task_ids = &id });
+        if (needs_successor(t)) add_successor(backup, t, now_ms, rng);
+    }
+}
+
+/* Pause each rolling update: it would take the wait for data as a failure of its version. */
+static void pause_updates(struct store *backup, int64_t now_ms)
+{
+    for (const struct api_job_update_details *d = NULL; (d = store_next_update(backup, d));) {
+        if (!update_is_active(d)) continue;
+        const struct api_job_update_summary *summary = d->update->summary;
+        struct api_job_update_event event = { .message = STR(MESSAGE_RESTORED) };
+        if (summary->state->status == API_JOB_UPDATE_STATUS_ROLLING_FORWARD)
+            THRIFT_SET(&event, status, API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED);
+        else if (summary->state->status == API_JOB_UPDATE_STATUS_ROLLING_BACK)
+            THRIFT_SET(&event, status, API_JOB_UPDATE_STATUS_ROLL_BACK_PAUSED);
+        else
+            continue;
+
+        /* Events are sorted by time, and the old clock may have been ahead. */
+        int64_t last_ms = summary->state->last_modified_timestamp_ms;
+        THRIFT_SET(&event, timestamp_ms, now_ms > last_ms ? now_ms : last_ms);
+        struct api_save_job_update_event save = { .key = summary->key, .event = &event };
+        apply(backup, (struct api_op){ .save_job_update_event = &save });
+        d = store_update(backup, save.key);
+    }
+}
+
+/* ---------------- machines ---------------- */
+
+static void forget_machines(struct store *backup, const struct image *old)
+{
+    const struct record_row *row;
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_OPERATIONS, &at));)
+        apply_carried(backup, (struct api_remove_tasks){ .operation = &(struct api_operation){ .id = row->key } });
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_MAINTENANCE, &at));) {
+        struct api_remove_host_maintenance_request removal = { .host = row->key };
+        apply(backup, (struct api_op){ .remove_host_maintenance_request = &removal });
+    }
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_HOSTS, &at));)
+        apply_carried(backup, (struct api_remove_tasks){ .forgotten_host = row->key });
+    for (uint32_t at = 0; (row = image_next_row(old, IMAGE_FEATURE_RECORDS, &at));) {
+        const struct api_feature_record *r = row->value;
+        if (r->kind == API_RECORD_KIND_EDGE) remove_record(backup, r);
+    }
+}
+
+static void adopt_machines(struct store *backup, const struct image *present)
+{
+    const struct api_scheduler_metadata *own = present->rest.scheduler_metadata;
+    struct api_save_framework_id framework = { .id = own->framework_id, .files_key = own->files_key };
+    apply(backup, (struct api_op){ .save_framework_id = &framework });
+
+    const struct record_row *row;
+    for (uint32_t at = 0; (row = image_next_row(present, IMAGE_HOSTS, &at));) {
+        struct api_save_host_attributes save = { .host_attributes = (struct api_host_attributes *)row->value };
+        apply(backup, (struct api_op){ .save_host_attributes = &save });
+    }
+}
+
+void relocate(struct store *backup, const struct image *present, const struct api_restore *restore)
+{
+    int64_t now_ms = present->rest.timestamp;
+    struct rng rng = { (uint64_t)now_ms };
+    relocation_await_data(backup);
+    for (uint32_t i = 0; i < restore->n_awaited; i++) await_named(backup, restore->awaited[i], &rng);
+
+    struct api_restore stored = *restore;
+    stored.has_awaited = false;
+    stored.n_awaited = 0;
+    save_record(backup, API_RECORD_KIND_RESTORE,
+                (struct api_feature_record){ .key = STR(RESTORE_KEY), .restore = &stored });
+
+    struct image *old = image_take(backup, 0);
+    replace_tasks(backup, old, now_ms, &rng);
+    pause_updates(backup, now_ms);
+    forget_machines(backup, old);
+    image_unref(old);
+    adopt_machines(backup, present);
+}

@@ -1,0 +1,81 @@
+#include "core/volumes/restore.h"
+
+#include "core/store/feature_records.h"
+#include "core/store/volume_records.h"
+#include "core/thrift/job_key.h"
+#include "core/volumes/directories.h"
+
+static const struct api_restore *stored_restore(const struct store *s)
+{
+    const struct api_feature_record *r = store_record(s, API_RECORD_KIND_RESTORE, STR(RESTORE_KEY));
+    return r ? r->restore : NULL;
+}
+
+bool restore_is_rehearsal(const struct store *s)
+{
+    const struct api_restore *restore = stored_restore(s);
+    return restore && restore->rehearsal;
+}
+
+static struct str volume_name(const struct api_persistent_volume *v, struct arena *a)
+{
+    return arena_strf(a, "%s/%d", job_key_text(v->job, a).p, v->instance);
+}
+
+/* A job that has ended does not count, since `check --probe` leaves some on each new cluster. */
+static bool find_live_job(const struct job *j, void *found)
+{
+    bool is_live =
+        j->n_tasks > j->n_terminal || j->cron || j->active_update || job_is_stopped(j) || job_follows_agents(j);
+    if (is_live) *(const struct job **)found = j;
+    return !is_live;
+}
+
+struct str restore_obstacle(const struct store *s, struct arena *a)
+{
+    const struct job *live = NULL;
+    store_each_job(s, (struct str){ 0 }, find_live_job, (void *)&live);
+    if (live) return arena_strf(a, "This cluster has jobs, such as %.*s.", STR_ARG(live->text));
+
+    for (const struct api_persistent_volume *v = store_first_volume(s, VOLUMES_OF_CLUSTER, STR("")); v;
+         v = store_next_volume(s, VOLUMES_OF_CLUSTER, v))
+        if (volume_is_kept(v))
+            return arena_strf(a, "This cluster has volumes, such as that of %s.", volume_name(v, a).p);
+    return (struct str){ 0 };
+}
+
+struct str *restore_awaited(const struct store *s, uint32_t max, uint32_t *ret_n, struct arena *a)
+{
+    uint32_t n = 0, most = store_volume_count(s) + store_record_count(s, API_RECORD_KIND_SHARED_DIRECTORY);
+    struct str *names = ARENA_ARRAY(a, struct str, most < max ? most : max);
+    for (const struct api_persistent_volume *v = store_first_volume(s, VOLUMES_OF_CLUSTER, STR("")); v && n < max;
+         v = store_next_volume(s, VOLUMES_OF_CLUSTER, v))
+        if (v->lost && v == store_instance_volume(s, v->job, v->instance)) names[n++] = volume_name(v, a);
+    for (const struct api_shared_directory *d = NULL; n < max && (d = directory_next(s, d));)
+        if (d->lost) names[n++] = job_key_text(d->key, a);
+    *ret_n = n;
+    return names;
+}
+
+struct str restore_problem(const struct store *s, struct arena *a)
+{
+    uint32_t n;
+    const struct str *names = restore_awaited(s, 2, &n, a);
+    if (!n) return (struct str){ 0 };
+    return arena_strf(a, "The data of %s%s is not restored, and its tasks wait. See 'aurora volume list'.", names[0].p,
+                      n > 1 ? " and others" : "");
+}
+
+void cmd_get_restore(struct command *c)
+{
+    if (!command_ready(c)) return;
+    const struct store *s = c->s->store;
+    struct api_restore_result *result = ARENA_NEW(c->a, struct api_restore_result);
+    command_result(c)->restore_result = result;
+    result->obstacle = restore_obstacle(s, c->a);
+    if (!stored_restore(s)) return;
+
+    struct api_restore *restore = thrift_clone(&api_restore_desc, stored_restore(s), c->a);
+    THRIFT_SET(restore, awaited, restore_awaited(s, UINT32_MAX, &restore->n_awaited, c->a));
+    result->restore = restore;
+}

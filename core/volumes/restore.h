@@ -1,0 +1,22 @@
+/* What a cluster knows of the restore onto new machines that it began with (admin/server/backup/relocation.h). Data is
+ * *awaited* while the record of its volume or shared directory says `lost`. */
+#ifndef AURORA_CORE_VOLUMES_RESTORE_H
+#define AURORA_CORE_VOLUMES_RESTORE_H
+
+#include "core/sched/command.h"
+
+/* Of the only record of the kind RESTORE. */
+#define RESTORE_KEY "restore"
+
+bool restore_is_rehearsal(const struct store *s);
+/* Why such a restore must not replace this state; unset: it may. */
+struct str restore_obstacle(const struct store *s, struct arena *a);
+
+/* At most `max` names, as in Restore.awaited. */
+struct str *restore_awaited(const struct store *s, uint32_t max, uint32_t *ret_n, struct arena *a);
+/* The reason of the problem `data_awaited`; unset: nothing is awaited. */
+struct str restore_problem(const struct store *s, struct arena *a);
+
+void cmd_get_restore(struct command *c);
+
+#endif

@@ -1,0 +1,203 @@
+/* A scheduler that begins with a relocated backup, on virtual time. */
+#include "admin/server/backup/relocation.h"
+
+#include "core/store/volume_records.h"
+#include "core/thrift/job_options.h"
+#include "core/thrift/task_data.h"
+#include "test/lib/sched_rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define MINUTE INT64_C(60000)
+#define YEAR (MINUTE * 60 * 24 * 365)
+#define KEY "{'role':'role','environment':'prod','name':'job'}"
+#define TASK(command, more)                                                                                            \
+    "{'job':" KEY ",'resources':[{'numCpus':1},{'ramMb':1},{'diskMb':1}],"                                             \
+    "'executorConfig':{'name':'CommandExecutor','data':'" command "'}" more "}"
+#define JOB(task, more) "{'key':" KEY ",'instanceCount':1,'taskConfig':" task more "}"
+#define OPTION(key, value) ",'metadata':[{'key':'" key "','value':'" value "'}]"
+#define SERVICE ",'isService':true"
+#define EACH_MINUTE ",'cronSchedule':'* * * * *'"
+
+static int set_up(void **state)
+{
+    static struct executor_setting executor = { .name = { "CommandExecutor", 15 } };
+    struct sched_config config;
+    rig_defaults(&config);
+    config.executors = &executor;
+    config.n_executors = 1;
+    config.has_mesos_role = true;
+    config.mesos_role = STR("aurora");
+    *state = xcalloc(1, sizeof(struct rig));
+    rig_init(*state, &config);
+    return 0;
+}
+
+/* In the arguments, ' stands for ". */
+static const struct api_result *ask(struct rig *r, const char *method, const char *arguments)
+{
+    char *json = xstrndup(arguments, strlen(arguments));
+    for (char *c = json; (c = strchr(c, '\''));) *c = '"';
+    const struct api_response *response = rig_call_json(r, method, json);
+    free(json);
+    if (response->response_code != API_RESPONSE_CODE_OK) fail_msg("%s", rig_answer(r, response));
+    return response->result;
+}
+
+static const struct job *job_of(struct rig *r)
+{
+    return store_job(sched_store(r->s), &(struct api_job_key){ STR("role"), STR("prod"), STR("job") });
+}
+
+static void offer(struct rig *r, const char *agent)
+{
+    rig_offer(r, agent, 4, 1000, 1000, NULL);
+    rig_run(r, MINUTE / 2);
+}
+
+static void start(struct rig *r, const char *arguments)
+{
+    ask(r, "createJob", arguments);
+    offer(r, "old");
+    rig_status(r, "t0", RIG_RUNNING);
+    assert_string_equal(rig_tasks(r), "t0 RUNNING");
+}
+
+static void restore_a_year_later(struct rig *r, struct api_restore restore)
+{
+    struct store *backup = rig_copy_store(sched_store(r->s)), *empty = store_new();
+    struct api_save_framework_id framework = { .id = STR("new") };
+    assert_int_equal(store_apply(empty, &(struct api_op){ .save_framework_id = &framework }), 0);
+    struct image *present = image_open_all(empty, r->now_ms + r->clock_set_ms + YEAR);
+    relocate(backup, present, &restore);
+    assert_string_equal(store_framework_id(backup).p, "new");
+    assert_int_equal(store_table_size(backup, STORE_HOSTS) + store_table_size(backup, STORE_MAINTENANCE), 0);
+
+    rig_fail_over_to(r, backup, YEAR);
+    rig_lead(r);
+    r->launched = 0;
+    image_unref(present);
+    store_free(empty);
+    store_free(backup);
+}
+
+static void a_service_starts_on_a_machine_with_the_name_of_a_drained_one(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", SERVICE), "") "}");
+    ask(r, "drainHosts", "{'hosts':{'hostNames':['old']}}");
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "old");
+    assert_int_equal(r->launched, 1);
+    assert_int_equal(job_of(r)->n_tasks, 1);
+}
+
+static void a_job_follows_the_new_agents(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", SERVICE OPTION(OPTION_PER_AGENT, "true")), "") "}");
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "a");
+    offer(r, "b");
+    assert_int_equal(r->launched, 2);
+    assert_int_equal(job_of(r)->n_tasks, 2);
+}
+
+static void a_one_off_command_is_not_repeated(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", OPTION(OPTION_ONE_OFF, "60000")), "") "}");
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "new");
+    assert_int_equal(r->launched, 0);
+}
+
+static void a_killed_job_stays_away_and_is_no_obstacle(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", SERVICE), "") "}");
+    assert_non_null(ask(r, "getRestore", "{}")->restore_result->obstacle.p);
+    ask(r, "killTasks", "{'job':" KEY "}");
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "new");
+    assert_int_equal(r->launched, 0);
+    assert_null(ask(r, "getRestore", "{}")->restore_result->obstacle.p);
+}
+
+static void an_update_is_paused_and_keeps_its_instance(void **state)
+{
+    struct rig *r = *state;
+    start(r, "{'description':" JOB(TASK("v1", SERVICE), "") "}");
+    ask(r, "applyJob", "{'request':{'description':" JOB(TASK("v2", SERVICE), "") ",'settings':{'updateGroupSize':1}}}");
+    offer(r, "old");
+    assert_string_equal(rig_tasks(r), "t0 KILLING");
+
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "new");
+    assert_int_equal(r->launched, 1);
+    assert_int_equal(job_of(r)->active_update->update->summary->state->status,
+                     API_JOB_UPDATE_STATUS_ROLL_FORWARD_PAUSED);
+}
+
+static void cron_runs_wait_for_a_volume_that_only_the_repository_knows(void **state)
+{
+    struct rig *r = *state;
+    ask(r, "scheduleCronJob", "{'description':" JOB(TASK("v1", OPTION(OPTION_DATA_SIZE, "10")), EACH_MINUTE) "}");
+    struct str names[] = { STR("role/prod/job/0"), STR("role/prod/uploads") };
+    restore_a_year_later(r, (struct api_restore){ .has_awaited = true, .n_awaited = 2, .awaited = names });
+
+    /* They wait after a failover, and after a restore of that state too. */
+    rig_fail_over(r, MINUTE);
+    rig_lead(r);
+    restore_a_year_later(r, (struct api_restore){ 0 });
+    offer(r, "new");
+    rig_run(r, 3 * MINUTE);
+    assert_int_equal(job_of(r)->n_in[API_SCHEDULE_STATUS_PENDING], 1);
+    assert_int_equal(r->launched, 0);
+    assert_int_equal(store_volume_count(sched_store(r->s)), 1);
+
+    const struct api_restore *restore = ask(r, "getRestore", "{}")->restore_result->restore;
+    assert_int_equal(restore->n_awaited, 2);
+    for (int i = 0; i < 2; i++) assert_string_equal(restore->awaited[i].p, names[i].p);
+}
+
+static void a_rehearsal_starts_cron_runs_only_on_request(void **state)
+{
+    struct rig *r = *state;
+    ask(r, "scheduleCronJob", "{'description':" JOB(TASK("v1", ""), EACH_MINUTE) "}");
+    restore_a_year_later(r, (struct api_restore){ .has_rehearsal = true, .rehearsal = true });
+    rig_run(r, 3 * MINUTE);
+    assert_int_equal(job_of(r)->n_tasks, 0);
+    ask(r, "startCronJob", "{'job':" KEY "}");
+    offer(r, "new");
+    assert_int_equal(r->launched, 1);
+}
+
+static void only_valid_names_are_awaited(void **state)
+{
+    (void)state;
+    assert_true(relocation_name_valid(STR("a/b/c/2147483647")));
+    const char *invalid[] = { "", "a/b", "a/b/c/", "a//c", "a/b/c/-1", "a/b/c/2147483648", "a/b/c/0/0", "a/b/c d" };
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(*invalid); i++)
+        assert_false(relocation_name_valid(str_c(invalid[i])));
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, rig_tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_service_starts_on_a_machine_with_the_name_of_a_drained_one),
+        TEST(a_job_follows_the_new_agents),
+        TEST(a_one_off_command_is_not_repeated),
+        TEST(a_killed_job_stays_away_and_is_no_obstacle),
+        TEST(an_update_is_paused_and_keeps_its_instance),
+        TEST(cron_runs_wait_for_a_volume_that_only_the_repository_knows),
+        TEST(a_rehearsal_starts_cron_runs_only_on_request),
+        cmocka_unit_test(only_valid_names_are_awaited),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
