@@ -1,21 +1,18 @@
 #include "admin/server/certificates/lego.h"
 
 #include "admin/server/config/settings.h"
+#include "admin/server/process/child.h"
 #include "net/url.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
-#include <poll.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
-#include <uv.h>
 
-enum { TIME_LIMIT_SECS = 180, POLL_MS = 100, OUTPUT_BYTES = 16384, OPEN_DIRECTORIES = 8 };
+enum { TIME_LIMIT_SECS = 180, OPEN_DIRECTORIES = 8 };
 
 static struct lego_result not_started(const char *what, int error, struct arena *a)
 {
@@ -63,23 +60,8 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
 
 /* ---------------- the process ---------------- */
 
-/* Only what lego needs to reach and trust the CA. */
-static char **environment(struct arena *a)
-{
-    static const char *const kept[] = { "LEGO_CA_",     "SSL_CERT_", "HTTPS_PROXY=",
-                                        "https_proxy=", "NO_PROXY=", "no_proxy=" };
-    size_t n_all = 0, n = 0;
-    while (environ[n_all]) n_all++;
-
-    char **variables = ARENA_ARRAY(a, char *, n_all + 1);
-    for (size_t i = 0; i < n_all; i++)
-        for (size_t k = 0; k < sizeof(kept) / sizeof(*kept); k++)
-            if (str_has_prefix(str_c(environ[i]), kept[k])) variables[n++] = environ[i];
-    return variables;
-}
-
-/* posix_spawn() copies no page tables, unlike libuv's fork(), which would stall the loop. Returns 0 or an errno. */
-static int spawn_lego(const struct lego_order *order, const char *home, int output_fd, pid_t *ret, struct arena *a)
+/* Returns 0 or an errno. */
+static int start_lego(const struct lego_order *order, const char *home, struct child *lego, struct arena *a)
 {
     const char *argv[] = { "lego",
                            arena_strf(a, "--server=%s", order->directory).p,
@@ -93,53 +75,25 @@ static int spawn_lego(const struct lego_order *order, const char *home, int outp
                            "run",
                            NULL };
 
-    /* It inherits no descriptor, since it may outlive a leader that is killed. */
-    posix_spawn_file_actions_t actions;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&actions, output_fd, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, output_fd, STDERR_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-    int error = posix_spawnp(ret, argv[0], &actions, NULL, (char *const *)argv, environment(a));
-    posix_spawn_file_actions_destroy(&actions);
-    return error;
+    static const char *const none[] = { NULL }, *const inherited[] = { "LEGO_CA_", NULL };
+    return child_start(lego, argv, child_environment(none, inherited, a));
 }
 
-/* Keeps the end of the output. Returns false after the time limit, or when the order is cancelled. */
-static bool read_output(const struct lego_order *order, int fd, struct buf *out)
+static struct lego_result await_lego(const char *home, struct child *lego, struct arena *a)
 {
-    uint64_t deadline_ns = uv_hrtime() + TIME_LIMIT_SECS * UINT64_C(1000000000);
-    while (!*order->is_cancelled && uv_hrtime() < deadline_ns) {
-        if (poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, POLL_MS) <= 0) continue;
-
-        ssize_t n = read(fd, buf_reserve(out, OUTPUT_BYTES), OUTPUT_BYTES);
-        if (n == 0) return true;
-        if (n > 0) buf_commit(out, (size_t)n);
-        if (out->len > OUTPUT_BYTES) buf_consume(out, out->len - OUTPUT_BYTES);
-    }
-    return false;
-}
-
-static struct lego_result await_lego(const struct lego_order *order, const char *home, pid_t pid, int fd,
-                                     struct arena *a)
-{
-    struct buf output = { 0 }, chain = { 0 };
-    bool has_exited = read_output(order, fd, &output);
-    if (!has_exited) (void)kill(pid, SIGKILL);
-
-    int status = 0;
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) continue;
+    struct buf chain = { 0 };
+    bool has_succeeded = child_finish(lego);
 
     struct lego_result result = { .outcome = CERTIFICATE_REJECTED };
-    if (!has_exited)
+    if (lego->was_stopped)
         result.error = arena_strf(a, "The CA has not completed the order within %d seconds.", TIME_LIMIT_SECS);
-    else if (status != 0 || settings_read_file(arena_strf(a, "%s/certificates/host.crt", home).p, &chain, NULL) != 0)
-        result = lego_explain(buf_cstr(&output), a);
+    else if (!has_succeeded || settings_read_file(arena_strf(a, "%s/certificates/host.crt", home).p, &chain, NULL) != 0)
+        result = lego_explain(buf_cstr(&lego->messages), a);
     else
         result =
             (struct lego_result){ .outcome = CERTIFICATE_OBTAINED, .chain = arena_str(a, str_c(buf_cstr(&chain))) };
 
-    buf_release(&output);
+    buf_release(&lego->messages);
     buf_release(&chain);
     return result;
 }
@@ -150,19 +104,10 @@ static struct lego_result run_in(const struct lego_order *order, const char *hom
     if (!error) error = write_file(home, "request.pem", order->request, a);
     if (error) return not_started("write the files for lego", error, a);
 
-    int ends[2];
-    pid_t pid;
-    if (pipe2(ends, O_CLOEXEC) != 0) return not_started("run lego", errno, a);
-    error = spawn_lego(order, home, ends[1], &pid, a);
-    close(ends[1]);
-
-    struct lego_result result;
-    if (error)
-        result = not_started("run lego, which must be installed on every scheduler", error, a);
-    else
-        result = await_lego(order, home, pid, ends[0], a);
-    close(ends[0]);
-    return result;
+    struct child lego = { .is_cancelled = order->is_cancelled, .limit_secs = TIME_LIMIT_SECS };
+    error = start_lego(order, home, &lego, a);
+    if (error) return not_started("run lego, which must be installed on every scheduler", error, a);
+    return await_lego(home, &lego, a);
 }
 
 struct lego_result lego_run(const struct lego_order *order, struct arena *a)
