@@ -6,6 +6,7 @@
 #include "core/gate/surge.h"
 #include "core/maintenance/calendar.h"
 #include "core/maintenance/maintenance.h"
+#include "core/offsite/offsite.h"
 #include "core/operation/operation.h"
 #include "core/per_agent/per_agent.h"
 #include "core/placement/agents/absent_hosts.h"
@@ -84,6 +85,7 @@ const struct sched_feature *const sched_features[] = {
     &secret_watch_feature,
     &notices_feature,
     &certificates_feature,
+    &offsite_feature,
     &problems_feature,
     &agent_problems_feature,
     NULL,

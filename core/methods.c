@@ -6,6 +6,7 @@
 #include "core/edges/edges.h"
 #include "core/jobs/commands.h"
 #include "core/jobs/volume_commands.h"
+#include "core/offsite/offsite.h"
 #include "core/maintenance/maintenance.h"
 #include "core/placement/placement.h"
 #include "core/quota/quota.h"
@@ -72,7 +73,7 @@ const struct method method_table[] = {
     READS(GET_CLUSTER_STATUS, .for_all_users = true, .needs_leader = true, .role = "role", .optional = "role",
           .run = cmd_get_cluster_status),
     READS(LIST_VOLUMES, .for_all_users = true, .job = "job", .role = "role", .checks_arguments = true,
-          .run = cmd_list_volumes),
+          .run = cmd_list_volumes_with_copies),
     READS(GET_PINNED_INSTANCES, .for_all_users = true, .needs_leader = true, .run = cmd_get_pinned_instances),
     READS(GET_JOB_TRAFFIC, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_get_job_traffic),
     READS(PLAN_REBALANCE, .for_all_users = true, .needs_leader = true, .job = "job", .run = cmd_plan_rebalance),
@@ -100,9 +101,11 @@ const struct method method_table[] = {
     REMOVES(STOP_JOB, .urgent = true, .job = "job", .run = cmd_stop_job),
     WRITES(START_JOB, .job = "job", .run = cmd_start_job),
     REMOVES(FORGET_JOB, .job = "job", .run = cmd_forget_job),
-    WRITES(BACKUP_VOLUME, .job = "job", .optional = "instance shared stop live"),
-    READS(LIST_VOLUME_BACKUPS, .needs_leader = true, .job = "job", .optional = "instance shared"),
-    WRITES(RESTORE_VOLUME, .job = "job", .optional = "instance shared source sourceInstance stop description"),
+    WRITES(BACKUP_VOLUME, .job = "job", .optional = "instance shared stop live", .run = cmd_backup_volume),
+    READS(LIST_VOLUME_BACKUPS, .needs_leader = true, .job = "job", .optional = "instance shared",
+          .run = cmd_list_volume_backups),
+    WRITES(RESTORE_VOLUME, .job = "job", .optional = "instance shared source sourceInstance stop description",
+           .run = cmd_restore_volume),
     REMOVES(DELETE_VOLUME, .job = "job", .optional = "shared", .run = cmd_delete_volume),
     WRITES(EXPORT_VOLUME, .job = "job", .optional = "volumeId stop live shared", .run = cmd_export_volume),
     WRITES(IMPORT_VOLUME, .job = "job", .optional = "stop description shared", .run = cmd_import_volume),
@@ -132,7 +135,7 @@ const struct method method_table[] = {
     WRITES(SET_QUOTA, .role = "ownerRole", .run = cmd_set_quota),
     WRITES(FORCE_TASK_STATE, .run = cmd_force_task_state),
     WRITES(PERFORM_BACKUP),
-    WRITES(BACKUP_OFFSITE),
+    WRITES(BACKUP_OFFSITE, .run = cmd_backup_offsite),
     /* It hands out the whole state, so it is audited and closed to other origins, as a change is. */
     WRITES(DOWNLOAD_BACKUP),
     READS(LIST_BACKUPS),

@@ -23,12 +23,12 @@ MODULES = {
 # own folder may include all of them.
 SUBFOLDERS = {
     "core": ["base", "json", "thrift", "launch", "jobspec", "store", "sched", "tokens", "tasks", "record", "routes", "operation", "volumes", "placement", "quota", "traffic", "gate", "jobs", "sla", "cron",
-             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "release", "secrets", "certificates", "edges"],
+             "update", "restart", "transfer", "per_agent", "maintenance", "deploy", "status", "release", "secrets", "certificates", "edges", "offsite"],
     "log": ["paxos", "disk", "entry"],
     "mesos": ["names", "output", "transfer", "local/master", "local/agent/process", "local/agent", "local"],
     "admin": ["client/lib", "client/jobfile", "client/compose", "client/update", "client/job", "client/task",
               "client/operator", "client", "server/config", "server/process", "api/auth", "api/rpc", "api/events", "api/agents",
-              "api/dns", "server/cluster", "server/backup", "server/certificates", "tools", "api/http", "server"],
+              "api/dns", "server/cluster", "server/backup", "server/certificates", "api/http", "server/offsite", "tools", "server"],
 }
 # The same for the imports of the web interface.
 UI_FOLDERS = ["lib", "parts", "pages"]

@@ -1,6 +1,7 @@
 #include "admin/server/app.h"
 
 #include "admin/server/certificate_calls.h"
+#include "admin/server/offsite_runner.h"
 #include "admin/server/certificate_watch.h"
 #include "admin/server/certificates/issuer.h"
 #include "admin/server/notifications.h"
@@ -544,6 +545,7 @@ int app_start(struct app *a, uv_loop_t *loop, const struct flags *flags, struct 
     if (!err) err = ports_open_libprocess(a, err_text);
     if (!err) err = dns_port_open(a, err_text);
     if (!err) err = certificate_calls_open(a, err_text);
+    if (!err) err = offsite_runner_open(a, err_text);
     if (!err) err = open_snapshots(a, err_text);
     if (err) return err;
     a->certificate_watch = certificate_watch_new(a);

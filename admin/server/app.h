@@ -105,6 +105,7 @@ struct app {
     struct secret_files secrets;
     struct issuer *issuer; /* of the certificates of routes */
     struct proxies trusted_edges;
+    struct offsite_runner *offsite_runners;
     struct certificates certificates;
     struct certificate_watch *certificate_watch;
     struct trial_advice *trial_advice; /* NULL before the site opens, and while closing */

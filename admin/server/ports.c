@@ -5,6 +5,7 @@
 #include "admin/api/http/elsewhere.h"
 #include "admin/api/rpc/exchange.h"
 #include "admin/server/certificate_calls.h"
+#include "admin/server/offsite_runner.h"
 #include "admin/server/job_warnings.h"
 #include "admin/server/problem_watch.h"
 #include "admin/server/notifications.h"
@@ -317,6 +318,7 @@ static void open_site(struct app *a)
                               .quit = quit,
                               .confirm_failure = confirm_failure,
                               .report_transfer = report_transfer,
+                              .on_relay = offsite_runner_wake,
                               .arg = a };
     sc.allowed_hosts.names = flag_list(a->flags, FLAG_allowed_hosts, &sc.allowed_hosts.n);
     sc.allowed_hosts.own_name = a->settings->hostname;

@@ -3,6 +3,7 @@
 #include "admin/server/app.h"
 
 #include "admin/server/certificates/issuer.h"
+#include "admin/server/offsite_runner.h"
 #include "admin/server/process/logsink.h"
 #include "core/base/limits.h"
 #include "core/base/logline.h"
@@ -338,6 +339,7 @@ void steps_open(struct app *a)
                        [EFFECT_REVIVE] = to_driver,
                        [EFFECT_COORDINATOR] = to_coordinator,
                        [EFFECT_CERTIFICATE] = to_issuer,
+                       [EFFECT_OFFSITE] = offsite_runner_carry_out,
                        [EFFECT_SECRETS] = to_secret_files },
         .reply = ports_on_reply,
         .charge = ports_on_charge,

@@ -12,6 +12,8 @@ extern const struct sched_feature cron_feature;
 /* Fills in the times of the next runs, in ms since the epoch, and returns their number. */
 uint32_t cron_next_runs(const struct sched *s, struct str job, int64_t *times, uint32_t max);
 
+/* The zone of the job's schedule; NULL if the job names one that this scheduler does not have. */
+const struct zone *cron_zone_of(struct sched *s, const struct api_job_configuration *job);
 /* Why the job does not run at the times of its schedule; unset if it does. */
 struct str cron_zone_problem(struct sched *s, const struct api_job_configuration *job, struct arena *a);
 

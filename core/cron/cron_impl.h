@@ -49,10 +49,6 @@ void cron_job_remove(struct sched *s, struct cron_job *j);
 struct cron_job *cron_job_find(const struct sched *s, struct str job);
 void cron_count(struct sched *s, enum cron_counter c);
 
-/* job_zone.c */
-/* The zone of the job's schedule; NULL if the job names one that this scheduler does not have. */
-const struct zone *cron_zone_of(struct sched *s, const struct api_job_configuration *job);
-
 /* run.c */
 /* False if the template's tasks belong to another job. Aurora and earlier releases stored such templates. They do not
  * run, because their author's permission for that job was never checked. */

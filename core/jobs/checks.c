@@ -31,6 +31,14 @@ static void add_warnings(struct command *c, const struct validation *v)
     for (uint32_t i = 0; i < v->report.n_warnings; i++) command_warn(c, v->report.warnings[i].text);
 }
 
+static bool features_accept(struct command *c, const struct api_task_config *task)
+{
+    if (!storage_accept(c, task) || !data_accept(c, task)) return false;
+    for (const struct sched_feature *const *f = sched_features; *f; f++)
+        if ((*f)->accepts_config && !(*f)->accepts_config(c, task)) return false;
+    return true;
+}
+
 /* An update can create a job. One that exists stays manageable after its environment was disallowed. */
 bool task_accept(struct command *c, struct api_task_config *task, int32_t instance_count)
 {
@@ -42,7 +50,7 @@ bool task_accept(struct command *c, struct api_task_config *task, int32_t instan
     add_warnings(c, &v);
     docker_owner_keep(c, task);
     thrift_normalize(&api_task_config_desc, task, c->a);
-    return storage_accept(c, task) && data_accept(c, task);
+    return features_accept(c, task);
 }
 
 struct api_job_configuration *job_accept(struct command *c, const struct api_job_configuration *sent,
@@ -61,7 +69,7 @@ struct api_job_configuration *job_accept(struct command *c, const struct api_job
     add_warnings(c, &v);
     docker_owner_keep(c, job->task_config);
     thrift_normalize(&api_job_configuration_desc, job, c->a);
-    return storage_accept(c, job->task_config) && data_accept(c, job->task_config) ? job : NULL;
+    return features_accept(c, job->task_config) ? job : NULL;
 }
 
 struct config *config_accept(struct command *c, const struct api_task_config *task)

@@ -108,7 +108,7 @@ bool jobspec_check_task(const struct api_task_config *task, struct jobspec_repor
 {
     if (!check_per_agent(task, report) || !check_secrets(task, report) || !check_docker_owner(task, report))
         return false;
-    if (!check_routes(task, report)) return false;
+    if (!check_routes(task, report) || !check_backup(task, report)) return false;
     check_options(task, report);
     check_constraints(task, report);
     check_docker_parameters(task, report);

@@ -8,6 +8,7 @@
 #include "core/json/write.h"
 #include "core/thrift/command_task.h"
 #include "core/thrift/job_options.h"
+#include "core/thrift/task_backup.h"
 #include "core/thrift/task_data.h"
 
 /* The executor data of a task that only runs its image's entrypoint. An empty object would be a shell command. */
@@ -219,6 +220,8 @@ bool has_env_templates(const struct draft *d, const struct field *f);
 bool has_secret_env_files(const struct draft *d, const struct field *f);
 /* type_routes.c: for a task of any origin. */
 bool check_routes(const struct api_task_config *task, struct jobspec_report *r);
+/* type_backup.c: likewise. */
+bool check_backup(const struct api_task_config *task, struct jobspec_report *r);
 /* type_placement.c: whether `prefer` exports this entry. */
 bool metadata_is_preference(const struct api_metadata *m);
 /* type_secrets.c: whether `secrets` exports this entry, and whether a task with sorted metadata may name its

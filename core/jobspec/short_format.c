@@ -186,7 +186,7 @@ static void complete_lifecycle(struct draft *d, const struct node *object)
     else if (task->is_service && task_option(task, OPTION_RETRY_DELAY).p)
         report_warning(d->report, node_member(object, "retry_delay"),
                        "field \"retry_delay\" has no effect on a service");
-    if (!is_cron && task_option(task, OPTION_TIME_ZONE).p)
+    if (!is_cron && task_option(task, OPTION_TIME_ZONE).p && !task_option(task, OPTION_DATA_BACKUP).p)
         report_warning(d->report, node_member(object, "time_zone"),
                        "field \"time_zone\" has no effect without \"cron\"");
     if (!is_cron && d->job->has_cron_collision_policy) {

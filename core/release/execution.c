@@ -29,6 +29,12 @@ struct execution *execution_find(const struct sched *s, const struct api_job_key
     return NULL;
 }
 
+bool release_is_active_for(struct sched *s, const struct api_job_key *job)
+{
+    const struct api_application_member *member = member_find(s, job);
+    return member && execution_find(s, member->application);
+}
+
 uint32_t executions_count(const struct sched *s)
 {
     uint32_t n = 0;

@@ -138,6 +138,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "All instances of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} run on one agent or in one rack."
+      - alert: AuroraVolumeBackup
+        expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"volume_backup_failing|volume_backup_overdue"}[3m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A volume of {{ $labels.role }}/{{ $labels.environment }}/{{ $labels.job_name }} lacks a good off-site copy ({{ $labels.kind }})."
       - alert: AuroraVolumeProblem
         expr: max without (instance) (max_over_time(aurora_job_problem{kind=~"volume_nearly_full|volume_not_grown"}[3m])) > 0
         for: 5m
@@ -172,7 +178,7 @@ groups:
         annotations:
           summary: "The scheduler {{ $labels.host }} has the problem {{ $labels.kind }}. See `aurora status`."
       - alert: AuroraClusterProblem
-        expr: max without (instance) (max_over_time(aurora_problems{kind=~"data_awaited|scheduler_missing|backup_failing|backup_overdue|snapshot_failing|log_nearly_full|edge_behind|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
+        expr: max without (instance) (max_over_time(aurora_problems{kind=~"data_awaited|scheduler_missing|backup_failing|backup_overdue|offsite_failing|offsite_overdue|offsite_cleanup_failing|snapshot_failing|log_nearly_full|edge_behind|mesos_certificate|token_expiring|token_orphaned|notify_failing"}[3m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -138,6 +138,9 @@ TYPES: dict[str, tuple[str, Schema]] = {
     "routes": ("list", one_or_list(STRING, object_of(
         ["host"], host=STRING, path=STRING, port=STRING, redirect=STRING, timeout=WORD,
         certificate={"anyOf": [STRING, object_of(["secret"], secret=STRING)]}))),
+    "backup": ("boolean or object", {"anyOf": [BOOLEAN, object_of(
+        [], cron=STRING, time_limit=WORD, keep=object_of([], hours=INTEGER, days=INTEGER, weeks=INTEGER, months=INTEGER),
+        **{"while": STRING})]}),
     "files": ("object", by_name(FILE)),
     "sidecars": ("object", {}),
     "secrets": ("object", {"type": "object", "additionalProperties": STRING}),

@@ -176,8 +176,10 @@ static void note_effect(struct rig *r, const struct effect *e)
     case EFFECT_REVIVE:
         r->revives++;
         return;
-    case EFFECT_CERTIFICATE:
     case EFFECT_OFFSITE:
+        buf_adds(&r->trace, "run restic\n");
+        return;
+    case EFFECT_CERTIFICATE:
         buf_adds(&r->trace, "obtain a certificate\n");
         return;
     case EFFECT_SECRETS:

@@ -237,6 +237,19 @@ static enum auth_verdict check_grant(struct auth *a, const struct subject *who, 
     return i < needed.n ? deny(a, why) : AUTH_ALLOWED;
 }
 
+/* A restore from another job or directory reveals its data, as an export would. */
+static enum auth_verdict check_source(struct auth *a, const struct subject *who,
+                                      const struct api_restore_volume_args *restore, struct denial *why)
+{
+    if (!job_key_valid(restore->source) || job_key_eq(restore->source, restore->job)) return AUTH_ALLOWED;
+
+    const struct method *m = &method_table[API_METHOD_EXPORT_VOLUME];
+    struct api_export_volume_args args = { .job = restore->source };
+    THRIFT_SET(&args, shared, restore->shared);
+    struct api_job_key scope = method_scope(m, &args);
+    return may_call(a, who, m, scope) ? AUTH_ALLOWED : deny_call(a, who, m, scope, why);
+}
+
 enum auth_verdict auth_call(struct auth *a, struct str user, const struct method *m, const void *args,
                             struct denial *why)
 {
@@ -253,6 +266,7 @@ enum auth_verdict auth_call(struct auth *a, struct str user, const struct method
 
     struct api_job_key scope = method_scope(m, args);
     if (!may_call(a, &who, m, scope) && !is_implied_drain(&who, m, args)) return deny_call(a, &who, m, scope, why);
+    if (method_id(m) == API_METHOD_RESTORE_VOLUME) return check_source(a, &who, args, why);
     if (method_id(m) != API_METHOD_CREATE_TOKEN) return AUTH_ALLOWED;
 
     const struct api_create_token_args *token = args;

@@ -2,6 +2,7 @@
  * archive in memory, and reads none of them. The core decides everything else. */
 #include "admin/api/http/endpoints.h"
 
+#include "admin/api/http/relay.h"
 #include "admin/api/rpc/origin.h"
 #include "core/base/limits.h"
 #include "core/transfer/transfer.h"
@@ -72,6 +73,14 @@ static bool accept_piece(struct relay *r)
     return true;
 }
 
+static struct buf take_piece(struct relay *r)
+{
+    struct buf piece = r->pieces[0];
+    memmove(r->pieces, r->pieces + 1, --r->n_pieces * sizeof(piece));
+    r->sides[SIDE_RECEIVER].offset += (int64_t)piece.len;
+    return piece;
+}
+
 static bool deliver_piece(struct relay *r)
 {
     struct relay_side *receiver = &r->sides[SIDE_RECEIVER];
@@ -81,9 +90,7 @@ static bool deliver_piece(struct relay *r)
         return false;
     }
 
-    struct buf piece = r->pieces[0];
-    memmove(r->pieces, r->pieces + 1, --r->n_pieces * sizeof(piece));
-    receiver->offset += (int64_t)piece.len;
+    struct buf piece = take_piece(r);
     http_respond_buf(take_request(receiver), RELAY_OK, TYPE_BYTES, NULL, 0, &piece);
     buf_release(&piece);
     return true;
@@ -207,16 +214,14 @@ static void serve_side(struct page *p, const struct api_volume_transfer *t, enum
     }
 
     if (action == ACTION_DONE) {
-        r->is_sent = true;
         report.kind = REPORT_DONE;
         report.text = p->request->body;
         report.stream_sum = page_number(p, "sum", 0, INT64_MAX);
         report.files_sum = page_number(p, "files", 0, INT64_MAX);
     }
-    report.bytes = r->sides[SIDE_RECEIVER].offset;
     report.expected_bytes = page_number(p, "expected", 0, INT64_MAX);
-    report.is_delivered = r->is_sent && !r->n_pieces;
-    s->c.report_transfer(&report, s->c.arg);
+    if (t->offsite) s->c.on_relay(s->c.arg);
+    relay_report(s, report);
 
     struct relay_side *side = &r->sides[which];
     side->x.free = keep_exchange;
@@ -240,7 +245,7 @@ void page_transfer(struct page *p)
         sandbox_refuse(p->request, 403, "Web pages of other origins may not transfer volumes");
     else if (needs_login && !p->user.p)
         gate_ask_login(p->site->gate, p->request, "Authentication required.\n");
-    else if (!t || !transfer_side_is_client(t, side))
+    else if (!t || t->offsite || !transfer_side_is_client(t, side))
         sandbox_refuse(p->request, 404, "There is no such export or import");
     else if (needs_login && !str_eq(p->user, t->user))
         sandbox_refuse(p->request, 403, "Another user has begun this transfer");
@@ -264,4 +269,35 @@ void page_task_transfer(struct page *p)
     else
         exchange_reply_text(p->request, 404, "Not Found\n");
     arena_release(&a);
+}
+
+/* ---------------- the leader's own side ---------------- */
+
+enum relay_status relay_get(struct site *s, struct str id, struct buf *piece)
+{
+    struct relay *r = relay_of(s, id);
+    if (!r->n_pieces) return r->is_sent ? RELAY_EOF : RELAY_RETRY;
+    *piece = take_piece(r);
+    (void)accept_piece(r);
+    return RELAY_OK;
+}
+
+enum relay_status relay_put(struct site *s, struct str id, struct buf *piece)
+{
+    struct relay *r = relay_of(s, id);
+    if (r->n_pieces == QUEUED_PIECES) return RELAY_RETRY;
+    r->pieces[r->n_pieces++] = *piece;
+    *piece = (struct buf){ 0 };
+    (void)deliver_piece(r);
+    return RELAY_OK;
+}
+
+void relay_report(struct site *s, struct transfer_report report)
+{
+    struct relay *r = relay_of(s, report.id);
+    if (report.kind == REPORT_DONE) r->is_sent = true;
+    report.bytes = r->sides[SIDE_RECEIVER].offset;
+    report.is_delivered = r->is_sent && !r->n_pieces;
+    s->c.report_transfer(&report, s->c.arg);
+    (void)deliver_piece(r);
 }

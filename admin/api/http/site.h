@@ -59,6 +59,8 @@ struct site_config {
     void (*confirm_failure)(void *arg);
     /* Steps an EV_TRANSFER. */
     void (*report_transfer)(const struct transfer_report *r, void *arg);
+    /* The task of an off-site transfer has made a request: admin/api/http/relay.h. */
+    void (*on_relay)(void *arg);
     void *arg;
 };
 

@@ -1,0 +1,95 @@
+#include "admin/server/config/offsite_file.h"
+
+#include "admin/server/config/settings.h"
+#include "core/base/endian.h"
+#include "core/base/err.h"
+
+#include <openssl/sha.h>
+
+struct str offsite_file_value(const struct offsite_file *f, const char *name)
+{
+    for (uint32_t i = 0; i < f->variables.n; i++)
+        if (str_eq(f->variables.v[i].name, str_c(name))) return f->variables.v[i].value;
+    return (struct str){ 0 };
+}
+
+static const char *check_variables(const struct offsite_file *f, struct arena *a)
+{
+    static const char *const elsewhere[] = { "RESTIC_REPOSITORY_FILE", "RESTIC_PASSWORD_FILE",
+                                             "RESTIC_PASSWORD_COMMAND" };
+    for (size_t i = 0; i < sizeof(elsewhere) / sizeof(*elsewhere); i++)
+        if (offsite_file_value(f, elsewhere[i]).n)
+            return arena_strf(a, "it must not set %s, because a restore has only this file", elsewhere[i]).p;
+
+    struct str repository = offsite_file_value(f, "RESTIC_REPOSITORY");
+    if (!repository.n) return "it must set RESTIC_REPOSITORY";
+    if (!offsite_file_value(f, "RESTIC_PASSWORD").n) return "it must set RESTIC_PASSWORD";
+
+    /* A forgotten "s3:" would otherwise make a directory on this machine. */
+    if (repository.p[0] != '/' && !memchr(repository.p, ':', repository.n))
+        return "RESTIC_REPOSITORY must start with its kind, such as s3: or rest:, or be an absolute path";
+
+    /* Without keys, restic would ask the cloud's metadata service. */
+    bool has_keys = offsite_file_value(f, "AWS_ACCESS_KEY_ID").n && offsite_file_value(f, "AWS_SECRET_ACCESS_KEY").n;
+    if (str_has_prefix(repository, "s3:") && !has_keys)
+        return "with s3:, it must set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+    return NULL;
+}
+
+/* Neither a new login nor a final slash makes another location. */
+static void find_location(struct offsite_file *f, struct arena *a)
+{
+    struct str url = arena_str(a, offsite_file_value(f, "RESTIC_REPOSITORY"));
+    const char *slashes = strstr(url.p, "//"), *at = slashes ? strrchr(slashes, '@') : NULL;
+    if (at) {
+        f->login = (struct str){ slashes + 2, (uint32_t)(at - slashes - 2) };
+        url = arena_strf(a, "%.*s%s", (int)(f->login.p - url.p), url.p, at + 1);
+    }
+    while (url.n && url.p[url.n - 1] == '/') url.n--;
+
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    SHA256((const uint8_t *)url.p, url.n, digest);
+    f->location = arena_strf(a, "%016llx", (unsigned long long)get_be64(digest));
+}
+
+const char *offsite_file_read(const char *path, struct offsite_file *ret, struct arena *a)
+{
+    struct buf text = { 0 };
+    *ret = (struct offsite_file){ 0 };
+    int err = settings_read_file(path, &text, NULL);
+    if (!err) ret->variables = env_file_parse((struct str){ buf_cstr(&text), (uint32_t)text.len }, NULL, a);
+    buf_release(&text);
+    if (err == ERR_NOT_FOUND) return "it does not exist";
+    if (err == ERR_TOO_BIG) return "it is too large";
+    if (err) return "it cannot be read";
+    if (ret->variables.problem) return arena_strf(a, "line %u: %s", ret->variables.line, ret->variables.problem).p;
+
+    const char *problem = check_variables(ret, a);
+    if (!problem) find_location(ret, a);
+    return problem;
+}
+
+static void mask_value(struct str text, struct str secret)
+{
+    const char *end = text.p + text.n;
+    for (char *at = (char *)text.p; secret.n && (at = memmem(at, (size_t)(end - at), secret.p, secret.n));
+         at += secret.n)
+        memset(at, '*', secret.n);
+}
+
+struct str offsite_file_mask(const struct offsite_file *f, struct str text, struct arena *a)
+{
+    static const char *const words[] = { "PASS", "SECRET", "KEY", "TOKEN", "SAS" };
+    struct str password = f->login;
+    text = arena_str(a, text);
+    if (password.n) (void)str_cut(&password, ':');
+    mask_value(text, password);
+
+    /* Go's error about a URL quotes a password with a slash only up to there. */
+    if (password.n) mask_value(text, (struct str){ password.p, (uint32_t)strcspn(password.p, "/?#@") });
+
+    for (const struct env_variable *v = f->variables.v; v < f->variables.v + f->variables.n; v++)
+        for (size_t i = 0; i < sizeof(words) / sizeof(*words); i++)
+            if (memmem(v->name.p, v->name.n, words[i], strlen(words[i]))) mask_value(text, v->value);
+    return text;
+}

@@ -1,0 +1,117 @@
+#include "admin/server/offsite/layout.h"
+
+#include "build_info.h"
+#include "core/base/limits.h"
+#include "core/json/tree.h"
+#include "core/thrift/job_key.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define FORMAT "1"
+
+enum { ID_DIGITS = 64 };
+
+/* ---------------- writing ---------------- */
+
+/* The name has no directory, which some versions of restic reject. No key has a plus sign. */
+const char *layout_path(struct str item, struct arena *a)
+{
+    char *path = (char *)arena_strf(a, "/%s.tar", item.p).p;
+    for (char *slash; (slash = strchr(path + 1, '/'));) *slash = '+';
+    return path;
+}
+
+static const char *tag(const char *name, struct str value, struct arena *a)
+{
+    if (!value.p) return "";
+    char *text = (char *)arena_strf(a, ",%s=%.*s", name, STR_ARG(value)).p;
+    for (char *comma; (comma = strchr(text + 1, ','));) *comma = '_';
+    return text;
+}
+
+const char *layout_tags(const struct offsite_work *w, struct arena *a)
+{
+    const char *item = tag("item", w->item, a), *job = tag("job", w->job, a);
+    const char *cluster = tag("cluster", w->cluster, a), *series = tag("series", w->series, a);
+    return arena_strf(a, "aurora=" FORMAT "%s%s%s%s", item, job, cluster, series).p;
+}
+
+const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a)
+{
+    return arena_strf(a, "jobs=%u,release=%s%s", n_jobs, BUILD_VERSION, tag("name", cluster_name, a)).p;
+}
+
+/* ---------------- reading ---------------- */
+
+/* Both return "" for what is missing. */
+static struct str string_of(const struct node *object, const char *name, struct arena *a)
+{
+    const struct node *n = node_member(object, name);
+    return n && n->string.p ? arena_str(a, n->string) : STR("");
+}
+
+static struct str tag_of(const struct node *snapshot, const char *name, struct arena *a)
+{
+    const struct node *tags = node_member(snapshot, "tags");
+    for (const struct node *n = tags ? tags->first : NULL; n; n = n->next) {
+        struct str value = n->string;
+        if (value.n && str_eq(str_cut(&value, '='), str_c(name))) return arena_str(a, value);
+    }
+    return STR("");
+}
+
+/* RFC 3339 */
+static bool read_time(const char *text, int64_t *ret_ms)
+{
+    struct tm t = { 0 }, zone = { 0 };
+    char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &t);
+    double fraction = rest && *rest == '.' ? strtod(rest, &rest) : 0;
+    if (!rest || fraction > 1 || !strptime(rest, "%z", &zone)) return false;
+    *ret_ms = ((int64_t)timegm(&t) - zone.tm_gmtoff) * 1000 + (int64_t)(fraction * 1000);
+    return true;
+}
+
+static bool read_copy(const struct node *snapshot, struct api_offsite_copy *ret, struct arena *a)
+{
+    *ret = (struct api_offsite_copy){ .id = string_of(snapshot, "id", a),
+                                      .cluster_id = tag_of(snapshot, "cluster", a),
+                                      .series = tag_of(snapshot, "series", a),
+                                      .has_time_ms = true,
+                                      .has_bytes = true };
+    int64_t number;
+    if (text_parse_i64(tag_of(snapshot, "bytes", a), &number) && number > 0) ret->bytes = number;
+
+    struct str item = tag_of(snapshot, "item", a);
+    bool has_number = str_has_prefix(item, "volume/") && text_parse_i64(str_c(strrchr(item.p, '/') + 1), &number);
+    if (has_number && number >= 0 && number <= INT32_MAX) THRIFT_SET(ret, instance, (int32_t)number);
+
+    if (!str_eq(tag_of(snapshot, "aurora", a), STR(FORMAT))) return false;
+    if (ret->id.n != ID_DIGITS || strspn(ret->id.p, "0123456789abcdef") != ID_DIGITS) return false;
+    return read_time(string_of(snapshot, "time", a).p, &ret->time_ms);
+}
+
+static int newest_first(const void *x, const void *y)
+{
+    const struct api_offsite_copy *a = x, *b = y;
+    return (a->time_ms < b->time_ms) - (a->time_ms > b->time_ms);
+}
+
+bool layout_read_copies(struct str json, struct api_offsite_copies *ret, struct arena *a)
+{
+    const char *at, *why;
+    struct arena tree = { .max_bytes = 4 * (size_t)LIMIT_OFFSITE_LIST_BYTES };
+    const struct node *list = node_parse(json, &tree, &at, &why);
+    bool is_list = list && (list->kind == NODE_ARRAY || list->kind == NODE_NULL);
+
+    *ret = (struct api_offsite_copies){ 0 };
+    THRIFT_SET(ret, copies, ARENA_ARRAY(a, struct api_offsite_copy, node_count(list) + 1));
+    for (const struct node *n = is_list ? list->first : NULL; n; n = n->next)
+        if (read_copy(n, &ret->copies[ret->n_copies], a)) ret->n_copies++;
+    arena_release(&tree);
+
+    qsort(ret->copies, ret->n_copies, sizeof(*ret->copies), newest_first);
+    THRIFT_SET(ret, truncated, ret->n_copies > LIMIT_OFFSITE_COPIES);
+    if (ret->truncated) ret->n_copies = LIMIT_OFFSITE_COPIES;
+    return is_list;
+}

@@ -1,0 +1,17 @@
+/* How copies are named and tagged in the repository. Every later release must read this format, which
+ * docs/reference/offsite.md describes. */
+#ifndef AURORA_ADMIN_SERVER_OFFSITE_LAYOUT_H
+#define AURORA_ADMIN_SERVER_OFFSITE_LAYOUT_H
+
+#include "core/offsite/offsite.h"
+
+/* The path of the only file in a copy of the item. */
+const char *layout_path(struct str item, struct arena *a);
+/* The format's tag and the work's, between commas. */
+const char *layout_tags(const struct offsite_work *w, struct arena *a);
+/* The further tags of the state. */
+const char *layout_state_tags(struct str cluster_name, uint32_t n_jobs, struct arena *a);
+/* Reads the output of `restic snapshots --json`, and skips what is no copy. False if it is malformed. */
+bool layout_read_copies(struct str json, struct api_offsite_copies *ret, struct arena *a);
+
+#endif

@@ -1,0 +1,115 @@
+#include "admin/server/offsite/restic.h"
+
+#include "core/base/limits.h"
+#include "core/json/tree.h"
+
+#include <stdlib.h>
+#include <sys/wait.h>
+
+#define LOCKED "already locked"
+
+enum { READ_BYTES = 65536 };
+
+char **restic_environment(const struct offsite_file *f, struct arena *a)
+{
+    const char **own = ARENA_ARRAY(a, const char *, f->variables.n + 3), **next = own;
+    for (const struct env_variable *v = f->variables.v; v < f->variables.v + f->variables.n; v++)
+        *next++ = arena_strf(a, "%.*s=%.*s", STR_ARG(v->name), STR_ARG(v->value)).p;
+
+    /* restic's memory grows with its threads. */
+    *next++ = "GOMAXPROCS=2";
+    const char *cache = getenv("CACHE_DIRECTORY");
+    if (cache) *next = arena_strf(a, "RESTIC_CACHE_DIR=%s/restic", cache).p;
+    return child_environment(own, RESTIC_ARGS("PATH=", "HOME=", "TMPDIR="), a);
+}
+
+bool restic_start(struct restic *r, enum child_data data, const char *const *args)
+{
+    size_t n = 0;
+    while (args[n]) n++;
+    const char **argv = ARENA_ARRAY(r->arena, const char *, n + 4), **next = argv;
+    *next++ = "restic";
+    *next++ = "--quiet";
+    if (!getenv("CACHE_DIRECTORY") && !offsite_file_value(&r->file, "RESTIC_CACHE_DIR").n) *next++ = "--no-cache";
+    while (*args) *next++ = *args++;
+
+    r->child = (struct child){ .data = data, .is_cancelled = r->is_cancelled };
+    r->messages = STR("");
+    r->error = (struct str){ 0 };
+    int error = child_start(&r->child, argv, restic_environment(&r->file, r->arena));
+    if (error) r->error = arena_strf(r->arena, "cannot run restic, which every scheduler needs: %s", strerror(error));
+    return !error;
+}
+
+/* ---------------- errors ---------------- */
+
+/* With --json, restic 0.18 writes errors as objects. Other objects yield "". */
+static struct str plain_line(struct str line, struct arena *a)
+{
+    const char *at, *why;
+    const struct node *object = str_has_prefix(line, "{") ? node_parse(line, a, &at, &why) : NULL;
+    if (!object) return arena_str(a, line);
+
+    const struct node *message = node_member(object, "message");
+    struct str text = message && message->string.p ? message->string : STR("");
+    return arena_str(a, str_cut(&text, '\n'));
+}
+
+/* The first fatal error, or else the last retry, or else the first line: a stack trace may follow. */
+static struct str telling_line(struct str messages, struct arena *a)
+{
+    struct str best = STR("");
+    while (messages.n) {
+        struct str line = plain_line(str_trim(str_cut(&messages, '\n')), a);
+        if (strstr(line.p, "signal interrupt") || strstr(line.p, "context canceled")) continue;
+        if (str_has_prefix(line, "Fatal: ")) return str_c(line.p + strlen("Fatal: "));
+        if (strstr(line.p, "is " LOCKED)) return line;
+        if (!best.n || strstr(line.p, "retrying")) best = line;
+    }
+    return best;
+}
+
+static struct str explain(const struct restic *r)
+{
+    struct str line = offsite_file_mask(&r->file, telling_line(r->messages, r->arena), r->arena);
+    for (uint32_t i = 0; i < line.n; i++)
+        if (line.p[i] < ' ' || line.p[i] > '~') ((char *)line.p)[i] = '?';
+
+    int status = r->child.status;
+    if (!r->child.was_stopped && WIFSIGNALED(status))
+        return arena_strf(r->arena, "restic was killed by signal %d", WTERMSIG(status));
+    if (line.n) return arena_strf(r->arena, "restic: %s", line.p);
+    if (r->child.was_stopped) return STR("");
+    return arena_strf(r->arena, "restic has exited with status %d", WEXITSTATUS(status));
+}
+
+bool restic_finish(struct restic *r)
+{
+    bool ok = child_finish(&r->child);
+    r->messages = arena_str(r->arena, str_c(buf_cstr(&r->child.messages)));
+    buf_release(&r->child.messages);
+    if (!ok) r->error = explain(r);
+    return ok;
+}
+
+/* ---------------- whole commands ---------------- */
+
+static bool run_once(struct restic *r, const char *const *args, struct buf *out)
+{
+    buf_reset(out);
+    if (!restic_start(r, CHILD_WRITES_DATA, args)) return false;
+    while (out->len <= LIMIT_OFFSITE_LIST_BYTES && child_read(&r->child, out, READ_BYTES)) continue;
+    if (out->len <= LIMIT_OFFSITE_LIST_BYTES) return restic_finish(r);
+
+    child_stop(&r->child);
+    (void)restic_finish(r);
+    r->error = STR("restic's output is too large");
+    return false;
+}
+
+/* `unlock` leaves the lock of a process that may be alive, which may be another cluster's. */
+bool restic_run(struct restic *r, const char *const *args, struct buf *out)
+{
+    if (run_once(r, args, out)) return true;
+    return strstr(r->messages.p, LOCKED) && run_once(r, RESTIC_ARGS("unlock"), out) && run_once(r, args, out);
+}

@@ -1,0 +1,22 @@
+/* What the thread of one offsite_work does. */
+#ifndef AURORA_ADMIN_SERVER_OFFSITE_TASKS_H
+#define AURORA_ADMIN_SERVER_OFFSITE_TASKS_H
+
+#include "admin/server/config/flags.h"
+#include "admin/server/offsite/handover.h"
+#include "core/offsite/offsite.h"
+
+struct offsite_run {
+    const struct offsite_work *work;
+    const struct flags *flags;
+    const char *backup_name, *state_tags; /* for OFFSITE_COPY_STATE */
+    struct handover handover;             /* for a transfer */
+    atomic_bool is_cancelled;
+    struct offsite_result result;
+    struct arena arena;
+};
+
+/* Blocks until the result is complete. */
+void offsite_perform(struct offsite_run *run);
+
+#endif

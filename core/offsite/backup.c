@@ -1,0 +1,291 @@
+/* One backup: when it is due, the check of the repository, the copy, and its outcome. */
+#include "core/offsite/offsite_impl.h"
+
+#include "core/base/logline.h"
+#include "core/base/uuid.h"
+#include "core/record/record.h"
+#include "core/release/release.h"
+
+#include <assert.h>
+
+#define OPEN_LIMIT_MS (2 * MINUTE_MS)
+#define OBSTACLE_POLL_MS INT64_C(5000)
+#define REQUEST_PATIENCE_MS (10 * MINUTE_MS)
+#define STOP_WINDOW_MS (4 * HOUR_MS)
+
+static struct lane *lane_of(struct sched *s, const struct item *it)
+{
+    return &s->offsite->lanes[it->api->job ? LANE_DATA : LANE_STATE];
+}
+
+struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode)
+{
+    struct transfer_request r = { .kind = API_TRANSFER_KIND_EXPORT,
+                                  .job = it->api->job,
+                                  .instance = it->instance,
+                                  .access = ACCESS_IDLE,
+                                  .user = STR("the scheduler"),
+                                  .is_offsite = true };
+    if (mode == API_BACKUP_MODE_STOPPED) r.access = ACCESS_STOP;
+    if (mode == API_BACKUP_MODE_RUNNING) r.access = ACCESS_LIVE;
+    return r;
+}
+
+void offsite_request(struct sched *s, struct item *it, enum api_backup_mode mode)
+{
+    THRIFT_SET(&it->stored, request, mode);
+    THRIFT_SET(&it->stored, requested_ms, s->wall_ms);
+}
+
+static void note_failure(struct sched *s, struct item *it, struct str why)
+{
+    struct api_stored_offsite_item *r = &it->stored;
+    if (!it->api->error.p) THRIFT_SET(r, failing_since_ms, s->wall_ms);
+    if (r->failures < INT32_MAX) THRIFT_SET(r, failures, r->failures + 1);
+    THRIFT_SET(r, failed_ms, s->wall_ms);
+    r->is_running = false;
+
+    if (why.n && why.p[why.n - 1] == '.') why.n--;
+    it->api->error = arena_str(&s->step.scratch, utf8_cut(why, LIMIT_OFFSITE_ERROR_BYTES));
+    stat_add(s->offsite->failures, 1);
+    logline(LOG_WARN, "offsite-backup-failed", "item=%s why=%s", it->key.p, log_value(why).text);
+}
+
+/* ---------------- when it is due ---------------- */
+
+/* Only the result of a successful run is copied: a later run may have overwritten a part of it. */
+static int64_t due_after_run_ms(const struct sched *s, struct item *it)
+{
+    const struct api_stored_run *run = run_last_completed(it->runs);
+    if (!run || state_after_run(run->outcome) != API_JOB_STATE_SUCCEEDED) return NEVER;
+    if (run->finished_ms <= it->stored.served_ms) return NEVER;
+
+    if (!it->stored.uncopied_run_ms) THRIFT_SET(&it->stored, uncopied_run_ms, s->wall_ms);
+    return run_in_progress(it->runs) ? NEVER : run->finished_ms;
+}
+
+static int64_t scheduled_ms(const struct sched *s, struct item *it)
+{
+    if (it->runs) return due_after_run_ms(s, it);
+
+    /* The first copy of the state is made immediately. It shows whether the repository works. */
+    if (!it->api->job && !it->api->copy_id.p) return 0;
+    return offsite_next_time(it, it->stored.served_ms);
+}
+
+static int64_t retry_ms(const struct item *it)
+{
+    enum { DOUBLINGS = 5 };
+    if (it->stored.failures <= 0) return 0;
+    int doublings = it->stored.failures > DOUBLINGS ? DOUBLINGS : it->stored.failures - 1;
+    return it->stored.failed_ms + (MINUTE_MS << doublings);
+}
+
+/* Unset: the backup could begin now. */
+static struct str find_obstacle(struct sched *s, const struct item *it, enum api_backup_mode mode)
+{
+    if (!it->api->job) return (struct str){ 0 };
+    if (!it->series.p) return STR("its data is gone");
+    if (!s->connected) return STR("the scheduler is not connected to Mesos");
+
+    /* The stop of a database would fail the migration or the update of another job. */
+    if (mode == API_BACKUP_MODE_STOPPED && release_is_active_for(s, it->api->job))
+        return STR("a release of its application is in progress");
+
+    struct transfer_refusal refusal;
+    struct transfer_request request = offsite_export_of(it, mode);
+    return transfer_is_possible(s, &request, &refusal) ? (struct str){ 0 } : refusal.why;
+}
+
+static int64_t review_request(struct sched *s, struct item *it)
+{
+    /* A user waits, so it goes before all that is scheduled. */
+    struct str obstacle = find_obstacle(s, it, it->stored.request);
+    if (!obstacle.p) return 0;
+
+    if (s->wall_ms - it->stored.requested_ms > REQUEST_PATIENCE_MS) {
+        it->stored.has_request = false;
+        note_failure(s, it, obstacle);
+    }
+    return s->wall_ms + OBSTACLE_POLL_MS;
+}
+
+/* The user has chosen the hour of the outage, so a stop that is much too late is left out. */
+static void skip_late_stop(struct sched *s, struct item *it)
+{
+    int64_t due_ms = scheduled_ms(s, it);
+    if (it->policy.mode != API_BACKUP_MODE_STOPPED || due_ms > s->wall_ms - STOP_WINDOW_MS) return;
+    it->stored.served_ms = s->wall_ms - STOP_WINDOW_MS;
+
+    /* Keep the reason of an attempt that was made for this time. */
+    if (it->api->error.p && it->stored.failed_ms >= due_ms) return;
+
+    struct str why = find_obstacle(s, it, it->policy.mode);
+    if (!why.p) why = STR("other backups were in progress, or no scheduler was leading");
+    note_failure(s, it, arena_strf(&s->step.scratch, "it could not begin within 4 hours: %.*s", STR_ARG(why)));
+}
+
+int64_t offsite_review_backup(struct sched *s, struct item *it)
+{
+    const struct lane *lane = lane_of(s, it);
+    if (lane->work && str_eq(lane->work->item, it->key)) return NEVER;
+
+    /* A copy of the state shows its own backup as running, so after a restore that is no failure. */
+    if (it->stored.is_running && !it->api->job) {
+        it->stored.is_running = false;
+        offsite_request(s, it, it->policy.mode);
+    }
+    if (it->stored.is_running) note_failure(s, it, STR("the scheduler has restarted, or another one has taken over"));
+    if (it->stored.has_request) return review_request(s, it);
+
+    skip_late_stop(s, it);
+    int64_t due_ms = scheduled_ms(s, it);
+    if (due_ms < retry_ms(it)) due_ms = retry_ms(it);
+    if (due_ms <= s->wall_ms && find_obstacle(s, it, it->policy.mode).p) return s->wall_ms + OBSTACLE_POLL_MS;
+    return due_ms;
+}
+
+/* ---------------- the outcome ---------------- */
+
+/* A restore needs a state that knows the data's job, so the first copy of a series does not wait for the full hour. */
+static void copy_state_soon(struct sched *s)
+{
+    struct item state = offsite_item(s, NULL, 0);
+    offsite_request(s, &state, state.policy.mode);
+    offsite_save_item(s, &state);
+}
+
+static void note_success(struct sched *s, struct item *it, const struct lane *lane, const struct offsite_result *result)
+{
+    struct api_stored_offsite_item *r = &it->stored;
+    bool begins_series = !str_eq(r->series, lane->work->series);
+    if (begins_series && it->api->job) copy_state_soon(s);
+
+    r->is_running = false;
+    r->failures = 0;
+    r->uncopied_run_ms = 0;
+    r->series = lane->work->series;
+    r->repository_id = offsite_repository(s)->id;
+    THRIFT_SET(r, needs_retention, !begins_series);
+    THRIFT_SET(r, served_ms, lane->began_ms);
+
+    /* The times that have passed during a stop cause no further one, or the instance might never run. */
+    if (lane->mode == API_BACKUP_MODE_STOPPED) r->served_ms = s->wall_ms;
+
+    it->api->error = (struct str){ 0 };
+    it->api->copy_id = result->copy_id;
+    THRIFT_SET(it->api, copied_ms, lane->began_ms);
+    THRIFT_SET(it->api, bytes, result->bytes);
+    stat_add(s->offsite->successes, 1);
+    stat_add(s->offsite->copied_bytes, result->bytes);
+    logline(LOG_INFO, "offsite-backup", "item=%s copy=%s bytes=%lld", it->key.p, log_value(result->copy_id).text,
+            (long long)result->bytes);
+}
+
+static void on_copied(struct sched *s, struct lane *lane, const struct offsite_result *result)
+{
+    struct item it;
+    if (!offsite_find_item(s, lane->work->item, &it)) return;
+
+    const struct api_volume_transfer *t = transfer_find(s, lane->work->transfer_id);
+    if (result->error.p) {
+        /* An attempt is repeated only if it has stopped nothing. */
+        it.stored.served_ms = t && t->has_stopped ? s->wall_ms : lane->served_before_ms;
+        note_failure(s, &it, result->error);
+    } else {
+        if (t) it.api->warning = t->warning;
+        note_success(s, &it, lane, result);
+    }
+    offsite_save_item(s, &it);
+}
+
+/* ---------------- the copy ---------------- */
+
+static void begin_copy(struct sched *s, struct lane *lane, struct item *it)
+{
+    struct offsite_work work = {
+        .task = OFFSITE_COPY_STATE, .item = it->key, .cluster = offsite_repository(s)->cluster_id, .series = it->series
+    };
+    if (it->api->job) {
+        struct transfer_refusal refusal;
+        struct transfer_request request = offsite_export_of(it, lane->mode);
+        const struct api_volume_transfer *t = transfer_start(s, &request, &refusal);
+        assert(t); /* find_obstacle() has asked */
+        work.task = OFFSITE_COPY_DATA;
+        work.transfer_id = t->id;
+    }
+    if (it->api->kind == API_OFFSITE_KIND_VOLUME) work.job = job_key_text(it->api->job, &s->step.scratch);
+
+    /* The time counts as served before the stop, so that leaders that crash cannot stop the instance repeatedly. */
+    lane->began_ms = s->wall_ms;
+    lane->served_before_ms = it->stored.served_ms;
+    if (lane->mode == API_BACKUP_MODE_STOPPED) THRIFT_SET(&it->stored, served_ms, s->wall_ms);
+    lane_start(s, lane, work, it->policy.time_limit_secs * INT64_C(1000), on_copied);
+}
+
+static void remember_repository(struct sched *s, const struct offsite_result *result)
+{
+    struct api_stored_repository *r = offsite_repository(s);
+    char id[UUID_SIZE];
+    if (!identifier_valid(r->cluster_id)) {
+        uuid_random(id, &s->rng);
+        r->cluster_id = arena_str(&s->step.scratch, str_c(id));
+    }
+    if (!str_eq(r->id, result->repository_id)) THRIFT_SET(r, pruned_ms, s->wall_ms);
+    r->id = result->repository_id;
+
+    struct str *locations = ARENA_ARRAY(&s->step.scratch, struct str, r->n_locations + 1);
+    uint32_t n = 0;
+    for (uint32_t i = 0; i < r->n_locations; i++)
+        if (!str_eq(r->locations[i], result->location)) locations[n++] = r->locations[i];
+    locations[n++] = result->location;
+    r->n_locations = n < LIMIT_OFFSITE_LOCATIONS ? n : LIMIT_OFFSITE_LOCATIONS;
+    THRIFT_SET(r, locations, locations + (n - r->n_locations));
+    offsite_save_repository(s, r);
+}
+
+static bool may_go_on(struct sched *s, const struct lane *lane, struct item *it)
+{
+    if (find_obstacle(s, it, lane->mode).p) return false;
+    return lane->is_requested || (it->policy.mode == lane->mode && scheduled_ms(s, it) <= s->wall_ms);
+}
+
+static void on_opened(struct sched *s, struct lane *lane, const struct offsite_result *result)
+{
+    struct item it;
+    if (!result->error.p) remember_repository(s, result);
+    if (!offsite_find_item(s, lane->work->item, &it)) return;
+
+    /* A request that has come during the check needs no copy of its own. */
+    if (it.stored.has_request && it.stored.request == lane->mode && !result->error.p) {
+        it.stored.has_request = false;
+        lane->is_requested = true;
+    }
+
+    if (result->error.p) {
+        note_failure(s, &it, result->error);
+    } else if (may_go_on(s, lane, &it)) {
+        begin_copy(s, lane, &it);
+    } else {
+        /* The job has changed during the check, so the backup waits again. */
+        it.stored.is_running = false;
+        if (lane->is_requested && !it.stored.has_request) THRIFT_SET(&it.stored, request, lane->mode);
+    }
+    offsite_save_item(s, &it);
+}
+
+void offsite_start_backup(struct sched *s, struct item *it)
+{
+    struct lane *lane = lane_of(s, it);
+    assert(!lane->work);
+    lane->is_requested = it->stored.has_request;
+    lane->mode = lane->is_requested ? it->stored.request : it->policy.mode;
+    it->stored.has_request = false;
+    THRIFT_SET(&it->stored, is_running, true);
+
+    const struct api_stored_repository *r = offsite_repository(s);
+    struct offsite_work work = {
+        .task = OFFSITE_OPEN, .item = it->key, .names = r->locations, .n_names = r->n_locations
+    };
+    lane_start(s, lane, work, OPEN_LIMIT_MS, on_opened);
+}

@@ -1,0 +1,243 @@
+/* The calls for off-site copies, and the check of data.backup in a deployment. */
+#include "core/offsite/offsite_impl.h"
+
+#include "core/cron/cron.h"
+#include "core/jobs/volume_commands.h"
+#include "core/record/record.h"
+#include "core/sched/group_support.h"
+#include "core/store/volume_records.h"
+#include "core/volumes/directories.h"
+
+#include <assert.h>
+
+#define REJECT(c, ...) command_fail(c, API_RESPONSE_CODE_INVALID_REQUEST, __VA_ARGS__)
+
+enum { LIST_LIMIT_MS = 50000, SHORT_ID_DIGITS = 8, ID_DIGITS = 64 };
+
+/* ---------------- checks ---------------- */
+
+static bool mode_ok(struct command *c, enum offsite_mode needed)
+{
+    if (!command_ready(c)) return false;
+    if (offsite_mode(c->s) == OFFSITE_OFF) return REJECT(c, "The leading scheduler has no -offsite_file.");
+    if (offsite_mode(c->s) < needed)
+        return REJECT(c, "This cluster only reads off-site copies: it has -offsite_read_only, or is a rehearsal.");
+    return sched_group_supports(c->s, GROUP_FEATURES_0_7) ||
+           REJECT(c, "Off-site backups need release 0.7.0 or later on all schedulers.");
+}
+
+static bool target_ok(struct command *c, const struct api_job_key *job, int32_t instance, bool shared)
+{
+    if (job_key_valid(job) && transfer_instance_of(instance, shared) >= SHARED_DIRECTORY) return true;
+    return REJECT(c, "job (role/environment/name) is required, with instance (from 0) or shared.");
+}
+
+bool offsite_accepts_config(struct command *c, const struct api_task_config *task)
+{
+    const struct api_backup_policy *p = task_backup_policy(task, c->a);
+    if (!p) return true;
+
+    struct schedule schedule;
+    struct api_job_configuration job = job_of_tasks(task, 1);
+    if (p->cron.p && schedule_parse(p->cron, &schedule) != 0)
+        return REJECT(c, "Field \"data.backup.cron\" is invalid (got \"%s\"). %s", p->cron.p,
+                      schedule_problem(p->cron));
+    if (p->cron.p && !schedule_has_days(&schedule))
+        return REJECT(c, "Field \"data.backup.cron\" selects no day (got \"%s\").", p->cron.p);
+    if (!cron_zone_of(c->s, &job))
+        return REJECT(c, "Field \"time_zone\" must be a zone such as Europe/Berlin (got \"%s\").",
+                      task_option(task, OPTION_TIME_ZONE).p);
+    if (c->is_import) return true;
+
+    /* The job is accepted, so that one file serves a trial, a rehearsal and the real cluster. */
+    if (offsite_mode(c->s) == OFFSITE_OFF)
+        command_warn(c, STR("\"data.backup\" copies nothing, because the scheduler has no -offsite_file"));
+    if (offsite_mode(c->s) == OFFSITE_READ_ONLY)
+        command_warn(c, STR("\"data.backup\" copies nothing, because this cluster only reads off-site copies"));
+    if (offsite_mode(c->s) == OFFSITE_ON && p->mode == API_BACKUP_MODE_STOPPED)
+        command_warn(c, arena_strf(c->a,
+                                   "with \"while: stopped\", each backup (%s) stops the instance for as long as the "
+                                   "upload takes, up to %d min",
+                                   p->cron.p, (p->time_limit_secs + 59) / 60));
+    return true;
+}
+
+/* ---------------- backups ---------------- */
+
+static bool could_export(struct command *c, const struct item *it, enum api_backup_mode mode)
+{
+    struct transfer_refusal refusal;
+    struct transfer_request request = offsite_export_of(it, mode);
+    if (!transfer_is_possible(c->s, &request, &refusal) && refusal.kind == REFUSED_INVALID)
+        return REJECT(c, "%.*s", STR_ARG(refusal.why));
+    return it->series.p || REJECT(c, "There is no such data. See 'aurora volume list'.");
+}
+
+void cmd_backup_volume(struct command *c)
+{
+    const struct api_backup_volume_args *args = c->args;
+    if (!target_ok(c, args->job, args->instance, args->shared) || !mode_ok(c, OFFSITE_ON)) return;
+    if (args->stop && args->live) {
+        REJECT(c, "stop and live exclude each other.");
+        return;
+    }
+
+    struct item it = offsite_item(c->s, args->job, args->shared ? SHARED_DIRECTORY : args->instance);
+    enum api_backup_mode mode = it.policy.mode;
+    if (args->stop) mode = API_BACKUP_MODE_STOPPED;
+    if (args->live) mode = API_BACKUP_MODE_RUNNING;
+    if (!could_export(c, &it, mode) || command_is_dry(c, "copy the data off-site.")) return;
+
+    offsite_request(c->s, &it, mode);
+    offsite_save_item(c->s, &it);
+    offsite_sweep_soon(c->s);
+}
+
+void cmd_backup_offsite(struct command *c)
+{
+    if (!mode_ok(c, OFFSITE_ON) || command_is_dry(c, "copy the state and all scheduled data off-site.")) return;
+    struct api_stored_repository *r = offsite_repository(c->s);
+    THRIFT_SET(r, requested, true);
+    offsite_save_repository(c->s, r);
+    offsite_sweep_soon(c->s);
+}
+
+/* ---------------- lists of copies ---------------- */
+
+static void answer_first_listing(struct sched *s, const struct offsite_result *result)
+{
+    struct offsite *all = s->offsite;
+    struct command c;
+    assert(all->n_listings > 0);
+    command_resume(&c, s, all->listings[0].method, all->listings[0].cookie);
+    if (result->error.p) {
+        command_fail(&c, API_RESPONSE_CODE_ERROR, "Cannot list the off-site copies: %s.", result->error.p);
+    } else {
+        struct api_offsite_copies list = result->list;
+        list.cluster_id = offsite_repository(s)->cluster_id;
+        command_result(&c)->offsite_copies = thrift_clone(&api_offsite_copies_desc, &list, c.a);
+    }
+    command_answer(&c);
+
+    arena_release(&all->listings[0].arena);
+    memmove(all->listings, all->listings + 1, --all->n_listings * sizeof(*all->listings));
+}
+
+static void on_listed(struct sched *s, struct lane *lane, const struct offsite_result *result)
+{
+    /* A failure also answers the calls that wait, each of which might take the whole time limit. */
+    do answer_first_listing(s, result);
+    while (result->error.p && s->offsite->n_listings);
+    if (s->offsite->n_listings) lane_start(s, lane, *s->offsite->listings[0].work, LIST_LIMIT_MS, on_listed);
+}
+
+void cmd_list_volume_backups(struct command *c)
+{
+    const struct api_list_volume_backups_args *args = c->args;
+    struct offsite *all = c->s->offsite;
+    if (!target_ok(c, args->job, args->instance, args->shared) || !mode_ok(c, OFFSITE_READ_ONLY)) return;
+    if (all->n_listings == LIMIT_OFFSITE_LISTINGS) {
+        command_fail(c, API_RESPONSE_CODE_ERROR_TRANSIENT, "Too many calls are waiting for the off-site repository.");
+        return;
+    }
+
+    struct offsite_work work = { .task = OFFSITE_LIST };
+    if (args->shared || args->has_instance)
+        work.item = offsite_key(args->job, args->shared ? SHARED_DIRECTORY : args->instance, c->a);
+    else
+        work.job = job_key_text(args->job, c->a);
+
+    struct listing *l = &all->listings[all->n_listings++];
+    *l = (struct listing){ .method = c->method, .cookie = c->cookie };
+    l->work = offsite_work_copy(&work, &l->arena);
+    c->deferred = true;
+    if (all->n_listings == 1) lane_start(c->s, &all->lanes[LANE_LIST], work, LIST_LIMIT_MS, on_listed);
+}
+
+/* ---------------- restores ---------------- */
+
+static bool copy_id_ok(struct command *c, struct str id)
+{
+    id = arena_str(c->a, id);
+    if (id.n >= SHORT_ID_DIGITS && id.n <= ID_DIGITS && strspn(id.p, "0123456789abcdef") == id.n) return true;
+    return REJECT(c, "copyId must be the id of a copy, with at least 8 digits. See 'aurora volume backups'.");
+}
+
+static struct lane *find_restore_lane(struct command *c)
+{
+    for (int i = LANE_RESTORE; i < LANES; i++)
+        if (!c->s->offsite->lanes[i].work) return &c->s->offsite->lanes[i];
+    REJECT(c, "%d restores are in progress, which is the limit. Retry later.", LIMIT_OFFSITE_RESTORES);
+    return NULL;
+}
+
+void cmd_restore_volume(struct command *c)
+{
+    const struct api_restore_volume_args *args = c->args;
+    const struct api_job_key *source = args->source ? args->source : args->job;
+    int32_t source_instance = args->has_source_instance ? args->source_instance : args->instance;
+    if (!target_ok(c, args->job, args->instance, args->shared) || !target_ok(c, source, source_instance, args->shared))
+        return;
+    if (!mode_ok(c, OFFSITE_READ_ONLY) || !copy_id_ok(c, args->copy_id)) return;
+    struct lane *lane = find_restore_lane(c);
+    if (!lane) return;
+
+    struct transfer_request request = { .kind = API_TRANSFER_KIND_IMPORT,
+                                        .job = args->job,
+                                        .instance = args->shared ? SHARED_DIRECTORY : args->instance,
+                                        .access = args->stop ? ACCESS_STOP : ACCESS_IDLE,
+                                        .is_offsite = true };
+    const struct api_volume_transfer *t = transfer_start_for(c, &request, args->description);
+    if (!t) return;
+
+    /* A cleanup could remove what is being read. */
+    struct lane *upkeep = &c->s->offsite->lanes[LANE_UPKEEP];
+    if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) lane_cancel(c->s, upkeep, "a restore has begun");
+
+    /* Permissions are checked for the source. The item names the file in the copy, so the id of another's copy fails. */
+    struct offsite_work work = { .task = OFFSITE_RESTORE, .transfer_id = t->id, .copy_id = args->copy_id };
+    work.item = offsite_key(source, args->shared ? SHARED_DIRECTORY : source_instance, c->a);
+    lane_start(c->s, lane, work, 0, NULL);
+}
+
+/* ---------------- listVolumes ---------------- */
+
+static struct api_offsite_item show_item(struct command *c, const struct api_job_key *job, int32_t instance)
+{
+    struct str key = offsite_key(job, instance, &c->s->step.scratch);
+    const struct api_feature_record *r = store_record(c->s->store, API_RECORD_KIND_OFFSITE, key);
+    if (!r || !r->offsite_item || !r->offsite_item->item) return offsite_blank_item(job, instance, c->a);
+
+    /* The store has 0 for an unset number. */
+    struct api_offsite_item *item = thrift_clone(&api_offsite_item_desc, r->offsite_item->item, c->a);
+    item->has_instance = item->kind == API_OFFSITE_KIND_VOLUME;
+    item->has_copied_ms = item->has_bytes = item->copy_id.p != NULL;
+    item->has_verified_ms = item->verified_ms != 0;
+    return *item;
+}
+
+void cmd_list_volumes_with_copies(struct command *c)
+{
+    cmd_list_volumes(c);
+    if (c->response->response_code != API_RESPONSE_CODE_OK || offsite_mode(c->s) == OFFSITE_OFF) return;
+
+    struct api_volumes_result *r = c->response->result->volumes_result;
+    struct api_offsite_status *status = r->offsite = ARENA_NEW(c->a, struct api_offsite_status);
+    const struct api_stored_repository *repository = offsite_repository(c->s);
+    status->cluster_id = arena_str(c->a, repository->cluster_id);
+    THRIFT_SET(status, read_only, offsite_mode(c->s) == OFFSITE_READ_ONLY);
+    THRIFT_SET(status, items, ARENA_ARRAY(c->a, struct api_offsite_item, 1 + r->n_volumes + r->n_directories));
+
+    /* The state is the last that backupOffsite copies. */
+    status->items[status->n_items++] = show_item(c, NULL, 0);
+    THRIFT_SET(status, pending, repository->requested || status->items[0].pending);
+
+    for (uint32_t i = 0; i < r->n_volumes; i++) {
+        const struct api_persistent_volume *v = &r->volumes[i];
+        if (volume_is_kept(v) && !v->spare && !v->lost && v->state != API_VOLUME_STATE_CREATING)
+            status->items[status->n_items++] = show_item(c, v->job, v->instance);
+    }
+    for (uint32_t i = 0; i < r->n_directories; i++)
+        if (directory_has_files(&r->directories[i]))
+            status->items[status->n_items++] = show_item(c, r->directories[i].key, SHARED_DIRECTORY);
+}

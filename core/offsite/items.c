@@ -1,0 +1,200 @@
+/* The records of the repository and of items, and the policy of each item. */
+#include "core/offsite/offsite_impl.h"
+
+#include "core/cron/cron.h"
+#include "core/record/record.h"
+#include "core/store/volume_records.h"
+#include "core/volumes/directories.h"
+
+/* Directories follow the usual time of databases, so that the files that rows refer to are in the copy. */
+#define DIRECTORY_CRON "30 3 * * *"
+#define STATE_CRON "0 * * * *"
+
+enum { DIRECTORY_LIMIT_SECS = 12 * 3600 };
+
+enum offsite_mode offsite_mode(const struct sched *s)
+{
+    return s->offsite->mode;
+}
+
+/* ---------------- records ---------------- */
+
+static void save_if_changed(struct sched *s, struct api_feature_record r)
+{
+    THRIFT_SET(&r, kind, API_RECORD_KIND_OFFSITE);
+    thrift_normalize(&api_feature_record_desc, &r, &s->step.scratch);
+    const struct api_feature_record *old = store_record(s->store, r.kind, r.key);
+    if (!old || thrift_compare(&api_feature_record_desc, old, &r) != 0) step_save_record(&s->step, &r);
+}
+
+struct api_stored_repository *offsite_repository(struct sched *s)
+{
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, REPOSITORY_KEY);
+    if (!r || !r->repository) return ARENA_NEW(&s->step.scratch, struct api_stored_repository);
+    return thrift_clone(&api_stored_repository_desc, r->repository, &s->step.scratch);
+}
+
+void offsite_save_repository(struct sched *s, struct api_stored_repository *repository)
+{
+    save_if_changed(s, (struct api_feature_record){ .key = REPOSITORY_KEY, .repository = repository });
+}
+
+void offsite_save_item(struct sched *s, struct item *it)
+{
+    THRIFT_SET(it->api, pending, it->stored.has_request || it->stored.is_running);
+    save_if_changed(s, (struct api_feature_record){ .key = it->key, .offsite_item = &it->stored });
+}
+
+struct str offsite_key(const struct api_job_key *job, int32_t instance, struct arena *a)
+{
+    if (!job) return STATE_KEY;
+    if (instance == SHARED_DIRECTORY) return arena_strf(a, "directory/%s", job_key_text(job, a).p);
+    return arena_strf(a, "volume/%s/%d", job_key_text(job, a).p, instance);
+}
+
+struct api_offsite_item offsite_blank_item(const struct api_job_key *job, int32_t instance, struct arena *a)
+{
+    struct api_offsite_item api = { .has_kind = true, .has_scheduled = true, .has_pending = true };
+    if (job) api.job = thrift_clone(&api_job_key_desc, job, a);
+    if (job && instance != SHARED_DIRECTORY) {
+        api.kind = API_OFFSITE_KIND_VOLUME;
+        THRIFT_SET(&api, instance, instance);
+        return api;
+    }
+    api.kind = job ? API_OFFSITE_KIND_DIRECTORY : API_OFFSITE_KIND_STATE;
+    api.scheduled = true;
+    return api;
+}
+
+/* ---------------- circumstances ---------------- */
+
+static void examine_volume(struct sched *s, struct item *it)
+{
+    struct arena *a = &s->step.scratch;
+    const struct api_persistent_volume *v = store_instance_volume(s->store, it->api->job, it->instance);
+    if (v && v->state != API_VOLUME_STATE_CREATING && !v->lost) it->series = arena_str(a, v->id);
+
+    const struct api_task_config *task = transfer_next_config(s, it->api->job, it->instance);
+    const struct api_backup_policy *policy = task_backup_policy(task, a);
+    it->api->scheduled = policy != NULL;
+    if (!policy) return;
+
+    it->policy = *policy;
+    if (!policy->cron.p) it->runs = record_load(s, it->api->job, a);
+
+    /* A leader that lacks the job's zone copies at another hour, rather than never. */
+    struct api_job_configuration job = job_of_tasks(task, 1);
+    const struct zone *zone = cron_zone_of(s, &job);
+    if (zone) it->zone = zone;
+}
+
+/* A restore onto new machines changes the framework's id, so it never continues the series of a living cluster. */
+static struct str series_of_cluster(struct sched *s)
+{
+    struct str id = sched_framework_id(s);
+    return identifier_valid(id) ? arena_str(&s->step.scratch, id) : STR("unregistered");
+}
+
+static void examine_directory(struct sched *s, struct item *it)
+{
+    const struct api_shared_directory *d = directory_find(s->store, it->api->job);
+    if (d && directory_has_files(d)) it->series = series_of_cluster(s);
+    it->policy.cron = STR(DIRECTORY_CRON);
+    it->policy.mode = API_BACKUP_MODE_RUNNING;
+    it->policy.time_limit_secs = DIRECTORY_LIMIT_SECS;
+}
+
+static void examine_state(struct sched *s, struct item *it)
+{
+    it->series = series_of_cluster(s);
+    it->policy.cron = STR(STATE_CRON);
+    it->policy.keep_hours = 24;
+}
+
+int64_t offsite_next_time(const struct item *it, int64_t after_ms)
+{
+    if (!it->policy.cron.p || after_ms == NEVER) return NEVER;
+    int64_t ms = schedule_next(&it->schedule, it->zone, after_ms);
+    return ms < 0 ? NEVER : ms;
+}
+
+/* ---------------- bringing a record up to date ---------------- */
+
+/* A new schedule counts from now, so that a deployment stops no instance for a time that has passed. */
+static void follow_schedule(const struct sched *s, struct item *it)
+{
+    struct str cron = it->runs ? STR("") : it->policy.cron;
+    if (str_eq(cron, it->stored.cron)) return;
+    it->stored.cron = cron;
+    THRIFT_SET(&it->stored, scheduled_since_ms, s->wall_ms);
+    THRIFT_SET(&it->stored, served_ms, it->runs ? 0 : s->wall_ms);
+}
+
+/* Times from a clock that was far ahead would suspend backups, and their problems too. */
+static void clamp_times(const struct sched *s, struct item *it)
+{
+    struct api_stored_offsite_item *r = &it->stored;
+    int64_t *times[] = { &r->scheduled_since_ms, &r->served_ms,       &r->requested_ms,   &r->failed_ms,
+                         &r->verify_attempt_ms,  &r->uncopied_run_ms, &it->api->copied_ms };
+    for (size_t i = 0; i < sizeof(times) / sizeof(*times); i++)
+        if (*times[i] < 0 || *times[i] > s->wall_ms + HOUR_MS) *times[i] = s->wall_ms;
+}
+
+/* A copy in another repository does not count. */
+static void follow_repository(const struct sched *s, struct item *it)
+{
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, REPOSITORY_KEY);
+    if (!it->api->copy_id.p || (r && r->repository && str_eq(r->repository->id, it->stored.repository_id))) return;
+
+    it->api->copy_id = it->api->warning = it->api->verify_error = it->stored.series = (struct str){ 0 };
+    it->api->copied_ms = it->api->bytes = it->api->verified_ms = it->stored.verify_attempt_ms = 0;
+    it->stored.needs_retention = false;
+    if (it->runs) it->stored.served_ms = 0;
+}
+
+struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    struct arena *a = &s->step.scratch;
+    struct item it = { .key = offsite_key(job, instance, a), .instance = instance, .policy = backup_policy_defaults() };
+    it.zone = s->config.cron_zone ? s->config.cron_zone : &zone_gmt;
+
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, it.key);
+    if (r && r->offsite_item)
+        it.stored = *(struct api_stored_offsite_item *)thrift_clone(&api_stored_offsite_item_desc, r->offsite_item, a);
+
+    struct api_offsite_item blank = offsite_blank_item(job, instance, a);
+    if (!it.stored.item) {
+        it.stored.item = ARENA_NEW(a, struct api_offsite_item);
+        *it.stored.item = blank;
+    }
+    it.api = it.stored.item;
+    it.api->kind = blank.kind;
+    it.api->job = blank.job;
+
+    if (!job)
+        examine_state(s, &it);
+    else if (instance == SHARED_DIRECTORY)
+        examine_directory(s, &it);
+    else
+        examine_volume(s, &it);
+
+    /* Only an older leader stores an invalid schedule. */
+    if (it.policy.cron.p && schedule_parse(it.policy.cron, &it.schedule) != 0) {
+        it.policy.cron = (struct str){ 0 };
+        it.api->scheduled = false;
+    }
+    follow_schedule(s, &it);
+    follow_repository(s, &it);
+    clamp_times(s, &it);
+    return it;
+}
+
+bool offsite_find_item(struct sched *s, struct str key, struct item *ret)
+{
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, key);
+    const struct api_offsite_item *api = r && r->offsite_item ? r->offsite_item->item : NULL;
+    if (!api || (api->job && !job_key_valid(api->job))) return false;
+
+    *ret = offsite_item(s, api->job, api->kind == API_OFFSITE_KIND_DIRECTORY ? SHARED_DIRECTORY : api->instance);
+    return str_eq(ret->key, key);
+}

@@ -1,0 +1,58 @@
+/* Decides when the state, volumes and shared directories are copied off-site, verified and removed. See README.md. */
+#ifndef AURORA_CORE_OFFSITE_OFFSITE_H
+#define AURORA_CORE_OFFSITE_OFFSITE_H
+
+#include "core/sched/command.h"
+
+extern const struct sched_feature offsite_feature;
+
+enum offsite_mode { OFFSITE_OFF, OFFSITE_READ_ONLY, OFFSITE_ON };
+
+/* Before EV_LEADING. */
+void offsite_configure(struct sched *s, enum offsite_mode mode);
+
+enum offsite_task {
+    OFFSITE_OPEN, /* proves that the repository can be written, and creates it at a new location */
+    OFFSITE_COPY_STATE,
+    OFFSITE_COPY_DATA, /* receives an export */
+    OFFSITE_RESTORE,   /* sends to an import */
+    OFFSITE_VERIFY,
+    OFFSITE_LIST,
+    OFFSITE_FORGET,
+    OFFSITE_PRUNE,
+    OFFSITE_CANCEL, /* ends the work with this id early. It has no result of its own. */
+};
+
+/* EFFECT_OFFSITE */
+struct offsite_work {
+    uint64_t id;
+    enum offsite_task task;
+    /* The tags of a new copy. A list has the copies with all that are set. RESTORE and VERIFY need the item. */
+    struct str item, job, cluster, series;
+    struct str transfer_id;
+    struct str copy_id; /* to restore or verify */
+    /* To open: the locations at which a repository has existed. To forget: ids of copies. */
+    struct str *names;
+    uint32_t n_names;
+};
+
+struct offsite_work *offsite_work_copy(const struct offsite_work *work, struct arena *a);
+
+/* EV_OFFSITE. One follows each work. */
+struct offsite_result {
+    uint64_t id;
+    struct str error;                   /* without a final period, for all users; unset after a success */
+    struct str repository_id, location; /* OPEN */
+    struct str copy_id;                 /* of a new copy; it may be abbreviated */
+    int64_t bytes;                      /* that were copied or verified */
+    struct api_offsite_copies list;
+};
+
+void cmd_backup_volume(struct command *c);
+void cmd_backup_offsite(struct command *c);
+void cmd_list_volume_backups(struct command *c);
+void cmd_restore_volume(struct command *c);
+/* listVolumes */
+void cmd_list_volumes_with_copies(struct command *c);
+
+#endif

@@ -1,0 +1,161 @@
+/* For core/offsite/ only. */
+#ifndef AURORA_CORE_OFFSITE_OFFSITE_IMPL_H
+#define AURORA_CORE_OFFSITE_OFFSITE_IMPL_H
+
+#include "core/base/limits.h"
+#include "core/base/map.h"
+#include "core/cron/schedule.h"
+#include "core/offsite/offsite.h"
+#include "core/store/feature_records.h"
+#include "core/thrift/job_key.h"
+#include "core/thrift/task_backup.h"
+#include "core/thrift/task_data.h"
+#include "core/transfer/transfer.h"
+
+#define MINUTE_MS INT64_C(60000)
+#define HOUR_MS (60 * MINUTE_MS)
+#define DAY_MS (24 * HOUR_MS)
+#define NEVER INT64_MAX
+
+/* Keys of records. The others are those of offsite_key(). */
+#define REPOSITORY_KEY STR("repository")
+#define STATE_KEY STR("state")
+
+/* Runs one work at a time. */
+struct lane {
+    const struct offsite_work *work; /* NULL: the lane is free */
+    void (*on_result)(struct sched *s, struct lane *lane, const struct offsite_result *result);
+    struct arena arena; /* of the work */
+    struct sched_timer deadline;
+    int64_t limit_ms;
+    struct str why_cancelled;
+
+    /* Of a backup: */
+    enum api_backup_mode mode;
+    bool is_requested;
+    int64_t began_ms, served_before_ms;
+};
+
+enum lane_id {
+    LANE_STATE,
+    LANE_DATA,
+    LANE_UPKEEP,
+    LANE_LIST,
+    LANE_RESTORE, /* the first of them */
+    LANES = LANE_RESTORE + LIMIT_OFFSITE_RESTORES
+};
+
+/* The item that has waited longest for some kind of work, in the present sweep. */
+struct candidate {
+    struct buf key; /* empty: none */
+    int64_t due_ms;
+};
+
+/* A call of listVolumeBackups. */
+struct listing {
+    const struct method *method;
+    uint64_t cookie;
+    struct offsite_work *work;
+    struct arena arena;
+};
+
+enum sweep_stage { SWEEP_RESTS, SWEEP_VOLUMES, SWEEP_DIRECTORIES, SWEEP_ITEMS, SWEEP_PROBLEMS };
+
+struct offsite {
+    bool is_configured;
+    enum offsite_mode mode;
+    struct lane lanes[LANES];
+    uint64_t last_work_id;
+    struct listing listings[LIMIT_OFFSITE_LISTINGS]; /* the first one has LANE_LIST */
+    uint32_t n_listings;
+    struct stat *successes, *failures, *copied_bytes;
+
+    /* sweep.c */
+    struct sched_timer timer;
+    enum sweep_stage stage;
+    struct buf after; /* the key that the stage has visited last */
+    uint64_t sweeps, volume_version;
+    int64_t next_sweep_ms, upkeep_ms; /* monotonic; the second is when upkeep last had its turn */
+    bool requests_all;                /* this sweep passes backupOffsite on to the items */
+    bool has_data_requests;
+    struct candidate to_copy, to_retain, to_verify;
+
+    struct map troubles; /* problem.c */
+};
+
+/* ---- items.c ---- */
+
+/* An item's record and circumstances, in the step's scratch memory. */
+struct item {
+    struct str key;
+    struct api_stored_offsite_item stored;
+    struct api_offsite_item *api; /* stored.item */
+    int32_t instance;             /* or SHARED_DIRECTORY */
+    struct str series;            /* of a copy that is made now; unset: there is no such data */
+    struct api_backup_policy policy;
+    struct schedule schedule; /* with policy.cron */
+    const struct zone *zone;
+    const struct api_job_record *runs; /* if a copy follows each run; else NULL */
+};
+
+/* What applies now: a rehearsal writes nothing. */
+enum offsite_mode offsite_mode(const struct sched *s);
+/* Blank if there is no record. */
+struct api_stored_repository *offsite_repository(struct sched *s);
+void offsite_save_repository(struct sched *s, struct api_stored_repository *repository);
+
+/* In these three, a `job` of NULL is the state. */
+struct str offsite_key(const struct api_job_key *job, int32_t instance, struct arena *a);
+struct api_offsite_item offsite_blank_item(const struct api_job_key *job, int32_t instance, struct arena *a);
+/* The item needs no record. */
+struct item offsite_item(struct sched *s, const struct api_job_key *job, int32_t instance);
+/* False if there is no valid record. */
+bool offsite_find_item(struct sched *s, struct str key, struct item *ret);
+/* Does nothing if the record has not changed. */
+void offsite_save_item(struct sched *s, struct item *it);
+/* The first time of its schedule after this one, or NEVER. */
+int64_t offsite_next_time(const struct item *it, int64_t after_ms);
+
+/* ---- lanes.c ---- */
+
+/* Also in on_result(), to continue in the same lane. With a limit of 0 there is none. */
+void lane_start(struct sched *s, struct lane *lane, struct offsite_work work, int64_t limit_ms,
+                void (*on_result)(struct sched *s, struct lane *lane, const struct offsite_result *result));
+/* Ends the transfer immediately. The lane is free after the result. */
+void lane_cancel(struct sched *s, struct lane *lane, const char *why);
+void lanes_take_result(struct sched *s, const struct offsite_result *result);
+
+static inline bool lane_runs(const struct lane *lane, enum offsite_task task)
+{
+    return lane->work && lane->work->task == task;
+}
+
+/* ---- backup.c ---- */
+
+struct transfer_request offsite_export_of(const struct item *it, enum api_backup_mode mode);
+void offsite_request(struct sched *s, struct item *it, enum api_backup_mode mode);
+/* When its next backup may begin, or NEVER. Records in the item an attempt that is lost, or has waited too long. */
+int64_t offsite_review_backup(struct sched *s, struct item *it);
+void offsite_start_backup(struct sched *s, struct item *it);
+
+/* ---- upkeep.c ---- */
+
+int64_t offsite_verify_due_ms(const struct item *it);
+bool offsite_needs_retention(const struct item *it);
+/* Starts a verification or a cleanup if one is due. No backup may be running. */
+void offsite_start_upkeep(struct sched *s);
+
+/* ---- problem.c ---- */
+
+void offsite_note_problems(struct sched *s, const struct item *it);
+void offsite_note_cleanup_problem(struct sched *s);
+/* Ends one problem that this sweep has not found again. False: there is none. */
+bool offsite_end_next_problem(struct sched *s);
+void offsite_release_problems(struct offsite *all);
+
+/* ---- sweep.c, commands.c ---- */
+
+void offsite_sweep_soon(struct sched *s);
+bool offsite_accepts_config(struct command *c, const struct api_task_config *task);
+
+#endif

@@ -1,0 +1,115 @@
+/* The problems of off-site backups. Of several items with one problem, the first in a sweep gives the reason. */
+#include "core/offsite/offsite_impl.h"
+
+#include "core/status/problems.h"
+
+#include <stdlib.h>
+
+#define RUN_PATIENCE_MS (6 * HOUR_MS)
+#define CLEANUP_PATIENCE_MS (2 * HOUR_MS) /* the lock of a killed leader ends by itself */
+
+/* A problem that has been reported. Those of the present sweep are at the end of the map. */
+struct trouble {
+    struct map_link by_key; /* first member */
+    uint64_t sweep;
+    char key[]; /* the kind as one byte, and the subject */
+};
+
+static void report(struct sched *s, enum problem_kind kind, struct str subject, int64_t since_ms, struct str reason)
+{
+    struct offsite *all = s->offsite;
+    struct str key = arena_strf(&s->step.scratch, "%c%s", kind, subject.p);
+    struct trouble *t = (struct trouble *)map_find(&all->troubles, key);
+    if (t && t->sweep == all->sweeps) return;
+
+    if (t)
+        map_remove(&all->troubles, &t->by_key);
+    else
+        t = xcalloc(1, sizeof(*t) + key.n + 1);
+    t->sweep = all->sweeps;
+    map_add(&all->troubles, &t->by_key, (struct str){ memcpy(t->key, key.p, key.n), key.n });
+    problem_set(s, kind, subject, since_ms, reason);
+}
+
+static void remove_first(struct map *troubles)
+{
+    struct map_link *first = troubles->first;
+    map_remove(troubles, first);
+    free(first);
+}
+
+bool offsite_end_next_problem(struct sched *s)
+{
+    const struct trouble *t = (const struct trouble *)s->offsite->troubles.first;
+    if (!t || t->sweep == s->offsite->sweeps) return false;
+    problem_end(s, (enum problem_kind)t->key[0], str_c(t->key + 1));
+    remove_first(&s->offsite->troubles);
+    return true;
+}
+
+void offsite_release_problems(struct offsite *all)
+{
+    while (all->troubles.first) remove_first(&all->troubles);
+}
+
+/* It depends only on the last success, so it also finds a backup that is never attempted. */
+static int64_t overdue_ms(const struct item *it)
+{
+    if (it->runs) return it->stored.uncopied_run_ms ? it->stored.uncopied_run_ms + RUN_PATIENCE_MS : NEVER;
+
+    int64_t from_ms = it->stored.scheduled_since_ms;
+    if (it->api->copied_ms > from_ms) from_ms = it->api->copied_ms;
+    int64_t second_ms = offsite_next_time(it, offsite_next_time(it, from_ms));
+    return second_ms == NEVER ? NEVER : second_ms + HOUR_MS;
+}
+
+static const char *name_of(const struct item *it, struct arena *a)
+{
+    if (!it->api->job) return "the scheduler's state";
+    if (it->instance != SHARED_DIRECTORY) return arena_strf(a, "instance %d", it->instance).p;
+    return arena_strf(a, "the shared directory %s", job_key_text(it->api->job, a).p).p;
+}
+
+static struct str why_overdue(const struct sched *s, const struct item *it, struct arena *a)
+{
+    if (!it->api->copy_id.p) return arena_strf(a, "There is no off-site copy of %s.", name_of(it, a));
+    long long hours = (s->wall_ms - it->api->copied_ms) / HOUR_MS;
+    return arena_strf(a, "The newest off-site copy of %s is %lld h old.", name_of(it, a), hours);
+}
+
+void offsite_note_problems(struct sched *s, const struct item *it)
+{
+    struct arena *a = &s->step.scratch;
+    bool is_volume = it->api->kind == API_OFFSITE_KIND_VOLUME;
+    struct str subject = is_volume ? job_key_text(it->api->job, a) : STR("");
+    enum problem_kind failing = is_volume ? PROBLEM_VOLUME_BACKUP_FAILING : PROBLEM_OFFSITE_FAILING;
+    enum problem_kind overdue = is_volume ? PROBLEM_VOLUME_BACKUP_OVERDUE : PROBLEM_OFFSITE_OVERDUE;
+    int64_t since_ms = overdue_ms(it);
+
+    if (offsite_mode(s) == OFFSITE_OFF) {
+        if (is_volume && since_ms <= s->wall_ms)
+            report(s, overdue, subject, since_ms,
+                   STR("The job has data.backup, but the leading scheduler has no -offsite_file."));
+        return;
+    }
+
+    /* All users read problems, and the error of a transfer may name a file. */
+    const char *why = it->api->job ? "'aurora volume list' shows why" : it->api->error.p;
+
+    /* Only its user learns of a failed backup without a schedule: no later one would end the problem. */
+    if (it->api->error.p && it->api->scheduled)
+        report(s, failing, subject, it->stored.failing_since_ms,
+               arena_strf(a, "The backup of %s has failed: %s.", name_of(it, a), why));
+    if (it->api->verify_error.p)
+        report(s, failing, subject, it->stored.verify_attempt_ms,
+               arena_strf(a, "The copy of %s cannot be read back: %s.", name_of(it, a), it->api->verify_error.p));
+    if (since_ms <= s->wall_ms) report(s, overdue, subject, since_ms, why_overdue(s, it, a));
+}
+
+void offsite_note_cleanup_problem(struct sched *s)
+{
+    const struct api_stored_repository *r = offsite_repository(s);
+    if (!r->cleanup_error.p || r->cleanup_failed_ms - r->cleanup_failing_since_ms < CLEANUP_PATIENCE_MS) return;
+    report(s, PROBLEM_OFFSITE_CLEANUP_FAILING, STR(""), r->cleanup_failing_since_ms,
+           arena_strf(&s->step.scratch, "Old copies cannot be removed: %s.", r->cleanup_error.p));
+}

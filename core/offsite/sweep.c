@@ -1,0 +1,301 @@
+/* Visits all data in batches, keeps a record for each item, and then starts the work that has waited longest. */
+#include "core/offsite/offsite_impl.h"
+
+#include "core/sched/group_support.h"
+#include "core/store/volume_records.h"
+#include "core/volumes/directories.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define UPKEEP_PATIENCE_MS (12 * HOUR_MS)
+
+enum { SOON_MS = 10, AFTER_CHANGE_MS = 1000, REGISTRATION_MS = 10000 };
+
+static void continue_sweep(struct sched *s, struct sched_timer *t);
+
+static void continue_in(struct sched *s, int64_t ms)
+{
+    sched_timer_set(s, &s->offsite->timer, TIMER_NEEDS_NOTHING, ms > 0 ? ms : 1, continue_sweep);
+}
+
+static void sweep_within(struct sched *s, int64_t ms)
+{
+    struct offsite *all = s->offsite;
+    if (!all->is_configured || !s->leading || ms >= all->next_sweep_ms - s->mono_ms) return;
+    all->next_sweep_ms = s->mono_ms + ms;
+    if (all->stage == SWEEP_RESTS) continue_in(s, ms);
+}
+
+void offsite_sweep_soon(struct sched *s)
+{
+    sweep_within(s, SOON_MS);
+}
+
+/* ---------------- visits. Each returns false at the end of its stage. ---------------- */
+
+static struct str place(struct offsite *all)
+{
+    return str_c(buf_cstr(&all->after));
+}
+
+static void set_key(struct buf *b, struct str key)
+{
+    buf_reset(b);
+    buf_add_str(b, key);
+}
+
+static void discover(struct sched *s, const struct api_job_key *job, int32_t instance)
+{
+    if (store_record(s->store, API_RECORD_KIND_OFFSITE, offsite_key(job, instance, &s->step.scratch))) return;
+    struct item it = offsite_item(s, job, instance);
+    if (it.series.p && it.api->scheduled) offsite_save_item(s, &it);
+}
+
+static bool visit_next_volume(struct sched *s)
+{
+    const struct api_persistent_volume *v = store_volume(s->store, place(s->offsite));
+    v = v ? store_next_volume(s->store, VOLUMES_OF_CLUSTER, v)
+          : store_first_volume(s->store, VOLUMES_OF_CLUSTER, STR(""));
+    if (!v) return false;
+    set_key(&s->offsite->after, v->id);
+    discover(s, v->job, v->instance);
+    return true;
+}
+
+static bool visit_next_directory(struct sched *s)
+{
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_SHARED_DIRECTORY, place(s->offsite));
+    r = store_next_record(s->store, API_RECORD_KIND_SHARED_DIRECTORY, r);
+    if (!r || offsite_mode(s) == OFFSITE_OFF) return false;
+    set_key(&s->offsite->after, r->key);
+    if (r->shared_directory && job_key_valid(r->shared_directory->key))
+        discover(s, r->shared_directory->key, SHARED_DIRECTORY);
+    return true;
+}
+
+static void propose(struct sched *s, struct candidate *c, const struct item *it, int64_t due_ms)
+{
+    if (due_ms > s->wall_ms) {
+        sweep_within(s, due_ms - s->wall_ms);
+    } else if (!c->key.len || due_ms < c->due_ms) {
+        set_key(&c->key, it->key);
+        c->due_ms = due_ms;
+    }
+}
+
+static void find_work(struct sched *s, struct item *it)
+{
+    struct offsite *all = s->offsite;
+    if (all->requests_all && it->api->scheduled) offsite_request(s, it, it->policy.mode);
+    if (it->api->job) {
+        propose(s, &all->to_copy, it, offsite_review_backup(s, it));
+        all->has_data_requests |= it->stored.has_request;
+    }
+    propose(s, &all->to_verify, it, offsite_verify_due_ms(it));
+    if (offsite_needs_retention(it)) propose(s, &all->to_retain, it, it->api->copied_ms);
+}
+
+static bool visit_next_item(struct sched *s)
+{
+    const struct api_feature_record *r = store_record(s->store, API_RECORD_KIND_OFFSITE, place(s->offsite));
+    r = store_next_record(s->store, API_RECORD_KIND_OFFSITE, r);
+    if (!r) return false;
+
+    struct item it;
+    struct str key = arena_str(&s->step.scratch, r->key);
+    if (str_eq(key, REPOSITORY_KEY)) {
+        if (offsite_mode(s) == OFFSITE_ON) offsite_note_cleanup_problem(s);
+    } else if (offsite_find_item(s, key, &it) && it.series.p) {
+        if (offsite_mode(s) == OFFSITE_ON) find_work(s, &it);
+        offsite_save_item(s, &it);
+        offsite_note_problems(s, &it);
+    } else {
+        /* The record goes with the data. The copies stay. */
+        step_remove_record(&s->step, API_RECORD_KIND_OFFSITE, key);
+        return true;
+    }
+    set_key(&s->offsite->after, key);
+    return true;
+}
+
+static bool visit_next(struct sched *s)
+{
+    enum sweep_stage stage = s->offsite->stage;
+    if (stage == SWEEP_VOLUMES) return visit_next_volume(s);
+    if (stage == SWEEP_DIRECTORIES) return visit_next_directory(s);
+    if (stage == SWEEP_ITEMS) return visit_next_item(s);
+
+    assert(stage == SWEEP_PROBLEMS);
+    return offsite_end_next_problem(s);
+}
+
+/* ---------------- starting work ---------------- */
+
+static void start_if_due(struct sched *s, struct str key)
+{
+    /* Two checks at a time could both create the repository. */
+    const struct lane *lanes = s->offsite->lanes;
+    if (lane_runs(&lanes[LANE_STATE], OFFSITE_OPEN) || lane_runs(&lanes[LANE_DATA], OFFSITE_OPEN)) return;
+
+    struct item it;
+    if (!offsite_find_item(s, key, &it)) return;
+    int64_t due_ms = offsite_review_backup(s, &it);
+    if (due_ms <= s->wall_ms)
+        offsite_start_backup(s, &it);
+    else
+        sweep_within(s, due_ms - s->wall_ms);
+    offsite_save_item(s, &it);
+}
+
+static void start_backups(struct sched *s)
+{
+    /* A requested copy of the state follows the requested data, so that it knows those copies. */
+    struct offsite *all = s->offsite;
+    const struct lane *data = &all->lanes[LANE_DATA];
+    bool data_is_first = all->has_data_requests || (data->work && data->is_requested);
+    if (!data_is_first || !offsite_item(s, NULL, 0).stored.has_request) start_if_due(s, STATE_KEY);
+    if (!data->work) start_if_due(s, str_c(buf_cstr(&all->to_copy.key)));
+}
+
+static void start_work(struct sched *s)
+{
+    struct offsite *all = s->offsite;
+    const struct lane *upkeep = &all->lanes[LANE_UPKEEP];
+
+    /* A cleanup needs the repository for itself. */
+    if (upkeep->work && !lane_runs(upkeep, OFFSITE_VERIFY)) return;
+
+    /* Backups go first, unless they have left no gap for so long that upkeep must catch up. */
+    bool is_starved = !upkeep->work && s->mono_ms - all->upkeep_ms > UPKEEP_PATIENCE_MS;
+    if (!is_starved) start_backups(s);
+    if (upkeep->work || all->lanes[LANE_STATE].work || all->lanes[LANE_DATA].work) return;
+
+    offsite_start_upkeep(s);
+    if (upkeep->work) return;
+    all->upkeep_ms = s->mono_ms;
+    if (is_starved) start_backups(s);
+}
+
+/* ---------------- the sweep ---------------- */
+
+static void begin_sweep(struct sched *s)
+{
+    struct offsite *all = s->offsite;
+    all->next_sweep_ms = s->mono_ms + MINUTE_MS;
+    if (offsite_mode(s) == OFFSITE_READ_ONLY) return;
+
+    all->stage = SWEEP_VOLUMES;
+    all->sweeps++;
+    all->has_data_requests = false;
+    all->requests_all = offsite_mode(s) == OFFSITE_ON && offsite_repository(s)->requested;
+    buf_reset(&all->to_copy.key);
+    buf_reset(&all->to_retain.key);
+    buf_reset(&all->to_verify.key);
+    if (offsite_mode(s) == OFFSITE_ON) discover(s, NULL, 0);
+}
+
+static void end_stage(struct sched *s)
+{
+    struct offsite *all = s->offsite;
+    buf_reset(&all->after);
+    if (all->stage != SWEEP_PROBLEMS) {
+        all->stage++;
+        return;
+    }
+
+    if (all->requests_all) {
+        struct api_stored_repository *r = offsite_repository(s);
+        r->requested = false;
+        offsite_save_repository(s, r);
+    }
+
+    /* A leader of 0.6.0 would drop the records, and with them the knowledge that the repository exists. */
+    if (offsite_mode(s) == OFFSITE_ON && sched_group_supports(s, GROUP_FEATURES_0_7)) start_work(s);
+    all->stage = SWEEP_RESTS;
+}
+
+static void continue_sweep(struct sched *s, struct sched_timer *t)
+{
+    struct offsite *all = s->offsite;
+    (void)t;
+    if (all->stage == SWEEP_RESTS) begin_sweep(s);
+    for (int i = 0; i < LIMIT_STEP_OFFSITE_ITEMS && all->stage != SWEEP_RESTS; i++)
+        if (!visit_next(s)) end_stage(s);
+    continue_in(s, all->stage == SWEEP_RESTS ? all->next_sweep_ms - s->mono_ms : 1);
+}
+
+/* ---------------- the feature ---------------- */
+
+static void on_event(struct sched *s, const struct sched_event *ev)
+{
+    if (ev->type == EV_OFFSITE) lanes_take_result(s, ev->offsite);
+    if (ev->type == EV_REGISTERED) offsite_sweep_soon(s);
+    if (ev->type == EV_LEADING) {
+        s->offsite->upkeep_ms = s->mono_ms;
+        sweep_within(s, REGISTRATION_MS);
+    }
+}
+
+static void on_job_changed(struct sched *s, const struct api_job_key *key)
+{
+    if (offsite_mode(s) == OFFSITE_ON && store_first_job_volume(s->store, key)) sweep_within(s, AFTER_CHANGE_MS);
+}
+
+static void on_step_end(struct sched *s)
+{
+    struct offsite *all = s->offsite;
+    if (offsite_mode(s) != OFFSITE_ON || all->volume_version == store_volume_version(s->store)) return;
+    all->volume_version = store_volume_version(s->store);
+    sweep_within(s, AFTER_CHANGE_MS);
+}
+
+static int64_t state_copied_secs(void *sched)
+{
+    const struct api_feature_record *r = store_record(sched_store(sched), API_RECORD_KIND_OFFSITE, STATE_KEY);
+    return r && r->offsite_item && r->offsite_item->item ? r->offsite_item->item->copied_ms / 1000 : 0;
+}
+
+void offsite_configure(struct sched *s, enum offsite_mode mode)
+{
+    struct offsite *all = s->offsite;
+    assert(!s->leading);
+    all->is_configured = true;
+    all->mode = mode;
+    all->successes = stats_int(s->stats, "offsite_backup_success");
+    all->failures = stats_int(s->stats, "offsite_backup_failed");
+    all->copied_bytes = stats_int(s->stats, "offsite_backup_bytes");
+    stats_gauge(s->stats, "offsite_state_copied_secs", state_copied_secs, s);
+}
+
+static void init(struct sched *s)
+{
+    s->offsite = xcalloc(1, sizeof(*s->offsite));
+    s->offsite->next_sweep_ms = NEVER;
+}
+
+static void release(struct sched *s)
+{
+    struct offsite *all = s->offsite;
+    sched_timer_cancel(s, &all->timer);
+    for (int i = 0; i < LANES; i++) {
+        sched_timer_cancel(s, &all->lanes[i].deadline);
+        arena_release(&all->lanes[i].arena);
+    }
+    for (uint32_t i = 0; i < all->n_listings; i++) arena_release(&all->listings[i].arena);
+    offsite_release_problems(all);
+    buf_release(&all->after);
+    buf_release(&all->to_copy.key);
+    buf_release(&all->to_retain.key);
+    buf_release(&all->to_verify.key);
+    free(all);
+}
+
+const struct sched_feature offsite_feature = {
+    .init = init,
+    .release = release,
+    .on_event = on_event,
+    .on_job_changed = on_job_changed,
+    .accepts_config = offsite_accepts_config,
+    .on_step_end = on_step_end,
+};

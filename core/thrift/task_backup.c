@@ -1,0 +1,26 @@
+#include "core/thrift/task_backup.h"
+
+struct api_backup_policy backup_policy_defaults(void)
+{
+    struct api_backup_policy p = { .has_mode = true, .has_keep_hours = true, .has_keep_months = true };
+    THRIFT_SET(&p, keep_days, 7);
+    THRIFT_SET(&p, keep_weeks, 4);
+    THRIFT_SET(&p, time_limit_secs, 3600);
+    return p;
+}
+
+struct api_backup_policy *backup_policy_decode(struct str stored, struct arena *a)
+{
+    if (!stored.n) return NULL;
+    struct api_backup_policy *p = ARENA_NEW(a, struct api_backup_policy);
+    if (json_read(stored.p, stored.n, &api_backup_policy_desc, p, a, JSON_STRICT, NULL) != 0) return NULL;
+    if (p->time_limit_secs < 1 || p->time_limit_secs > BACKUP_MAX_SECS) return NULL;
+
+    const int32_t counts[] = { p->keep_hours, p->keep_days, p->keep_weeks, p->keep_months };
+    int32_t kept = 0;
+    for (size_t i = 0; i < sizeof(counts) / sizeof(*counts); i++) {
+        if (counts[i] < 0 || counts[i] > BACKUP_MAX_KEPT) return NULL;
+        kept += counts[i];
+    }
+    return kept ? p : NULL;
+}

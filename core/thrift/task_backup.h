@@ -1,0 +1,24 @@
+/* The field data.backup, as a config stores it. */
+#ifndef AURORA_CORE_THRIFT_TASK_BACKUP_H
+#define AURORA_CORE_THRIFT_TASK_BACKUP_H
+
+#include "core/base/arena.h"
+#include "core/thrift/job_options.h"
+
+/* In TaskConfig.metadata: a BackupPolicy as JSON. */
+#define OPTION_DATA_BACKUP "aurora.data.backup"
+
+enum { BACKUP_MAX_KEPT = 400, BACKUP_MAX_SECS = 7 * 24 * 3600 };
+
+/* What applies where a job file says nothing. */
+struct api_backup_policy backup_policy_defaults(void);
+/* NULL if the value is unset or invalid: an older leader stores any metadata. The schedule is not checked. */
+struct api_backup_policy *backup_policy_decode(struct str stored, struct arena *a);
+
+/* `task` may be NULL. */
+static inline struct api_backup_policy *task_backup_policy(const struct api_task_config *task, struct arena *a)
+{
+    return backup_policy_decode(task_option(task, OPTION_DATA_BACKUP), a);
+}
+
+#endif
