@@ -41,6 +41,7 @@ extern const struct verb cron_deschedule, cron_list, cron_schedule, cron_show, c
 extern const struct verb config_list, events, quota_get, sla_get_job_uptime, sla_get_task_up_count;
 extern const struct verb one_off_run, task_download, task_exec, task_files, task_logs, task_run, task_scp, task_ssh,
     task_top;
+extern const struct verb admin_offsite_backup_now, volume_backup, volume_backups, volume_restore;
 extern const struct verb admin_download_backup;
 extern const struct verb admin_backup_now, admin_check, admin_commit_recovery, admin_delete_recovery_tasks,
     admin_get_cluster_config, admin_get_scheduler, admin_host_activate, admin_host_deactivate, admin_host_drain,

@@ -1,0 +1,311 @@
+/* aurora volume backup, backups and restore */
+#include "admin/client/job/volume_backup.h"
+
+#include "admin/client/job/volume_target.h"
+#include "admin/client/jobfile/jobfile.h"
+#include "admin/client/lib/output.h"
+#include "admin/client/lib/wait.h"
+#include "core/base/text.h"
+#include "core/thrift/job_key.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define TARGET_ARGUMENT ARGUMENT("CLUSTER/ROLE/ENV/NAME/INSTANCE", parse_instances_key, &o.key, "the instance")
+
+enum { SHORT_ID_DIGITS = 8 };
+
+static const struct wait polling = { .pause_ms = 200, .growth_percent = 1, .max_pause_ms = 3000 };
+
+static struct {
+    struct job_key key, from;
+    const char *job_file, *id;
+    int64_t before_ms; /* 0: no --at */
+    bool stop, live, yes;
+} o;
+static struct transfer_watch watch = { .key = &o.key };
+
+static const char *short_id(struct str id)
+{
+    return one_line(utf8_cut(id, SHORT_ID_DIGITS));
+}
+
+/* ---- backup ---- */
+
+/* Replaces the content of the arena. The result has `offsite`. */
+static enum status look(struct cluster *c, struct api_job_key *job, struct arena *a, struct api_volumes_result **ret)
+{
+    struct api_response *r;
+    arena_release(a);
+    enum status st =
+        rpc_ask(c, API_METHOD_LIST_VOLUMES, &(struct api_list_volumes_args){ .job = job }, RPC_REPEAT, a, &r);
+    if (st) return st;
+
+    *ret = r->result->volumes_result;
+    if (*ret && (*ret)->offsite && !(*ret)->offsite->read_only) return STATUS_OK;
+    (void)fail(STATUS_FAILED, "The scheduler that leads now makes no off-site backups.");
+    return STATUS_FAILED;
+}
+
+static enum status print_outcome(const struct cluster *c, const struct api_offsite_item *item)
+{
+    const char *name = "the scheduler's state";
+    if (item->job && item->kind == API_OFFSITE_KIND_VOLUME)
+        name = arena_strf(&client.arena, "%s/%d", job_text(c->name, item->job), item->instance).p;
+    else if (item->job)
+        name = arena_strf(&client.arena, "the shared directory %s", job_text(c->name, item->job)).p;
+
+    if (item->error.p) return fail(STATUS_FAILED, "The backup of %s has failed: %s.", name, one_line(item->error));
+    if (!item->copy_id.p) return fail(STATUS_FAILED, "There is no copy of %s.", name);
+    if (item->warning.n) warn("%s: %s.", name, one_line(item->warning));
+    if (!client.json)
+        printf("Copied %s of %s off-site, as %s.\n", transfer_bytes_text(item->bytes), name, short_id(item->copy_id));
+    return STATUS_OK;
+}
+
+enum status backups_await_all(struct cluster *c)
+{
+    struct arena a = { 0 };
+    struct api_volumes_result *r = NULL;
+    enum status st = STATUS_OK;
+    for (struct wait w = polling; !st && (!r || r->offsite->pending) && wait_round(&w);) st = look(c, NULL, &a, &r);
+    arena_join(&client.arena, &a);
+    if (st || !r) return st;
+
+    if (client.json) print_json(&api_offsite_status_desc, r->offsite);
+    for (uint32_t i = 0; i < r->offsite->n_items; i++) {
+        const struct api_offsite_item *item = &r->offsite->items[i];
+        if (!item->scheduled && item->job)
+            warn("%s/%d has no data.backup, and was not copied.", job_text(c->name, item->job), item->instance);
+        else if (print_outcome(c, item) != STATUS_OK)
+            st = STATUS_FAILED;
+    }
+    return st;
+}
+
+static const struct api_offsite_item *find_target(const struct api_offsite_status *all)
+{
+    for (uint32_t i = 0; i < all->n_items; i++) {
+        const struct api_offsite_item *item = &all->items[i];
+        if (!item->job || !job_key_eq(item->job, &o.key.job)) continue;
+        if (watch.is_shared != (item->kind == API_OFFSITE_KIND_DIRECTORY)) continue;
+        if (watch.is_shared || item->instance == o.key.instances[0]) return item;
+    }
+    return NULL;
+}
+
+static enum status await_backup(void)
+{
+    struct arena a = { 0 };
+    struct api_volumes_result *r = NULL;
+    const struct api_offsite_item *item = NULL;
+    enum status st = STATUS_OK;
+    for (struct wait w = polling; wait_round(&w);) {
+        st = look(watch.cluster, &o.key.job, &a, &r);
+        item = st ? NULL : find_target(r->offsite);
+        if (!item || !item->pending) break;
+    }
+    arena_join(&client.arena, &a);
+    if (st) return st;
+    if (!item) return fail(STATUS_FAILED, "The data was deleted during its backup.");
+
+    if (client.json) print_json(&api_offsite_item_desc, item);
+    st = print_outcome(watch.cluster, item);
+    (void)fflush(stdout);
+    for (uint32_t i = 0; i < r->n_transfers; i++)
+        if (r->transfers[i].instance == item->instance) watch.transfer = r->transfers[i];
+    if (!st && !target_runs_again(&watch)) warn("The instance is not running yet. See 'aurora job status'.");
+    return st;
+}
+
+static enum status back_up(void)
+{
+    enum status st = target_find(&volume_backup, &watch);
+    if (st) return st;
+    if (o.stop && o.live) return usage_error(&volume_backup, "--stop and --live exclude each other");
+
+    struct api_response *r;
+    struct api_backup_volume_args args = { .job = &o.key.job };
+    TARGET_SET(&args, &watch);
+    THRIFT_SET(&args, stop, o.stop);
+    THRIFT_SET(&args, live, o.live);
+    st = rpc_ask(watch.cluster, API_METHOD_BACKUP_VOLUME, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    say("Waiting for the backup. 'aurora volume list' shows its progress.");
+    return await_backup();
+}
+
+static const struct option backup_options[] = {
+    TARGET_ARGUMENT,
+    SHARED_OPTION(watch),
+    FLAG("stop", 0, &o.stop, "stop the instance during the copy, whatever data.backup says"),
+    FLAG("live", 0, &o.live, "let the instance run; files that it changes may be inconsistent"),
+    OPTIONS_END,
+};
+
+const struct verb volume_backup = {
+    .name = "backup",
+    .summary = "Copy the volume of an instance off-site now",
+    .description = "Waits until the copy is whole in the repository. Without data.backup, a volume in use needs --stop "
+                   "or --live. The backup goes on if this command is ended.",
+    .options = backup_options,
+    .run = back_up,
+};
+
+/* ---- backups ---- */
+
+static enum status ask_copies(struct job_key *key, struct api_offsite_copies *ret)
+{
+    struct api_response *r;
+    struct api_list_volume_backups_args args = { .job = &key->job };
+    THRIFT_SET(&args, shared, watch.is_shared);
+    if (key->has_instances) THRIFT_SET(&args, instance, key->instances[0]);
+    enum status st = rpc_ask(watch.cluster, API_METHOD_LIST_VOLUME_BACKUPS, &args, RPC_REPEAT, &client.arena, &r);
+    if (st) return st;
+    if (!r->result || !r->result->offsite_copies)
+        return fail(STATUS_UNKNOWN, "The scheduler's response has no result.");
+
+    *ret = *r->result->offsite_copies;
+    if (ret->truncated) warn("Only the newest %u copies are listed.", ret->n_copies);
+    return STATUS_OK;
+}
+
+static void print_copies(const struct api_offsite_copies *all)
+{
+    struct table_out t = { 0 };
+    table_row(&t, "ID", "INSTANCE", "TIME", "AGE", "SIZE", "CLUSTER", "VOLUME", NULL);
+    for (const struct api_offsite_copy *c = all->copies; c < all->copies + all->n_copies; c++) {
+        const char *instance = c->has_instance ? arena_strf(&client.arena, "%d", c->instance).p : "-";
+        const char *cluster = str_eq(c->cluster_id, all->cluster_id) ? "this" : short_id(c->cluster_id);
+        table_row(&t, short_id(c->id), instance, time_text(c->time_ms), age_text(c->time_ms),
+                  transfer_bytes_text(c->bytes), cluster, c->has_instance ? short_id(c->series) : "-", NULL);
+    }
+    table_print(&t);
+    table_out_release(&t);
+}
+
+static enum status list_copies(void)
+{
+    struct api_offsite_copies all = { 0 };
+    enum status st =
+        o.key.has_instances ? target_find(&volume_backups, &watch) : cluster_find(o.key.cluster, &watch.cluster);
+    if (!st) st = ask_copies(&o.key, &all);
+    if (st) return st;
+
+    if (client.json)
+        print_json(&api_offsite_copies_desc, &all);
+    else if (all.n_copies)
+        print_copies(&all);
+    else
+        say("There is no off-site copy.");
+    return STATUS_OK;
+}
+
+static const struct option list_options[] = {
+    ARGUMENT("CLUSTER/ROLE/ENV/NAME[/INSTANCE]", parse_instances_key, &o.key, "the job, which need not exist"),
+    SHARED_OPTION(watch),
+    OPTIONS_END,
+};
+
+const struct verb volume_backups = {
+    .name = "backups",
+    .summary = "List the off-site copies of a job's volumes",
+    .options = list_options,
+    .run = list_copies,
+};
+
+/* ---- restore ---- */
+
+/* Yields the end of the day, minute or second. */
+static bool parse_at(const char *text, void *to, struct buf *why)
+{
+    static const char *const formats[] = { "%F", "%F %R", "%FT%R", "%F %T", "%FT%T" };
+    for (size_t i = 0; i < sizeof(formats) / sizeof(*formats); i++) {
+        struct tm t = { .tm_hour = 23, .tm_min = 59, .tm_sec = 59, .tm_isdst = -1 };
+        const char *rest = strptime(text, formats[i], &t);
+        int day = t.tm_mday;
+        int64_t secs = rest && !*rest ? mktime(&t) : -1;
+        if (secs < 0 || t.tm_mday != day) continue;
+        *(int64_t *)to = (secs + 1) * 1000;
+        return true;
+    }
+    buf_adds(why, "must be a local time such as 2027-01-05 or 2027-01-05T14:30");
+    return false;
+}
+
+/* Another cluster may have a job of the same name, so its copies count only if this one has made none. */
+static const struct api_offsite_copy *choose_copy(const struct api_offsite_copies *all)
+{
+    bool has_own = false;
+    for (uint32_t i = 0; i < all->n_copies; i++) has_own |= str_eq(all->copies[i].cluster_id, all->cluster_id);
+
+    for (uint32_t i = 0; i < all->n_copies; i++) {
+        const struct api_offsite_copy *c = &all->copies[i];
+        if (o.id && str_has_prefix(c->id, o.id)) return c;
+        if (o.id || (has_own && !str_eq(c->cluster_id, all->cluster_id))) continue;
+        if (!o.before_ms || c->time_ms < o.before_ms) return c;
+    }
+    return NULL;
+}
+
+static enum status check_restore_options(struct transfer_watch *source)
+{
+    if (o.id && o.before_ms) return usage_error(&volume_restore, "--id and --at exclude each other");
+    if (o.id && strlen(o.id) < SHORT_ID_DIGITS) return usage_error(&volume_restore, "--id needs at least 8 digits");
+    enum status st = target_find(&volume_restore, &watch);
+    if (!st) st = target_find(&volume_restore, source);
+    if (st || strcmp(source->cluster->name, watch.cluster->name) == 0) return st;
+    return usage_error(&volume_restore, "--from must name the same cluster; choose another one's copy with --id");
+}
+
+static enum status restore(void)
+{
+    if (!o.from.text) o.from = o.key;
+    struct transfer_watch source = { .key = &o.from, .is_shared = watch.is_shared };
+    struct job job = { 0 };
+    struct job_key key = o.key;
+    struct api_offsite_copies all = { 0 };
+    enum status st = check_restore_options(&source);
+    if (!st && o.job_file) st = jobfile_find(o.job_file, &key, &job);
+    if (!st) st = ask_copies(&o.from, &all);
+    if (st) return st;
+
+    const struct api_offsite_copy *copy = choose_copy(&all);
+    if (!copy)
+        return fail(STATUS_FAILED, "There is no such copy of %s. See 'aurora volume backups'.", target_name(&source));
+    say("The copy %s of %s is from %s, and has about %s.", short_id(copy->id), target_name(&source),
+        zoned_time_text(copy->time_ms), transfer_bytes_text(copy->bytes));
+    if (!str_eq(copy->cluster_id, all.cluster_id)) say("Another cluster has made it.");
+
+    struct api_restore_volume_args args = {
+        .job = &o.key.job, .copy_id = copy->id, .source = &o.from.job, .description = job.description
+    };
+    TARGET_SET(&args, &watch);
+    if (!watch.is_shared) THRIFT_SET(&args, source_instance, o.from.instances[0]);
+    THRIFT_SET(&args, stop, o.stop);
+    st = target_confirm(&volume_restore, &watch, o.yes, "Use it in place of the present data of");
+    if (!st) st = transfer_watch_begin(&watch, API_METHOD_RESTORE_VOLUME, &args);
+    return st ? st : target_await_switch(&watch);
+}
+
+static const struct option restore_options[] = {
+    TARGET_ARGUMENT,
+    SHARED_OPTION(watch),
+    VALUE("at", 0, "TIME", parse_at, &o.before_ms, "the newest copy up to this local day or time (default: now)"),
+    VALUE("id", 0, "ID", parse_text, &o.id, "this copy"),
+    VALUE("from", 0, "INSTANCE", parse_instances_key, &o.from, "take a copy of another instance or directory"),
+    FLAG("stop", 0, &o.stop, "restart the instance when the new volume is complete"),
+    FLAG("yes", 'y', &o.yes, "do not ask"),
+    VALUE("job-file", 0, "FILE", parse_text, &o.job_file, "the job, if it has not been deployed yet"),
+    GROUP(jobfile_options),
+    OPTIONS_END,
+};
+
+const struct verb volume_restore = {
+    .name = "restore",
+    .summary = "Give an instance a new volume with the files of an off-site copy",
+    .description = "The present volume stays as a spare; if it is in use, --stop is required. A damaged copy changes "
+                   "nothing.",
+    .options = restore_options,
+    .run = restore,
+};
