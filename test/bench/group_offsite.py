@@ -1,0 +1,60 @@
+"""An off-site backup of a volume, beside `tar | restic`. $TRANSFER_SCALE multiplies the size."""
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from cluster import Cluster, wait_until
+from command_line import client_env, run_aurora
+from group_transfer import KEY, MEGABYTES, memory_mb
+from offsite import Repository
+from table import median, row
+from transfers import service
+
+
+def write_new_file(top):
+    """restic would store a repeated block only once."""
+    with (top / "large").open("wb") as f:
+        f.writelines(os.urandom(1 << 20) for _ in range(MEGABYTES))
+    os.sync()
+
+
+def measure(c, repository):
+    env = client_env(c.scheduler.http_port)
+    run_aurora("job", "run", KEY, "-", job=service(size=MEGABYTES + 100), env=env, build=c.build)
+    run_aurora("job", "stop", KEY, env=env, build=c.build)
+    wait_until(lambda: "verifiedMs" in str(c.rpc("listVolumes")), 300, what="the first copy of the state")
+    source, = Path(c.dir).glob("mesos/volumes/*/roles/*/*")
+
+    write_new_file(source)
+    began = time.monotonic()
+    with subprocess.Popen(["tar", "-C", source, "-cf", "-", "."], stdout=subprocess.PIPE) as tar:
+        repository.restic("backup", "--stdin", stdin=tar.stdout)
+    tar_s = time.monotonic() - began
+
+    write_new_file(source)
+    before_mb, began = memory_mb(c, "VmRSS"), time.monotonic()
+    run_aurora("volume", "backup", f"{KEY}/0", env=env, build=c.build, timeout=3600)
+    return {"backup": time.monotonic() - began, "tar": tar_s, "memory": memory_mb(c, "VmHWM") - before_mb,
+            "loop": c.scheduler.var("loop_cpu_micros_max") / 1000}
+
+
+def run(build, rounds):
+    results = []
+    for _ in range(min(rounds, 2)):
+        with Cluster(build, flags=["-mesos_role=aurora"], start=False) as c:
+            repository = Repository(c.dir)
+            repository.variables["GOMAXPROCS"] = "2"
+            c.scheduler.argv += [f"-offsite_file={repository.file}"]
+            repository.start()
+            try:
+                c.start()
+                results.append(measure(c, repository))
+            finally:
+                repository.kill9()
+
+    backup_s, tar_s = (median([r[name] for r in results]) for name in ("backup", "tar"))
+    row(f"volume backup, {MEGABYTES} MB", f"{backup_s:.1f} s", f"tar into restic: {tar_s:.1f} s", f"{tar_s / backup_s:.2f}",
+        ">= 0.8")
+    row("the leader's growth, without restic", f"{max(r['memory'] for r in results):.0f} MB", aim="< 64 MB")
+    row("its longest iteration, CPU time", f"{max(r['loop'] for r in results):.1f} ms", aim="< 10 ms")

@@ -1,0 +1,258 @@
+"""Off-site backups with the restic in PATH, against `rclone serve restic`."""
+import contextlib
+import io
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tarfile
+import unittest
+from pathlib import Path
+
+import test_docs
+from clock import LIBRARY
+from offsite import LOGIN, PASSWORD, Repository
+from schedules import MIDDAY_FLAG
+from secured import USERS, login, require_logins
+from tiers import extended
+from transfers import DEADLINE_S, FLAGS, TaskProxy, TransferCase, service, tree
+
+ITEM = "volume/www-data/prod/db/0"
+
+
+class OffsiteCase(TransferCase):
+    def setUp(self):
+        c = self.prepare(agents=1, flags=[*FLAGS, MIDDAY_FLAG])
+        self.repository, self.storage = Repository(c.dir), Path(c.dir, "shared/aurora-storage")
+        self.storage.mkdir(parents=True)
+        self.repository.fill()
+        self.repository.start()
+        self.addCleanup(self.repository.kill9)
+        c.scheduler.argv += [f"-offsite_file={self.repository.file}",
+                             f"-shared_storage={self.storage.parent}"]
+
+    def deploy(self, name="db", **backup):
+        self.aurora(f"job run @{name}", service(data={"size": 100, "backup": {"while": "stopped", **backup}}))
+        (self.files(name) / "rows").write_bytes(os.urandom(5 << 20))
+
+    def item(self, kind):
+        return next(item for item in self.c.rpc("listVolumes")["result"]["volumesResult"]["offsite"]["items"]
+                    if item["kind"] == kind)
+
+    def shell(self, line, status=0):
+        done = subprocess.run(["bash", "-c", line], env=self.env(), cwd=self.c.dir, text=True, capture_output=True,
+                              timeout=DEADLINE_S, check=False)
+        self.assertEqual(done.returncode, status, line + done.stderr)
+        return done
+
+    def children(self):
+        found = []
+        for thread in Path(f"/proc/{self.c.scheduler.pid}/task").iterdir():
+            with contextlib.suppress(OSError):
+                found += map(int, (thread / "children").read_text().split())
+        return found
+
+    def start(self):
+        self.c.start()
+        self.wait(lambda: "verifiedMs" in self.item("STATE"), "the state is copied and read back")
+
+
+class CopiesTest(OffsiteCase):
+    def test_a_backup_and_its_restore(self):
+        self.start()
+        self.deploy()
+        before, task = tree(self.files("db")), self.running("db")
+        self.assertIn("Copied 5.0 MB", self.aurora("volume backup @db/0"))
+        self.assertNotEqual(self.running("db")["taskId"], task["taskId"])
+
+        # restic and tar alone can read it.
+        copy, = self.repository.copies(ITEM)
+        tags = dict(tag.split("=") for tag in copy["tags"])
+        self.assertEqual((tags["series"], int(tags["bytes"]) >> 20), (self.current("db")["id"], 5))
+        data = self.repository.restic("dump", "--no-lock", copy["id"], "/volume+www-data+prod+db+0.tar")
+        with tarfile.open(fileobj=io.BytesIO(data)) as tar:
+            self.assertIn("rows", map(os.path.basename, tar.getnames()))
+
+        spare = self.files("db")
+        (spare / "rows").write_text("damaged")
+        self.assertRegex(self.aurora("volume backups @db"), rf"{copy['short_id']} +0 .* 5.0 MB +this")
+        self.aurora("volume restore --stop --yes @db/0")
+        self.assertEqual((tree(self.files("db")), (spare / "rows").read_text()), (before, "damaged"))
+
+    @extended
+    def test_format_1_is_read_without_a_write(self):
+        before = tree(self.repository.files)
+        self.c.scheduler.argv.append("-offsite_read_only=true")
+        self.c.start()
+        self.deploy()
+        self.assertIn("only reads", self.aurora("volume backup @db/0", status=10))
+        self.assertIn("no such copy", self.aurora("volume restore --yes --at 2020-01-01 --from @old/0 @db/0", status=4))
+        self.assertIn("Another cluster", self.aurora("volume restore --stop --yes --from @old/0 @db/0"))
+        self.aurora("volume restore --shared --yes --from @old @new")
+        self.assertEqual((self.files("db") / "note").read_text(), "of a volume\n")
+        self.assertEqual((self.storage / "www-data/prod/new/note").read_text(), "of a directory\n")
+        self.assertEqual(tree(self.repository.files), before)
+
+        # The id of the state, which has all secrets, is of no use to a job.
+        self.c.rpc("restoreVolume", job=self.current("db")["job"], instance=0, stop=True,
+                   copyId=self.repository.copies("state")[0]["id"])
+        self.wait(lambda: any("not found" in t.get("message", "") for t in self.listed("transfers")), "the failure")
+
+    @extended
+    def test_old_copies_go_after_a_success(self):
+        self.start()
+        self.deploy(keep={"days": 2})
+        self.shell("aurora_admin offsite_backup_now")
+        own = ",".join(self.repository.copies(ITEM)[0]["tags"])
+        for day, tags in enumerate((own.replace("cluster=", "cluster=x"), own.replace("series=", "series=x"), own, own)):
+            self.repository.restic("backup", "--stdin", "--tag", tags, f"--time=2020-01-0{day + 1} 12:00:00", input=b"x")
+        self.aurora("volume backup --live @db/0")
+        self.wait(lambda: [c["time"][:10] for c in self.repository.copies(ITEM)][:-2] ==
+                  ["2020-01-01", "2020-01-02", "2020-01-04"], "one copy goes")
+
+    @extended
+    def test_a_restore_needs_the_permission_for_its_source(self):
+        require_logins(self.c, users=USERS.replace(":*:www\n", ":*:www:prod:db, thrift.AuroraSchedulerManager:*:www:test\n"))
+        self.c.start()
+        for name, shared, is_denied in (("db", False, False), ("other", False, True), ("db", True, True)):
+            args = {"job": {"role": "www", "environment": "test", "name": "db"}, "copyId": "0" * 8, "shared": shared,
+                    "source": {"role": "www", "environment": "prod", "name": name}}
+            body = self.c.scheduler.request("POST", "/api/v1/restoreVolume", json.dumps(args), login("owner"))[2]
+            self.assertIn(b"exportVolume" if is_denied else b"is no job with", body)
+
+    @extended
+    def test_the_guide(self):
+        self.start()
+        files = ["restic.env.example", "diary.yaml", "dump.yaml"]
+        for where, block in test_docs.steps("docs/offsite.md"):
+            if not where:
+                Path(self.c.dir, files.pop(0)).write_text(block)
+            for command in block if where else ():
+                self.assertRegex(self.shell(command.text).stdout, "(?s)" + command.shape())
+        self.wait(lambda: self.repository.copies("volume/www-data/prod/dump/0"), "the copy after the run")
+
+
+@extended
+class FaultsTest(OffsiteCase):
+    def hold_backup(self, **backup):
+        """Returns the client once restic has a part of the archive."""
+        def hold(request):
+            if self.holds and request["action"] == "put" and int(request["offset"]) > 3 << 20:
+                request["action"] = "ping"
+
+        self.holds = True
+        TaskProxy(self, self.c.scheduler).edit = hold
+        self.start()
+        self.deploy(**backup)
+        client = self.spawn("volume backup @db/0")
+        self.wait(lambda: any(t["bytes"] > 3 << 20 for t in self.listed("transfers")), "a part is copied")
+        return client
+
+    def check_recovery(self, client, reason):
+        self.assertIn(reason, client.communicate(timeout=DEADLINE_S)[1].decode())
+        self.assertEqual((client.returncode, self.repository.copies(ITEM)), (4, []))
+        self.running("db")
+        self.wait(lambda: "volume_backup_failing" in str(self.c.rpc("getClusterStatus")), "the problem")
+        self.holds = False
+        self.aurora("volume backup @db/0")
+        self.wait(lambda: "volume_backup_failing" not in str(self.c.rpc("getClusterStatus")), "its end")
+
+    def test_a_killed_leader_leaves_no_partial_copy(self):
+        client = self.hold_backup()
+        restic, = self.children()
+        path = f"/api/v1/transfer?id={self.listed('transfers')[0]['id']}&action=get&offset=0"
+        self.assertEqual(self.c.scheduler.request("POST", path, b"")[0], 404)
+        self.c.scheduler.kill9()
+        self.wait(lambda: not Path(f"/proc/{restic}/exe").exists(), "restic ends")
+        self.c.scheduler.start()
+        self.check_recovery(client, "the scheduler has restarted")
+
+    def test_a_stopped_leader(self):
+        client = self.hold_backup()
+        self.assertEqual(self.c.scheduler.stop(), 0)
+        self.c.scheduler.start()
+        self.check_recovery(client, "the scheduler has restarted")
+
+    def test_a_killed_restic(self):
+        client = self.hold_backup()
+        os.kill(self.children()[0], signal.SIGKILL)
+        self.check_recovery(client, "restic was killed by signal 9")
+
+    def test_the_time_limit_ends_a_restic_that_hangs(self):
+        client = self.hold_backup(time_limit="30s")
+        os.kill(self.children()[0], signal.SIGSTOP)
+        self.check_recovery(client, "time limit of 30 seconds")
+
+    def test_a_full_repository(self):
+        place = self.repository.files
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", place], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", place], check=True)
+        self.repository.fill()
+        self.start()
+        self.deploy(time_limit="30s")
+        client = self.spawn("volume backup @db/0")
+        client.wait(DEADLINE_S)
+        subprocess.run(["mount", "-o", "remount,size=20m", place], check=True)
+        self.check_recovery(client, "500")
+
+    def test_a_live_lock_is_kept_and_a_stale_one_removed(self):
+        self.start()
+        self.deploy()
+        task, locks = self.running("db"), self.repository.files / "locks"
+
+        # It has the exclusive lock while it waits for the new password.
+        with subprocess.Popen(["restic", "--no-cache", "key", "passwd"], stdin=subprocess.PIPE,
+                              env=os.environ | self.repository.variables) as holder:
+            self.wait(lambda: list(locks.iterdir()), "the lock")
+            self.assertIn("already locked exclusively", self.aurora("volume backup @db/0", status=4))
+            holder.kill()
+        self.assertEqual(self.running("db"), task)
+        self.aurora("volume backup @db/0")
+
+    def test_a_repository_is_created_only_once(self):
+        shutil.rmtree(self.repository.files)
+        self.start()
+        self.deploy()
+        task = self.running("db")
+        shutil.rmtree(self.repository.files)
+        self.c.scheduler.stop()
+        self.c.scheduler.start()
+        self.assertIn("is not created again", self.aurora("volume backup @db/0", status=4))
+        self.assertEqual((self.repository.files.exists(), self.running("db")), (False, task))
+
+    def test_errors_show_no_password(self):
+        self.start()
+        url = self.repository.variables["RESTIC_REPOSITORY"]
+        for changes, reason in (({"RESTIC_PASSWORD": "other"}, "wrong password"),
+                                ({"RESTIC_REPOSITORY": url.replace("aurora:", "nobody:")}, "401"),
+                                ({"RESTIC_REPOSITORY": url.replace("@", "/x@")}, "invalid port"),
+                                ({"RESTIC_REPOSITORY": "bucket/aurora"}, "must start with its kind"),
+                                ({"RESTIC_PASSWORD": ""}, "must set RESTIC_PASSWORD")):
+            self.repository.write_file(**changes)
+            said = self.shell("aurora_admin offsite_backup_now", status=1).stderr
+            self.assertIn(reason, said)
+            for secret in (LOGIN, PASSWORD):
+                self.assertNotIn(secret, said + self.c.scheduler.log)
+
+    def test_damage_is_found_and_not_restored(self):
+        self.start()
+        self.deploy()
+        self.aurora("volume backup @db/0")
+        volume = self.current("db")["id"]
+        pack = max(self.repository.files.glob("data/*/*"), key=lambda path: path.stat().st_size)
+        pack.write_bytes(bytes(pack.stat().st_size))
+        self.assertIn("restic:", self.aurora("volume restore --stop --yes @db/0", status=4))
+        self.assertEqual(self.current("db")["id"], volume)
+
+        # Eight days later, the next leader reads the copy back, and prunes.
+        self.c.scheduler.stop()
+        self.c.scheduler.env |= {"LD_PRELOAD": LIBRARY, "FAKETIME": "+8d", "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+                                 "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.c.scheduler.start()
+        self.wait(lambda: "verifyError" in self.item("VOLUME"), "the verification")
+        self.wait(lambda: "offsite-pruned" in self.c.scheduler.log, "the cleanup")
+
+
+if __name__ == "__main__":
+    unittest.main()
