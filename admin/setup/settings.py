@@ -96,20 +96,25 @@ def flags(machine: Machine) -> dict[str, str]:
     return flags_in(machine, load(machine, SCHEDULER_SETTINGS))
 
 
+def with_argument(text: str, word: str) -> str:
+    """The scheduler's settings with one more argument."""
+    assert FLAG_VALUE.fullmatch(word)
+    if re.search(rf"^[^#\n]*\b{FLAGS}\+?=\(", text, re.M):
+        return f"{text}{FLAGS}+=({word})\n"
+    return f'{text}{FLAGS}+=" {word}"\n'
+
+
 def update_flags(machine: Machine, values: Mapping[str, str]) -> None:
     """A flag that is there is changed in place, because the scheduler rejects a repeated one."""
     text = load(machine, SCHEDULER_SETTINGS)
     present = flags_in(machine, text)
-    is_array = re.search(rf"^[^#\n]*\b{FLAGS}\+?=\(", text, re.M)
     for name, value in values.items():
         if not FLAG_VALUE.fullmatch(value):
             raise Failure(f"the value of -{name} has special characters. Set it in {SCHEDULER_SETTINGS} yourself.")
         if name in present:
             text = re.sub(rf"-{name}={re.escape(present[name])}(?=[\s\"')])", f"-{name}={value}", text)
-        elif is_array:
-            text += f"{FLAGS}+=(-{name}={value})\n"
         else:
-            text += f'{FLAGS}+=" -{name}={value}"\n'
+            text = with_argument(text, f"-{name}={value}")
 
     if unchanged := values.items() - flags_in(machine, text).items():
         raise Failure(f"cannot change -{min(unchanged)[0]} on {machine.name}. Remove it from {SCHEDULER_SETTINGS}, "
