@@ -18,6 +18,9 @@ aurora-scheduler \\- job scheduler for Apache Mesos clusters
 .IR command " [" option ]...
 .br
 .B aurora-scheduler hash-password
+.br
+.B aurora-scheduler restic
+.IR "file argument" ...
 .SH DESCRIPTION
 Places the instances of jobs on Mesos agents, restarts those that fail, and keeps its state in a replicated log. One
 scheduler is the leader; a standby takes over when it exits.

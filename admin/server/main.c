@@ -10,6 +10,7 @@
 #include "admin/server/process/memory.h"
 #include "admin/tools/quorumtool.h"
 #include "admin/tools/recoverytool.h"
+#include "admin/tools/restictool.h"
 #include "build_info.h"
 #include "core/base/logline.h"
 #include "core/base/mask.h"
@@ -120,6 +121,7 @@ int main(int argc, char **argv)
         return quorumtool(argc, (const char *const *)argv, stdout, stderr);
     if (argc > 1 && strcmp(argv[1], "log") == 0)
         return (int)logtool(argc - 2, (const char *const *)argv + 2, stdout, stderr);
+    if (argc > 1 && strcmp(argv[1], "restic") == 0) return restictool(argv + 2);
     if (argc == 2 && strcmp(argv[1], "hash-password") == 0) return passwordtool(stdin, stdout, stderr);
     /* Reading the settings can cause warnings. */
     logsink_open(STDERR_FILENO, logsink_is_journal(STDERR_FILENO, getenv("JOURNAL_STREAM")));

@@ -30,6 +30,7 @@ void flags_help(struct buf *out)
         "usage: aurora-scheduler -flag=value ...  runs the scheduler\n"
         "       aurora-scheduler log COMMAND ...  inspects or changes the log of a stopped scheduler; see 'log help'\n"
         "       aurora-scheduler hash-password    reads a password, and prints its hash for shiro.ini\n"
+        "       aurora-scheduler restic FILE ...  runs restic with the variables in an -offsite_file\n"
         "       aurora-scheduler --version        prints the version\n\n"
         "  -h, -help  prints this help. Booleans also accept -flag and -no_flag; @file reads arguments from a file.\n"
         "  Durations are like 30secs, 30s or 1m30s, sizes like 512KB, 512K or 1.5GiB.\n"
