@@ -18,9 +18,10 @@ struct archive_sum {
     int64_t bytes;       /* in whole blocks */
     int64_t content_end; /* of the last block that is not all zeros */
     bool has_files;      /* some entry is no directory; also known without a checksum */
+    bool is_promised;    /* the first header says that there is a checksum */
 
     /* private */
-    bool is_tar, is_promised;
+    bool is_tar;
     int64_t next_header; /* until has_files */
     uint64_t crc, crc_before_last;
     uint8_t last[TAR_BLOCK_BYTES]; /* the block before content_end */

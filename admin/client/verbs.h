@@ -31,7 +31,7 @@ extern const struct verb job_history, job_plan, job_revert, job_run, job_scale, 
 extern const struct verb job_forget, job_import, job_rebalance, job_start, job_stop;
 extern const struct verb agent_activate, agent_drain, agent_list, cluster_status, completion_script;
 extern const struct verb volume_abort, volume_delete, volume_export, volume_import, volume_list, volume_move,
-    volume_use;
+    volume_use, volume_verify;
 extern const struct verb route_list, route_renew, route_ca;
 extern const struct verb secret_delete, secret_list, secret_reencrypt, secret_set;
 extern const struct verb token_create, token_list, token_login, token_logout, token_revoke;

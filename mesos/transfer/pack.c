@@ -1,25 +1,32 @@
 #include "mesos/transfer/files.h"
 
+#include "mesos/transfer/acl.h"
+#include "mesos/transfer/hard_links.h"
+#include "mesos/transfer/writer.h"
+
 #include "core/base/buf.h"
 #include "core/base/logline.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <isa-l/crc64.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
-enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, BLOCK_BYTES = 64 << 10, OPEN_DIRECTORIES = 32 };
+enum { SECTOR_BYTES = 512, HEADER_BYTES = 3 * SECTOR_BYTES, OPEN_DIRECTORIES = 32 };
 
 static uint8_t zeros[1 << 20];
 
 struct packer {
-    struct archive *disk, *tar; /* the second is NULL if nothing is written */
+    struct archive *disk;
+    struct writer *writer; /* NULL if nothing is written */
     struct buf path;
     struct archive_entry *entry; /* of that path */
-    struct archive_entry_linkresolver *links;
+    struct hard_links links;
     const struct copy_options *options;
     struct copy_result *result;
 };
@@ -94,7 +101,10 @@ static bool fail_to_read(struct packer *p)
     if (err == EINVAL && archive_entry_filetype(p->entry) == AE_IFLNK) err = ENOENT;
 
     archive_entry_copy_pathname(p->entry, buf_cstr(&p->path));
-    if (!has_vanished(p, err)) return entry_fail(p->result, "read", p->entry, p->disk);
+    if (err == ENAMETOOLONG)
+        return copy_fail(p->result, "a path must have less than %d bytes: %s", PATH_MAX,
+                         log_value(str_c(buf_cstr(&p->path))).text);
+    if (p->path.len == strlen(".") || !has_vanished(p, err)) return entry_fail(p->result, "read", p->entry, p->disk);
 
     /* Some errors are final for a reader. */
     archive_read_free(p->disk);
@@ -110,6 +120,25 @@ static bool write_hole(struct archive *tar, int64_t from, int64_t to)
     return true;
 }
 
+/* The top directory's ACLs travel as attributes, beside its real mode. With an ACL as text, the mode would
+ * lack the mask, and a receiver of release 0.6.0, which takes only that mode, would lock a Docker user out. */
+static bool describe_top(struct archive_entry *e)
+{
+    struct stat st;
+    int fd = stat(".", &st) == 0 ? open(".", O_RDONLY | O_CLOEXEC) : -1;
+    if (fd < 0) return false;
+    archive_entry_acl_clear(e);
+    archive_entry_set_mode(e, st.st_mode);
+
+    struct acl acl;
+    acl_read(fd, ACCESS_ACL, &acl);
+    if (acl.n) archive_entry_xattr_add_entry(e, ACCESS_ACL, &acl.value, acl_bytes(&acl));
+    acl_read(fd, DEFAULT_ACL, &acl);
+    if (acl.n) archive_entry_xattr_add_entry(e, DEFAULT_ACL, &acl.value, acl_bytes(&acl));
+    close(fd);
+    return true;
+}
+
 static bool pack_entry(struct packer *p, struct archive_entry *e)
 {
     struct copy_result *r = p->result;
@@ -118,34 +147,32 @@ static bool pack_entry(struct packer *p, struct archive_entry *e)
     archive_entry_unset_ctime(e);
     archive_entry_unset_birthtime(e);
 
-    /* The agent sets the owner of the top directory, and the scheduler its ACL. */
-    struct stat top;
-    if (entry_is_top(e) && stat(".", &top) == 0) {
-        archive_entry_acl_clear(e);
-        archive_entry_set_mode(e, top.st_mode);
-    } else if (p->options->verifies) {
-        r->files_sum += sum_of_header(e);
-    }
+    /* files_sum must stay what release 0.6.0 computes, since the other side of a move may have that. */
+    if (entry_is_top(e) && !describe_top(e)) return entry_fail_errno(r, "read", e);
+    if (!entry_is_top(e) && p->options->verifies) r->files_sum += sum_of_header(e);
+    if (!hard_links_resolve(&p->links, e)) return entry_fail_errno(r, "find the other names of", e);
 
     /* The first read opens the file, and so comes before anything refers to it. */
     struct block b = { 0 };
     int status = ARCHIVE_EOF;
-    if (archive_entry_filetype(e) == AE_IFREG) status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset);
-    if (status < ARCHIVE_OK) return fail_to_read(p);
+    if (!archive_entry_hardlink(e)) {
+        if (archive_entry_filetype(e) == AE_IFREG) status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset);
+        if (status < ARCHIVE_OK) return fail_to_read(p);
+        hard_links_add(&p->links, e);
+    }
 
-    struct archive_entry *deferred = NULL;
-    archive_entry_linkify(p->links, &e, &deferred);
-    if (p->tar && !entry_header_ok(p->tar, archive_write_header(p->tar, e))) return entry_fail(r, "pack", e, p->tar);
-    if (archive_entry_hardlink(e)) return true;
+    struct archive *tar = p->writer ? writer_for(p->writer, e) : NULL;
+    if (tar && !entry_header_ok(tar, archive_write_header(tar, e))) return entry_fail(r, "pack", e, tar);
 
     int64_t written = 0;
     for (; status == ARCHIVE_OK; status = archive_read_data_block(p->disk, &b.bytes, &b.n, &b.offset)) {
         if (p->options->verifies) r->files_sum += sum_of_block(b);
-        if (p->tar && (!write_hole(p->tar, written, b.offset) || archive_write_data(p->tar, b.bytes, b.n) < 0))
-            return entry_fail(r, "pack", e, p->tar);
+        if (tar && (!write_hole(tar, written, b.offset) || archive_write_data(tar, b.bytes, b.n) < 0))
+            return entry_fail(r, "pack", e, tar);
         written = b.offset + (int64_t)b.n;
     }
-    return status == ARCHIVE_EOF || entry_fail(r, "read", e, p->disk);
+    if (status != ARCHIVE_EOF) return entry_fail(r, "read", e, p->disk);
+    return !tar || archive_write_finish_entry(tar) == ARCHIVE_OK || entry_fail(r, "pack", e, tar);
 }
 
 /* ---------------- the tree ---------------- */
@@ -186,44 +213,32 @@ static bool pack_path(struct packer *p)
     struct archive_entry *e = archive_entry_clear(p->entry);
     int status = archive_read_disk_open(p->disk, buf_cstr(&p->path));
     if (status == ARCHIVE_OK) status = archive_read_next_header2(p->disk, e);
-    bool is_directory = status == ARCHIVE_OK && archive_entry_filetype(e) == AE_IFDIR;
+    bool descends = status == ARCHIVE_OK && archive_entry_filetype(e) == AE_IFDIR && !entry_is_top(e);
     bool ok = status == ARCHIVE_OK ? pack_entry(p, e) : fail_to_read(p);
     archive_read_close(p->disk);
-    return ok && (!is_directory || pack_directory(p));
-}
-
-static struct archive *open_tar(int fd)
-{
-    struct archive *tar = archive_write_new();
-    if (!tar || archive_write_set_format_pax(tar) || archive_write_set_options(tar, "xattrheader=SCHILY") ||
-        archive_write_set_bytes_per_block(tar, BLOCK_BYTES) ||
-        archive_write_set_bytes_in_last_block(tar, SECTOR_BYTES) || archive_write_open_fd(tar, fd))
-        abort();
-    return tar;
+    return ok && (!descends || pack_directory(p));
 }
 
 bool files_pack(int fd, const struct copy_options *o, struct copy_result *r)
 {
     struct packer p = { .disk = open_disk(),
-                        .tar = fd < 0 ? NULL : open_tar(fd),
+                        .writer = fd < 0 ? NULL : writer_new(fd),
                         .entry = archive_entry_new(),
-                        .links = archive_entry_linkresolver_new(),
+                        .links.scratch_fd = o->scratch_fd,
                         .options = o,
                         .result = r };
-    if (!p.links || !p.entry) abort();
-    archive_entry_linkresolver_set_strategy(p.links, ARCHIVE_FORMAT_TAR_PAX_INTERCHANGE);
-    if (p.tar && nftw(".", estimate_entry, OPEN_DIRECTORIES, FTW_PHYS) == 0) r->expected_bytes = estimated_bytes;
+    if (!p.entry) abort();
+    if (p.writer && nftw(".", estimate_entry, OPEN_DIRECTORIES, FTW_PHYS) == 0) r->expected_bytes = estimated_bytes;
     buf_adds(&p.path, ".");
 
-    /* Only a whole archive gets its end marker. */
-    bool ok = pack_path(&p);
-    if (p.tar && !ok) archive_write_fail(p.tar);
-    if (p.tar && ok && archive_write_close(p.tar) != ARCHIVE_OK) ok = entry_fail(r, "pack", NULL, p.tar);
+    /* The top directory comes last, because its header takes the checksum. */
+    bool ok = pack_directory(&p) && pack_path(&p);
+    if (ok && p.writer && !writer_finish(p.writer)) ok = entry_fail_errno(r, "pack", NULL);
 
     buf_release(&p.path);
     archive_entry_free(p.entry);
-    archive_entry_linkresolver_free(p.links);
-    archive_write_free(p.tar);
+    hard_links_release(&p.links);
+    writer_free(p.writer);
     archive_read_free(p.disk);
     return ok;
 }

@@ -105,11 +105,22 @@ static bool enter_volume(const char *directory, struct arena *a)
     return enter_user_namespace(a) && chroot(".") == 0;
 }
 
+/* Each may fail: the copy then needs more memory, or reports what it has dropped. */
+static void open_outside_files(struct copy_options *o)
+{
+    char name[] = "hard-links-XXXXXX";
+    o->scratch_fd = mkostemp(name, O_CLOEXEC);
+    if (o->scratch_fd >= 0) (void)unlink(name);
+    o->users = fopen("/etc/passwd", "re");
+    o->groups = fopen("/etc/group", "re");
+}
+
 static bool copy_files(struct copier *c, const char *directory, int fd)
 {
     const struct copy_options *o = &c->options;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(S_IWGRP | S_IWOTH);
+    open_outside_files(&c->options);
 
     /* In this locale libarchive writes standard names. It would normalize those that it reads. */
     if (!o->size_mb) (void)setlocale(LC_CTYPE, "C.UTF-8");
@@ -185,11 +196,8 @@ static bool report_success(struct copier *c)
 {
     const struct copy_result *r = c->result;
     struct buf text = { 0 };
-    if (r->n_devices) buf_addf(&text, "; devices left out: %llu", (unsigned long long)r->n_devices);
-    if (r->n_privileged) buf_addf(&text, "; set-id bits cleared: %llu", (unsigned long long)r->n_privileged);
-    if (r->n_disowned)
-        buf_addf(&text, "; files given to the agent's user, who is not root: %llu", (unsigned long long)r->n_disowned);
-    bool ok = relay_finish(&c->relay, r->files_sum, text.len ? buf_cstr(&text) + 2 : "");
+    copy_write_warning(r, &text);
+    bool ok = relay_finish(&c->relay, r->files_sum, buf_cstr(&text));
     buf_release(&text);
     return ok;
 }

@@ -1,5 +1,9 @@
 #include "mesos/transfer/files.h"
 
+#include "mesos/output/paths.h"
+#include "mesos/transfer/parent.h"
+#include "net/archive_sum.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -9,6 +13,8 @@
 
 /* Disk use is estimated as `du` would find it on a common file system. */
 enum { DISK_BLOCK_BYTES = 4096, NAME_BYTES = 32 };
+/* From this size on, XFS reserves blocks beyond the end of a growing file. */
+enum { LARGE_FILE_BYTES = 64 << 10 };
 
 struct unpacker {
     struct archive *tar, *disk;
@@ -16,8 +22,10 @@ struct unpacker {
     struct copy_result *result;
     int64_t used_bytes, n_entries;
     int64_t read_bytes, content_end; /* of the input: so far, and up to its last byte that is not zero */
+    struct archive_sum sum;
+    struct parent parent;
+    struct archive_entry *top; /* NULL: the archive has none */
     int fd;
-    mode_t top_mode; /* 0: the archive has none */
     bool is_at_eof;
 };
 
@@ -31,14 +39,16 @@ static la_ssize_t read_input(struct archive *tar, void *unpacker, const void **r
     u->is_at_eof = n <= 0;
     while (end > 0 && !bytes[end - 1]) end--;
     if (end > 0) u->content_end = u->read_bytes + end;
-    if (n > 0) u->read_bytes += n;
+    if (n <= 0) return n;
+
+    u->read_bytes += n;
+    archive_sum_add(&u->sum, bytes, (size_t)n);
     return n;
 }
 
 static bool fail_to_read(struct unpacker *u)
 {
-    if (!u->n_entries)
-        return copy_fail(u->result, "the input is empty, truncated or no tar archive; decompress a compressed one");
+    if (!u->n_entries) return copy_fail(u->result, "%s", archive_verdict_problem(ARCHIVE_SUM_NOT_TAR));
     if (u->is_at_eof)
         return copy_fail(u->result, "the archive is truncated after %lld bytes", (long long)u->read_bytes);
     return copy_fail(u->result, "the archive is corrupt near byte %lld", (long long)archive_filter_bytes(u->tar, 0));
@@ -74,20 +84,124 @@ static bool unpack_content(struct unpacker *u, struct archive_entry *e)
     }
 }
 
+/* A large file gets its length first. Otherwise the blocks that XFS reserves would count as used, and stay in holes. */
+static bool unpack_file(struct unpacker *u, struct archive_entry *e)
+{
+    int64_t size = archive_entry_size(e), used_before = u->used_bytes;
+    if (size < LARGE_FILE_BYTES || archive_entry_hardlink(e)) return unpack_content(u, e);
+
+    int fd = parent_open_entry(&u->parent, archive_entry_pathname(e), O_WRONLY);
+    if (fd < 0) return entry_fail_errno(u->result, "write", e);
+    bool ok = (ftruncate(fd, size) == 0 || entry_fail_errno(u->result, "write", e)) && unpack_content(u, e);
+
+    struct stat st;
+    bool has_holes = size - (u->used_bytes - used_before) >= MEGABYTE;
+    if (has_holes && fstat(fd, &st) == 0 && allocated_bytes(&st) >= size) copy_note(u->result, LOSS_HOLES, e);
+    close(fd);
+    return ok;
+}
+
+static bool is_directory(struct archive_entry *e)
+{
+    return archive_entry_filetype(e) == AE_IFDIR && !archive_entry_hardlink(e);
+}
+
+/* libarchive checks the path, and sets the owner. It gets nothing of a directory to keep until the end: parent.h. */
+static bool create_entry(struct unpacker *u, struct archive_entry *e, mode_t mode)
+{
+    int flags =
+        ARCHIVE_EXTRACT_SECURE_SYMLINKS | ARCHIVE_EXTRACT_SECURE_NODOTDOT | ARCHIVE_EXTRACT_SECURE_NOABSOLUTEPATHS;
+    if (u->options->keeps_owners) flags |= ARCHIVE_EXTRACT_OWNER;
+    if (!is_directory(e)) flags |= ARCHIVE_EXTRACT_PERM | ARCHIVE_EXTRACT_TIME;
+    archive_write_disk_set_options(u->disk, flags);
+
+    mode_t final_mode = archive_entry_perm(e);
+    archive_entry_set_perm(e, mode);
+    int status = archive_write_header(u->disk, e);
+    archive_entry_set_perm(e, final_mode);
+    if (status != ARCHIVE_OK) return entry_fail(u->result, "create", e, u->disk);
+
+    if (archive_entry_size(e) > 0 && !unpack_file(u, e)) return false;
+    return archive_write_finish_entry(u->disk) == ARCHIVE_OK || entry_fail(u->result, "write", e, u->disk);
+}
+
+/* Whether the entry is opened after its creation, and so gets its mode only then. */
+static bool needs_descriptor(struct archive_entry *e)
+{
+    /* A hard link has the metadata of its file, and a symbolic link can have none. */
+    if (archive_entry_hardlink(e) || archive_entry_symlink(e) || archive_entry_filetype(e) == AE_IFLNK) return false;
+
+    if (is_directory(e) || archive_entry_size(e) >= LARGE_FILE_BYTES) return true;
+    return archive_entry_xattr_count(e) || archive_entry_acl_types(e);
+}
+
 static bool unpack_entry(struct unpacker *u, struct archive_entry *e)
 {
-    if (!archive_entry_pathname(e)) return fail_to_read(u);
+    struct copy_result *r = u->result;
+    const char *name = archive_entry_pathname(e);
+    if (!name) return fail_to_read(u);
+    if (!entry_make_harmless(e, r)) return true;
     if (entry_is_top(e)) {
-        u->top_mode = archive_entry_mode(e);
+        archive_entry_free(u->top);
+        u->top = archive_entry_clone(e);
+        if (!u->top) abort();
         return true;
     }
-    if (!entry_make_harmless(e, u->result)) return true;
-    if (!u->options->keeps_owners && archive_entry_uid(e) != geteuid()) u->result->n_disowned++;
+    if (!u->options->keeps_owners && archive_entry_uid(e) != geteuid()) copy_note(r, LOSS_OWNER, NULL);
 
-    if (!take_space(u, archive_entry_filetype(e) == AE_IFDIR ? DISK_BLOCK_BYTES : NAME_BYTES)) return false;
-    if (archive_write_header(u->disk, e) != ARCHIVE_OK) return entry_fail(u->result, "create", e, u->disk);
-    if (archive_entry_size(e) > 0 && !unpack_content(u, e)) return false;
-    return archive_write_finish_entry(u->disk) == ARCHIVE_OK || entry_fail(u->result, "write", e, u->disk);
+    if (!parent_enter(&u->parent, name)) return entry_fail_errno(r, "create", e);
+    if (!needs_descriptor(e)) return take_space(u, NAME_BYTES) && create_entry(u, e, archive_entry_perm(e));
+    if (!create_entry(u, e, S_IRWXU)) return false;
+
+    int fd = parent_open_entry(&u->parent, name, O_RDONLY);
+    if (fd < 0) return entry_fail_errno(r, "open", e);
+
+    /* A directory takes a block on ext4, and none on XFS or btrfs. */
+    struct stat st;
+    int64_t bytes = NAME_BYTES;
+    if (is_directory(e) && fstat(fd, &st) == 0) bytes = MAX(bytes, MIN(allocated_bytes(&st), DISK_BLOCK_BYTES));
+    bool ok = take_space(u, bytes) && metadata_restore(fd, e, u->options, r);
+    close(fd);
+    return ok;
+}
+
+/* Whether tar could have written this many blocks after the end marker, to fill its last record. An unusual size of
+ * records is believed only if the zeros do not begin within a file. */
+static bool is_padding(int64_t blocks, int64_t total_blocks, bool file_ends_in_zeros)
+{
+    enum { DEFAULT_RECORD = 20, PAX_RECORD = 10, TAPE_RECORD = 126, ROUND_RECORD = 100, MAX_RECORD = 1 << 15 };
+    for (int64_t record = blocks + 1; record <= MAX_RECORD; record++) {
+        if (total_blocks % record) continue;
+        if (powerof2(record) || record == DEFAULT_RECORD || record == PAX_RECORD || record == TAPE_RECORD) return true;
+        if (!file_ends_in_zeros && (record < ROUND_RECORD || record % ROUND_RECORD == 0)) return true;
+    }
+    return false;
+}
+
+/* libarchive accepts an archive that is cut between two entries, and one with zeros in place of a header. */
+static bool check_end(struct unpacker *u)
+{
+    if (u->is_at_eof || !u->n_entries) return fail_to_read(u);
+
+    int64_t end = archive_filter_bytes(u->tar, 0);
+    const void *rest;
+    while (u->content_end <= end && !u->is_at_eof) (void)read_input(u->tar, u, &rest);
+    if (u->content_end > end) return fail_to_read(u);
+
+    enum archive_verdict verdict = archive_sum_verdict(&u->sum);
+    if (verdict == ARCHIVE_SUM_MATCHES) return true;
+    if (u->sum.is_promised || verdict == ARCHIVE_SUM_DIFFERS)
+        return copy_fail(u->result, "%s", archive_verdict_problem(verdict));
+
+    /* Without a checksum, only the number of zeros can show that they have replaced the end. */
+    int64_t zeros_in_file = end - TAR_END_BYTES - u->sum.content_end;
+    if (!is_padding((u->read_bytes - end) / TAR_BLOCK_BYTES, u->read_bytes / TAR_BLOCK_BYTES, zeros_in_file > 0))
+        return copy_fail(u->result,
+                         "the archive is corrupt: it has only zeros from byte %lld on, more than tar writes. If it is "
+                         "whole, pack it again with tar's default size of records",
+                         (long long)u->content_end);
+    if (zeros_in_file >= DISK_BLOCK_BYTES) copy_note(u->result, LOSS_ZERO_END, NULL);
+    return true;
 }
 
 static bool unpack_entries(struct unpacker *u)
@@ -101,23 +215,7 @@ static bool unpack_entries(struct unpacker *u)
         u->n_entries++;
         if (!unpack_entry(u, e)) return false;
     }
-
-    /* libarchive accepts an archive that is cut between two entries, and one with zeros in place of a header. */
-    if (u->is_at_eof || !u->n_entries) return fail_to_read(u);
-    const void *rest;
-    while (u->content_end <= archive_filter_bytes(u->tar, 0))
-        if (read_input(u->tar, u, &rest) <= 0) return true;
-    return fail_to_read(u);
-}
-
-static bool finish_volume(struct unpacker *u)
-{
-    if (archive_write_close(u->disk) != ARCHIVE_OK) return entry_fail(u->result, "write", NULL, u->disk);
-
-    /* The group's bits limit the ACL through which a Docker user writes. A move keeps what the job has set. */
-    mode_t mode = (u->top_mode & ALLPERMS) | S_IRWXU;
-    if (u->options->for_docker && !u->options->verifies) mode |= S_IRWXG;
-    return !u->top_mode || chmod(".", mode) == 0 || copy_fail(u->result, "cannot set a mode: %s", strerror(errno));
+    return check_end(u);
 }
 
 bool files_unpack(int fd, const struct copy_options *o, struct copy_result *r)
@@ -129,13 +227,14 @@ bool files_unpack(int fd, const struct copy_options *o, struct copy_result *r)
     struct unpacker u = { .tar = archive_read_new(), .disk = archive_write_disk_new(), .options = o, .result = r };
     if (!u.tar || !u.disk) abort();
     u.fd = fd;
-    int kept = ARCHIVE_EXTRACT_PERM | ARCHIVE_EXTRACT_TIME | ARCHIVE_EXTRACT_ACL | ARCHIVE_EXTRACT_XATTR;
-    if (o->keeps_owners) kept |= ARCHIVE_EXTRACT_OWNER;
-    archive_write_disk_set_options(u.disk, kept | ARCHIVE_EXTRACT_SECURE_SYMLINKS | ARCHIVE_EXTRACT_SECURE_NODOTDOT |
-                                               ARCHIVE_EXTRACT_SECURE_NOABSOLUTEPATHS);
 
-    bool ok = unpack_entries(&u) && finish_volume(&u);
+    bool ok = unpack_entries(&u);
+    if (!parent_leave(&u.parent)) ok = entry_fail_errno(r, "write", NULL);
+    if (ok && archive_write_close(u.disk) != ARCHIVE_OK) ok = entry_fail(r, "write", NULL, u.disk);
+    if (ok && u.top) ok = metadata_restore_top(top, u.top, o, r);
     if (ok && syncfs(top) != 0) ok = copy_fail(r, "cannot write the volume to its disk: %s", strerror(errno));
+    buf_release(&u.parent.path);
+    archive_entry_free(u.top);
     archive_read_free(u.tar);
     archive_write_free(u.disk);
     close(top);

@@ -124,7 +124,7 @@ class CompletionTest(unittest.TestCase):
                          {f"aurora agent {verb}" for verb in ("list", "drain", "activate")} |
                          {f"aurora route {verb}" for verb in ("list", "ca", "renew")} |
                          {"aurora volume list", "aurora volume delete", "aurora_admin scheduler_download_backup"} |
-                         {f"aurora volume {verb}" for verb in ("export", "import", "move", "use", "abort")} |
+                         {f"aurora volume {verb}" for verb in ("export", "verify", "import", "move", "use", "abort")} |
                          {"aurora_admin notify test", "aurora job rebalance"} |
                          {"aurora secret set", "aurora secret list", "aurora secret delete", "aurora_admin secret reencrypt"} |
                          {f"aurora job {verb}" for verb in
