@@ -1,5 +1,6 @@
 #include "mesos/output/program.h"
 
+#include "mesos/output/file_system.h"
 #include "mesos/output/links.h"
 #include "mesos/output/paths.h"
 #include "mesos/output/trim.h"
@@ -40,6 +41,7 @@ struct program {
     struct output_settings settings;
     char work_dir[PATH_MAX], links_dir[PATH_MAX];
     const char *notice_file;
+    const char *file_system_notice; /* or NULL */
     struct volume_meter volumes;
     bool wants_help;
     enum output_state state;
@@ -196,6 +198,7 @@ static void write_status(const struct program *p, enum output_state state)
     struct output_status status = { .state = state };
     char notice[OUTPUT_NOTICE_BYTES];
     if (p->notice_file) status.notice = read_notice(p->notice_file, notice);
+    if (!status.notice.n && p->file_system_notice) status.notice = str_c(p->file_system_notice);
 
     struct statvfs fs;
     if (fstatvfs(p->status_fd, &fs) == 0) {
@@ -228,6 +231,7 @@ static void run_until_signal(struct program *p)
         int64_t now_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
         bool is_able = trimmer_tick(trimmer, now_ms);
         if (volume_meter_tick(&p->volumes, now_ms) || now.tv_sec >= status_secs) {
+            p->file_system_notice = file_system_prepare(p->work_dir);
             write_status(p, is_able ? p->state : OUTPUT_UNABLE);
             status_secs = now.tv_sec + OUTPUT_STATUS_INTERVAL_SECS;
         }

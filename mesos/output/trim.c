@@ -1,5 +1,6 @@
 #include "mesos/output/trim.h"
 
+#include "mesos/output/file_system.h"
 #include "mesos/output/paths.h"
 
 #include "core/launch/output_mark.h"
@@ -86,7 +87,17 @@ static int trim_file(int fd, int64_t tail_bytes)
 
     /* The file was truncated just before the mark was written, which must not hide the output that follows. */
     if (lseek(fd, 0, SEEK_END) < size) return read_mark(fd) ? write_mark(fd, OUTPUT_MARK_END) : 0;
-    return punch(fd, OUTPUT_MARK_END, resume);
+    err = punch(fd, OUTPUT_MARK_END, resume);
+    if (err) return err;
+
+    /* Move what stays for good off the removed output's extents: the head once, and the shortest tail. */
+    bool is_shortest = tail_bytes == MIN_TAIL_BYTES;
+    if (earlier && !is_shortest) return 0;
+    if (!file_system_relocate(fd, 0, OUTPUT_MARK_END)) return 0;
+    if (is_shortest) (void)file_system_relocate(fd, resume, size);
+
+    /* The kernel may have written larger pages, and so filled the edges of the hole. */
+    return read_mark(fd) == resume ? punch(fd, OUTPUT_MARK_END, resume) : 0;
 }
 
 static int trim_stream(const struct stream *s, int64_t keep_bytes)

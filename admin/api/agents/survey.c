@@ -484,15 +484,17 @@ static struct agent_facts read_version(struct str response)
     return facts;
 }
 
-/* One report has the volumes of all agents of mesos-local. The rest of it is about the user's own machine. */
+/* One report has the volumes of all agents of mesos-local. Of the rest, only what the file system cannot do
+ * counts: the disk is the user's own, and the trimmer starts with the first task. */
 static void on_local_report(struct http_call *c, int err)
 {
     struct agent_survey *s = c->data;
     if (s->is_closing) return;
 
-    struct output_status report = { 0 };
-    if (!err) read_report(s, &report, c);
-    machine_report_release(&report);
+    struct output_status *report = &s->results.master.report;
+    if (!err) read_report(s, report, c);
+    report->blocks_percent = report->inodes_percent = 0;
+    if (report->state != OUTPUT_UNABLE) report->state = OUTPUT_BOUNDED;
     finish_master(s, SURVEY_READ);
 }
 
@@ -503,7 +505,7 @@ static void on_master_version(struct http_call *c, int err)
 
     enum survey_outcome outcome = outcome_of(c, err);
     if (outcome == SURVEY_READ) s->results.master.facts = read_version(c->ret_body);
-    if (outcome == SURVEY_READ && watches_local_volumes(s) &&
+    if (outcome == SURVEY_READ && s->results.master.facts.program == PROGRAM_LOCAL &&
         send_request(s, &s->visits[0], MACHINE_REPORT_WITH_VOLUMES_TARGET, on_local_report))
         return;
 
@@ -616,6 +618,7 @@ static void on_part_closed(void *survey)
     uv_free_interface_addresses(s->interfaces, s->n_interfaces);
     release_list(s);
     tls_free(s->anonymous_tls);
+    machine_report_release(&s->results.master.report);
     free(s);
     cb(arg);
 }

@@ -3,6 +3,7 @@
 #include "mesos/local/agent/process/child.h"
 #include "mesos/local/agent/disk/disk_survey.h"
 #include "mesos/local/agent/disk/records.h"
+#include "mesos/output/file_system.h"
 #include "mesos/output/paths.h"
 
 #include "core/base/logline.h"
@@ -185,6 +186,9 @@ struct upkeep *upkeep_new(struct runner *r)
     u->runner = r;
     u->config = runner_config(r);
     records_recover(u->config->work_dir);
+
+    /* The trimmer does this too, and reports the result, but it starts only after the first sandbox exists. */
+    (void)file_system_prepare(u->config->work_dir);
 
     uv_timer_init(u->config->loop, &u->timer);
     u->timer.data = u;
