@@ -1,13 +1,11 @@
 """`health.headers` on each kind of launch. The same tests run on mesos-local and on a real Mesos."""
 import json
-import subprocess
 import unittest
-from pathlib import Path
 
 import test_containers
 from cluster import wait_until
 from command_line import client_env, run_aurora
-from real_mesos import START
+from container_agents import give_helpers
 from test_containers import DEADLINE_S, IS_REAL, NGINX, SHELL
 from tiers import extended
 
@@ -41,13 +39,8 @@ def check(path="/200", **fields):
 class Headers(test_containers.OnCluster):
     @classmethod
     def configure(cls):
-        """Gives real agents the helpers that their unit would."""
-        for agent in cls.c.master.agents if IS_REAL else ():
-            script = ('here=$1 WORK_DIR=$2 TRIM_OUTPUT=no; command=("${@:3}"); . "$here/helpers.sh"\n'
-                      """. <(sed -n '/^flag_value/,/^}/p; /^set_flag/,/^}/p' "$0")\n"""
-                      'wrap_open_agent; printf "%s\\n" "${command[@]}"')
-            argv = ["bash", "-ec", script, START, Path(START).parent, Path(agent.settings).parent, *agent.argv]
-            agent.argv = subprocess.check_output(argv, text=True).splitlines()
+        if IS_REAL:
+            give_helpers(cls.c)
 
     def start(self, name, **fields):
         self.apply(name, **{"ports": ["http"], "stop": "0s", "shutdown_delay": "0s", **fields})

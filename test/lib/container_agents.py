@@ -50,6 +50,16 @@ def unmount_below(directory: str) -> None:
             subprocess.run(["umount", "--lazy", target], check=False, capture_output=True)
 
 
+def give_helpers(c: Cluster) -> None:
+    """Gives the agents the helpers that their unit would."""
+    script = ('here=$1 WORK_DIR=$2 TRIM_OUTPUT=no; command=("${@:3}"); . "$here/helpers.sh"\n'
+              """. <(sed -n '/^flag_value/,/^}/p; /^set_flag/,/^}/p' "$0")\n"""
+              'wrap_open_agent; printf "%s\\n" "${command[@]}"')
+    for agent in c.master.agents:
+        argv = ["bash", "-ec", script, START, Path(START).parent, Path(agent.settings).parent, *agent.argv]
+        agent.argv = subprocess.check_output(argv, text=True).splitlines()
+
+
 @contextlib.contextmanager
 def container_agents(c: Cluster, engine: Engine, images: list[str], without: tuple[str, ...] = ()) -> Iterator[None]:
     """Leave it before the cluster closes. without: the names of the ready flags that the agents lack."""

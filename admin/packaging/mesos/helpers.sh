@@ -24,11 +24,13 @@ END
 
 # wrap_docker PROGRAM [OPTION...]: each `docker run` gets the options, and a limit on its log.
 wrap_docker() {
-  local options=("${@:2}")
+  local options=("${@:2}") agent_dir
+  agent_dir=$(flag_value work_dir "$WORK_DIR/agent")
   write_helper docker 755 <<END
 #!/bin/bash -p
 export PATH=${PATH@Q}
 docker=${1@Q} options=(${options[*]@Q}) TRIM_OUTPUT=$TRIM_OUTPUT
+volumes=${agent_dir@Q}/volumes/roles owners=${WORK_DIR@Q}/volume-owners
 $(<"$here/docker-wrapper.sh")
 END
 }

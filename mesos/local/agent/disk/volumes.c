@@ -178,7 +178,19 @@ static bool make_volume(char *path)
     return make_folders(path) == 0 && chmod(path, 0750) == 0;
 }
 
-/* Returns the directory of the volume, which now belongs to the owner of the sandbox. NULL on failure. */
+/* A Docker task keeps the owner that its image has given the volume, as under admin/packaging/mesos/docker-wrapper.sh.
+ * With `data.mounts`, the scheduler's check has just taken the volume back. */
+static bool keeps_owner(const struct run *run, const char *path)
+{
+    if (!task_info_is_docker(run->info)) return false;
+    if (run->config->is_private && !run->confinement.keeps_image_user) return false;
+
+    struct stat st;
+    return stat(path, &st) == 0 && (st.st_uid != 0 || (st.st_gid != 0 && st.st_gid != VOLUME_GID));
+}
+
+/* Returns the directory of the volume, which now belongs to the owner of the sandbox, unless it keeps its own. NULL on
+ * failure. */
 static const char *prepare_volume(const struct run *run, const Mesos__Resource *r, struct arena *a)
 {
     const struct sandbox *s = &run->sandbox;
@@ -187,13 +199,14 @@ static const char *prepare_volume(const struct run *run, const Mesos__Resource *
 
     if (run->confinement.seals_volumes && (exists(sealed) || !exists(path))) {
         if (!make_sealed(sealed, path)) return NULL;
+        if (keeps_owner(run, sealed)) return sealed;
         if (run->config->switch_user && chown(sealed, s->has_user ? s->uid : geteuid(), VOLUME_GID)) return NULL;
         return sealed;
     }
 
     unsealing_group = s->has_user ? s->gid : getegid();
     if (exists(sealed) && !unseal(sealed, path)) return NULL;
-    if (!make_volume(path) || (s->has_user && chown(path, s->uid, s->gid))) return NULL;
+    if (!make_volume(path) || (s->has_user && !keeps_owner(run, path) && chown(path, s->uid, s->gid))) return NULL;
     return path;
 }
 
