@@ -20,6 +20,8 @@ struct parser {
     size_t bytes;     /* of all values so far */
     struct buf value; /* of the current line, before its variables are replaced */
     bool has_unset;   /* the current line refers to a variable that is unset */
+    struct str name;  /* that the current line sets */
+    struct env_reference *references;
 };
 
 /* ---------------- characters ---------------- */
@@ -124,11 +126,16 @@ static const char *take_quoted(struct parser *p)
 
 static struct str look_up(void *arg, struct str name)
 {
-    const struct parser *p = arg;
+    struct parser *p = arg;
     struct str value = { 0 };
     if (p->outside) value = p->outside->lookup(p->outside->arg, name);
     const struct entry *earlier = (struct entry *)map_find(&p->entries, name);
-    if (!value.p && earlier) return earlier->value;
+    if (!value.p && earlier) value = earlier->value;
+    if (!p->outside || !value.n) return value;
+
+    struct env_reference *reference = ARENA_NEW(p->arena, struct env_reference);
+    *reference = (struct env_reference){ p->name, { arena_str(p->arena, name), value }, p->references };
+    p->references = reference;
     return value;
 }
 
@@ -195,6 +202,7 @@ static const char *take_line(struct parser *p)
 
     if (peek(p) != '=' && peek(p) != ':') return expected;
     take(p);
+    if (p->outside) p->name = arena_str(p->arena, name);
     const char *problem = take_value(p);
     if (problem) return problem;
     return set_variable(p, name, str_c(buf_cstr(&p->value)));
@@ -233,6 +241,7 @@ struct env_file env_file_parse(struct str bytes, const struct variable_source *o
 
     struct parser p = { .rest = str_c(buf_cstr(&content)), .outside = outside, .arena = a };
     if (!file.problem) take_lines(&p, &file);
+    file.references = p.references;
 
     file.v = ARENA_ARRAY(a, struct env_variable, map_count(&p.entries));
     while (p.entries.first) {

@@ -16,12 +16,20 @@ struct env_variable {
     struct str name, value;
 };
 
+/* The line that sets `name` has used the variable `source`. */
+struct env_reference {
+    struct str name;
+    struct env_variable source;
+    struct env_reference *earlier;
+};
+
 struct env_file {
     struct env_variable *v; /* each name once, with its last value */
     uint32_t n;
-    const char *problem; /* NULL if the file is valid */
-    uint32_t line;       /* of the problem */
-    uint32_t unset_line; /* the first one in which a variable that is unset became "", or 0 */
+    const char *problem;              /* NULL if the file is valid */
+    uint32_t line;                    /* of the problem */
+    uint32_t unset_line;              /* the first one in which a variable that is unset became "", or 0 */
+    struct env_reference *references; /* the last one first; only with `outside` */
 };
 
 /* The result is in the arena.

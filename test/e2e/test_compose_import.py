@@ -181,6 +181,30 @@ class Import(TaskClientTest):
         self.assert_noted("4: the job file now has a password")
         self.assertNotIn("sesame", self.notes)
 
+    def test_a_password_is_followed_through_files(self):
+        self.shell = {"DB_PASSWORD": "pw1", "API_TOKEN": PASSWORD, "BUILT": f"a/{PASSWORD}", "APP": "pw1-shop"}
+        dotenv = "X_SECRET=pw2\nHALF=u:$X_SECRET\nFULL=$HALF@db\nPG=pw3\nLATE=u:$PG\nRAW=pw4\nDSN='host=db password=pw6'"
+        lines = ("A=u:${DB_PASSWORD}@db", "B=$FULL", "C=$LATE", "D=x$RAW", "D_PASSWORD=$RAW", "E_PASS=pw5", "E=$E_PASS",
+                 "E=$E$E", "BUILT", "NAME=$APP", "CACHE_KEY=$APP-1", "HAS=${DB_PASSWORD:+set}")
+        job = self.job("env_file: a.env\nenvironment: {PG_PASSWORD: $PG, F: $FULL, G: $DSN, LATE: null}",
+                       **{".env": dotenv, "a.env": "\n".join(lines)})
+        self.assertEqual(job["env"], {"NAME": "pw1-shop", "HAS": "set"})
+        self.assertEqual([self.secret(job["secrets"][name]) for name in "AF"], ["u:pw1@db", "u:pw2@db"])
+
+    def test_a_database_without_a_password(self):
+        self.job("environment: [POSTGRES_HOST_AUTH_METHOD=trust]")
+        self.assert_noted("4: the database asks for no password")
+
+    def test_hide_passwords(self):
+        self.options, self.shell = ("--hide-passwords",), {"A_PASSWORD": "other"}
+        job = self.job(f"environment: {{DB_PASSWORD: {PASSWORD}, A: b}}\nvolumes: [./app.yml:/app.yml]",
+                       **{"app.yml": f"password: {PASSWORD}"})
+        self.assertEqual((job["env"], self.secret(job["secrets"]["DB_PASSWORD"])), ({"A": "b"}, PASSWORD))
+        self.assertEqual([file.get("text") for file in job["files"].values()], ["%secret:prod-app-yml%"])
+        self.assertIn("--print-secret prod-a-db-password --hide-passwords", self.notes)
+        self.write({"compose.yaml": "services: {a: {image: a, command: $A_PASSWORD}}"})
+        self.assertIn(b"no secret can stand", self.run_import(status=3).stderr)
+
     def test_env_file(self):
         files = {"a.env": "A=1", "b.env": f"DB_PASSWORD={PASSWORD}", "c.env": "A=${TAG}\nTAG", "raw": "A='$x' #"}
         job = self.job("env_file: [a.env, {path: b.env}, {path: none, required: false}]", **files)

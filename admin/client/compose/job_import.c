@@ -16,7 +16,7 @@
 static struct {
     const char *key, *file, *secret, *data_size;
     struct texts files;
-    bool no_storage;
+    bool no_storage, hide_passwords;
 } o;
 
 static bool parse_key(const char *text, void *to, struct buf *why)
@@ -43,6 +43,8 @@ static const struct option import_options[] = {
           "the start of each job's key (default: the project's name as the role, and " DEFAULT_ENVIRONMENT ")"),
     VALUE("print-secret", 0, "NAME", parse_text, &o.secret,
           "print only the value of this secret, which comes from a variable, for 'aurora secret set'"),
+    FLAG("hide-passwords", 0, &o.hide_passwords,
+         "also make secrets of the passwords in the Compose file and in mounted files; fail where none can stand"),
     VALUE("data-size", 0, "SIZE", parse_size, &o.data_size, "of each job's volume (default: 1 GB)"),
     FLAG("no-storage", 0, &o.no_storage,
          "for a cluster without -shared_storage: give each job its own volume, and report what is no longer shared"),
@@ -113,13 +115,15 @@ static enum status run_import(void)
     if (o.file) parse_texts(o.file, &o.files, NULL);
     o.file = o.files.v[0];
 
-    struct project p = { .paths = o.files,
-                         .path = o.file,
-                         .data_size = o.data_size,
-                         .lacks_storage = o.no_storage,
-                         .shared.kind = ITEM_MAP,
-                         .name = name_of_directory(o.file),
-                         .environment = STR(DEFAULT_ENVIRONMENT) };
+    static struct project p; /* like client.arena, its map lasts until the exit */
+    p = (struct project){ .paths = o.files,
+                          .path = o.file,
+                          .data_size = o.data_size,
+                          .lacks_storage = o.no_storage,
+                          .hides_passwords = o.hide_passwords,
+                          .shared.kind = ITEM_MAP,
+                          .name = name_of_directory(o.file),
+                          .environment = STR(DEFAULT_ENVIRONMENT) };
     if (o.key) p.environment = path_last_name(str_c(o.key));
 
     project_load(&p);

@@ -77,6 +77,7 @@ void scope_load_variables(struct scope *scope, const char *path)
 
     struct variable_source outside = scope_variables(scope);
     struct env_file file = env_file_parse(bytes, &outside, &client.arena);
+    passwords_trace(p, &file);
     struct item *at = ARENA_NEW(&client.arena, struct item);
     *at = (struct item){ .path = path, .line = file.problem ? file.line : file.unset_line };
     if (file.problem)

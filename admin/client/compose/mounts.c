@@ -172,7 +172,7 @@ static void add_local_file(struct mounter *m, const struct item *at, const char 
     service_mention(m->s, text);
 
     /* Everyone who may read a job can read its files. */
-    if (is_secret_file(name, target, text)) {
+    if (is_secret_file(name, target, text) || (m->p->hides_passwords && password_line(text))) {
         add_secret_file(m, at, target, secret_add(m->p, name, (struct compose_secret){ .path = path }));
         return;
     }

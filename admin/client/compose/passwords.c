@@ -5,10 +5,14 @@
 #include <assert.h>
 #include <ctype.h>
 #include <strings.h>
+#include <unistd.h>
+
+#define SWITCHES "true false yes no 0 1"
 
 enum {
     MAX_NAME_BYTES = 100,
     LEAST_DISTINCT_BYTES = 8, /* a shorter password may be a part of another value by chance */
+    MAX_TRACE_STEPS = 1000,
 };
 
 bool name_ends_in(struct str name, const char *endings)
@@ -49,13 +53,29 @@ static bool is_url_with_password(struct str value)
     return authority.n && memchr(login.p, ':', login.n);
 }
 
+/* "host=db password=x", "Server=db;Pwd=x", "jdbc:...?password=x" or "user:x@tcp(db)/name" */
+static bool is_connection_with_password(struct str value)
+{
+    if (!memchr(value.p, '=', value.n) && !memchr(value.p, '@', value.n)) return false;
+    const char *text = arena_str(&client.arena, value).p, *address = strstr(text, "@tcp(");
+    const char *colon = strchr(text, ':');
+    if (address && colon && colon + 1 < address) return true;
+
+    const char *field = strcasestr(text, "password=");
+    if (!field) field = strcasestr(text, ";pwd=");
+    if (!field) return false;
+    struct str password = str_c(strchr(field, '=') + 1);
+    password.n = (uint32_t)strcspn(password.p, " ;&");
+    return password.n && !is_listed(password, SWITCHES);
+}
+
 bool is_password(struct env_variable variable)
 {
     /* Such as MYSQL_ALLOW_EMPTY_PASSWORD=yes, and the path of a file that has the password. */
     struct str value = variable.value;
-    if (!value.n || is_listed(value, "true false yes no 0 1") || str_has_prefix(value, "/run/secrets/")) return false;
+    if (!value.n || is_listed(value, SWITCHES) || str_has_prefix(value, "/run/secrets/")) return false;
     if (is_path_of_key(variable)) return false;
-    return names_password(variable.name) || is_url_with_password(value);
+    return names_password(variable.name) || is_url_with_password(value) || is_connection_with_password(value);
 }
 
 struct compose_secret *secret_named(const struct project *p, struct str name)
@@ -120,18 +140,103 @@ static bool is_built_from(struct str value, struct str password)
     return password.n >= LEAST_DISTINCT_BYTES && value.n > password.n && strstr(value.p, password.p);
 }
 
+bool has_password_of_file(struct str value, const struct env_file *file)
+{
+    for (const struct env_variable *v = file->v; v < file->v + file->n; v++)
+        if (is_built_from(value, v->value) && is_password(*v)) return true;
+    return false;
+}
+
+static bool has_password_of_shell(struct str value)
+{
+    for (char **entry = environ; *entry; entry++) {
+        struct str password = str_c(*entry), name = str_cut(&password, '=');
+        if (is_built_from(value, password) && is_password((struct env_variable){ name, password })) return true;
+    }
+    return false;
+}
+
+/* What the lines of .env and of each `env_file` say about the variables of one name. */
+struct origin {
+    struct map_link by_name; /* first member */
+    struct env_reference *sources;
+    bool feeds_password; /* as PG does in DB_PASSWORD=$PG */
+};
+
+static struct origin *origin_of(struct project *p, struct str name)
+{
+    struct origin *origin = (struct origin *)map_find(&p->origins, name);
+    if (origin) return origin;
+    origin = ARENA_NEW(&client.arena, struct origin);
+    map_add(&p->origins, &origin->by_name, name);
+    return origin;
+}
+
+void passwords_trace(struct project *p, const struct env_file *file)
+{
+    for (const struct env_reference *r = file->references; r; r = r->earlier) {
+        /* Many services may name one file. */
+        struct env_reference **end = &origin_of(p, r->name)->sources;
+        while (*end && !(str_eq((*end)->source.name, r->source.name) && str_eq((*end)->source.value, r->source.value)))
+            end = &(*end)->earlier;
+        if (*end) continue;
+        *end = ARENA_NEW(&client.arena, struct env_reference);
+        (*end)->source = r->source;
+
+        /* Only a whole password counts: in CACHE_KEY=${APP}-cache, APP is none. */
+        if (!is_password((struct env_variable){ r->name, r->source.value })) continue;
+        for (const struct env_variable *v = file->v; v < file->v + file->n; v++)
+            if (str_eq(v->name, r->name) && str_eq(v->value, r->source.value))
+                origin_of(p, r->source.name)->feeds_password = true;
+    }
+}
+
+/* The variables that a search has met. Lines may refer to each other in a circle. */
+struct trace {
+    const struct env_variable *v[MAX_TRACE_STEPS];
+    uint32_t n;
+};
+
+static bool trace_has(const struct trace *t, const struct env_variable *variable)
+{
+    for (uint32_t i = 0; i < t->n; i++)
+        if (t->v[i] == variable) return true;
+    return false;
+}
+
+/* Whether the variable is a password, or a line has built it from one, however short. */
+static bool stems_from_password(const struct project *p, const struct env_variable *variable)
+{
+    struct trace t = { { variable }, 1 };
+    for (uint32_t i = 0; i < t.n; i++) {
+        if (is_password(*t.v[i])) return true;
+        for (const struct compose_secret *secret = p->secrets; secret; secret = secret->next)
+            if (str_eq(secret->variable, t.v[i]->name)) return true;
+
+        const struct origin *origin = (struct origin *)map_find(&p->origins, t.v[i]->name);
+        if (!origin) continue;
+        if (origin->feeds_password) return true;
+        for (const struct env_reference *r = origin->sources; r; r = r->earlier) {
+            /* ${PASSWORD:+yes} uses a variable without its value. */
+            if (!strstr(t.v[i]->value.p, r->source.value.p) || trace_has(&t, &r->source)) continue;
+
+            /* What cannot be followed to its end is treated as a password. */
+            if (t.n == MAX_TRACE_STEPS) return true;
+            t.v[t.n++] = &r->source;
+        }
+    }
+    return false;
+}
+
 bool has_password(const struct scope *scope, struct env_variable variable)
 {
     if (!variable.value.n) return false;
-    if (is_password(variable)) return true;
+    if (stems_from_password(scope->project, &variable) || has_password_of_shell(variable.value)) return true;
 
-    for (const struct compose_secret *secret = scope->project->secrets; secret; secret = secret->next) {
-        if (str_eq(secret->variable, variable.name) || is_built_from(variable.value, secret->value)) return true;
-    }
-    for (; scope; scope = scope->outer) {
-        for (uint32_t i = 0; i < scope->dotenv.n; i++)
-            if (is_built_from(variable.value, scope->dotenv.v[i].value) && is_password(scope->dotenv.v[i])) return true;
-    }
+    for (const struct compose_secret *secret = scope->project->secrets; secret; secret = secret->next)
+        if (is_built_from(variable.value, secret->value)) return true;
+    for (; scope; scope = scope->outer)
+        if (has_password_of_file(variable.value, &scope->dotenv)) return true;
     return false;
 }
 
@@ -170,7 +275,11 @@ struct str text_of(struct project *p, const struct item *item)
 {
     if (item->kind == ITEM_NULL) project_error(p, item, "a value is missing");
     if (!expect(p, (struct item *)item, ITEM_TEXT)) return STR("");
-    if (item->masked.p)
+    if (item->masked.p && p->hides_passwords)
+        project_error(p, item,
+                      "no secret can stand for the password here; pass it in \"environment\", and read it "
+                      "as in: sh -c 'exec PROGRAM \"$$PASSWORD\"'");
+    else if (item->masked.p)
         note_add(p, item,
                  "the job file now has a password, because no secret can stand here; let the program read it from a "
                  "variable in \"secrets\", or from a template in \"files\"");

@@ -7,6 +7,7 @@
 #include "admin/client/compose/item.h"
 #include "admin/client/lib/options.h"
 #include "core/base/env_file.h"
+#include "core/base/map.h"
 
 enum {
     LIMIT_COMPOSE_BYTES = 4 << 20, /* of all files with what aliases and `extends` copy, and of all values */
@@ -64,7 +65,8 @@ struct project {
     struct texts paths; /* of the command line */
     const char *path;   /* the first of them */
     const char *data_size;
-    bool lacks_storage; /* --no-storage */
+    bool lacks_storage;   /* --no-storage */
+    bool hides_passwords; /* --hide-passwords */
     struct str name;
     struct str key; /* [cluster/]role/environment */
     struct str environment;
@@ -81,6 +83,7 @@ struct project {
     struct service *services; /* the first of the job file */
     struct service *current;  /* the one that new notes are about */
     struct compose_secret *secrets;
+    struct map origins; /* of the variables that files build from others: passwords.c */
     struct compose_note *notes, *last_note;
     struct item *not_needed; /* the names of such fields */
     struct item shared;      /* the names in `storage`, each with its mount.storage */
@@ -176,6 +179,10 @@ bool name_ends_in(struct str name, const char *endings);
 bool is_password(struct env_variable variable);
 /* The same for a variable from outside the Compose file, which may also be used as a password, or contain one. */
 bool has_password(const struct scope *scope, struct env_variable variable);
+/* Tells has_password() from which variables the file's own are built. */
+void passwords_trace(struct project *p, const struct env_file *file);
+/* Whether the value contains a password of this file that is too long to be there by chance. */
+bool has_password_of_file(struct str value, const struct env_file *file);
 /* The name gets the environment as a prefix, since a role's environments share their secrets, and is made unique. */
 struct compose_secret *secret_add(struct project *p, struct str name, struct compose_secret source);
 /* The secret of a variable of the shell or of .env, which is added if it is new. */

@@ -80,15 +80,20 @@ static void translate_variable(struct project *p, struct service *s, struct item
 
     struct env_variable variable = { field->name, field->text };
     mention_variable(s, variable);
+    if (str_eq(field->name, STR("POSTGRES_HOST_AUTH_METHOD")) && item_is(field, "trust"))
+        note_add(
+            p, field,
+            "the database asks for no password, and no private network protects it; set POSTGRES_PASSWORD instead");
+
     if (field->masked.p && secrets_use_masked(p, field)) {
         set_template(s, field->name, field->masked);
-    } else if (field->masked.p) {
+    } else if (field->masked.p || (p->hides_passwords && has_password(field->scope, variable))) {
         set_own_secret(p, s, variable);
     } else {
         /* The Compose file itself shows this one, and a job with it runs without further steps. */
         set_plain(s, variable);
         if (is_password(variable))
-            note_add(p, field, "readers of the job see the password in %s; one from .env becomes a secret",
+            note_add(p, field, "readers of the job see the password in %s; --hide-passwords makes it a secret",
                      field->name.p);
     }
 }
@@ -153,6 +158,7 @@ static struct variables_file read_file(struct project *p, struct item *entry)
     struct variable_source outside = scope_variables(entry->scope);
     file.path = name;
     file.parsed = is_raw ? parse_raw(bytes) : env_file_parse(bytes, &outside, &client.arena);
+    passwords_trace(p, &file.parsed);
     if (file.parsed.problem) project_error(p, path, "%s:%u: %s", name, file.parsed.line, file.parsed.problem);
     if (file.parsed.unset_line)
         note_add(p, path, "%s:%u: \"$\" names a variable that is not set; for a dollar sign, use single quotes", name,
@@ -187,7 +193,7 @@ static void name_file(struct project *p, struct service *s, const struct variabl
 static void copy_file(struct project *p, struct service *s, const struct variables_file *file)
 {
     for (const struct env_variable *v = file->parsed.v; v < file->parsed.v + file->parsed.n; v++) {
-        if (has_password(file->scope, *v))
+        if (has_password(file->scope, *v) || has_password_of_file(v->value, &file->parsed))
             set_own_secret(p, s, *v);
         else
             set_plain(s, *v);

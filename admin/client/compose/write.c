@@ -231,6 +231,7 @@ static struct str command_for(const struct project *p, const struct compose_secr
     struct buf command = { 0 };
     if (secret->value.p) {
         buf_addf(&command, "aurora job import --key %s --print-secret %s", p->key.p, secret->name.p);
+        if (p->hides_passwords) buf_adds(&command, " --hide-passwords");
         for (uint32_t i = 0; i < p->paths.n; i++) {
             if (p->paths.n > 1) buf_adds(&command, " -f");
             add_path(&command, p->paths.v[i]);
