@@ -1,5 +1,6 @@
 #include "admin/client/task/one_off_job.h"
 
+#include "admin/client/compose/item.h"
 #include "admin/client/job/older_leader.h"
 #include "admin/client/jobfile/changes.h"
 #include "admin/client/lib/http.h"
@@ -28,6 +29,34 @@ static void copy_field(struct buf *out, const struct node *like, const char *nam
 {
     const struct node *n = node_member(like, name);
     if (n) json_add_raw_field(out, name, "%.*s", STR_ARG(n->source));
+}
+
+/* The fields of the table that --like does not copy as they are. */
+#define OF_THE_COMMAND "command args entrypoint process_group docker.init sidecars executor "
+#define OF_THE_JOB "instances data routes tier priority "
+#define ADAPTED "image docker docker.parameters docker.owner registry pull env secrets cpus ram disk gpus limits ports"
+
+/* Copies every other field that says what runs, with what and where, so a new one needs no line here. `prefix` is ""
+ * for the job itself, and "docker." for that group. */
+static void copy_table_fields(struct buf *out, const struct node *like, const char *prefix)
+{
+#define SECTION(title) { .section = (title) },
+#define FIELD(name, ...) { .field = (name) },
+    static const struct row {
+        const char *section, *field;
+    } rows[] = {
+#include "core/jobspec/fields.def"
+    };
+#undef FIELD
+#undef SECTION
+
+    bool is_copied = false;
+    for (const struct row *row = rows; row < rows + sizeof(rows) / sizeof(*rows); row++) {
+        if (row->section) is_copied = strstr("What runs, Resources, Placement", row->section) != NULL;
+        if (!row->field || !is_copied || !str_has_prefix(str_c(row->field), prefix)) continue;
+        if (!is_listed(str_c(row->field), OF_THE_COMMAND OF_THE_JOB ADAPTED))
+            copy_field(out, like, row->field + strlen(prefix));
+    }
 }
 
 static void add_setting(struct buf *out, const struct node *like, const char *name, const char *option)
@@ -92,7 +121,7 @@ static void copy_docker(struct buf *out, const struct node *docker, bool is_owne
         buf_add_str(&kept, n->source);
     }
     json_begin_object_field(out, "docker");
-    copy_field(out, docker, "image");
+    copy_table_fields(out, docker, "docker.");
     if (kept.len) json_add_raw_field(out, "parameters", "[%s]", buf_cstr(&kept));
     if (is_owned_by_role) json_add_string_field(out, "owner", STR("role"));
     json_end_object(out);
@@ -168,6 +197,9 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
         warn("the command does not get the volume of %s. To read or replace its files, use 'aurora volume export' and "
              "'aurora volume import'. docs/client.md shows how to run a command on it.",
              job->like.text);
+    if (node_member(like, "storage") && !str_eq(job->like.job.environment, job->key.job.environment))
+        warn("the command gets the shared directories of its own environment, %.*s, and not those of %s.",
+             STR_ARG(job->key.job.environment), job->like.text);
 
     struct buf out = { 0 }, command = { 0 };
     json_begin_object(&out);
@@ -191,15 +223,12 @@ enum status one_off_write_file(struct cluster *c, const struct one_off *job, str
     }
     add_variables(&out, job, like, "env", &job->variables);
     add_variables(&out, job, like, "secrets", &job->secrets);
-    copy_field(&out, like, "env_file");
     add_setting(&out, like, "cpus", job->cpus);
     add_setting(&out, like, "ram", job->ram);
     add_setting(&out, like, "disk", job->disk);
+    if (!job->gpus || strcmp(job->gpus, "0") != 0) add_setting(&out, like, "gpus", job->gpus);
     if (!job->cpus && !job->ram) copy_field(&out, like, "limits");
-    copy_field(&out, like, "fetch");
-    copy_field(&out, like, "files");
-    copy_field(&out, like, "volumes");
-    copy_field(&out, like, "where");
+    copy_table_fields(&out, like, "");
     if (has_templates(like)) copy_port_names(&out, node_member(like, "ports"));
     json_end_object(&out);
 

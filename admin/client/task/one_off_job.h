@@ -7,7 +7,7 @@
 struct one_off {
     struct job_key key, like; /* like.cluster is NULL without --like */
     struct texts command, variables, secrets;
-    const char *image, *cpus, *ram, *disk;
+    const char *image, *cpus, *ram, *disk, *gpus;
     int64_t timeout_secs; /* 0: none */
     bool keep;
 };
