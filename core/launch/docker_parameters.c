@@ -67,7 +67,9 @@ static bool is_user(struct str value)
 
 static bool is_host_entry(struct str value)
 {
-    if (!is_name(str_cut(&value, ':'))) return false;
+    /* Newer releases of Docker also take NAME=ADDRESS. */
+    char separator = value.n && memchr(value.p, '=', value.n) ? '=' : ':';
+    if (!is_name(str_cut(&value, separator))) return false;
     return str_eq(value, STR("host-gateway")) || consists_of(value, DIGITS "abcdefABCDEF.:[]");
 }
 
