@@ -10,13 +10,13 @@
       echo 'host all all all scram-sha-256' >>data/new/pg_hba.conf
       mv data/new data/pg
     fi
-    exec postgres -D data/pg -h '*' -k ''
+    exec postgres -D data/pg -h '*' -k '' -c max_wal_size=256MB
   ports: {sql: {host: 5432}}
   ram: 512 MB
-  data: {size: 1 GB}
+  data: {size: 2 GB}
   files:
     password: {template: true, text: "%secret:db%"}
-  health: {command: /usr/lib/postgresql/*/bin/pg_isready -h 127.0.0.1, every: 1s, grace: 5m, failures: unlimited}
+  health: {command: /usr/lib/postgresql/*/bin/pg_isready -q -h 127.0.0.1, every: 1s, grace: 5m, failures: unlimited}
   stop_signal: SIGINT  # on SIGTERM, PostgreSQL waits for its clients to leave
   stop: 60s
   update: {watch: 1s}
