@@ -154,6 +154,7 @@ class ReadingTest(TrustTest):
         self.assertEqual(good[-9:-1], b"%08x" % zlib.crc32(good[:-TAIL_BYTES]))
         copy, log = self.copies / "copy", Path(self.c.dir, "imported")
         self.admin("scheduler_download_backup", copy)
+        self.assertEqual(self.admin("scheduler_download_backup", "-", text=False).stdout, good)
 
         for bad in (good.replace(b"role", b"sole"), good[:-TAIL_BYTES] + b"\0", good[:-1], b""):
             backup.write_bytes(bad)
@@ -164,6 +165,7 @@ class ReadingTest(TrustTest):
             self.assertFalse(log.exists())
             self.assertIn("Failed to decode", self.admin("scheduler_stage_recovery", backup.name, status=1).stderr)
             self.assertIn("was not saved", self.admin("scheduler_download_backup", copy, status=1).stderr)
+            self.assertEqual(self.admin("scheduler_download_backup", "-", status=1).stdout, "")
             self.assertEqual({p: p.read_bytes() for p in self.copies.iterdir()}, {copy: good})
 
     def test_a_backup_of_aurora_has_no_checksum(self):

@@ -236,6 +236,7 @@ class EndpointsTest(unittest.TestCase):
 
         command.append("--port=b")
         self.assertEqual(self.cli(*command).split(), [f"{e['host']}:{e['ports']['b']}" for e in endpoints])
+        self.assertEqual(self.cli(*command, "--output=-"), self.cli(*command))
         self.assertIn("requires --output", self.cli(*command, "--reload=true", status=2))
         self.assertIn("Cannot write", self.cli(*command, "--watch", f"--output={self.dir}/no/file", status=4))
         self.assertIn("status 3", self.cli(*command, f"--output={self.servers}", "--reload=exit 3", status=4))

@@ -137,6 +137,12 @@ class TodayTest(ReaderTest):
         self.assert_same(re.split(GAP_LINE, pathlib.Path(self.c.dir, "stdout").read_bytes()), parts)
         self.assertEqual([json.loads(done.stdout)["removed"], removed(done.stderr)], [2000 * LINE - HEAD] * 2)
 
+        for destination in ("-", "whole"):
+            done = self.aurora("task", "download", "--whole", self.key, "stdout", destination, status=4)
+            self.assertEqual((done.stdout, removed(done.stderr)), (b"", 2000 * LINE - HEAD))
+        self.assertFalse(pathlib.Path(self.c.dir, "whole").exists())
+        self.aurora("task", "download", "--whole", self.key, "stderr", "-")
+
     def test_a_year_of_output(self):
         path = self.start(numbered(0, 1000), 10**12)
         os.truncate(path, 10**12)

@@ -38,7 +38,8 @@ static const struct option options[] = {
            "HOST:PORT lines (the default), the servers of an nginx upstream, or an HAProxy backend"),
     VALUE("port", 0, "NAME", parse_text, &o.style.port, "the named port (default: the only one, or http)"),
     VALUE("backend", 0, "NAME", parse_text, &o.style.name, "the name of the HAProxy backend (default: the job's name)"),
-    VALUE("output", 'o', "FILE", parse_text, &o.output, "replace this file instead of printing"),
+    VALUE("output", 'o', "FILE", parse_text, &o.output,
+          "replace this file instead of printing; '-' is standard output"),
     VALUE("reload", 0, "COMMAND", parse_text, &o.reload, "run this shell command after the file has been replaced"),
     FLAG("watch", 0, &o.watch, "repeat on every change, until interrupted"),
     ARGUMENT("CLUSTER/ROLE/ENV/NAME", parse_key_or_file, &o.key, "the job; or a job file, for its services with ports"),
@@ -231,7 +232,7 @@ static enum status list_endpoints(void)
 {
     static struct watcher w = { .events = { .on_event = on_event, .arg = &w } };
     w.has_published = false;
-    if (o.reload && !o.output) return usage_error(&job_endpoints, "--reload requires --output");
+    if (o.reload && !o.output) return usage_error(&job_endpoints, "--reload requires --output with a file");
     if (client.json && strcmp(o.style.format, "text") != 0)
         return usage_error(&job_endpoints, "--json and --format exclude each other");
     if (!o.style.name) o.style.name = arena_str(&client.arena, o.key.job.name).p;
@@ -259,6 +260,8 @@ static bool serves_a_port(const struct api_job_configuration *job)
 
 static enum status run(void)
 {
+    if (o.output && strcmp(o.output, "-") == 0) o.output = NULL;
+
     /* A load balancer's list is that of one job. */
     if (o.watch || o.output || strcmp(o.style.format, "text") != 0) {
         enum status st = only_key_of_file(serves_a_port, &o.key);

@@ -1,6 +1,7 @@
 /* aurora_admin scheduler_download_backup: copies the leader's newest backup to this machine. The bytes go to a hidden
  * file, which gets its name only when it is verified and on the disk. */
 #include "admin/client/lib/output.h"
+#include "admin/client/lib/terminal.h"
 #include "admin/client/operator/admin.h"
 #include "admin/client/verbs.h"
 #include "core/json/write.h"
@@ -22,7 +23,8 @@ static const char *destination;
 
 static const struct option options[] = {
     GROUP(admin_options),
-    ARGUMENT("FILE", parse_text, &destination, "the file to write, or a directory in which the backup keeps its name"),
+    ARGUMENT("FILE", parse_text, &destination,
+             "the file to write, or a directory in which the backup keeps its name; '-' is standard output"),
     OPTIONS_END,
 };
 
@@ -128,11 +130,38 @@ static void print_result(const struct download *d, const char *path)
     print_buf(&out);
 }
 
+/* The bytes wait in a temporary file, because a download may start again, and only a verified one may leave. */
+static enum status download_to_stdout(struct cluster *c)
+{
+    if (client.json || isatty(STDOUT_FILENO))
+        return usage_error(&admin_download_backup,
+                           "'-' needs a pipe or a file as standard output, and excludes --json");
+
+    destination = "a temporary file";
+    FILE *copy = tmpfile();
+    if (!copy) return fail_to_write();
+    struct download d = { 0 };
+    enum status st = fetch(&d, c, dup(fileno(copy)));
+
+    destination = "standard output";
+    terminal_allow_raw_pipes();
+    static char bytes[64 << 10];
+    for (off_t at = 0; !st && at < (off_t)d.seal.n;) {
+        ssize_t n = pread(fileno(copy), bytes, sizeof(bytes), at);
+        if (n <= 0 || fwrite(bytes, (size_t)n, 1, stdout) != 1 || fflush(stdout) != 0) st = fail_to_write();
+        at += n;
+    }
+    (void)fclose(copy);
+    if (!st) say("Verified %s, the state of %s.", d.name.p, zoned_time_text(d.timestamp_ms));
+    return st;
+}
+
 static enum status download(void)
 {
     struct cluster *c;
     enum status st = admin_cluster(&c);
     if (st) return st;
+    if (strcmp(destination, "-") == 0) return download_to_stdout(c);
 
     /* The rename would replace a device, a pipe or a link such as /dev/stdout, and not write to it. */
     struct stat found;

@@ -137,6 +137,9 @@ static void print_left(void)
 {
     struct buf out = { 0 };
     for (uint32_t i = 0; i < left.n; i++) buf_addf(&out, "%.*s\n", STR_ARG(left.v[i]));
+
+    /* Standard output gets the hosts in any case. */
+    if (o.unsafe_file && strcmp(o.unsafe_file, "-") == 0) o.unsafe_file = NULL;
     FILE *f = left.n && o.unsafe_file ? fopen(o.unsafe_file, "w") : NULL;
     if (left.n && o.unsafe_file && (!f || fputs(buf_cstr(&out), f) < 0)) warn("%s: %s", o.unsafe_file, strerror(errno));
     if (f) fclose(f);

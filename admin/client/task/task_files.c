@@ -14,7 +14,7 @@
 static struct {
     struct job_key key;
     const char *path, *destination, *sidecar;
-    bool previous;
+    bool previous, whole;
 } o;
 
 static const struct option sandbox_options[] = {
@@ -93,6 +93,7 @@ static const struct option download_options[] = {
     ARGUMENT("FILE", parse_text, &o.path, "relative to the sandbox"),
     OPTIONAL_ARGUMENT("DEST", parse_text, &o.destination,
                       "a file or directory; '-' is standard output (default: the current directory)"),
+    FLAG("whole", 0, &o.whole, "fail if a part of the output has been trimmed"),
     OPTIONS_END,
 };
 
@@ -131,6 +132,9 @@ static const char *local_path(void)
 static enum status download_kept_output(struct download *d)
 {
     long long removed = d->gap.bytes;
+    if (o.whole)
+        return fail(STATUS_FAILED, "%s: at least %lld bytes of output were removed. A task with more disk keeps more.",
+                    d->file, removed);
     if (d->gap.was_passed_on)
         return fail(
             STATUS_FAILED,
