@@ -135,7 +135,8 @@ $(GEN)/%.pb-c.h $(GEN)/%.pb-c.c: %.proto
 	@protoc-c -I. --c_out=$(GEN) $<
 
 # Each script NAME.sh becomes the string SCRIPT_NAME.
-$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh)
+$(GEN)/scripts.gen.h: core/launch/scripts/embed.sed $(wildcard core/launch/scripts/*) $(call files_below,mesos/local/agent,*.sh) \
+    admin/client/task/enter_container.sh
 	@mkdir -p $(@D)
 	@for script in $(filter %.sh,$^); do \
 	    printf '#define SCRIPT_%s \\\n' "$$(basename $$script .sh | tr a-z A-Z)"; sed -f $< $$script; echo; \

@@ -114,7 +114,7 @@ struct feature_gap feature_gap(enum agent_feature_id id, bool in_docker, const s
     gap.settings = agent_facts_lacking(agent) & (in_docker ? f->docker_settings : f->settings);
     if (agent->has_cgroups_v2 && !in_docker) gap.limit = f->v2_limit;
     if (id == FEATURE_EXEC && agent->has_early_exec && agent->has_cgroups_v2)
-        gap.limit = "clusterd 0.9.0 runs no commands in tasks on cgroups v2; use 'aurora run --like'";
+        gap.limit = "clusterd 0.9.0 runs no commands in tasks on cgroups v2; use 'aurora task ssh --container'";
     return gap;
 }
 

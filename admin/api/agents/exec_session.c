@@ -95,6 +95,9 @@ void cancel_call(struct session *s, enum call_kind kind)
 
 /* From Apache Mesos, and from clusterd up to 0.9.0. */
 #define NO_DOCKER_SESSIONS "Nested containers are not supported"
+#define OTHER_WAYS                                                                                                     \
+    "'aurora task ssh --container' enters the task through ssh, and 'aurora run --like' starts the command as a "      \
+    "task of its own"
 
 const char *describe_failure(struct session *s, const struct http_call *c, int err)
 {
@@ -107,11 +110,9 @@ const char *describe_failure(struct session *s, const struct http_call *c, int e
                "'mesos-agent --help' names that, and check its ACLs";
     if (c->ret_body.n && memmem(c->ret_body.p, c->ret_body.n, CGROUPS_V2_BUG, strlen(CGROUPS_V2_BUG)))
         return "The agent's Mesos has a bug on cgroups v2, with which it runs commands only in tasks with \"docker\" "
-               "(\"" CGROUPS_V2_BUG "\"), and clusterd 0.9.0 in none. 'aurora run --like' starts the command as a "
-               "task of its own";
+               "(\"" CGROUPS_V2_BUG "\"), and clusterd 0.9.0 in none. " OTHER_WAYS;
     if (c->ret_body.n && memmem(c->ret_body.p, c->ret_body.n, NO_DOCKER_SESSIONS, strlen(NO_DOCKER_SESSIONS)))
-        return "The agent's Mesos runs no commands in tasks with \"docker\" (\"" NO_DOCKER_SESSIONS "\"). "
-               "'aurora run --like' starts the command as a task of its own";
+        return "The agent's Mesos runs no commands in tasks with \"docker\" (\"" NO_DOCKER_SESSIONS "\"). " OTHER_WAYS;
 
     struct str message = str_trim(utf8_cut(c->ret_body, AGENT_MESSAGE_BYTES));
     return arena_strf(&s->arena, "The agent responded with status %d: %.*s", c->status, STR_ARG(message)).p;

@@ -1,5 +1,9 @@
 #include "admin/client/task/remote.h"
 
+#include "core/launch/script.h"
+#include "core/launch/task_members.h"
+#include "scripts.gen.h"
+
 #include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
@@ -9,6 +13,7 @@
 #define THERMOS "AuroraExecutor"
 /* The usual folder of agents, for a cluster that clusters.json does not describe. */
 #define DEFAULT_ROOT "/var/lib/mesos"
+#define PACKAGE_ROOT "/var/lib/aurora-mesos/agent" /* that of the package aurora-mesos */
 #define DEFAULT_RUN "latest"
 
 struct remote_options remote_options;
@@ -92,10 +97,9 @@ static bool add_variable(struct buf *out, const struct api_scheduled_task *t, st
     return true;
 }
 
-const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command)
+static const char *replace_variables(const struct api_scheduled_task *t, const char *command)
 {
     struct buf out = { 0 };
-    buf_addf(&out, "cd %s || exit;", remote_sandbox(c, t, remote_options.executor_sandbox));
     for (const char *p = command; *p; p++) {
         const char *end = p[0] == '{' && p[1] == '{' ? strstr(p, "}}") : NULL;
         if (end && add_variable(&out, t, (struct str){ p + 2, (uint32_t)(end - p) - 2 }))
@@ -106,6 +110,56 @@ const char *remote_command(const struct cluster *c, const struct api_scheduled_t
     const char *text = arena_str(&client.arena, str_c(buf_cstr(&out))).p;
     buf_release(&out);
     return text;
+}
+
+const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command)
+{
+    const char *sandbox = remote_sandbox(c, t, remote_options.executor_sandbox);
+    return arena_strf(&client.arena, "cd %s || exit;%s", sandbox, replace_variables(t, command)).p;
+}
+
+static const struct launch_process *find_process(const struct launch_plan *plan, const char *sidecar)
+{
+    if (!sidecar) return &plan->processes[0];
+    for (uint32_t i = 1; i < plan->n_processes; i++)
+        if (str_eq(plan->processes[i].sidecar, str_c(sidecar))) return &plan->processes[i];
+    return NULL;
+}
+
+/* For enter_container.sh. NULL: only the task's executor knows its processes. */
+static const char *launch_word(const struct launch_plan *plan)
+{
+    if (plan->kind == LAUNCH_EXECUTOR) return NULL;
+    if (plan->in_docker) return "docker";
+    return plan->kind == LAUNCH_GROUP ? "group" : "command";
+}
+
+enum status remote_container_command(const struct cluster *c, const struct api_scheduled_task *t, const char *sidecar,
+                                     const char *command, const char **ret)
+{
+    struct arena *a = &client.arena;
+    struct str id = t->assigned_task->task_id;
+    const struct launch_plan *plan = launch_plan_make(t->assigned_task->task, a);
+    const struct launch_process *process = find_process(plan, sidecar);
+    if (!launch_word(plan)) return fail(STATUS_PARAMETER, "--container does not work for a job with its own executor.");
+    if (!process) return fail(STATUS_PARAMETER, "Task %.*s has no sidecar named %s", STR_ARG(id), sidecar);
+
+    struct str words[] = { STR("/bin/sh"), STR("-c"), str_c(replace_variables(t, command ? command : "")) };
+    uint32_t n_words = command ? sizeof(words) / sizeof(*words) : 0;
+
+    struct buf out = { 0 };
+    add_shell_word(&out, "exec $(test \"$(id -u)\" = 0 || echo sudo) bash -c ", STR(SCRIPT_ENTER_CONTAINER));
+    add_shell_word(&out, " aurora ", id);
+    add_shell_word(&out, " ", member_task_id(id, process->sidecar, a));
+    add_shell_word(&out, " ", str_c(launch_word(plan)));
+    add_shell_word(&out, " ", script_of_session(plan, process, words, n_words, (struct str){ 0 }, a));
+    if (c->slave_root)
+        add_shell_word(&out, " ", str_c(c->slave_root));
+    else
+        buf_adds(&out, " " PACKAGE_ROOT " " DEFAULT_ROOT);
+    *ret = arena_str(a, str_c(buf_cstr(&out))).p;
+    buf_release(&out);
+    return STATUS_OK;
 }
 
 const char *remote_address(const struct api_scheduled_task *t)

@@ -19,6 +19,10 @@ enum status remote_tasks(struct cluster *c, const struct job_key *key, struct ta
 const char *remote_sandbox(const struct cluster *c, const struct api_scheduled_task *t, bool executor_sandbox);
 /* "cd SANDBOX || exit;command", with {{thermos.task_id}}, {{thermos.ports[x]}} and {{mesos.instance}} replaced. */
 const char *remote_command(const struct cluster *c, const struct api_scheduled_task *t, const char *command);
+/* A command for the agent that runs `command`, or a shell if that is NULL, in the container of the task or of its
+ * sidecar. It becomes root with sudo. */
+enum status remote_container_command(const struct cluster *c, const struct api_scheduled_task *t, const char *sidecar,
+                                     const char *command, const char **ret);
 /* "user@host" */
 const char *remote_address(const struct api_scheduled_task *t);
 /* The port with this name, or 0. */

@@ -23,7 +23,8 @@ static void add_all(struct texts *args, const struct texts *more)
 static struct {
     struct job_key key;
     struct texts tunnels;
-    const char *command, *pid_file;
+    const char *command, *pid_file, *sidecar;
+    bool container;
 } o;
 
 static const struct option ssh_options[] = {
@@ -31,6 +32,8 @@ static const struct option ssh_options[] = {
              "the instance (default: the first running one)"),
     GROUP(remote_option_table),
     VALUE("command", 'c', "COMMAND", parse_text, &o.command, "run this instead of a shell"),
+    FLAG("container", 0, &o.container, "enter the task's container, as its user and with its variables"),
+    VALUE("sidecar", 0, "NAME", parse_text, &o.sidecar, "enter the container of this sidecar"),
     VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
           "forward a local port to the task's named port; may be repeated"),
     VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file"),
@@ -60,22 +63,42 @@ static enum status write_pid(const char *path)
     return ok ? STATUS_OK : fail(STATUS_CRASH, "%s: %s", path, strerror(errno));
 }
 
+/* Only root can enter a container, so the default login is ssh's own, and not the role. */
+static enum status add_container(struct texts *args, const struct cluster *c, const struct api_scheduled_task *t)
+{
+    const char *command = NULL;
+    enum status st = remote_container_command(c, t, o.sidecar, o.command, &command);
+    if (st) return st;
+    add(args, remote_options.user ? remote_address(t) : arena_str(&client.arena, t->assigned_task->slave_host).p);
+    add(args, command);
+    return STATUS_OK;
+}
+
 static enum status ssh(void)
 {
     struct cluster *c;
     struct tasks tasks;
     struct texts args = { 0 };
     if (o.command && !o.key.has_instances) return fail(STATUS_PARAMETER, "--command requires an INSTANCE.");
+    if (o.sidecar) o.container = true;
+    if (o.container && remote_options.executor_sandbox)
+        return fail(STATUS_PARAMETER, "--executor-sandbox cannot be combined with --container or --sidecar.");
     enum status st = cluster_find(o.key.cluster, &c);
     if (!st) st = remote_tasks(c, &o.key, &tasks);
     if (!st && !tasks.n) st = fail(STATUS_PARAMETER, "Job %s not found, or the instance is not running.", o.key.text);
     if (st) return st;
     add(&args, "ssh");
-    add(&args, "-t");
+    /* Output that is redirected gets no terminal, which would change the bytes of a dump. */
+    if (!o.container || (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO))) add(&args, "-t");
     add_all(&args, &remote_options.ssh);
     for (uint32_t i = 0; i < o.tunnels.n && !st; i++) st = add_tunnel(&args, tasks.v, o.tunnels.v[i]);
-    add(&args, remote_address(tasks.v));
-    add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
+    if (st) return st;
+    if (o.container) {
+        st = add_container(&args, c, tasks.v);
+    } else {
+        add(&args, remote_address(tasks.v));
+        add(&args, remote_command(c, tasks.v, o.command ? o.command : "bash"));
+    }
     add(&args, NULL);
     if (!st && o.pid_file) st = write_pid(o.pid_file);
     return st ? st : remote_exec(&args);
@@ -86,7 +109,8 @@ const struct verb task_ssh = {
     .summary = "Open a shell in the sandbox of an instance",
     .description = "The exit status is that of ssh. It needs a login on the agent, and slave_root in clusters.json if "
                    "the work directory of the agents is not /var/lib/mesos. 'aurora task exec' needs neither, and has "
-                   "the task's variables.",
+                   "the task's variables. Where Mesos cannot run that, use --container: it logs in as you instead of "
+                   "the role, and needs sudo on the agent.",
     .options = ssh_options,
     .run = ssh,
 };
