@@ -36,7 +36,7 @@ static const struct option ssh_options[] = {
     VALUE("sidecar", 0, "NAME", parse_text, &o.sidecar, "enter the container of this sidecar"),
     VALUE("tunnels", 'L', "PORT:NAME", parse_texts, &o.tunnels,
           "forward a local port to the task's named port; may be repeated"),
-    VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file"),
+    VALUE("pid-file", 'p', "FILE", parse_text, &o.pid_file, "write the process id of ssh into this file; -: standard output"),
     OPTIONS_END,
 };
 
@@ -57,6 +57,11 @@ static enum status add_tunnel(struct texts *args, const struct api_scheduled_tas
 
 static enum status write_pid(const char *path)
 {
+    if (strcmp(path, "-") == 0) {
+        printf("%d\n", (int)getpid());
+        return STATUS_OK;
+    }
+
     FILE *f = fopen(path, "w");
     bool ok = f && fprintf(f, "%d", (int)getpid()) > 0;
     if (f && fclose(f) != 0) ok = false;
