@@ -90,7 +90,7 @@ def serve(options: argparse.Namespace) -> None:
     enter_directory(options.directory)
     settings = Settings(options.listen, options.http_port, options.https_port, options.access_log_mb > 0,
                         options.proxy_protocol_from)
-    scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file))
+    scheduler = Scheduler(options.scheduler, Login(options.token_file, options.ca_file), options.settings_file)
     edge = Edge(options.name, settings, scheduler, HAProxy(options.haproxy))
     threads = dict(THREADS)
     if settings.has_access_log:

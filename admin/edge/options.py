@@ -53,6 +53,8 @@ def parse_options() -> argparse.Namespace:
                                  description="Runs HAProxy with the routes and certificates of an Aurora cluster.")
     add = ap.add_argument
     add("--scheduler", required=True, type=list_of(origin_of), metavar="URL,...", help="all schedulers")
+    add("--settings-file", type=absolute, metavar="FILE",
+        help="while no scheduler responds, also try those in this file's line SCHEDULERS=")
     add("--token-file", type=absolute, metavar="FILE", help="has the value from 'aurora token create --edge'")
     add("--ca-file", type=absolute, metavar="FILE", help="the CA of the schedulers, if the token does not name it")
     add("--directory", type=Path, default="/var/lib/aurora-edge", metavar="DIR",

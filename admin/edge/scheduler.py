@@ -1,13 +1,17 @@
 """Calls the RPC of the leading scheduler."""
 import http.client
 import json
+import re
 import threading
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
 from .login import Login
 
 CONNECT_S, MAX_REDIRECTS, MAX_RESPONSE_BYTES = 2, 3, 64 << 20
+MAX_SETTINGS_BYTES = 1 << 20
 
 
 class SchedulerError(OSError):
@@ -20,6 +24,13 @@ def origin_of(url: str) -> str:
     if parts.scheme not in ("http", "https") or not parts.hostname or "@" in parts.netloc or parts.port == 0:
         raise ValueError("a scheduler must be a URL without a login, such as https://aurora1:8443")
     return f"{parts.scheme}://{parts.netloc}"
+
+
+def origins_in(settings: Path) -> list[str]:
+    """The last SCHEDULERS of the service's settings. Raises OSError or ValueError."""
+    with settings.open(encoding="utf-8-sig", errors="replace") as f:
+        values = re.findall(r"(?m)^[ \t]*SCHEDULERS[ \t]*=(.*)", f.read(MAX_SETTINGS_BYTES).replace("\\\n", ""))
+    return [origin_of(url) for value in values[-1:] for url in re.findall(r"""[^\s,"']+""", value)]
 
 
 def result_of(response: http.client.HTTPResponse, body: bytes) -> dict[str, Any]:
@@ -42,8 +53,8 @@ class Connections(threading.local):
 
 
 class Scheduler:
-    def __init__(self, origins: list[str], login: Login) -> None:
-        self.origins, self.login = origins, login
+    def __init__(self, origins: list[str], login: Login, settings: Path | None) -> None:
+        self.origins, self.login, self.settings = origins, login, settings
         self.leader = origins[0]
         self.connections = Connections()
 
@@ -94,10 +105,21 @@ class Scheduler:
             origin = target
         raise SchedulerError("too many redirects")
 
+    def candidates(self, errors: list[str]) -> Iterator[str]:
+        """Ends with the schedulers that were added since the start, because a restart would drop requests."""
+        known = dict.fromkeys([self.leader, *self.origins])
+        yield from known
+        if not self.settings:
+            return
+        try:
+            yield from (origin for origin in origins_in(self.settings) if origin not in known)
+        except (OSError, ValueError) as e:
+            errors.append(f"{self.settings}: {e}")
+
     def call(self, method: str, arguments: dict[str, Any], timeout: float = 10.0) -> dict[str, Any]:
         """Returns the response's `result`. Tries the last leader, and then each scheduler."""
-        errors = []
-        for origin in dict.fromkeys([self.leader, *self.origins]):
+        errors: list[str] = []
+        for origin in self.candidates(errors):
             try:
                 return self.call_at(origin, method, json.dumps(arguments).encode(), timeout)
             except (OSError, http.client.HTTPException, ValueError) as e:

@@ -42,7 +42,7 @@ def steps(machine: Machine, scheduler_urls: Sequence[str]) -> Iterator[Step]:
     yield Step(machine, f"create the edge's token in {path}", lambda: create_token(machine, path),
                lambda: has_valid_token(machine, path))
     yield settings.step(machine, EDGE_SETTINGS, {"SCHEDULERS": ",".join(scheduler_urls), "TOKEN_FILE": path})
-    yield services.start_step(machine, UNIT, reads=[EDGE_SETTINGS])
+    yield services.start_step(machine, UNIT)
 
     def is_healthy() -> bool:
         return machine.succeeds("curl", "-sf", "--max-time", "10", "http://127.0.0.1/.aurora/health")

@@ -106,6 +106,15 @@ class EdgeTest(unittest.TestCase):
         """More than the spare slots."""
         return {f"many{i}": job([route(f"many{i}.test")], self.b) for i in range(150)}
 
+    def test_an_added_scheduler_needs_no_restart(self):
+        settings, added = Path(self.dir, "settings"), FakeScheduler()
+        self.addCleanup(added.close)
+        edge = self.start(f"--settings-file={settings}")
+        self.scheduler.close()
+        settings.write_text(f'SCHEDULERS=""\nSCHEDULERS="http://127.0.0.1:{added.server_port}"\n')
+        self.assertEqual("", added.publish(a=job([route("a.test")], self.a)))
+        self.assertEqual(b"a", edge.get("a.test").body)
+
     def test_requests(self):
         edge = self.start()
         self.assertEqual("", self.publish(
