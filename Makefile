@@ -325,8 +325,9 @@ MESOS_TESTS = $(call modules_of,ON_MESOS)
 GUEST_TESTS = ,$(call modules_of,WITH_GUEST)
 CGROUPS_TESTS = $(call modules_of,ON_CGROUPS_V2)
 test-mesos: has-mesos releases ## run the tests of jobs, updates, drains and logs on an installed Mesos: make test-mesos MESOS_BIN=/usr/sbin [CGROUPS=v2]
-	@$(call install_missing,user-mode-linux kmod)
+	@$(call install_missing,user-mode-linux kmod mmdebstrap)
 	+@$(SUBMAKE) all
+	@BUILD=build $(PYTHON) -B test/lib/setup_cluster.py
 	@TEST_MESOS_BIN="$(MESOS_BIN)" $(if $(filter v2,$(CGROUPS)),$(PYTHON) test/cgroups_v2.py) \
 	    $(PYTHON) test/run.py --build build --only e2e --tier all,older,mesos --jobs 1 \
 	    --match "$(or $(ONLY),$(if $(filter v2,$(CGROUPS)),$(CGROUPS_TESTS),$(MESOS_TESTS)$(GUEST_TESTS)))"

@@ -2,13 +2,14 @@
 import argparse
 from collections.abc import Iterator
 
-from . import checks, client, features, server
+from . import checks, client, features, mesos_init, server
 from .machine import Machine
 from .steps import Step, perform
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     features.add_options(parser)
+    mesos_init.add_options(parser)
 
 
 def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step]:
@@ -20,6 +21,10 @@ def server_steps(machine: Machine, options: argparse.Namespace) -> Iterator[Step
 
 
 def run(options: argparse.Namespace) -> None:
+    if options.mesos or options.ip:
+        mesos_init.run(options)
+        return
+
     machine = Machine()
     checks.require({machine: [server.problems(machine), features.problems(machine, options)]})
     perform(server_steps(machine, options), options.dry_run)

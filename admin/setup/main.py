@@ -6,13 +6,15 @@ import signal
 import sys
 from types import ModuleType
 
-from . import init
+from . import init, mesos_add_agent, mesos_add_servers
 from .machine import Failure
 from .steps import printable
 
 # Each has add_options(parser) and run(options). The first line of its docstring is its help.
 SUBCOMMANDS: dict[str, ModuleType] = {
     "init": init,
+    "add-agent": mesos_add_agent,
+    "add-servers": mesos_add_servers,
 }
 LOCK = "/run/aurora-setup.lock"
 INTERRUPTED = 130

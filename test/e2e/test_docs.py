@@ -1,6 +1,6 @@
 """Runs the commands that README.md and the pages in docs/ show, as a reader would type them, on three machines (machines.py).
 
-The machines are set up by following docs/first-cluster.md. The other pages are tried on this locked cluster, where the job of that page runs.
+The machines are set up by following docs/reference/cluster-by-hand.md. The other pages are tried on this locked cluster, where the job of that page runs.
 
 Commands are all fenced blocks of sh, console or no language, and all indented lines, except for blocks that begin like flags, data or log
 lines. The words before a block say where it is typed: "on each machine" or "on `aurora2`"; otherwise on the leader.
@@ -21,7 +21,8 @@ from cluster import wait_until
 from machines import Machines, installed
 from tree import ROOT
 
-FIRST = "docs/first-cluster.md"
+FIRST = "docs/reference/cluster-by-hand.md"
+WITH_SETUP = "docs/first-cluster.md"  # test_setup_mesos types it
 TUTORIAL = "docs/tutorial.md"  # test_tutorial types it on the cluster of `make run`
 # test_guides types these on the trial.
 GUIDES = [f"docs/{name}.md" for name in ("availability", "cron-and-quotas", "data", "database", "environments", "health",
@@ -413,7 +414,7 @@ def page_test(page):
 
 
 for name in pages():
-    if name not in (FIRST, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES) and any(place for place, _ in steps(name)):
+    if name not in (FIRST, WITH_SETUP, TUTORIAL, CREDENTIALS, USERS, EDGES, *GUIDES) and any(place for place, _ in steps(name)):
         setattr(CommandsTest, "test_" + re.sub(r"\W", "_", name.removeprefix("docs/")[:-3]), page_test(name))
 
 

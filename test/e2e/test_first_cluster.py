@@ -1,4 +1,4 @@
-"""Types docs/first-cluster.md with a real Mesos and the units of aurora-mesos, under systemd (`make test-mesos`).
+"""Types docs/reference/cluster-by-hand.md with a real Mesos and the units of aurora-mesos (`make test-mesos`).
 
 The agent's machine, node1, has cgroups v2 and Docker. The tests run in the order of their names on one locked cluster.
 """

@@ -171,9 +171,11 @@ TABLE = {
     "test_locked_cluster": [MESOS],
     "test_manual_jobs": [FULL],
     "test_rotation": [MESOS],
+    "test_setup_mesos": [MESOS],
     "test_tutorial": [CI],
     # Building, installing, and the test tools.
     "test_bundles": [CI, "BundlesTest.test_a_further_scheduler_gets_the_login_and_the_ca"],
+    "test_cluster_setup_checks": [CI],
     "test_mesos_settings": [CI, "FlagsTest.test_an_agent_needs_only_the_master_and_its_address"],
     "test_package": [CI, "PackageTest.test_installed_files"],
     "test_rig": [CI],

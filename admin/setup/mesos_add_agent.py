@@ -1,0 +1,128 @@
+"""Add machines that run tasks to this server's cluster, through ssh."""
+import argparse
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from . import checks, client, mesos_checks, mesos_growth, services, settings
+from .machine import Machine
+from .mesos_cluster import AGENT, AGENT_PORT, RESOLVER, Cluster, resolve
+from .mesos_zookeeper import CLIENT_PORT
+from .paths import BUNDLES, DNS_PORT, HTTPS_PORT, LIBPROCESS_PORT, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, perform
+
+BUNDLE = f"{BUNDLES}/agent"
+STORAGE = "/var/lib/aurora-storage"
+
+
+@dataclass(frozen=True)
+class Agent:
+    machine: Machine
+    ip: str
+    name: str  # in Mesos
+    has_run: bool
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("hosts", nargs="+", metavar="HOST", help="a machine with Mesos and the package aurora-mesos")
+    parser.add_argument("--no-probe", action="store_true", help="do not try the features of jobs on them")
+
+
+def describe(cluster: Cluster, machine: Machine) -> Agent:
+    own, ip = settings.read(machine, MESOS_SETTINGS), cluster.address_of(machine)
+    has_run = machine.exists(f"{own.get('WORK_DIR', '/var/lib/aurora-mesos')}/agent/meta/slaves/latest")
+
+    # Two kinds keep the default name, their address. An agent that has run would not start under another, and on a
+    # server the host name often stands for the loopback.
+    default = ip if has_run or machine in cluster.servers() else machine.name
+    return Agent(machine, ip, own.get("NAME") or default, has_run)
+
+
+def cluster_problems(cluster: Cluster) -> Iterator[str]:
+    found = [*cluster.problems(), *mesos_growth.unfinished(cluster.here)]
+    yield from found
+    if not found and not client.is_ready(cluster.here):
+        yield "its scheduler does not respond. See `journalctl -u 'aurora-*'`."
+
+
+def network_problems(cluster: Cluster, agent: Agent) -> Iterator[str]:
+    yield from mesos_checks.own_address(agent.machine, agent.ip)
+    yield from mesos_checks.knows(cluster.here, agent.name, agent.ip)
+    yield from mesos_checks.reaches(cluster.here, agent.ip, [AGENT_PORT])
+
+    # Once it has a bundle, the agent's own firewall lets only Mesos reach ZooKeeper.
+    ports = [MASTER_PORT, LIBPROCESS_PORT, HTTPS_PORT, DNS_PORT]
+    if cluster.setting("ZK_ENDPOINTS") and not agent.machine.exists(BUNDLE):
+        ports.append(CLIENT_PORT)
+    yield from mesos_checks.reaches(agent.machine, cluster.ip, ports)
+
+    # The other servers are not contacted, so that an agent can be added while one is down.
+    for name in cluster.server_names():
+        addresses = [cluster.ip] if name == cluster.name else resolve(cluster.here, name)
+        if addresses and agent.ip not in addresses:
+            yield from mesos_checks.knows(agent.machine, name, addresses[0])
+
+
+def problems(cluster: Cluster, machine: Machine, checked: list[Agent]) -> Iterator[str]:
+    """Appends the machine to `checked`."""
+    yield from mesos_checks.agent(machine)
+    yield from mesos_checks.same_cluster(cluster, machine)
+
+    agent = describe(cluster, machine)
+    if agent.has_run and not machine.exists(BUNDLE) and services.is_active(machine, AGENT):
+        yield f"it is an agent of another cluster. Drain it there, and stop {AGENT}."
+    for other in checked:
+        if other.ip == agent.ip:
+            yield f"it has the address of {other.machine.name}. Name each machine once."
+    checked.append(agent)
+    yield from network_problems(cluster, agent)
+
+
+def gets_storage(cluster: Cluster, agents: list[Agent]) -> bool:
+    """Only the first agent of a cluster does. It stays so for a repeated run, which must finish the restarts."""
+    if "shared_storage" in settings.flags(cluster.here):
+        return False
+    if cluster.setting("SHARED_STORAGE") not in ("", f"{STORAGE}@{agents[0].name}"):
+        return False
+    return cluster.agents().keys() <= {agent.name for agent in agents}
+
+
+def agent_steps(cluster: Cluster, agent: Agent) -> Iterator[Step]:
+    values = {"MASTER": mesos_growth.without_login(cluster.mesos_setting("MASTER")), "IP": agent.ip}
+    if agent.machine in cluster.servers():
+        del values["MASTER"]
+    if agent.name != agent.ip:
+        values["NAME"] = agent.name
+    flags = settings.flags(cluster.here)
+    for flag, default in ("dns_port", str(DNS_PORT)), ("dns_domain", "aurora"):
+        if flags.get(flag, default) != default:
+            values[flag.upper()] = flags[flag]
+    values |= mesos_growth.own_list(agent.machine, cluster.server_names())
+
+    yield cluster.bundle_step(agent.machine, "agent")
+    yield settings.step(agent.machine, MESOS_SETTINGS, values)
+    yield services.start_step(agent.machine, AGENT, [MESOS_SETTINGS, BUNDLE])
+    yield services.start_step(agent.machine, RESOLVER, [MESOS_SETTINGS])
+
+
+def steps(cluster: Cluster, agents: list[Agent], storage_servers: list[Machine]) -> Iterator[Step]:
+    for machine in storage_servers:
+        yield settings.step(machine, SCHEDULER_SETTINGS, {"SHARED_STORAGE": f"{STORAGE}@{agents[0].name}"})
+        yield from cluster.restart_steps(machine)
+    for agent in agents:
+        yield from agent_steps(cluster, agent)
+    for agent in agents:
+        yield cluster.connected_step(agent.name)
+
+
+def run(options: argparse.Namespace) -> None:
+    cluster = Cluster()
+    checks.require({cluster.here: [cluster_problems(cluster)]})
+
+    agents: list[Agent] = []
+    checks.require({machine: [problems(cluster, machine, agents)] for machine in map(cluster.machine, options.hosts)})
+    storage_servers = cluster.servers() if gets_storage(cluster, agents) else []
+    checks.require({machine: [checks.systemd(machine)] for machine in storage_servers})
+    perform(steps(cluster, agents, storage_servers), options.dry_run)
+    if not options.no_probe:
+        names = ",".join(agent.name for agent in agents)
+        perform([client.probe_step(cluster.here, f"--hosts={names}")], options.dry_run)

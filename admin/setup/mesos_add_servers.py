@@ -1,0 +1,229 @@
+"""Turn this server into one of three or five, through ssh."""
+import argparse
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+
+from . import (checks, client, credentials, edge, mesos_checks, mesos_growth, mesos_schedulers, mesos_zookeeper, paths,
+               services, settings)
+from .machine import Failure, Home, Machine
+from .mesos_cluster import AGENT_PORT, BUNDLE_KINDS, MASTER, RESOLVER, SCHEDULER, Cluster, urls_of
+from .mesos_growth import Growth
+from .steps import Step, perform, say
+
+GROUP_SIZES = 3, 5
+SERVER_PORTS = paths.MASTER_PORT, paths.LIBPROCESS_PORT, paths.HTTPS_PORT
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("hosts", nargs="+", metavar="HOST", help="a machine with Mesos, zookeeperd and our packages")
+    parser.add_argument("--without", action="append", default=[], metavar="HOST",
+                        help="leave out an agent or edge that is down, whose tasks are then replaced; may be repeated")
+
+
+def plan(cluster: Cluster, options: argparse.Namespace) -> Growth:
+    new = {machine.name for machine in map(cluster.machine, options.hosts) if machine is not cluster.here}
+    wanted = [cluster.name, *sorted(new)]
+
+    growth = mesos_growth.recorded(cluster.here)
+    if not growth:
+        servers = cluster.server_names() if cluster.setting("ZK_ENDPOINTS") else wanted
+        growth = Growth(servers, sorted(cluster.agents()), cluster.edges())
+
+    if set(growth.servers) != set(wanted):
+        raise Failure(f"this cluster has its servers already: {', '.join(growth.servers)}. To finish adding them, name "
+                      "them all. To change a group, see docs/maintenance.md.")
+    if len(wanted) not in GROUP_SIZES:
+        raise Failure(f"name two or four other machines, since a majority must outlast a failure (got {len(new)})")
+    if unknown := set(options.without) - {*growth.agents, *growth.edges}:
+        say(f"{', '.join(sorted(unknown))}: no such agent or edge is known, so --without changes nothing")
+    return Growth(growth.servers, [name for name in growth.agents if name not in options.without],
+                  [name for name in growth.edges if name not in options.without])
+
+
+# ---------------- checks ----------------
+
+def new_server_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
+    here = cluster.here
+    yield from mesos_checks.same_cluster(cluster, machine)
+    yield from mesos_checks.own_address(machine, cluster.address_of(machine))
+    yield from mesos_schedulers.problems(here, machine)
+    if services.is_enabled(here, edge.UNIT):
+        yield from edge.problems(machine)
+
+    host_name = machine.run("uname", "-n")
+    if host_name != machine.name and "hostname" not in settings.flags(here):
+        yield f"its scheduler would advertise the host name {host_name}. Use that name, or change it with hostnamectl."
+
+    own = settings.read(machine, paths.MESOS_SETTINGS)
+    if own.get("MASTER_FLAGS", "").split() != cluster.mesos_setting("MASTER_FLAGS").split():
+        yield f"its MASTER_FLAGS in {paths.MESOS_SETTINGS} differ from those of {here.name}. Make them the same."
+    if machine.exists(mesos_growth.REGISTRY) and not own.get("MASTER", "").startswith("zk://"):
+        yield f"it has run a master of its own. If nothing uses that, stop {MASTER} and remove {mesos_growth.REGISTRY}."
+
+
+def server_problems(cluster: Cluster, machine: Machine, growth: Growth) -> Iterator[str]:
+    yield from mesos_zookeeper.problems(machine, growth.servers)
+    yield from mesos_checks.scheduler_and_master(machine)
+    if machine is not cluster.here:
+        yield from new_server_problems(cluster, machine)
+        return
+
+    yield from mesos_schedulers.source_problems(machine)
+    if re.search("--(work_dir|zk|quorum)=", cluster.mesos_setting("MASTER_FLAGS")):
+        yield "its MASTER_FLAGS set what a group must change. Follow docs/reference/cluster-by-hand.md instead."
+
+
+def member_problems(machine: Machine) -> Iterator[str]:
+    """Of an agent or an edge, whose settings will change."""
+    try:
+        yield from checks.systemd(machine)
+    except Failure as e:
+        raise Failure(f"{e}\n    If it is down, add `--without {machine.name}`.") from None
+
+
+def agent_problems(cluster: Cluster, machine: Machine) -> Iterator[str]:
+    yield from member_problems(machine)
+    yield from checks.clock(machine)
+    yield from mesos_checks.same_cluster(cluster, machine)
+    mesos_checks.command_of(machine, "agent")  # fails if it could not start again
+
+
+def network_problems(cluster: Cluster, machine: Machine, servers: dict[str, str],
+                     agents: dict[str, str]) -> Iterator[str]:
+    """servers, agents: their addresses, by name."""
+    own = {str(address.ip) for _, address in mesos_checks.interfaces(machine)}
+    is_server, is_agent = (not own.isdisjoint(addresses.values()) for addresses in (servers, agents))
+
+    # ZooKeeper's ports cannot be tried from an agent, whose own firewall lets only its services reach them.
+    ports = [paths.HTTPS_PORT]
+    if is_agent:
+        ports = [*SERVER_PORTS, paths.DNS_PORT]
+    elif is_server:
+        ports = [*SERVER_PORTS, *mesos_zookeeper.PORTS]
+
+    targets = [(name, ip, ports) for name, ip in servers.items()]
+    if is_server and machine is not cluster.here:
+        targets += [(name, ip, [AGENT_PORT]) for name, ip in agents.items()]
+    for name, ip, its_ports in targets:
+        if ip not in own:
+            yield from mesos_checks.knows(machine, name, ip)
+            yield from mesos_checks.reaches(machine, ip, its_ports)
+
+
+def check(cluster: Cluster, growth: Growth) -> None:
+    # The run that wrote the record has made all checks. Now the scheduler may be stopped, so only a machine that cannot
+    # be reached may delay the rest.
+    if cluster.here.exists(mesos_growth.RECORD):
+        checks.require({m: [member_problems(m)] for m in map(cluster.machine, growth.agents + growth.edges)}
+                       | {m: [checks.systemd(m)] for m in map(cluster.machine, growth.servers)})
+        return
+
+    found: dict[Machine, list[Iterable[str]]] = defaultdict(list)
+    for machine in map(cluster.machine, growth.servers):
+        found[machine].append(server_problems(cluster, machine, growth))
+    for machine in map(cluster.machine, growth.agents):
+        found[machine].append(agent_problems(cluster, machine))
+    for machine in map(cluster.machine, growth.edges):
+        found[machine] += [member_problems(machine), checks.programs(machine, {"aurora-edge": "aurora-edge"})]
+    checks.require(found)
+
+    servers, agents = ({name: cluster.address_of(cluster.machine(name)) for name in names}
+                       for names in (growth.servers, growth.agents))
+    checks.require({machine: [network_problems(cluster, machine, servers, agents)] for machine in found})
+
+
+# ---------------- steps ----------------
+
+class Account(Machine):
+    """Another machine with only the rights of the user as whom the caller logs in there."""
+
+    def __init__(self, machine: Machine) -> None:
+        assert machine.ssh
+        super().__init__(machine.ssh)
+        self.user = Home().sh('ssh -G "$1" | sed -n "s/^user //p"', machine.ssh)
+
+    def command_line(self, argv: tuple[str, ...]) -> list[str]:
+        return super().command_line(("runuser", "-u", self.user, "--", *argv))
+
+
+def login_step(machine: Machine, hosts: list[str]) -> Step:
+    account = Account(machine)
+    path = account.sh("realpath -m ~/.netrc")
+
+    def wanted() -> bytes:
+        password = credentials.operator_password(Machine())
+        return credentials.with_logins(account.read(path) or b"", ["127.0.0.1", *hosts], password)
+
+    return Step(machine, f"log {account.user} in, with {path}",
+                lambda: account.write(path, wanted(), owner=account.user), lambda: account.read(path) == wanted())
+
+
+def credential_steps(cluster: Cluster, machine: Machine) -> Iterator[Step]:
+    """A server gets the agents' bundle too, so that it can add them when the first one is gone."""
+    yield from (cluster.bundle_step(machine, kind) for kind in BUNDLE_KINDS)
+    yield Step(machine, f"write {paths.CA}", lambda: machine.run(paths.MAKE_BUNDLES, paths.BUNDLES),
+               lambda: machine.exists(paths.CA))
+
+
+def scheduler_steps(cluster: Cluster, others: list[Machine], growth: Growth) -> Iterator[Step]:
+    here = cluster.here
+    for machine in [here, *(other for other in others if mesos_schedulers.has_settings(cluster, other))]:
+        yield services.start_step(machine, SCHEDULER)
+    yield client.ready_step(here)
+    for machine in others:
+        yield from mesos_schedulers.join_steps(cluster, machine)
+
+    # A resolver forgets the names of jobs in a restart, so it gets one only while schedulers answer. It must know them
+    # all before this one stops again.
+    for machine in map(cluster.machine, growth.agents):
+        yield services.start_step(machine, RESOLVER, [paths.MESOS_SETTINGS])
+    for machine in map(cluster.machine, growth.edges):
+        yield settings.step(machine, paths.EDGE_SETTINGS, {"SCHEDULERS": ",".join(urls_of(growth.servers))})
+
+    for machine in [*others, here]:
+        yield settings.step(machine, paths.SCHEDULER_SETTINGS, {"QUORUM_SIZE": growth.quorum})
+        yield from cluster.restart_steps(machine)
+
+
+def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
+    servers = {name: cluster.machine(name) for name in growth.servers}
+    others = [machine for machine in servers.values() if machine is not cluster.here]
+
+    if not cluster.here.exists(mesos_growth.RECORD):
+        yield credentials.login_step(growth.servers)
+        for machine in others:
+            yield from credential_steps(cluster, machine)
+            yield login_step(machine, growth.servers)
+        yield from mesos_zookeeper.steps(servers)
+
+    if mesos_growth.has_group(cluster):
+        # A server that was installed anew needs its master again.
+        for machine in others:
+            if not services.is_enabled(machine, MASTER):
+                yield from mesos_growth.master_steps(cluster, machine, growth)
+    else:
+        yield from mesos_growth.steps(cluster, growth)
+    yield from scheduler_steps(cluster, others, growth)
+
+    for machine in others:
+        if services.is_enabled(cluster.here, edge.UNIT) and machine.name not in growth.edges:
+            yield from edge.steps(machine, urls_of(growth.servers))
+    yield mesos_growth.forget_step(cluster.here)
+
+
+def run(options: argparse.Namespace) -> None:
+    cluster = Cluster()
+    checks.require({cluster.here: [cluster.problems()]})
+    try:
+        growth = plan(cluster, options)
+        check(cluster, growth)
+        perform(steps(cluster, growth), options.dry_run)
+    finally:
+        if cluster.here.exists(mesos_growth.RECORD) and not services.is_enabled(cluster.here, SCHEDULER):
+            say("\nTasks keep running, but the scheduler stays stopped until this command has been run again. Do not "
+                "start it yourself: it would replace the tasks of each agent that is not back yet.")
+
+    if not options.dry_run:
+        say(f"\n{client.admin(cluster.here, 'replica', 'list')}")
+        say("Add the new servers to the DNS records of your sites, and to clients and monitoring on other machines.")

@@ -1,0 +1,143 @@
+"""What a server knows of its cluster on Mesos. The settings and the running services are the only inventory."""
+import json
+import os
+from collections.abc import Iterator
+from typing import Any
+
+from . import client, edge, features, server, services, settings
+from .machine import Failure, Machine, text_of
+from .paths import BUNDLES, HTTP_PORT, HTTPS_PORT, MAKE_BUNDLES, MASTER_PORT, MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, file_step, wait_until
+
+SCHEDULER, MASTER, AGENT, RESOLVER = "aurora-scheduler", "aurora-mesos-master", "aurora-mesos-agent", "aurora-mesos-dns"
+SCRIPTS = os.path.dirname(MAKE_BUNDLES)
+BUNDLE_KINDS = "scheduler", "master", "agent"
+STRICT_ENFORCED = "3"  # as in bundle.sh
+AGENT_PORT = 5051
+AGENT_WAIT_S = 300
+
+
+def in_bundle(machine: Machine, kind: str, name: str) -> str:
+    """Empty if the bundle or the file in it is missing."""
+    return text_of(machine.attempt("tar", "-xzOf", f"{BUNDLES}/{kind}", name).stdout)
+
+
+def resolve(machine: Machine, name: str) -> list[str]:
+    """The IPv4 addresses of the name, as that machine sees them."""
+    lines = text_of(machine.attempt("getent", "ahostsv4", name).stdout).splitlines()
+    return list(dict.fromkeys(line.split()[0] for line in lines))
+
+
+def has_log(machine: Machine) -> bool:
+    return machine.exists(settings.read(machine, SCHEDULER_SETTINGS).get("LOGDB_FILE_PATH", ""))
+
+
+def parse(text: str, source: str) -> Any:
+    try:
+        return json.loads(text)
+    except ValueError:
+        raise Failure(f"the response of {source} is not JSON") from None
+
+
+class Cluster:
+    def __init__(self) -> None:
+        self.here = Machine()
+        self.name = settings.flags(self.here).get("hostname", self.here.name)  # which this scheduler advertises
+        self.ip = self.mesos_setting("IP")
+        self.machines = dict.fromkeys(filter(None, [self.name, self.here.name, self.ip]), self.here)
+
+    def setting(self, name: str) -> str:
+        return settings.read(self.here, SCHEDULER_SETTINGS).get(name, "")
+
+    def mesos_setting(self, name: str) -> str:
+        return settings.read(self.here, MESOS_SETTINGS).get(name, "")
+
+    def machine(self, host: str) -> Machine:
+        """host: [USER@]HOST. Each host has one object, so a user that was given once applies to all its parts."""
+        machine = Machine(host)
+        return self.machines.setdefault(machine.name, machine)
+
+    def server_names(self) -> list[str]:
+        endpoints = self.setting("ZK_ENDPOINTS").replace(",", " ").split()
+        return [endpoint.partition(":")[0] for endpoint in endpoints] or [self.name]
+
+    def servers(self) -> list[Machine]:
+        """This one comes first."""
+        return list(dict.fromkeys([self.here, *map(self.machine, self.server_names())]))
+
+    def address_of(self, machine: Machine) -> str:
+        """Its own setting, or else the address of its name. It may have others that the cluster cannot reach."""
+        if configured := settings.read(machine, MESOS_SETTINGS).get("IP"):
+            return configured
+        if addresses := resolve(self.here, machine.name):
+            return addresses[0]
+        raise Failure(f"its name has no IPv4 address on {self.name}. Add it to DNS, or to each machine's /etc/hosts.")
+
+    def agents(self) -> dict[str, bool]:
+        """By name, whether each is connected. After its restart, a master lists those that it awaits separately."""
+        p = self.here.attempt("curl", "-sfL", "--max-time", "20", "-K", f"/run/{MASTER}/curlrc",
+                              f"https://{self.ip}:{MASTER_PORT}/slaves")
+        if p.returncode:
+            raise Failure(f"no leading Mesos master responds. See `journalctl -u {MASTER}`; a group also needs "
+                          "the service zookeeper.")
+        state = parse(text_of(p.stdout), "the master")
+        known = state["slaves"] + state.get("recovered_slaves", [])
+        connected = {agent["hostname"] for agent in known if agent.get("active")}
+        return {agent["hostname"]: agent["hostname"] in connected for agent in known}
+
+    def edges(self) -> list[str]:
+        """A new leader lists only those that have called it, so this machine's own is added."""
+        own = [self.here.name] if services.is_enabled(self.here, edge.UNIT) else []
+        routes = parse(client.aurora(self.here, "route", "list", "--json"), "the scheduler")
+        return sorted({*own, *(status["edge"]["name"] for status in routes["edges"])})
+
+    def replicas(self) -> list[dict[str, Any]]:
+        return list(parse(client.admin(self.here, "replica", "list", "--json"), "the scheduler")["replicas"])
+
+    def problems(self) -> Iterator[str]:
+        """Why no machine can be added from this one."""
+        if server.is_server(self.here):
+            yield ("it runs mesos-local, which cannot span machines. Set up other machines with `init --mesos`, and "
+                   "move there with `aurora-setup restore`.")
+            return
+        if not self.ip or not has_log(self.here):
+            yield "it is no server of a cluster. Run this on one, or begin with `aurora-setup init --mesos`."
+            return
+
+        yield from self.bundle_problems()
+        trusted = in_bundle(self.here, "scheduler", "trusted.pem")
+        for kind in BUNDLE_KINDS:
+            if in_bundle(self.here, kind, "trusted.pem") != trusted:
+                yield f"{BUNDLES}/{kind} is missing or outdated. Copy it from the server that made the bundles."
+
+    def bundle_problems(self) -> Iterator[str]:
+        if in_bundle(self.here, "scheduler", "round") not in ("", "drop"):
+            yield "the credentials are being replaced. Finish the round `drop` first."
+        elif in_bundle(self.here, "scheduler", "strictness") != STRICT_ENFORCED:
+            yield ("its cluster has no strict bundles. Lock it (docs/reference/locking.md), and make it strict "
+                   "(docs/credentials.md).")
+
+    def bundle_step(self, machine: Machine, kind: str) -> Step:
+        path = f"{BUNDLES}/{kind}"
+        content = self.here.read(path)
+        assert content, "problems() requires all bundles"
+        return file_step(machine, path, content)
+
+    def connected_step(self, name: str, advice: str = "") -> Step:
+        return Step(self.here, f"wait for the agent {name}", lambda: wait_until(
+            f"the master lists {name}", lambda: self.agents().get(name), AGENT_WAIT_S,
+            f"See `journalctl -u {AGENT}` there. {advice}"))
+
+    def restart_steps(self, machine: Machine) -> Iterator[Step]:
+        """Gives a scheduler its changed settings. The next one may stop only when this one votes again."""
+        def votes() -> bool:
+            own = client.run(machine, "curl", "-sfn", "--max-time", "10", f"http://127.0.0.1:{HTTP_PORT}/replica")
+            return bool(parse(own, "the scheduler").get("votes")) and client.is_ready(machine)
+
+        yield services.start_step(machine, SCHEDULER, features.SCHEDULER_READS)
+        yield Step(machine, "wait for the scheduler", lambda: wait_until(
+            f"the scheduler of {machine.name} votes", votes, advice=f"See `journalctl -u {SCHEDULER}` there."))
+
+
+def urls_of(server_names: list[str]) -> list[str]:
+    return [f"https://{name}:{HTTPS_PORT}" for name in server_names]

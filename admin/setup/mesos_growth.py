@@ -1,0 +1,117 @@
+"""Replaces a single Mesos master by a group, while the tasks keep running.
+
+A group cannot take over the registry of a single master, so it begins without agents, and would report the tasks of
+each absent one as lost. Therefore no scheduler runs until all are back. Meanwhile no service knows the cluster's
+machines, so this is the one place where aurora-setup keeps a record.
+"""
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+
+from . import mesos_zookeeper, services, settings
+from .machine import Failure, Machine
+from .mesos_cluster import AGENT, MASTER, SCHEDULER, Cluster, has_log
+from .paths import MESOS_SETTINGS, SCHEDULER_SETTINGS
+from .steps import Step, file_step
+
+RECORD = "/var/lib/aurora-setup/add-servers.json"
+REGISTRY = "/var/lib/aurora-mesos-master/replicated_log"
+
+
+@dataclass(frozen=True)
+class Growth:
+    """The names of all machines of the grown cluster."""
+    servers: list[str]
+    agents: list[str]
+    edges: list[str]
+
+    @property
+    def quorum(self) -> str:
+        return str(len(self.servers) // 2 + 1)
+
+    @property
+    def masters(self) -> str:
+        return f"zk://{mesos_zookeeper.endpoints(self.servers)}/mesos"
+
+
+def recorded(machine: Machine) -> Growth | None:
+    content = machine.read(RECORD)
+    if content is None:
+        return None
+    try:
+        growth = Growth(**json.loads(content))
+        if all(isinstance(names, list) and all(isinstance(n, str) for n in names) for names in vars(growth).values()):
+            return growth
+    except (ValueError, TypeError, RecursionError):
+        pass
+    raise Failure(f'{RECORD} is corrupt. Write the names of all machines into it, as lists in "servers", "agents" and '
+                  '"edges".')
+
+
+def unfinished(machine: Machine) -> Iterator[str]:
+    if growth := recorded(machine):
+        yield f"`aurora-setup add-servers {' '.join(growth.servers[1:])}` has not finished. Run it again first."
+
+
+def forget_step(machine: Machine) -> Step:
+    return Step(machine, f"remove {RECORD}", lambda: machine.run("rm", "-f", RECORD),
+                lambda: not machine.exists(RECORD))
+
+
+def without_login(masters: str) -> str:
+    """Agents only read ZooKeeper, and their tasks can read their settings."""
+    return re.sub(r"^zk://.*@", "zk://", masters)
+
+
+def own_list(agent: Machine, server_names: list[str]) -> dict[str, str]:
+    """An agent's resolver asks the hosts in MASTER, unless it has this setting."""
+    listed = settings.read(agent, MESOS_SETTINGS).get("SCHEDULERS", "").replace(",", " ").split()
+    return {"SCHEDULERS": ",".join(dict.fromkeys(listed + server_names))} if listed else {}
+
+
+def has_group(cluster: Cluster) -> bool:
+    """This setting changes last."""
+    return cluster.setting("MESOS_MASTER").startswith("zk://")
+
+
+def stop_step(machine: Machine) -> Step:
+    """The unit is disabled too, so that a reboot does not start it early."""
+    return Step(machine, f"stop {SCHEDULER} until all agents are back",
+                lambda: machine.run("systemctl", "disable", "--now", SCHEDULER))
+
+
+def master_steps(cluster: Cluster, machine: Machine, growth: Growth) -> Iterator[Step]:
+    def is_member() -> bool:
+        return settings.read(machine, MESOS_SETTINGS).get("MASTER", "").startswith("zk://")
+
+    # The registry is removed only before the settings change, so never that of a member.
+    if machine is cluster.here:
+        yield Step(machine, "stop the single master, and remove its list of agents",
+                   lambda: machine.sh(f'systemctl stop {MASTER}; rm -rf "$1"; sync -f /var/lib', REGISTRY), is_member)
+    values = {"MASTER": growth.masters, "IP": cluster.address_of(machine), "QUORUM": growth.quorum}
+    yield settings.step(machine, MESOS_SETTINGS, values | own_list(machine, growth.servers))
+    yield services.start_step(machine, MASTER, [MESOS_SETTINGS])
+
+
+def steps(cluster: Cluster, growth: Growth) -> Iterator[Step]:
+    here, servers = cluster.here, [cluster.machine(name) for name in growth.servers]
+    # A cluster that was set up by hand may have several schedulers on its one master.
+    schedulers = [*(machine for machine in servers if machine is not here and has_log(machine)), here]
+
+    if not here.exists(RECORD):
+        yield mesos_zookeeper.protect_step(here)
+        yield file_step(here, RECORD, json.dumps(asdict(growth)).encode())
+    yield from map(stop_step, schedulers)
+    for machine in servers:
+        yield from master_steps(cluster, machine, growth)
+
+    for machine in map(cluster.machine, growth.agents):
+        yield settings.step(machine, MESOS_SETTINGS, {"MASTER": growth.masters} | own_list(machine, growth.servers))
+        yield services.start_step(machine, AGENT, [MESOS_SETTINGS])
+    for name in growth.agents:
+        yield cluster.connected_step(name, f"To give up its tasks, add `--without {name}`.")
+
+    values = {"ZK_ENDPOINTS": mesos_zookeeper.endpoints(growth.servers), "MESOS_MASTER": growth.masters}
+    for machine in schedulers:
+        yield settings.step(machine, SCHEDULER_SETTINGS, values)
